@@ -1,4 +1,4 @@
-//! The cell's own rows: who it is, what it owns, its replicas and settings, and where in the log it stands.
+//! The cell's own rows: its identity, ranges, replicas and settings, and its position in the log.
 
 use std::num::NonZeroU32;
 
@@ -13,12 +13,12 @@ use crate::restore::Restore;
 use crate::store::codec::postcard_row;
 use crate::stored::{Identity, Lineage, OwnedRange, Registered, Settings};
 
-/// Erasures and rewinds of one user stay below this many bits.
+/// The counter of one user's erasures and rewinds fits in this many bits.
 const EP_COUNTER_BITS: u32 = 20;
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1_000;
 
-/// What the protocol promises: "at least the newest 1,000 entries and those of the last 24 h stay".
+/// The protocol guarantees that a mailbox keeps at least its newest 1,000 entries and those of the last 24 h.
 const DEFAULT_SETTINGS: Settings = Settings {
     voters: 3,
     mailbox_keep_entries: 1_000,
@@ -28,36 +28,37 @@ const DEFAULT_SETTINGS: Settings = Settings {
     // About 100 MB of small messages for one user.
     mailbox_entries_max: 100_000,
     device_forget_millis: 30 * DAY_MILLIS,
-    // Clients re-send by themselves what they first tried up to 30 days ago; five days are for clocks and queues.
+    // Clients automatically resend messages for up to 30 days. Five more days allow for clock skew and queues.
     dedupe_keep_millis: 35 * DAY_MILLIS,
     // Two hours of sending without a pause; half a megabyte per sender and conversation.
     dedupe_keep_entries: 10_000,
     history_epoch: HistoryEpoch::new(1),
-    // Whatever this program supports: an empty replica must apply the log as those did that wrote it.
+    // Independent of what this binary supports: an empty replica must apply the log exactly as the replicas that wrote
+    // it did.
     level: Level::FIRST,
     // Five years, one or two of them leap years.
     direct_keep_millis: 1_826 * DAY_MILLIS,
     group_keep_millis: 1_826 * DAY_MILLIS,
 };
 
-/// What changes seldom.
+/// The cell's metadata, which rarely changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Cell {
-    /// None until the cell is founded.
+    /// `None` until the cell is bootstrapped.
     pub(crate) identity: Option<Identity>,
     /// Disjoint, in key order.
     pub(crate) ranges: Vec<OwnedRange>,
     /// In the order of node ids.
     pub(crate) registry: Vec<Registered>,
-    /// Never given out before.
+    /// The next unused node ID.
     pub(crate) next_node: NodeId,
     pub(crate) settings: Settings,
-    /// Rows of the backlog of deliveries to other cells. `None`: the default.
+    /// The row limit of the cross-cell delivery backlog. `None` means the default.
     #[serde(skip)]
     pub(crate) backlog_max: Option<NonZeroU32>,
     #[serde(skip)]
     pub(crate) restore: Option<Restore>,
-    /// Those for which events are recorded.
+    /// The subscriptions for which events are recorded.
     #[serde(skip)]
     pub(crate) subscriptions: Vec<Subscribed>,
 }
@@ -66,18 +67,19 @@ postcard_row!(Cell, "cell", added: [backlog_max in 2, restore in 3, subscription
 impl Cell {
     pub(crate) const KEY: &'static [u8] = b"cell";
 
-    /// Of a conversation that begins now.
+    /// The lineage of a conversation that is created now.
     pub(crate) fn first_lineage(&self, id: ConversationId) -> Lineage {
         if let era @ 1.. = self.era(id.home()).get() {
             return Lineage { incarnation: era, ..Lineage::FIRST };
         }
-        // Release 0.1.0 counted recoveries instead. A restored cell may get a range of era zero later, and has none to count.
+        // Release 0.1.0 counted recoveries instead of eras. A restored cell may later receive a range of era zero, and
+        // has no recoveries to count.
         let counted = self.identity.as_ref().filter(|own| Era::of_incarnation(own.incarnation) == Era::ZERO);
         let recoveries = counted.map_or(0, |identity| identity.incarnation.get().saturating_sub(1));
         Lineage::after(u16::try_from(recoveries + self.generation(id.home())).unwrap_or(u16::MAX))
     }
 
-    /// Of a user who is named for the first time.
+    /// The initial `ep` of a new user.
     pub(crate) fn first_ep(&self, key: PlacementKey) -> HistoryEpoch {
         HistoryEpoch::new(self.settings.history_epoch.get() + self.generation(key))
     }
@@ -87,7 +89,8 @@ impl Cell {
         HistoryEpoch::new(counter.get().wrapping_add(u64::from(self.era(key).get()) << EP_COUNTER_BITS))
     }
 
-    /// Of a range that release 0.1.0 began empty: it tells what began there from what was lost.
+    /// The generation of a range that release 0.1.0 restarted empty. It distinguishes new data from the data that was
+    /// lost.
     fn generation(&self, key: PlacementKey) -> u64 {
         self.epoch(key).filter(|epoch| Era::of_epoch(*epoch) == Era::ZERO).map_or(0, Epoch::generation)
     }
@@ -106,7 +109,8 @@ impl Cell {
         self.restore.as_ref().filter(|restore| restore.stage != RestoreStage::Done)
     }
 
-    /// Whether a cell is being restored. What it says of a move does not count: the restore decides who owns each range.
+    /// Whether the other cell is being restored. Its answers about a move are then ignored, because the restore decides
+    /// who owns each range.
     pub(crate) fn is_fenced(&self, other: &CellName) -> bool {
         self.open_restore().is_some_and(|restore| restore.cells.contains(other))
     }
@@ -139,15 +143,15 @@ impl Default for Cell {
     }
 }
 
-/// What changes with every entry.
+/// The state that changes with every log entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Position {
     /// The last entry that was applied.
     pub(crate) applied: Option<LogPosition>,
-    /// The last membership, and the entry that it came in. Opaque here.
+    /// The last Raft membership, which is opaque here, and the entry that carried it.
     pub(crate) membership: Option<(LogPosition, Bytes)>,
     pub(crate) log_time: Timestamp,
-    /// Of everything decided so far.
+    /// The running digest of all outcomes so far.
     pub(crate) digest: u64,
 }
 postcard_row!(Position, "position");

@@ -1,4 +1,4 @@
-//! What a cell can be asked to change, one file per command, in folders by subject. This file only dispatches.
+//! Dispatches commands. Each command has its own file, in folders by subject.
 
 mod cell;
 mod conversation;

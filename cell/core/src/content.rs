@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-/// Strings of `mentions` that count.
+/// The number of strings in `mentions` that count.
 pub const MENTIONS_MAX: usize = 64;
 
 /// The body if that is a string, else its string field `text`.

@@ -1,9 +1,9 @@
-//! The dedupe table of a conversation: exact, by linear hashing, one bucket a row.
+//! The deduplication table of a conversation. It is exact, and uses linear hashing with one bucket per row.
 //!
-//! A bucket holds about 192 entries however many there are: when there are more, one bucket more is made by splitting
-//! the next one in turn, so that no insertion ever moves more than one bucket. An entry is small, because a busy
-//! conversation writes all its buckets at every checkpoint: it names a message, whose own row has sender, message id,
-//! time and the hash of the body that was sent. So a message's row stays at its home for as long as it is remembered.
+//! A bucket holds about 192 entries at any table size. When the table grows, the next bucket in turn is split, so no
+//! insertion rewrites more than one bucket. An entry is small, because a busy conversation writes all its buckets at
+//! every checkpoint. It only points to a message, whose row has the sender, the message ID, the time and the hash of
+//! the original body. A message's row must therefore stay as long as its entry does.
 
 use cell_types::{ConversationId, Cseq, Level, MessageId, UserId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -16,31 +16,33 @@ use crate::tables::{Tables, expect_row};
 /// Entries per bucket on average: 2.3 KB, so that most buckets fit a page.
 const BUCKET_ENTRIES: u64 = 192;
 
-/// Whoever knows the hash can choose ids that fall together, and each of them would cost every later search a block of messages.
-/// Among ten million random ones, a new one meets so many once in 10^12 times.
+/// An attacker who knows the hash can choose colliding IDs, each of which would make every later lookup read a message
+/// block. Among ten million random IDs, a new one reaches this many collisions once in 10^12 times.
 const SAME_PRINT_MAX: usize = 4;
 
-/// The same for ids of one bucket, which is searched and written whole: 200 KB. No bucket gets a tenth of them by chance.
+/// The same limit for the IDs of one bucket, which is searched and written whole: 200 KB. No bucket reaches a tenth of
+/// it by chance.
 const BUCKET_ENTRIES_MAX: usize = 16_384;
 
-/// Who has fewer entries in all has not filled a bucket, and does not pay for it.
+/// A sender with fewer entries in total cannot have filled a bucket, and is exempt from that limit.
 const SENDER_ENTRIES_FEW: u64 = 1_024;
 
-/// Unless over a hundred such senders have filled it together: with 1.6 MB a move can still take it.
+/// The limit for exempt senders, which over a hundred of them could reach together. At 1.6 MB, a move can still
+/// transfer the bucket.
 const BUCKET_ENTRIES_OF_ALL_MAX: usize = 8 * BUCKET_ENTRIES_MAX;
 
 type Dedupe = Table<BucketKey, Bucket>;
 
-/// What is known of a sender's message id.
+/// The result of looking up a sender's message ID.
 pub(crate) enum Lookup {
     /// It was sent within the window, as this message.
     Known(Cseq),
     New,
-    /// New, and too many others are like it: it must not be inserted.
+    /// The ID is new, but collides with too many others. It must not be inserted.
     Crowded,
 }
 
-/// Reads one bucket, and a message for each entry with the same print.
+/// Reads one bucket, and one message for each entry with the same fingerprint.
 pub(crate) fn find(
     tables: &Tables,
     id: ConversationId,
@@ -84,7 +86,7 @@ fn is_sent_as(message: Glimpse<'_>, sender: &UserId, mid: MessageId) -> bool {
     message.mid == Some(mid) && message.sender == sender.as_str()
 }
 
-/// Remembers a message that is not there yet.
+/// Inserts a message that is not in the table yet.
 pub(crate) fn insert(
     dedupe: &mut Dedupe,
     id: ConversationId,
@@ -102,7 +104,7 @@ pub(crate) fn insert(
     Ok(())
 }
 
-/// Forgets a message. The buckets stay as many as they are; an empty one has no row.
+/// Removes a message's entry. The number of buckets never decreases, but an empty bucket has no row.
 pub(crate) fn forget(
     dedupe: &mut Dedupe,
     id: ConversationId,
@@ -123,7 +125,7 @@ pub(crate) fn forget(
     Ok(())
 }
 
-/// Makes one bucket more out of the one whose turn it is.
+/// Adds a bucket by splitting the next one in turn.
 fn split(dedupe: &mut Dedupe, id: ConversationId, conversation: &mut Conversation) -> Result<(), Error> {
     let new = conversation.buckets;
     let old = new - (1 << new.ilog2());
@@ -140,8 +142,8 @@ fn split(dedupe: &mut Dedupe, id: ConversationId, conversation: &mut Conversatio
     Ok(())
 }
 
-/// Where an entry is while there are this many buckets: by as many bits of its print as they need, or one bit less
-/// if that bucket was not made yet.
+/// The bucket of an entry at this table size. It is chosen by as many low bits of the fingerprint as the size needs, or
+/// by one bit fewer if that bucket does not exist yet.
 fn bucket_key(conversation: ConversationId, buckets: u32, print: u32) -> BucketKey {
     let bits = u64::from(print);
     let level = buckets.ilog2();
@@ -150,7 +152,7 @@ fn bucket_key(conversation: ConversationId, buckets: u32, print: u32) -> BucketK
     BucketKey { conversation, bucket: u32::try_from(bucket).expect("below the number of buckets") }
 }
 
-/// Depends on the conversation, so that ids that fall together in one do not in the next.
+/// Depends on the conversation, so that IDs that collide in one conversation do not collide in another.
 fn print(conversation: ConversationId, sender: usize, mid: MessageId) -> u32 {
     let seed = u64::from_be_bytes(crate::store::key::take(&conversation.to_bytes()[17..]));
     let mut key = [0; 24];
@@ -237,7 +239,7 @@ mod tests {
     fn buckets_stay_small_however_many_entries_there_are() {
         let mut known = Known::new();
         for n in 0..10_000_u128 {
-            // As clients make them: a time in the upper bits.
+            // Like the IDs of real clients, these have a time in the upper bits.
             known.insert(0, ((1_790_000_000_000 + n) << 80) | (n * 7));
         }
         let lens = known.bucket_lens();

@@ -1,4 +1,4 @@
-//! A running digest of everything decided, by which replicas find that one of them went another way.
+//! A running digest of all outcomes, by which replicas detect divergence.
 
 use std::collections::VecDeque;
 
@@ -11,13 +11,13 @@ use crate::stored::{Amendment, MailboxEntry, MailboxKind};
 use crate::transfer::CopyProgress;
 use crate::{Effect, LogPosition};
 
-/// Entries whose digests are remembered: a comparison is proposed some entries after it was taken.
+/// The number of entries whose digests are cached. A comparison is proposed a few entries after its digest was taken.
 const REMEMBERED_MAX: usize = 1_024;
 
 /// Enough for a full entry of direct messages.
 const BUFFER_KEPT_MAX: usize = 512 << 10;
 
-/// The digests after the last entries. Lost by a restart, and then filled again.
+/// The digests after the latest entries. The cache is empty after a restart.
 #[derive(Debug, Default)]
 pub(crate) struct Recent(VecDeque<(u64, u64)>);
 
@@ -36,9 +36,9 @@ impl Recent {
     }
 }
 
-/// The digest after an entry: of the one before, where the entry stands, and what it decided.
+/// Computes the digest after an entry from the previous digest, the entry's position and its outcome.
 ///
-/// Written by hand, field by field: it must be the same in every version of this program.
+/// The encoding is written out field by field, because it must be the same in every version of this program.
 pub(crate) fn chain(
     decided: &mut Decided,
     before: u64,
@@ -72,7 +72,7 @@ impl Decided {
 
     fn reply(&mut self, reply: &Reply) {
         match reply {
-            // Replicas that do not know the second one yet must agree.
+            // Both hash alike, so that replicas that do not know the second variant yet agree.
             Reply::Done | Reply::Acknowledged { .. } => {
                 self.number(1);
             }
@@ -163,7 +163,7 @@ impl Decided {
             Effect::CellChanged => {
                 self.number(8);
             }
-            // Follows from the command; a measurement is no decision.
+            // This effect follows from the command, and its load is a measurement, not an outcome.
             Effect::RangeCame { .. } => {}
             Effect::KeyringChanged => {
                 self.number(9);
@@ -174,7 +174,7 @@ impl Decided {
             Effect::PushDue { user } => {
                 self.number(12).number(user.placement.get()).number(user.tag as u64);
             }
-            // When is in the reply.
+            // The time is part of the reply.
             Effect::Revoked { user, device, .. } => {
                 self.number(19).number(user.placement.get()).number(user.tag as u64);
                 self.bytes(device.as_ref().map_or("", |device| device.as_str()).as_bytes());

@@ -1,4 +1,5 @@
-//! What other cells have yet to take from this one, and members of big groups to hear: rows that an index names.
+//! The backlog: an index of the rows that hold deliveries for other cells, and of pending head broadcasts of large
+//! groups.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -9,38 +10,42 @@ use crate::Error;
 use crate::row::{HeadsDueKey, OutboxKey, PersonalDueKey};
 use crate::store::{Disk, Entity, Index, IndexKey, RowKey};
 
-/// The default limit of rows at one time: some hundred bytes each, in memory and on disk. Past it, sends that need one more are refused.
+/// The default row limit. A row takes a few hundred bytes, in memory and on disk. At the limit, sends that need another
+/// row are refused.
 const DUE_MAX: usize = if cfg!(test) { 20_000 } else { 1_000_000 };
 
-/// The key space has so many parts, four for each of a thousand cells. Apply has no directory, so it knows a cell that is down by its parts.
+/// The key space is divided into this many parts, four for each of a thousand cells. `apply` has no directory, so it
+/// recognizes an unavailable cell by its parts.
 const PARTS: usize = 4_096;
 
-/// Names a row that is due: opaque outside. Clones share their bytes: a leader has each name three times.
+/// The key of a backlog row, opaque outside this crate. Clones share their bytes, because a leader holds each key three
+/// times.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 pub struct DueKey(pub(crate) Arc<[u8]>);
 
 impl DueKey {
-    /// The big group whose members are to be told how far it has got ([`crate::record::TellHead`]), if it names one.
+    /// The large group whose head is to be broadcast, if this is the key of a broadcast.
     pub fn group(&self) -> Option<ConversationId> {
         HeadsDueKey::from_bytes(&self.0).map(|HeadsDueKey(conversation)| conversation)
     }
 
-    /// Whether it names events of a direct conversation: no other name shares them.
+    /// Whether this is the outbox of a direct conversation, whose events no other key shares.
     pub fn is_direct_outbox(&self) -> bool {
         OutboxKey::from_bytes(&self.0).is_some_and(|key| key.conversation.kind() != ConversationKind::Group)
     }
 
-    /// Sorts before the names of all rows that are at home at this key, or at a later one.
+    /// A key that sorts before all rows with this placement key or a later one.
     pub(crate) fn before(home: PlacementKey) -> Self {
         Self(Entity::before(home).as_bytes().into())
     }
 
-    /// Of the row that it names, not of the user whom that is for.
+    /// The placement key of the row itself, not of its recipient.
     pub(crate) fn placement(&self) -> Option<PlacementKey> {
         Entity::of_key(&self.0).map(Entity::placement)
     }
 
-    /// Of the user whom it is for. Marks, heads and withdrawals are never refused, and have none.
+    /// The part of the key space that has the recipient. Receipts, heads and withdrawals are never refused, and have no
+    /// part.
     fn part(&self) -> Option<usize> {
         let outbox = OutboxKey::from_bytes(&self.0).map(|key| key.member);
         let member = outbox.or_else(|| PersonalDueKey::from_bytes(&self.0).map(|key| key.member))?;
@@ -64,7 +69,7 @@ impl IndexKey for DueKey {
     }
 }
 
-/// All that is due, and how much of it for whom.
+/// All backlog rows, and their number for each part of the key space.
 #[derive(Debug)]
 pub(crate) struct DueIndex {
     index: Index<DueKey>,
@@ -108,7 +113,7 @@ impl DueIndex {
         self.index.freeze()
     }
 
-    /// There may be users for whom there is no room.
+    /// Whether the limit is reached, so that rows for some users may be refused.
     pub(crate) fn is_full(&self) -> bool {
         self.index.len() >= self.limit
     }
@@ -118,8 +123,8 @@ impl DueIndex {
         self.rows_by_part[part_of(key)] > 0
     }
 
-    /// Whether one more row may be due for a user with this key. Each part may always have its share of the limit, so a cell that is down
-    /// takes no room from the others.
+    /// Whether another row may be added for a user with this key. Each part may always use its share of the limit, so
+    /// an unavailable cell cannot starve the others.
     pub(crate) fn has_room_for(&self, key: PlacementKey) -> bool {
         !self.is_full() || self.rows_by_part[part_of(key)] < self.limit / PARTS
     }

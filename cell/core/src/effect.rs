@@ -7,29 +7,32 @@ use cell_types::{DeviceId, KeyRange, Timestamp, Useq, UserKey};
 use crate::due::DueKey;
 use crate::stored::MailboxEntry;
 
-/// Something that happened, for the shell. Followers drop most of them.
+/// A result of `apply` that the server must act on. Followers drop most effects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     /// A user's mailbox has a new entry. In `useq` order per user.
     Appended { user: UserKey, useq: Useq, entry: Arc<MailboxEntry> },
-    /// Entries up to and including `floor` are gone.
+    /// Entries up to and including `floor` were trimmed.
     Trimmed { user: UserKey, floor: Useq },
-    /// A conversation's home was restored, and lost some of what this user was told: every device starts over.
+    /// A conversation's home was restored, and lost events that this user had received. Every device must
+    /// resynchronize.
     Rewound { user: UserKey },
-    /// The cell was founded, or its ranges, voters, registry or settings changed.
+    /// The cell was bootstrapped, or its ranges, voters, registry or settings changed.
     CellChanged,
-    /// A range came from another cell, where it got so many thousandths of a mailbox entry per second.
+    /// A range arrived from another cell. `load` is its load there, in thousandths of a mailbox entry per second.
     RangeCame { range: KeyRange, load: u64 },
     /// The signing keys changed.
     KeyringChanged,
-    /// Another cell has something to take ([`crate::State::due`]), or a big group's members are to be told of it ([`DueKey::group`]).
+    /// The backlog has a delivery for another cell ([`crate::State::pending_delivery`]), or a head broadcast of a large
+    /// group ([`BacklogKey::group`]).
     Due(DueKey),
-    /// What could not be told to a user by push is to be tried again.
+    /// A user's abandoned push notifications are to be retried.
     PushDue { user: UserKey },
-    /// Sessions of this user (of one device, if it is named) that were opened with a token from before then are to end.
+    /// The user's sessions with a token from before this time must be closed. If a device is named, only its sessions
+    /// are affected.
     Revoked { user: UserKey, device: Option<DeviceId>, before: Timestamp },
-    /// Others may see now, or may not any more, when this user is online ([`crate::State::shows_presence`]).
+    /// The set of users who may see this user's presence has changed ([`crate::State::shows_presence`]).
     AudienceChanged { user: UserKey },
-    /// All sessions of this user are to end.
+    /// All sessions of this user must be closed.
     Banned { user: UserKey },
 }

@@ -1,4 +1,4 @@
-//! Users and conversations with bodies that end by themselves, by the time of the next end: an index of the rows that say so.
+//! An index of the users and conversations that have expiring bodies, ordered by their next expiry time.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +10,14 @@ use crate::store::disk::Disk;
 use crate::store::key::take;
 use crate::store::{Entity, Index, IndexKey};
 
-/// Some hundred bytes for each user and conversation.
+/// Takes a few hundred bytes for each user and conversation.
 #[derive(Debug)]
 pub(crate) struct EndIndex {
     by_time: Index<NextEnd>,
     next_of: BTreeMap<Entity, Timestamp>,
 }
 
-/// The next body of an entity ends then.
+/// The time at which an entity's next body expires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct NextEnd(Timestamp, Entity);
 
@@ -46,7 +46,7 @@ impl EndIndex {
         Ok(Self { by_time, next_of })
     }
 
-    /// Notes when the next body of an entity ends; `None`: none does.
+    /// Sets an entity's next expiry time. `None` means that no body expires.
     pub(crate) fn set(&mut self, entity: Entity, next: Option<Timestamp>) {
         let before = match next {
             Some(next) => self.next_of.insert(entity, next),
@@ -63,7 +63,7 @@ impl EndIndex {
         }
     }
 
-    /// When the next body of an entity ends, as it was after the last entry.
+    /// An entity's next expiry time, as of the end of the last log entry.
     pub(crate) fn get(&self, entity: Entity) -> Option<Timestamp> {
         self.next_of.get(&entity).copied()
     }
@@ -73,7 +73,7 @@ impl EndIndex {
         self.by_time.iter().map(|NextEnd(at, entity)| (*at, *entity))
     }
 
-    /// What a checkpoint has to write: keys of the cell's own rows, and whether they are there.
+    /// The changes that a checkpoint must write: keys in the cell's own table, and whether each exists.
     pub(crate) fn freeze(&mut self) -> impl Iterator<Item = (Vec<u8>, bool)> + use<> {
         self.by_time.freeze()
     }

@@ -14,7 +14,7 @@ use crate::tables::Tables;
 /// No partition or stall that a session survives lasts this long. At the model size, a cell then keeps about 150,000 fences.
 pub const FENCE_LIFETIME: Duration = Duration::from_hours(48);
 
-/// The user's tokens from before this time write nothing here.
+/// Writes with the user's tokens from before this time are refused in this cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Fence(pub(crate) UserKey, pub(crate) Timestamp);
 

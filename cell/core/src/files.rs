@@ -1,10 +1,12 @@
-//! The life of an attachment: reserved, uploaded, attached, discarded, forgotten.
+//! The lifecycle of an attachment: reserved, uploaded, attached, discarded, forgotten.
 //!
-//! Whether a file exists is never stored. [`Tables::file_exists`] derives it from the file's message, or from its age while it is
-//! unattached, and every read asks it. A file is therefore gone at the same instant as its message, whatever removed that.
+//! Whether a file exists is never stored. Every read calls [`Tables::file_exists`], which derives it from the file's
+//! message, or from its age while it is unattached. A file therefore disappears at the same instant as its message,
+//! whatever removed that.
 //!
-//! [`Tables::review_files`] turns the files of one holder that are gone into [`Discarded`] rows. Whatever removes bodies calls it for
-//! their block. The leader deletes the bytes of discarded files from the store, and only then removes those rows.
+//! [`Tables::review_files`] turns a holder's files that no longer exist into [`Discarded`] rows. All code that removes
+//! bodies calls it for their block. The leader deletes the bytes of discarded files from the store, and only then
+//! removes those rows.
 
 use std::sync::Arc;
 

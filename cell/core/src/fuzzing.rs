@@ -31,7 +31,7 @@ pub fn row(input: &[u8]) {
     }
 }
 
-/// What was read is written in a form that reads the same.
+/// Checks that a decoded row survives a round trip.
 fn reread<R: Row + PartialEq>(bytes: &[u8]) {
     let mut bytes = bytes.to_vec();
     codec::append_checksum(b"key", &mut bytes);

@@ -1,12 +1,13 @@
-//! Which messages of a conversation somebody does not want to see.
+//! The set of messages that a user has hidden in a conversation.
 
 use cell_types::Cseq;
 use serde::{Deserialize, Serialize};
 
-/// Runs of neighbours that one set may have: its row is written again with each change, and has some 12 KB then.
+/// The limit of runs of consecutive messages in one set. The row is rewritten with each change, and has about 12 KB at
+/// the limit.
 const RUNS_MAX: usize = 2_000;
 
-/// A set that only grows, as long as its messages are there. Neighbours take no more room than one.
+/// A run-length encoded set of message numbers. It only grows while its messages are retained.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HiddenMessages {
     /// First and last of each run, ascending, with a gap before the next. The exception is a run that starts at 0, which is
@@ -14,7 +15,7 @@ pub struct HiddenMessages {
     runs: Vec<(Cseq, Cseq)>,
 }
 
-/// Some thousand messages are hidden already, none beside another.
+/// The set has reached its limit of runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Full;
 
@@ -46,7 +47,7 @@ impl HiddenMessages {
         self.runs.insert(0, (Cseq::ZERO, upto));
     }
 
-    /// About how many bytes it takes.
+    /// Its approximate size in bytes.
     pub(crate) fn weight(&self) -> usize {
         6 * self.runs.len()
     }
@@ -84,7 +85,8 @@ impl HiddenMessages {
         self.runs.iter().copied()
     }
 
-    /// Those after the cleared prefix that `known` does not have, ascending. Passes over whole runs: one may have many thousands.
+    /// The messages after the cleared prefix that `known` lacks, ascending. It skips whole runs, which may have
+    /// thousands of messages.
     pub(crate) fn beyond<'a>(&'a self, known: &'a Self) -> impl Iterator<Item = Cseq> + 'a {
         self.runs.iter().filter(|(first, _)| *first > Cseq::ZERO).flat_map(move |(first, last)| {
             let mut next = *first;
@@ -99,7 +101,7 @@ impl HiddenMessages {
         })
     }
 
-    /// Takes over what `newer` says of the messages up to this one.
+    /// Replaces the part of the set up to `last` with that of `newer`.
     pub(crate) fn follow(&mut self, newer: &Self, last: Cseq) {
         let mut runs = std::mem::take(&mut self.runs);
         self.runs.clone_from(&newer.runs);
@@ -116,12 +118,12 @@ impl HiddenMessages {
         self.runs.append(&mut runs);
     }
 
-    /// Forgets the runs that end with this message or before it.
+    /// Removes the runs that end at or before `last`.
     pub(crate) fn forget_upto(&mut self, last: Cseq) {
         self.runs.retain(|run| run.1 > last);
     }
 
-    /// Forgets those after a message.
+    /// Removes the messages after `last`.
     pub(crate) fn truncate(&mut self, last: Cseq) {
         self.runs.retain_mut(|run| {
             run.1 = run.1.min(last);

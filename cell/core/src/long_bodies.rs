@@ -1,6 +1,8 @@
-//! Long bodies lie apart from their mailbox blocks, which stay small: most who read or change a block need none of them (ADR 0036).
+//! Long bodies are stored outside their mailbox blocks. The blocks stay small, and most reads and changes of a block
+//! need no long body (ADR 0036).
 //!
-//! In the block such a body is empty, which no JSON is. Its row is there exactly as long as that is so.
+//! In the block, such a body is empty, which no JSON text is. Its own row exists exactly as long as that placeholder
+//! does.
 
 use std::sync::Arc;
 
@@ -12,11 +14,11 @@ use crate::row::{LongBody, LongBodyKey, MailboxBlock, MailboxBlockKey};
 use crate::stored::{Amendment, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 
-/// Bytes of a body in a block, which has 32 KiB of them at most. In tests many are long, and many not.
+/// The longest inline body, so a block has at most 32 KiB of bodies. The test value makes both cases common.
 const INLINE_LEN_MAX: usize = if cfg!(test) { 6 } else { 2 << 10 };
 
 impl Tables {
-    /// What the block gets of a new entry.
+    /// Moves a new entry's long body to its own row. Returns the entry for the block.
     pub(crate) fn set_apart(&mut self, user: UserKey, useq: Useq, entry: &Arc<MailboxEntry>) -> Arc<MailboxEntry> {
         let mut entry = Arc::clone(entry);
         if let Some(body) = take_long(&mut entry) {
@@ -25,7 +27,7 @@ impl Tables {
         entry
     }
 
-    /// An entry of a block, with its body.
+    /// Returns a block's entry with its long body loaded.
     pub(crate) fn whole(
         &self,
         user: UserKey,
@@ -40,7 +42,8 @@ impl Tables {
         Ok(entry)
     }
 
-    /// The one way to change entries that are there: bodies may go, or be replaced. `None` if there is no such block.
+    /// The only way to change existing entries, which keeps the rows of long bodies consistent. `None` if there is no
+    /// such block.
     pub(crate) fn change_mailbox<T>(
         &mut self,
         at: MailboxBlockKey,
@@ -61,8 +64,8 @@ impl Tables {
         Ok(Some(result))
     }
 
-    /// Removes a user's blocks from the first one on, but not `end`, with their bodies. Before each block `goes_on` is told the
-    /// bytes of those of the one before. Returns the first one that is left.
+    /// Removes a user's blocks in `first..end` with their long bodies. Before each block, calls `proceed` with the
+    /// bytes of the previous block's long bodies. Returns the first remaining block.
     pub(crate) fn remove_mailbox_blocks(
         &mut self,
         user: UserKey,
@@ -74,7 +77,7 @@ impl Tables {
         }
         let key = |block| LongBodyKey { user, useq: MailboxBlockKey { user, block }.first() };
         let (mut upto, mut keys, mut bytes) = (first, Vec::new(), 0);
-        // Blocks are not read for that: most have no such body.
+        // The blocks are not read, because most have no long body.
         let mut bodies = self.long_bodies.range(key(first), key(end))?.peekable();
         while upto < end && goes_on(std::mem::take(&mut bytes)) {
             upto += 1;
@@ -101,7 +104,7 @@ fn take_long(entry: &mut Arc<MailboxEntry>) -> Option<LongBody> {
     replace_body(entry, Body::from_checked(Bytes::new())).map(LongBody)
 }
 
-/// Of an entry that has one.
+/// Replaces an entry's body, and returns the old one. The entry must have a body.
 fn replace_body(entry: &mut Arc<MailboxEntry>, new: Body) -> Option<Body> {
     match &mut Arc::make_mut(entry).kind {
         MailboxKind::Message { message, .. } => message.body.replace(new),
@@ -119,7 +122,7 @@ mod tests {
     use crate::store::{Entity, Row, RowKey};
     use crate::tests::test_cell::*;
 
-    /// The numbers of bob's entries whose bodies have a row.
+    /// The numbers of Bob's entries whose bodies have their own row.
     fn apart(cell: &TestCell) -> Vec<u64> {
         let (first, last) = LongBodyKey::bounds(Entity::user(user("bob").key())).unwrap();
         cell.state.tables.long_bodies.range(first, last).unwrap().map(|row| row.unwrap().0.useq.get()).collect()

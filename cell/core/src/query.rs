@@ -1,6 +1,6 @@
-//! Reads of the applied state: deterministic, and bounded by count and bytes. One file per question.
+//! Reads of the applied state: deterministic, and bounded by count and bytes. Each query has its own file.
 //!
-//! The outer `Result` says that this replica is broken, the inner one that the asker is refused.
+//! An error in the outer `Result` means that this replica is broken. One in the inner `Result` rejects the request.
 
 mod account;
 mod backend;
@@ -39,13 +39,13 @@ pub use search::Searched;
 pub use subscriptions::{BatchLimits, EventRun, NumberedEvent, PENDING_PAGE_LEN, PendingPage};
 pub use tokens::Admission;
 
-/// What surrounds a body in a frame: names of fields, ids, numbers.
+/// The bytes around a body in a frame: field names, IDs and numbers.
 const MESSAGE_OVERHEAD: usize = 256;
 
-/// Read from disk for one parcel or page, or under one lock: a few milliseconds.
+/// The limit of bytes read from disk for one delivery record or page, or under one lock: a few milliseconds.
 const DECODED_BYTES_MAX: usize = 4 << 20;
 
-/// Bytes of a message in a frame, rather too many than too few (a quote in a user id or a reaction is escaped).
+/// An upper estimate of a message's bytes in a frame. It allows for escaped quotes in user IDs and reactions.
 fn frame_bytes(message: &Message) -> usize {
     let body = message.body.as_ref().map_or(0, |body| body.as_bytes().len());
     let reaction = |(user, reaction): &(UserId, Reaction)| 2 * (user.as_str().len() + reaction.as_str().len()) + 8;

@@ -1,4 +1,4 @@
-//! What a log entry says: a batch of commands under one stamp of the leader's clock.
+//! The payload of a log entry: a batch of commands with one timestamp from the leader's clock.
 
 mod account;
 mod amend;
@@ -86,34 +86,38 @@ impl Batch {
 }
 
 impl Command {
-    /// Empty, and nearly always large enough for their bytes. Those are a little more than their [`Self::weight`], and a buffer that grows
-    /// at its end is copied whole.
+    /// Returns an empty buffer that is nearly always large enough for the encoded commands. They take a little more
+    /// than their [`Self::weight`], and growing a buffer would copy all of it.
     pub fn buffer_for(commands: &[Self]) -> Vec<u8> {
         let weight: u64 = commands.iter().map(Self::weight).sum();
         Vec::with_capacity(64 + (weight + weight / 2) as usize)
     }
 
-    /// It changes many rows of a range or of a large group's members, which takes longer than a crowd's messages.
+    /// Whether the command changes many rows of a range or of a large group's members, which takes longer than a batch
+    /// of messages.
     pub fn is_bulk(&self) -> bool {
         matches!(self, Self::StageRows(_) | Self::ForgetRows(_) | Self::TellHead(_))
     }
 
-    /// The users of a range are not served until it is applied, or the later it is, the longer they will not be.
+    /// Whether delaying the command prolongs the time during which a range is not served.
     pub fn is_urgent(&self) -> bool {
         matches!(self, Self::StageRows(_) | Self::FreezeRange(_) | Self::InstallRange(_))
     }
 
-    /// It need not wait for the interval between entries: it follows the entry of a send at once, and fills an entry by itself.
+    /// Whether the command bypasses the interval between log entries. It directly follows the entry of a send, and
+    /// fills an entry by itself.
     pub fn skips_pacing(&self) -> bool {
         matches!(self, Self::TellHead(_))
     }
 
-    /// It carries what was acknowledged already between cells. Whichever commands it overtakes, at worst something is brought again.
+    /// Whether the command carries already acknowledged events between cells. It may overtake other commands, which at
+    /// worst causes a redelivery.
     pub fn is_delivery(&self) -> bool {
         matches!(self, Self::TakeParcels(_) | Self::SettleParcels(_))
     }
 
-    /// A step of a move that has begun, down to removing what is left. These rely on their order among themselves, and on no other.
+    /// Whether the command is a step of a started move, including its cleanup. These steps depend only on their order
+    /// among themselves.
     pub fn is_step_of_move(&self) -> bool {
         matches!(
             self,
@@ -134,7 +138,7 @@ pub(crate) fn content_len(content: &MailboxKind) -> usize {
     128 + content.body_len().or_else(|| Some(content.notice()?.text_len())).unwrap_or_else(|| content.data_len())
 }
 
-/// What a cell can be asked to change, one file each under `command/`. Variants are only appended.
+/// A change to a cell's state. Each has its own file under `command/`. Variants are only appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     Found(Found),
@@ -162,7 +166,7 @@ pub enum Command {
     StageRows(StageRows),
     InstallRange(InstallRange),
     RefuseRange(RefuseRange),
-    /// The cell ends for ever. Refused unless it owns, sends, receives and still removes nothing.
+    /// Permanently decommissions the cell. Refused while the cell owns, sends, receives or deletes a range.
     RetireCell,
     TakeParcels(TakeParcels),
     SettleParcels(SettleParcels),
@@ -181,7 +185,7 @@ pub enum Command {
     ForgetConversation(ForgetConversation),
     EraseUser(EraseUser),
     SetTimer(SetTimer),
-    /// Takes out bodies that have ended by themselves, as many as one entry may.
+    /// Removes expired bodies, up to the limit of one log entry.
     RemoveEnded,
     ShowPresence(ShowPresence),
     Pin(Pin),
@@ -196,9 +200,9 @@ pub enum Command {
     LimitBacklog(NonZeroU32),
     /// A planner's step of the restore of this era.
     Restore(Era, RestoreStep),
-    /// The leader's: continues the resync or the sweep of this era by some hundred users or conversations.
+    /// Proposed by the leader: continues the resync or the sweep of this era by a few hundred users or conversations.
     WalkRestored(Era),
-    /// The leader's: the other cells have taken what the resync of this era sent.
+    /// Proposed by the leader: the other cells have acknowledged everything that the resync of this era sent.
     EndResync(Era),
     Import(Import),
     Subscription(SubscriptionCommand),
@@ -210,21 +214,21 @@ pub enum Command {
     Erasure(Box<ErasureCommand>),
 }
 
-/// The first command of a cell: who it is and what it owns. Applied once; repeated, it changes nothing.
+/// Bootstraps a cell with its identity and ranges. It is the cell's first command, and a repeat changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Found {
     pub cluster: ClusterId,
     pub cell: CellName,
     pub incarnation: Incarnation,
-    /// The first cell owns everything at epoch 1; every later one is born empty.
+    /// The first cell owns all keys at epoch 1. Every later cell starts empty.
     pub ranges: Vec<(KeyRange, Epoch)>,
-    /// The founders: their slots, volumes and node ids.
+    /// The slot, volume and node ID of each initial member.
     pub founders: Vec<(ReplicaName, VolumeId, NodeId)>,
-    /// How many voters the cell is to have: 1, 3 or 5.
+    /// The desired number of voters: 1, 3 or 5.
     pub voters: u32,
 }
 
-/// Where a message goes; both ways of naming one conversation are one.
+/// The destination of a message. Both ways of addressing a direct conversation are equivalent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Recipient {
     User(UserId),
@@ -241,20 +245,20 @@ impl Recipient {
     }
 }
 
-/// A message to be stored, numbered and delivered. Led by the conversation's home.
+/// Stores, numbers and delivers a message. Runs at the conversation's home.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SendMessage {
     pub sender: UserId,
     pub to: Recipient,
     pub mid: MessageId,
     pub body: Body,
-    /// Applied only if this one of the sender's is already in the conversation.
+    /// The message is applied only if the sender's message with this ID is already in the conversation.
     pub after: Option<MessageId>,
     /// The message that this one answers.
     pub re: Option<Cseq>,
 }
 
-/// A member has read up to here: a monotonic maximum, clamped to the head. Led by the conversation's home.
+/// Raises a member's read watermark, clamped to the head. Runs at the conversation's home.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MarkRead {
     pub reader: UserId,
@@ -262,7 +266,7 @@ pub struct MarkRead {
     pub upto: Cseq,
 }
 
-/// What devices acked since the last flush. Led by the users' homes.
+/// The device acks since the last flush. Runs at the users' home.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledge {
     pub devices: Vec<DeviceAck>,
@@ -279,9 +283,9 @@ pub struct DeviceAck {
 /// Trims mailboxes, forgets devices and dedupe entries past their window, for the next entities in key order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sweep {
-    /// Where the last sweep ended ([`crate::reply::Reply::Swept`]); empty to begin anew.
+    /// The position at which the last sweep ended ([`crate::reply::Reply::Swept`]). Empty to start from the beginning.
     pub from: Vec<u8>,
-    /// Entities (users and conversations) to look at.
+    /// The number of entities (users and conversations) to visit.
     pub entities_max: u32,
 }
 
@@ -312,7 +316,7 @@ pub struct ReportBoot {
     pub boot: BootCount,
 }
 
-/// The node has left the membership for ever.
+/// Records that the node has permanently left the Raft membership.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetireNode {
     pub node: NodeId,

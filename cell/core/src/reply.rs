@@ -9,7 +9,7 @@ use crate::transfer::CopyProgress;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
     Done,
-    /// The message has this number; `again` when it had it before.
+    /// The message is stored with this number. `again` is set for a retry.
     Sent {
         conversation: ConversationId,
         cseq: Cseq,
@@ -19,15 +19,16 @@ pub enum Reply {
     Registered {
         node: NodeId,
     },
-    /// Acks are written. Of the devices at these places more was acked than one entry tells the senders: it is to be repeated.
+    /// The acks are stored. The devices at the indexes in `again` acked more than one log entry sends receipts for, so
+    /// their acks must be repeated.
     Acknowledged {
         again: Vec<usize>,
     },
-    /// Where the next sweep goes on; empty at the end of the key space.
+    /// The position at which the next sweep continues. Empty at the end of the key space.
     Swept {
         next: Vec<u8>,
     },
-    /// A group is there.
+    /// The conversation was created, or already existed.
     Made {
         conversation: ConversationId,
     },
@@ -35,55 +36,55 @@ pub enum Reply {
     Amended {
         revision: u32,
     },
-    /// A move has begun, or had.
+    /// The move has started, or was already in progress.
     Moving {
         attempt: Attempt,
     },
-    /// How far the copy of a range is, at its target.
+    /// The progress of a range's copy at its target.
     Copied(CopyProgress),
     /// The target owns the range.
     Installed,
-    /// The target never will, by this attempt.
+    /// The target will never own the range through this attempt.
     Refused,
-    /// One for each parcel, in order.
+    /// One acknowledgement for each delivery record, in order.
     Taken(Vec<Receipt>),
     /// Tokens that were issued before this are refused.
     Revoked {
         before: Timestamp,
     },
-    /// Part of what a user said in a conversation is gone, or all of it.
+    /// Some or all of a user's data was erased from a conversation.
     Erased(Erased),
-    /// A part is done: it is to be repeated.
+    /// A part of the work is done, and the command must be repeated.
     GoesOn,
-    /// These users block the one who was asked about.
+    /// These users block the user in the request.
     Blockers(Vec<UserId>),
     Import(ImportOutcome),
-    /// The file is reserved; `again` when it was before.
+    /// The file is reserved. `again` is set for a retry.
     Reserved {
         again: bool,
     },
     Rejected(Rejection),
 }
 
-/// What was taken out of a conversation.
+/// The result of one batch of a conversation's erasure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Erased {
     /// The next part begins after this message. `None`: nothing is left.
     pub next: Option<Cseq>,
     pub messages: u32,
     pub reactions: u32,
-    /// Once nothing is left.
+    /// Set once nothing is left.
     pub upto: ErasedUpto,
 }
 
-/// Why a command changed nothing. Every replica reaches it alike.
+/// Why a command changed nothing. Every replica reaches the same rejection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Rejection {
     #[error("the cell is not bootstrapped yet")]
     NotFounded,
     #[error("this cell does not own that key")]
     NotOwner,
-    /// Also: the asker is not a member.
+    /// Also returned if the requester is not a member.
     #[error("no such conversation")]
     NoSuchConversation,
     #[error("no such message")]
@@ -149,7 +150,7 @@ pub enum Rejection {
     /// The leader's verdict in a moderated command refused it.
     #[error("the application refused this command")]
     Vetoed,
-    /// Also: the user may not see it, or cannot attach it.
+    /// Also returned if the user may not see the file, or cannot attach it.
     #[error(
         "no such file; to attach a file, its sender must have uploaded it to this conversation and not attached it yet"
     )]

@@ -18,7 +18,7 @@ use crate::stored::{Identity, OwnedRange, Registered};
 use crate::tables::Tables;
 use crate::{DueKey, Error, State};
 
-/// Removals of some thousand rows each between two checkpoints.
+/// Removal batches, of a few thousand rows each, between two checkpoints.
 const REMOVALS_AT_ONCE: usize = 100;
 
 /// The newest restore that a cell has taken part in. Part of the storage format.
@@ -34,7 +34,7 @@ pub(crate) struct Restore {
     pub(crate) eras: Vec<(KeyRange, Era)>,
     /// The last entity of the walk; empty at its start.
     pub(crate) after: Vec<u8>,
-    /// Of this and all earlier restores: the era below which each cell's incarnations are refused.
+    /// For each cell of this and all earlier restores, the era below which its incarnations are refused.
     pub(crate) fences: BTreeMap<CellName, Era>,
 }
 
@@ -45,14 +45,14 @@ impl Restore {
         Self { era, cells, stage, since: era, eras: Vec::new(), after: Vec::new(), fences }
     }
 
-    /// Of any key in the cluster.
+    /// The era of any key in the cluster.
     pub(crate) fn era_of(&self, key: cell_types::PlacementKey) -> Era {
         let after = self.eras.partition_point(|(range, _)| range.start() <= key);
         self.eras[..after].last().filter(|(range, _)| range.contains(key)).map_or(Era::ZERO, |(_, era)| *era)
     }
 }
 
-/// How a loaded state becomes its cell.
+/// The parameters that turn a loaded state into a cell.
 #[derive(Debug, Clone)]
 pub struct NewEra<'a> {
     /// Its incarnation is the era.
@@ -60,7 +60,7 @@ pub struct NewEra<'a> {
     /// The only member of the cell at first.
     pub replica: ReplicaName,
     pub volume: VolumeId,
-    /// The cell owns exactly these. Whatever the state has no whole copy of begins empty.
+    /// The cell owns exactly these ranges. A part of which the state has no complete copy starts empty.
     pub ranges: &'a [KeyRange],
 }
 
@@ -69,13 +69,13 @@ pub struct NewEra<'a> {
 pub struct BacklogMark(DueKey, Eseq);
 
 impl State {
-    /// Makes this state, which may be empty, what its cell continues from, and returns the node ID of its only member. The cell
-    /// serves nobody before [`cell_types::restore::RestoreStep::Enter`].
+    /// Prepares this state, which may be empty, for its cell to continue from. Returns the node ID of the only member.
+    /// The cell serves no key before [`cell_types::restore::RestoreStep::Enter`].
     ///
     /// Everything but the position in the log is durable when it returns. It may be interrupted and repeated. Blocks.
     ///
     /// # Errors
-    /// When the state file fails. What it holds then is unknown: the process must exit.
+    /// Fails if the state file fails. Its contents are then unknown, and the process must exit.
     pub fn begin_era(&mut self, new: &NewEra<'_>) -> Result<NodeId, Error> {
         let (era, tables) = (Era::of_incarnation(new.identity.incarnation), &mut self.tables);
         tables.cell.identity = Some(new.identity.clone());
@@ -110,10 +110,10 @@ impl State {
         Ok(())
     }
 
-    /// Makes everything that was applied durable; blocks.
+    /// Makes everything that was applied durable. Blocks.
     ///
     /// # Errors
-    /// When the state file fails. What it holds then is unknown: the process must end.
+    /// Fails if the state file fails. Its contents are then unknown, and the process must exit.
     pub fn write_checkpoint(&mut self) -> Result<(), Error> {
         if let Some(checkpoint) = self.begin_checkpoint() {
             self.end_checkpoint(checkpoint.write()?);
@@ -139,7 +139,7 @@ impl State {
         self.tables.cell.restore.as_ref().map(|restore| (restore.era, restore.stage))
     }
 
-    /// Every range of which the state has a whole copy, served or not.
+    /// Every range of which the state has a complete copy, served or not.
     pub fn copies(&self) -> Vec<OwnedRange> {
         self.ranges().iter().chain(&self.transfers().kept).copied().collect()
     }
@@ -156,8 +156,8 @@ impl State {
         Ok(BacklogMark(key, newest))
     }
 
-    /// Whether everything that was due at the mark has been taken, or is not this cell's to deliver. Delivered marks do not count:
-    /// one for a lost conversation is never taken, and only the sweep removes it.
+    /// Whether everything that was pending at the mark is acknowledged, or is not this cell's to deliver. Delivery
+    /// receipts are ignored, because one for a lost conversation is never accepted, and only the sweep removes it.
     pub fn is_delivered(&self, BacklogMark(key, newest): &BacklogMark) -> Result<bool, Error> {
         let is_irrelevant = key.group().is_some() || DeliveredMarkKey::from_bytes(&key.0).is_some();
         if is_irrelevant || !self.tables.due.rows().has(key) || !self.tables.owns_due(key) {
@@ -167,13 +167,13 @@ impl State {
         Ok(outbox.is_some_and(|outbox| outbox.taken >= *newest))
     }
 
-    /// Removes the rows of copies that are not whole: they do not fit each other.
+    /// Removes the rows of incomplete copies, which are inconsistent.
     fn clear(&mut self, range: KeyRange) -> Result<(), Error> {
         let overlaps =
             |state: &Self| state.transfers().leftovers.iter().find(|left| left.range.overlaps(range)).cloned();
         for removals in 1.. {
             let Some(left) = overlaps(self) else { break };
-            // No client is connected yet, and no entry ends here.
+            // No client is connected yet, and this is not part of a log entry.
             let effects = &mut Vec::new();
             forget_rows(
                 &mut self.tables,
@@ -203,7 +203,7 @@ impl State {
     }
 }
 
-/// Stops owning a range, and keeps it as a whole copy.
+/// Stops owning a range, and keeps it as a complete copy.
 pub(crate) fn set_aside(tables: &mut Tables, (range, epoch): OwnedRange) {
     if let Some(attempt) = tables.transfers.outgoing.iter().find(|of| of.range == range).map(|of| of.attempt) {
         end_move(tables, attempt);
@@ -212,7 +212,7 @@ pub(crate) fn set_aside(tables: &mut Tables, (range, epoch): OwnedRange) {
     tables.transfers.keep(range, epoch);
 }
 
-/// Owns the parts of a range of which there are whole copies, at this epoch. Returns the other parts.
+/// Takes ownership, at this epoch, of the parts of a range that have complete copies. Returns the other parts.
 pub(crate) fn adopt(tables: &mut Tables, range: KeyRange, epoch: Epoch) -> Vec<KeyRange> {
     let mut missing = vec![range];
     for part in tables.transfers.take_kept(range) {

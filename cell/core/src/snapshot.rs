@@ -1,4 +1,4 @@
-//! A durable checkpoint as a stream of rows, for a replica that starts anew or was too far behind.
+//! A durable checkpoint as a stream of rows, for a replica that is new or too far behind.
 
 mod chunk;
 mod reader;

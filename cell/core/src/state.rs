@@ -42,7 +42,7 @@ pub enum Error {
     NewerLevel { level: Level, supported: Level },
     #[error("this replica diverged: its digest after entry {index} is {own:016x}, the cell's is {cells:016x}")]
     Diverged { index: u64, own: u64, cells: u64 },
-    /// Its checksum is right, so it is not damage.
+    /// The checksum is correct, so the data is not corrupt.
     #[error("found {0} that this binary cannot read: run the newer version")]
     Unknown(String),
     #[error("entry {got} was applied after entry {last}")]
@@ -71,9 +71,9 @@ pub struct State {
 }
 
 impl State {
-    /// Opens the state file as the last durable checkpoint left it; an empty database makes an unfounded cell.
+    /// Opens the state file at its last durable checkpoint. An empty database yields a cell that is not bootstrapped.
     ///
-    /// The cache of the database is whatever its opener set. A file of a newer format is refused.
+    /// The database keeps the cache size that its opener set. A file of a newer format is refused.
     pub fn open(database: redb::Database) -> Result<Self, Error> {
         Self::over(Disk::open(database)?)
     }
@@ -141,13 +141,14 @@ impl State {
         (self.durable.applied, self.durable.membership.clone())
     }
 
-    /// (commands, approximate bytes) applied since the last checkpoint began. One that fills many mailboxes, or removes many rows, counts as many.
+    /// The commands and approximate bytes applied since the last checkpoint began. A command that fills many mailboxes,
+    /// or removes many rows, counts as many.
     pub fn since_checkpoint(&self) -> (u64, u64) {
         self.changed
     }
 
-    /// About the bytes of memory in the rows that have changed since the last checkpoint began, without what those commands brought.
-    /// Differs between replicas.
+    /// The approximate memory of the rows that have changed since the last checkpoint began, without the commands' own
+    /// bytes. Differs between replicas.
     pub fn memory_changed(&self) -> u64 {
         work::memory(&self.tables)
     }
@@ -202,7 +203,7 @@ impl State {
         SnapshotReader::new(Arc::clone(self.tables.disk()), &self.durable)
     }
 
-    /// Who the cell is; none until it is founded.
+    /// The cell's identity. `None` until it is bootstrapped.
     pub fn identity(&self) -> Option<&Identity> {
         self.tables.cell.identity.as_ref()
     }
@@ -243,7 +244,7 @@ impl State {
         self.tables.owns(key)
     }
 
-    /// Ranges on their way out of the cell and into it.
+    /// The moves out of and into the cell.
     pub fn transfers(&self) -> &Transfers {
         &self.tables.transfers
     }
@@ -253,13 +254,15 @@ impl State {
         RangeReader::new(Arc::clone(self.tables.disk()), self.durable.applied)
     }
 
-    /// Keys of the rows that may have changed after an entry in a range that leaves. `None`: that is not known (any more), and
-    /// the copy has to begin anew. Takes as long as rows have changed since the last [`crate::record::NoteCopied`].
+    /// The keys of the rows in an outgoing range that may have changed after an entry. `None` if that is unknown, in
+    /// which case the copy must restart. The cost is proportional to the rows changed since the last
+    /// [`crate::record::NoteCopied`].
     pub fn changed_rows(&self, attempt: Attempt, after: u64) -> Option<ChangedRows> {
         self.tables.changes.iter().find(|changes| changes.attempt == attempt)?.after(after)
     }
 
-    /// Whether more rows have changed during this move than are followed. A restart, too, can leave [`Self::changed_rows`] without answer.
+    /// Whether more rows have changed during this move than can be tracked. [`Self::changed_rows`] can also return
+    /// `None` after a restart.
     pub fn changes_overflowed(&self, attempt: Attempt) -> bool {
         self.tables.changes.iter().any(|changes| changes.attempt == attempt && changes.has_overflowed)
     }
@@ -269,7 +272,7 @@ impl State {
         self.tables.rows_forgotten
     }
 
-    /// Rows as they are now; `None` as soon as their keys and values have more bytes than that.
+    /// The current values of these rows. `None` as soon as their keys and values exceed `bytes_max`.
     pub fn rows(&self, keys: impl Iterator<Item = Bytes>, bytes_max: usize) -> Result<Option<Vec<StagedRow>>, Error> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         for key in keys {
@@ -283,7 +286,7 @@ impl State {
         Ok(Some(rows))
     }
 
-    /// One of them.
+    /// The current value of one row.
     pub fn row(&self, key: Bytes) -> Result<StagedRow, Error> {
         let value = self.tables.row_bytes(&key)?;
         Ok((key, value.map(Bytes::from)))
@@ -313,12 +316,12 @@ impl State {
         self.tables.signing_keys()
     }
 
-    /// The largest stamp so far.
+    /// The largest timestamp of any log entry so far.
     pub fn log_time(&self) -> Timestamp {
         self.tables.position.log_time
     }
 
-    /// Of everything decided up to the last entry applied; what `CompareDigest` compares.
+    /// The digest of all outcomes up to the last applied entry, which `CompareDigest` compares.
     pub fn digest(&self) -> u64 {
         self.tables.position.digest
     }

@@ -34,7 +34,7 @@ pub(crate) struct Tables {
     /// The entry that is being applied.
     pub(crate) index: u64,
     pub(crate) due: DueIndex,
-    /// Users with a device that is told by push.
+    /// Users with a push registration.
     pub(crate) push_users: Index<PushKey>,
     /// Users whose erasure job is running.
     pub(crate) running_erasures: Index<ErasureKey>,
@@ -48,9 +48,9 @@ pub(crate) struct Tables {
     pub(crate) pending_index: PendingIndex,
     /// One for each move out of this cell.
     pub(crate) changes: Vec<Changes>,
-    /// Rows of ranges that went, removed since the state was opened.
+    /// The number of leftover rows that were removed since the state was opened.
     pub(crate) rows_forgotten: u64,
-    /// What commands decided that no reply and no effect shows; goes into the digest with each entry.
+    /// Outcomes that no reply or effect shows. They enter the digest with each log entry.
     pub(crate) decisions: Vec<u64>,
     pub(crate) users: Table<UserKey, User>,
     pub(crate) mailboxes: Table<MailboxBlockKey, MailboxBlock>,
@@ -90,8 +90,8 @@ pub(crate) struct Tables {
     disk: Arc<Disk>,
 }
 
-/// Does the same with every table, so that none is forgotten. Users and conversations come last: when everything of one is
-/// removed, their own row goes after all others.
+/// Runs the same code for every table, so that none is forgotten. Users and conversations come last, so that an
+/// entity's own row is removed after all its other rows.
 macro_rules! each_table {
     ($tables:expr, $table:ident => $do:expr) => {{
         let Tables {
@@ -221,12 +221,12 @@ impl Tables {
         self.cell.settings.level
     }
 
-    /// Whether this cell serves a key: it owns it, and does not hand it over at this moment.
+    /// Whether this cell serves a key: it owns the key, and the range is neither frozen nor closed by a restore.
     pub(crate) fn owns(&self, key: PlacementKey) -> bool {
         self.cell.owns(key) && !self.transfers.is_frozen(key) && !self.cell.is_closed(key)
     }
 
-    /// The same for the row of this name.
+    /// The same for the row with this backlog key.
     pub(crate) fn owns_due(&self, name: &DueKey) -> bool {
         name.placement().is_some_and(|key| self.owns(key))
     }
@@ -237,13 +237,13 @@ impl Tables {
         self.due.has_rows_near(member.placement) || self.outboxes.touched().next().is_some()
     }
 
-    /// Has every table note its changes while a range leaves; those that an index names always do.
+    /// Makes every table track its changes while a range is moving out. Indexed tables always do.
     pub(crate) fn follow_changes(&mut self) {
         let is_moving = !self.changes.is_empty();
         each_table!(&mut *self, table => table.follow(is_moving));
     }
 
-    /// After an entry: brings the indexes up to date, and notes what changed in ranges that leave.
+    /// Runs after each log entry. Updates the indexes, and records the changes in outgoing ranges.
     pub(crate) fn settle(&mut self, effects: &mut Vec<Effect>) -> Result<(), Error> {
         let (mut changes, index, mut indexed) = (std::mem::take(&mut self.changes), self.index, Vec::new());
         each_table!(&mut *self, table => for (key, touch) in table.take_touched() {
@@ -306,30 +306,31 @@ impl Tables {
         Ok(())
     }
 
-    /// See [`Table::take_carried`]; of blocks and groups. Not of conversations, which grow only by those who take part: every message changes
-    /// one, and some hundred busy large groups would have checkpoints follow each other without a pause.
+    /// See [`Table::take_carried`]. It covers blocks and groups, but not conversations, which grow only with their
+    /// participants. Every message changes one, so a few hundred busy large groups would cause back-to-back
+    /// checkpoints.
     pub(crate) fn take_carried(&mut self) -> u64 {
         self.messages.take_carried() + self.mailboxes.take_carried() + self.groups.take_carried()
     }
 
-    /// See [`Table::taken_up`]; of the same tables.
+    /// See [`Table::loaded_bytes`]. It covers the same tables.
     pub(crate) fn taken_up(&self) -> u64 {
         self.messages.taken_up() + self.mailboxes.taken_up() + self.groups.taken_up()
     }
 
-    /// A row as it is stored; `None` if there is none, as of a kind that only a newer program knows.
+    /// A row's stored bytes. `None` if there is no such row, or if only a newer program knows its kind.
     pub(crate) fn row_bytes(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         each_table!(self, table => if let Some(found) = table.bytes(key)? { return Ok(found) });
         Ok(None)
     }
 
-    /// Puts a row from another cell in its place, or takes it out. False: it is no row that this program knows.
+    /// Stores or deletes a row from another cell. Returns false if this program cannot read the row.
     pub(crate) fn put_bytes(&mut self, key: &[u8], value: Option<&[u8]>) -> bool {
         each_table!(&mut *self, table => if let Some(put) = table.put_bytes(key, value) { return put.is_ok() });
         false
     }
 
-    /// The next entity that has a row of any kind, or had one until lately: what was removed stays in memory, or on disk, until
+    /// The next entity that has, or recently had, a row of any kind. A removed row stays in memory or on disk until
     /// each replica's own next checkpoint.
     pub(crate) fn next_candidate(&self, last: Entity) -> Result<Option<Entity>, Error> {
         let mut next = self.disk.seek(last.end().as_slice())?.and_then(|key| Entity::of_key(&key));
@@ -344,7 +345,7 @@ impl Tables {
         Ok(is_done)
     }
 
-    /// `Err` in the inner result if no cell is here, or another one owns the key.
+    /// Rejects the request if the cell is not bootstrapped, or does not serve the key.
     pub(crate) fn check_owner(&self, key: PlacementKey) -> Result<(), Rejection> {
         if self.cell.identity.is_none() {
             Err(Rejection::NotFounded)
@@ -355,7 +356,7 @@ impl Tables {
         }
     }
 
-    /// The group that a conversation is; `None` for a direct one, for which no row is looked up.
+    /// The conversation's group row. `None`, without a lookup, for a direct conversation.
     pub(crate) fn group(&self, id: ConversationId) -> Result<Option<Arc<Group>>, Error> {
         match id.kind() {
             ConversationKind::Direct => Ok(None),
@@ -363,7 +364,7 @@ impl Tables {
         }
     }
 
-    /// The user's row, made if this is the first time that the user is named: every user exists.
+    /// The user's row, which is created on first use, because every user ID exists implicitly.
     pub(crate) fn user_mut(&mut self, key: UserKey, id: &UserId) -> Result<&mut User, Error> {
         self.users.get_mut_or(&key, || User::new(id.clone(), self.cell.first_ep(key.placement)))
     }
@@ -412,7 +413,7 @@ impl Tables {
     }
 }
 
-/// A row that another one says must be there.
+/// Unwraps a row whose existence another row implies.
 pub(crate) fn expect_row<T>(row: Option<T>, what: &'static str) -> Result<T, Error> {
     row.ok_or_else(|| Error::Corrupt(format!("a {what} row is missing")))
 }

@@ -1,4 +1,4 @@
-//! Ranges on their way out of this cell and into it, and what is left of those that went.
+//! The state of outgoing and incoming range moves, and the leftovers of finished ones.
 
 mod changes;
 mod digest;
@@ -18,47 +18,48 @@ pub use digest::{RangeDigest, RunningDigest};
 pub(crate) use patch::restore;
 pub use reader::{RangeReader, StagedRow, weigh};
 
-/// Moves out of a cell at one time, and into it: each holds rows and memory.
+/// The limit of concurrent moves in each direction. Each holds rows and memory.
 pub(crate) const TRANSFERS_MAX: usize = 8;
 
-/// A range that this cell hands over.
+/// A range that is moving out of this cell.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outgoing {
     pub attempt: Attempt,
     pub range: KeyRange,
-    /// At which this cell owns it.
+    /// The epoch at which this cell owns the range.
     pub epoch: Epoch,
     pub to: CellName,
-    /// Nobody is served until the move ends, in one way or the other.
+    /// The range is not served until the move completes or is aborted.
     pub is_frozen: bool,
 }
 
-/// A range that another cell is sending here: its rows lie in place, and nobody is served from them.
+/// A range that is moving into this cell. Its rows are stored in the ordinary tables, but are not served.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Incoming {
     pub source: CellName,
     pub attempt: Attempt,
     pub range: KeyRange,
-    /// At which the source owns it.
+    /// The epoch at which the source owns the range.
     pub epoch: Epoch,
-    /// Of the source's leader: what a deposed one sends is void. Of several leaders in one term only the last commits, and so copies.
+    /// The term of the source's leader, which fences deposed leaders. If a term has several leaders, only the last can
+    /// commit, and thus copy.
     pub term: u64,
     pub progress: CopyProgress,
-    /// Of the rows that are here.
+    /// The digest of the staged rows.
     pub digest: RangeDigest,
-    /// A row came that cannot be read: this attempt can only fail.
+    /// An unreadable row has arrived, so this attempt must fail.
     pub is_damaged: bool,
 }
 
-/// How far a copy has come. Its messages are numbered, and only the next one is taken.
+/// The progress of a copy. Its chunks are numbered, and only the next one is accepted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopyProgress {
     pub next: u64,
     /// Every row up to this key was copied once.
     pub after: Vec<u8>,
-    /// All of them were.
+    /// Whether the first pass has copied all rows.
     pub is_swept: bool,
-    /// Rows are here as they were at this entry of the source's log, or later.
+    /// The staged rows are at least as recent as this entry of the source's log.
     pub as_of: u64,
 }
 
@@ -68,28 +69,28 @@ pub struct Leftover {
     pub range: KeyRange,
     /// The epoch that this cell had, or would have had.
     pub epoch: Epoch,
-    /// Entities up to this one are gone.
+    /// Entities up to this one are removed.
     pub after: Vec<u8>,
 }
 
 impl Leftover {
-    /// A key that no row has, behind all whose user or conversation is removed; empty before the first.
+    /// A key that no row has, and that sorts after all rows of the removed entities. Empty before the first removal.
     pub fn removed_upto(&self) -> Vec<u8> {
         Entity::of_key(&self.after).map_or_else(Vec::new, |entity| entity.end().as_slice().to_vec())
     }
 }
 
-/// Replicated, and the cell's own: it never moves.
+/// The cell's moves. This row is replicated, and never moves itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transfers {
     pub outgoing: Vec<Outgoing>,
     pub incoming: Vec<Incoming>,
     pub leftovers: Vec<Leftover>,
-    /// Who got what by the moves that this cell had to do with, as claims: an offer with a lower epoch is void.
+    /// The outcomes of the moves that this cell took part in, as claims. An offer with a lower epoch is rejected.
     pub(crate) concluded: Vec<Claim>,
-    /// The cell has ended: it owns nothing, and takes nothing ever again.
+    /// The cell is decommissioned. It owns nothing, and never accepts a range again.
     pub is_retired: bool,
-    /// The leftovers that are still whole, from feature level 4 on. A restore can serve them again.
+    /// The leftovers that are still complete, from feature level 4 on. A restore can serve them again.
     #[serde(skip)]
     pub kept: Vec<(KeyRange, Epoch)>,
 }
@@ -98,13 +99,13 @@ postcard_row!(Transfers, "transfers", added: [kept in 2]);
 impl Transfers {
     pub(crate) const KEY: &'static [u8] = b"transfers";
 
-    /// Whether the key's range is being handed over.
+    /// Whether the key's range is frozen for a cutover.
     pub fn is_frozen(&self, key: PlacementKey) -> bool {
         self.outgoing.iter().any(|move_| move_.is_frozen && move_.range.contains(key))
             && !is_planted(Planted::WritesWhileFrozen)
     }
 
-    /// A move out of this cell that has to do with the range.
+    /// Whether an outgoing move overlaps the range.
     pub(crate) fn leaves(&self, range: KeyRange) -> bool {
         self.outgoing.iter().any(|move_| move_.range.overlaps(range))
     }
@@ -122,19 +123,19 @@ impl Transfers {
         self.incoming.iter().position(|move_| move_.source == *source && move_.attempt == attempt)
     }
 
-    /// Gives up what came of a range.
+    /// Abandons an incoming range, and turns its rows into a leftover.
     pub(crate) fn drop_incoming(&mut self, place: usize) {
         let Incoming { range, epoch, .. } = self.incoming.remove(place);
         self.leftovers.push(Leftover { range, epoch: epoch.next(), after: Vec::new() });
     }
 
-    /// Adds a leftover that is whole.
+    /// Adds a complete leftover.
     pub(crate) fn keep(&mut self, range: KeyRange, epoch: Epoch) {
         self.leftovers.push(Leftover { range, epoch, after: Vec::new() });
         self.kept.push((range, epoch));
     }
 
-    /// Cuts a range out of the leftovers that are whole. Returns the parts of it that they had.
+    /// Cuts a range out of the complete leftovers. Returns the parts of it that they covered.
     pub(crate) fn take_kept(&mut self, range: KeyRange) -> Vec<KeyRange> {
         let overlapping: Vec<_> = self.kept.extract_if(.., |(kept, _)| kept.overlaps(range)).collect();
         let mut parts = Vec::new();
@@ -146,18 +147,18 @@ impl Transfers {
         parts
     }
 
-    /// Who owns what by the moves that this cell had to do with: worth telling others.
+    /// The ownership claims from the moves that this cell took part in, for gossip to other cells.
     pub fn claims(&self) -> &[Claim] {
         &self.concluded
     }
 
-    /// Who owns a key as far as this cell's moves tell.
+    /// The owner of a key according to those claims.
     pub(crate) fn concluded(&self, key: PlacementKey) -> Option<(CellName, Epoch)> {
         let claim = self.known_claims().find(|claim| claim.range.contains(key))?;
         Some((claim.cell.clone(), claim.epoch))
     }
 
-    /// The highest epoch that these tell of anywhere in the range.
+    /// The highest epoch that those claims have anywhere in the range.
     pub(crate) fn highest_concluded(&self, range: KeyRange) -> Epoch {
         let known = self.known_claims().filter(|claim| claim.range.overlaps(range));
         known.map(|claim| claim.epoch).max().unwrap_or(Epoch::ZERO)

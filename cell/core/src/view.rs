@@ -18,28 +18,28 @@ pub struct ConversationSummary {
     pub read: Cseq,
     /// Messages after `read` that are neither deleted, expired nor hidden.
     pub unread: u64,
-    /// How far the other user of a direct conversation has read, and how far it was delivered to them.
+    /// The other user's read and delivery watermarks in a direct conversation.
     pub peer: Option<(Cseq, Cseq)>,
     pub own: OwnSettings,
-    /// What the member's own home holds, oldest first.
+    /// The newest messages that the member's home holds, oldest first.
     pub last: Vec<Message>,
-    /// How long its messages stay.
+    /// The time to live of its messages.
     pub ttl: Option<Ttl>,
     /// What the backend has attached to a group.
     pub data: Option<Body>,
 }
 
-/// What a member has set in a conversation for themselves alone.
+/// A member's own settings in a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct OwnSettings {
-    /// The other user of a direct conversation may not write.
+    /// Whether the member has blocked the other user of a direct conversation.
     pub blocked: bool,
-    /// Zero: not muted. It may be over.
+    /// Zero if the conversation is not muted. The time may be in the past.
     pub mute_until: Timestamp,
     pub archived: bool,
 }
 
-/// Whom a conversation is with.
+/// The other side of a conversation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum With {
     /// The other user, or oneself in a chat with oneself.
@@ -53,9 +53,9 @@ pub enum With {
 /// How a session of a device starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Opening {
-    /// The cursor is honoured: go on after it.
+    /// The cursor is valid, and the session continues after it.
     Resumed { ep: HistoryEpoch, head: Useq },
-    /// From a snapshot: go on after `at`.
+    /// The session starts from a snapshot, and continues after `at`.
     Fresh {
         ep: HistoryEpoch,
         head: Useq,
@@ -94,10 +94,10 @@ pub enum MailboxPage {
     Trimmed,
 }
 
-/// The ends of a mailbox, and how far its user's known devices have got.
+/// The bounds of a mailbox, and the positions of its user's known devices.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MailboxBounds {
-    /// Entries up to and including this one are gone.
+    /// Entries up to and including this one are trimmed.
     pub floor: Useq,
     pub head: Useq,
     /// What each device has acked.
@@ -122,7 +122,7 @@ pub struct History {
     pub more_before: bool,
     /// Newer ones than the last exist (for `Since`: more changes).
     pub more_after: bool,
-    /// For `Since`: the event number to go on from.
+    /// For `Since`: the event number from which to continue.
     pub eseq: Eseq,
 }
 
@@ -133,7 +133,8 @@ pub struct Stats {
     pub rows_changed: usize,
     /// Rows kept from before, as a cache.
     pub rows_clean: usize,
-    /// Bytes of the commands behind them, roughly: what these rows take is two to four times that. Less for groups, and while a range is removed.
+    /// The approximate bytes of the commands that changed them. The rows take two to four times as much, but less for
+    /// groups and while a range is being removed.
     pub bytes_changed: u64,
     pub bytes_clean: u64,
 }

@@ -1,10 +1,11 @@
-//! What a command leaves to the next checkpoint, and to a replay after a crash: that decides when a checkpoint is due.
+//! Estimates the work that a command leaves for the next checkpoint and for a replay after a crash. That decides when a
+//! checkpoint starts.
 
 use crate::record::{FileCommand, content_len};
 use crate::tables::Tables;
 use crate::{Command, Effect};
 
-/// Between the small rows of a user and the blocks of a conversation.
+/// The assumed size of a row: between a user's small rows and a conversation's blocks.
 const ROW_BYTES: u64 = 1 << 10;
 
 /// A direct message is written to its conversation and to two mailboxes, so three mailbox entries count as one command.
@@ -13,24 +14,25 @@ const ROW_BYTES: u64 = 1 << 10;
 /// 400 such messages per second left a killed replica with 19 s of log replay; counted by mailbox entries, 2 s.
 const COPIES: u64 = 3;
 
-/// A message among others of its length is the usual case. To count them made a cell a fifth slower with messages of 4,000 bytes.
+/// A message usually shares its block with others of its length. Counting those made a cell a fifth slower with
+/// messages of 4,000 bytes.
 const NEIGHBOURS: u64 = 15;
 
-/// Bytes of memory, as measured: of a small row that has changed, and besides of its name if it is for another cell.
+/// The measured memory of a small changed row, and the extra memory of its key if it is in the backlog.
 const ROW_MEMORY: u64 = 450;
 const DUE_MEMORY: u64 = 600;
 
-/// What a block of short messages takes of memory, against the length of its contents.
+/// The memory of a block of short messages, as a multiple of the length of its contents.
 const DECODED_MULTIPLE: u64 = 2;
 
-/// Rows that have changed since a checkpoint began, before a command of which only these tell how much it does. Else `None`: counting
-/// takes a look at every table.
+/// The number of changed rows before a command whose work is measured by the rows that it changes. `None` for other
+/// commands, because counting visits every table.
 pub(crate) fn rows_before(command: &Command, tables: &Tables) -> Option<usize> {
     matches!(command, Command::Sweep(_) | Command::WalkRestored(_)).then(|| tables.rows_in_memory().0)
 }
 
-/// (commands, bytes) of as many messages between two as make the same work. A short command may be much more than one of them: it
-/// removes rows, fills the mailboxes of a whole group, or changes a row whose other bytes are written again.
+/// The command's work, as the number and bytes of equivalent direct messages. A short command can count as many: it may
+/// remove rows, fill the mailboxes of a whole group, or cause a large row to be rewritten.
 pub(crate) fn of(command: &Command, effects: &[Effect], tables: &mut Tables, rows_before: Option<usize>) -> (u64, u64) {
     let carried = tables.take_carried();
     let rows = rows_before.map_or(0, |before| tables.rows_in_memory().0.saturating_sub(before));

@@ -9,7 +9,7 @@ use crate::stored::Profile;
 use crate::tables::expect_row;
 use crate::{Error, Rejection, State};
 
-/// Of a user's erasure job.
+/// The state of a user's erasure job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ErasureState {
     NotRequested,
@@ -39,7 +39,7 @@ impl State {
         })
     }
 
-    /// Nothing of the user from before this time may be stored.
+    /// No data of the user from before this time may be stored.
     pub fn erased_before(&self, user: &UserId) -> Result<Result<Timestamp, Rejection>, Error> {
         self.at_home(user, |key| {
             Ok(self.tables.erasures.get(&ErasureKey(key))?.map(|erasure| erasure.before).unwrap_or_default())

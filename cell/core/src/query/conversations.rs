@@ -1,4 +1,4 @@
-//! A user's conversations by activity, from the user's own rows: no other cell is asked.
+//! Lists a user's conversations by activity. It reads only the user's own rows, and involves no other cell.
 
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use crate::view::{ConversationPage, ConversationSummary, OwnSettings, With};
 use crate::{Error, Rejection, State};
 
 impl State {
-    /// Conversations whose newest message is before `after`, newest first, at most `limit`; `last` takes about so many
-    /// bytes at most.
+    /// At most `limit` conversations whose newest message is before `after`, newest first. Their `last` messages take
+    /// about `bytes_max` bytes at most.
     pub fn conversations(
         &self,
         user: &UserId,
@@ -33,7 +33,8 @@ impl State {
         }
     }
 
-    /// The same list without its contents. Each conversation comes with its place, which is the `after` of those behind it.
+    /// The same list without contents. Each conversation comes with its position, which is the `after` for the rest of
+    /// the list.
     pub fn conversation_ids(
         &self,
         user: &UserId,
@@ -48,7 +49,7 @@ impl State {
         rows.map(|row| row.map(|(key, id)| (key.newest(), *id))).collect::<Result<_, _>>().map(Ok)
     }
 
-    /// Whether a user wants no push for what is new in a conversation. Answered at the user's home.
+    /// Whether the user has muted push notifications for a conversation. Runs at the user's home.
     pub fn is_muted(&self, user: UserKey, conversation: ConversationId, at: Timestamp) -> Result<bool, Error> {
         let view = self.tables.personal_views.get(&PersonalViewKey { user, conversation })?;
         Ok(view.is_some_and(|view| view.mute_until > at))
@@ -85,7 +86,7 @@ impl State {
     }
 }
 
-/// The first and the last key of a user's list after a place.
+/// The first and the last key of a user's list after a position.
 fn listed_after(user: UserKey, after: Option<Useq>) -> (ActivityKey, ActivityKey) {
     let from = after.map_or(u64::MAX, |useq| useq.get().saturating_sub(1));
     (ActivityKey::new(user, Useq::new(from)), ActivityKey::new(user, Useq::ZERO))
@@ -123,18 +124,19 @@ impl Recents<'_> {
             Some(group) => With::Group { name: group.name.clone(), members: group.members },
             None => With::User(with.clone()),
         };
-        // One's own message is read at once, and the head that tells of it comes with the next round.
+        // The user's own message is marked as read at once, but the head that covers it arrives only with the next
+        // round.
         let head = if is_outdated { *head.max(read) } else { *head };
         Ok(ConversationSummary { id, with, head, read: *read, unread, peer, own, last, ttl: *ttl, data })
     }
 
-    /// The newest messages that are still there and fit, oldest first. One may take more than its conversation's share.
+    /// The newest retained messages that fit, oldest first. A single message may exceed its conversation's share.
     fn last(&mut self, member: &Member, share: usize) -> Result<Vec<Message>, Error> {
         let mut messages = Vec::new();
         let mut used = 0;
         let floor = self.row.as_ref().map_or(Useq::ZERO, |row| row.floor);
         for useq in member.recents.iter().rev().take_while(|useq| **useq > floor) {
-            // Before a head, or the user's coming back, the mailbox has missed events: what it has from then may be deleted.
+            // The mailbox has missed events before a head or a rejoin, so its older messages may have been deleted.
             let Some(message) = self.message(*useq)? else { break };
             used += frame_bytes(&message);
             if used > if messages.is_empty() { self.bytes_left } else { share } {
@@ -148,11 +150,11 @@ impl Recents<'_> {
         Ok(messages)
     }
 
-    /// `None` for news of another kind.
+    /// `None` if the entry is not a message.
     fn message(&mut self, useq: Useq) -> Result<Option<Message>, Error> {
         let block = expect_row(self.blocks.get(MailboxBlockKey::of(self.user, useq))?, "mailbox")?;
         let mut entry = self.state.tables.whole(self.user, useq, expect_row(block.get(useq), "mailbox")?)?;
-        // A group that has just grown big withdraws a body before its first head is here.
+        // A group that has just become large withdraws a body before its first head arrives.
         if let Some(withdrawn) = self.row.as_ref().and_then(|row| row.withdrawn(&entry.kind))
             && !is_planted(Planted::SnapshotShowsHidden)
         {

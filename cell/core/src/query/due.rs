@@ -1,4 +1,4 @@
-//! What other cells have yet to take from this one.
+//! Reads the backlog: the deliveries that other cells have not acknowledged yet.
 
 mod addressing;
 
@@ -23,16 +23,19 @@ use crate::stored::{Amendment, Lineage, MailboxKind};
 use crate::tables::expect_row;
 use crate::{DueKey, Error, State};
 
-/// For the deletions in one parcel, a later edit, or the last message of a stay: 16 rows.
+/// The scan limit when searching for the deletions of one delivery, a later edit, or the last message of a membership
+/// period: 16 rows.
 const EVENTS_LOOKED_AT_MAX: u64 = 1_024;
 
-/// Events that a resync sends to a restored mailbox that has nothing of a conversation. Of more it sends a head.
+/// The most events that a resync sends to a restored mailbox that has nothing of a conversation. Beyond that it sends a
+/// head.
 const REFILLED_MAX: u64 = 1_000;
 
-/// Bytes of a body that a group's member gets with each edit that waits, as it is now.
+/// The longest body that is repeated with each pending edit. Every edit event carries the message's current body.
 const REPEATED_LEN_MAX: usize = 1 << 10;
 
-/// A blank for an edit whose long body `comes` with a later one: else each of many short edits would copy the last one's to every member.
+/// Reads an event for a member. An edit with a long body becomes a placeholder if a later edit `is_delivered`.
+/// Otherwise each of many short edits would copy the final body to every member.
 fn event_for(
     stored: &mut Events<'_>,
     member: Option<&GroupMember>,
@@ -52,7 +55,8 @@ fn event_for(
     Ok(event)
 }
 
-/// Tells somebody who has gone from a big group how far it had got by then, if they `missed` an event of their last stay.
+/// The head of a large group at the time when a member left it, if the member `missed` an event of their last
+/// membership period.
 fn last_head(
     stored: &mut Events<'_>,
     (id, conversation): (ConversationId, &Conversation),
@@ -68,7 +72,7 @@ fn last_head(
     Ok((cseq > member.since).then_some(MailboxKind::Head { conversation: id, cseq, eseq: Eseq::new(went.get() - 1) }))
 }
 
-/// For one user whose home may be elsewhere.
+/// A pending delivery for one user, whose home may be another cell.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Due {
     pub conversation: ConversationId,
@@ -77,16 +81,16 @@ pub struct Due {
     pub what: DueKind,
 }
 
-/// One look at what is due for several users. Of one moment only: no entry may be applied between two uses.
+/// A cache for reading the pending deliveries of several users. No log entry may be applied between two uses.
 #[derive(Debug, Default)]
 pub struct DueLook {
-    /// The group that was looked at last, so that its rows, which may be many, are read once for many of its members.
+    /// The group that was read last, so that its many rows are read once for many members.
     group: Option<Known>,
     decoded_bytes: usize,
 }
 
 impl DueLook {
-    /// So much has been read from disk that entries have waited long enough.
+    /// Whether so much was read from disk that the caller should let log entries be applied.
     pub fn has_read_enough(&self) -> bool {
         self.decoded_bytes > DECODED_BYTES_MAX
     }
@@ -95,13 +99,13 @@ impl DueLook {
 #[derive(Debug)]
 struct Known {
     id: ConversationId,
-    /// How a big group is introduced now.
+    /// The current introduction of a large group.
     introduction: Option<MailboxKind>,
-    /// How a small group was introduced last, and with which event: counting its members passes all who ever were some.
+    /// The last introduction of a small group, and its event. Counting the members scans all past and present ones.
     introduced_at: Option<(Eseq, MailboxKind)>,
-    /// Of a big group: changes of members after an event.
+    /// The membership changes of a large group after an event.
     changes: Option<(Eseq, Vec<NumberedChange>)>,
-    /// Events up to the first are known to be of the time when the group was small; those from the second on are known not to be.
+    /// The group is known to be small for events up to `small_upto`, and large for events from `large_from` on.
     small_upto: Eseq,
     big_from: Eseq,
 }
@@ -112,7 +116,7 @@ impl Known {
         Self { id, introduction: None, introduced_at: None, changes: None, small_upto, big_from }
     }
 
-    /// Whom events from `first` on are for, and how the group is introduced with them.
+    /// The recipient of the events from `first` on, and the group's introduction for them.
     fn addressee(
         &mut self,
         key: OutboxKey,
@@ -144,7 +148,7 @@ impl Known {
 
 type NumberedChange = (Eseq, Arc<Change>);
 
-/// What is due: events, or something that has no place in their order.
+/// The content of a pending delivery: events, or an update outside the event order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DueKind {
     /// In order, without gaps, after `prev`.
@@ -163,9 +167,9 @@ pub enum DueKind {
         of: UserId,
         upto: Cseq,
     },
-    /// What the user has decided in this conversation for themselves alone.
+    /// The user's own settings in this conversation.
     Decided(Decided),
-    /// Messages that were deleted by the events up to `upto`, which the user does not get.
+    /// Messages that were deleted by events up to `upto`, which the user does not receive.
     Withdrawn {
         messages: Vec<Cseq>,
         upto: Eseq,
@@ -173,7 +177,7 @@ pub enum DueKind {
 }
 
 impl Due {
-    /// About how many bytes it has.
+    /// Its approximate size in bytes.
     pub fn weight(&self) -> usize {
         match &self.what {
             DueKind::Events { introduction, events, .. } => {
@@ -181,19 +185,19 @@ impl Due {
             }
             DueKind::Read { .. } | DueKind::Delivered { .. } => MESSAGE_OVERHEAD,
             DueKind::Decided(decided) => MESSAGE_OVERHEAD + decided.hidden.weight(),
-            // As many messages: taking them out is as much work.
+            // Withdrawing a message is as much work as delivering one.
             DueKind::Withdrawn { messages, .. } => MESSAGE_OVERHEAD * messages.len().max(1),
         }
     }
 }
 
 impl State {
-    /// Names of what is due after one of them, in their order.
+    /// The backlog's keys after `after`, in order.
     pub fn due_keys(&self, after: Option<&DueKey>, count_max: usize) -> Vec<DueKey> {
         self.tables.due.rows().after(after, count_max)
     }
 
-    /// As [`Self::due_keys`], of the rows that lie in a range.
+    /// Like [`Self::backlog_keys`], for the rows in a range.
     pub fn due_keys_in(&self, range: KeyRange, after: Option<&DueKey>, count_max: usize) -> Vec<DueKey> {
         let first = after.cloned().unwrap_or_else(|| DueKey::before(range.start()));
         let later = self.tables.due.rows().iter_from(first).skip_while(|name| Some(*name) == after);
@@ -201,7 +205,7 @@ impl State {
         inside.take(count_max).cloned().collect()
     }
 
-    /// How much is due: rows, each for one user and conversation.
+    /// The number of backlog rows. Each is for one user and conversation.
     pub fn due_len(&self) -> usize {
         self.tables.due.rows().len()
     }
@@ -211,22 +215,23 @@ impl State {
         self.tables.due.limit()
     }
 
-    /// No more can be noted for cells that much is due for: only what waits already goes on.
+    /// Whether the backlog is at its limit. Cells with a large share then get no new rows, but existing rows are still
+    /// delivered.
     pub fn is_backlog_full(&self) -> bool {
         self.tables.due.is_full()
     }
 
-    /// How many [`crate::record::TellHead`] a big group is to get at once now: one or two.
+    /// The number of head broadcast commands to propose together for a large group: one or two.
     pub fn heads_per_turn(&self, group: ConversationId) -> Result<usize, Error> {
         commands_per_turn(&self.tables, group)
     }
 
-    /// The newest event of a big group, if its next [`crate::record::TellHead`] begins a round through all members.
+    /// The newest event of a large group, if its next head broadcast command starts a round through all members.
     pub fn heads_begin_with(&self, group: ConversationId) -> Result<Option<Eseq>, Error> {
         round_begins_with(&self.tables, group)
     }
 
-    /// The placement key of the user that it is for; `None` as for [`Self::due`]. Mostly without reading a row.
+    /// The recipient's placement key, usually without reading a row. `None` as for [`Self::pending_delivery`].
     pub fn due_home(&self, key: &DueKey) -> Result<Option<PlacementKey>, Error> {
         let bytes = &*key.0;
         if !self.tables.owns_due(key) || !self.tables.due.rows().has(key) {
@@ -248,7 +253,8 @@ impl State {
         Ok(self.tables.delivered_marks.get(&key)?.map(|mark| mark.to.placement()))
     }
 
-    /// What is behind a name, about so many bytes of it. `None`: nothing is due there any more, or another cell sees to it.
+    /// The delivery for a backlog key, limited to about `bytes_max`. `None` if nothing is pending, or if another cell
+    /// is responsible for it.
     pub fn due(&self, key: &DueKey, bytes_max: usize, look: &mut DueLook) -> Result<Option<Due>, Error> {
         let bytes = &*key.0;
         if !self.tables.owns_due(key) {
@@ -282,8 +288,8 @@ impl State {
         }))
     }
 
-    /// A mark names the incarnation that events on their way will bring its user to: before that, it would be rewound with what was
-    /// lost. Without such events it would wait for ever.
+    /// If events are pending for the user, the receipt names their incarnation, so that it is accepted only after the
+    /// rewind that would discard it. Without such events it names none, because it would otherwise wait forever.
     fn due_read(&self, key: ReadMarkKey) -> Result<Option<Due>, Error> {
         let Some(mark) = self.tables.read_marks.get(&key)? else { return Ok(None) };
         let conversation = key.conversation;
@@ -322,7 +328,7 @@ impl State {
         while let Some(eseq) = self.next_event(id, &conversation, member, last)? {
             let mut was_small = |at| group.as_deref().is_some_and(|group| known.was_small(group, at));
             let is_in_full = was_small(eseq);
-            // A head says how many members there are by the introduction, which must be of now then.
+            // A head takes its member count from the introduction, which must then be the current one.
             if !is_in_full && events.first().is_some_and(|(first, _)| was_small(*first)) {
                 break;
             }
@@ -332,7 +338,7 @@ impl State {
                 left_out = Some(shown);
                 break;
             }
-            // Of a big group only the newest counts, and what concerns the member.
+            // For a large group, only the head and the events about the member are delivered.
             if let Some(member) = member.filter(|_| !is_in_full && !concerns(&shown, &to)) {
                 let (newest, cseq) = (conversation.eseq, conversation.head);
                 let change = self.next_change_of(known, &to, eseq, newest)?;
@@ -360,7 +366,7 @@ impl State {
             let blank = group.as_deref().zip(member).map(|of| blank_for(&self.tables, of, eseq, &shown));
             let blank = blank.transpose()?.flatten().or_else(|| blank_for_erased(&conversation, &to, &shown));
             events.push((eseq, blank.unwrap_or(shown)));
-            // Who comes back is introduced anew, to the group as it is then.
+            // A member who rejoins needs a new introduction, with the group's state at that time.
             if member.is_some_and(|member| member.stays.iter().any(|(_, left)| *left == Some(eseq))) {
                 break;
             }
@@ -386,7 +392,8 @@ impl State {
         Ok(Some(Due { conversation: id, lineage: conversation.lineage, to, what }))
     }
 
-    /// Whether a head replaces all events. Not for a mailbox that holds messages, which would miss their deletions; nor after an erasure.
+    /// Whether a head replaces all events. It never does after an erasure, or for a mailbox that holds messages and
+    /// would miss their deletions.
     fn resync_skips(&self, key: OutboxKey, taken: Eseq, conversation: &Conversation) -> bool {
         taken == Eseq::ZERO
             && conversation.eseq.get() > REFILLED_MAX
@@ -394,7 +401,7 @@ impl State {
             && conversation.participants.iter().all(|one| one.since == Cseq::ZERO || one.key() != key.member)
     }
 
-    /// Not beyond what the mailbox has taken of the member's own events: a body that is still on its way would come after its withdrawal.
+    /// Stops at the member's first unacknowledged event. Otherwise a body in flight would arrive after its withdrawal.
     fn due_withdrawal(&self, key: WithdrawalKey, look: &mut DueLook) -> Result<Option<Due>, Error> {
         let Some(row) = self.tables.withdrawals.get(&key)? else { return Ok(None) };
         let id = key.conversation;
@@ -417,8 +424,8 @@ impl State {
         Ok(Some(Due { conversation: id, lineage: conversation.lineage, to: member.user.clone(), what }))
     }
 
-    /// The next event that is for a member, of those that are left: before the floor these are changes of members. Where nothing
-    /// else is left the last one stands for all, so that the member hears how far the conversation has got.
+    /// The next retained event for a member. Below the floor, only membership changes are retained. If nothing else
+    /// remains, the last removed event stands for all, so that the member learns the conversation's head.
     fn next_event(
         &self,
         id: ConversationId,
@@ -442,7 +449,7 @@ impl State {
         Ok(next(floor).or(Some(floor)))
     }
 
-    /// The next event of a big group after one of them that concerns a member.
+    /// The next membership change of a large group after `after` that is about this member.
     fn next_change_of(
         &self,
         known: &mut Known,

@@ -13,7 +13,7 @@ use crate::stored::{Amendment, MailboxKind, Message};
 use crate::tables::{Tables, expect_row};
 use crate::view::Logged;
 
-/// Quickest for events that follow each other.
+/// A reader of one conversation's events. It is fastest for consecutive events.
 pub(super) struct Events<'a> {
     tables: &'a Tables,
     id: ConversationId,
@@ -21,7 +21,7 @@ pub(super) struct Events<'a> {
     group: Option<&'a Group>,
     events: Blocks<'a, EventBlockKey, EventBlock>,
     messages: Blocks<'a, MessageBlockKey, MessageBlock>,
-    /// Of the messages that were read from disk so far. One short event can take a block of a mebibyte.
+    /// The bytes of the messages read from disk so far. One short event can load a block of a mebibyte.
     pub(super) decoded_bytes: usize,
 }
 
@@ -39,7 +39,7 @@ impl<'a> Events<'a> {
     pub(super) fn get(&mut self, eseq: Eseq) -> Result<MailboxKind, Error> {
         let Self { tables, id, conversation, group, .. } = *self;
         let Some(block) = self.events.get(EventBlockKey::of(id, eseq))? else { return self.remnant(eseq) };
-        // To a message that retention has removed nothing more happens.
+        // A change to a message that retention has removed is shown as a deletion.
         let gone = |cseq| {
             let (ts, amendment) = (tables.position.log_time, Amendment::Deleted);
             MailboxKind::Amended { conversation: id, cseq, revision: 0, ts, amendment, exp: None }
@@ -50,7 +50,7 @@ impl<'a> Events<'a> {
                 None => self.remnant(eseq)?,
             },
             Event::Revised(cseq, ts) => {
-                // As it is now: what was edited may be deleted since.
+                // Uses the current state, because an edited message may have been deleted since.
                 let Some(Message { revision, body, exp, .. }) = self.message(cseq)? else { return Ok(gone(cseq)) };
                 let amendment = body.map_or(Amendment::Deleted, Amendment::Edited);
                 MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp }
@@ -121,7 +121,7 @@ impl<'a> Events<'a> {
         Ok(Logged::GroupCreated { name, users, key: details.key.clone() })
     }
 
-    /// The first event that edits or deletes a message, of those after one and up to another.
+    /// The first event after `after` and up to `upto` that edits or deletes the message.
     pub(super) fn next_revision(&mut self, cseq: Cseq, after: Eseq, upto: Eseq) -> Result<Option<Eseq>, Error> {
         for eseq in (after.get() + 1..=upto.get()).map(Eseq::new) {
             let event = self.events.get(EventBlockKey::of(self.id, eseq))?.and_then(|block| block.get(eseq));
@@ -132,7 +132,7 @@ impl<'a> Events<'a> {
         Ok(None)
     }
 
-    /// The newest message before an event, if it is among so many events.
+    /// The newest message before an event, searching at most `events_max` events.
     pub(super) fn message_before(&mut self, event: Eseq, events_max: u64) -> Result<Option<Cseq>, Error> {
         for eseq in (event.get().saturating_sub(events_max).max(1)..event.get()).rev().map(Eseq::new) {
             let event = self.events.get(EventBlockKey::of(self.id, eseq))?.and_then(|block| block.get(eseq));
@@ -143,14 +143,14 @@ impl<'a> Events<'a> {
         Ok(None)
     }
 
-    /// The message that an event has deleted; or edited, if it was deleted since. Retention must not have removed the event.
+    /// The message that an event deleted, or edited if it was deleted since. Retention must not have removed the event.
     pub(super) fn deleted_by(&mut self, eseq: Eseq) -> Result<Option<Cseq>, Error> {
         let block = expect_row(self.events.get(EventBlockKey::of(self.id, eseq))?, "event")?;
         let Event::Revised(cseq, _) = *expect_row(block.get(eseq), "event")? else { return Ok(None) };
         Ok(self.message(cseq)?.is_none_or(|message| message.body.is_none()).then_some(cseq))
     }
 
-    /// What is told of an event that retention has removed.
+    /// The substitute for an event that retention has removed.
     fn remnant(&self, eseq: Eseq) -> Result<MailboxKind, Error> {
         let Self { tables, id, conversation, .. } = *self;
         if let Some(change) = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })? {
@@ -160,7 +160,7 @@ impl<'a> Events<'a> {
         Ok(MailboxKind::Head { conversation: id, cseq: conversation.head, eseq })
     }
 
-    /// `None` for one that retention has removed.
+    /// `None` if retention has removed the message.
     fn message(&mut self, cseq: Cseq) -> Result<Option<Message>, Error> {
         let count = |block: &MessageBlock| self.decoded_bytes += block.decoded_len();
         let Some(block) = self.messages.get_noting(MessageBlockKey::of(self.id, cseq), count)? else {

@@ -9,7 +9,7 @@ use crate::row::{DiscardedKey, File, FileKey, HolderKey, MessageBlockKey, Person
 use crate::store::Entity;
 use crate::{Error, Rejection, State};
 
-/// Users, conversations and files that one page looks at: nothing is applied meanwhile.
+/// Users, conversations and files that one page scans. No log entry is applied meanwhile.
 const LOOKED_AT_MAX: usize = if cfg!(test) { 3 } else { 500 };
 
 /// A file that exists.

@@ -1,5 +1,5 @@
-//! What somebody who has gone from a big group may still fetch: the messages of their last stay, which their mailbox never had
-//! (ADR 0049).
+//! What a former member of a large group may still fetch: the messages of their last membership period, which their
+//! mailbox never had (ADR 0049).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,18 +12,18 @@ use crate::store::Blocks;
 use crate::stored::Message;
 use crate::tables::{Tables, expect_row};
 
-/// A former member's last stay.
+/// A former member's last membership period.
 pub(super) struct EndedStay {
     pub(super) conversation: Arc<Conversation>,
-    /// Messages up to this one are not of it, or are gone.
+    /// Messages up to this one precede the period, or were removed.
     pub(super) floor: Cseq,
-    /// The events by which they came and went.
+    /// The events with which the member joined and left.
     pub(super) came: Eseq,
     pub(super) went: Eseq,
 }
 
 impl EndedStay {
-    /// `None` once a mailbox would not hold its messages any more.
+    /// `None` once a mailbox would have expired the period's messages.
     pub(super) fn of(tables: &Tables, user: &UserId, id: ConversationId) -> Result<Option<Self>, Error> {
         let Some(conversation) = tables.conversations.get(&id)?.filter(|known| known.exists()) else {
             return Ok(None);
@@ -40,8 +40,9 @@ impl EndedStay {
         Ok(Some(Self { floor: member.since.max(conversation.floor.cseq), conversation, came, went }))
     }
 
-    /// Messages are stored as they are now. So those that were edited after the stay are left out, and so are the reactions of those
-    /// that got or lost one. With more than `events_max` events since, any of them may have.
+    /// Only the current state of a message is stored. This therefore omits messages that were edited after the period,
+    /// and the reactions of messages whose reactions changed after it. With more than `events_max` events since, it
+    /// assumes that all of them changed.
     pub(super) fn leave_out_later(
         &self,
         tables: &Tables,

@@ -15,12 +15,13 @@ use crate::tables::{Tables, expect_row};
 use crate::view::{History, HistoryPage};
 use crate::{Error, Rejection, State};
 
-/// For one page, while nothing is applied: a thousand rows. Most of them may be of messages that the asker does not see.
+/// The scan limit of one page, during which no log entry is applied: a thousand rows. Most events may be about messages
+/// that the reader cannot see.
 const EVENTS_LOOKED_AT_MAX: u64 = if cfg!(test) { 1_024 } else { 65_536 };
 
 impl State {
-    /// How many mailboxes keep a body that a user writes into a conversation, by what is applied here: in a big group none does.
-    /// `None` for whoever is not in it.
+    /// The number of mailboxes that would store a body that this user sends, according to the applied state. It is zero
+    /// for a large group, and `None` if the user is not a member.
     pub fn mailboxes_for(&self, user: &UserId, id: ConversationId) -> Result<Option<usize>, Error> {
         if !self.tables.owns(id.home()) || self.tables.visible(user, id)?.is_none() {
             return Ok(None);
@@ -86,7 +87,8 @@ impl State {
 }
 
 impl Tables {
-    /// A member's conversation, and the message after which this one may see it: what came before is gone, or was not for them.
+    /// A member's conversation, and the message after which the member can see it. Earlier messages were removed, or
+    /// precede the member's visible history.
     pub(crate) fn visible(
         &self,
         user: &UserId,
@@ -110,13 +112,13 @@ impl Tables {
 
 /// How the messages above a reader's floor appear to that reader. Pages of history and searches share it.
 pub(super) struct Sight {
-    /// What the reader does not want to see.
+    /// The reader's hidden messages.
     personal: Option<Arc<Personal>>,
     now: Timestamp,
 }
 
 impl Sight {
-    /// Without a user, that of the backend.
+    /// Without a user, this is the backend's view.
     pub(super) fn new(tables: &Tables, user: Option<&UserId>, id: ConversationId) -> Result<Self, Error> {
         let personal = |user: &UserId| tables.personal.get(&PersonalKey { conversation: id, member: user.key() });
         Ok(Self { personal: user.map(personal).transpose()?.flatten(), now: tables.position.log_time })
@@ -142,12 +144,12 @@ struct Pager<'a> {
     /// Nothing up to here is shown.
     floor: Cseq,
     sight: Sight,
-    /// What is left of the block that was read last.
+    /// The remaining messages of the block that was read last.
     block: Option<(MessageBlockKey, Messages)>,
     taken: usize,
     limit: usize,
     bytes_left: usize,
-    /// Of the blocks that were read for it.
+    /// The bytes of the blocks that were decoded for this page.
     decoded_bytes: usize,
 }
 
@@ -169,7 +171,7 @@ impl<'a> Pager<'a> {
             HistoryPage::Newest => self.backward(head)?,
             HistoryPage::Before(before) => self.backward(head.min(Cseq::new(before.get().saturating_sub(1))))?,
             HistoryPage::After(after) => self.forward(after.max(floor).next(), head)?,
-            // Nobody has said anything that this one may see.
+            // There is no message that this reader may see.
             HistoryPage::Around(_) if head <= floor => Vec::new(),
             HistoryPage::Around(around) => self.around(around.max(floor.next()).min(head), head)?,
             HistoryPage::Since(since) => return self.since(since.max(conversation.floor.eseq), conversation.eseq),
@@ -179,7 +181,7 @@ impl<'a> Pager<'a> {
         Ok(History { messages, more_before, more_after, eseq: conversation.eseq })
     }
 
-    /// From `newest` down; ascending.
+    /// Reads backwards from `newest`. Returns the messages in ascending order.
     fn backward(&mut self, newest: Cseq) -> Result<Vec<Message>, Error> {
         let mut messages = Vec::new();
         let mut next = newest;
@@ -203,7 +205,7 @@ impl<'a> Pager<'a> {
         Ok(messages)
     }
 
-    /// Half before and half after; what one side does not have, the other takes.
+    /// Reads half of the page on each side. If one side is short, the other fills the page.
     fn around(&mut self, around: Cseq, head: Cseq) -> Result<Vec<Message>, Error> {
         let limit = self.limit as u64;
         let (before, after) =
@@ -211,7 +213,7 @@ impl<'a> Pager<'a> {
         let before = before.min((limit / 2).max(limit.saturating_sub(after)));
         let share = self.bytes_left / 2;
         let (bytes_left, limit) = (self.bytes_left, self.limit);
-        // The asked one is taken first, so that it is there however small the page is.
+        // The requested message is read first, so that even the smallest page has it.
         (self.limit, self.bytes_left) = (limit - before as usize, bytes_left - share);
         let newer = self.forward(around, head)?;
         (self.limit, self.bytes_left) = (limit, self.bytes_left + share);
@@ -227,7 +229,7 @@ impl<'a> Pager<'a> {
         let mut messages = Vec::new();
         let mut eseq = since.min(newest);
         let last = newest.min(Eseq::new(eseq.get() + EVENTS_LOOKED_AT_MAX));
-        // Each of these messages may be a short one among long ones.
+        // Each of these messages may be a short one in a block of long ones.
         while eseq < last && self.decoded_bytes <= DECODED_BYTES_MAX {
             let events = expect_row(blocks.get(EventBlockKey::of(self.id, eseq.next()))?, "event")?;
             let changed_now = match expect_row(events.get(eseq.next()), "event")? {
@@ -293,7 +295,7 @@ mod tests {
     use crate::record::{Amend, AmendKind};
     use crate::tests::test_cell::*;
 
-    /// First, last, more before, more after.
+    /// Returns the page's first and last `cseq`, `more_before` and `more_after`.
     fn bounds(history: &History) -> (u64, u64, bool, bool) {
         let numbers: Vec<u64> = history.messages.iter().map(|message| message.cseq.get()).collect();
         assert!(numbers.windows(2).all(|pair| pair[0] + 1 == pair[1]), "ascending without gaps: {numbers:?}");

@@ -7,8 +7,8 @@ use crate::row::{Conversation, Event, EventBlockKey};
 use crate::tables::Tables;
 
 impl Tables {
-    /// The last message and event of the uninterrupted run of imported messages that includes this event. `None` if the event is
-    /// not an imported message. A run can have millions of events, so its end is found by bisection.
+    /// The last message and event of the uninterrupted run of imported messages that includes this event. `None` if the
+    /// event is not an imported message. A run can have millions of events, so a binary search finds its end.
     pub(crate) fn imported_run(
         &self,
         id: ConversationId,

@@ -14,7 +14,7 @@ use crate::view::{MailboxBounds, MailboxPage};
 use crate::{Error, State};
 
 impl State {
-    /// What a user's mailbox holds, and what its devices have of it. A user never seen before has an empty one.
+    /// The bounds of a user's mailbox, and its devices' acks. An unknown user has an empty mailbox.
     pub fn mailbox_bounds(&self, user: &UserId) -> Result<MailboxBounds, Error> {
         let row = self.tables.users.get(&user.key())?;
         Ok(row.map_or_else(MailboxBounds::default, |row| MailboxBounds {
@@ -24,7 +24,7 @@ impl State {
         }))
     }
 
-    /// Whether this ack would tell nothing: it is written, its senders know, and its device was seen `within` so long.
+    /// Whether this ack is redundant: it is stored, its receipts are sent, and its device was seen `within` this time.
     pub fn has_ack(&self, user: &UserId, device: &DeviceId, upto: Useq, within: Duration) -> Result<bool, Error> {
         let Some(row) = self.tables.users.get(&user.key())? else { return Ok(false) };
         let known = row.devices.iter().find(|known| known.id == *device);
@@ -32,7 +32,7 @@ impl State {
             && known.is_some_and(|known| known.acked >= upto && self.log_time() <= known.seen.plus(within)))
     }
 
-    /// Entries after `after`, at most so many and about so many bytes (at least one if there is any).
+    /// The entries after `after`, limited to `entries_max` and about `bytes_max`, but at least one if there is any.
     pub fn mailbox(
         &self,
         user: &UserId,
@@ -51,7 +51,7 @@ impl State {
         entries_max: usize,
         bytes_max: usize,
     ) -> Result<MailboxPage, Error> {
-        // Of a range that is on its way, or was, there may be parts only.
+        // A range that is moving, or has moved, may be incomplete.
         let user = if self.tables.owns(key.placement) { self.tables.users.get(&key)? } else { None };
         let Some(user) = user else { return Ok(MailboxPage::Entries(Vec::new())) };
         if after < user.floor {
@@ -84,8 +84,9 @@ impl State {
         Ok(MailboxPage::Entries(entries))
     }
 
-    /// What a group said before it grew big may be edited or deleted since, and the mailbox has not heard of it. So its member is
-    /// told to ask. The entry itself stays, for a member who goes and then cannot ask.
+    /// Replaces a message from before the group became large with a head, which makes the client fetch it. The mailbox
+    /// receives no later edits or deletions of it. The stored entry stays, for a member who leaves and then cannot
+    /// fetch.
     fn head_instead(&self, user: UserKey, useq: Useq, kind: &MailboxKind) -> Result<Option<MailboxKind>, Error> {
         let conversation = match *kind {
             MailboxKind::Amended { amendment: Amendment::Deleted, .. } => return Ok(None),

@@ -1,4 +1,4 @@
-//! Who is in a group, and how far they have read: pages of it, for its members.
+//! Pages of a group's members and of their read positions.
 
 use std::collections::HashMap;
 
@@ -11,10 +11,10 @@ use crate::{Error, Rejection, State};
 /// Members in a page.
 const PAGE_LEN: usize = 200;
 
-/// Members of a conversation who hear that somebody is typing.
+/// The largest conversation in which typing indicators are sent.
 const COMPANY_MAX: usize = 64;
 
-/// Part of a list, and the place to go on from.
+/// A page of a list, and the position from which to continue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Page<T> {
     pub items: Vec<T>,
@@ -29,7 +29,7 @@ pub struct ReadUpto {
 }
 
 impl State {
-    /// Members after a place (none: from the beginning).
+    /// The members after a position, or from the start if there is none.
     pub fn members(
         &self,
         asker: &UserId,
@@ -71,7 +71,7 @@ impl State {
         })
     }
 
-    /// Members who have read a message, and how far each has got.
+    /// The members who have read a message, with their read positions.
     pub fn receipts(
         &self,
         asker: &UserId,
@@ -94,7 +94,8 @@ impl State {
         })))
     }
 
-    /// The others in a conversation, for news that nobody keeps; none where there are too many to tell, or to who does not belong to it.
+    /// The other members of a conversation, who receive ephemeral signals such as typing. Empty if there are too many,
+    /// or if the user is not a member.
     pub fn company(&self, user: &UserId, id: ConversationId) -> Result<Vec<UserId>, Error> {
         if self.tables.check_owner(id.home()).is_err() || self.tables.visible(user, id)?.is_none() {
             return Ok(Vec::new());
@@ -103,7 +104,7 @@ impl State {
             Some(group) => group.present().take(COMPANY_MAX + 1).map(|member| member.user.clone()).collect(),
             None => {
                 let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
-                // Whoever blocks the other one, or is blocked, writes for nobody.
+                // A block stops signals in both directions.
                 let blocks = conversation.participants.iter().any(|participant| participant.blocks);
                 let others = conversation.participants.iter().filter(|_| !blocks);
                 others.map(|participant| participant.user.clone()).collect()
@@ -126,8 +127,8 @@ fn roles(group: &Group, after: Option<u64>, len: usize) -> Page<(UserId, MemberR
     page(group, after, len, |member| Some((member.user.clone(), member.role)))
 }
 
-/// Places are the members' placement keys, so that a page goes on where the last one ended, whoever came or left meanwhile. Members with
-/// the same one are on one page.
+/// Positions are the members' placement keys, so a page continues where the last one ended even if members joined or
+/// left. Members with the same key are on one page.
 fn page<T>(
     group: &Group,
     after: Option<u64>,

@@ -1,4 +1,4 @@
-//! What a user's home knows of the user, and what it has yet to hear, for administrators.
+//! Administrative reads: the data that a user's home cell stores, and the conversations that it may not know yet.
 
 use cell_types::{
     Audience, ConversationId, ConversationKind, Cseq, DeviceId, KeyRange, PlacementKey, Timestamp, UserId, UserKey,
@@ -14,19 +14,20 @@ use crate::stored::{Profile, ProfileFields};
 use crate::view::{OwnSettings, With};
 use crate::{DueKey, Error, Rejection, State};
 
-/// Conversations of a page.
+/// Conversations per page.
 const PAGE_LEN: usize = 200;
 
-/// Names of due rows that one search looks at, and the rest of the last one's key: nothing is applied meanwhile, and a backlog has millions.
+/// The number of index keys that one search scans, plus those that share the last one's placement key. No log entry is
+/// applied meanwhile, and a backlog can have millions.
 const NAMES_MAX: usize = if cfg!(test) { 8 } else { 10_000 };
 
-/// Conversations, and the key at which to go on.
+/// Conversations, and the key from which to continue.
 type Undelivered = (Vec<ConversationId>, Option<PlacementKey>);
 
-/// Devices, and some of the conversations.
+/// A user's devices and account, and one page of their conversations.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Person {
-    /// When each was last heard of.
+    /// Each device with the time when it was last seen.
     pub devices: Vec<(DeviceId, Timestamp)>,
     /// Who may see when the user is online.
     pub shown_to: Audience,
@@ -35,11 +36,11 @@ pub struct Person {
     pub banned_until: Option<Timestamp>,
     /// In an order that no message changes.
     pub conversations: Vec<PersonsConversation>,
-    /// Goes on after this one.
+    /// The next page starts after this conversation.
     pub next: Option<ConversationId>,
 }
 
-/// A conversation that the user is in, or was, or that only says whom the user blocks.
+/// A conversation in which the user is or was a member, or which only holds a block by the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PersonsConversation {
     pub id: ConversationId,
@@ -50,8 +51,8 @@ pub struct PersonsConversation {
     pub own: OwnSettings,
 }
 
-/// Adds the conversations of the first [`NAMES_MAX`] names in a range, and of the others with the last one's key. Returns the key of
-/// the next name, if there is one.
+/// Adds the conversations of the first [`KEYS_MAX`] keys in a range, and of further keys with the last one's placement
+/// key. Returns the next placement key, if there is one.
 fn part(
     names: impl Iterator<Item = (PlacementKey, Option<ConversationId>)>,
     range: KeyRange,
@@ -68,7 +69,7 @@ fn part(
 }
 
 impl State {
-    /// What is kept of a user at home, after a conversation (none: from the beginning). What was erased is not there.
+    /// The user's data at their home cell, with the conversations after `after`. Erased data is omitted.
     pub fn person(&self, user: &UserId, after: Option<ConversationId>) -> Result<Result<Person, Rejection>, Error> {
         let key = user.key();
         if let Err(rejection) = self.tables.check_owner(key.placement) {
@@ -101,8 +102,9 @@ impl State {
         Ok(Ok(Person { devices, shown_to, profile, banned_until, conversations, next }))
     }
 
-    /// The user's conversations that the user's home may not know, from a key on and at most to the end of its range; and where to
-    /// go on. They have events or decisions that it has not taken, unattached files, or system messages from outside.
+    /// The user's conversations that the user's home may not know, from a key on and at most to the end of its range,
+    /// and the key from which to continue. They have undelivered events or settings, unattached files, or system
+    /// messages that the user sent as a non-member.
     pub fn undelivered(&self, user: &UserId, from: PlacementKey) -> Result<Result<Undelivered, Rejection>, Error> {
         let range = match self.served_range(from) {
             Ok(range) => range,
@@ -145,8 +147,8 @@ impl State {
         self.ranges().iter().map(|(range, _)| *range).find(|range| range.contains(key)).ok_or(Rejection::NotOwner)
     }
 
-    /// Direct conversations that are there only because the user blocks somebody who has never written, nor been written to; or
-    /// not since the user was erased.
+    /// Direct conversations that exist only because the user has blocked the other user, with no message in either
+    /// direction since the user's last erasure.
     fn blocked_strangers(
         &self,
         user: UserKey,

@@ -1,4 +1,4 @@
-//! When a user was there, and who may know.
+//! When a user was last online, and who may see it.
 
 use cell_types::{Audience, ConversationId, Timestamp, UserId};
 
@@ -6,13 +6,14 @@ use crate::row::{MemberKey, PersonalViewKey};
 use crate::{Error, State};
 
 impl State {
-    /// When a device of this user was last heard of.
+    /// When any device of this user was last seen.
     pub fn last_seen(&self, user: &UserId) -> Result<Option<Timestamp>, Error> {
         let row = self.tables.users.get(&user.key())?;
         Ok(row.and_then(|row| row.devices.iter().map(|device| device.seen).max()))
     }
 
-    /// Whether `by` may know when `of`, whose home this is, is online. Changes with [`crate::Effect::AudienceChanged`].
+    /// Whether `by` may see the presence of `of`, whose home is this cell. The result changes with
+    /// [`crate::Effect::AudienceChanged`].
     pub fn shows_presence(&self, of: &UserId, by: &UserId) -> Result<bool, Error> {
         if of == by {
             return Ok(true);

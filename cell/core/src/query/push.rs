@@ -1,4 +1,4 @@
-//! What a user's devices are to be told by push.
+//! Reads the pending push notifications of a user's devices.
 
 mod mentions;
 
@@ -12,17 +12,17 @@ use crate::tables::expect_row;
 use crate::view::{Badges, MailboxPage, MutedGroup, PushNews, PushesDue, With};
 use crate::{Error, Rejection, State};
 
-/// Conversations that a device is told of at one time; the newest count.
+/// The number of conversations that a device is notified of at once. The newest are chosen.
 const NEWS_MAX: usize = 5;
 
 /// Muted groups that are checked for mentions at one time; the newest count.
 const MUTED_MAX: usize = 32;
 
-/// Conversations among which those are looked for: muted ones count.
+/// The number of conversations that are scanned for those, including muted ones.
 const LOOKED_AT_MAX: usize = 256;
 
 impl State {
-    /// Users with a device that is told by push, in the order of their keys, after one of them.
+    /// The users with a push registration, in key order, after `after`.
     pub fn push_users(&self, after: Option<UserKey>, count_max: usize) -> Vec<UserKey> {
         let users = self.tables.push_users.after(after.map(PushKey).as_ref(), count_max);
         users.into_iter().map(|PushKey(user)| user).collect()
@@ -46,9 +46,9 @@ impl State {
         })
     }
 
-    /// What some device of the user is to be told; `None` if there is nothing, and during a ban.
+    /// The pending notifications of the user's devices. `None` if there are none, and during a ban.
     pub fn pushes_due(&self, user: UserKey) -> Result<Option<PushesDue>, Error> {
-        // Most users who are asked for have none, and the index knows without the disk.
+        // Most users have no registration, which the index shows without reading the disk.
         if !self.tables.owns(user.placement) || !self.is_push_user(user) {
             return Ok(None);
         }
@@ -93,14 +93,15 @@ impl State {
         Ok(Some(Badges { user: known.id.clone(), devices, unread: self.unread_total(user)? }))
     }
 
-    /// Pushes to this user that were given up, oldest first.
+    /// The user's abandoned notifications, oldest first.
     pub fn dead_pushes(&self, user: &UserId) -> Result<Result<Vec<DeadPush>, Rejection>, Error> {
         let row = self.tables.pushes.get(&PushKey(user.key()))?;
         Ok(self.tables.check_owner(user.placement()).map(|()| row.map_or_else(Vec::new, |row| row.dead.clone())))
     }
 
-    /// The newest message of the conversations that had one last after this entry, oldest first. By the list of conversations:
-    /// the mailbox also has receipts, all that a muted group says, and a big group's head for every reaction.
+    /// The newest message of each conversation with activity after this entry, oldest first. It reads the conversation
+    /// list, because the mailbox also has receipts, all messages of muted groups, and a large group's head for every
+    /// reaction.
     fn news(&self, user: UserKey, after: Useq) -> Result<(Vec<PushNews>, Vec<MutedGroup>), Error> {
         let (first, last) = (ActivityKey::new(user, Useq::new(u64::MAX)), ActivityKey::new(user, after.next()));
         let (mut news, mut muted) = (Vec::new(), Vec::new());
@@ -135,7 +136,8 @@ impl State {
                 MailboxKind::Head { cseq, .. } => (*cseq, None),
                 _ => continue,
             };
-            // One's own message is read. What came before a mute ended would be told whenever somebody looks next, perhaps at night.
+            // The user's own messages count as read. A message that arrived during a mute is skipped, because it would
+            // be pushed at the next check, perhaps at night.
             if cseq <= member.read || self.is_muted(user, conversation, entry.at)? {
                 break;
             }

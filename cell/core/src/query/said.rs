@@ -1,4 +1,5 @@
-//! What one user said in a conversation, whether the user is still there or not: for administrators.
+//! Administrative reads of the messages that one user sent in a conversation, whether or not the user is still a
+//! member.
 
 use cell_types::{ConversationId, Cseq, UserId};
 
@@ -8,20 +9,20 @@ use crate::stored::Message;
 use crate::tables::expect_row;
 use crate::{Error, Rejection, State};
 
-/// Messages that are looked at for one page: some hundred rows.
+/// Messages that one page scans: a few hundred rows.
 const LOOKED_AT_MAX: u64 = 4_096;
 
-/// Part of what somebody said.
+/// A page of a user's messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Said {
     /// Ascending; without those that were deleted.
     pub messages: Vec<Message>,
-    /// Goes on after this one.
+    /// The next page starts after this message.
     pub next: Option<Cseq>,
 }
 
 impl State {
-    /// Messages of a user after one of the conversation's, about so many bytes of them.
+    /// The user's messages after `after`, limited to about `bytes_max`.
     pub fn said(
         &self,
         user: &UserId,
@@ -35,7 +36,7 @@ impl State {
         let Some(conversation) = self.tables.conversations.get(&id)? else {
             return Ok(Err(Rejection::NoSuchConversation));
         };
-        // What is older than the cluster keeps messages is gone.
+        // Retention has removed the messages up to the floor.
         let (after, now) = (after.max(conversation.floor.cseq), self.tables.position.log_time);
         let last = Cseq::new(after.get().saturating_add(LOOKED_AT_MAX)).min(conversation.head);
         let (mut messages, mut bytes, mut upto) = (Vec::new(), 0, after);
@@ -56,7 +57,8 @@ impl State {
         Ok(Ok(Said { messages, next: (upto < conversation.head).then_some(upto) }))
     }
 
-    /// The same of a member who was one before, up to where the history begins that they see now. None from there on.
+    /// The same for a member's earlier membership periods, up to the start of their currently visible history. `None`
+    /// from there on.
     pub fn said_before_joining(
         &self,
         user: &UserId,

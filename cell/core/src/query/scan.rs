@@ -28,14 +28,14 @@ pub use matcher::Matcher;
 /// A message counts as one unit of work, and so do this many bytes of its body.
 const BYTES_PER_WORK: usize = 128;
 
-/// The messages that a scan may look at.
+/// The messages that a scan may read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
     /// It is clamped to the head.
     pub newest: Cseq,
     /// The scan ends above this one.
     pub after: Cseq,
-    /// In short messages. A scan looks at one message at least.
+    /// The work limit, in short messages. A scan reads at least one message.
     pub work: u32,
 }
 
@@ -46,14 +46,14 @@ pub struct Room {
     pub bytes: u32,
 }
 
-/// What a scan has found. It travels between replicas, so it gains no fields.
+/// The result of a scan. It is sent between replicas, so it must not gain fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Found {
     /// Newest first, each with a body.
     pub messages: Vec<Message>,
     /// The `newest` of the scan that continues this one; `None` if no message is left.
     pub next: Option<Cseq>,
-    /// What it has used of its limits.
+    /// The amounts that the scan has used of its limits.
     pub bytes: u32,
     pub work: u32,
 }
@@ -61,7 +61,7 @@ pub struct Found {
 /// The newest mention of each member of a group. It travels between replicas, so it gains no fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mentions {
-    /// The newest message that was looked at.
+    /// The newest message that was scanned.
     pub upto: Cseq,
     pub newest: BTreeMap<UserKey, Mention>,
 }
@@ -73,7 +73,7 @@ pub struct Mention {
     pub ts: Timestamp,
 }
 
-/// A reader's view of some messages. It keeps a checkpoint open, so it must not be kept.
+/// A reader's view of some messages. It keeps a checkpoint open, so it must be dropped soon.
 pub struct Scan {
     id: ConversationId,
     span: Span,

@@ -1,4 +1,5 @@
-//! A user's conversations, found by looking at every conversation at its home: after a recovery the user's own home may not know them all.
+//! Finds a user's conversations by scanning every conversation at its home. After a recovery, the user's own home may
+//! not know them all.
 
 use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 
@@ -9,23 +10,23 @@ use crate::store::Entity;
 use crate::view::{OwnSettings, With};
 use crate::{Error, HiddenMessages, Rejection, State};
 
-/// Users and conversations that one search looks at: nothing is applied meanwhile.
+/// Users and conversations that one call scans. No log entry is applied meanwhile.
 const LOOKED_AT_MAX: usize = if cfg!(test) { 3 } else { 500 };
 
-/// So many members of a group take about as long to read as one more conversation.
+/// This many group members take about as long to read as one conversation.
 const MEMBERS_PER_LOOK: usize = 16;
 
-/// What one search has found.
+/// The result of one call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Searched {
     pub conversations: Vec<PersonsConversation>,
-    /// Where to go on; none at the end of the key space.
+    /// The position from which to continue. `None` at the end of the key space.
     pub next: Option<ConversationId>,
 }
 
 impl State {
-    /// Conversations in which the user can read or has decided something, and groups that the user was ever in; from an id on, which
-    /// need not be one of a conversation, and at most to the end of its range.
+    /// The conversations in which the user can read messages or has settings, and the groups of which the user was ever
+    /// a member. The scan starts at `from`, which need not exist, and stops at the end of its range at the latest.
     pub fn search(&self, user: &UserId, from: ConversationId) -> Result<Result<Searched, Rejection>, Error> {
         let range = match self.served_range(from.home()) {
             Ok(range) => range,
@@ -54,7 +55,7 @@ impl State {
         Ok(Ok(Searched { conversations: found, next: behind.map(|key| Entity::before(key).conversation_at_most()) }))
     }
 
-    /// Not after an erasure, until something is said there again.
+    /// After an erasure, the conversation is omitted until it has a new message.
     fn in_direct(
         &self,
         user: &UserId,
@@ -86,20 +87,20 @@ impl State {
     }
 }
 
-/// Also after an erasure: only the messages tell whether anything is left of a former member.
+/// Includes the group even after an erasure, because only the messages show whether a former member's data remains.
 fn in_group(
     user: &UserId,
     id: ConversationId,
     conversation: &Conversation,
     group: &Group,
 ) -> Option<PersonsConversation> {
-    // Whoever has sent a system message has a place without being known.
+    // The sender of a system message is a participant without being a member.
     let is_in =
         group.known(user.key()).map(|member| member.is_in()).or_else(|| conversation.place_of(user).map(|_| false))?;
     let read = conversation.place_of(user).map_or(Cseq::ZERO, |place| conversation.participants[place].read);
     let members = u32::try_from(group.present().count()).unwrap_or(u32::MAX);
     let with = is_in.then(|| With::Group { name: group.name.clone(), members });
-    // How far it has got since is nothing that a former member may know.
+    // A former member must not learn the group's current head.
     let head = if is_in { conversation.head } else { read };
     Some(PersonsConversation { id, with, head, read, own: OwnSettings::default() })
 }

@@ -6,14 +6,14 @@ use cell_types::{Audience, Cursor, Useq, UserId};
 use crate::view::{Opening, Why};
 use crate::{Error, Rejection, State};
 
-/// Conversations of a snapshot: a first screen. The rest is asked for.
+/// Conversations per snapshot: enough for the first screen. The client requests the rest.
 const SNAPSHOT_CONVERSATIONS: usize = 20;
 
-/// Of messages in a snapshot: with everything around them, the frame stays under 1 MiB.
+/// The limit of message bytes in a snapshot, which keeps the whole frame under 1 MiB.
 const SNAPSHOT_BYTES_MAX: usize = 900 * 1024;
 
 impl State {
-    /// Whether to resume after the cursor, or why not, and what to show instead.
+    /// Decides whether a session resumes after the cursor. If not, returns the reason and a snapshot.
     pub fn open_session(&self, user: &UserId, cursor: Option<Cursor>) -> Result<Result<Opening, Rejection>, Error> {
         let key = user.key();
         if let Err(rejection) = self.tables.check_owner(key.placement) {

@@ -1,4 +1,4 @@
-//! Whether a token still counts, and whether its user may sign in.
+//! Whether a token is still valid, and whether its user may sign in.
 
 use cell_types::{DeviceId, Timestamp, UserId};
 
@@ -50,7 +50,8 @@ impl State {
         })
     }
 
-    /// Whether a token that was issued to this user then is still good where this device shows it. What was revoked once stays so.
+    /// Whether a token that was issued to this user at `issued_at` is still valid on this device. A revocation is
+    /// permanent.
     pub fn admits(
         &self,
         user: &UserId,

@@ -1,6 +1,6 @@
-//! How many messages a user has not read. Deleted, expired and hidden ones do not count.
+//! Counts a user's unread messages. Deleted, expired and hidden ones do not count.
 //!
-//! The members of a large group learn only how far it has got, so its count is an upper bound.
+//! The members of a large group receive only its head, so its count is an upper bound.
 
 use cell_types::{Useq, UserKey};
 
@@ -12,7 +12,7 @@ use crate::{Error, State};
 const COUNTED_MAX: usize = 10_000;
 
 impl State {
-    /// Over the conversations that are not muted.
+    /// The total of the conversations that are not muted.
     pub(crate) fn unread_total(&self, user: UserKey) -> Result<u64, Error> {
         let (first, last) = (ActivityKey::new(user, Useq::new(u64::MAX)), ActivityKey::new(user, Useq::ZERO));
         let mut total = 0;
@@ -31,7 +31,7 @@ impl State {
         Ok(total)
     }
 
-    /// In one conversation, whether it is muted or not.
+    /// The count of one conversation, whether it is muted or not.
     pub(crate) fn unread(&self, member: &Member, view: Option<&PersonalView>) -> u64 {
         member.uncounted.unread(member.read, member.head, view.map(|view| &view.hidden), self.log_time())
     }

@@ -1,4 +1,4 @@
-//! What the application's backend changes of a user's account.
+//! The changes that the application's backend makes to a user's account.
 
 use cell_types::{DeviceId, Level};
 use cell_types::{Timestamp, UserId};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::stored::ProfileFields;
 
-/// Led by the user's home. Each change is harmless to repeat.
+/// Runs at the user's home. Each change is idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
     pub user: UserId,
@@ -23,7 +23,8 @@ pub enum AccountChange {
     },
     /// Starts an erasure job, or joins the one that is running. The user cannot sign in until it is done.
     RequestErasure,
-    /// The leader's: a pass that began after so many requests has ended. If more have come since, the job keeps running.
+    /// Proposed by the leader: a pass that began after this many requests has ended. If more have arrived since, the
+    /// job keeps running.
     FinishErasure {
         requests: u64,
     },
@@ -56,7 +57,7 @@ impl Account {
         }
     }
 
-    /// Roughly its bytes in the log.
+    /// Its approximate size in the log.
     pub(crate) fn weight(&self) -> usize {
         let content = match &self.change {
             AccountChange::SetProfile(ProfileFields { name, avatar, data }) => {

@@ -1,9 +1,9 @@
-//! What may be done to a message that is there. Led by the conversation's home.
+//! Changes to an existing message. They run at the conversation's home.
 
 use cell_types::{Body, ConversationId, Cseq, MessageId, Reaction, UserId};
 use serde::{Deserialize, Serialize};
 
-/// Edits a message, deletes it, or puts a reaction on it. Repeated, it changes nothing.
+/// Edits a message, deletes it, or changes a reaction. Idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Amend {
     pub by: UserId,
@@ -12,15 +12,16 @@ pub struct Amend {
     pub change: AmendKind,
 }
 
-/// What a member asks for.
+/// The requested change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AmendKind {
-    /// By the sender only. The `mid` is the edit's own: a repeat that comes after a later edit does not undo that.
+    /// Only the sender may edit. The `mid` identifies the edit, so a retry that arrives after a later edit does not
+    /// undo that one.
     Edit {
         mid: MessageId,
         body: Body,
     },
-    /// By the sender, or an admin of the group.
+    /// The sender or an admin of the group may delete.
     Delete,
     React {
         reaction: Reaction,

@@ -1,4 +1,4 @@
-//! What the application's backend does in a conversation through the server API. Led by the conversation's home.
+//! The commands that the application's backend sends through the server API. They run at the conversation's home.
 
 use cell_types::{Body, ConversationId, Cseq, FileId, GroupHistory, Level, MessageId, UserId};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ pub enum ConversationCommand {
     Backend(BackendCommand),
 }
 
-/// Restrictions do not apply to these, but blocks do. Each is harmless to repeat. Variants are only appended.
+/// Restrictions do not apply to these commands, but blocks do. Each is idempotent. Variants are only appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackendCommand {
     /// As the sender, who must be a member.
@@ -77,7 +77,7 @@ pub struct UpdateGroup {
     pub data: DataChange,
 }
 
-/// What becomes of a group's data.
+/// The change to a group's data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DataChange {
     Keep,
@@ -118,12 +118,12 @@ impl ConversationCommand {
         postcard::serialize_with_flavor(self, size).expect("counting bytes cannot fail")
     }
 
-    /// How many events it makes at most, or as much work.
+    /// The most events that it creates, or the equivalent amount of work.
     pub(super) fn events(&self) -> usize {
         match self {
             Self::Moderated(Moderated { command: super::Screened::Add(change, _), .. })
             | Self::Backend(BackendCommand::ChangeMembers(change, _)) => change.of_part().len().max(1),
-            // It notifies as many members as one `TellHead` does.
+            // It notifies as many members as one head broadcast command does.
             Self::Backend(BackendCommand::DeleteGroup { .. }) => 4,
             Self::Moderated(_) | Self::Report(_) | Self::Backend(_) => 1,
         }

@@ -1,9 +1,9 @@
-//! Commands that change a conversation's pins and name. Led by the conversation's home.
+//! Commands that change a conversation's pins and name. They run at the conversation's home.
 
 use cell_types::{ConversationId, Cseq, MessageId, UserId};
 use serde::{Deserialize, Serialize};
 
-/// Pins or unpins a message. Repeated, it changes nothing.
+/// Pins or unpins a message. Idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pin {
     pub by: UserId,

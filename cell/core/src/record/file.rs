@@ -1,11 +1,11 @@
-//! The commands of attachments, except a send with files. Led by the conversation's home.
+//! The commands for attachments, except a send with files. They run at the conversation's home.
 
 use cell_types::{ConversationId, FileContent, FileId, FileName, MessageId, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::{Command, Import, Recipient};
 
-/// Each is harmless to repeat. Variants are only appended.
+/// Each command is idempotent. Variants are only appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileCommand {
     Reserve(ReserveFile),
@@ -17,7 +17,7 @@ pub enum FileCommand {
     },
     /// An import with one list of files for each message.
     Import(Import, Vec<Vec<FileId>>),
-    /// The leader's: the store no longer has bytes of these discarded files.
+    /// Proposed by the leader: the bytes of these discarded files are deleted from the store.
     Forget(Vec<(ConversationId, FileId)>),
 }
 
@@ -26,14 +26,14 @@ pub enum FileCommand {
 pub struct ReserveFile {
     pub uploader: UserId,
     pub to: Recipient,
-    /// The same in each repeat.
+    /// The idempotency key, which is the same in each retry.
     pub request: MessageId,
     pub name: FileName,
     pub size: u64,
     pub by: Requester,
 }
 
-/// Whose rights a reservation has.
+/// The party whose permissions apply to a reservation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Requester {
     Backend,

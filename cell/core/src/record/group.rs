@@ -1,9 +1,9 @@
-//! Commands about groups. Led by the group's home.
+//! Commands for groups. They run at the group's home.
 
 use cell_types::{ConversationId, GroupHistory, MemberChange, MemberRole, MessageId, UserId};
 use serde::{Deserialize, Serialize};
 
-/// Makes the group of this user and `mid`. Repeated with the same arguments, it changes nothing.
+/// Creates the group that this user and `mid` identify. A repeat with the same arguments changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MakeGroup {
     pub maker: UserId,
@@ -13,24 +13,24 @@ pub struct MakeGroup {
     pub users: Vec<UserId>,
 }
 
-/// Adds, removes, leaves or gives a role. Every member hears of each, so a change of many users comes in parts: the first is refused
-/// or accepted for all of them.
+/// Adds or removes members, leaves the group, or assigns a role. Every member receives an event per user, so a change
+/// of many users is split into parts. The first part is refused or accepted on behalf of all.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeMembers {
     pub by: UserId,
     pub conversation: ConversationId,
-    /// Names a change that may be repeated.
+    /// The idempotency key of the change.
     pub mid: Option<MessageId>,
     pub change: MemberChange,
-    /// Of all parts.
+    /// The users of all parts.
     pub users: Vec<UserId>,
-    /// From 0.
+    /// The number of this part, from 0.
     pub part: u32,
-    /// The new one, for a change of roles.
+    /// The new role, for a change of roles.
     pub role: Option<MemberRole>,
 }
 
-/// Users of one part.
+/// Users per part.
 const PART_LEN: usize = 16;
 
 impl ChangeMembers {
@@ -44,14 +44,14 @@ impl ChangeMembers {
         u32::try_from(self.users.len().div_ceil(PART_LEN).max(1)).unwrap_or(u32::MAX)
     }
 
-    /// What is to follow when this part is done.
+    /// The command for the next part, if there is one.
     pub fn next_part(self) -> Option<Self> {
         let next = Self { part: self.part + 1, ..self };
         (!next.of_part().is_empty()).then_some(next)
     }
 }
 
-/// Tells the members of a big group how far it has got.
+/// Broadcasts a large group's head to the next part of its members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TellHead {
     pub conversation: ConversationId,

@@ -1,9 +1,9 @@
-//! A batch of history from another chat system, and what became of it.
+//! A batch of history from another chat system, and the outcome of its import.
 
 use cell_types::{Body, ConversationId, Cseq, Reaction, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
-/// Appends all of its messages or none. Led by the conversation's home.
+/// Appends all of its messages or none. Runs at the conversation's home.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Import {
     pub conversation: ConversationId,
@@ -60,7 +60,7 @@ pub enum ImportOutcome {
 }
 
 impl ImportOutcome {
-    /// What the replicas compare.
+    /// The values that enter the replicas' digest.
     pub(crate) fn digest(self) -> [u64; 2] {
         match self {
             Self::Appended { head } => [0, head.get()],

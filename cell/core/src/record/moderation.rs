@@ -1,4 +1,4 @@
-//! Clients' commands with the leader's verdict on them, and clients' reports. Led by the conversation's home.
+//! Clients' commands with the leader's verdict on them, and clients' reports. They run at the conversation's home.
 
 use cell_types::{Body, ConversationId, Cseq, FileId, ReportReason, UserId};
 use serde::{Deserialize, Serialize};
@@ -49,7 +49,7 @@ pub enum Screening {
     },
 }
 
-/// Reports a message to the backend. No client hears of it.
+/// Reports a message to the backend. No client is notified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     pub by: UserId,

@@ -1,4 +1,4 @@
-//! What one cell has for users whose home is another one.
+//! Cross-cell delivery: the records that one cell sends for users whose home is another cell.
 
 use cell_types::{ConversationId, Cseq, Eseq, UserId};
 use serde::{Deserialize, Serialize};
@@ -7,15 +7,15 @@ use super::Decided;
 use crate::DueKey;
 use crate::stored::{Lineage, MailboxKind};
 
-/// Takes events of other cells' conversations into mailboxes that are homed here, each once and in order.
+/// Applies deliveries from other cells to local mailboxes, each event once and in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakeParcels {
-    /// What mailboxes get: shared, because a group's members get the same.
+    /// The mailbox entries. Records refer to them by index, because a group's members get the same ones.
     pub contents: Vec<MailboxKind>,
     pub parcels: Vec<Parcel>,
 }
 
-/// For one user, of one conversation.
+/// A delivery for one user and one conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parcel {
     pub conversation: ConversationId,
@@ -24,15 +24,15 @@ pub struct Parcel {
     pub what: ParcelKind,
 }
 
-/// What a parcel brings.
+/// The content of a delivery record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ParcelKind {
     Events {
-        /// How the conversation is introduced to a mailbox that does not know it.
+        /// The entry that introduces the conversation to a mailbox that does not know it.
         introduction: MailboxKind,
         /// The event before the first of these.
         prev: Eseq,
-        /// Number, and which of the contents.
+        /// Each event's number, and its index in the batch's `contents`.
         events: Vec<(Eseq, u32)>,
     },
     Read {
@@ -43,9 +43,9 @@ pub enum ParcelKind {
         of: UserId,
         upto: Cseq,
     },
-    /// What the user has decided in this conversation for themselves alone.
+    /// The user's own settings in this conversation.
     Decided(Decided),
-    /// Messages that were deleted by the events up to `upto`, which the user does not get.
+    /// Messages that were deleted by events up to `upto`, which the user does not receive.
     Withdrawn {
         messages: Vec<Cseq>,
         upto: Eseq,
@@ -84,7 +84,7 @@ impl ParcelKind {
     }
 }
 
-/// What a mailbox needs to take the heads of a conversation that has imported messages.
+/// The data that a mailbox needs to accept the heads of a conversation with imported messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportedPrefix {
     /// The messages up to this one were imported, and count as read.
@@ -106,7 +106,7 @@ pub struct Restored {
 }
 
 impl Parcel {
-    /// How it introduces its conversation: a restored group comes twice.
+    /// The introductions that the record carries. A restored group has two.
     pub(super) fn introductions(&self) -> impl Iterator<Item = &MailboxKind> {
         let (introduction, restored) = match &self.what {
             ParcelKind::Events { introduction, .. } => (Some(introduction), None),
@@ -117,7 +117,7 @@ impl Parcel {
         introduction.into_iter().chain(restored.and_then(|restored| restored.group.as_deref()))
     }
 
-    /// Roughly its bytes, without what it shares.
+    /// Its approximate size in bytes, without the shared contents.
     pub(super) fn weight(&self) -> usize {
         let data: usize = self.introductions().map(MailboxKind::data_len).sum();
         96 + data
@@ -132,19 +132,19 @@ impl Parcel {
     }
 }
 
-/// What became of a parcel.
+/// The receiving cell's answer to a delivery record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Receipt {
-    /// The mailbox has every event up to this one; or the mark is known, up to its number; or every decision up to this change; or
-    /// no body is shown that the events up to this one have deleted.
+    /// The position that the mailbox has reached. Depending on the record's kind, it is the last event, the receipt's
+    /// `cseq`, the version of the settings, or the last event whose deletions are applied.
     Upto(u64),
-    /// That user's home is elsewhere.
+    /// This cell does not serve the user.
     Elsewhere,
 }
 
-/// At the sender: what the other cells have taken.
+/// At the sender: removes the deliveries that other cells have acknowledged from the backlog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettleParcels {
-    /// What was due, and the number of its [`Receipt::Upto`].
+    /// Each backlog key, with the position from its [`DeliveryAck::Upto`].
     pub taken: Vec<(DueKey, u64)>,
 }

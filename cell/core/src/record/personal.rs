@@ -1,12 +1,12 @@
-//! What a user changes for themselves alone.
+//! Commands for a user's own settings: blocks, hidden messages, mute, archive and presence.
 
 use cell_types::{Audience, ConversationId, Cseq, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::hidden::HiddenMessages;
 
-/// From now on a user may, or may not, write in the direct conversation with `by`, which need not be there yet. Led by that
-/// conversation's home. Repeated, it changes nothing.
+/// Blocks or unblocks `user` in the direct conversation with `by`, which need not exist yet. Runs at that
+/// conversation's home. Idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Block {
     pub by: UserId,
@@ -14,7 +14,7 @@ pub struct Block {
     pub on: bool,
 }
 
-/// A member does not want to see a message any more. Led by the conversation's home. Repeated, it changes nothing.
+/// Hides a message for one member. Runs at the conversation's home. Idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hide {
     pub by: UserId,
@@ -22,7 +22,7 @@ pub struct Hide {
     pub cseq: Cseq,
 }
 
-/// A member hides all messages up to this one. Led by the conversation's home. Repeated, it changes nothing.
+/// Hides all messages up to `upto` for one member. Runs at the conversation's home. Idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clear {
     pub by: UserId,
@@ -30,36 +30,37 @@ pub struct Clear {
     pub upto: Cseq,
 }
 
-/// How a conversation is shown to one of its members. Led by the user's home. `None` leaves what is.
+/// Mutes or archives a conversation for one member. Runs at the user's home. `None` leaves a setting unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Arrange {
     pub user: UserId,
     pub conversation: ConversationId,
-    /// Zero ends it.
+    /// Zero unmutes the conversation.
     pub mute_until: Option<Timestamp>,
     pub archived: Option<bool>,
 }
 
-/// Who may see when a user is online. Led by the user's home.
+/// Sets who may see a user's presence. Runs at the user's home.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShowPresence {
     pub user: UserId,
     pub to: Audience,
 }
 
-/// All that a conversation's home knows of what one member has decided for themselves, as of one change.
+/// One version of the settings that a conversation's home stores for one member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Decided {
-    /// Later ones are greater.
+    /// The version, which increases with each change.
     pub changed: Timestamp,
-    /// The other one of a direct conversation, else the member.
+    /// The other user of a direct conversation. In a group, the member.
     pub with: UserId,
-    /// The other one may not write.
+    /// Whether the member has blocked the other user.
     pub blocks: bool,
     pub hidden: HiddenMessages,
 }
 
-/// Asks which of these users block `user`. It changes nothing. Led by the home of their direct conversations with that user.
+/// Asks which of these users block `user`. It changes nothing. Runs at the home of their direct conversations with that
+/// user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindBlockers {
     pub user: UserId,

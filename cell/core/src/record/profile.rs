@@ -22,13 +22,14 @@ struct Profile {
 const SMALL: Profile = Profile { bytes: 64, effort: 1, level: Level::FIRST };
 
 impl Command {
-    /// Roughly its bytes in the log. Entries are filled by it: one that is thirty times as large would reach no peer.
+    /// Its approximate size in the log. Entries are filled by this estimate, and an entry thirty times larger than
+    /// estimated would reach no peer.
     pub fn weight(&self) -> u64 {
         self.profile().bytes as u64
     }
 
-    /// About how long `apply` may take for it, in messages between two. How large a group is, only the state knows: so this is more
-    /// than most groups take, and a fifth of what the largest do.
+    /// The approximate time that `apply` takes for it, in direct messages. Only the state knows a group's size, so the
+    /// estimate is more than most groups take, and a fifth of what the largest do.
     pub fn effort(&self) -> usize {
         self.profile().effort
     }
@@ -178,7 +179,7 @@ fn of_erasure(command: &ErasureCommand) -> Profile {
 
 fn delivery_bytes(take: &TakeParcels) -> usize {
     let parcels = take.parcels.iter().map(Parcel::weight).sum::<usize>();
-    // A message comes as it is now.
+    // A message is delivered in its current state, with its reactions.
     let reactions = take.contents.iter().flat_map(MailboxKind::reactions);
     let reactions = reactions.map(|(user, reaction)| 2 + user.as_str().len() + reaction.as_str().len());
     parcels + take.contents.iter().map(content_len).chain(reactions).sum::<usize>()

@@ -1,11 +1,11 @@
-//! Commands about push notifications. Led by the user's home.
+//! Commands for push notifications. They run at the user's home.
 
 use cell_types::{DeviceId, Level, PushRegistration, Useq, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::stored::DeadPush;
 
-/// A device is to be told through a provider, or no more.
+/// Registers a device with a push provider, or unregisters it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegisterPush {
     pub user: UserId,
@@ -23,26 +23,26 @@ impl RegisterPush {
     }
 }
 
-/// What came of pushes.
+/// Records the results of push notifications.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettlePushes {
     pub pushes: Vec<SettledPush>,
 }
 
-/// One device has been told, or will not be.
+/// The result for one device: it was notified, or the notifications were abandoned.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettledPush {
     pub user: UserId,
     pub device: DeviceId,
-    /// It knows of everything up to here, or never will.
+    /// The mailbox entries up to this one need no further notification.
     pub upto: Useq,
-    /// The provider says that there is no such device any more: what it was registered with is forgotten.
+    /// The token that the provider reported as invalid. A registration with this token is removed.
     pub gone: Option<Box<str>>,
-    /// What is given up.
+    /// The notifications that were abandoned.
     pub dead: Vec<DeadPush>,
 }
 
-/// What was given up is to be tried again.
+/// Retries a user's abandoned notifications.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplayPushes {
     pub user: UserId,

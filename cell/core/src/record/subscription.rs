@@ -36,7 +36,8 @@ pub struct EventTypes(u32);
 pub struct EventPosition {
     pub conversation: ConversationId,
     pub eseq: Eseq,
-    /// Of the event at `eseq`. If a restore has given that number to another event, the position covers nothing.
+    /// The incarnation of the event at `eseq`. If a restore has given that number to another event, the position covers
+    /// nothing.
     pub incarnation: u32,
     /// No later event is older than this.
     pub at: Timestamp,

@@ -1,9 +1,9 @@
-//! How long a conversation's messages stay. Led by its home.
+//! The time to live of a conversation's messages. The command runs at the conversation's home.
 
 use cell_types::{ConversationId, Ttl, UserId};
 use serde::{Deserialize, Serialize};
 
-/// Messages that are sent from now on end by themselves after a time; without one, they stay. Repeated, it changes nothing.
+/// Sets the time after which later messages expire. With `None`, they do not expire. Idempotent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetTimer {
     pub by: UserId,

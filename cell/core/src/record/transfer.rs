@@ -1,23 +1,24 @@
-//! Commands that change which ranges a cell owns, and hand them from cell to cell (`docs/concepts/sharding.md`).
+//! Commands that split and merge a cell's ranges, and move them between cells (`docs/concepts/sharding.md`).
 
 use cell_types::{Attempt, CellName, Epoch, KeyRange, PlacementKey, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::transfer::{CopyProgress, RangeDigest, StagedRow};
 
-/// Makes two ranges of the one that holds this key, which begins the second. Done if one begins there already.
+/// Splits the range that holds this key, so that the second half starts at the key. Succeeds if a range already starts
+/// there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SplitRange {
     pub at: PlacementKey,
 }
 
-/// Makes one range of the two that meet at this key. Done if none ends there.
+/// Merges the two ranges that meet at this key. Succeeds if no range ends there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MergeRanges {
     pub at: PlacementKey,
 }
 
-/// At the source: begins to hand over a whole range, which goes on being served.
+/// At the source: starts to move a whole range, which is still served during the copy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartMove {
     pub range: KeyRange,
@@ -31,18 +32,18 @@ pub struct NoteCopied {
     pub as_of: u64,
 }
 
-/// At the source: nobody is served from the range from here on.
+/// At the source: stops serving the range.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FreezeRange {
     pub attempt: Attempt,
 }
 
-/// At the source: the move is given up, and the range goes on here at the next epoch. Of a frozen range only when the
-/// target has refused it.
+/// At the source: aborts the move, and keeps the range at the next epoch. A frozen range requires that the target has
+/// refused it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakeBack {
     pub attempt: Attempt,
-    /// The target said so.
+    /// Whether the target has refused the range.
     pub is_refused: bool,
 }
 
@@ -52,7 +53,7 @@ pub struct ReleaseRange {
     pub attempt: Attempt,
 }
 
-/// Removes some of the rows that are left of a range that this cell had at that epoch.
+/// Removes a batch of the leftover rows of a range that this cell had at that epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgetRows {
     pub range: KeyRange,
@@ -60,30 +61,30 @@ pub struct ForgetRows {
     pub rows_max: u32,
 }
 
-/// At the target: a range is to come. Repeated, it asks how far the copy is.
+/// At the target: offers a range. A repeat queries the progress of the copy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfferRange {
     pub source: CellName,
     pub attempt: Attempt,
     pub range: KeyRange,
-    /// At which the source owns it.
+    /// The epoch at which the source owns the range.
     pub epoch: Epoch,
-    /// Of the source's leader: a higher one voids what a deposed one still sends.
+    /// The term of the source's leader. A higher term invalidates the messages of a deposed leader.
     pub term: u64,
 }
 
-/// At the target: rows of a range, next in turn.
+/// At the target: the next chunk of a range's rows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StageRows {
     pub source: CellName,
     pub attempt: Attempt,
     pub term: u64,
     pub rows: Vec<StagedRow>,
-    /// How far the copy is with these; its number less one is theirs.
+    /// The progress of the copy after this chunk. The chunk's own number is `progress.next - 1`.
     pub progress: CopyProgress,
 }
 
-/// At the target: everything is there, and the range is its own from here on.
+/// At the target: the copy is complete, and the target takes ownership of the range.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InstallRange {
     pub source: CellName,
@@ -91,15 +92,16 @@ pub struct InstallRange {
     pub range: KeyRange,
     pub epoch: Epoch,
     pub term: u64,
-    /// Of the frozen range at the source.
+    /// The digest of the frozen range at the source.
     pub digest: RangeDigest,
-    /// The source's: times must not go back for those who move.
+    /// The source's log time, so that time does not go backwards for the moved users.
     pub log_time: Timestamp,
-    /// What the range gets, in thousandths of a mailbox entry per second: no part of the state, but planners compare cells by it.
+    /// The range's load, in thousandths of a mailbox entry per second. It is not part of the state, but the planner
+    /// compares cells by it.
     pub load: u64,
 }
 
-/// At the target: the move is given up, unless the range is installed already.
+/// At the target: aborts the move, unless the range is already installed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefuseRange {
     pub source: CellName,

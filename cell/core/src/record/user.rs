@@ -1,39 +1,40 @@
-//! What an administrator does to one user.
+//! Administrative commands for one user.
 
 use cell_types::{ConversationId, Cseq, DeviceId, Eseq, UserId};
 use serde::{Deserialize, Serialize};
 
-/// Refuses the tokens that a user was given so far, and ends the sessions that they opened. Led by the user's home. Repeated, it
-/// refuses those that were issued in between, too.
+/// Revokes the tokens that were issued to a user so far, and closes their sessions. Runs at the user's home. A repeat
+/// also revokes the tokens that were issued in between.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeTokens {
     pub user: UserId,
-    /// Only where this device shows them.
+    /// If set, the tokens are refused only on this device.
     pub device: Option<DeviceId>,
-    /// By how many milliseconds the clock of whoever makes tokens may be ahead: what they issue in that time counts as issued before.
+    /// The number of milliseconds by which the token issuer's clock may be ahead. Tokens that are issued within that
+    /// time are also revoked.
     pub skew_millis: u64,
 }
 
-/// Takes out of a conversation what a user said there, and the reactions, some at a time. With the last part the user leaves a
-/// group, and of a conversation of two sees nothing any more. Led by the conversation's home.
+/// Erases a batch of a user's messages and reactions from a conversation. The last batch removes the user from a group,
+/// or hides a direct conversation's history from the user. Runs at the conversation's home.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EraseConversation {
     pub user: UserId,
     pub conversation: ConversationId,
-    /// The parts before have got so far.
+    /// The position that the earlier batches have reached.
     pub after: Cseq,
 }
 
-/// How far a conversation had got when a user was taken out of it.
+/// A conversation's position at the time when a user was erased from it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ErasedUpto {
     pub incarnation: u32,
-    /// The user's mailbox is to take nothing up to here.
+    /// The user's mailbox must ignore the events up to this one.
     pub eseq: Eseq,
     pub cseq: Cseq,
 }
 
-/// After that: removes what the user's home has of the conversation. Led by the user's home.
+/// Follows [`EraseConversation`], and removes the conversation's data from the user's home, where it runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgetConversation {
     pub user: UserId,
@@ -41,7 +42,7 @@ pub struct ForgetConversation {
     pub upto: ErasedUpto,
 }
 
-/// Empties a user's mailbox and forgets the devices, some at a time. Led by the user's home.
+/// Empties a user's mailbox in batches, and forgets the devices. Runs at the user's home.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EraseUser {
     pub user: UserId,

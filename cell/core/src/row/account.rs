@@ -22,7 +22,7 @@ pub(crate) struct Erasure {
     pub(crate) requests: u64,
     /// `None` when it is done.
     pub(crate) running_since: Option<Timestamp>,
-    /// Nothing of this user from before this time may be stored.
+    /// No data of this user from before this time may be stored.
     #[serde(skip)]
     pub(crate) before: Timestamp,
 }

@@ -6,10 +6,10 @@ use crate::store::codec::Row;
 use crate::store::key::take;
 use crate::store::{Entity, KeyBytes, RowKey};
 
-/// Print (4), `cseq` (8).
+/// Fingerprint (4) and `cseq` (8).
 const ENTRY_LEN: usize = 12;
 
-/// Where a message that was sent may be found. The message itself says whether it is the one.
+/// Points to a message that may have a given ID. Only the message itself confirms the match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Sent {
     /// Hash of sender and message id, whose low bits also choose the bucket.
@@ -17,7 +17,7 @@ pub(crate) struct Sent {
     pub(crate) cseq: Cseq,
 }
 
-/// Entries in the order in which they came. Bytes, because searching, copying and writing them is what is done most.
+/// Entries in insertion order. They are kept as bytes, because they are mostly searched, copied and written.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Bucket(Vec<u8>);
 
@@ -25,7 +25,8 @@ impl Bucket {
     pub(crate) const ENTRY_LEN: usize = ENTRY_LEN;
     pub(crate) const PRINT_LEN: usize = size_of::<u32>();
 
-    /// Messages with this print: nearly always none, or the one. The newest come first: a send mostly names the one before it.
+    /// The messages with this fingerprint, nearly always at most one. The newest come first, because a send usually
+    /// names its predecessor.
     pub(crate) fn find(&self, print: u32) -> impl Iterator<Item = Cseq> {
         let print = print.to_be_bytes();
         let entries = self.0.as_chunks::<ENTRY_LEN>().0.iter().rev();
@@ -33,7 +34,7 @@ impl Bucket {
     }
 
     pub(crate) fn push(&mut self, sent: Sent) {
-        // Doubling would waste much: a checkpoint's first entry for a bucket copies it, and few follow.
+        // Doubling would waste memory: the first insertion after a checkpoint copies the bucket, and few more follow.
         if self.0.len() == self.0.capacity() {
             self.0.reserve_exact(self.0.len() / 4 + 2 * ENTRY_LEN);
         }
@@ -48,7 +49,7 @@ impl Bucket {
         true
     }
 
-    /// Takes out the entries that belong elsewhere.
+    /// Removes and returns the entries that belong in another bucket.
     pub(crate) fn split_off(&mut self, belongs_elsewhere: impl Fn(u32) -> bool) -> Self {
         let (mut stay, mut go) = (Vec::with_capacity(self.0.len()), Vec::new());
         for entry in self.0.chunks_exact(ENTRY_LEN) {

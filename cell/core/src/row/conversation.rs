@@ -1,4 +1,4 @@
-//! A conversation at its home: the numbers given out, and the members.
+//! A conversation at its home: its sequence numbers and its participants.
 
 use cell_types::{ConversationId, ConversationKind, Cseq, Era, Eseq, Timestamp, Ttl, UserId, UserKey};
 use serde::{Deserialize, Serialize};
@@ -8,10 +8,10 @@ use crate::store::codec::postcard_row;
 use crate::store::{Entity, KeyBytes, RowKey};
 use crate::stored::Lineage;
 
-/// A mailbox that knows only an older lineage takes the conversation again from its start.
+/// A mailbox that knows only an older lineage receives the conversation again from its start.
 const FORKS_MAX: usize = 8;
 
-/// One row per conversation; made by its first message, by the backend, or by the first who blocks the other, never deleted.
+/// One row per conversation. The first message, the backend or the first block creates it, and it is never deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Conversation {
     pub(crate) lineage: Lineage,
@@ -19,13 +19,13 @@ pub(crate) struct Conversation {
     pub(crate) head: Cseq,
     /// The newest event.
     pub(crate) eseq: Eseq,
-    /// Buckets of the dedupe table; never fewer.
+    /// The number of buckets in the deduplication table. It never decreases.
     pub(crate) buckets: u32,
     /// Entries of the dedupe table.
     pub(crate) entries: u64,
-    /// In the order in which they joined; a place is never given to another.
+    /// In the order in which they were added. An index is never reused.
     pub(crate) participants: Vec<Participant>,
-    /// How long messages stay that are sent from now on.
+    /// The time to live of new messages.
     pub(crate) ttl: Option<Ttl>,
     pub(crate) floor: Floor,
     /// Ascending. May include messages that have expired or that retention has removed since.
@@ -64,14 +64,15 @@ pub(crate) struct Pinned {
     pub(crate) exp: Option<Timestamp>,
 }
 
-/// What retention has removed.
+/// The position up to which retention has removed data.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Floor {
-    /// Messages up to and including this one are gone.
+    /// Messages up to and including this one are removed.
     pub(crate) cseq: Cseq,
-    /// So are events up to and including this one, but for changes of members.
+    /// Events up to and including this one are removed, except for membership changes.
     pub(crate) eseq: Eseq,
-    /// No block that is left had its newest message before this: until it is too old, none has to be looked at.
+    /// Every remaining block's newest message is at least this recent. No block needs to be read until this time is
+    /// past retention.
     pub(crate) oldest: Timestamp,
 }
 
@@ -84,9 +85,10 @@ pub(crate) struct Participant {
     pub(crate) entries: u64,
     /// This member's messages up to and including this one have left the dedupe table.
     pub(crate) forgotten: Cseq,
-    /// The other one of a direct conversation may not write.
+    /// Whether this member has blocked the other user of a direct conversation.
     pub(crate) blocks: bool,
-    /// Of a conversation of two: messages up to this one are not shown to this member, whose data were erased then.
+    /// In a direct conversation, the head at the time of this member's erasure. Messages up to it are not shown to the
+    /// member.
     pub(crate) since: Cseq,
     /// Computing it takes a SHA-256.
     #[serde(skip)]
@@ -94,7 +96,8 @@ pub(crate) struct Participant {
 }
 
 impl Conversation {
-    /// The places of a direct conversation are its members. Dedupe counts system messages from other IDs for this one.
+    /// A direct conversation's participants are its members. Deduplication counts system messages from other IDs under
+    /// this participant.
     pub(crate) const PLACE_OF_OUTSIDERS: usize = 0;
 
     /// The conversation of two users, or of one with oneself.
@@ -107,7 +110,7 @@ impl Conversation {
         Self { participants, ..Self::of_group(lineage) }
     }
 
-    /// A group's: everybody gets a place when they first send or read.
+    /// A group's conversation. Members become participants when they first send or read.
     pub(crate) fn of_group(lineage: Lineage) -> Self {
         Self {
             lineage,
@@ -129,7 +132,7 @@ impl Conversation {
         }
     }
 
-    /// Continues in a later era. The numbers after the present ones may have been given before.
+    /// Continues in a later era. The numbers after the current ones may have been assigned before.
     pub(crate) fn fork(&mut self, era: Era) {
         if self.forks.len() == FORKS_MAX {
             self.forks.remove(0);
@@ -144,7 +147,7 @@ impl Conversation {
         self.pins.iter().copied().filter(exists)
     }
 
-    /// Whether anybody is to know of it: before its first event it only says who blocks whom.
+    /// Whether the conversation has an event. Before that, the row only records blocks, and is invisible.
     pub(crate) fn has_begun(&self) -> bool {
         self.eseq > Eseq::ZERO
     }
@@ -160,32 +163,32 @@ impl Conversation {
         (id.kind() == ConversationKind::Direct).then(users)
     }
 
-    /// The place of a member, made if there is none.
+    /// A member's participant index. Adds a participant if there is none.
     pub(crate) fn place_or_new(&mut self, user: &UserId) -> usize {
         self.place_of(user).unwrap_or_else(|| {
-            // What was said before is none of this one's.
+            // None of the earlier messages is from this user.
             self.participants.push(Participant { forgotten: self.head, read: self.imported, ..Participant::new(user) });
             self.participants.len() - 1
         })
     }
 
-    /// The place of a member.
+    /// A member's participant index.
     pub(crate) fn place_of(&self, user: &UserId) -> Option<usize> {
         self.participants.iter().position(|participant| participant.user == *user)
     }
 
-    /// Whether another member does not want this one to write.
+    /// Whether the other member has blocked this one.
     pub(crate) fn is_blocked(&self, place: usize) -> bool {
         // Only the two members of a direct conversation can block.
         self.participants.iter().take(2).enumerate().any(|(other, participant)| other != place && participant.blocks)
     }
 
-    /// The same by name; false for whoever has no place here.
+    /// The same by user ID. False if the user is not a participant.
     pub(crate) fn is_user_blocked(&self, user: &UserId) -> bool {
         self.place_of(user).is_some_and(|place| self.is_blocked(place))
     }
 
-    /// Whom a member of a direct conversation talks with.
+    /// The other member of a direct conversation.
     pub(crate) fn peer_of(&self, place: usize) -> &UserId {
         let others = self.participants.iter().enumerate().find(|(other, _)| *other != place);
         &others.map_or(&self.participants[place], |(_, participant)| participant).user

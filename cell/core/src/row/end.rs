@@ -1,4 +1,4 @@
-//! Where bodies are that end by themselves: for each block that holds some, when the first of them ends.
+//! Locates expiring bodies: one row for each block that has any, keyed by the block's earliest expiry.
 
 use cell_types::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -8,16 +8,16 @@ use crate::store::{Entity, KeyBytes, RowKey};
 
 /// A block whose bodies can expire.
 pub(crate) trait Expiring {
-    /// When the first of them does.
+    /// The earliest expiry of its bodies.
     fn next_end(&self) -> Option<Timestamp>;
 }
 
-/// Its key says everything.
+/// An empty row. The key holds all the data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct End;
 postcard_row!(End, "end");
 
-/// Sorts the blocks of a conversation's messages, or of a user's mailbox, by their first end.
+/// Sorts the blocks of a conversation's messages, or of a user's mailbox, by their earliest expiry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct EndKey {
     pub(crate) entity: Entity,
@@ -26,8 +26,8 @@ pub(crate) struct EndKey {
 }
 
 impl EndKey {
-    /// Everything of an entity that ends between two moments, both included, as bounds of a range. Rows that were removed are passed
-    /// one by one until the next checkpoint: so a search begins as late as it can.
+    /// The key bounds for an entity's expiries between two times, both included. A scan steps over removed rows until
+    /// the next checkpoint, so it should start as late as possible.
     pub(crate) fn between(entity: Entity, from: Timestamp, upto: Timestamp) -> (Self, Self) {
         (Self { entity, at: from, block: 0 }, Self { entity, at: upto, block: u64::MAX })
     }

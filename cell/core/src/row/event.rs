@@ -1,4 +1,4 @@
-//! Sixty-four neighbouring references of a conversation's event log to what they changed.
+//! A block of 64 consecutive events of a conversation's log. Each event refers to the data that it changed.
 
 use cell_types::{ConversationId, Cseq, Eseq, Notice, Reaction, ReportReason, Timestamp, Ttl, UserId};
 use serde::{Deserialize, Serialize};
@@ -9,24 +9,24 @@ use crate::store::{Entity, KeyBytes, RowKey};
 /// Events per row: a reference has three to five bytes, so that a row still is small.
 const EVENTS: u64 = 64;
 
-/// What happened in a conversation. Kinds are only ever added, at the end.
+/// An event in a conversation. Variants are only appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Event {
     Message(Cseq),
-    /// A group was made: by its row.
+    /// The group was created. The details are in the group's row.
     Made,
-    /// Its members changed: by the row of the same number.
+    /// The group's members changed. The details are in the change row with the same number.
     Change,
-    /// A message was edited or deleted, at this time: by its row.
+    /// A message was edited or deleted at this time. The result is in the message's row.
     Revised(Cseq, Timestamp),
-    /// A participant, by place, put a reaction on a message or took it back.
+    /// The participant with the index `by` added or removed a reaction.
     Reacted {
         cseq: Cseq,
         by: u32,
         reaction: Reaction,
         on: bool,
     },
-    /// A participant, by place, said how long messages stay.
+    /// The participant with the index `by` set the time to live of messages.
     Timer {
         ttl: Option<Ttl>,
         by: u32,
@@ -34,13 +34,13 @@ pub(crate) enum Event {
     },
     /// Every later kind of event, as its members receive it. Boxed, because a block has 64 events of the largest size.
     Notice(Box<Notice>),
-    /// A participant, by place, reported a message.
+    /// The participant with the index `by` reported a message.
     Reported {
         cseq: Cseq,
         by: u32,
         reason: ReportReason,
     },
-    /// A group's data changed, but not its name: by the row of the same number.
+    /// The group's data changed, but not its name. The details are in the update row with the same number.
     Updated,
     /// The backend deleted the group, which had this owner.
     Deleted {
@@ -49,7 +49,7 @@ pub(crate) enum Event {
     },
 }
 
-/// Events with neighbouring numbers, from the block's first on, without gaps.
+/// Consecutive events, starting with the block's first number.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct EventBlock {
     pub(crate) events: Vec<Event>,

@@ -1,6 +1,7 @@
-//! What searches, deduplication and receipts need of a message, borrowed from a decoded message or from the bytes of its block.
+//! The fields of a message that searches, deduplication and receipts need, borrowed from a decoded message or from the
+//! bytes of its block.
 //!
-//! Decoding allocates three times per message, and these readers look at many messages and keep few.
+//! Decoding allocates three times per message, and these readers scan many messages and keep few.
 
 use cell_types::{Body, Cseq, Eseq, MessageId, Reaction, Timestamp};
 use serde::Deserialize;

@@ -1,4 +1,4 @@
-//! A group at its home: its members, past and present; and what each member's own home shows of it.
+//! A group at its home, with its past and present members, and the view of it that each member's home stores.
 
 use cell_types::{
     Body, ConversationId, Cseq, Eseq, GroupHistory, MemberChange, MemberRole, MessageId, Timestamp, Useq, UserId,
@@ -11,8 +11,8 @@ use crate::store::codec::{FIRST_FORMAT, Row, postcard_row, read_postcard, write_
 use crate::store::key::{conversation_key, member_key};
 use crate::store::{Entity, KeyBytes, RowKey};
 
-/// Parts of changes that are remembered by their `mid`, so that a repeat does nothing: the first and the newest of each and when it was accepted, so those of
-/// 256 commands at least.
+/// The number of requests that are kept for deduplication by `mid`. A change takes up to three (its first part, its
+/// newest part and its time of acceptance), so this covers at least 256 commands.
 const CHANGES_KEPT: usize = 768;
 
 /// One row per group, beside that of its conversation.
@@ -20,13 +20,13 @@ const CHANGES_KEPT: usize = 768;
 pub(crate) struct Group {
     pub(crate) name: String,
     pub(crate) history: GroupHistory,
-    /// Of what it was made with.
+    /// The hash of the arguments with which the group was created.
     pub(crate) made_of: u64,
-    /// It has had more members than get every event: they are told how far it has got, from then on.
+    /// Set permanently once the group exceeds the inline limit. Its members then receive heads instead of events.
     pub(crate) is_big: bool,
-    /// Everybody who was ever in it, by key.
+    /// All past and present members, sorted by key.
     pub(crate) members: Vec<GroupMember>,
-    /// The newest last.
+    /// The recent requests by `mid`, oldest first.
     changes: Vec<(MessageId, Remembered)>,
     /// Derived from `members` when it is first needed, and then kept up to date.
     #[serde(skip)]
@@ -34,13 +34,13 @@ pub(crate) struct Group {
 }
 postcard_row!(Group, "group", items: members);
 
-/// What a group remembers of a change of its members. Stored as one number, whose highest bit tells which.
+/// A group's record of a request. It is stored as one number, whose highest bit selects the variant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u64", into = "u64")]
 pub(crate) enum Remembered {
-    /// A part was done that asked for what has this hash, of 63 bits.
+    /// A part with this 63-bit hash of its arguments was applied.
     Done(u64),
-    /// It was accepted then, and has parts to come.
+    /// The change was accepted at this time, and has outstanding parts.
     Accepted(Timestamp),
 }
 
@@ -72,9 +72,11 @@ pub(crate) struct GroupMember {
     pub(crate) key: UserKey,
     pub(crate) user: UserId,
     pub(crate) role: MemberRole,
-    /// Messages up to this one were there before, and are not shown if the group says so. An erasure raises it.
+    /// The last message before the user joined. Messages up to it are hidden if the group's history setting requires
+    /// that. An erasure raises it.
     pub(crate) since: Cseq,
-    /// From joining to leaving, both included; the last one is open while the user is a member.
+    /// The membership periods, each from the event of joining to that of leaving, both included. The last one is open
+    /// while the user is a member.
     pub(crate) stays: Vec<(Eseq, Option<Eseq>)>,
 }
 
@@ -95,7 +97,7 @@ impl Group {
         self.members.binary_search_by_key(&key, |member| member.key)
     }
 
-    /// Whoever is or was in it.
+    /// Finds a past or present member.
     pub(crate) fn known(&self, key: UserKey) -> Option<&GroupMember> {
         self.place(key).ok().map(|place| &self.members[place])
     }
@@ -113,7 +115,7 @@ impl Group {
         Some(&mut self.members[place])
     }
 
-    /// How many were in it when this happened.
+    /// The number of members at this event.
     pub(crate) fn count_at(&self, eseq: Eseq) -> u32 {
         let was_in = |member: &&GroupMember| member.stay_at(eseq).is_some();
         u32::try_from(self.members.iter().filter(was_in).count()).unwrap_or(u32::MAX)
@@ -131,7 +133,8 @@ impl Group {
         self.present().find(|member| member.role == MemberRole::Owner).map(|member| &member.user)
     }
 
-    /// Ends every stay with an event. Former members get a stay of that event alone, so that it reaches their mailboxes too.
+    /// Ends every membership with an event. Former members get a period of that event alone, so that it reaches their
+    /// mailboxes too.
     pub(crate) fn dissolve(&mut self, eseq: Eseq) {
         for member in &mut self.members {
             match member.stays.last_mut() {
@@ -144,7 +147,7 @@ impl Group {
         self.present_count.update(|count| *count = 0);
     }
 
-    /// Ends a member's stay with an event.
+    /// Ends a membership with an event.
     pub(crate) fn leave(&mut self, key: UserKey, eseq: Eseq) {
         if let Some((_, left)) = self.member_mut(key).and_then(|member| member.stays.last_mut()) {
             *left = Some(eseq);
@@ -152,7 +155,7 @@ impl Group {
         }
     }
 
-    /// Lets somebody in by an event. False if they are in already.
+    /// Adds a member with an event. Returns false if the user is already a member.
     pub(crate) fn enter(&mut self, user: &UserId, role: MemberRole, (eseq, since): (Eseq, Cseq)) -> bool {
         let key = user.key();
         match self.place(key) {
@@ -171,7 +174,7 @@ impl Group {
         true
     }
 
-    /// What was asked under this `mid` before.
+    /// The earlier request with this `mid`.
     pub(crate) fn change(&self, mid: MessageId) -> Option<Remembered> {
         self.changes.iter().find(|(known, _)| *known == mid).map(|(_, asked)| *asked)
     }
@@ -197,17 +200,17 @@ impl GroupMember {
         self.stays.last().is_some_and(|(_, left)| left.is_none())
     }
 
-    /// The event that began the present stay; `None` for a former member.
+    /// The event that began the current membership period. `None` for a former member.
     pub(crate) fn came(&self) -> Option<Eseq> {
         self.stays.last().filter(|(_, left)| left.is_none()).map(|(came, _)| *came)
     }
 
-    /// In which of this member's stays an event happened.
+    /// The index of the membership period that includes an event.
     pub(crate) fn stay_at(&self, eseq: Eseq) -> Option<usize> {
         self.stays.iter().position(|(from, upto)| *from <= eseq && upto.is_none_or(|upto| eseq <= upto))
     }
 
-    /// The event of this member's that comes next after another one, if it has happened.
+    /// This member's next event after `after`, if there is one up to `newest`.
     pub(crate) fn next_event(&self, after: Eseq, newest: Eseq) -> Option<Eseq> {
         let next = |(from, upto): &(Eseq, Option<Eseq>)| {
             let next = after.next().max(*from);
@@ -216,7 +219,7 @@ impl GroupMember {
         self.stays.iter().find_map(next)
     }
 
-    /// The one before an event of this member's: what its mailbox took last.
+    /// This member's event before `event`, which is the last one that the mailbox has accepted.
     pub(crate) fn previous_event(&self, event: Eseq) -> Eseq {
         let before = |(from, upto): &(Eseq, Option<Eseq>)| {
             let last = upto.unwrap_or(Eseq::new(u64::MAX)).min(Eseq::new(event.get().saturating_sub(1)));
@@ -226,12 +229,12 @@ impl GroupMember {
     }
 }
 
-/// Leads a group's own rows.
+/// The key of a group's row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct GroupKey(pub(crate) ConversationId);
 conversation_key!(GroupKey, kind: 22, is_due: false);
 
-/// Who came, went, or got another role.
+/// A membership change: a user joined, left, or got another role.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Change {
     pub(crate) user: UserId,
@@ -242,7 +245,7 @@ pub(crate) struct Change {
 }
 postcard_row!(Change, "change");
 
-/// A change's place in the conversation's order.
+/// A change's position in the conversation's event log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ChangeKey {
     pub(crate) conversation: ConversationId,
@@ -271,14 +274,15 @@ impl RowKey for ChangeKey {
     }
 }
 
-/// A group as its member's own home shows it; gone when the user is not in it any more.
+/// The view of a group at a member's home. It is removed when the user leaves.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct GroupView {
     pub(crate) name: String,
     pub(crate) members: u32,
-    /// Entries of the mailbox up to this one are of earlier stays; zero in the first one.
+    /// Mailbox entries up to this one belong to earlier membership periods. Zero during the first period.
     pub(crate) back_after: Useq,
-    /// The head that came in place of events, if none has come since: the mailbox does not hear what becomes of its messages.
+    /// The first head that replaced events, if no event has arrived since. The mailbox then receives no changes to its
+    /// messages.
     pub(crate) first_head: Option<(Cseq, Eseq)>,
     pub(crate) data: Option<Body>,
 }
@@ -289,7 +293,8 @@ impl GroupView {
     }
 }
 
-/// The first format leaves out `back_after` and `first_head` where they say nothing. The second has all fields.
+/// The first format omits `rejoined_after` and `first_head` if both have their default value. The second has all
+/// fields.
 impl Row for GroupView {
     const NAME: &'static str = "group view";
     const FORMAT_MAX: u8 = 2;

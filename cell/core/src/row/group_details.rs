@@ -23,7 +23,7 @@ postcard_row!(GroupDetails, "group details");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Deletion {
-    /// Of the request, whose repeats succeed.
+    /// The ID of the request, so that its retries succeed.
     pub(crate) mid: MessageId,
     pub(crate) eseq: Eseq,
     /// Messages up to this one have lost their bodies.

@@ -1,4 +1,4 @@
-//! A big group whose members have yet to be told how far it has got.
+//! The progress of broadcasting a large group's head to its members.
 
 use cell_types::{ConversationId, Eseq, UserKey};
 use serde::{Deserialize, Serialize};
@@ -6,22 +6,23 @@ use serde::{Deserialize, Serialize};
 use crate::store::codec::postcard_row;
 use crate::store::key::conversation_key;
 
-/// How far the telling is: members in the order of their keys, some in each entry, round after round until nothing is new.
+/// A broadcast visits the members in key order, a part in each log entry. It repeats these rounds until there is no new
+/// event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HeadsDue {
-    /// Whoever was told in this round knows of every event up to this one.
+    /// The members who were notified in this round know of every event up to this one.
     pub(crate) told: Eseq,
-    /// Members before this one were told.
+    /// The members before this key were notified.
     pub(crate) next: UserKey,
 }
 postcard_row!(HeadsDue, "heads due");
 
 impl HeadsDue {
-    /// Nobody was told yet.
+    /// A round in which no member is notified yet.
     pub(crate) const NEW: Self = Self { told: Eseq::ZERO, next: UserKey::FIRST };
 }
 
-/// Beside the group's own rows.
+/// Sorts next to the group's own rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct HeadsDueKey(pub(crate) ConversationId);
 conversation_key!(HeadsDueKey, kind: 24, is_due: true);

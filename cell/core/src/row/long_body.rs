@@ -1,4 +1,4 @@
-//! A body that is too long to lie in its mailbox block.
+//! A body that is too long to be stored in its mailbox block.
 
 use cell_types::{Body, Useq, UserKey};
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ impl Row for LongBody {
     }
 }
 
-/// Of the entry whose body it is.
+/// Identifies the mailbox entry that the body belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct LongBodyKey {
     pub(crate) user: UserKey,

@@ -1,4 +1,4 @@
-//! Sixteen neighbouring entries of a user's mailbox.
+//! A block of sixteen consecutive entries of a user's mailbox.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::stored::{MailboxEntry, MailboxKind};
 /// and again while it fills up.
 const ENTRIES: u64 = 16;
 
-/// Entries with neighbouring numbers, from the block's first on, without gaps.
+/// Consecutive entries, starting with the block's first number.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct MailboxBlock {
     pub(crate) entries: Vec<Arc<MailboxEntry>>,
@@ -59,7 +59,7 @@ impl Row for MailboxBlock {
         Some(Self { entries: read_postcard(payload)? })
     }
 
-    /// About the bytes of its entries, without the bodies that lie apart.
+    /// The approximate size of its entries, without the long bodies.
     fn content_len(&self) -> usize {
         self.entries.iter().map(|entry| content_len(&entry.kind)).sum()
     }
@@ -98,7 +98,8 @@ impl Peek<'_, MailboxBlock> {
         }
     }
 
-    /// The message of an entry. The outer `None`: the block lacks the entry. The inner one: it is of another kind.
+    /// The message of an entry. The outer `None` means that the block lacks the entry, and the inner one that it is not
+    /// a message.
     pub(crate) fn message(&self, useq: Useq) -> Option<Option<(ConversationId, Glimpse<'_>)>> {
         const OWN: &str = "this process has encoded the entry";
         Some(match self {

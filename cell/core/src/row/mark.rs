@@ -1,4 +1,4 @@
-//! How far somebody has got in a conversation, for a user who is to be told and whose home is in another cell.
+//! A read or delivery receipt that waits for delivery to a user in another cell.
 
 use cell_types::{ConversationId, Cseq, PlacementKey, UserId, UserKey};
 use serde::{Deserialize, Serialize};
@@ -7,24 +7,24 @@ use crate::store::codec::postcard_row;
 use crate::store::key::{member_key, take};
 use crate::store::{Entity, KeyBytes, RowKey};
 
-/// Goes when the user's home has taken it; until then it only rises.
+/// The row is removed when the recipient's home acknowledges it. Until then its position only increases.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mark {
-    /// Who has got so far.
+    /// The user who has read or received the messages.
     pub(crate) of: UserId,
-    /// Who is to be told.
+    /// The recipient of the receipt.
     pub(crate) to: UserId,
     pub(crate) upto: Cseq,
 }
 postcard_row!(Mark, "mark");
 
-/// A mark of reading, at the conversation's home.
+/// The key of a read receipt, at the conversation's home.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ReadMarkKey {
     pub(crate) conversation: ConversationId,
-    /// Who is to be told.
+    /// The recipient of the receipt.
     pub(crate) to: UserKey,
-    /// Of one's own reading, for one's other devices.
+    /// Whether the recipient is the reader, whose other devices are notified.
     pub(crate) own: bool,
 }
 
@@ -59,7 +59,7 @@ impl RowKey for ReadMarkKey {
     }
 }
 
-/// A mark of delivery, at the home of the user who has the messages.
+/// The key of a delivery receipt, at the home of the user who received the messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct DeliveredMarkKey {
     pub(crate) user: UserKey,

@@ -13,30 +13,30 @@ use crate::stored::MailboxKind;
 /// Messages that a snapshot shows of a conversation.
 pub(crate) const RECENTS_MAX: usize = 15;
 
-/// The watermark of what a user's mailbox has taken of a conversation. Never deleted, so that nothing is taken twice.
+/// The position of a user's mailbox in a conversation. It is never deleted, so that no event is delivered twice.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Member {
     pub(crate) incarnation: u32,
-    /// The last event taken.
+    /// The last event that the mailbox has accepted.
     pub(crate) eseq: Eseq,
     /// The other user, or oneself in a chat with oneself.
     pub(crate) with: UserId,
-    /// The newest message taken.
+    /// The newest message that the mailbox has accepted.
     pub(crate) head: Cseq,
     /// How far this user has read.
     pub(crate) read: Cseq,
-    /// How far others have read, and how far it was delivered to them, as far as this user was told.
+    /// The other user's read and delivery watermarks, as reported to this user.
     pub(crate) peer_read: Cseq,
     pub(crate) peer_delivered: Cseq,
     /// Mailbox entries of the newest messages, oldest first, at most [`RECENTS_MAX`].
     pub(crate) recents: Vec<Useq>,
-    /// The user has decided something here for themselves alone ([`super::PersonalView`]).
+    /// Whether the user has a [`super::SettingsView`] row for this conversation.
     pub(crate) has_personal_view: bool,
-    /// The user's data were erased when the conversation had got so far.
+    /// The conversation's head at the time of the user's erasure.
     pub(crate) since: Option<Cseq>,
-    /// How long messages stay there.
+    /// The time to live of the conversation's messages.
     pub(crate) ttl: Option<Ttl>,
-    /// The user has said something there.
+    /// Whether the user has sent a message in the conversation.
     pub(crate) has_written: bool,
     /// Kept from feature level 3 on.
     #[serde(skip)]
@@ -45,7 +45,7 @@ pub(crate) struct Member {
 postcard_row!(Member, "member", added: [uncounted in 2]);
 
 impl Member {
-    /// What is left of a conversation when its user's data are erased: enough to take nothing of it again.
+    /// The row that remains after an erasure. It keeps just enough to ignore the old events.
     pub(crate) fn erased(user: &UserId, upto: ErasedUpto) -> Self {
         let ErasedUpto { incarnation, eseq, cseq } = upto;
         Self {
@@ -65,23 +65,24 @@ impl Member {
         }
     }
 
-    /// How far the mailbox has got here.
+    /// The mailbox's position in the conversation.
     pub(crate) fn upto(&self) -> ErasedUpto {
         ErasedUpto { incarnation: self.incarnation, eseq: self.eseq, cseq: self.head }
     }
 
-    /// Nothing has come since the user's data were erased.
+    /// Whether the user was erased and no message has arrived since.
     pub(crate) fn is_erased(&self) -> bool {
         self.since == Some(self.head) && self.recents.is_empty()
     }
 
-    /// Whether an event is about what two said before one's data were erased. In a group everybody may see it.
+    /// Whether an event is about a direct message from before the user's erasure. In a group, every member may see such
+    /// events.
     pub(crate) fn is_past(&self, event: &MailboxKind) -> bool {
         let Some((conversation, cseq)) = event.message() else { return false };
         conversation.kind() == ConversationKind::Direct && self.since.is_some_and(|since| cseq <= since)
     }
 
-    /// The newest message's mailbox entry: the conversation's place in the list.
+    /// The mailbox entry of the newest message, which is the conversation's position in the list.
     pub(crate) fn newest(&self) -> Option<Useq> {
         self.recents.last().copied()
     }

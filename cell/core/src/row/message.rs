@@ -1,4 +1,4 @@
-//! Sixteen neighbouring messages of a conversation.
+//! A block of sixteen consecutive messages of a conversation.
 
 use std::sync::Arc;
 
@@ -12,20 +12,20 @@ use crate::stored::{Amendment, Message};
 /// Messages per row: a page of 50 is then read with four or five lookups.
 const MESSAGES: u64 = 16;
 
-/// Edits of a block's messages whose repeats are known.
+/// The number of edits per block that are kept for deduplication.
 const EDITS_MAX: usize = 32;
 
 /// The first 16 bytes of SHA-256 of the body that was sent.
 pub(crate) type BodyHash = [u8; 16];
 
-/// In place of a hash: any body counts as the one that was sent.
+/// Replaces a hash that was erased. It matches any body.
 pub(crate) const ERASED: BodyHash = [0; 16];
 
-/// Messages with neighbouring numbers, from the block's first on, without gaps.
+/// Consecutive messages, starting with the block's first number.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct MessageBlock {
     messages: Vec<Arc<Message>>,
-    /// One per message. Stays what it is when a message is edited or deleted: a repeated send is compared with it.
+    /// One per message. An edit or deletion does not change it, because a retried send is compared with it.
     hashes: Vec<BodyHash>,
     /// The newest edits, and the revisions that they made.
     edits: Vec<(MessageId, u32)>,
@@ -40,7 +40,7 @@ impl Messages {
     }
 }
 
-/// What the two ends of a block's payload reveal.
+/// What the start and the end of a block's payload reveal.
 pub(crate) struct Outline {
     /// It takes no more messages.
     pub(crate) is_full: bool,
@@ -51,7 +51,7 @@ pub(crate) struct Outline {
 }
 
 impl MessageBlock {
-    /// Looks into a payload without decoding its messages. `None` if it is no block's.
+    /// Inspects a payload without decoding its messages. `None` if it is not a message block.
     pub(crate) fn outline(payload: &[u8]) -> Option<Outline> {
         // The number of messages, and the fields of the first one up to the tag of its `mid`.
         let ((len, _cseq, _eseq, _sender, has_mids), rest) =
@@ -84,7 +84,7 @@ impl MessageBlock {
         self.hashes.get(place(cseq))
     }
 
-    /// From here on nobody can tell what the body was.
+    /// Erases the hash, so that no guess of the body can be confirmed.
     pub(crate) fn erase_hash(&mut self, cseq: Cseq) {
         if let Some(hash) = self.hashes.get_mut(place(cseq)) {
             *hash = ERASED;
@@ -95,7 +95,8 @@ impl MessageBlock {
         self.hash(cseq) == Some(&ERASED)
     }
 
-    /// Takes out what only deduplication needs. Imported messages have no `mid`, and keep the hash by which an import is recognized.
+    /// Removes what only deduplication needs. Imported messages have no `mid`, and keep the hash by which an import is
+    /// recognized.
     pub(crate) fn remove_mids(&mut self) {
         for (message, hash) in self.messages.iter_mut().zip(&mut self.hashes).filter(|(one, _)| one.mid.is_some()) {
             (Arc::make_mut(message).mid, *hash) = (None, ERASED);
@@ -118,12 +119,12 @@ impl MessageBlock {
         self.hashes.push(hash);
     }
 
-    /// Takes out the bodies that have ended.
+    /// Removes the bodies that have expired.
     pub(crate) fn remove_ended(&mut self, now: Timestamp) {
         self.remove_where(|message| message.has_ended(now));
     }
 
-    /// Takes out every body, and its hash: no repeat is compared with it any more.
+    /// Removes every body and its hash. No retry is compared with them any more.
     pub(crate) fn remove_bodies(&mut self) {
         self.hashes.fill(ERASED);
         self.remove_where(|message| message.body.is_some());
@@ -250,7 +251,8 @@ impl RowKey for MessageBlockKey {
     }
 }
 
-/// One `mid` is another edit for each message. The factor is odd and irregular, so that ids which count up do not meet.
+/// Derives an edit's ID, so that one `mid` is a different edit for each message. The factor is odd and irregular, so
+/// that sequential IDs do not collide.
 fn edit_name(cseq: Cseq, mid: MessageId) -> MessageId {
     const FACTOR: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
     MessageId::from_u128(mid.as_u128() ^ FACTOR.wrapping_mul(place(cseq) as u128))

@@ -1,4 +1,4 @@
-//! What a member whose home is in another cell has yet to get of a conversation.
+//! The delivery position of a member whose home is another cell.
 
 use cell_types::{ConversationId, Eseq, UserKey};
 use serde::{Deserialize, Serialize};

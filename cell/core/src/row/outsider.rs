@@ -1,4 +1,4 @@
-//! Who has a system message in a conversation without being a member. That user's home never hears of the conversation.
+//! Records a non-member who has a system message in a conversation. That user's home never learns of the conversation.
 
 use cell_types::{ConversationId, UserKey};
 use serde::{Deserialize, Serialize};

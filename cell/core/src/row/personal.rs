@@ -1,5 +1,5 @@
-//! What one member has decided in a conversation for themselves alone: the original at the conversation's home, with a mark while
-//! the member's own home has yet to hear of it, and what that home knows.
+//! One member's own settings in a conversation. The conversation's home stores the original, and a marker while an
+//! update is pending. The member's home stores a view.
 
 use cell_types::{ConversationId, Timestamp, UserId, UserKey};
 use serde::{Deserialize, Serialize};
@@ -10,12 +10,12 @@ use crate::store::key::{member_key, per_member_key};
 use crate::stored::Lineage;
 use crate::view::OwnSettings;
 
-/// At the conversation's home, made by the member's first decision. Whom the member blocks is in the conversation's row, because
-/// each message asks for it.
+/// Stored at the conversation's home from the member's first change on. The block flag is in the conversation's row,
+/// because every message checks it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Personal {
     pub(crate) of: UserId,
-    /// Names the newest change: its log time, but always above that of the change before.
+    /// The version: the log time of the newest change, but always above the previous version.
     pub(crate) changed: Timestamp,
     pub(crate) hidden: HiddenMessages,
 }
@@ -27,7 +27,7 @@ pub(crate) struct PersonalKey {
     pub(crate) member: UserKey,
 }
 
-/// There while the member's own home may not know the newest change. What it is to know is looked up when it is told.
+/// Exists while the member's home may lack the newest version. The update is built when it is delivered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PersonalDue;
 postcard_row!(PersonalDue, "personal due");
@@ -50,13 +50,14 @@ impl PersonalDueKey {
     }
 }
 
-/// At the member's home: a copy of what the conversation's home knows, and what that one does not need.
+/// At the member's home: a copy of the settings from the conversation's home, plus mute and archive, which only this
+/// cell needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PersonalView {
-    /// The copy is of this incarnation of the conversation, and of this change.
+    /// The conversation's incarnation and the settings version of the copy.
     pub(crate) incarnation: u32,
     pub(crate) changed: Timestamp,
-    /// The other user, who may not write.
+    /// The other user, if blocked.
     pub(crate) blocked: Option<UserId>,
     pub(crate) hidden: HiddenMessages,
     /// Zero: not muted.
@@ -66,12 +67,12 @@ pub(crate) struct PersonalView {
 postcard_row!(PersonalView, "personal view");
 
 impl PersonalView {
-    /// As people see it.
+    /// The settings as clients see them.
     pub(crate) fn settings(&self) -> OwnSettings {
         OwnSettings { blocked: self.blocked.is_some(), mute_until: self.mute_until, archived: self.archived }
     }
 
-    /// After the conversation's home has lost some of it: later numbers may mean other messages now.
+    /// Drops the hidden messages that the conversation's home has lost, because their numbers may be reused.
     pub(crate) fn rewind(&mut self, to: Lineage) {
         self.go_back(to.seen_from(self.incarnation));
     }

@@ -1,4 +1,4 @@
-//! Devices that are told by push, and what could not be told.
+//! A user's push registrations and abandoned notifications.
 
 use cell_types::UserKey;
 use serde::{Deserialize, Serialize};
@@ -7,7 +7,7 @@ use crate::store::codec::postcard_row;
 use crate::store::{Entity, IndexedRow, KeyBytes, RowKey};
 use crate::stored::{DeadPush, PushDevice};
 
-/// One row for a user who has any, gone with the last one. An index says who has one.
+/// The row exists only while the user has any. An index lists the users who have one.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pushes {
     /// In the order in which they were registered.

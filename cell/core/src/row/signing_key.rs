@@ -1,4 +1,4 @@
-//! A key that signs resume tokens: the cell's own, led by no user's placement key.
+//! A key that signs resume tokens. It belongs to the cell, and has no placement key.
 
 use crate::store::codec::postcard_row;
 use crate::store::{Entity, KeyBytes, RowKey};
@@ -24,7 +24,7 @@ impl RowKey for SigningKeyId {
         entity.is_cluster().then(|| numbers.try_into().ok().map(|id| Self(u32::from_be_bytes(id))))?
     }
 
-    /// Each cell signs with its own.
+    /// These rows never move, because each cell signs with its own keys.
     fn bounds(_: Entity) -> Option<(Self, Self)> {
         None
     }

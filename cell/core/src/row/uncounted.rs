@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::hidden::HiddenMessages;
 
-/// Runs of messages that have not expired yet. Beyond it neighbours share the later expiry, and so count for a little longer.
+/// The limit of runs of messages that have not expired yet. Beyond it, adjacent runs share the later expiry, and so
+/// count for a little longer.
 const EXPIRING_MAX: usize = 64;
 
 /// Empty while its member has read everything. Where a limit is reached, the count is too high, never too low.

@@ -6,20 +6,20 @@ use serde::{Deserialize, Serialize};
 use crate::store::codec::{Row, read_postcard, write_postcard};
 use crate::store::{Entity, KeyBytes, RowKey};
 
-/// One row per user; made when the user is first named, never deleted.
+/// One row per user. It is created on first use, and never deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct User {
     pub(crate) id: UserId,
     pub(crate) ep: HistoryEpoch,
     /// The newest entry of the mailbox.
     pub(crate) head: Useq,
-    /// Entries up to and including this one are gone.
+    /// Entries up to and including this one are trimmed.
     pub(crate) floor: Useq,
-    /// The first mailbox block that is still stored; whole blocks below the floor go a few at a time.
+    /// The first mailbox block that is still stored. Whole blocks below the floor are removed in batches.
     pub(crate) first_block: u64,
     /// The largest ack of any device, ever.
     pub(crate) acked: Useq,
-    /// Up to here, what was acked has been turned into delivered watermarks; at most `acked`.
+    /// Delivery receipts were sent for the entries up to this one. It is at most `acked`.
     pub(crate) receipted: Useq,
     /// Sorted by id.
     pub(crate) devices: Vec<Device>,
@@ -27,11 +27,11 @@ pub(crate) struct User {
     pub(crate) withdrawn: Vec<(ConversationId, Cseq, Withdrawn)>,
     /// Tokens that were issued before are refused.
     pub(crate) revoked_before: Timestamp,
-    /// The same for single devices; sorted by id, and later than for all of them.
+    /// The same for single devices, sorted by ID. Each time is later than `revoked_before`.
     pub(crate) revoked_devices: Vec<(DeviceId, Timestamp)>,
     /// Who may see when the user is online.
     pub(crate) shown_to: Audience,
-    /// Stored behind all the rest, and only while there is one.
+    /// Stored after all other fields, and only while a scrub is in progress.
     #[serde(skip)]
     pub(crate) scrub: Option<Scrub>,
 }
@@ -52,15 +52,15 @@ impl Row for User {
     }
 }
 
-/// A walk through a mailbox that takes withdrawn bodies out, and was too long for one command.
+/// The progress of a walk through a mailbox that removes withdrawn bodies and takes several commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Scrub {
-    /// So many of [`User::withdrawn`], the first ones, were there when it began.
+    /// The number of leading entries of [`User::withdrawn`] that existed when the walk began.
     pub(crate) covers: usize,
     pub(crate) next_block: u64,
 }
 
-/// For whom a message is gone.
+/// For whom a message is withdrawn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Withdrawn {
     ForAll,
@@ -70,7 +70,7 @@ pub(crate) enum Withdrawn {
     Cleared,
 }
 
-/// A device's cumulative ack, and when it was last heard of (log time).
+/// A device's cumulative ack, and the log time when it was last seen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Device {
     pub(crate) id: DeviceId,
@@ -101,7 +101,7 @@ impl User {
         self.devices.iter().find(|known| known.id == *device).map_or(Useq::ZERO, |known| known.acked)
     }
 
-    /// Tokens that this device shows are refused if they were issued before.
+    /// This device's tokens are refused if they were issued before the returned time.
     pub(crate) fn revoked_before(&self, device: &DeviceId) -> Timestamp {
         let own = self.revoked_devices.iter().find(|(known, _)| known == device);
         own.map_or(self.revoked_before, |(_, before)| self.revoked_before.max(*before))

@@ -1,4 +1,4 @@
-//! Deletions that a member's home has yet to hear of, though the member does not get them as events.
+//! Deletions that must reach a member's home although the member does not receive them as events.
 
 use cell_types::{ConversationId, Eseq, UserKey};
 use serde::{Deserialize, Serialize};
@@ -6,12 +6,13 @@ use serde::{Deserialize, Serialize};
 use crate::store::codec::postcard_row;
 use crate::store::key::per_member_key;
 
-/// At a group's home, one row at most for each member, past or present. The deletions are looked up when they are told.
+/// Stored at a group's home, at most once for each past or present member. The deletions are read from the log at
+/// delivery.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Withdrawal {
-    /// They are among the events after this one,
+    /// The deletions are among the events after this one.
     pub(crate) after: Eseq,
-    /// and up to this one.
+    /// The last event that may be one of the deletions.
     pub(crate) upto: Eseq,
 }
 postcard_row!(Withdrawal, "withdrawal");

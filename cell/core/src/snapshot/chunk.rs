@@ -5,7 +5,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::Error;
 
-/// Neighbouring rows. Keys begin with a byte that names the table: 0 the cell's own rows, 1 the others.
+/// Consecutive rows. Each key begins with a byte that names the table: 0 for the cell's own rows, and 1 for the others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chunk {
     /// Which snapshot this is a piece of ([`super::SnapshotHeader::id`]).
@@ -15,7 +15,7 @@ pub struct Chunk {
     pub rows: Vec<(Vec<u8>, Vec<u8>)>,
     /// The last key, if more rows follow: what to ask for next.
     pub next: Option<Vec<u8>>,
-    /// Of everything above.
+    /// The digest of all other fields.
     pub digest: u64,
 }
 

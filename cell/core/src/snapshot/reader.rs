@@ -15,17 +15,17 @@ use crate::store::disk::Part;
 use crate::transfer::Transfers;
 use crate::{Error, LogPosition};
 
-/// What a snapshot is of.
+/// Describes a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotHeader {
-    /// Of the position and the digest: replicas at one entry make the same snapshot.
+    /// A hash of the position and the digest, so replicas at the same entry produce the same snapshot.
     pub id: u64,
     /// Format of the state file.
     pub format: u32,
     /// The last entry that is in it.
     pub applied: Option<LogPosition>,
     pub membership: Option<(LogPosition, Bytes)>,
-    /// Of everything decided up to there.
+    /// The state's digest after that entry.
     pub digest: u64,
     /// How many rows there are.
     pub rows: u64,
@@ -66,8 +66,9 @@ impl SnapshotReader {
         &self.header
     }
 
-    /// The rows after a key (none: from the beginning), about `bytes_max` of them but at least one if there is any.
-    /// [`Error::Corrupt`] if a row is damaged: it would stop the other replica, too. Rows of indexes have no sums.
+    /// The rows after a key, or from the beginning. Returns about `bytes_max` bytes, but at least one row if there is
+    /// any. Fails with [`Error::Corrupt`] if a row is damaged, because it would stop the other replica too. Index rows
+    /// have no checksums.
     pub fn chunk(&self, after: Option<&[u8]>, bytes_max: usize) -> Result<Chunk, Error> {
         let (first, mut key) = match after {
             None => (Part::Cell, &[][..]),

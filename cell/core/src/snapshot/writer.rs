@@ -1,4 +1,4 @@
-//! The receiving side: fills an empty state file, and goes on where it was after a crash.
+//! The receiving side: fills an empty state file, and resumes after a crash.
 
 use cell_types::planted::{Planted, is_planted};
 use redb::Database;
@@ -10,13 +10,13 @@ use crate::row::BucketKey;
 use crate::store::RowKey;
 use crate::store::disk::{self, FILE_FORMAT, Part};
 
-/// Takes chunks into a database. Until [`Self::finish`] that database is no state: `State::open` refuses it.
+/// Writes chunks into a database. Until [`Self::finish`], `State::open` refuses that database.
 pub struct SnapshotWriter {
     database: Database,
     progress: Progress,
 }
 
-/// Kept in the file, in the same commit as the rows it speaks of.
+/// Stored in the file, in the same commit as the rows that it covers.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Progress {
     header: SnapshotHeader,
@@ -41,7 +41,7 @@ impl SnapshotWriter {
         Ok(Self { database, progress })
     }
 
-    /// Goes on in a database that [`Self::create`] began; gives the database back if it holds no unfinished snapshot.
+    /// Resumes in a database that [`Self::create`] began. Returns the database if it holds no unfinished snapshot.
     pub fn resume(database: Database) -> Result<Result<Self, Database>, Error> {
         let Some(bytes) = disk::progress(&database)? else { return Ok(Err(database)) };
         let progress = postcard::from_bytes(&bytes)
@@ -49,12 +49,12 @@ impl SnapshotWriter {
         Ok(Ok(Self { database, progress }))
     }
 
-    /// The snapshot that is being received. Chunks of another one do not fit: then begin anew in another file.
+    /// The snapshot that is being received. Chunks of another snapshot are refused, and need a new file.
     pub fn header(&self) -> &SnapshotHeader {
         &self.progress.header
     }
 
-    /// The key after which rows are due: what to ask the sender for.
+    /// The key after which the sender must continue.
     pub fn after(&self) -> Option<&[u8]> {
         self.progress.after.as_deref()
     }

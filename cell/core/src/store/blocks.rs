@@ -6,7 +6,8 @@ use super::codec::Row;
 use super::{RowKey, Table};
 use crate::Error;
 
-/// Keeps the block that was read last: neighbours are often in one, and one that is on disk would be decoded for each of them.
+/// Caches the block that was read last. Consecutive items often share a block, which would otherwise be decoded from
+/// disk for each of them.
 pub(crate) struct Blocks<'a, K, V> {
     table: &'a Table<K, V>,
     last: Option<(K, Arc<V>)>,

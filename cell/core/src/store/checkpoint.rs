@@ -13,10 +13,10 @@ use crate::Error;
 use crate::cell::{Cell, Position};
 use crate::transfer::Transfers;
 
-/// What has to be written to make the state durable as it was when the checkpoint began.
+/// The changes that make the state durable as of the start of the checkpoint.
 ///
-/// After an error of [`Self::write`] the process must exit: what the disk holds then is unknown, and a second fsync
-/// would not tell.
+/// If [`Self::write`] fails, the process must exit. The disk's contents are then unknown, and a second fsync would not
+/// reveal them.
 pub struct Checkpoint {
     disk: Arc<Disk>,
     frozen: Vec<Arc<dyn Frozen>>,
@@ -24,7 +24,8 @@ pub struct Checkpoint {
     position: Position,
     transfers: Transfers,
     indexed: IndexRows,
-    /// The generation before. Freeing it takes as long as writing it, so that is done here too, a row at each step.
+    /// The previous generation. Freeing it takes as long as writing it, so the checkpoint's thread does that too, one
+    /// row per step.
     old: Vec<Box<dyn Iterator<Item = ()> + Send>>,
     /// Whether it also takes a step of the file's conversion.
     pub(crate) converts: bool,
@@ -106,7 +107,7 @@ impl Checkpoint {
 type WriteRow<'a> = Box<dyn Fn(&mut Vec<u8>) -> bool + 'a>;
 type Rows<'a> = Box<dyn Iterator<Item = (KeyBytes, WriteRow<'a>)> + 'a>;
 
-/// A generation whose types are forgotten.
+/// A type-erased generation.
 trait Frozen: Send + Sync {
     fn rows(&self) -> Rows<'_>;
 }

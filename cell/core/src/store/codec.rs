@@ -15,10 +15,10 @@ const BLOCK_HEADER: [u8; 5] = [0; 5];
 /// After the format and the block header.
 pub(super) const BLOCK_PAYLOAD_AT: usize = 1 + BLOCK_HEADER.len();
 
-/// redb checks its own sums only when it repairs a file: this one finds a flipped bit when the row is read.
+/// redb verifies its own checksums only when it repairs a file. This one detects a flipped bit when the row is read.
 pub(super) const CHECKSUM_LEN: usize = 4;
 
-/// Of a user in a list, with what is said of them.
+/// The approximate decoded size of one user's entry in a list.
 const LISTED_LEN: usize = 150;
 
 /// A value of the state file.
@@ -45,22 +45,22 @@ pub(crate) trait Row: Sized {
     /// `None` if the payload is not one that [`Self::write`] makes in this format.
     fn read(format: u8, payload: &[u8]) -> Option<Self>;
 
-    /// How many users it lists, if it is looked at for each of them.
+    /// The number of users that the row lists, if it is read once for each of them.
     fn items(&self) -> usize {
         0
     }
 
-    /// About the bytes of the bodies that it has, if a short command can change it and leave them.
+    /// The approximate bytes of its bodies, which a short command can cause to be rewritten.
     fn content_len(&self) -> usize {
         0
     }
 
-    /// How many reactions its messages bear.
+    /// The number of reactions on its messages.
     fn reactions(&self) -> usize {
         0
     }
 
-    /// About the bytes that reading it makes, of all that has no fixed size.
+    /// The approximate memory that decoding allocates for its variable-size fields.
     fn decoded_len(&self) -> usize {
         self.content_len() + (self.items() + self.reactions()) * LISTED_LEN
     }
@@ -92,7 +92,7 @@ pub(crate) fn decode<R: Row>(key: &[u8], bytes: &[u8]) -> Result<R, Error> {
     R::read(bytes[0], payload).ok_or_else(|| Error::Unknown(format!("a {} row ({})", R::NAME, hex(key))))
 }
 
-/// The payload of a row that is as it was written, and of a format that this program knows.
+/// Verifies a row's checksum and that this program knows its format. Returns the payload.
 pub(crate) fn check<'a, R: Row>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], Error> {
     let corrupt = |why| corrupt::<R>(key, why);
     let (format, _) = bytes.split_first().ok_or_else(|| corrupt("empty"))?;
@@ -111,12 +111,12 @@ pub(crate) fn check<'a, R: Row>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8],
     }
 }
 
-/// Whether a row of any kind is as it was written.
+/// Verifies the checksum of a row of any kind.
 pub(crate) fn check_sum(key: &[u8], bytes: &[u8]) -> Result<(), Error> {
     summed(key, bytes).map(drop).ok_or_else(|| Error::Corrupt(format!("row {}: checksum mismatch", hex(key))))
 }
 
-/// What is before a checksum that is right.
+/// Returns the bytes before the checksum, if it is correct.
 fn summed<'a>(key: &[u8], bytes: &'a [u8]) -> Option<&'a [u8]> {
     let (body, sum) = bytes.split_last_chunk::<CHECKSUM_LEN>()?;
     (checksum(key, body) == *sum).then_some(body)
@@ -126,7 +126,7 @@ fn corrupt<R: Row>(key: &[u8], why: &str) -> Error {
     Error::Corrupt(format!("{} row {}: {why}", R::NAME, hex(key)))
 }
 
-/// Depends on the key too, so that a row in another row's place is found.
+/// Includes the key, which detects a row that is stored under the wrong key.
 fn checksum(key: &[u8], body: &[u8]) -> [u8; CHECKSUM_LEN] {
     let sum = xxh3_64_with_seed(body, xxh3_64(key)).to_le_bytes();
     [sum[0], sum[1], sum[2], sum[3]]

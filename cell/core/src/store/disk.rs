@@ -29,14 +29,14 @@ use super::{pack, parts};
 use crate::Error;
 use crate::cell::Position;
 
-/// Rows that are led by a placement key, and move with it.
+/// Rows whose keys start with a placement key. They move with their range.
 const ROWS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("rows");
 
 /// The cell's own rows: identity, ranges, registry, settings, applied position. They never move.
 const CELL: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("cell");
 
-/// What follows from [`ROWS`]: each file counts its own, and no snapshot carries it. Under [`Position::KEY`] is a copy of the position
-/// at which it was true: a program that does not count leaves that behind.
+/// Sizes derived from [`ROWS`]. Each file counts its own, and no snapshot carries them. [`Position::KEY`] holds the
+/// position at which they were correct, which becomes stale if an older program writes the file.
 const SIZES: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("sizes");
 
 /// The [parts] of long rows.
@@ -63,12 +63,13 @@ const PACKED_FORMAT: u32 = 4;
 /// From feature level 3 on: long rows are stored in parts.
 const SPLIT_FORMAT: u32 = 3;
 
-/// The format below feature level 3. Long bodies lie apart, which a program for format 1 would show as empty.
+/// The format below feature level 3. Long bodies have their own rows, and a program for format 1 would show them as
+/// empty.
 const UNSPLIT_FORMAT: u32 = 2;
 
 const FORMAT_KEY: &[u8] = b"format";
 
-/// Present while a snapshot is being received: such a file is no state yet.
+/// Present while a snapshot is being received. Such a file cannot be opened as a state.
 const PROGRESS_KEY: &[u8] = b"receiving";
 
 type Bytes = &'static [u8];
@@ -101,7 +102,7 @@ impl Part {
     }
 }
 
-/// A row as it was found in the file.
+/// A row as it is stored in the file.
 pub(crate) struct StoredRow<'d> {
     key: Found<'d>,
     value: Found<'d>,
@@ -208,7 +209,7 @@ impl Disk {
         self.peak_bytes - self.stored_bytes()
     }
 
-    /// The row for which `stored` stands in [`ROWS`].
+    /// Reconstructs the canonical row from its value in [`ROWS`].
     fn whole<'a>(&self, key: &[u8], stored: &'a [u8]) -> Result<Cow<'a, [u8]>, Error> {
         let Some((stub, payload)) = Stub::read(key, stored)? else { return Ok(Cow::Borrowed(stored)) };
         let row = match stub {
@@ -236,7 +237,8 @@ impl Disk {
 
     pub(crate) fn get_cell<R: Row>(&self, key: &[u8]) -> Result<Option<R>, Error> {
         let found = self.cell.get(key)?;
-        // Its neighbours may have no sums, but its own one is bound to the key that it had. Only new and very old files lack a row.
+        // Detects a damaged key. The neighbouring rows may have no checksums, but this row's checksum is bound to its
+        // original key. Only new and very old files lack a row.
         if found.is_none() && !self.scan(Part::Cell, &[], |_, value| codec::check_sum(key, value).is_err())? {
             return Err(Error::Corrupt(format!("the key of the {} row is damaged", R::NAME)));
         }
@@ -248,7 +250,7 @@ impl Disk {
         self.cell.get(key)?.map(|bytes| codec::decode(key, bytes.value())).transpose()
     }
 
-    /// The canonical bytes of a row that is led by a placement key.
+    /// The canonical bytes of a row in [`ROWS`].
     pub(crate) fn raw(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         self.rows.get(key)?.map(|value| Ok(self.whole(key, value.value())?.into_owned())).transpose()
     }
@@ -281,7 +283,8 @@ impl Disk {
         Ok(self.rows.len()? + self.cell.len()?)
     }
 
-    /// Raw rows of one table after a key, until `take` says that it has enough. True at the table's end.
+    /// Passes the raw rows of one table after a key to `take`, until that returns false. Returns true at the end of the
+    /// table.
     pub(crate) fn scan(
         &self,
         part: Part,
@@ -354,7 +357,7 @@ fn filled(
     Ok(write)
 }
 
-/// What a file says of a snapshot being received, if anything.
+/// The progress of the snapshot that the file is receiving, if any.
 pub(crate) fn progress(database: &Database) -> Result<Option<Vec<u8>>, Error> {
     let read = database.begin_read().map_err(storage)?;
     let Some(cell) = open_if_there(&read, CELL)? else { return Ok(None) };
@@ -376,12 +379,12 @@ fn local_value(local: &impl ReadableTable<Bytes, Bytes>, key: &[u8]) -> Result<O
     Ok(local.get(key).map_err(storage)?.map(|value| value.value().to_vec()))
 }
 
-/// A number of [`LOCAL`]. They serve only estimates, so a missing or malformed one is zero.
+/// Decodes a number from [`LOCAL`]. These serve only estimates, so a missing or malformed one is zero.
 fn number(value: Option<Vec<u8>>) -> [u8; 8] {
     value.and_then(|value| value.try_into().ok()).unwrap_or_default()
 }
 
-/// A writer would make an empty table in place of one whose name is damaged.
+/// Checks that the tables exist. A writer would create an empty table in place of one whose name is damaged.
 fn check_tables(database: &Database) -> Result<(), Error> {
     let read = database.begin_read().map_err(storage)?;
     if read.list_tables().map_err(storage)?.next().is_none() {

@@ -6,7 +6,7 @@
 
 use super::codec::{self, FIRST_FORMAT, Row};
 
-/// Of a block. Its count then takes one byte.
+/// Items per block. The count then takes one byte.
 const ITEMS_MAX: usize = 16;
 
 /// A longer block is kept decoded, because every read would copy it.
@@ -14,7 +14,7 @@ const LEN_MAX: usize = 8 << 10;
 
 /// What can be appended to a block of type `V`, whose payload is a count, the items, and a trailer.
 pub(crate) trait Item<V> {
-    /// Of a block without items.
+    /// The trailer of a block without items.
     const TRAILER: &'static [u8];
 
     fn write(&self, out: &mut Vec<u8>);

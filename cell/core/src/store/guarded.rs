@@ -1,6 +1,8 @@
-//! Reading redb's tables, which trusts its pages: at a damaged one it panics, or looks for a row in the wrong place. Both are errors here.
+//! Guards reads of redb's tables. redb trusts its pages: on a damaged one it panics, or searches in the wrong place.
+//! This module turns both into errors.
 //!
-//! Only redb's panics are caught. One of our own code would be the same on every replica, and must not have them all set their volumes aside.
+//! Only redb's panics are caught. A panic in our own code would happen on every replica, and must not make them all
+//! quarantine their volumes.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -14,27 +16,27 @@ use super::codec::check_sum;
 use super::key::hex;
 use crate::Error;
 
-/// A gap beside a longer row is remembered: that of a large group is searched once for each of its members.
+/// A gap next to a longer row is cached, because the gap next to a large group's row is searched once for each member.
 const SHORT_LEN_MAX: usize = 8 << 10;
 
-/// Gaps that are remembered; then all are forgotten.
+/// The limit of cached gaps. The cache is cleared when it is full.
 const GAPS_MAX: usize = 1_024;
 
 type Bytes = &'static [u8];
 
-/// A key or a value in its page; it can be looked at without a panic.
+/// A key or a value in its page, which can be accessed without a panic.
 pub(super) type Found<'t> = AccessGuard<'t, Bytes>;
 
 /// A key and its value.
 type Row<'t> = (Found<'t>, Found<'t>);
 
-/// A table of which no row is left out unnoticed.
+/// A table in which no row can go missing undetected.
 ///
-/// A row's sum says nothing of a row that is not found. But a search that one damaged key has misled ends beside that key, or between
-/// two rows where the sought one cannot be: so the rows on both sides are checked.
+/// A checksum does not protect a row that a search misses. But a search that one damaged key has misled ends next to
+/// that key, or between two rows that are out of order. So the rows on both sides are checked.
 pub(super) struct Guarded {
     table: ReadOnlyTable<Bytes, Bytes>,
-    /// All of its rows have. Else only their order is checked.
+    /// Whether all rows have checksums. Otherwise only their order is checked.
     has_sums: bool,
     /// Pairs of keys with no row between them, beside long rows. The table never changes.
     gaps: Mutex<BTreeMap<Vec<u8>, Option<Vec<u8>>>>,
@@ -53,7 +55,7 @@ impl Guarded {
         self.table.len().map_err(storage)
     }
 
-    /// The sum of what is found is not checked yet.
+    /// The checksum of the returned row is not verified yet.
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Found<'_>>, Error> {
         if self.is_in_known_gap(key) {
             return Ok(None);
@@ -119,7 +121,7 @@ impl Guarded {
 pub(super) struct Rows<'t> {
     of: &'t Guarded,
     cursor: Cursor<'t, Bytes, Bytes>,
-    /// Where the next row may be.
+    /// The lower bound for the next row's key.
     first: Bound<Vec<u8>>,
 }
 
@@ -144,7 +146,7 @@ fn admits(first: Bound<&[u8]>, key: &[u8]) -> bool {
     RangeBounds::<[u8]>::contains(&(first, Bound::Unbounded), key)
 }
 
-/// A row's place in its page is checked only when it is looked at.
+/// Accesses the row under the guard, because redb checks a row's offsets in its page only on access.
 fn looked_at<'t>(read: impl FnOnce() -> Result<Option<Row<'t>>, StorageError>) -> Result<Option<Row<'t>>, Error> {
     let look = |(key, value): &Row<'_>| {
         key.value();
@@ -217,7 +219,7 @@ mod tests {
         pages.for_each(damage);
     }
 
-    /// Keys that are searched by are in pages of two kinds; the first byte says which.
+    /// Search keys are in two kinds of pages, which the first byte distinguishes.
     #[test]
     fn no_flipped_bit_in_a_key_hides_a_row() {
         let mut cell = TestCell::new();

@@ -21,8 +21,8 @@ const PAGE_LEN: u64 = 4_092;
 /// The key of a piece, and two offsets in its leaf.
 const PIECE_OVERHEAD: u64 = 16;
 
-/// Pieces of this many bytes enter the tree together, which saves rebuilding a branch page for each leaf. A cursor leaves its last two
-/// leaves half full, so a few pages go in piece by piece.
+/// Pieces of this many bytes are inserted together, which saves rebuilding a branch page for each leaf. A cursor leaves
+/// its last two leaves half full, so a run of only a few pages is inserted piece by piece.
 const RUN_LEN_MAX: usize = 128 << 10;
 const RUN_LEN_MIN: usize = 32 << 10;
 

@@ -1,4 +1,4 @@
-//! Which rows of a kind there are, where they lie all over the state and somebody has to know them all.
+//! Indexes of rows that are scattered over the whole state, but must be enumerated.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -9,7 +9,7 @@ use crate::Error;
 
 /// A key as the index has it.
 pub(crate) trait IndexKey: Ord + Clone {
-    /// Leads the index's keys among the cell's own rows.
+    /// The prefix of the index's keys in the cell's own table.
     const PREFIX: &'static [u8];
 
     fn write(&self) -> Vec<u8>;
@@ -36,11 +36,12 @@ impl<K: IndexedRow> IndexKey for K {
     }
 }
 
-/// Complete in memory; on disk among the cell's own rows, so that no start has to look through the whole state.
+/// The index is complete in memory, and is stored in the cell's own table, so that startup need not scan the whole
+/// state.
 #[derive(Debug)]
 pub(crate) struct Index<K> {
     all: BTreeSet<K>,
-    /// Since the last checkpoint began: whether the row is there.
+    /// The changes since the last checkpoint began: whether each row exists.
     changed: BTreeMap<K, bool>,
 }
 
@@ -71,7 +72,7 @@ impl<K: IndexKey> Index<K> {
         self.all.iter()
     }
 
-    /// This one, if it is there, and all after it.
+    /// The keys from `first` on.
     pub(crate) fn iter_from(&self, first: K) -> impl Iterator<Item = &K> {
         self.all.range(first..)
     }
@@ -84,12 +85,12 @@ impl<K: IndexKey> Index<K> {
         self.all.len()
     }
 
-    /// How many keys have come or gone since the last checkpoint began.
+    /// The number of keys added or removed since the last checkpoint began.
     pub(crate) fn changed_len(&self) -> usize {
         self.changed.len()
     }
 
-    /// What a checkpoint has to write: keys of the cell's own rows, and whether they are there.
+    /// The changes that a checkpoint must write: keys in the cell's own table, and whether each exists.
     pub(crate) fn freeze(&mut self) -> impl Iterator<Item = (Vec<u8>, bool)> + use<K> {
         let changed = std::mem::take(&mut self.changed).into_iter();
         changed.map(|(key, is_there)| ([K::PREFIX, &key.write()].concat(), is_there))

@@ -19,7 +19,8 @@ const ENTITY_USER: u8 = 1;
 /// Added to the kind that a conversation's own bytes have (1 direct, 2 group).
 const ENTITY_CONVERSATION: u8 = 1;
 
-/// What rows belong to: all rows of one are neighbours, and so are all entities of one placement key.
+/// The user or conversation that rows belong to. The rows of one entity are adjacent, and so are the entities of one
+/// placement key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Entity([u8; ENTITY_LEN]);
 
@@ -81,13 +82,13 @@ impl Entity {
         KeyBytes::new(self, u8::MAX)
     }
 
-    /// A user that no user after this entity comes before. Conversations come after all users of their placement key.
+    /// A lower bound for the users after this entity. Conversations sort after all users of their placement key.
     pub(crate) fn user_at_most(self) -> UserKey {
         let tag = if self.is_cluster() { 0 } else { u128::MAX };
         self.as_user().unwrap_or(UserKey { placement: self.placement(), tag })
     }
 
-    /// A conversation that no conversation after this entity comes before.
+    /// A lower bound for the conversations after this entity.
     pub(crate) fn conversation_at_most(self) -> ConversationId {
         let mut first = Self::before(self.placement()).0;
         first[ENTITY_KIND_AT] = 1;
@@ -130,13 +131,13 @@ impl fmt::Debug for KeyBytes {
 
 /// A typed key. Its order is that of its bytes.
 pub(crate) trait RowKey: Copy + Ord + Hash {
-    /// Tells the rows of one entity apart; unique over all kinds of entities.
+    /// Distinguishes the rows of one entity. It is unique across all kinds of entities.
     const KIND: u8;
 
-    /// The row says that somebody has yet to be told of something: the index of what is due follows it always.
+    /// Whether the row represents pending work, which an index always tracks.
     const IS_DUE: bool = false;
 
-    /// An index says which of these rows there are.
+    /// Whether an index tracks which of these rows exist.
     const IS_INDEXED: bool = Self::IS_DUE;
 
     fn entity(&self) -> Entity;
@@ -257,7 +258,7 @@ pub(super) fn kind_of(key: &[u8]) -> Option<u8> {
     key.get(ENTITY_LEN).copied()
 }
 
-/// Whether the row goes with this range; some are the cell's own.
+/// Whether the row moves with this range. The cell's own rows never do.
 pub(crate) fn moves_with(range: KeyRange, key: &[u8]) -> bool {
     Entity::of_key(key).is_some_and(|entity| !entity.is_cluster() && range.contains(entity.placement()))
 }

@@ -1,7 +1,7 @@
-//! Rows with a long list in them, kept as they were decoded until they change.
+//! A cache of decoded rows that contain long lists.
 //!
-//! A group is looked at once for each of its members, and seldom changes: so it is on disk only, and decoding it every time would take
-//! the square of its size.
+//! A group is read once for each of its members, and rarely changes, so it is usually only on disk. Decoding it for
+//! every read would take quadratic time.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,11 +12,11 @@ use crate::Error;
 /// A row with fewer items is decoded in about the time that it takes to find it.
 const ITEMS_MIN: usize = 8;
 
-/// Of all rows that a table keeps, at about 150 bytes each. Where more are in use, a row is still decoded once for a command, and not once
-/// for each member.
+/// The limit of items in all cached rows of a table, at about 150 bytes each. If more are in use, a row is still
+/// decoded only once per command, not once per member.
 const ITEMS_MAX: usize = 100_000;
 
-/// Whatever is kept is the row as it is now.
+/// A cached row is always current.
 pub(super) struct LongRows<K, V>(Mutex<Kept<K, V>>);
 
 struct Kept<K, V> {
@@ -29,7 +29,7 @@ impl<K: Ord + Copy, V: Row> LongRows<K, V> {
         Self(Mutex::new(Kept { rows: BTreeMap::new(), items: 0 }))
     }
 
-    /// The row as it is kept, or as `read` finds it.
+    /// Returns the cached row, or else calls `read`.
     pub(super) fn get_or(
         &self,
         key: &K,
@@ -48,7 +48,7 @@ impl<K: Ord + Copy, V: Row> LongRows<K, V> {
         Ok(found)
     }
 
-    /// The row is about to change.
+    /// Invalidates a row that is about to change.
     pub(super) fn forget(&mut self, key: &K) {
         self.0.get_mut().unwrap_or_else(PoisonError::into_inner).remove(key);
     }

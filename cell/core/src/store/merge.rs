@@ -1,4 +1,4 @@
-//! Three sorted sources of one kind of rows as one: the upper one wins, and deleted rows are left out.
+//! Merges three sorted layers of one kind of row. The upper layer wins, and deleted rows are omitted.
 
 use std::iter::Peekable;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use super::key::RowKey;
 use super::slot::{Slot, Value};
 use crate::Error;
 
-/// Where the uppermost source has a row. One that nobody reads is not decoded.
+/// A row in the uppermost layer that has it. It is decoded only when it is read.
 pub(crate) enum Found<'a, V> {
     InMemory(&'a Value<V>),
     OnDisk(StoredRow<'a>),
@@ -53,7 +53,7 @@ where
             };
             let heads = [self.active.peek().map(|(key, _)| *key), self.base.peek().map(|(key, _)| *key), on_disk];
             let key = heads.into_iter().flatten().min()?;
-            // Every source that stands at this key goes on; the uppermost says what the row is.
+            // Advances every layer that is at this key. The uppermost one provides the row.
             let active = self.active.next_if(|(at, _)| *at == key);
             let base = self.base.next_if(|(at, _)| *at == key);
             let disk = if on_disk == Some(key) { self.disk.next().and_then(Result::ok) } else { None };

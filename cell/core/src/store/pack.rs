@@ -1,6 +1,7 @@
-//! Which rows are stored in fewer bytes, and how: blocks by one of two [`Codec`]s, deduplication buckets by differences.
+//! Decides which rows are compressed, and how: blocks by one of two [`Codec`]s, and deduplication buckets by delta
+//! encoding.
 //!
-//! Packing is lossless for any bytes. A look into a row only guides the choice, so no row format can break it.
+//! Packing is lossless for any bytes. A row's contents only guide the choice, so no row format can break it.
 
 mod huffman;
 mod layout;

@@ -1,5 +1,5 @@
-//! How many bytes the rows of the state file have, by slice of the key space. They are counted as they are written and kept in the same
-//! commit, so that every replica knows how large its ranges are from its start, without reading them (ADR 0030).
+//! The sizes of the state file's rows, by slice of the key space. They are counted as rows are written, and stored in
+//! the same commit, so every replica knows the sizes of its ranges at startup without reading them (ADR 0030).
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use super::codec::postcard_row;
 /// The first two bytes of a placement key. With 10,000 ranges each has six.
 type Slice = u16;
 
-/// What is stored: bytes of those slices that have any and begin with one byte, which is the row's key. A row for each slice would
-/// nearly double the rows of a checkpoint.
+/// The stored sizes of the non-empty slices that share their first byte, which is the row's key. A row for each slice
+/// would nearly double the rows of a checkpoint.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SizesRow(pub(crate) BTreeMap<Slice, u64>);
 
@@ -24,7 +24,7 @@ postcard_row!(SizesRow, "sizes");
 pub(super) struct Growth(BTreeMap<u8, Box<[i64; 256]>>);
 
 impl Growth {
-    /// The value under `key` had so many bytes, and has so many now; `None`: there is no such row.
+    /// Records that the value under `key` changed from `before` to `now` bytes. `None` means that there is no such row.
     pub(super) fn note(&mut self, key: &[u8], before: Option<usize>, now: Option<usize>) {
         let Some(entity) = Entity::of_key(key).filter(|entity| !entity.is_cluster()) else { return };
         let bytes = |value: Option<usize>| value.map_or(0, |len| (key.len() + len) as i64);
@@ -32,7 +32,7 @@ impl Growth {
         self.0.entry(row).or_insert_with(|| Box::new([0; 256]))[usize::from(place)] += bytes(now) - bytes(before);
     }
 
-    /// Of all slices.
+    /// The growth of all slices together.
     pub(super) fn total(&self) -> i64 {
         self.0.values().flat_map(|slices| slices.iter()).sum()
     }
@@ -71,7 +71,8 @@ impl Sizes {
         self.total
     }
 
-    /// Of keys that the cell owns. Where it owns several ranges in one slice, they share its bytes as they share its keys.
+    /// The bytes in a range that the cell owns. If it owns several ranges in one slice, they share the slice's bytes in
+    /// proportion to their keys.
     pub(super) fn of(&self, range: KeyRange, owned: impl Iterator<Item = KeyRange> + Clone) -> u64 {
         let (first, last) = (range.start().slice(), range.last().slice());
         let begin = self.slices.partition_point(|(slice, _)| *slice < first);

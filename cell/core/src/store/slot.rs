@@ -13,21 +13,22 @@ pub(crate) struct Slot<V> {
     pub(super) origin: Origin,
 }
 
-/// What was under a key before its slot was made.
+/// What the lower layers had under a key when its slot was created.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Origin {
-    /// Perhaps a row below.
+    /// A lower layer may have a row.
     Stored,
-    /// Nothing below, so deleting the row leaves nothing to write.
+    /// No lower layer has a row, so deleting this one leaves nothing to write.
     Free,
-    /// Nor had the key ever had a row.
+    /// Like `Free`, and the key has never had a row.
     Unused,
 }
 
 /// How a row is kept in memory.
 pub(crate) enum Value<V> {
     Decoded(Arc<V>),
-    /// As it came from another cell, until it is changed: most such rows are only written, and need less memory so.
+    /// The bytes that arrived from another cell, kept until the row changes. Most such rows are only written, and need
+    /// less memory this way.
     Encoded(Box<[u8]>),
     Growing(Box<Growing>),
 }

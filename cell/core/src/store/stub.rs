@@ -65,7 +65,7 @@ impl Stub {
 }
 
 impl Lengths {
-    /// Of a value of `len` bytes in the table of rows, which is this stub or else a row.
+    /// The lengths for a value of `len` bytes in the table of rows, which is this stub or else a plain row.
     pub(super) fn of(stub: Option<Stub>, len: usize) -> Self {
         let canonical = stub.map_or(len, Stub::row_len);
         let stored = match stub {

@@ -1,4 +1,5 @@
-//! One kind of rows: what changed since the last checkpoint began, over what that one froze, over the disk.
+//! A table for one kind of row. It has three layers: the changes since the last checkpoint began, the generation that
+//! it froze, and the disk.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -20,33 +21,34 @@ pub(crate) struct Table<K, V> {
     base: Arc<Generation<K, V>>,
     disk: Arc<Disk>,
     long: LongRows<K, V>,
-    /// Rows that may have changed since they were asked for, while somebody follows them.
+    /// The rows that may have changed since the list was last taken. `None` while changes are not tracked.
     touched: Option<Vec<(K, Touch)>>,
-    /// Keys without a row, where [`Self::remove_all`] has been: it need not pass them again, which takes as long as removing them did.
+    /// A key range that [`Self::remove_all`] has emptied. Scanning it again would take as long as the removal did.
     cleared: Option<RangeInclusive<K>>,
     carried: Carried,
     /// For the bytes of one appended item.
     scratch: Vec<u8>,
 }
 
-/// Bytes that rows had when they were taken up to be changed.
+/// The bytes of the rows that were loaded for a change.
 #[derive(Default)]
 struct Carried {
     /// See [`Table::take_carried`].
     unusual: u64,
-    /// See [`Table::taken_up`].
+    /// See [`Table::loaded_bytes`].
     all: u64,
 }
 
-/// What a block of short messages has: limits on the number of commands allow for that.
+/// The size of a block of short messages, for which the limits on the number of commands already allow.
 const CONTENT_LEN_USUAL: usize = 4 << 10;
 
 /// What has happened to a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Touch {
-    /// Anything, or nothing after all.
+    /// The row may have changed in any way.
     Changed,
-    /// It came by [`Table::insert_first`] and is gone before any checkpoint had it. That differs between replicas: `apply` must not go by it.
+    /// The row was added by [`Table::insert_first`] and removed before any checkpoint had it. That differs between
+    /// replicas, so `apply` must not depend on it.
     Transient,
 }
 
@@ -72,7 +74,8 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         }
     }
 
-    /// Begins or ends to note which rows change. What was noted stays: this may come in the middle of an entry.
+    /// Starts or stops tracking changed rows. Tracked changes are kept, because this may be called in the middle of a
+    /// log entry.
     pub(crate) fn follow(&mut self, is_followed: bool) {
         self.touched = (is_followed || K::IS_INDEXED).then(|| self.take_touched());
     }
@@ -82,13 +85,13 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         self.touched.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    /// The same, and they stay noted.
+    /// The same, without clearing the list.
     pub(crate) fn touched(&self) -> impl Iterator<Item = &K> {
         self.touched.iter().flatten().map(|(key, _)| key)
     }
 
-    /// Bytes beyond the usual in rows that were taken up to be changed since the last call. All of such a row stays in memory, and is
-    /// written again. Depends on when checkpoints began, so it differs between replicas.
+    /// The bytes beyond the usual size in rows that were loaded for a change since the last call. Such a row stays in
+    /// memory and is rewritten whole. The result depends on when checkpoints began, so it differs between replicas.
     pub(crate) fn take_carried(&mut self) -> u64 {
         std::mem::take(&mut self.carried.unusual)
     }
@@ -98,12 +101,12 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         self.carried.all
     }
 
-    /// Whether an index says which of these rows there are.
+    /// Whether an index tracks which of these rows exist.
     pub(crate) const fn is_indexed(&self) -> bool {
         K::IS_INDEXED
     }
 
-    /// The row is about to change, or something about it has that it does not say itself.
+    /// Marks a row as changed, either because it is about to change or because related state has.
     pub(crate) fn touch(&mut self, key: K) {
         self.note(key, Touch::Changed);
     }
@@ -174,7 +177,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         value.map(|value| value.append(&key, item, scratch)).transpose()
     }
 
-    /// Adds a row whose key is known to be free, which saves looking for it.
+    /// Adds a row whose key is known to be free, which saves a lookup.
     pub(crate) fn insert_new(&mut self, key: K, value: V) {
         self.insert(key, Value::Decoded(Arc::new(value)), Origin::Free);
     }
@@ -191,7 +194,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         slot.value = Some(value);
     }
 
-    /// Deletes a row; one that is not there is no matter.
+    /// Deletes a row, if it exists.
     pub(crate) fn remove(&mut self, key: &K) {
         let slot = self.active.get_or_insert(*key, Slot { value: None, origin: Origin::Stored });
         let touch = if slot.origin == Origin::Unused { Touch::Transient } else { Touch::Changed };
@@ -234,8 +237,8 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         Ok(Some(slot.value.as_ref().map(bytes)))
     }
 
-    /// Puts a row from another cell in its place, or takes it out. `None`: this table has no such keys. An error: the bytes
-    /// are no row, and nothing was done.
+    /// Stores or deletes a row from another cell. Returns `None` if the key is of another table, and an error, with no
+    /// change, if the bytes are not a valid row.
     pub(crate) fn put_bytes(&mut self, key: &[u8], value: Option<&[u8]>) -> Option<Result<(), Error>> {
         let typed = K::from_bytes(key)?;
         let Some(value) = value else {
@@ -246,7 +249,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
             return Some(Err(error));
         }
         self.touch(typed);
-        // Whoever puts a row for the first time knows that nothing is below; who replaces one has looked at it.
+        // The caller knows that a new row has nothing in the lower layers, and has already read a row that it replaces.
         let slot = self.active.get_or_insert(typed, Slot { value: None, origin: Origin::Stored });
         slot.value = Some(Value::Encoded(value.into()));
         Some(Ok(()))
@@ -272,7 +275,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     /// The first entity after `last` that has a row in memory.
     pub(crate) fn next_in_memory(&self, last: Entity) -> Option<Entity> {
         let at_most = [Entity::user(last.user_at_most()), Entity::conversation(last.conversation_at_most())];
-        // Behind the rows of `last`, which may be many.
+        // Skips the rows of `last`, which may be many.
         let behind = K::bounds(last).map(|(_, end)| end);
         let from = behind.or_else(|| at_most.into_iter().find_map(K::bounds).map(|(first, _)| first))?;
         let first = |generation: &Generation<K, V>| {

@@ -6,33 +6,33 @@ use cell_types::{
 };
 use serde::{Deserialize, Serialize};
 
-/// A replicated setting: it changes outcomes, so it travels in the log.
+/// A replicated setting. It affects outcomes, so it is changed through the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Setting {
     /// Voters of the cell: 1, 3 or 5.
     Voters(u32),
-    /// The newest entries of a mailbox that stay, acked or not.
+    /// This many of a mailbox's newest entries are kept, acked or not.
     MailboxKeepEntries(u64),
-    /// Entries younger than this stay, acked or not.
+    /// Entries younger than this are kept, acked or not.
     MailboxKeepMillis(u64),
-    /// Entries older than this go, acked or not.
+    /// Entries older than this are trimmed, acked or not.
     MailboxExpireMillis(u64),
     /// A mailbox never keeps more entries than this.
     MailboxEntriesMax(u64),
     /// A device unseen for this long is forgotten.
     DeviceForgetMillis(u64),
-    /// Dedupe entries older than this go.
+    /// Deduplication entries older than this are removed.
     DedupeKeepMillis(u64),
     /// Dedupe entries kept per sender and conversation.
     DedupeKeepEntries(u64),
-    /// Messages of direct conversations older than this go.
+    /// Messages of direct conversations older than this are removed.
     DirectKeepMillis(u64),
-    /// Messages of groups older than this go.
+    /// Messages of groups older than this are removed.
     GroupKeepMillis(u64),
 }
 
 impl Setting {
-    /// The least for [`Self::MailboxKeepEntries`]: fewer than one reading page would cut off live sessions.
+    /// The minimum for [`Self::MailboxKeepEntries`]. Fewer entries than one read page would disconnect live sessions.
     pub const KEEP_ENTRIES_MIN: u64 = 16;
 }
 
@@ -55,7 +55,7 @@ pub struct Settings {
     pub group_keep_millis: u64,
 }
 
-/// Who this cell is.
+/// The cell's identity.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
     pub cluster: ClusterId,
@@ -63,7 +63,7 @@ pub struct Identity {
     pub incarnation: Incarnation,
 }
 
-/// What the cell knows of its replicas, present and past.
+/// The registry entry of a present or past replica.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registered {
     pub node: NodeId,
@@ -71,28 +71,28 @@ pub struct Registered {
     pub volume: VolumeId,
     /// The highest boot count reported.
     pub boot: BootCount,
-    /// Left the membership for ever.
+    /// Whether the replica has permanently left the Raft membership.
     pub retired: bool,
 }
 
 /// A range this cell owns.
 pub type OwnedRange = (KeyRange, Epoch);
 
-/// A key that signs resume tokens (Ed25519). Replicated inside the cell, and lent to gateways without storage. Other cells get
-/// only the public halves.
+/// An Ed25519 key that signs resume tokens. It is replicated inside the cell, and shared with gateways without storage.
+/// Other cells get only the public key.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SigningKey {
     pub id: u32,
     pub secret: [u8; 32],
     pub public: [u8; 32],
-    /// Signs from here on.
+    /// The key signs tokens from this time on.
     pub from: Timestamp,
-    /// Verifies until here.
+    /// The key verifies tokens until this time.
     pub until: Timestamp,
 }
 
 impl std::fmt::Debug for SigningKey {
-    /// Leaves the secret half out.
+    /// Omits the secret key.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { id, secret: _, public: _, from, until } = self;
         f.debug_struct("SigningKey").field("id", id).field("from", from).field("until", until).finish_non_exhaustive()

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
     pub cseq: Cseq,
-    /// The event that made it.
+    /// The event that created the message.
     pub eseq: Eseq,
     pub sender: UserId,
     /// Absent on messages older than the dedupe window.
@@ -23,9 +23,9 @@ pub struct Message {
     pub revision: u32,
     /// The message that this one answers.
     pub re: Option<Cseq>,
-    /// In the order in which they came.
+    /// In the order in which they were added.
     pub reactions: Vec<(UserId, Reaction)>,
-    /// From here on, by log time, its body is gone.
+    /// The log time at which the body expires.
     pub exp: Option<Timestamp>,
 }
 
@@ -33,7 +33,7 @@ pub struct Message {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "u8", into = "u8")]
 pub struct MessageFlags {
-    /// Its reader does not want to see it.
+    /// The reader has hidden the message.
     pub hidden: bool,
     /// The backend sent it as a system message. Its sender need not be a member.
     pub system: bool,
@@ -53,25 +53,25 @@ impl TryFrom<u8> for MessageFlags {
     }
 }
 
-/// What became of a message after it was sent.
+/// A change to a message after it was sent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Amendment {
-    /// It says something else.
+    /// The body was replaced.
     Edited(Body),
-    /// For everybody, and for ever.
+    /// The message was permanently deleted for all members.
     Deleted,
-    /// Somebody put a reaction on it, or took it back.
+    /// A user added or removed a reaction.
     Reacted { user: UserId, reaction: Reaction, on: bool },
 }
 
 impl Message {
-    /// What is left for a reader who does not want to see it.
+    /// Removes the content for a reader who has hidden the message.
     pub(crate) fn hide(&mut self) {
         (self.flags.hidden, self.body) = (true, None);
         self.reactions.clear();
     }
 
-    /// When its body ends by itself, if there is one and it does.
+    /// The expiry time, if the message has a body that expires.
     pub(crate) fn end(&self) -> Option<Timestamp> {
         self.exp.filter(|_| self.body.is_some())
     }
@@ -81,12 +81,12 @@ impl Message {
         Ttl::try_from(self.exp?.as_millis().saturating_sub(self.ts.as_millis())).ok()
     }
 
-    /// Whether its body is one that nobody may see any more.
+    /// Whether the message still has a body that has expired.
     pub(crate) fn has_ended(&self, now: Timestamp) -> bool {
         self.end().is_some_and(|end| end <= now)
     }
 
-    /// As it is shown at this log time.
+    /// The message as it is shown at this log time.
     pub(crate) fn shown(mut self, now: Timestamp) -> Self {
         if self.has_ended(now) {
             self.amend(self.revision, &Amendment::Deleted);
@@ -94,7 +94,7 @@ impl Message {
         self
     }
 
-    /// Takes an amendment in. A copy may know it already, and later ones too.
+    /// Applies an amendment. This copy may already include it, and later ones too.
     pub(crate) fn amend(&mut self, revision: u32, amendment: &Amendment) {
         match amendment {
             Amendment::Deleted => {
@@ -116,13 +116,15 @@ impl Message {
     }
 }
 
-/// Which of a conversation's numbers still mean what they meant: a cell that was restored may give some of them a second time.
+/// Identifies a version of a conversation's history. A restored cell may reuse sequence numbers, and the lineage shows
+/// which ones are still valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
-    /// The era, if its range was ever restored. Otherwise the lower number that release 0.1.0 gave: in the upper half how often its
-    /// cell had been recovered when it began, and in the lower how often it was recovered itself since.
+    /// The era, if the range was ever restored. Otherwise it is the lower number that release 0.1.0 assigned: the upper
+    /// half counts the cell's recoveries before the conversation was created, and the lower half counts the
+    /// conversation's own recoveries since.
     pub incarnation: u32,
-    /// Up to here it has the same events and messages as the lineage before.
+    /// Up to these numbers, the events and messages equal those of the previous lineage.
     pub eseq: Eseq,
     pub cseq: Cseq,
 }
@@ -131,18 +133,21 @@ impl Lineage {
     /// Nothing was ever lost.
     pub const FIRST: Self = Self { incarnation: 0, eseq: Eseq::ZERO, cseq: Cseq::ZERO };
 
-    /// Of a conversation that begins in a cell that was recovered so often. One of them may have lost an earlier one of the same id.
+    /// The lineage of a conversation that is created in a cell with this many recoveries. One of them may have lost an
+    /// earlier conversation with the same ID.
     pub(crate) fn after(recoveries: u16) -> Self {
         Self { incarnation: u32::from(recoveries) << u16::BITS, ..Self::FIRST }
     }
 
-    /// As it counts for whoever knows an earlier incarnation: with one of a conversation that was lost whole it has nothing in common.
+    /// This lineage relative to an earlier incarnation. If that belongs to a conversation that was lost entirely, they
+    /// share no events.
     pub(crate) fn seen_from(self, earlier: u32) -> Self {
         let is_the_same = earlier >> u16::BITS == self.incarnation >> u16::BITS;
         if is_the_same { self } else { Self { incarnation: self.incarnation, ..Self::FIRST } }
     }
 
-    /// The same for a conversation with these earlier lineages: the lowest fork after the known one, or nothing if that is none of them.
+    /// The same for a conversation with these earlier lineages. The shared history ends at the lowest fork after the
+    /// known incarnation, and is empty if that is not among them.
     pub(crate) fn shared_with(self, known: u32, forks: &[Self]) -> Self {
         let Some(place) = forks.iter().position(|fork| fork.incarnation == known) else {
             return Self { incarnation: self.incarnation, ..Self::FIRST };
@@ -153,7 +158,7 @@ impl Lineage {
     }
 }
 
-/// One entry of a user's mailbox; its `useq` is its place.
+/// One entry of a user's mailbox. Its position is its `useq`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailboxEntry {
     /// Log time when it was appended.
@@ -164,7 +169,7 @@ pub struct MailboxEntry {
 /// What changed in the user's view.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MailboxKind {
-    /// The user is in a conversation that was not there before; precedes its first message.
+    /// Introduces a new direct conversation. It precedes the first message.
     Conversation {
         conversation: ConversationId,
         with: UserId,
@@ -183,14 +188,14 @@ pub enum MailboxKind {
         user: UserId,
         upto: Cseq,
     },
-    /// The user is in a group that was not there before; precedes everything else of it.
+    /// Introduces a new group. It precedes all other entries of the group.
     Group {
         conversation: ConversationId,
         name: String,
         members: u32,
-        /// The last message from before the user came: what follows is news.
+        /// The last message before the user joined. Later ones are unread.
         head: Cseq,
-        /// How long its messages stay.
+        /// The time to live of the group's messages.
         ttl: Option<Ttl>,
     },
     Member {
@@ -201,59 +206,59 @@ pub enum MailboxKind {
         by: UserId,
         ts: Timestamp,
     },
-    /// A big group has got so far: its messages are asked for.
+    /// The newest message and event of a large group. The client fetches the messages.
     Head {
         conversation: ConversationId,
         cseq: Cseq,
         eseq: Eseq,
     },
-    /// A message is not what it was.
+    /// A message was edited or deleted, or its reactions changed.
     Amended {
         conversation: ConversationId,
         cseq: Cseq,
-        /// The message's, with this.
+        /// The message's revision after this amendment.
         revision: u32,
         ts: Timestamp,
         amendment: Amendment,
-        /// The message's.
+        /// The message's expiry time.
         exp: Option<Timestamp>,
     },
-    /// This user, in the direct conversation with the mailbox's owner, may not write to them any more, or may again.
+    /// The mailbox's owner has blocked or unblocked this user in their direct conversation.
     Blocked {
         user: UserId,
         on: bool,
     },
-    /// The mailbox's owner does not want to see a message. On the way to a mailbox it stands for an event about a message that
-    /// they may not see, and becomes no entry.
+    /// The mailbox's owner has hidden a message. In a delivery, it is a placeholder for an event about a message that
+    /// they may not see, and creates no entry.
     Hidden {
         conversation: ConversationId,
         cseq: Cseq,
     },
-    /// The mailbox's owner has muted or archived a conversation, or ended that.
+    /// The mailbox's owner has changed the mute or archive setting of a conversation.
     Arranged {
         conversation: ConversationId,
         mute_until: Timestamp,
         archived: bool,
     },
-    /// Messages that are sent from now on stay for so long; without a time, until they are deleted.
+    /// Later messages expire after `ttl`. With `None`, they do not expire.
     Timer {
         conversation: ConversationId,
         ttl: Option<Ttl>,
         by: UserId,
         ts: Timestamp,
     },
-    /// These may see from now on when the mailbox's owner is online.
+    /// The mailbox's owner has changed who may see their presence.
     Shown {
         to: Audience,
     },
     /// Every later kind of event.
     Notice(Notice),
-    /// A [`Self::Group`] with the group's data. As an introduction, `None` says that the data was removed.
+    /// A [`Self::Group`] with the group's data. In an introduction, `None` means that the data was removed.
     WithData {
         group: Box<MailboxKind>,
         data: Option<Body>,
     },
-    /// On the way to a mailbox only: the user gets their own removal, by the owner if there was one.
+    /// Used only in deliveries. The user receives it as their own removal, by the owner if there was one.
     GroupDeleted {
         conversation: ConversationId,
         by: Option<UserId>,
@@ -265,7 +270,7 @@ impl MailboxKind {
     /// The variant index of [`Self::Message`], which is the first byte of its stored form.
     pub(crate) const MESSAGE_TAG: u8 = 1;
 
-    /// Stands for an event that members do not get: a mailbox takes its number, and makes no entry.
+    /// A placeholder for an event that members do not receive. A mailbox advances its position and adds no entry.
     pub(crate) const fn blank(conversation: ConversationId) -> Self {
         Self::Hidden { conversation, cseq: Cseq::ZERO }
     }
@@ -280,7 +285,7 @@ impl MailboxKind {
         if let Self::WithData { data, .. } = self { data.as_ref() } else { None }
     }
 
-    /// The level that a cell needs to take it.
+    /// The feature level that a cell needs to accept it.
     pub(crate) fn level(&self) -> Level {
         match self {
             Self::Message { message, .. } if message.flags.system => Level::FIFTH,
@@ -318,12 +323,12 @@ impl MailboxKind {
         matches!(self, Self::Amended { amendment: Amendment::Deleted, .. })
     }
 
-    /// Those that a message bears.
+    /// The reactions, if this is a message.
     pub(crate) fn reactions(&self) -> &[(UserId, Reaction)] {
         if let Self::Message { message, .. } = self { &message.reactions } else { &[] }
     }
 
-    /// Whether it says what somebody wrote.
+    /// Whether it contains a message body.
     pub(crate) fn has_body(&self) -> bool {
         self.body_len().is_some()
     }
@@ -337,7 +342,7 @@ impl MailboxKind {
         }
     }
 
-    /// When the body in it ends by itself, if there is one and it does.
+    /// The expiry time, if it contains a body that expires.
     pub(crate) fn end(&self) -> Option<Timestamp> {
         match self {
             Self::Message { message, .. } => message.end(),
@@ -346,7 +351,7 @@ impl MailboxKind {
         }
     }
 
-    /// Whether the body in it is one that nobody may see any more.
+    /// Whether it still contains a body that has expired.
     pub(crate) fn has_ended(&self, now: Timestamp) -> bool {
         self.end().is_some_and(|end| end <= now)
     }

@@ -3,22 +3,22 @@
 use cell_types::{ConversationId, DeviceId, PushRegistration, Timestamp, Useq};
 use serde::{Deserialize, Serialize};
 
-/// A device that is told by push.
+/// A device with a push registration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PushDevice {
     pub device: DeviceId,
     pub registration: PushRegistration,
-    /// It was told of everything up to here.
+    /// The device was notified of the mailbox entries up to this one.
     pub told: Useq,
 }
 
-/// A push that was given up.
+/// An abandoned notification.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadPush {
     pub device: DeviceId,
     pub conversation: ConversationId,
     pub useq: Useq,
     pub at: Timestamp,
-    /// What the provider said last.
+    /// The provider's last error.
     pub why: Box<str>,
 }

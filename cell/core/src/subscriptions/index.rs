@@ -21,7 +21,7 @@ const PREFIX: &[u8] = b"pending/";
 /// Prefix, subscription and conversation.
 const KEY_LEN: usize = PREFIX.len() + 8 + 25;
 
-/// What changed since the last checkpoint began, over what that checkpoint froze, over the disk.
+/// Three layers: the changes since the last checkpoint began, those that it froze, and the disk.
 #[derive(Default)]
 pub(crate) struct PendingIndex {
     active: BTreeMap<IndexKey, Change>,
@@ -37,7 +37,7 @@ pub(crate) struct IndexKey {
 #[derive(Clone, Copy)]
 struct Change {
     row: Option<Pending>,
-    /// Nothing is below, so removing the row leaves nothing to write.
+    /// No lower layer has the row, so removing it leaves nothing to write.
     is_new: bool,
 }
 

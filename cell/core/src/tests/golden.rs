@@ -287,7 +287,7 @@ fn rows_of_many_cells(lines: &mut Lines) {
     personal_rows(lines);
 }
 
-/// What somebody has decided for themselves alone.
+/// The rows of a member's own settings.
 fn personal_rows(lines: &mut Lines) {
     let (conversation, alice) = (direct("alice", "bob"), user("alice"));
     let mut hidden = HiddenMessages::default();

@@ -34,7 +34,7 @@ fn index<K: IndexKey + Debug>(key: &K) -> String {
     format!("index {}: {}", K::PREFIX.escape_ascii(), hex(&key.write()))
 }
 
-/// Of the first message that shares a file. Repeats are compared with it.
+/// The hash of the first message that shares a file. Retries are compared with it.
 fn hash_of_send() -> String {
     let (mut cell, reserve) = (TestCell::at_newest_level(), reservation("alice", to("bob"), 1));
     let (conversation, file, send) = (reserve.conversation(), reserve.file(), cell.message("alice", "bob", "look"));

@@ -15,7 +15,7 @@ fn tell_all(cell: &mut TestCell, conversation: ConversationId) {
     }
 }
 
-/// For a message, its deletion and a change of members, each until every member knows.
+/// The bytes read for a message, its deletion and a membership change, each until all members are notified.
 fn bytes_read(mut cell: TestCell, size: usize) -> usize {
     let group = cell.group_of(size);
     tell_all(&mut cell, group);

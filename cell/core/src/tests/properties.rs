@@ -1,4 +1,5 @@
-//! What holds whatever is done in whatever order: density, order, dedupe, watermarks, and that a replica is its log.
+//! Properties that hold for any sequence of commands: dense numbers, order, deduplication, monotonic watermarks, and
+//! that the log determines a replica's state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +13,7 @@ use crate::{Batch, Command, LogPosition, Reply, State};
 
 const USERS: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
-/// Something that a user, a device or the housekeeping does.
+/// An action of a user, a device or background maintenance.
 #[derive(Debug, Clone)]
 enum Step {
     Send { from: usize, to: usize, mid: u128, after: Option<u128>, text: u8 },
@@ -51,7 +52,7 @@ fn small_windows() -> Vec<Command> {
     .to_vec()
 }
 
-/// The log that these steps make, some to an entry.
+/// The log that these steps produce, with several steps per entry.
 fn log(steps: &[Step]) -> Vec<(LogPosition, Batch)> {
     let mut stamp = START;
     let founding =
@@ -110,7 +111,7 @@ fn checkpoint(state: &mut State) {
     state.end_checkpoint(checkpoint.write().unwrap());
 }
 
-/// Every row, and where the state stands.
+/// Every row, including the applied position.
 fn dump(state: &mut State) -> Vec<(Vec<u8>, Vec<u8>)> {
     checkpoint(state);
     durable_rows(state)
@@ -141,7 +142,7 @@ proptest! {
             let numbers: Vec<u64> = messages.iter().map(|(_, cseq)| *cseq).collect();
             prop_assert_eq!(&numbers, &(1..=messages.len() as u64).collect::<Vec<_>>(), "{} is dense", conversation);
         }
-        // Every mailbox: dense from 1, and each conversation in it once and in order, whoever reads it.
+        // Every mailbox is numbered densely from 1, and has each conversation's messages once and in order.
         let mut next: BTreeMap<_, u64> = BTreeMap::new();
         let mut seen: BTreeMap<_, Vec<u64>> = BTreeMap::new();
         let mut known = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! A cell for tests: arranged with verbs, asked in plain words, and kept with its log so that it can be replayed.
+//! A cell for tests. It has helpers for common commands, renders results as text, and keeps its log for replays.
 
 use std::io;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ pub(crate) struct TestCell {
 }
 
 impl TestCell {
-    /// Founded, with the whole key space.
+    /// A bootstrapped cell that owns the whole key space.
     pub(crate) fn new() -> Self {
         let mut cell = Self::unfounded();
         assert_eq!(cell.apply(founding(vec![(KeyRange::ALL, Epoch::new(1))])), Reply::Done);
@@ -78,7 +78,7 @@ impl TestCell {
         cell
     }
 
-    /// Founded, and owner only of what these users' keys are.
+    /// A bootstrapped cell that owns only these users' keys.
     pub(crate) fn owning(users: &[&str]) -> Self {
         let mut cell = Self::unfounded();
         let ranges = users.iter().map(|id| {
@@ -90,7 +90,7 @@ impl TestCell {
         cell
     }
 
-    /// One of several, owning these ranges at epoch 1.
+    /// A cell with this name that owns these ranges at epoch 1.
     pub(crate) fn named(name: &str, ranges: &[&str]) -> Self {
         let mut cell = Self::unfounded();
         let ranges = ranges.iter().map(|range| (range.parse().unwrap(), Epoch::new(1))).collect();
@@ -105,7 +105,7 @@ impl TestCell {
         Self { state, memory, log: Vec::new(), effects: Vec::new(), now: START, mids: 0 }
     }
 
-    /// Forgets what came after so many entries.
+    /// Rolls the cell back to this many log entries.
     pub(crate) fn go_back_to(&mut self, entries: usize) {
         let earlier = Self::unfounded();
         (self.state, self.memory) = (earlier.state, earlier.memory);
@@ -149,7 +149,7 @@ impl TestCell {
         self.apply(Command::Send(send))
     }
 
-    /// To a group.
+    /// Sends a message to a group.
     pub(crate) fn say(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
         let send = SendMessage { to: Recipient::Conversation(id), ..self.message(from, from, text) };
         self.apply(Command::Send(send))
@@ -160,7 +160,7 @@ impl TestCell {
         self.try_apply(commands).unwrap();
     }
 
-    /// Alice's, who is one of so many members.
+    /// Creates a group of this size that Alice owns.
     pub(crate) fn group_of(&mut self, members: usize) -> ConversationId {
         let users = (1..members).map(|n| user(&format!("u{n}"))).collect();
         let (maker, mid) = (user("alice"), MessageId::from_u128(1));
@@ -208,7 +208,7 @@ impl TestCell {
         self.apply(Command::ChangeSetting(setting))
     }
 
-    /// What happened since this was asked last: mailbox entries as `alice 2: message 1 hello`.
+    /// The effects since the last call. Mailbox entries are rendered as `alice 2: message 1 hello`.
     pub(crate) fn take_effects(&mut self) -> Vec<String> {
         let names: Vec<_> = ["alice", "bob", "carol", "dave"].iter().map(|id| (user(id).key(), *id)).collect();
         let name = |key: &UserKey| names.iter().find(|(known, _)| known == key).map_or("somebody", |(_, id)| id);
@@ -247,7 +247,7 @@ impl TestCell {
         }
     }
 
-    /// A page of the conversation of two, as `1 hello`.
+    /// A page of a direct conversation's history.
     pub(crate) fn page(&self, asker: &str, with: &str, page: HistoryPage, limit: usize) -> History {
         self.state.history(&user(asker), direct(asker, with), page, limit, usize::MAX).unwrap().unwrap()
     }
@@ -267,7 +267,7 @@ impl TestCell {
         self.state.end_checkpoint(checkpoint.write().unwrap());
     }
 
-    /// Goes on as a replica that has got everything so far as a snapshot.
+    /// Continues as a replica that has received everything so far as a snapshot.
     pub(crate) fn replace_by_snapshot(&mut self) {
         self.checkpoint();
         let memory = Memory::default();
@@ -277,7 +277,7 @@ impl TestCell {
 
     /// Loses what is not durable, and replays the log from there.
     pub(crate) fn crash_and_replay(&mut self) {
-        // The old database first lets go of the disk.
+        // The old database must release the disk first.
         self.state = State::open(Memory::default().database()).unwrap();
         self.state = State::open(self.memory.database()).unwrap();
         let durable = self.state.durable().0.map_or(0, |at| at.index);
@@ -293,7 +293,7 @@ impl TestCell {
     }
 }
 
-/// Every row of the last checkpoint. What the state has counted of their bytes is held against them.
+/// Every row of the last checkpoint. Also asserts that the state has counted their bytes correctly.
 pub(crate) fn durable_rows(state: &State) -> Vec<(Vec<u8>, Vec<u8>)> {
     let (moving, _) = state.range_reader().rows(KeyRange::ALL, &[], usize::MAX).unwrap();
     let bytes = moving.iter().map(|(key, value)| key.len() + value.as_ref().unwrap().len()).sum::<usize>();
@@ -359,7 +359,7 @@ pub(crate) fn sent_again(cseq: u64) -> impl PartialEq<Reply> + std::fmt::Debug {
     ExpectedSent { cseq, again: true }
 }
 
-/// Whoever gets a role by it becomes an admin.
+/// A membership change. A change of roles makes the users admins.
 pub(crate) fn members(by: &str, conversation: ConversationId, change: MemberChange, of: &[&str]) -> ChangeMembers {
     let role = (change == MemberChange::Role).then_some(MemberRole::Admin);
     let users = of.iter().map(|name| user(name)).collect();
@@ -483,7 +483,7 @@ into_command!(
     Clear
 );
 
-/// What a snapshot becomes that is sent in chunks of this size.
+/// The state that results from sending a snapshot in chunks of this size.
 pub(crate) fn installed(reader: &SnapshotReader, memory: &Memory, chunk_bytes: usize) -> State {
     let mut writer = SnapshotWriter::create(memory.database(), reader.header().clone()).unwrap();
     while !writer.is_complete() {

@@ -1,4 +1,4 @@
-//! Two cells that share the key space: what crosses between them, and ranges that move while people chat.
+//! Two cells that share the key space: deliveries between them, and range moves under traffic.
 
 mod accounts;
 mod backend;
@@ -44,7 +44,7 @@ struct Two {
     orders: restore::Orders,
 }
 
-/// Everything due, as one message to the other cell.
+/// The whole backlog, as one command for the other cell.
 fn pack(state: &State) -> (Vec<DueKey>, TakeParcels) {
     let (mut keys, mut take) = (Vec::new(), TakeParcels { contents: Vec::new(), parcels: Vec::new() });
     for key in state.due_keys(None, usize::MAX) {
@@ -90,12 +90,12 @@ impl Two {
         self.home(direct(from, to).home()).send(from, to, text)
     }
 
-    /// To a group.
+    /// Sends a message to a group.
     fn say(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
         self.home(id.home()).say(id, from, text)
     }
 
-    /// Hands over what is due until nothing is; `loses` answers are lost on the way.
+    /// Delivers until the backlog is empty. The first `lost_acks` acknowledgements are dropped.
     fn deliver(&mut self, mut loses: usize) {
         for _ in 0..1_000 {
             for from in 0..2 {
@@ -384,7 +384,7 @@ fn a_group_over_two_cells_has_one_order_for_everybody() {
 
 #[test]
 fn whoever_has_left_a_group_hears_of_that_and_of_nothing_later() {
-    // With so many others the group is a big one, whose members do not get every event.
+    // With 300 others the group is large, and its members do not receive every event.
     for others in [0, 300] {
         let mut two = Two::new();
         let (maker, mid) = (user("alice"), MessageId::from_u128(1));
@@ -431,7 +431,7 @@ fn whom_a_change_in_a_big_group_concerns_hears_of_it_wherever_they_are_at_home()
     }
 }
 
-/// Of two users in different cells: first the one whose cell is home to their conversation.
+/// Two users in different cells. The first one's cell is the home of their conversation.
 fn apart(two: &Two) -> (&'static str, &'static str) {
     let names = ["alice", "bob", "carol", "dave"];
     let cell = |key| two.cells.iter().position(|cell| cell.state.owns(key)).expect("somebody owns it");

@@ -1,10 +1,11 @@
-//! Which rows of a range changed while it is copied, on every replica: so that a new leader can go on.
+//! Tracks which rows of a range change during its copy. Every replica does so, so that a new leader can continue.
 //!
-//! A long copy leaves many keys, and people wait for whatever holds the state. So they are kept in generations: one that is
-//! sealed is shared with its reader instead of copied, is forgotten as a whole, and freed bit by bit.
+//! A long copy accumulates many keys, and requests wait while the state is locked. The keys are therefore kept in
+//! generations. A sealed generation is shared with its reader instead of copied, is dropped as a whole, and is freed
+//! incrementally.
 //!
-//! Most keys of a busy range are of transient rows: each message moves its conversation to the top of two lists. They are kept apart, so
-//! that a leader can pass over those which the target cannot have (ADR 0057).
+//! Most keys of a busy range belong to transient rows, because each message moves its conversation to the top of two
+//! lists. They are kept separately, so that a leader can skip those that the target cannot have (ADR 0057).
 
 use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
@@ -16,26 +17,27 @@ use cell_types::{Attempt, KeyRange};
 use crate::store::Touch;
 use crate::store::key::{KeyBytes, moves_with};
 
-/// Rows that are followed at most, at about a hundred bytes each on every replica and forty more in the leader's digest, whose table
-/// would double soon after: a usual pod has a gibibyte. Past it the range changes faster than it can be copied.
+/// The limit of tracked rows. Each takes about a hundred bytes on every replica, and forty more in the leader's digest,
+/// whose table would double soon after this limit. A typical pod has a gibibyte. Beyond the limit, the range changes
+/// faster than it can be copied.
 pub(super) const ROWS_MAX: usize = 1_800_000;
 
-/// Forgotten keys that are freed with each one that is noted: about a microsecond.
+/// The number of dropped keys that are freed with each tracked change: about a microsecond.
 const FREED_AT_ONCE: usize = 16;
 
-/// In memory only: after a restart it knows what changed since the state file was written.
+/// Kept only in memory. After a restart, it has the changes since the last checkpoint.
 #[derive(Debug)]
 pub(crate) struct Changes {
     pub(crate) attempt: Attempt,
     range: KeyRange,
     /// Everything that changed after this entry is known.
     since: u64,
-    /// More had changed than is followed, so that all was forgotten.
+    /// More rows changed than can be tracked, so all keys were dropped.
     pub(crate) has_overflowed: bool,
     /// The oldest first.
     sealed: Vec<Arc<Generation>>,
     open: Generation,
-    /// What is still to be freed.
+    /// Dropped keys that are not freed yet.
     forgotten: Vec<btree_map::IntoIter<KeyBytes, u64>>,
     forgotten_transient: Vec<btree_map::IntoIter<(u64, KeyBytes), u64>>,
 }
@@ -44,7 +46,8 @@ pub(crate) struct Changes {
 struct Generation {
     /// Keys, and the last entry that may have changed them.
     rows: BTreeMap<KeyBytes, u64>,
-    /// Rows that came and went within this generation, by the entry that made them; and the entry that removed them.
+    /// Rows that were created and removed within this generation, keyed by the entry that created them. The value is
+    /// the entry that removed them.
     transient: BTreeMap<(u64, KeyBytes), u64>,
     /// The last of all those entries.
     last: u64,
@@ -56,11 +59,11 @@ impl Generation {
     }
 }
 
-/// The rows that may have changed after an entry, as they were known at one moment; to be read without the state.
+/// The rows that may have changed after an entry, as known at one moment. They can be read without the state's lock.
 #[derive(Debug)]
 pub struct ChangedRows {
     after: u64,
-    /// Transient rows that came after this entry are left out.
+    /// Transient rows that were created after this entry are omitted.
     horizon: u64,
     generations: Vec<Arc<Generation>>,
 }
@@ -92,7 +95,7 @@ impl Changes {
         self.open.last = index;
     }
 
-    /// What changed up to this entry has been copied. Seals what is there.
+    /// Drops the changes up to this entry, which are copied, and seals the open generation.
     pub(crate) fn forget(&mut self, upto: u64) {
         self.since = self.since.max(upto);
         self.sealed.push(Arc::new(std::mem::take(&mut self.open)));
@@ -115,8 +118,9 @@ impl Changes {
 }
 
 impl ChangedRows {
-    /// Without the rows that came after the entry `horizon` and went before a checkpoint of this replica had them. Nobody may have learnt
-    /// of a later entry's rows but from those checkpoints: neither from another replica, nor by earlier [`Self::keys`].
+    /// Omits the rows that were created after the entry `horizon` and removed before a checkpoint of this replica had
+    /// them. The target must have received rows of later entries only from those checkpoints, not from another replica
+    /// or from an earlier [`Self::keys`].
     #[must_use]
     pub fn without_transient_after(self, horizon: u64) -> Self {
         Self { horizon, ..self }

@@ -1,4 +1,4 @@
-//! A sum over the rows of a range, by which source and target compare what they have.
+//! A digest of a range's rows, by which source and target compare their copies.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -14,15 +14,15 @@ use super::patch::{KEPT_MIN, shorten};
 use super::reader::{RangeReader, StagedRow};
 use crate::Error;
 
-/// Bytes of changed rows that are kept, to send only what is new of them. Beyond it all are forgotten, and go whole once
-/// more: most are full blocks by then, which change no more.
+/// The limit of bytes of changed rows that are cached, so that only their differences are sent. Beyond it the cache is
+/// cleared, and each row is sent whole once more. By then most are full blocks, which do not change again.
 const KEPT_BYTES_MAX: usize = 32 << 20;
 
-/// Does not depend on the order of the rows, so that both sides can keep it as rows come and change.
+/// Independent of the order of the rows, so that both sides can update it incrementally.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RangeDigest {
     pub rows: u64,
-    /// Of `xxh3_64(value, seed = xxh3_64(key))`, modulo 2^64.
+    /// The sum of `xxh3_64(value, seed = xxh3_64(key))`, modulo 2^64.
     pub sum: u64,
 }
 
@@ -50,20 +50,20 @@ fn hash(key: &[u8], value: &[u8]) -> u64 {
     xxh3_64_with_seed(value, xxh3_64(key))
 }
 
-/// The digest of a range that goes on changing: a view of it summed up as a whole, and what was different since. Keeping it up
-/// to date takes as long as there are changes, however large the range is.
+/// The digest of a range that keeps changing: the digest of one view, plus the differences since. An update costs time
+/// in proportion to the changes, not to the size of the range.
 pub struct RunningDigest {
     view: RangeReader,
     digest: RangeDigest,
-    /// Hashes of the rows that changed after the view, as they were last; nothing of those that are gone.
+    /// The latest hashes of the rows that changed after the view. `None` for a deleted row.
     changed: HashMap<KeyId, Option<u64>>,
-    /// Some of those rows.
+    /// The cached bytes of some of those rows.
     kept: HashMap<KeyId, Bytes>,
     kept_bytes: usize,
     secret: RandomState,
 }
 
-/// A key in less memory. Nothing would notice two that are the same, so it has 128 bits and is keyed by a secret.
+/// A compact hash of a key. A collision would go undetected, so it has 128 bits and is keyed by a secret.
 type KeyId = [u64; 2];
 
 impl RunningDigest {
@@ -80,8 +80,9 @@ impl RunningDigest {
         })
     }
 
-    /// Takes in rows as they are now. Returns what a target needs that has them as they were known here: nothing of the many that
-    /// came and went in between, and patches of those that have grown. Blocks a few microseconds for each.
+    /// Updates the digest with the current rows. Returns what a target with the previous versions needs: patches for
+    /// rows that have grown, and nothing for the many that were created and removed in between. Blocks for a few
+    /// microseconds per row.
     pub fn change(&mut self, rows: &[StagedRow]) -> Result<Vec<StagedRow>, Error> {
         let mut different = Vec::with_capacity(rows.len());
         for (key, value) in rows {
@@ -112,7 +113,8 @@ impl RunningDigest {
         self.kept.insert(id, value.clone());
     }
 
-    /// Whether it takes all the memory that it may. It can forget no key, since its view is older: the copy has to be given up.
+    /// Whether it has reached its memory limit. It cannot drop a key, because its view is older, so the copy must be
+    /// abandoned.
     pub fn is_full(&self) -> bool {
         self.changed.len() >= Limit::ChangedRows.or(ROWS_MAX)
     }

@@ -9,10 +9,10 @@ use bytes::{BufMut, Bytes};
 /// No row begins with it: row formats count from 1.
 const MARK: u8 = 0;
 
-/// Always sent: a block says here how many entries it has.
+/// These bytes are always sent, because they hold a block's number of entries.
 const HEAD_LEN: usize = 8;
 
-/// Where fewer bytes stay, the row goes whole.
+/// If fewer bytes are unchanged, the row is sent whole.
 pub(super) const KEPT_MIN: usize = 64;
 
 /// What to send for a row to a target that has it as `before`: a patch, or the row itself.
@@ -26,8 +26,8 @@ pub(super) fn shorten(before: &[u8], row: &Bytes) -> Bytes {
     patch.into()
 }
 
-/// The row that [`shorten`] was given. `None`: a patch that is cut short, or keeps more than there was. One that was made for
-/// other bytes than these gives a row whose checksum is wrong.
+/// Reverses [`shorten`]. Returns `None` if the patch is truncated, or keeps more bytes than `before` has. A patch that
+/// was made for other bytes yields a row with a wrong checksum.
 pub(crate) fn restore(before: &[u8], sent: &Bytes) -> Option<Bytes> {
     let Some(patch) = sent.strip_prefix(&[MARK]) else { return Some(sent.clone()) };
     let (head, patch) = patch.split_first_chunk::<HEAD_LEN>()?;

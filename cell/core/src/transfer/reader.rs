@@ -1,4 +1,4 @@
-//! Reading a range out of a durable checkpoint, off the way of those who write.
+//! Reads a range from a durable checkpoint, without blocking writes.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::store::disk::{Disk, Part};
 use crate::store::key::moves_with;
 use crate::{Error, LogPosition};
 
-/// A row as it is stored, or a patch that makes it of what the target has; without a value it is gone.
+/// A row's stored bytes, or a patch against the target's version. A missing value means that the row is deleted.
 pub type StagedRow = (Bytes, Option<Bytes>);
 
 /// Bytes of its key and its value.
@@ -36,8 +36,8 @@ impl RangeReader {
         self.at.map_or(0, |at| at.index)
     }
 
-    /// Rows of the range after a key (empty: from its beginning), about so many bytes but at least one if there is any;
-    /// and whether these are the last ones. Blocks.
+    /// The range's rows after a key (empty: from the beginning), about `bytes_max` bytes but at least one row if there
+    /// is any. Also returns whether they are the last ones. Blocks.
     pub fn rows(&self, range: KeyRange, after: &[u8], bytes_max: usize) -> Result<(Vec<StagedRow>, bool), Error> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         let is_end = self.scan(range, after, |key, value| {
@@ -51,8 +51,8 @@ impl RangeReader {
         Ok((rows, is_end))
     }
 
-    /// Reads so many bytes of the range's rows after a key (empty: from its beginning), or a little more: how many rows they are, and
-    /// the key of the last one. `None`: the range ends before. Blocks.
+    /// Skips at least `bytes_min` bytes of the range's rows after a key (empty: from the beginning). Returns the number
+    /// of rows and the last key, or `None` if the range ends first. Blocks.
     pub fn pass(&self, range: KeyRange, after: &[u8], bytes_min: usize) -> Result<Option<(u64, Vec<u8>)>, Error> {
         let (mut rows, mut bytes, mut passed) = (0, 0, None);
         self.scan(range, after, |key, value| {
@@ -63,7 +63,7 @@ impl RangeReader {
         Ok(passed)
     }
 
-    /// Of all rows of the range. Blocks: about a second for a gigabyte.
+    /// The digest of all rows of the range. Blocks for about a second per gigabyte.
     pub fn digest(&self, range: KeyRange) -> Result<RangeDigest, Error> {
         let mut digest = RangeDigest::default();
         self.scan(range, &[], |key, value| {

@@ -26,7 +26,7 @@ pub struct Description {
 pub enum Logged {
     MessageCreated(Message),
     MessageUpdated(Message),
-    /// An imported message, of which subscriptions do not hear.
+    /// An imported message, which subscriptions do not receive.
     Imported,
     Reported {
         cseq: Cseq,

@@ -1,27 +1,27 @@
-//! Which push notifications are due for a user.
+//! A user's pending push notifications.
 
 use cell_types::{ConversationId, Cseq, Timestamp, Useq, UserId};
 
 use super::With;
 use crate::stored::{Message, PushDevice};
 
-/// What a user's devices are to be told.
+/// The pending notifications of a user's devices.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PushesDue {
     pub user: UserId,
-    /// What a device has acked counts as told to it.
+    /// Entries that a device has acked count as notified.
     pub devices: Vec<PushDevice>,
-    /// The mailbox's newest entry: whoever was told all this knows of everything up to here.
+    /// The mailbox's newest entry. A device that gets all these notifications is up to date through it.
     pub head: Useq,
     /// The highest ack of any device, with or without a push registration.
     pub acked: Useq,
-    /// When the oldest entry came that was neither acked nor told; `None` if it is trimmed.
+    /// The arrival time of the oldest entry that was neither acked nor pushed. `None` if it is trimmed.
     pub since: Option<Timestamp>,
     /// Unread messages in all conversations that are not muted.
     pub unread: u64,
-    /// Oldest first; each device gets what came after the last that it was told of.
+    /// Oldest first. Each device gets the items after its `notified` position.
     pub news: Vec<PushNews>,
-    /// Newest first. A mention in one of them is news too, which only the group's home cell can find.
+    /// Newest first. A mention in one of them is also pushed, but only the group's home cell can find it.
     pub muted: Vec<MutedGroup>,
 }
 
@@ -29,7 +29,7 @@ pub struct PushesDue {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MutedGroup {
     pub conversation: ConversationId,
-    /// After a restore it is another one, and the group's numbers may mean other messages.
+    /// It changes with a restore, after which the group's numbers may refer to other messages.
     pub incarnation: u32,
     pub read: Cseq,
     /// The newest message that the user's mailbox knows of.
@@ -49,7 +49,7 @@ pub struct PushNews {
     pub at: Timestamp,
     /// Since when the conversation has had unread messages that some device does not have.
     pub unread_since: Timestamp,
-    /// A big group's members are only told how far it has got.
+    /// `None` for a large group, whose members receive only its head.
     pub message: Option<Message>,
 }
 

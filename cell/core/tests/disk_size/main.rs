@@ -197,13 +197,13 @@ fn users(pair: u64) -> [UserId; 2] {
     ["a", "b"].map(|side| format!("user-{pair}-{side}").parse().expect("a user ID"))
 }
 
-/// By this thread.
+/// The bytes that this thread has written.
 fn bytes_written() -> u64 {
     let io = std::fs::read_to_string("/proc/thread-self/io").expect("Linux");
     io.lines().find_map(|line| line.strip_prefix("wchar: ")?.parse().ok()).expect("a line for written bytes")
 }
 
-/// Of this thread.
+/// The CPU time of this thread.
 fn cpu_time() -> Duration {
     let times = std::fs::read_to_string("/proc/thread-self/schedstat").expect("Linux");
     Duration::from_nanos(times.split(' ').next().and_then(|nanos| nanos.parse().ok()).expect("nanoseconds"))

@@ -1,4 +1,4 @@
-//! Replicated settings: they change outcomes, so they change by an entry, at the same place for every replica.
+//! Replicated settings. They affect outcomes, so a log entry changes them, at the same position on every replica.
 
 use std::num::NonZeroU32;
 use std::ops::RangeInclusive;
@@ -11,15 +11,15 @@ const MINUTE_MILLIS: u64 = 60 * 1_000;
 const YEAR_MILLIS: u64 = 365 * 24 * 60 * MINUTE_MILLIS;
 
 const KEEP_ENTRIES: RangeInclusive<u64> = Setting::KEEP_ENTRIES_MIN..=1_000_000;
-/// Up to a year; zero trusts acks alone.
+/// Up to a year. With zero, only acks decide what is trimmed.
 const KEEP_MILLIS: RangeInclusive<u64> = 0..=YEAR_MILLIS;
 /// A minute at least, so that nothing expires between two heartbeats of a device.
 const EXPIRE_MILLIS: RangeInclusive<u64> = MINUTE_MILLIS..=10 * YEAR_MILLIS;
 /// A gigabyte of small messages for one user.
 const ENTRIES_MAX: RangeInclusive<u64> = 16..=1_000_000;
-/// A client re-sends pipelined messages, whose predecessors must still be known.
+/// A client resends pipelined messages, whose predecessors must still be in the deduplication table.
 const DEDUPE_ENTRIES: RangeInclusive<u64> = 64..=1_000_000;
-/// Longer than message ids are known, which are found by their messages.
+/// Longer than the deduplication window, because deduplication reads the stored messages.
 const HISTORY_MILLIS: RangeInclusive<u64> = 40 * 24 * 60 * MINUTE_MILLIS..=u64::MAX;
 
 pub(in crate::command) fn change_setting(tables: &mut Tables, effects: &mut Vec<Effect>, setting: Setting) -> Reply {
@@ -50,7 +50,7 @@ pub(in crate::command) fn change_setting(tables: &mut Tables, effects: &mut Vec<
     changed(before != *settings, effects)
 }
 
-/// Rows that are due already stay, even if there are more.
+/// Existing backlog rows are kept, even if they exceed the new limit.
 pub(in crate::command) fn limit_backlog(tables: &mut Tables, rows: NonZeroU32) -> Reply {
     tables.cell.backlog_max = Some(rows);
     tables.due.set_limit(Some(rows));

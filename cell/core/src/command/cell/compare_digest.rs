@@ -1,10 +1,10 @@
-//! Finding a replica that went another way.
+//! Detects a replica whose state has diverged.
 
 use crate::digest::Recent;
 use crate::record::CompareDigest;
 use crate::{Error, Reply};
 
-/// An entry that is not remembered (this replica restarted since, or is far ahead) says nothing.
+/// The check is skipped if this replica has no digest for the entry, because it has restarted since or is far ahead.
 pub(in crate::command) fn compare_digest(digests: &Recent, compare: &CompareDigest) -> Result<Reply, Error> {
     match digests.get(compare.index) {
         Some(own) if own != compare.digest => Err(Error::Diverged { index: compare.index, own, cells: compare.digest }),

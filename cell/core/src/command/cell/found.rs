@@ -1,4 +1,4 @@
-//! Founding: the first command of a cell.
+//! Bootstrap: the first command of a cell.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::stored::{Identity, Registered};
 use crate::tables::Tables;
 use crate::{Effect, Rejection, Reply};
 
-/// Applied once; repeated, by whomever, it changes nothing.
+/// Applied once. A repeat changes nothing, whichever replica proposes it.
 pub(in crate::command) fn found(tables: &mut Tables, effects: &mut Vec<Effect>, found: &Found) -> Reply {
     let cell = &mut tables.cell;
     if cell.identity.is_some() {
@@ -35,7 +35,7 @@ pub(in crate::command) fn found(tables: &mut Tables, effects: &mut Vec<Effect>, 
     Reply::Done
 }
 
-/// No slot, volume or node twice, and no point of the key space in two ranges.
+/// Checks that no slot, volume or node appears twice, and that the ranges do not overlap.
 fn is_consistent(found: &Found) -> bool {
     let slots: BTreeSet<_> = found.founders.iter().map(|(replica, _, _)| replica).collect();
     let volumes: BTreeSet<_> = found.founders.iter().map(|(_, volume, _)| volume).collect();

@@ -1,4 +1,4 @@
-//! The keys that sign resume tokens: each cell has its own, and tells the others their public halves.
+//! The keys that sign resume tokens. Each cell has its own, and publishes the public keys to the other cells.
 
 use crate::record::RetireSigningKey;
 use crate::row::SigningKeyId;
@@ -6,7 +6,7 @@ use crate::stored::SigningKey;
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
-/// One signs, one is on its way to the other cells, the others verify what was signed in the last days.
+/// One key signs, one is being distributed to the other cells, and the rest verify tokens of the last days.
 const KEYS_MAX: usize = 16;
 
 /// A key whose id is taken is not added: the proposer reads the keyring and takes the next id.
@@ -27,7 +27,7 @@ pub(in crate::command) fn add(
     Ok(Reply::Done)
 }
 
-/// Forgets a key; one that is not there is no matter.
+/// Removes a key. An unknown ID is ignored.
 pub(in crate::command) fn retire(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,

@@ -10,11 +10,12 @@ use crate::stored::Registered;
 use crate::tables::Tables;
 use crate::{Effect, Rejection, Reply};
 
-/// Volumes of one slot that are registered and not retired: the one that serves, and those that tried since. The shell
-/// retires what another volume replaced.
+/// The limit of active volumes per slot: the one that serves, and those that have tried to join since. The server
+/// retires a volume once another has replaced it.
 const LIVE_PER_SLOT_MAX: usize = 16;
 
-/// Retired volumes that are remembered, so that they are told that they were replaced: three a day for a year.
+/// Retired volumes stay in the registry so that they can learn that they were replaced. This allows three a day for a
+/// year.
 const RETIRED_MAX: usize = 1_000;
 
 /// Idempotent by volume id. A new volume may take an existing slot; a new slot only if the cell has too few replicas.

@@ -1,10 +1,11 @@
-//! Remembering how often a replica has started, which unmasks a volume that was rolled back.
+//! Records a replica's boot counter, which detects a volume that was rolled back.
 
 use crate::record::ReportBoot;
 use crate::tables::Tables;
 use crate::{Effect, Rejection, Reply};
 
-/// A maximum. A count that is not above it changes nothing: the shell compares before it lets the replica in.
+/// Keeps the highest count. A lower one changes nothing, because the server compares the counts before it admits the
+/// replica.
 pub(in crate::command) fn report_boot(tables: &mut Tables, effects: &mut Vec<Effect>, report: &ReportBoot) -> Reply {
     let registered = tables.cell.registry.iter_mut().find(|registered| registered.node == report.node);
     match registered {

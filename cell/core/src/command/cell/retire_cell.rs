@@ -1,9 +1,9 @@
-//! The end of a cell: an entry in its own log, after which it takes no range ever again.
+//! Decommissions a cell by an entry in its own log. Afterwards the cell never accepts a range again.
 
 use crate::tables::Tables;
 use crate::{Effect, Rejection, Reply};
 
-/// Only an empty cell ends. Done if it has.
+/// Only an empty cell can be decommissioned. Idempotent.
 pub(in crate::command) fn retire_cell(tables: &mut Tables, effects: &mut Vec<Effect>) -> Reply {
     let transfers = &mut tables.transfers;
     if transfers.is_retired {

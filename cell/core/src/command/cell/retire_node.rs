@@ -1,10 +1,10 @@
-//! Noting that a node has left the membership for ever.
+//! Records that a node has permanently left the Raft membership.
 
 use crate::record::RetireNode;
 use crate::tables::Tables;
 use crate::{Effect, Rejection, Reply};
 
-/// Idempotent. Its volume is told from then on that it was replaced.
+/// Idempotent. Later requests from the node's volume are rejected as coming from a replaced replica.
 pub(in crate::command) fn retire_node(tables: &mut Tables, effects: &mut Vec<Effect>, retire: &RetireNode) -> Reply {
     match tables.cell.registry.iter_mut().find(|registered| registered.node == retire.node) {
         None => Reply::Rejected(Rejection::NoSuchNode),

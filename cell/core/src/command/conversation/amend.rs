@@ -1,5 +1,5 @@
-//! Changing a message that is there: its sender edits it, it is deleted for everybody, people put reactions on it. Each is an event
-//! in the conversation's order.
+//! Changes an existing message: an edit by its sender, a deletion for all members, or a reaction. Each is an event in
+//! the conversation's log.
 
 use std::sync::Arc;
 
@@ -17,13 +17,14 @@ use crate::stored::{Amendment, MailboxEntry, MailboxKind, Message};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
-/// Reactions on a message: they travel with it in every page.
+/// The limit of reactions per message. Every page that has the message includes them.
 pub(super) const REACTIONS_MAX: usize = 256;
 
-/// Of one user: who could place all would leave the others none, and have each member's mailbox keep 50 KB for a message.
+/// The limit per user. Without it, one user could use up all reactions and make each member's mailbox store 50 KB for
+/// one message.
 pub(super) const OWN_REACTIONS_MAX: usize = 32;
 
-/// What is so already is answered as if it had been done now.
+/// A change that has no effect gets the same reply as one that is applied.
 pub(in crate::command) fn amend(tables: &mut Tables, effects: &mut Vec<Effect>, amend: &Amend) -> Result<Reply, Error> {
     amend_as(tables, effects, amend, Actor::Client)
 }
@@ -41,7 +42,7 @@ pub(super) fn amend_as(
     let amendment = match decide(tables, amend, actor)? {
         Ok(amendment) => amendment,
         Err(reply) => {
-            // Else its repeat would be taken for a new one, after another edit.
+            // Records the no-op edit. Otherwise a retry after another edit would be applied as a new one.
             let key = MessageBlockKey::of(id, amend.cseq);
             if let (AmendKind::Edit { mid, .. }, Reply::Amended { revision }) = (&amend.change, &reply)
                 && expect_row(tables.messages.get(&key)?, "message")?.edit(amend.cseq, *mid).is_none()
@@ -58,7 +59,7 @@ pub(super) fn amend_as(
     Ok(Reply::Amended { revision })
 }
 
-/// What is to change, or the answer if nothing is.
+/// Returns the amendment to apply, or the reply if nothing changes.
 pub(super) fn decide(tables: &Tables, amend: &Amend, actor: Actor) -> Result<Result<Amendment, Reply>, Error> {
     let (id, refuse) = (amend.conversation, |rejection| Ok(Err(Reply::Rejected(rejection))));
     let visible = if actor == Actor::Backend && !matches!(amend.change, AmendKind::React { .. }) {
@@ -78,7 +79,7 @@ pub(super) fn decide(tables: &Tables, amend: &Amend, actor: Actor) -> Result<Res
         return refuse(Rejection::Denied("a system message cannot be edited"));
     }
     let amendment = match judge(&block, amend, role, tables.position.log_time, tables.level())? {
-        // What one said, one may still take back.
+        // A blocked or restricted user may still delete their own message.
         decided @ (Ok(Amendment::Deleted) | Err(_)) => return Ok(decided),
         Ok(amendment) => amendment,
     };
@@ -93,14 +94,15 @@ pub(super) fn decide(tables: &Tables, amend: &Amend, actor: Actor) -> Result<Res
     Ok(Ok(amendment))
 }
 
-/// What a member of a group may do; the two of a direct conversation have nothing to say about each other's messages.
+/// The user's role in a group. In a direct conversation both users are ordinary members, with no rights over each
+/// other's messages.
 fn role_of(tables: &Tables, id: ConversationId, user: &UserId) -> Result<MemberRole, Error> {
     let group = tables.group(id)?;
     let member = group.as_ref().and_then(|group| group.member(user.key()));
     Ok(member.map_or(MemberRole::Member, |member| member.role))
 }
 
-/// The same by the message alone.
+/// The part of [`decide`] that depends only on the message.
 fn judge(
     block: &MessageBlock,
     amend: &Amend,
@@ -149,7 +151,7 @@ fn spelling_in<'a>(message: &'a Message, user: &UserId, reaction: &'a Reaction) 
     same.min_by_key(|(by, _)| by != user).map_or(reaction, |(_, known)| known)
 }
 
-/// Changes the message, and tells everybody. Returns its revision.
+/// Changes the message and delivers the event to all members. Returns the message's revision.
 pub(in crate::command) fn record(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -183,7 +185,7 @@ pub(in crate::command) fn record(
     Ok(revision)
 }
 
-/// Returns the message's revision, and when it ends.
+/// Returns the message's revision and its expiry time.
 fn change(
     tables: &mut Tables,
     id: ConversationId,
@@ -224,7 +226,7 @@ mod tests {
         cell.apply(Amend { by, conversation, cseq: Cseq::new(cseq), change })
     }
 
-    /// Alice has told bob one thing.
+    /// A cell in which Alice has sent Bob one message.
     fn said() -> TestCell {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "helo");

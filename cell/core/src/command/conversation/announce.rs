@@ -1,4 +1,4 @@
-//! What commands share that change a conversation as a whole: who may, and how its members are notified.
+//! Shared by the commands that change a whole conversation: the permission check, and the notification of its members.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ pub(in crate::command) fn obstacle(
     full_backlog(tables, id)
 }
 
-/// The same for any user.
+/// Returns a rejection if an event of this conversation would exceed the backlog limit.
 pub(in crate::command) fn full_backlog(tables: &Tables, id: ConversationId) -> Result<Option<Rejection>, Error> {
     Ok((tables.due.is_full() && adds_to_backlog(tables, id)?).then_some(Rejection::Backlog))
 }

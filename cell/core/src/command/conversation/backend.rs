@@ -15,7 +15,7 @@ use crate::row::Conversation;
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
-/// Whose rights a command has.
+/// The party whose permissions apply to a command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::command) enum Actor {
     Client,
@@ -84,7 +84,7 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
     }
 }
 
-/// No mailbox hears of the conversation before its first event.
+/// No mailbox learns of the conversation before its first event.
 fn open_direct(tables: &mut Tables, id: ConversationId, one: &UserId, other: &UserId) -> Result<Reply, Error> {
     if tables.conversations.get(&id)?.is_none_or(|known| !known.exists()) {
         let new = || Conversation::direct(one, other, tables.cell.first_lineage(id));

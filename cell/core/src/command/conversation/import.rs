@@ -86,7 +86,7 @@ fn conversation_of(tables: &Tables, import: &Import) -> Result<Option<Arc<Conver
     Ok(stored.or_else(|| Some(Arc::new(Conversation::direct(one, other, tables.cell.first_lineage(id))))))
 }
 
-/// Covers everything that the request says about the message. Later edits and reactions do not change it.
+/// Covers every field of the message in the request. Later edits and reactions do not change it.
 fn hash(message: &ImportedMessage, files: &[FileId]) -> BodyHash {
     let mut bytes = postcard::to_stdvec(message).expect("writing to memory cannot fail");
     bytes.extend(files.iter().flat_map(|file| file.to_bytes()));
@@ -145,7 +145,7 @@ fn append(
     for (index, (message, hash)) in import.messages.iter().zip(hashes).enumerate() {
         let (cseq, eseq) = (conversation.head.next(), conversation.eseq.next());
         (conversation.head, conversation.eseq) = (cseq, eseq);
-        // The sweep expects a place for every sender.
+        // The sweep expects a participant entry for every sender.
         conversation.place_or_new(&message.sender);
         let key = MessageBlockKey::of(id, cseq);
         if MessageBlockKey::begins_with(cseq) {

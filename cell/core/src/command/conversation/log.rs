@@ -1,4 +1,4 @@
-//! The end of a conversation's event log, through which every event passes except imported messages.
+//! Appends to a conversation's event log. Every event except imported messages passes through here.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Reading: a monotonic maximum per member, told to every member whose mailbox is here.
+//! Read watermarks: one monotonic maximum per member, with receipts to the members' mailboxes.
 
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, ConversationKind, Cseq, UserId};
@@ -10,7 +10,7 @@ use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
-/// Read implies delivered. A mark that is not above the last one changes nothing.
+/// Read implies delivered. A position at or below the current watermark changes nothing.
 pub(in crate::command) fn mark_read(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -31,7 +31,7 @@ pub(in crate::command) fn mark_read(
     }
     let conversation = expect_row(tables.conversations.get_mut(id)?, "conversation")?;
     conversation.participants[place].read = upto;
-    // In a group only one's own devices hear of it; the others ask.
+    // In a group, only the reader's own devices get a receipt. The other members query it.
     let hear: Vec<UserId> = match id.kind() {
         ConversationKind::Direct => conversation.participants.iter().map(|one| one.user.clone()).collect(),
         ConversationKind::Group => vec![reader.clone()],
@@ -43,7 +43,7 @@ pub(in crate::command) fn mark_read(
     Ok(Reply::Done)
 }
 
-/// Tells a user how far somebody has read.
+/// Sends a read receipt to a user.
 pub(in crate::command) fn tell_read(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -62,7 +62,7 @@ pub(in crate::command) fn tell_read(
     Ok(())
 }
 
-/// A member of a group gets a place when it is needed.
+/// Returns the reader's participant index. A group member gets a participant entry on first use.
 fn place_of_reader(tables: &mut Tables, id: ConversationId, reader: &UserId) -> Result<Option<usize>, Error> {
     let is_in = match id.kind() {
         ConversationKind::Direct => true,
@@ -73,7 +73,7 @@ fn place_of_reader(tables: &mut Tables, id: ConversationId, reader: &UserId) -> 
     let known = tables.conversations.get(&id)?;
     let Some(conversation) = known.filter(|known| is_in && known.exists()) else { return Ok(None) };
     let place = conversation.place_of(reader);
-    // Whoever holds a row has it copied when it changes, and this one may be long.
+    // A row that is still referenced is copied when it changes, and this one may be large.
     drop(conversation);
     if place.is_some() || id.kind() == ConversationKind::Direct {
         return Ok(place);

@@ -1,4 +1,5 @@
-//! Applies a client's command together with the leader's verdict, and tells the leader whether a command needs one.
+//! Applies a client's command together with the leader's verdict, and lets the leader check whether a command needs a
+//! verdict.
 
 use cell_types::{Body, ConversationKind};
 
@@ -20,7 +21,7 @@ pub(super) fn moderate(tables: &mut Tables, effects: &mut Vec<Effect>, moderated
     let Moderated { command, verdict, may_start_direct } = moderated;
     if *verdict == Verdict::Refuse || !may_start_direct {
         match screen(tables, command, *may_start_direct)? {
-            // The command reaches this answer itself, and an `add` then gives up its later parts.
+            // The command reaches this rejection itself, and an `add` then cancels its later parts.
             Screening::Refused(Rejection::MidReuse) => {}
             Screening::Refused(rejection) => return Ok(Reply::Rejected(rejection)),
             Screening::Permitted { .. } if *verdict == Verdict::Refuse => {

@@ -20,7 +20,7 @@ pub(in crate::command) fn pin(tables: &mut Tables, effects: &mut Vec<Effect>, pi
     }
 }
 
-/// For a message that is not older than what its caller may see.
+/// The caller has checked that the message is not older than the history that the user may see.
 pub(super) fn set_pin(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,

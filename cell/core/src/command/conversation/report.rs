@@ -1,4 +1,4 @@
-//! Reporting a message: an event for subscriptions, which members' mailboxes step over.
+//! Reports a message. The event goes to subscriptions, and members' mailboxes skip it.
 
 use cell_types::Eseq;
 
@@ -11,7 +11,8 @@ use crate::stored::MailboxKind;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
-/// A report has no `mid`. It is a repeat if the same one is among so many of the newest events: five rows at most.
+/// A report has no `mid`. It is a repeat if an equal one is among this many of the newest events, which are at most
+/// five rows.
 const REPEAT_WITHIN_EVENTS: u64 = 256;
 
 /// Neither blocks nor restrictions prevent a report, and the message may have been deleted since.
@@ -45,7 +46,7 @@ pub(super) fn report(tables: &mut Tables, effects: &mut Vec<Effect>, report: &Re
     }
     let place = expect_row(tables.conversations.get_mut(&id)?, "conversation")?.place_or_new(by);
     append_event(tables, id, event(place))?;
-    // A large group would send heads. Its members need not take every number.
+    // A large group would broadcast heads. Its members' mailboxes need not receive every event number.
     if tables.group(id)?.is_none_or(|group| !group.is_big) {
         deliver_newest(tables, effects, id, MailboxKind::blank(id))?;
     }

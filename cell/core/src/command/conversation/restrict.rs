@@ -1,4 +1,4 @@
-//! Frozen conversations and silenced users. A restriction is no event.
+//! Frozen conversations and silenced users. A restriction creates no event.
 
 use cell_types::{ConversationId, UserId};
 

@@ -1,4 +1,5 @@
-//! Sending a message: dedupes, assigns the next numbers, fills the mailboxes homed here, and notes what is due elsewhere.
+//! Sends a message: deduplicates it, assigns the next numbers, fills the local mailboxes, and adds backlog rows for
+//! members in other cells.
 
 use std::sync::Arc;
 
@@ -19,11 +20,11 @@ use crate::stored::{Lineage, MailboxEntry, MailboxKind, Message, MessageFlags};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
-/// Places in a group's row beyond which a system message cannot come from a new ID: as many as it can have past and present
-/// members, and 256 more.
+/// The number of participants beyond which a system message cannot come from a new ID: the limit of past and present
+/// members, plus 256.
 const PLACES_MAX: usize = 20_256;
 
-/// Who sends a message in its sender's name.
+/// The party that submits a message in its sender's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::command) enum Author {
     Client,
@@ -32,7 +33,7 @@ pub(in crate::command) enum Author {
     System,
 }
 
-/// A message with all that its sender chose.
+/// A message with all of its sender's options.
 #[derive(Clone, Copy)]
 pub(super) struct Sending<'a> {
     pub(super) send: &'a SendMessage,
@@ -46,7 +47,7 @@ impl<'a> Sending<'a> {
     }
 }
 
-/// What decides whether a user may send a message.
+/// The inputs that decide whether a user may send a message.
 #[derive(Clone, Copy)]
 pub(in crate::command) struct Intent<'a> {
     pub(in crate::command) sender: &'a UserId,
@@ -99,7 +100,7 @@ pub(super) fn send_as(
     Ok(reply)
 }
 
-/// What a client's message would be answered, unless it would be stored once its predecessor is.
+/// The reply that a client's message would get, or `None` if it would be stored once its predecessor is.
 pub(super) fn earlier_answer_or_refusal(
     tables: &Tables,
     id: ConversationId,
@@ -110,7 +111,7 @@ pub(super) fn earlier_answer_or_refusal(
     refuse_or_repeat(tables, id, sending, &body_hash(sending), None)
 }
 
-/// The answer, unless the message is to be stored.
+/// Returns the reply to a retry or a rejection, or `None` if the message can be stored.
 fn refuse_or_repeat(
     tables: &Tables,
     id: ConversationId,
@@ -125,7 +126,7 @@ fn refuse_or_repeat(
         _ => Ok(Lookup::New),
     };
     let own = look_up(send.mid)?;
-    // Before every other check: what was committed once is answered alike for ever, whatever has changed since.
+    // This precedes every other check: a committed send always gets the same reply, whatever has changed since.
     if let Lookup::Known(cseq) = own
         && !(is_planted(Planted::RepeatStoredAgain) && send.after.is_some())
     {
@@ -158,7 +159,7 @@ fn refuse_or_repeat(
     Ok((!is_there).then_some(Reply::Rejected(Rejection::OutOfOrder)))
 }
 
-/// Why the sender, who has this place, cannot send a new message, if so.
+/// Why the sender, who has this participant index, cannot send a new message, if so.
 pub(in crate::command) fn refusal(
     tables: &Tables,
     id: ConversationId,
@@ -193,12 +194,13 @@ pub(in crate::command) fn refusal(
     }
 }
 
-/// Where dedupe counts a message whose sender has no place and cannot get one.
+/// The participant under which deduplication counts a message whose sender is not a participant and cannot become one.
 fn outsiders_place(id: ConversationId, author: Author) -> Option<usize> {
     (author == Author::System && id.kind() == ConversationKind::Direct).then_some(Conversation::PLACE_OF_OUTSIDERS)
 }
 
-/// A conversation that nobody has written to has no members yet.
+/// Whether the message would exceed the backlog limit. Before its first message, a direct conversation has no stored
+/// members.
 fn is_too_much(tables: &Tables, id: ConversationId, send: &SendMessage) -> Result<bool, Error> {
     match &send.to {
         Recipient::User(other) => lacks_room(tables, id, [send.sender.key(), other.key()]),
@@ -234,7 +236,7 @@ fn store(
     let (cseq, eseq) = (conversation.head.next(), prev.next());
     (conversation.head, conversation.eseq) = (cseq, eseq);
     if outsider.is_none() {
-        // What one wrote, one has read.
+        // Senders have read their own messages.
         conversation.participants[place].read = cseq;
     }
     dedupe::insert(&mut tables.dedupe, id, conversation, place, (send.mid, cseq))?;
@@ -273,13 +275,13 @@ fn fan_out(tables: &mut Tables, effects: &mut Vec<Effect>, id: ConversationId, s
     let entry = &Arc::new(MailboxEntry { at, kind: MailboxKind::Message { conversation: id, message } });
     give_all(tables, effects, &Happened { conversation: id, lineage, eseq, entry }, prev)?;
     if tables.group(id)?.is_some_and(|group| group.is_big && group.member(sender.key()).is_some()) {
-        // Nobody's mailbox gets the message, by which the sender's would know that it is read.
+        // No mailbox gets the message, so the sender's mailbox needs a receipt to know that it is read.
         tell_read(tables, effects, (id, lineage), (&sender, cseq), &sender)?;
     }
     Ok(())
 }
 
-/// Of all that the sender chose.
+/// Hashes everything that the sender chose.
 fn body_hash(Sending { send, author, files }: Sending<'_>) -> BodyHash {
     let mut hasher = Sha256::new_with_prefix(send.body.as_bytes());
     if let Some(re) = send.re {
@@ -290,7 +292,7 @@ fn body_hash(Sending { send, author, files }: Sending<'_>) -> BodyHash {
         hasher.update([0xff]);
     }
     for file in files {
-        // Nor this one.
+        // Nor does it have this one.
         hasher.update([0xfe]);
         hasher.update(file.to_bytes());
     }

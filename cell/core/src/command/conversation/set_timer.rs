@@ -1,4 +1,5 @@
-//! Setting how long a conversation's messages stay: an event in its order, so that everybody knows for which ones it counts.
+//! Sets the time to live of a conversation's messages. The change is an event in the log, so all members agree on which
+//! messages it affects.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
 
-/// What is so already is answered as if it had been done now.
+/// Setting the current value again succeeds and creates no event.
 pub(in crate::command) fn set_timer(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,

@@ -1,4 +1,4 @@
-//! Who is in a group, and what they may do there: each change is an event in its order.
+//! Changes a group's members and their roles. Each change is an event in the group's log.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,25 +17,27 @@ use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
-/// Users in a group.
+/// The limit of current members.
 const MEMBERS_MAX: usize = 10_000;
 
-/// With those who have left: they keep a place in the row, so that nothing is taken twice when they come back.
+/// The limit including former members, who stay in the row so that no event is delivered twice when they rejoin.
 const KNOWN_MAX: usize = 20_000;
 
-/// What somebody's coming and going takes of the row: past it the user cannot come back.
+/// The limit of membership periods per user, each of which takes space in the row. Beyond it, the user cannot rejoin.
 const STAYS_MAX: usize = 1_000;
 
-/// Of all users together: with the longest ids the row then has 4.5 MB at most, and a move can take it in one entry.
+/// The limit of membership periods of all users together. With the longest IDs the row then has at most 4.5 MB, which a
+/// move can send in one entry.
 const STAYS_IN_ALL_MAX: usize = 100_000;
 
-/// For so long the later parts of a change go by what was allowed at its first. One that was broken off is judged anew afterwards.
+/// For this long, the later parts of a change rely on the permission check of its first part. An interrupted change is
+/// checked again afterwards.
 pub const ACCEPTED_FOR_MS: u64 = 60_000;
 
-/// Kept free for each change that was accepted and has parts to come: none names more users.
+/// The capacity that is reserved for each accepted change with outstanding parts. No change names more users.
 const PLACES_KEPT: usize = 256;
 
-/// Somebody who is there already is not added again, and so on: what is so already is no event.
+/// A change that has no effect, such as adding a current member, creates no event.
 pub(in crate::command) fn change_members(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -61,7 +63,8 @@ pub(in crate::command) fn change_members_as(
     let is_accepted = match decide(tables, change, actor)? {
         Decision::Answer(reply) => {
             if change.part > 0 && reply == Reply::Rejected(Rejection::MidReuse) {
-                // Else its sender could keep the rest for when they may not any more.
+                // Cancels the change. Otherwise its sender could hold back the remaining parts until after losing the
+                // permission.
                 expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?.forget(asked.whole());
             }
             return Ok(reply);
@@ -86,7 +89,7 @@ pub(in crate::command) fn change_members_as(
         }
         group.remember(part_of(mid, change.part), asked.part(change.part));
     }
-    // Who asks was in at the first part, and does not come back by a later one.
+    // The requester was a member at the first part, and must not rejoin through a later one.
     let adds_itself =
         |user: &UserId| actor == Actor::Client && change.change == MemberChange::Add && *user == change.by;
     for user in change.of_part().iter().filter(|user| !adds_itself(user) && !left_out.contains(user)) {
@@ -95,11 +98,11 @@ pub(in crate::command) fn change_members_as(
     Ok(Reply::Done)
 }
 
-/// What becomes of one part of a change.
+/// The outcome of checking one part of a change.
 pub(in crate::command) enum Decision {
     /// It is a repeat, or is refused.
     Answer(Reply),
-    /// The first part was accepted for all: who asked may have left since.
+    /// The first part was accepted on behalf of all parts. The requester may have left since.
     Accepted,
     /// It is allowed.
     New,
@@ -110,16 +113,17 @@ pub(in crate::command) fn decide(tables: &Tables, change: &ChangeMembers, actor:
     let Some(group) = tables.groups.get(&GroupKey(id))? else {
         return Ok(Decision::Answer(Reply::Rejected(Rejection::NoSuchConversation)));
     };
-    // Whether it was this very part that was done under that name: a client may take the name of a later part as its `mid`.
+    // Checks that the recorded request is this exact part, because a client may use the derived ID of a later part as
+    // its `mid`.
     let asked = Asked::of(change);
     let known =
         |part| change.mid.and_then(|mid| group.change(part_of(mid, part))).map(|before| before == asked.part(part));
-    // A repeat of what was done is answered alike, whatever has changed since. A part is done if a later one is.
+    // A retry gets the same reply, whatever has changed since. A part counts as applied if a later one is.
     if let Some(is_same) = known(change.part).or_else(|| (change.part + 1..change.parts()).find_map(known)) {
         return Ok(Decision::Answer(if is_same { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) }));
     }
     if change.change == MemberChange::Leave && has_left(tables, id, &group, change.by.key())? {
-        // Asked again.
+        // The user has already left, so this is a retry.
         return Ok(Decision::Answer(Reply::Done));
     }
     let now = tables.position.log_time;
@@ -132,20 +136,20 @@ pub(in crate::command) fn decide(tables: &Tables, change: &ChangeMembers, actor:
     })
 }
 
-/// Whether later parts of a change may still come that go by what was allowed at its first.
+/// Whether later parts of a change may still rely on the permission check of its first part.
 fn is_under_way(change: Remembered, now: Timestamp) -> bool {
     let Remembered::Accepted(at) = change else { return false };
     now.as_millis().checked_sub(at.as_millis()).is_some_and(|age| age <= ACCEPTED_FOR_MS)
 }
 
-/// Whether somebody is out of a group, and was not removed.
+/// Whether the user left the group voluntarily, as opposed to being removed.
 fn has_left(tables: &Tables, id: ConversationId, group: &Group, user: UserKey) -> Result<bool, Error> {
     let Some(eseq) = group.known(user).and_then(|member| member.stays.last()?.1) else { return Ok(false) };
     let went = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })?;
     Ok(went.is_some_and(|went| went.change == MemberChange::Leave))
 }
 
-/// Whether it would add to a backlog that is full. Who goes is never refused.
+/// Whether the change would add to a full backlog. Leaving and removal are never refused.
 fn is_too_much(tables: &Tables, group: &Group, change: &ChangeMembers) -> Result<bool, Error> {
     let (id, named) = (change.conversation, change.users.iter().map(UserId::key));
     let new: Vec<_> = named.filter(|key| group.member(*key).is_none()).collect();
@@ -156,18 +160,18 @@ fn is_too_much(tables: &Tables, group: &Group, change: &ChangeMembers) -> Result
     }
 }
 
-/// What a change asks for, as a hash.
+/// The hash of a change's arguments.
 struct Asked(Sha256);
 
 impl Asked {
     fn of(change: &ChangeMembers) -> Self {
         let whole = (change.conversation, change.mid, &change.by, change.change, &change.users);
-        // No role adds no byte: groups remember hashes from before roles were in them.
+        // An absent role adds no bytes, because groups store hashes that were computed without the role field.
         let whole = change.role.map_or_else(|| postcard::to_stdvec(&whole), |role| postcard::to_stdvec(&(whole, role)));
         Self(Sha256::new_with_prefix(whole.expect("writing to memory cannot fail")))
     }
 
-    /// The name under which the time is remembered at which it was accepted, while parts are to come. Nobody finds two changes with one.
+    /// The ID under which the time of acceptance is stored while parts are outstanding. It is collision-resistant.
     fn whole(&self) -> MessageId {
         MessageId::from_u128(u128::from_be_bytes(*self.0.clone().finalize().first_chunk().expect("it has 32 bytes")))
     }
@@ -178,12 +182,12 @@ impl Asked {
     }
 }
 
-/// Each part of a change has a name of its own.
+/// Derives a separate ID for each part of a change.
 fn part_of(mid: MessageId, part: u32) -> MessageId {
     MessageId::from_u128(mid.as_u128().wrapping_add(u128::from(part) << 64))
 }
 
-/// Whether the one who asks may, for the users of all parts.
+/// Checks the requester's permissions and the group's limits, for the users of all parts.
 fn check(
     group: &Group,
     (change, actor): (&ChangeMembers, Actor),
@@ -223,7 +227,7 @@ fn check(
                 Ok(())
             }
         }
-        // Nobody touches the owner, and admins only ordinary members.
+        // The owner cannot be removed, and admins can remove only ordinary members.
         MemberChange::Remove => {
             let is_above = change.users.iter().any(|user| role_of(user) >= Some(rights));
             if rights < MemberRole::Admin || is_above { Err(Rejection::RoleForbids) } else { Ok(()) }
@@ -271,7 +275,7 @@ fn apply(
     let role = match change.change {
         MemberChange::Add if is_planted(Planted::FormerMemberStaysOut) && group.known(key).is_some() => return Ok(()),
         MemberChange::Add => {
-            // All may have left since the first part.
+            // All members may have left since the first part.
             let inherits = actor == Actor::Client && group.present().next().is_none();
             let role = if inherits { MemberRole::Owner } else { MemberRole::Member };
             if !group.enter(user, role, (eseq, head)) {
@@ -292,7 +296,7 @@ fn apply(
         MemberChange::Remove | MemberChange::Leave => {
             let Some(member) = group.member(key) else { return Ok(()) };
             let was_owner = member.role == MemberRole::Owner;
-            // Who has inherited the group since the first part.
+            // The user has inherited ownership since the first part.
             if was_owner && change.change == MemberChange::Remove {
                 return Ok(());
             }
@@ -319,14 +323,14 @@ fn apply(
     Ok(())
 }
 
-/// The owner's role goes to the one who is there longest, admins first; of those who came together, to the first by name.
+/// Chooses the next owner: admins first, then the longest-standing member, then the lowest user ID.
 fn heir_of(group: &Group) -> Option<UserId> {
     let since = |member: &crate::row::GroupMember| member.stays.last().map_or(Eseq::ZERO, |(from, _)| *from);
     let next = group.present().min_by_key(|member| (std::cmp::Reverse(member.role), since(member), &member.user));
     next.map(|member| member.user.clone())
 }
 
-/// Gives the change its number, and tells whom it concerns.
+/// Assigns the change its event number, and delivers it to the affected members.
 fn record(tables: &mut Tables, effects: &mut Vec<Effect>, id: ConversationId, change: Change) -> Result<(), Error> {
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let eseq = conversation.eseq.next();

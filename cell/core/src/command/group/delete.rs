@@ -1,7 +1,9 @@
-//! Deleting a group. One event ends all memberships at once. Bounded steps then notify the members and remove the bodies.
+//! Deletes a group. One event ends all memberships at once. Bounded steps then notify the members and remove the
+//! bodies.
 //!
-//! The steps are those of [`super::tell_head`], whose row survives failovers and moves. The events and the messages without their
-//! bodies stay until retention removes them, because subscriptions and mailboxes may not have taken them yet.
+//! The steps are those of [`super::broadcast_head`], whose row survives failovers and moves. The events and the
+//! messages without their bodies stay until retention removes them, because subscriptions and mailboxes may not have
+//! received them yet.
 
 use std::sync::Arc;
 
@@ -27,7 +29,7 @@ use crate::{Effect, Error, Reply};
 /// Blocks of messages that one step empties, at some ten microseconds each.
 const BLOCKS_MAX: u32 = 256;
 
-/// A full backlog does not refuse it, as it refuses nobody who leaves.
+/// Like leaving a group, a deletion is accepted even if the backlog is full.
 pub(in crate::command) fn delete_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -56,7 +58,8 @@ pub(in crate::command) fn was_deleted_by(tables: &Tables, id: ConversationId, mi
     Ok(deletion.is_some_and(|deletion| deletion.mid == mid))
 }
 
-/// One step. The group's [`HeadsDue`] has `told` set once all members are notified, and goes with the last body.
+/// Runs one step. The group's [`HeadBroadcast`] row has `notified` set once all members are notified, and is removed
+/// with the last body.
 pub(super) fn continue_deletion(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -76,7 +79,7 @@ pub(super) fn continue_deletion(
     Ok(())
 }
 
-/// Gives the event to the next members, also to former ones, whose mailboxes may still hold bodies.
+/// Delivers the event to the next members, including former ones, whose mailboxes may still hold bodies.
 fn notify(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,

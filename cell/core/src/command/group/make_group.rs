@@ -1,4 +1,5 @@
-//! Making a group: a client owns the group that it makes, and everybody in it hears of it first.
+//! Creates a group. A client owns the group that it creates, and the creation is the first event that each member
+//! receives.
 
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use crate::stored::MailboxEntry;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
-/// The same maker and `mid` name the same group; with other arguments that is a mistake of the client.
+/// The same creator and `mid` identify the same group. Reusing them with other arguments is a client error.
 pub(in crate::command) fn make_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -49,7 +50,7 @@ pub(in crate::command) fn earlier_answer(
     }))
 }
 
-/// The backend's command. A key names the group for ever, whatever the `mid` is.
+/// The backend's command. A key permanently identifies the group, whatever the `mid` is.
 pub(in crate::command) fn create_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -106,7 +107,7 @@ fn create(
     Ok(Reply::Made { conversation: id })
 }
 
-/// Without a key and data it equals the hash of a client's command, which has the same scope.
+/// Without a key and data, the result equals the hash of a client's command, which has the same scope.
 fn made_of(new: &CreateGroup) -> u64 {
     let common = (&new.name, new.history, &new.users);
     if new.key.is_none() && new.data.is_none() { hash(&common) } else { hash(&(common, &new.owner, &new.data)) }

@@ -1,5 +1,6 @@
-//! Takes a deleted body back from mailboxes that do not get its deletion as an event: of those who have left a group, and of all in
-//! a group that has grown big. It makes no entry there, so no device hears of it; a replay shows the message as deleted.
+//! Withdraws a deleted body from mailboxes that do not receive the deletion as an event: those of former members, and
+//! all mailboxes of a group that has become large. It adds no mailbox entry, so no device is notified. A replay shows
+//! the message as deleted.
 
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, UserKey};
@@ -11,7 +12,7 @@ use crate::row::{Group, MemberKey, MessageBlockKey, OutboxKey, Withdrawal, Withd
 use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 
-/// At the conversation's home, after a message was deleted by this event and the members have got that.
+/// Runs at the conversation's home, after the event `deletion` has been delivered to the members.
 pub(in crate::command) fn recall(
     tables: &mut Tables,
     (id, lineage): (ConversationId, Lineage),
@@ -21,7 +22,8 @@ pub(in crate::command) fn recall(
     let Some(group) = tables.group(id)?.filter(|_| !is_planted(Planted::DeletionSkipsWhoLeft)) else { return Ok(()) };
     let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, cseq))?, "message")?;
     let message = expect_row(block.get(cseq), "message")?;
-    // The deletion is one revision. With an edit the body went also to those who came later, if they may see it.
+    // The deletion accounts for one revision. An edit also sent the body to members who joined later, if they may see
+    // the history.
     let is_spread = message.revision > 1 && group.history == GroupHistory::All;
     let (first, last) = (message.eseq, if is_spread { deletion } else { message.eseq });
     let Some(last) = last_in_full(&group, first, last) else { return Ok(()) };
@@ -39,7 +41,8 @@ pub(in crate::command) fn recall(
     Ok(())
 }
 
-/// When a group grows big: a leader of an older version tells deletions that are still on their way by a head, which names none.
+/// Runs when a group becomes large. A leader of an older version would replace the undelivered deletions with a head,
+/// which names no message.
 pub(in crate::command) fn recall_waiting(tables: &mut Tables, id: ConversationId) -> Result<(), Error> {
     let upto = expect_row(tables.conversations.get(&id)?, "conversation")?.eseq;
     for member in &expect_row(tables.group(id)?, "group")?.members {
@@ -56,7 +59,7 @@ fn note(tables: &mut Tables, conversation: ConversationId, member: UserKey, new:
     Ok(())
 }
 
-/// At the member's home.
+/// Withdraws the bodies at the member's home.
 pub(in crate::command) fn take(
     tables: &mut Tables,
     at: MemberKey,
@@ -71,12 +74,12 @@ pub(in crate::command) fn take(
     Ok(())
 }
 
-/// The last of these events that went to mailboxes as it is, and not as a head.
+/// The last of these events that was delivered to mailboxes in full, and not as a head.
 pub(crate) fn last_in_full(group: &Group, first: Eseq, last: Eseq) -> Option<Eseq> {
     if !group.is_big {
         return Some(last);
     }
-    // Mostly so, and quicker than what follows.
+    // The common case, and cheaper than the computation below.
     if is_big(group.count_at(first) as usize) {
         return None;
     }

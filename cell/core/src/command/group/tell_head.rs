@@ -1,4 +1,4 @@
-//! Telling the members of a big group how far it has got: a part of them in each entry, so that none takes long.
+//! Broadcasts a large group's head to its members. Each log entry covers a part of them, so that no entry takes long.
 
 use cell_types::{ConversationId, Eseq};
 
@@ -9,14 +9,14 @@ use crate::row::{Group, GroupDetailsKey, GroupKey, GroupMember, HeadsDue, HeadsD
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
 
-/// Members of one entry, at some microseconds each.
+/// Members per log entry, at a few microseconds each.
 pub(super) const MEMBERS_MAX: usize = 1_000;
 
-/// So few that are left of a round do not wait for a turn of their own.
+/// If at most this many members remain in a round, they do not wait for another turn.
 const REST_MAX: usize = MEMBERS_MAX / 4;
 
-/// Commands for a group's next turn: one, or two if the second ends the round with few members. Else one member more would make all
-/// wait twice as long.
+/// The number of commands in a group's next turn: one, or two if the second finishes the round with few members.
+/// Otherwise one extra member would double the delay for all.
 pub(crate) fn commands_per_turn(tables: &Tables, id: ConversationId) -> Result<usize, Error> {
     let (Some(due), Some(group)) = (tables.heads_due.get(&HeadsDueKey(id))?, tables.groups.get(&GroupKey(id))?) else {
         return Ok(1);
@@ -33,7 +33,7 @@ pub(crate) fn round_begins_with(tables: &Tables, id: ConversationId) -> Result<O
     Ok(tables.conversations.get(&id)?.map(|conversation| conversation.eseq))
 }
 
-/// Goes on where the last entry ended. As long as the row is there, some are not told yet.
+/// Continues where the previous entry stopped. The row exists until all members are notified.
 pub(in crate::command) fn tell_head(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -63,10 +63,11 @@ pub(in crate::command) fn tell_head(
         if tables.owns(member.key.placement) {
             give_head(tables, effects, &happened, member.into(), introduction)?;
         } else if lacks_room(tables, id, [member.key])? {
-            // In another round.
+            // The member is retried in the next round.
             told = HeadsDue::NEW.told;
         } else {
-            // A head is taken whatever came before it, so this is a guess. It must not claim data that the mailbox lacks.
+            // A mailbox accepts a head regardless of its position, so this position is a guess. It must not cover data
+            // that the mailbox lacks.
             let unsent = pending_data.filter(|changed| member.came() <= Some(*changed));
             note_outbox(tables, id, member.key, member.previous_event(unsent.unwrap_or(eseq)))?;
         }
@@ -82,7 +83,7 @@ pub(in crate::command) fn tell_head(
     Ok(Reply::Done)
 }
 
-/// In this round.
+/// The members who are not yet notified in this round.
 pub(super) fn untold<'a>(group: &'a Group, due: &HeadsDue) -> &'a [GroupMember] {
     &group.members[group.members.partition_point(|member| member.key < due.next)..]
 }

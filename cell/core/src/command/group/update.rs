@@ -32,7 +32,7 @@ pub(in crate::command) fn update_group(
     record(tables, effects, id, request, (update.name.as_deref(), &update.data), owner)
 }
 
-/// A change that a group remembers by its `mid`.
+/// A change that a group deduplicates by its `mid`.
 #[derive(Clone, Copy)]
 pub(super) struct Request {
     mid: MessageId,
@@ -51,7 +51,7 @@ impl Request {
     }
 }
 
-/// Makes one event, unless nothing changes. Clients get it only if the name changes.
+/// Creates one event, unless nothing changes. Clients receive it only if the name changes.
 pub(super) fn record(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -103,7 +103,7 @@ pub(super) fn record(
     Ok(Reply::Done)
 }
 
-/// At a member's home: takes the data from the introduction of an event that the mailbox has accepted.
+/// At a member's home: copies the data from the introduction of an event that the mailbox has accepted.
 pub(in crate::command) fn follow_data(
     tables: &mut Tables,
     user: UserKey,
@@ -133,8 +133,9 @@ impl Tables {
         Ok(MailboxKind::WithData { group: Box::new(introduction), data })
     }
 
-    /// The same for a mailbox in another cell that has `taken` the events up to one. Otherwise every delivery to every member would
-    /// carry up to 4 KB. During a restore, any mailbox may have lost the data.
+    /// The same for a mailbox in another cell that has acknowledged the events up to `acked`, but only if it lacks the
+    /// data. Otherwise every delivery to every member would carry up to 4 KB. During a restore, any mailbox may have
+    /// lost the data.
     pub(crate) fn with_data_if_lacking(
         &self,
         id: ConversationId,
@@ -150,7 +151,7 @@ impl Tables {
         }
     }
 
-    /// Retention is removing the events from the conversation's floor up to this one.
+    /// Removes the update rows of the events that retention is removing, from the conversation's floor up to `upto`.
     pub(in crate::command) fn remove_group_updates(
         &mut self,
         id: ConversationId,

@@ -1,4 +1,4 @@
-//! Acks of devices: what they have, and that they were seen.
+//! Device acks. Each records the device's position and the time when it was last seen.
 
 use cell_types::Timestamp;
 
@@ -9,14 +9,14 @@ use crate::row::{Device, User};
 use crate::tables::Tables;
 use crate::{Effect, Error, Reply};
 
-/// Devices of a user: more than people have, few enough for one row.
+/// The limit of devices per user: more than people have, and few enough for one row.
 const DEVICES_MAX: usize = 32;
 
-/// Blocks of mailboxes that are read for receipts: three times what a cell at full load has acked in a round, and some tens of
-/// milliseconds. Devices that come back together after weeks have far more.
+/// The limit of mailbox blocks that are read for receipts. It is three times what a fully loaded cell acks in one
+/// round, and takes tens of milliseconds. Devices that reconnect together after weeks need far more.
 const BLOCKS_MAX: u32 = if cfg!(test) { 128 } else { 4_096 };
 
-/// Users that this cell does not own (any more) are left out: their home hears from the device again.
+/// Skips users that this cell does not own. The device repeats its ack to their home cell.
 pub(in crate::command) fn acknowledge(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -27,7 +27,7 @@ pub(in crate::command) fn acknowledge(
     for (place, ack) in acks.devices.iter().enumerate() {
         let key = ack.user.key();
         if !tables.owns(key.placement) {
-            // Frozen: it may stay after all.
+            // The range is frozen and may stay in this cell, so the ack is to be retried.
             again.extend(tables.cell.owns(key.placement).then_some(place));
             continue;
         }

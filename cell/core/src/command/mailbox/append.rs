@@ -1,4 +1,4 @@
-//! The end of a mailbox, where every entry gets its number.
+//! Appends an entry to a mailbox and assigns its `useq`.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(in crate::command) fn append(
     mut entry: Arc<MailboxEntry>,
 ) -> Result<Useq, Error> {
     if entry.kind.has_ended(tables.position.log_time) {
-        // On its way for longer than it was to stay.
+        // The message expired in transit.
         end_body(&mut Arc::make_mut(&mut entry).kind);
     }
     let in_memory = tables.mailboxes.rows_in_memory().0;

@@ -1,4 +1,4 @@
-//! Into a mailbox: events of a conversation in its order, each once.
+//! Delivers a conversation's events to a mailbox, in order and exactly once.
 
 use std::sync::Arc;
 
@@ -19,15 +19,16 @@ use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 
-/// Whether a delivery was taken.
+/// Whether the mailbox accepted a delivery.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::command) enum Taken {
     Yes,
-    /// It was not next: the mailbox has everything up to this event. The home goes on from there.
+    /// The event is not the next one. The mailbox has everything up to this event, and the sender resumes from there.
     Only(Eseq),
 }
 
-/// Takes the event only if the one before it is the last one taken: retries and failovers neither double nor skip.
+/// Accepts the event only if its predecessor is the last one accepted, so retries and failovers neither duplicate nor
+/// skip events.
 pub(in crate::command) fn deliver(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -43,7 +44,7 @@ pub(in crate::command) fn deliver(
     let mut was_erased = false;
     let (is_new, has_view) = match tables.members.get_mut(&at)? {
         Some(member) if member.incarnation < lineage.incarnation => {
-            // A delivery from another cell has brought its forks, and the mailbox has followed them already.
+            // A delivery from another cell carries its forks, and the mailbox has already applied them.
             let home =
                 if tables.cell.owns(conversation.home()) { tables.conversations.get(&conversation)? } else { None };
             rewind(tables, effects, at, lineage, home.as_ref().map_or(&[], |home| &home.forks))?;
@@ -97,7 +98,7 @@ fn with_data_of(introduction: &MailboxKind, entry: Arc<MailboxEntry>) -> Arc<Mai
     Arc::new(MailboxEntry { at: entry.at, kind })
 }
 
-/// Makes the planted mistake: a repeat is known as one only while the mailbox has something of its conversation.
+/// Implements a planted bug: a duplicate is detected only while the mailbox still has an entry of its conversation.
 fn forget_taken(tables: &mut Tables, at: MemberKey, delivery: &Delivery<'_>) -> Result<(), Error> {
     let floor = tables.users.get(&at.user)?.map(|user| user.floor);
     if let (Some(member), Some(prev)) = (tables.members.get_mut(&at)?, delivery.prev)
@@ -109,7 +110,7 @@ fn forget_taken(tables: &mut Tables, at: MemberKey, delivery: &Delivery<'_>) -> 
     Ok(())
 }
 
-/// Puts the conversation first in its user's list, if something has come that people would call news.
+/// Moves the conversation to the top of the user's list if the event is a new message, a head or a new group.
 fn note_activity(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -126,7 +127,7 @@ fn note_activity(
     let (level, now) = (tables.level(), tables.position.log_time);
     let member = expect_row(tables.members.get_mut(&at)?, "member")?;
     if matches!(kind, MailboxKind::Head { .. }) && head == Some(member.head) && member.newest().is_some() {
-        // Something about a message that is there already.
+        // The head reports a change to an existing message.
         return Ok(());
     }
     member.head = head.unwrap_or(member.head);
@@ -174,7 +175,7 @@ pub(super) fn reintroduce(
     introduce(tables, effects, &Delivery { conversation, lineage, to, introduction, prev: None, eseq, entry }, false)
 }
 
-/// What the mailbox gets before the first event of a conversation, or of a group that the user has come back to.
+/// Appends the introduction that precedes the first event of a conversation, or of a group that the user has rejoined.
 fn introduce(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -186,7 +187,7 @@ fn introduce(
     if let MailboxKind::Group { name, members, .. } = introduction {
         let at = GroupViewKey { user: key, conversation };
         if let Some(view) = tables.group_views.get(&at)? {
-            // Who came and went meanwhile, a big group does not say.
+            // A large group does not deliver membership changes, so the count comes from the introduction.
             if matches!(entry.kind, MailboxKind::Head { .. }) {
                 if view.members != *members {
                     expect_row(tables.group_views.get_mut(&at)?, "group view")?.members = *members;
@@ -211,11 +212,11 @@ fn introduce(
     }
     let kind = introduced_after(introduction.clone(), since);
     if let MailboxKind::Group { head, .. } = kind {
-        // What was said before is no news.
+        // Messages from before the user joined are not unread.
         let member = expect_row(tables.members.get_mut(&MemberKey { user: key, conversation })?, "member")?;
         (member.head, member.read) = (member.head.max(head), member.read.max(head));
     }
-    // The event that made a group says as much.
+    // The group's creation event is itself an introduction.
     if !matches!(entry.kind, MailboxKind::Group { .. }) {
         let entry = Arc::new(MailboxEntry { at: tables.position.log_time, kind });
         let useq = append(tables, effects, key, id, with_data_of(delivery.introduction, entry))?;
@@ -225,7 +226,7 @@ fn introduce(
     Ok(())
 }
 
-/// Keeps what the member's own home shows of a group up to date.
+/// Updates the group's view at the member's home after a membership change.
 fn follow_group(tables: &mut Tables, id: &UserId, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
     let MailboxKind::Member { user, change, .. } = event else { return Ok(()) };
     let view = GroupViewKey { user: at.user, conversation: at.conversation };
@@ -238,7 +239,7 @@ fn follow_group(tables: &mut Tables, id: &UserId, at: MemberKey, event: &Mailbox
         }
     } else if let Some(view) = tables.group_views.get_mut(&view)? {
         match change {
-            // The one who comes was counted by the introduction.
+            // The introduction already counts the user who joins.
             MemberChange::Add if user != id => view.members += 1,
             _ if goes => view.members = view.members.saturating_sub(1),
             _ => {}
@@ -258,7 +259,8 @@ fn follow_name(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Resul
     Ok(())
 }
 
-/// Notes whether a group tells its events or heads. A small one tells a head, too, of what retention has removed.
+/// Records whether a group delivers events or heads. A small group also sends a head for events that retention has
+/// removed.
 fn follow_heads(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
     let head = match event {
         _ if at.conversation.kind() == ConversationKind::Direct => return Ok(()),
@@ -273,11 +275,11 @@ fn follow_heads(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Resu
     Ok(())
 }
 
-/// Keeps what the member's own home shows of a conversation's timer up to date.
+/// Updates the conversation's timer at the member's home.
 fn follow_timer(tables: &mut Tables, at: MemberKey, lineage: Lineage, event: &MailboxKind) -> Result<(), Error> {
     let ttl = match event {
         MailboxKind::Timer { ttl, .. } | MailboxKind::Group { ttl, .. } => *ttl,
-        // A recovery may have lost the timer that was told last. Each message shows the one that counts.
+        // A recovery may have lost the last timer event. Each message carries the timer that is in effect.
         MailboxKind::Message { message, .. } if lineage != Lineage::FIRST => message.ttl(),
         _ => return Ok(()),
     };

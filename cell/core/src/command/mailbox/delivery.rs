@@ -1,4 +1,4 @@
-//! An event on its last step: whom it is for, and what they get before it.
+//! An event as it is delivered to one mailbox: its recipient, and the introduction that precedes it.
 
 use std::sync::Arc;
 
@@ -12,21 +12,21 @@ pub(in crate::command) struct Delivery<'a> {
     pub(in crate::command) conversation: ConversationId,
     pub(in crate::command) lineage: Lineage,
     pub(in crate::command) to: Addressee<'a>,
-    /// What the mailbox gets first if it does not know the conversation.
+    /// The entry that the mailbox gets first if it does not know the conversation.
     pub(in crate::command) introduction: &'a MailboxKind,
-    /// The event before this one; none where only the newest one counts.
+    /// The preceding event. `None` for a head, which is accepted after any event.
     pub(in crate::command) prev: Option<Eseq>,
     pub(in crate::command) eseq: Eseq,
-    /// What the mailbox gets.
+    /// The entry to append.
     pub(in crate::command) entry: &'a Arc<MailboxEntry>,
 }
 
-/// Whom an event is for.
+/// The recipient of an event.
 #[derive(Clone, Copy)]
 pub(in crate::command) struct Addressee<'a> {
     pub(in crate::command) user: &'a UserId,
     pub(in crate::command) key: UserKey,
-    /// The last message from before they came into a group.
+    /// The last message before the user joined the group.
     pub(in crate::command) since: Cseq,
 }
 
@@ -36,7 +36,7 @@ impl<'a> From<&'a GroupMember> for Addressee<'a> {
     }
 }
 
-/// An introduction for somebody who came after this message.
+/// Adapts an introduction for a member who joined after this message.
 pub(crate) fn introduced_after(mut introduction: MailboxKind, since: Cseq) -> MailboxKind {
     if let MailboxKind::Group { head, .. } = &mut introduction {
         *head = since.max(*head);

@@ -1,5 +1,5 @@
-//! An event of a conversation on its way to its members: into the mailboxes that are homed here; for the others a row says
-//! from where they have to catch up.
+//! Fans an event out to a conversation's members. Local mailboxes get it at once. For a member in another cell, an
+//! outbox row records the position from which to deliver.
 
 use std::sync::Arc;
 
@@ -16,10 +16,10 @@ use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 
-/// Members of a group who get every event. Above it they are told how far it has got.
+/// The largest group whose members receive every event. Members of a larger group receive only its head.
 pub const INLINE_MEMBERS_MAX: usize = 256;
 
-/// Whether a group with so many members is a big one.
+/// Whether a group with this many members is a large group.
 pub(in crate::command) fn is_big(members: usize) -> bool {
     members > Limit::InlineMembers.or(INLINE_MEMBERS_MAX)
 }
@@ -32,7 +32,8 @@ pub(in crate::command) struct Happened<'a> {
     pub(in crate::command) entry: &'a Arc<MailboxEntry>,
 }
 
-/// Gives every member of a conversation its newest event, which follows `prev`. The `head` of an import stands for all events after `prev`.
+/// Delivers a conversation's newest event, which follows `prev`, to every member. The `head` of an import stands for
+/// all events after `prev`.
 pub(in crate::command) fn give_all(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -52,8 +53,8 @@ pub(in crate::command) fn give_all(
     Ok(())
 }
 
-/// Whether an event would be due for somebody elsewhere for whom there is no room, and nothing of this conversation is due yet.
-/// Members of big groups hear of it when there is room.
+/// Whether an event needs a new outbox row for which the backlog has no room. Always false for a large group, whose
+/// members are notified once there is room.
 pub(in crate::command) fn adds_to_backlog(tables: &Tables, id: ConversationId) -> Result<bool, Error> {
     let members: Vec<UserKey> = if let Some(group) = tables.group(id)? {
         if group.is_big {
@@ -83,7 +84,7 @@ pub(in crate::command) fn lacks_room(
     Ok(false)
 }
 
-/// Gives one member the event that follows `prev` in its own order.
+/// Delivers to one member the event that follows `prev` in that member's sequence.
 pub(in crate::command) fn give(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -103,7 +104,7 @@ pub(in crate::command) fn give(
     }
 }
 
-/// After a delivery to a mailbox in the conversation's own cell.
+/// Marks imported messages as read after a delivery to a mailbox in the conversation's own cell.
 fn follow_import(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: &Delivery<'_>) -> Result<(), Error> {
     let Delivery { conversation, lineage, to, entry, .. } = *delivery;
     if !matches!(entry.kind, MailboxKind::Head { .. }) {
@@ -113,7 +114,8 @@ fn follow_import(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: &Deli
     mark_imported_read(tables, effects, (to.user, to.key), (conversation, lineage), &entry.kind, imported)
 }
 
-/// Gives every member of a group the event; those of a big one hear of it later, and only `concerned` at once.
+/// Delivers the event to every member of a group. In a large group only `concerned` gets it at once, and the others get
+/// a head later.
 pub(in crate::command) fn give_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -142,7 +144,7 @@ fn give_members(
             tables.heads_due.insert_new(key, HeadsDue::NEW);
         }
     }
-    // The newest event of the group: whoever leaves by it is still counted.
+    // This is the group's newest event, and a member who leaves with it is still counted.
     let is_leaving = concerned.is_some_and(|key| group.member(key).is_none());
     let members = u32::try_from(group.present_count() + usize::from(is_leaving)).unwrap_or(u32::MAX);
     let (conversation, name) = (happened.conversation, group.name.clone());
@@ -150,11 +152,12 @@ fn give_members(
     let introduction = tables.with_data(conversation, &home, introduction)?;
     for member in recipients {
         let is_concerned = concerned == Some(member.key);
-        // Whoever goes by this event gets it, too.
+        // A member who leaves with this event also receives it.
         if is_concerned || (member.is_in() && !group.is_big) {
             let prev = member.previous_event(first);
             if group.is_big && member.is_in() && prev.next() == happened.eseq {
-                // Otherwise the event would not be the next one: this member was not told of all that came before.
+                // Sends a head first. The member has not received all earlier events, so the mailbox would reject this
+                // one as out of order.
                 let head = &head(tables, happened.conversation, prev)?;
                 let before = Happened { eseq: prev, entry: head, ..*happened };
                 give_head(tables, effects, &before, member.into(), &introduction)?;
@@ -168,7 +171,8 @@ fn give_members(
     Ok(())
 }
 
-/// What stands for an event about a message from before the member's time: the mailbox takes its number, and no entry.
+/// Returns a placeholder for an event about a message from before the member joined. The mailbox advances its position
+/// and adds no entry.
 pub(crate) fn blank_for(
     tables: &Tables,
     (group, member): (&Group, &GroupMember),
@@ -179,22 +183,22 @@ pub(crate) fn blank_for(
     if group.history == GroupHistory::All || cseq > member.since {
         return Ok(None);
     }
-    // Of a message that retention has removed nothing is left to give away.
+    // Retention has removed the message, so the event cannot reveal anything.
     let Some(block) = tables.messages.get(&MessageBlockKey::of(conversation, cseq))? else { return Ok(None) };
     let stay = member.stay_at(expect_row(block.get(cseq), "message")?.eseq);
-    // The mailbox may hold the body from an earlier stay.
+    // The mailbox may hold the body from an earlier membership period.
     let is_told = if event.is_deletion() { stay.is_some() } else { stay == member.stay_at(eseq) };
     Ok((!is_told).then_some(MailboxKind::Hidden { conversation, cseq }))
 }
 
-/// Says how far a conversation has got, to whoever hears of the events up to `eseq` by that.
+/// Builds the head entry that stands for the conversation's events up to `eseq`.
 pub(in crate::command) fn head(tables: &Tables, id: ConversationId, eseq: Eseq) -> Result<Arc<MailboxEntry>, Error> {
     let cseq = expect_row(tables.conversations.get(&id)?, "conversation")?.head;
     let kind = MailboxKind::Head { conversation: id, cseq, eseq };
     Ok(Arc::new(MailboxEntry { at: tables.position.log_time, kind }))
 }
 
-/// Tells a member of a big group how far it has got. Whoever is homed elsewhere is not told by this.
+/// Delivers a large group's head to one member. Does nothing if the member's home is another cell.
 pub(in crate::command) fn give_head(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -208,14 +212,17 @@ pub(in crate::command) fn give_head(
     }
     let waiting = OutboxKey { conversation, member: to.key };
     if tables.may_have_outbox(to.key) && tables.outboxes.get(&waiting)?.is_some() {
-        // An event that concerns them waits there, perhaps since they were at home elsewhere: it comes first, and this after it.
+        // The outbox has an event about this member, perhaps from when their home was another cell. That event must be
+        // delivered before the head.
         tables.outboxes.touch(waiting);
         return Ok(());
     }
-    // `deliver` would refuse it too, but only after marking the row as changed: a round that is repeated would write every member's.
+    // `deliver` would also refuse a duplicate, but only after marking the row as changed. A repeated round would then
+    // rewrite every member's row.
     let known = tables.members.get(&MemberKey { user: to.key, conversation })?;
     if known.is_none_or(|known| known.eseq < eseq || known.incarnation < lineage.incarnation) {
-        // Every round reads this row. It stays in memory only as a changed one, and is cheap to write: it lies beside the member's.
+        // Every round reads this row. Only a changed row stays in memory, and this one is cheap to write because it is
+        // next to the member's row.
         tables.group_views.get_mut(&GroupViewKey { user: to.key, conversation })?;
         let delivery = Delivery { conversation, lineage, to, introduction, prev: None, eseq, entry };
         if deliver(tables, effects, &delivery)? == Taken::Yes {
@@ -225,19 +232,20 @@ pub(in crate::command) fn give_head(
     Ok(())
 }
 
-/// How a group is introduced to whoever comes to know it by this event.
+/// Builds a group's introduction for a user who learns of the group with this event.
 pub(crate) fn introduction(conversation: ConversationId, group: &Group, eseq: Eseq, ttl: Option<Ttl>) -> MailboxKind {
     let (name, members) = (group.name.clone(), group.count_at(eseq));
     MailboxKind::Group { conversation, name, members, head: Cseq::ZERO, ttl }
 }
 
-/// A big group as it is now, which comes with every head: who left by its newest event is not counted any more.
+/// Builds a large group's current introduction, which accompanies every head. A member who left with the newest event
+/// is not counted.
 pub(crate) fn introduction_now(conversation: ConversationId, group: &Group, ttl: Option<Ttl>) -> MailboxKind {
     let (name, members) = (group.name.clone(), u32::try_from(group.present_count()).unwrap_or(u32::MAX));
     MailboxKind::Group { conversation, name, members, head: Cseq::ZERO, ttl }
 }
 
-/// The first event that a mailbox does not get at once leaves a row; the ones after it find it there.
+/// Creates the member's outbox row at the first event that cannot be delivered at once. Later events reuse the row.
 pub(in crate::command) fn note_outbox(
     tables: &mut Tables,
     conversation: ConversationId,

@@ -8,7 +8,7 @@ use crate::stored::{Lineage, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 
-/// Call it after the mailbox has taken `event`. The conversation's messages up to `imported` were imported.
+/// Call this after the mailbox has accepted `event`. The conversation's messages up to `imported` were imported.
 pub(super) fn mark_imported_read(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,

@@ -1,4 +1,4 @@
-//! Delivered watermarks, made of what a user's devices acked.
+//! Turns the acks of a user's devices into delivery receipts.
 
 use std::collections::BTreeMap;
 
@@ -11,17 +11,18 @@ use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 
-/// Two windows of a device. A longer span (the ack that comes with a snapshot, or many within a moment) is settled by several entries.
+/// Two flow-control windows of a device. A longer span, such as the ack of a snapshot or a burst of acks, takes several
+/// log entries.
 const ENTRIES_MAX: u64 = 1_024;
 
-/// How much of what was acked its senders know.
+/// Whether receipts were sent for all acked entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::command) enum Settled {
     All,
     InPart,
 }
 
-/// Tells the senders of what was acked that the user has it. Nothing for receipts, nor for one's own messages.
+/// Sends delivery receipts to the senders of the acked messages. Receipts and the user's own messages cause none.
 pub(in crate::command) fn settle(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -60,7 +61,7 @@ pub(in crate::command) fn settle(
 /// Per direct conversation: the other user, and their newest message.
 type Newest = BTreeMap<ConversationId, (UserId, Cseq)>;
 
-/// Among the entries after `from`, up to `upto` or as far as the budget goes; and how far that was.
+/// Scans the entries after `from`, up to `upto` or until the budget is spent. Also returns the last entry scanned.
 fn newest_from_others(
     tables: &Tables,
     (key, id): (UserKey, &UserId),
@@ -70,7 +71,7 @@ fn newest_from_others(
     let mut newest = Newest::new();
     let mut next = from.next();
     while next <= upto {
-        // The first block is mostly the newest one, which is in memory.
+        // The first block is usually the newest one, which is in memory.
         if next > from.next() && !budget.spend() {
             return Ok((newest, Useq::new(next.get() - 1)));
         }
@@ -81,7 +82,7 @@ fn newest_from_others(
             if let Some((conversation, message)) = expect_row(block.message(useq), "mailbox")?
                 && conversation.kind() == ConversationKind::Direct
                 && message.sender != id.as_str()
-                // Its sender need not be a member, and would then never take the mark.
+                // The sender of a system message need not be a member, and would then never accept the receipt.
                 && !message.flags.system
             {
                 match newest.get_mut(&conversation) {

@@ -1,4 +1,5 @@
-//! What a mailbox has of a conversation that its home has lost: it was restored to an earlier state, and gives its numbers again.
+//! Rewinds a mailbox after a conversation's home was restored to an earlier state, which loses events and reuses their
+//! numbers.
 
 use std::sync::Arc;
 
@@ -10,8 +11,8 @@ use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 
-/// Brings a member to a conversation's later incarnation, back to the last event that both have. Whoever was told of more starts
-/// over: the user's `ep` says that history was rewritten.
+/// Moves a member to a conversation's later incarnation, at the last event that both incarnations share. If the mailbox
+/// had later events, the user's `ep` changes, and all devices resynchronize.
 pub(in crate::command) fn rewind(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -21,9 +22,9 @@ pub(in crate::command) fn rewind(
 ) -> Result<(), Error> {
     let known = expect_row(tables.members.get(&at)?, "member")?;
     let has_eras = tables.level() >= Level::FOURTH;
-    // Without forks it is either new, which its lineage says, or was recovered by release 0.1.0.
+    // Without forks, the conversation is either new, as its lineage shows, or was recovered by release 0.1.0.
     let to = if forks.is_empty() { to.seen_from(known.incarnation) } else { to.shared_with(known.incarnation, forks) };
-    // A read mark or a head can arrive before the message that it names.
+    // A read receipt or a head can arrive before the message that it names.
     let is_told_of_more =
         known.eseq > to.eseq || (has_eras && known.head.max(known.read).max(known.peer_read) > to.cseq);
     let mut recents = Vec::with_capacity(known.recents.len());
@@ -50,7 +51,7 @@ pub(in crate::command) fn rewind(
     // A withdrawal may name messages that came after the member had left.
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.withdrawn.retain(|(conversation, cseq, _)| *conversation != at.conversation || *cseq <= to.cseq);
-    // It counts places in that list.
+    // The scrub's progress refers to positions in that list.
     user.scrub = None;
     if !is_told_of_more {
         return Ok(());
@@ -69,7 +70,7 @@ pub(in crate::command) fn rewind(
             if is_there { tables.activity.insert_new(key, at.conversation) } else { tables.activity.remove(&key) }
         }
     }
-    // The next event introduces a group anew, as it is now.
+    // The next event introduces the group again, in its current state.
     tables.group_views.remove(&GroupViewKey { user: at.user, conversation: at.conversation });
     if has_eras {
         relist(tables, effects, at)?;
@@ -101,7 +102,7 @@ fn relist(tables: &mut Tables, effects: &mut Vec<Effect>, at: MemberKey) -> Resu
     Ok(())
 }
 
-/// Drops a waiting mark for a lost message. Its sender might never be able to take it.
+/// Drops a pending delivery receipt for a lost message. The message's sender might never be able to accept it.
 fn forget_delivered(tables: &mut Tables, at: MemberKey, last_kept: Cseq) -> Result<(), Error> {
     let key = DeliveredMarkKey { user: at.user, conversation: at.conversation };
     if tables.delivered_marks.get(&key)?.is_some_and(|mark| mark.upto > last_kept) {
@@ -119,7 +120,7 @@ enum Fate {
 }
 
 fn fate(tables: &Tables, at: MemberKey, useq: Useq, to: Lineage) -> Result<Fate, Error> {
-    // What was trimmed is not shown either way.
+    // A trimmed entry is not shown in either case.
     let Some(block) = tables.mailboxes.get(&MailboxBlockKey::of(at.user, useq))? else { return Ok(Fate::Kept) };
     Ok(match block.get(useq).map(|entry| &entry.kind) {
         Some(MailboxKind::Message { message, .. }) if message.cseq > to.cseq => Fate::Lost,

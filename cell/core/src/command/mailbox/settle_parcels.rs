@@ -1,4 +1,4 @@
-//! What other cells have taken is due no more.
+//! Removes the deliveries that other cells have acknowledged from the backlog.
 
 use cell_types::{Cseq, Eseq};
 
@@ -8,7 +8,7 @@ use crate::store::{RowKey, Table};
 use crate::tables::Tables;
 use crate::{Error, Reply};
 
-/// Whatever has moved away meanwhile is settled by its new home, which asks again.
+/// Skips rows whose range has moved away. Their new home delivers them again and gets its own acknowledgement.
 pub(in crate::command) fn settle_parcels(tables: &mut Tables, settle: &SettleParcels) -> Result<Reply, Error> {
     for (due, upto) in &settle.taken {
         let key = &*due.0;
@@ -32,7 +32,7 @@ pub(in crate::command) fn settle_parcels(tables: &mut Tables, settle: &SettlePar
     Ok(Reply::Done)
 }
 
-/// The answer of the mailbox counts, also where it is lower than what was thought.
+/// The mailbox's position is authoritative, even if it is lower than the recorded one.
 fn settle_events(tables: &mut Tables, key: OutboxKey, upto: Eseq) -> Result<(), Error> {
     let Some(row) = tables.outboxes.get(&key)? else { return Ok(()) };
     let newest = tables.conversations.get(&key.conversation)?.map_or(Eseq::ZERO, |conversation| conversation.eseq);
@@ -46,7 +46,7 @@ fn settle_events(tables: &mut Tables, key: OutboxKey, upto: Eseq) -> Result<(), 
     Ok(())
 }
 
-/// Whoever has left a group gets nothing of what happened there afterwards.
+/// A former member needs no events from after leaving the group.
 fn has_everything(tables: &Tables, key: OutboxKey, upto: Eseq, newest: Eseq) -> Result<bool, Error> {
     let group = tables.group(key.conversation)?;
     let member = group.as_ref().and_then(|group| group.known(key.member));

@@ -1,4 +1,4 @@
-//! What other cells have for users whose home is here: taken in order, each event once, however often it comes.
+//! Applies deliveries from other cells to local mailboxes: in order, and each event once, however often it arrives.
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ pub(in crate::command) fn take_parcels(
     Ok(Reply::Taken(receipts))
 }
 
-/// Up to where the mailbox has everything, or knows the mark.
+/// Applies one record. Returns the position to acknowledge.
 fn take_parcel(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -73,11 +73,11 @@ fn take_parcel(
     };
     let is_known =
         deliver_watermark(tables, effects, (&parcel.to, key), (parcel.conversation, parcel.lineage), (of, watermark))?;
-    // The conversation itself, or the news of its recovery, is still on its way: the mark comes again after it.
+    // The conversation, or the notice of its recovery, has not arrived yet. The receipt is delivered again afterwards.
     Ok(if is_known { upto.get() } else { 0 })
 }
 
-/// What the kinds of parcels that bring events have in common.
+/// The fields that all kinds of event deliveries share.
 struct Events<'a> {
     introduction: &'a MailboxKind,
     prev: Eseq,
@@ -86,7 +86,7 @@ struct Events<'a> {
     imported: Option<ImportedPrefix>,
 }
 
-/// Follows a restored conversation into its era, and takes the events.
+/// Rewinds the mailbox to a restored conversation's era if necessary, and applies the events.
 fn take_in_era(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -102,7 +102,7 @@ fn take_in_era(
         rewind(tables, effects, at, parcel.lineage, &restored.forks)?;
     }
     let upto = take_events(tables, effects, key, parcel, events, entries)?;
-    // Not if the mailbox is further: the user may have left since.
+    // Skipped if the mailbox is further ahead, because the user may have left since.
     if let Some(restored) = events.restored.filter(|restored| restored.newest == upto) {
         let to = Addressee { user: &parcel.to, key, since: Cseq::ZERO };
         reintroduce(tables, effects, to, (parcel.conversation, parcel.lineage), restored)?;
@@ -138,7 +138,7 @@ fn take_events(
                 mark_imported_read(tables, effects, (&parcel.to, key), of, &entry.kind, imported)?;
                 *eseq
             }
-            // It has this one already, and perhaps the next ones.
+            // The mailbox already has this event, and perhaps the next ones.
             Taken::Only(upto) if upto >= *eseq => upto,
             Taken::Only(upto) => return Ok(upto),
         };

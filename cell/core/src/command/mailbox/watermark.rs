@@ -1,4 +1,4 @@
-//! Read and delivered marks in a mailbox: they only rise, and have no place in the order of events.
+//! Read and delivery watermarks in a mailbox. They only increase, and are not part of the event order.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::Tables;
 use crate::{Effect, Error};
 
-/// How far somebody has got in a conversation.
+/// A user's position in a conversation.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::command) enum Watermark {
     Read(Cseq),
@@ -19,8 +19,9 @@ pub(in crate::command) enum Watermark {
     Delivered(Cseq),
 }
 
-/// Tells a member how far `of` has got, if that is further than the member knows. False: the mailbox does not know the
-/// conversation yet, or only an earlier incarnation, and the next event would rewind the mark with what was lost.
+/// Delivers the watermark of the user `of` to a member, if it is higher than the known one. Returns false if the
+/// mailbox does not know the conversation yet, or knows only an earlier incarnation, whose rewind at the next event
+/// would discard the watermark.
 pub(in crate::command) fn deliver_watermark(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -36,7 +37,7 @@ pub(in crate::command) fn deliver_watermark(
     let (known, upto) = match watermark {
         Watermark::Read(upto) if of == member => (&mut row.read, upto),
         Watermark::Read(upto) => (&mut row.peer_read, upto),
-        // What was read was delivered, and that was said already.
+        // Read implies delivered, and the read receipt was already sent.
         Watermark::Delivered(upto) if upto <= row.peer_read => return Ok(true),
         Watermark::Delivered(upto) => (&mut row.peer_delivered, upto),
     };
@@ -44,7 +45,7 @@ pub(in crate::command) fn deliver_watermark(
         return Ok(true);
     }
     if is_erased {
-        // Of a message that is still on its way.
+        // The watermark refers to a message that has not arrived yet.
         return Ok(false);
     }
     *known = upto;

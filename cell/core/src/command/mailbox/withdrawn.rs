@@ -1,4 +1,4 @@
-//! What a mailbox still holds of messages that were changed or deleted after it took them.
+//! Updates a mailbox's copies of messages that were edited, deleted or hidden after delivery.
 
 use std::sync::Arc;
 
@@ -13,18 +13,20 @@ use crate::store::{Blocks, Row};
 use crate::stored::{Amendment, MailboxKind, Message};
 use crate::tables::{Tables, expect_row};
 
-/// Deleted messages whose bodies any mailbox may still hold. Past it each further one has a part of the mailbox searched.
+/// The number of deleted messages whose bodies a mailbox may still hold. Beyond it, each further deletion scrubs a part
+/// of the mailbox.
 pub(crate) const WITHDRAWN_MAX: usize = 64;
 
-/// And up to so many more, by the user's key: members of a group get the same deletions, and would all be read in one entry.
+/// The limit is raised by up to this much, depending on the user's key. Members of a group get the same deletions, and
+/// would otherwise all be scrubbed in one log entry.
 const WITHDRAWN_SPREAD: u64 = 128;
 
-/// And one more for so many rows of the mailbox.
+/// The limit is also raised by one for this many mailbox rows.
 const BLOCKS_PER_WITHDRAWN: u64 = 4;
-/// Rows of that part. The longest mailbox takes some hundred of them, and the list grows by twice as many at most.
+/// Rows per scrub step. The longest mailbox takes a few hundred steps, and the list grows by at most twice that number.
 const STEP_ROWS: u32 = 32;
 
-/// Snapshots are made of the mailbox, so the messages that they show follow. A deleted body is hidden wherever else it is.
+/// Updates the recent messages, from which snapshots are built. Any other copy of a deleted body is hidden.
 pub(in crate::command) fn follow(
     tables: &mut Tables,
     at: MemberKey,
@@ -40,7 +42,7 @@ pub(in crate::command) fn follow(
     Ok(())
 }
 
-/// The same for a message that the user does not want to see.
+/// The same for a message that the user has hidden.
 pub(in crate::command) fn hide(tables: &mut Tables, at: MemberKey, cseq: Cseq) -> Result<(), Error> {
     // A mailbox that does not know the conversation holds nothing of it.
     if tables.members.get(&at)?.is_some() {
@@ -52,7 +54,7 @@ pub(in crate::command) fn hide(tables: &mut Tables, at: MemberKey, cseq: Cseq) -
     Ok(())
 }
 
-/// The same for all messages up to one.
+/// The same for all messages up to `upto`.
 pub(in crate::command) fn clear(tables: &mut Tables, at: MemberKey, upto: Cseq) -> Result<(), Error> {
     let Some(member) = tables.members.get(&at)? else { return Ok(()) };
     for useq in &member.recents {
@@ -84,13 +86,14 @@ fn change_recent(tables: &mut Tables, at: MemberKey, cseq: Cseq, change: impl Fn
 fn find_recent(tables: &Tables, at: MemberKey, cseq: Cseq) -> Result<Option<Useq>, Error> {
     let member = expect_row(tables.members.get(&at)?, "member")?;
     let mut blocks = Blocks::of(&tables.mailboxes);
-    // What was trimmed is not shown.
+    // A trimmed entry is not shown.
     let mut message_at = |useq: Useq| {
         let entry = blocks.get(MailboxBlockKey::of(at.user, useq))?.and_then(|block| block.get(useq));
         let Some(MailboxKind::Message { message, .. }) = entry.map(|entry| &entry.kind) else { return Ok(None) };
         Ok::<_, Error>(Some(message.cseq))
     };
-    // They ascend, and mostly without gaps. Each may be in a block of its own, for every member of a group: so this one is tried first.
+    // The numbers ascend, usually without gaps, so the likely position is tried first. A scan could read one block per
+    // entry, for every member of a group.
     let newer = usize::try_from(member.head.get().saturating_sub(cseq.get())).unwrap_or(usize::MAX);
     let likely = member.recents.len().saturating_sub(1).saturating_sub(newer);
     let Some(&useq) = member.recents.get(likely) else { return Ok(None) };
@@ -107,7 +110,7 @@ fn find_recent(tables: &Tables, at: MemberKey, cseq: Cseq) -> Result<Option<Useq
     Ok(None)
 }
 
-/// From now on no replay shows the body.
+/// Ensures that no later replay shows the body.
 pub(in crate::command) fn withdraw(
     tables: &mut Tables,
     at: MemberKey,
@@ -123,7 +126,7 @@ pub(in crate::command) fn withdraw(
     let level = tables.level();
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.withdrawn.push((at.conversation, cseq, withdrawn));
-    // A walk reads the whole mailbox. With a list that may grow in proportion, each deletion pays for a few rows, however many there are.
+    // A scrub reads the whole mailbox. Letting the list grow in proportion amortizes that to a few rows per deletion.
     let blocks = MailboxBlockKey::of(at.user, user.head).block.saturating_sub(user.first_block);
     let more = if level >= Level::SEVENTH { blocks / BLOCKS_PER_WITHDRAWN } else { 0 };
     if user.withdrawn.len() > WITHDRAWN_MAX + (more + at.user.placement.get() % WITHDRAWN_SPREAD) as usize {
@@ -134,7 +137,8 @@ pub(in crate::command) fn withdraw(
     Ok(())
 }
 
-/// Takes deleted bodies out of a mailbox, from where the last call stopped. False if the budget did not suffice.
+/// Removes withdrawn bodies from a mailbox, continuing where the last call stopped. Returns false if the budget did not
+/// suffice.
 pub(in crate::command) fn scrub(
     tables: &mut Tables,
     key: UserKey,
@@ -146,7 +150,7 @@ pub(in crate::command) fn scrub(
     }
     let Scrub { covers, next_block } =
         user.scrub.take().unwrap_or(Scrub { covers: user.withdrawn.len(), next_block: 0 });
-    // Most entries are not on the list, which this finds out without reading all of it.
+    // Most entries are not on the list, which a binary search shows without reading all of it.
     let mut sorted = user.withdrawn.clone();
     sorted.sort_unstable();
     let cleared = sorted.iter().filter(|(.., how)| *how == Withdrawn::Cleared).map(|(id, ..)| *id).collect::<Vec<_>>();
@@ -176,12 +180,12 @@ pub(in crate::command) fn scrub(
             }
         })?;
     }
-    // What was withdrawn since may be in blocks that this walk had passed.
+    // Messages that were withdrawn since the scrub began may be in blocks that it had already passed.
     user.withdrawn.drain(..covers.min(user.withdrawn.len()));
     Ok(true)
 }
 
-/// The entry without its body.
+/// Removes the body from an entry.
 pub(crate) fn withhold(kind: &mut MailboxKind, withdrawn: Withdrawn) {
     match (withdrawn, kind) {
         (Withdrawn::ForAll, MailboxKind::Message { message, .. }) => {
@@ -198,7 +202,7 @@ pub(crate) fn withhold(kind: &mut MailboxKind, withdrawn: Withdrawn) {
     }
 }
 
-/// The same for a body that nobody may see any more.
+/// Removes a body that no user may see any more.
 pub(crate) fn end_body(kind: &mut MailboxKind) {
     withhold(kind, Withdrawn::ForAll);
 }
@@ -262,7 +266,7 @@ mod tests {
         assert_eq!(found.map(|useq| useq.is_some()), [true, false, false, true, false]);
     }
 
-    /// Bob's messages whose bodies are stored, whatever a replay shows.
+    /// The messages whose bodies Bob's mailbox stores, regardless of what a replay shows.
     fn stored(cell: &TestCell) -> Vec<u64> {
         let block = |block| MailboxBlockKey { user: user("bob").key(), block };
         let rows = cell.state.tables.mailboxes.range(block(0), block(u64::MAX)).unwrap();
@@ -292,7 +296,7 @@ mod tests {
         assert!(bob(&cell).scrub.unwrap().next_block == 32 && stored(&cell).len() == 3_000, "it has only begun");
         cell.checkpoint();
         cell.crash_and_replay();
-        // Behind the walk.
+        // The scrub has already passed this message.
         delete(&mut cell, 1);
         cell.sweep();
         assert_eq!(stored(&cell), (1..oldest).chain(2_901..=3_000).collect::<Vec<_>>());

@@ -1,4 +1,4 @@
-//! Removing what is left of a range that moved away, or never came: some rows at a time.
+//! Removes, in batches, the leftover rows of a range that moved away or whose move was aborted.
 
 use cell_types::planted::{Planted, is_planted};
 
@@ -8,10 +8,10 @@ use crate::tables::Tables;
 use crate::transfer::Leftover;
 use crate::{Effect, Error, Rejection, Reply};
 
-/// Rows of one command, at one to five microseconds each: apply must not stall.
+/// Rows per command, at one to five microseconds each, so that `apply` does not stall.
 const ROWS_MAX: u32 = 2_000;
 
-/// Void unless the cell still has something left of exactly that range at that epoch.
+/// Does nothing unless the cell has leftovers of exactly that range at that epoch.
 pub(crate) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget: &ForgetRows) -> Result<Reply, Error> {
     let named = (forget.range, forget.epoch);
     if tables.transfers.kept.contains(&named) && tables.cell.open_restore().is_some() {
@@ -32,7 +32,8 @@ pub(crate) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget
     let mut last = Entity::of_key(&left.after).unwrap_or(Entity::CLUSTER);
     let mut looked = last.max(Entity::before(left.range.start()));
     let is_done = loop {
-        // By rows of any kind: a copy that was given up may have brought some without their user's or conversation's own.
+        // Checks rows of every kind, because an aborted copy may have brought rows without their user or conversation
+        // row.
         let Some(entity) = tables.next_candidate(looked)?.filter(|next| left.range.contains(next.placement())) else {
             break true;
         };
@@ -42,7 +43,7 @@ pub(crate) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget
             break false;
         }
         looked = entity;
-        // One without rows is a candidate on some replicas only, so it must not show.
+        // An entity without rows is a candidate on some replicas only, so it must not affect the result.
         if rows_left < before {
             last = entity;
         }

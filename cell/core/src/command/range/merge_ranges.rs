@@ -1,5 +1,5 @@
-//! Making one range of two neighbours: it has the higher of their epochs, so that none of its points goes back. Ranges of
-//! different eras stay apart.
+//! Merges two adjacent ranges. The result has the higher epoch, so that no key's epoch decreases. Ranges of different
+//! eras are not merged.
 
 use cell_types::Era;
 
@@ -41,7 +41,7 @@ mod tests {
     fn neighbours_become_one_with_the_higher_epoch() {
         let mut cell = TestCell::new();
         cell.apply(SplitRange { at: key(100) });
-        // Taking a range back raises its epoch.
+        // Aborting a move raises the range's epoch.
         let attempt = cell.start_move("0-64", "c1");
         cell.apply(crate::record::TakeBack { attempt, is_refused: false });
         assert_eq!(cell.apply(MergeRanges { at: key(100) }), Reply::Done);

@@ -1,4 +1,4 @@
-//! The target's side of a move: taking an offer, its rows, and at last the range; or refusing.
+//! The target's side of a move: accepts the offer, stages the rows, and then installs or refuses the range.
 
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, Claim, ConversationId, Useq, UserKey};
@@ -11,7 +11,7 @@ use crate::tables::Tables;
 use crate::transfer::{CopyProgress, Incoming, RangeDigest, TRANSFERS_MAX, restore};
 use crate::{Effect, Error, Rejection, Reply};
 
-/// Answers how far the copy is. Void if the range has had a later owner since it was made.
+/// Replies with the progress of the copy. Rejects the offer if the range has had a later owner since.
 pub(in crate::command) fn offer_range(tables: &mut Tables, effects: &mut Vec<Effect>, offer: &OfferRange) -> Reply {
     let OfferRange { source, attempt, range, epoch, term } = offer.clone();
     let is_restoring = tables.cell.open_restore().is_some();
@@ -27,18 +27,18 @@ pub(in crate::command) fn offer_range(tables: &mut Tables, effects: &mut Vec<Eff
         known.term = term;
         return Reply::Copied(known.progress.clone());
     }
-    // From any cell: a restored one does not know yet which others are fenced.
+    // Refuses offers from every cell, because a restored cell does not know yet which others are fenced.
     if is_restoring {
         return Reply::Rejected(Rejection::RangeBusy);
     }
     if transfers.highest_concluded(range) > epoch {
         return Reply::Rejected(Rejection::OldOffer);
     }
-    // A later attempt tells that the earlier one has ended, whoever forgot to say so.
+    // A later attempt implies that the earlier one has ended, even if that was never reported.
     if let Some(place) = transfers.incoming.iter().position(|known| known.range.overlaps(range)) {
         if transfers.incoming[place].epoch < epoch {
             transfers.drop_incoming(place);
-            // So that the earlier one, coming late, does not begin again.
+            // Prevents a delayed offer from restarting the earlier attempt.
             transfers.conclude(Claim { range, cell: source, epoch });
             effects.push(Effect::CellChanged);
         }
@@ -68,7 +68,8 @@ pub(in crate::command) fn offer_range(tables: &mut Tables, effects: &mut Vec<Eff
     Reply::Copied(progress)
 }
 
-/// Takes the rows that are next in turn, from the leader that offered last; answers how far the copy is in any case.
+/// Stages the rows if they are the next chunk from the leader that offered last. Always replies with the progress of
+/// the copy.
 pub(in crate::command) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply, Error> {
     let transfers = &tables.transfers;
     let place = transfers.incoming_place(&stage.source, stage.attempt).or_else(|| {
@@ -88,16 +89,16 @@ pub(in crate::command) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> 
         return Ok(Reply::Copied(incoming.progress));
     }
     for (key, sent) in &stage.rows {
-        // Beyond what was copied once there is nothing yet.
+        // No rows exist yet beyond the position of the first pass.
         let is_copied = incoming.progress.is_swept || key[..] <= incoming.progress.after[..];
         let before = if is_copied { tables.row_bytes(key)? } else { None };
         match &before {
             Some(before) => incoming.digest.remove(key, before),
-            // It came and went between two rounds: the next checkpoint need not look for it.
+            // The row was created and deleted between two rounds, so the next checkpoint need not delete it.
             None if sent.is_none() && is_copied && moves_with(incoming.range, key) => continue,
             None => {}
         }
-        // A patch that does not fit is no row, as little as one without bytes.
+        // A patch that does not apply yields empty bytes, which are rejected as an invalid row.
         let before = before.unwrap_or_default();
         let value = sent.as_ref().map(|sent| restore(&before, sent).unwrap_or_default());
         let is_left_behind = (value.is_none() && is_planted(Planted::MergeForgetsTombstone))
@@ -136,7 +137,7 @@ pub(in crate::command) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> 
     Ok(Reply::Copied(progress))
 }
 
-/// Makes the planted mistake.
+/// Implements a planted bug.
 fn write_over_served(tables: &mut Tables, stage: &StageRows) -> Result<(), Error> {
     for (key, sent) in &stage.rows {
         if tables.cell.ranges.iter().any(|(range, _)| moves_with(*range, key)) {
@@ -148,7 +149,7 @@ fn write_over_served(tables: &mut Tables, stage: &StageRows) -> Result<(), Error
     Ok(())
 }
 
-/// The point of no return. Repeated, it says again that the range is here.
+/// The point of no return. A repeat confirms that the range is installed.
 pub(in crate::command) fn install_range(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -186,11 +187,11 @@ pub(in crate::command) fn install_range(
     Reply::Installed
 }
 
-/// Ends an attempt for good, unless it has succeeded: the answer never changes again.
+/// Permanently aborts an attempt, unless it has succeeded. The reply never changes afterwards.
 pub(in crate::command) fn refuse_range(tables: &mut Tables, effects: &mut Vec<Effect>, refuse: &RefuseRange) -> Reply {
     let RefuseRange { source, attempt, range, epoch } = refuse.clone();
     let Some(own) = own_name(tables) else { return Reply::Rejected(Rejection::NotFounded) };
-    // Also if a later attempt was refused before this one.
+    // This also applies if a later attempt was refused before this one.
     if let Some(place) = tables.transfers.incoming_place(&source, attempt) {
         tables.transfers.drop_incoming(place);
         effects.push(Effect::CellChanged);
@@ -206,8 +207,8 @@ fn own_name(tables: &Tables) -> Option<CellName> {
     tables.cell.identity.as_ref().map(|identity| identity.cell.clone())
 }
 
-/// What became of the offer of a range at an epoch, if that is decided. A later epoch than the next one can only be there
-/// because this cell had the range in between: the source has not gone on.
+/// The outcome of the offer of a range at an epoch, if it is decided. An epoch beyond the next one implies that this
+/// cell owned the range in between, because the source has not continued.
 fn outcome(tables: &Tables, own: &CellName, range: cell_types::KeyRange, epoch: cell_types::Epoch) -> Option<Reply> {
     let (cell, concluded) = tables.transfers.concluded(range.start())?;
     if concluded <= epoch {

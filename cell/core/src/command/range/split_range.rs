@@ -1,4 +1,4 @@
-//! Making two ranges of one: the halves keep the epoch.
+//! Splits a range in two. Both halves keep the epoch.
 
 use cell_types::moves::RANGES_MAX;
 

@@ -1,4 +1,4 @@
-//! The source's side of a move until nobody is served any more: start, how far the copy is, freeze.
+//! The source's side of a move up to the cutover: start, copy progress and freeze.
 
 use cell_types::Attempt;
 use cell_types::planted::{Planted, is_planted};
@@ -10,7 +10,8 @@ use crate::tables::Tables;
 use crate::transfer::{Changes, Outgoing, TRANSFERS_MAX};
 use crate::{Effect, Rejection, Reply};
 
-/// One move, split or merge of a range at a time. Asked again for the same target it answers the attempt under way.
+/// A range has at most one move, split or merge at a time. A repeat for the same target returns the attempt in
+/// progress.
 pub(in crate::command) fn start_move(tables: &mut Tables, effects: &mut Vec<Effect>, start: &StartMove) -> Reply {
     let StartMove { range, to } = start.clone();
     let Some((_, epoch)) = tables.cell.ranges.iter().find(|(owned, _)| *owned == range).copied() else {
@@ -20,7 +21,7 @@ pub(in crate::command) fn start_move(tables: &mut Tables, effects: &mut Vec<Effe
         return Reply::Moving { attempt: known.attempt };
     }
     let attempt = Attempt::new(tables.index);
-    // An attempt is named by its entry: a second one in the same entry waits for the next.
+    // An attempt is identified by its log entry, so a second one in the same entry must be retried.
     let is_taken = tables.transfers.outgoing.iter().any(|known| known.attempt == attempt);
     let is_here = tables.cell.identity.as_ref().is_some_and(|identity| identity.cell == to);
     if is_here || is_taken || tables.transfers.leaves(range) || tables.cell.open_restore().is_some() {
@@ -36,7 +37,7 @@ pub(in crate::command) fn start_move(tables: &mut Tables, effects: &mut Vec<Effe
     Reply::Moving { attempt }
 }
 
-/// Lets every replica forget what need not be copied again.
+/// Lets every replica drop the tracked changes that are already copied.
 pub(in crate::command) fn note_copied(tables: &mut Tables, note: &NoteCopied) -> Reply {
     if let Some(changes) = tables.changes.iter_mut().find(|changes| changes.attempt == note.attempt) {
         changes.forget(note.as_of);
@@ -44,7 +45,7 @@ pub(in crate::command) fn note_copied(tables: &mut Tables, note: &NoteCopied) ->
     Reply::Done
 }
 
-/// Whoever asks for the range from here on is told to ask again.
+/// From here on, requests for the range are rejected, and clients retry them.
 pub(in crate::command) fn freeze_range(tables: &mut Tables, effects: &mut Vec<Effect>, freeze: &FreezeRange) -> Reply {
     let Some(outgoing) = tables.transfers.outgoing_mut(freeze.attempt) else {
         return Reply::Rejected(Rejection::NoSuchMove);

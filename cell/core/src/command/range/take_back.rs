@@ -1,4 +1,4 @@
-//! The end of a move at its source: the range stays, or it goes.
+//! Finishes a move at its source, by aborting it or by releasing the range.
 
 use cell_types::{Attempt, Claim, Level};
 
@@ -7,11 +7,12 @@ use crate::tables::Tables;
 use crate::transfer::{Leftover, Outgoing};
 use crate::{Effect, Rejection, Reply};
 
-/// The range goes on here at the next epoch: whatever is still on its way for this attempt is void.
+/// Aborts a move. The cell keeps the range at the next epoch, which invalidates all messages of this attempt that are
+/// still in flight.
 pub(in crate::command) fn take_back(tables: &mut Tables, effects: &mut Vec<Effect>, take_back: &TakeBack) -> Reply {
     let is_open = tables.transfers.outgoing_mut(take_back.attempt).is_some_and(|outgoing| outgoing.is_frozen);
     if is_open && (!take_back.is_refused || is_to_fenced(tables, take_back.attempt)) {
-        // The target may have it already.
+        // The target may have installed the range already.
         return Reply::Rejected(Rejection::RangeBusy);
     }
     let Some(ended) = end(tables, take_back.attempt) else { return Reply::Done };
@@ -24,7 +25,7 @@ pub(in crate::command) fn take_back(tables: &mut Tables, effects: &mut Vec<Effec
     Reply::Done
 }
 
-/// The target owns the range. What this cell has of it goes in pieces.
+/// The target owns the range. This cell's copy is deleted in batches.
 pub(in crate::command) fn release_range(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,

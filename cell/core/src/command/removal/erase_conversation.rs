@@ -1,5 +1,5 @@
-//! Taking a user's data out of a conversation, at its home: what the user said and the reactions, some messages at a time; at the end
-//! the user leaves a group, or sees nothing of what two had said any more.
+//! Erases a user's messages and reactions from a conversation at its home, in batches. The last batch removes the user
+//! from a group, or hides a direct conversation's history from the user.
 
 use cell_types::Timestamp;
 use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Reaction, UserId};
@@ -17,18 +17,19 @@ use crate::stored::{Amendment, Message};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, HiddenMessages, Rejection, Reply};
 
-/// Messages that one command looks at: some hundred rows.
+/// Messages that one command scans: a few hundred rows.
 const LOOKED_AT_MAX: u64 = 4_096;
 
-/// Entries of mailboxes that one command makes, at some microseconds each.
+/// Mailbox entries that one command creates, at a few microseconds each.
 const DELIVERIES_MAX: usize = 512;
 
-/// Of one mailbox: after so many deletions its bodies are taken out, which reads all of it.
+/// Changes per mailbox. After this many deletions a mailbox is scrubbed, which reads all of it.
 const CHANGES_MAX: usize = 64;
 
-/// May be repeated: what is gone already is no event, so that a run that broke off goes on where there is something left.
+/// Idempotent: data that is already erased creates no event, so an interrupted run continues with the remainder.
 ///
-/// With `before`, what is newer stays. If the ID's next owner takes part in the conversation, the answer's `upto` is the default.
+/// With `before`, newer data is kept. If the ID's next owner takes part in the conversation, the reply's `upto` is the
+/// default.
 pub(in crate::command) fn erase_conversation(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -40,7 +41,7 @@ pub(in crate::command) fn erase_conversation(
         return Ok(Reply::Rejected(rejection));
     }
     let mut erased = Erased { next: None, messages: 0, reactions: 0, upto: ErasedUpto::default() };
-    // A recovery may have lost it.
+    // A recovery may have lost the conversation.
     let Some(conversation) = tables.conversations.get(id)? else { return Ok(Reply::Erased(erased)) };
     if tables.due.is_full() && adds_to_backlog(tables, *id)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
@@ -123,7 +124,8 @@ fn is_taken_over(
     Ok(change.map_or(last_old == Cseq::ZERO && last_old < newest, |change| change.ts >= before))
 }
 
-/// For the messages from this one on. Who has left counts, too, and so do the members of a big group for what it said before it grew.
+/// The limit of changes for the messages from `from` on. Former members count too, and so do a large group's members
+/// for the messages from when it was small.
 fn changes_max(tables: &Tables, id: ConversationId, from: Cseq) -> Result<usize, Error> {
     let Some(group) = tables.group(id)? else { return Ok(CHANGES_MAX) };
     let block = if from == Cseq::ZERO { None } else { tables.messages.get(&MessageBlockKey::of(id, from))? };
@@ -133,7 +135,7 @@ fn changes_max(tables: &Tables, id: ConversationId, from: Cseq) -> Result<usize,
     Ok((DELIVERIES_MAX / mailboxes).clamp(1, CHANGES_MAX))
 }
 
-/// What of a message is the user's, and is to go.
+/// The amendments that remove the user's data from a message.
 fn changes_of(
     tables: &mut Tables,
     id: ConversationId,
@@ -155,13 +157,13 @@ fn changes_of(
     let is_hashed = !block.is_hash_erased(cseq);
     drop(block);
     if is_hashed {
-        // Whoever knows what may have been said could find it by its hash.
+        // The hash would let an attacker confirm a guess of the body.
         expect_row(tables.messages.get_mut(&key)?, "message")?.erase_hash(cseq);
     }
     Ok(if is_there { vec![(AmendKind::Delete, Amendment::Deleted)] } else { Vec::new() })
 }
 
-/// Whom the user blocked there, and what the user has hidden.
+/// Clears the user's block and hidden messages in the conversation.
 fn forget_decisions(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -180,7 +182,7 @@ fn forget_decisions(
     tell(tables, effects, key)
 }
 
-/// The end: answers up to where the user's mailbox has nothing to take any more.
+/// The last step. Returns the position up to which the user's mailbox must ignore events.
 fn leave(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -216,8 +218,8 @@ fn leave(
     let Some(member) = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?.known_mut(key) else {
         return Ok(ErasedUpto { incarnation, eseq: Eseq::ZERO, cseq: head });
     };
-    // Whoever has this id next fetches nothing of the stay.
+    // The ID's next owner must not fetch messages of this membership period.
     member.since = head;
-    // A member's own order ends with the event of leaving.
+    // A former member's event sequence ends with the event of leaving.
     Ok(ErasedUpto { incarnation, eseq: member.previous_event(Eseq::new(u64::MAX)), cseq: head })
 }

@@ -1,4 +1,4 @@
-//! Taking a user's data out of the user's own rows.
+//! Erases a user's data from the user's own rows.
 
 use cell_types::{Audience, UserKey};
 use cell_types::{Level, Timestamp};
@@ -15,10 +15,10 @@ use crate::stored::ProfileFields;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
 
-/// Rows removed per command, at about five microseconds each. Sweeps remove the rest, if nobody asks again.
+/// Rows removed per command, at about five microseconds each. Sweeps remove the rest if the command is not repeated.
 const ROWS_MAX: u32 = 1_000;
 
-/// Keeps of a conversation only what says which of its events are not to come (again).
+/// Erases the user's side of a conversation. Keeps only the position, so that old events are not delivered again.
 pub(in crate::command) fn forget_conversation(
     tables: &mut Tables,
     forget: &ForgetConversation,
@@ -28,12 +28,12 @@ pub(in crate::command) fn forget_conversation(
     if let Err(rejection) = tables.check_owner(key.placement) {
         return Ok(Reply::Rejected(rejection));
     }
-    // Whoever has a conversation has a row.
+    // Every user with a member row must have a user row.
     tables.user_mut(key, user)?;
     let at = MemberKey { user: key, conversation: *conversation };
     let member = tables.members.get_mut_or(&at, || Member::erased(user, *upto))?;
     let (newest, has_view) = (member.newest(), member.has_personal_view);
-    // The timer is the conversation's, and goes on counting.
+    // The timer belongs to the conversation, and stays in effect.
     let (ttl, upto) = (member.ttl, member.upto().max(*upto));
     *member = Member { has_personal_view: has_view, ttl, ..Member::erased(user, upto) };
     tables.decisions.push(member.eseq.get());
@@ -41,7 +41,7 @@ pub(in crate::command) fn forget_conversation(
         tables.activity.remove(&ActivityKey::new(key, newest));
     }
     if let Some(view) = tables.personal_views.get_mut(&PersonalViewKey { user: key, conversation: *conversation })? {
-        // Only what says which decision is the newest.
+        // Keeps only the version of the settings.
         *view = PersonalView { incarnation: view.incarnation, changed: view.changed, ..PersonalView::default() };
     }
     tables.group_views.remove(&GroupViewKey { user: key, conversation: *conversation });
@@ -49,10 +49,11 @@ pub(in crate::command) fn forget_conversation(
     Ok(Reply::Done)
 }
 
-/// Empties the mailbox and the profile, and forgets the devices. The row stays, with another `ep`, so that no cursor from before fits,
-/// and with what was revoked. A ban stays too, or a user could lift it by requesting an erasure.
+/// Empties the mailbox and the profile, and forgets the devices. The row stays, with its revocations and a new `ep`
+/// that invalidates all earlier cursors. A ban stays too, or a user could lift it by requesting an erasure.
 ///
-/// The repetition of an erasure that `ended` earlier empties only the mailbox of the ID's next owner, whose devices load a snapshot.
+/// The repetition of an erasure that `ended` earlier empties only the mailbox of the ID's next owner, whose devices
+/// load a snapshot.
 pub(in crate::command) fn erase_user(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -73,13 +74,13 @@ pub(in crate::command) fn erase_user(
         set_profile(tables, &erase.user, &ProfileFields::default())?;
     }
     let Some(before) = tables.users.get(&key)? else { return Ok(Reply::Done) };
-    // Of a mailbox that was trimmed to its end the last row is left.
+    // A mailbox that was trimmed to its head still has its last row.
     let has_entries = before.head > before.floor || before.head != MailboxBlockKey::end_of(before.head);
     let is_old = |device: &crate::row::Device| ended.is_none_or(|ended| device.seen < ended);
     if has_entries || before.devices.iter().any(is_old) || (is_new && before.shown_to != Audience::default()) {
         drop(before);
         let user = expect_row(tables.users.get_mut(&key)?, "user")?;
-        // The next entry begins a new row: the last one goes with all others.
+        // The next entry starts a new row, so that the last row can be removed with the others.
         let end = MailboxBlockKey::end_of(user.head);
         (user.head, user.floor, user.acked, user.receipted) = (end, end, end, end);
         user.devices.retain(|device| !is_old(device));
@@ -94,7 +95,7 @@ pub(in crate::command) fn erase_user(
     remove_blocks(tables, key)
 }
 
-/// Stores the time of the erasure. False if the user's rows have been through it already.
+/// Stores the time of the erasure. Returns false if this erasure was already applied to the user's rows.
 fn record(tables: &mut Tables, user: &cell_types::UserId, ended: Option<Timestamp>) -> Result<bool, Error> {
     if tables.level() < Level::SEVENTH {
         return Ok(true);

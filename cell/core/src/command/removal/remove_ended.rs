@@ -1,4 +1,4 @@
-//! Bodies that end by themselves: from then on nobody is shown them, and this takes them out of conversations and mailboxes.
+//! Removes expired bodies from conversations and mailboxes. Reads already hide a body from the moment when it expires.
 
 use std::sync::Arc;
 
@@ -12,11 +12,11 @@ use crate::store::{Item, Row, RowKey, Table};
 use crate::tables::{Tables, expect_row};
 use crate::{Error, Reply, State};
 
-/// Blocks of one entry, at some ten microseconds each: apply must not stall.
+/// Blocks per log entry, at tens of microseconds each, so that `apply` does not stall.
 const BLOCKS_MAX: u32 = 512;
 
-/// Appends an item to the block with this key and number. If the item's body expires at `end`, before any other in the block, the
-/// block's row in `ends` moves to that time.
+/// Appends an item to the block with this key and number. If the item's body expires before any other in the block, the
+/// block's row in `expiries` moves to that time.
 pub(in crate::command) fn append_expiring<K: RowKey, V: Row + Clone + Expiring>(
     blocks: &mut Table<K, V>,
     ends: &mut Table<EndKey, End>,
@@ -31,19 +31,20 @@ pub(in crate::command) fn append_expiring<K: RowKey, V: Row + Clone + Expiring>(
     if let Some(at) = next {
         ends.remove(&EndKey { entity, at, block });
     }
-    // The row may be there for a body that was deleted.
+    // The row may still exist for a body that was deleted.
     ends.get_mut_or(&EndKey { entity, at, block }, || End)?;
     Ok(())
 }
 
-/// The earliest first. Whoever finds nothing more in [`State::next_end`] is done.
+/// Removes the earliest bodies first. The caller repeats the command until [`State::next_expiry`] shows no expired
+/// body.
 pub(in crate::command) fn remove_ended(tables: &mut Tables) -> Result<Reply, Error> {
     let now = tables.position.log_time;
     let ended = tables.end_index.iter().take_while(|(at, _)| *at <= now);
     let entities: Vec<_> =
         ended.filter(|(_, entity)| tables.owns(entity.placement())).take(BLOCKS_MAX as usize).collect();
     let mut budget = Budget(BLOCKS_MAX);
-    // The index does not know yet what this entry has brought.
+    // The index does not yet include the changes of this log entry.
     let brought = tables.ends.touched().map(|key| key.at).min().unwrap_or(now);
     for (at, entity) in entities {
         let (first, last) = EndKey::between(entity, at.min(brought), now);
@@ -58,7 +59,7 @@ pub(in crate::command) fn remove_ended(tables: &mut Tables) -> Result<Reply, Err
     Ok(Reply::Done)
 }
 
-/// A block that is not there any more has no bodies either.
+/// A block that was already removed is skipped.
 fn remove_from(tables: &mut Tables, key: EndKey, now: Timestamp, budget: &mut Budget) -> Result<(), Error> {
     let EndKey { entity, block, .. } = key;
     let mut next = None;
@@ -89,14 +90,14 @@ fn remove_from(tables: &mut Tables, key: EndKey, now: Timestamp, budget: &mut Bu
 }
 
 impl State {
-    /// When the next body ends by itself, of those that this cell serves. Once log time is there, [`crate::Command::RemoveEnded`]
-    /// has something to do.
+    /// The next expiry time of a body that this cell serves. Once log time reaches it, there is a body to remove.
     pub fn next_end(&self) -> Option<Timestamp> {
         let mut ends = self.tables.end_index.iter();
         ends.find(|(_, entity)| self.tables.owns(entity.placement())).map(|(at, _)| at)
     }
 
-    /// Whether that is no later than this. Does not go through the later ends of ranges that are arriving or have left.
+    /// Whether such a body expires at or before `time`. Does not scan the later expiries of ranges that are arriving or
+    /// have left.
     pub fn has_end_by(&self, time: Timestamp) -> bool {
         let mut ends = self.tables.end_index.iter().take_while(|(at, _)| *at <= time);
         ends.any(|(_, entity)| self.tables.owns(entity.placement()))
@@ -117,7 +118,7 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// Alice and bob let their messages stay for so many seconds.
+    /// A cell in which Alice and Bob's messages expire after this many seconds.
     fn timed(seconds: u64) -> TestCell {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "this stays");
@@ -130,7 +131,7 @@ mod tests {
         cell.apply(SetTimer { by: user("bob"), conversation, ttl: Ttl::try_from(seconds * 1_000).ok() });
     }
 
-    /// Everything that bob is shown of the conversation, on any path.
+    /// Everything that Bob can read of the conversation, through any query.
     fn shown(cell: &TestCell) -> String {
         let Opening::Fresh { snapshot, .. } = cell.open("bob", None) else { panic!("resumed") };
         let (id, last) = (user("bob"), Cseq::new(u64::MAX));
@@ -200,7 +201,7 @@ mod tests {
         assert_eq!((other.state.digest(), shown(&other)), (cell.state.digest(), shown(&cell)));
         assert_eq!(other.state.next_end(), Some(START.plus(SECOND * 8)));
         assert_eq!(other.dump(), cell.dump());
-        // The next leader opens its file, and goes on.
+        // The next leader opens its state file and continues.
         cell.crash_and_replay();
         assert_eq!(cell.state.next_end(), Some(START.plus(SECOND * 8)));
         cell.wait(SECOND * 3);

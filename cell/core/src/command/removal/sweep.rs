@@ -1,4 +1,4 @@
-//! Housekeeping as an explicit, bounded command: it walks the entities in key order, some at a time.
+//! Background maintenance as an explicit, bounded command. It walks the entities in key order, in batches.
 
 use cell_types::KeyRange;
 
@@ -11,13 +11,13 @@ use crate::store::Entity;
 use crate::tables::Tables;
 use crate::{Effect, Error, Reply};
 
-/// Entities looked at per command, at some ten microseconds each while nothing is due: apply must not stall.
+/// Entities per command, at tens of microseconds each if there is nothing to remove, so that `apply` does not stall.
 const ENTITIES_MAX: u32 = 256;
 
 /// Rows removed or read for removal per command, at about five microseconds each.
 const ROWS_MAX: u32 = 1_000;
 
-/// An entity with more to do than the budget allows is looked at again by the next sweep.
+/// If an entity needs more than the budget allows, the next sweep visits it again.
 pub(in crate::command) fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, sweep: &Sweep) -> Result<Reply, Error> {
     let mut last = Entity::of_key(&sweep.from).unwrap_or(Entity::CLUSTER);
     if sweep.from.is_empty() {
@@ -42,7 +42,7 @@ pub(in crate::command) fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, 
     Ok(Reply::Swept { next: last.as_bytes().to_vec() })
 }
 
-/// What is on its way, or left of a range that went, is nobody's business here.
+/// Skips ranges that are arriving, frozen or left over from a move.
 fn next_served(tables: &Tables, last: Entity) -> Result<Option<Entity>, Error> {
     let ranges = tables.cell.ranges.iter().map(|(range, _)| *range);
     for range in ranges.filter(|range| range.last() >= last.placement() && tables.owns(range.start())) {
@@ -53,9 +53,10 @@ fn next_served(tables: &Tables, last: Entity) -> Result<Option<Entity>, Error> {
     Ok(None)
 }
 
-/// The next one of a range that has rows. Users and conversations have one of their own as long as they have any.
+/// The next entity in a range that has rows. A user or conversation with any rows always has its own row.
 ///
-/// What was removed may still be in memory, or on disk until the next checkpoint. There replicas differ, so it must not show.
+/// A removed row may still be in memory, or on disk until the next checkpoint. Replicas differ in that, so it must not
+/// affect the result.
 pub(crate) fn next_entity(tables: &Tables, last: Entity, range: KeyRange) -> Result<Option<Entity>, Error> {
     let mut last = last.max(Entity::before(range.start()));
     loop {

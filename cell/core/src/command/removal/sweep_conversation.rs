@@ -1,4 +1,5 @@
-//! A conversation's housekeeping: forgets the message ids that are past the dedupe window, and then what is past retention.
+//! Sweeps a conversation: removes the message IDs that are past the deduplication window, and then the messages that
+//! are past retention.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,8 +35,8 @@ pub(in crate::command) fn sweep_conversation(
     Ok(is_done)
 }
 
-/// Walks the messages from where the last sweep stopped, up to the first one within the window. Once for all senders: a group can have
-/// more of them than a budget has rows.
+/// Walks the messages from where the last sweep stopped, up to the first one within the window. One walk covers all
+/// senders, because a group can have more senders than the budget has rows.
 fn forget_old(
     tables: &mut Tables,
     id: ConversationId,
@@ -72,7 +73,7 @@ fn forget_old(
     };
     let head = conversation.head;
     for sender in &mut conversation.participants {
-        // Where nothing is remembered there is nothing to walk over.
+        // A sender without entries can skip to the head.
         sender.forgotten = if sender.entries == 0 { head } else { sender.forgotten.max(reached) };
     }
     Ok(is_done)
@@ -82,7 +83,7 @@ fn places_by_user(conversation: &Conversation) -> BTreeMap<UserId, usize> {
     conversation.participants.iter().enumerate().map(|(place, sender)| (sender.user.clone(), place)).collect()
 }
 
-/// Forgets the oldest messages of those who have sent more than are remembered of one sender.
+/// Removes the oldest entries of senders who exceed the per-sender limit.
 fn forget_surplus(
     tables: &mut Tables,
     id: ConversationId,
@@ -119,13 +120,13 @@ fn forget_surplus(
     Ok(true)
 }
 
-/// The block that has a message: a walk through one without it would never end.
+/// The block that holds a message. Fails if the message is missing, because the walk would otherwise never end.
 pub(super) fn block_with(tables: &Tables, id: ConversationId, cseq: Cseq) -> Result<Arc<MessageBlock>, Error> {
     let block = tables.messages.get(&MessageBlockKey::of(id, cseq))?;
     expect_row(block.filter(|block| block.get(cseq).is_some()), "message")
 }
 
-/// Unless that is done already.
+/// Removes a message's deduplication entry, unless it is already removed.
 fn forget(
     tables: &mut Tables,
     id: ConversationId,

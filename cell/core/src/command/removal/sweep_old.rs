@@ -1,4 +1,4 @@
-//! Retention: a conversation's oldest messages go, in whole blocks, and the events that told of them.
+//! Retention: removes a conversation's oldest messages, in whole blocks, together with their events.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(in crate::command) fn sweep_old(
         ConversationKind::Group => settings.group_keep_millis,
     };
     let time = tables.position.log_time.minus(Duration::from_millis(keep));
-    // What dedupe remembers has to stay, whatever the settings are.
+    // Messages that deduplication still refers to must stay, whatever the settings are.
     let forgotten = conversation.participants.iter().map(|participant| participant.forgotten).min();
     let forgotten = forgotten.unwrap_or(conversation.head);
     while conversation.floor.oldest < time && conversation.floor.cseq < conversation.head {
@@ -41,7 +41,7 @@ pub(in crate::command) fn sweep_old(
             break;
         } else {
             if MessageBlockKey::of(id, conversation.head.next()) == key {
-                // The next message comes into this block.
+                // The next message will be appended to this block.
                 expect_row(tables.messages.get_mut(&key)?, "message")?.remove_bodies();
             } else {
                 tables.messages.remove(&key);
@@ -55,7 +55,7 @@ pub(in crate::command) fn sweep_old(
     Ok(true)
 }
 
-/// Blocks of which every event is after `from` and none after `upto`, or that have some from before.
+/// Removes the event blocks that end after `from` and have no event after `upto`.
 fn remove_events(tables: &mut Tables, id: ConversationId, from: Eseq, upto: Eseq) {
     let (first, end) = (EventBlockKey::of(id, from.next()), EventBlockKey::of(id, upto.next()));
     for block in first.block..end.block {
@@ -74,7 +74,7 @@ mod tests {
     use crate::view::HistoryPage;
     use crate::{Command, Rejection, Reply};
 
-    /// 100 messages of 50 days ago and 10 of today, kept for 40 days.
+    /// A cell with 100 messages from 50 days ago and 10 from today, and a retention of 40 days.
     fn aged() -> TestCell {
         let mut cell = TestCell::new();
         let keep = u64::try_from((DAY * 40).as_millis()).unwrap();
@@ -87,7 +87,7 @@ mod tests {
         cell
     }
 
-    /// First and last message, more before, more after.
+    /// Returns the page's first and last `cseq`, `more_before` and `more_after`.
     fn page(cell: &TestCell, page: HistoryPage) -> (u64, u64, bool, bool) {
         let history = cell.page("alice", "bob", page, 200);
         let end = |message: Option<&crate::stored::Message>| message.map_or(0, |message| message.cseq.get());

@@ -1,4 +1,4 @@
-//! A user's housekeeping: forgets devices that are gone, trims the mailbox.
+//! Sweeps a user: forgets inactive devices and trims the mailbox.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub(in crate::command) fn sweep_user(
     key: UserKey,
     budget: &mut Budget,
 ) -> Result<bool, Error> {
-    // The user's row may be gone only if the file is corrupt; other rows of the user say that it was there.
+    // The user's other rows imply this one, so it is missing only if the file is corrupt.
     let before = expect_row(tables.users.get(&key)?, "user")?;
     if before.receipted < before.acked {
         settle(tables, effects, key, budget)?;
@@ -36,10 +36,10 @@ pub(in crate::command) fn sweep_user(
     let blocks = (user.first_block, first_kept);
     user.first_block = tables.remove_mailbox_blocks(key, blocks, |bytes| budget.spend_after(bytes))?;
     let is_done = user.first_block == first_kept && scrub(tables, key, &mut user, budget)?;
-    // Only now: the next sweep would probe again, and never get to the rest.
+    // The probes are charged last. Otherwise every sweep could spend its budget on them and never reach the rest.
     budget.charge(probed);
     if user.floor == user.head && user.floor > before.floor {
-        // Perhaps nothing comes after these for years, and their block stays.
+        // The last block stays, and may receive no further entry for years.
         remove_bodies(tables, MailboxBlockKey::of(key, user.head))?;
     }
     if user != *before {
@@ -52,7 +52,7 @@ pub(in crate::command) fn sweep_user(
     Ok(is_done)
 }
 
-/// Takes out of a block what people wrote; it may have gone as a whole.
+/// Removes all bodies from a block, if the block still exists.
 fn remove_bodies(tables: &mut Tables, at: MailboxBlockKey) -> Result<(), Error> {
     tables.change_mailbox(at, |block| {
         for entry in block.entries.iter_mut().filter(|entry| entry.kind.has_body()) {
@@ -62,10 +62,10 @@ fn remove_bodies(tables: &mut Tables, at: MailboxBlockKey) -> Result<(), Error> 
     Ok(())
 }
 
-/// The largest entry that may go, and everything before it. The bytes that were read for that are added to `probed`.
+/// The newest entry up to which the mailbox may be trimmed. Adds the bytes that it reads to `probed`.
 fn floor(tables: &Tables, key: UserKey, user: &User, probed: &mut usize) -> Result<Useq, Error> {
     let settings = tables.cell.settings;
-    // Nobody has acked the mailbox of a user without devices.
+    // The mailbox of a user without devices counts as unacknowledged.
     let acks = user.devices.iter().map(|device| device.acked);
     let acked = if is_planted(Planted::TrimmedForOthers) { acks.max() } else { acks.min() }.unwrap_or(Useq::ZERO);
     let acked = acked.min(user.receipted).min(all_but(user.head, settings.mailbox_keep_entries));
@@ -84,7 +84,8 @@ fn all_but(head: Useq, newest: u64) -> Useq {
     Useq::new(head.get().saturating_sub(newest))
 }
 
-/// The newest entry after `floor`, up to `upto`, from before a time; `floor` if there is none. Times never go back.
+/// The newest entry after `floor` and up to `upto` that is older than `time`, or else `floor`. Entry times never
+/// decrease.
 fn newest_before(
     tables: &Tables,
     key: UserKey,
@@ -93,7 +94,7 @@ fn newest_before(
     probed: &mut usize,
 ) -> Result<Useq, Error> {
     let (mut older, mut newer) = (floor, upto.next());
-    // The oldest entry answers nearly always.
+    // The oldest entry nearly always decides the search.
     let mut probe = floor.next();
     while probe < newer {
         let block = expect_row(tables.mailboxes.get(&MailboxBlockKey::of(key, probe))?, "mailbox")?;

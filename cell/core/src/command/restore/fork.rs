@@ -9,7 +9,7 @@ use crate::row::Conversation;
 use crate::tables::{Tables, expect_row};
 use crate::{Command, Error};
 
-/// Forks the conversation that a command is about, if that is due.
+/// Forks the conversation that a command is about, if it is older than its range's era.
 pub(in crate::command) fn fork_before(tables: &mut Tables, command: &Command) -> Result<(), Error> {
     if tables.cell.ranges.iter().all(|(_, epoch)| Era::of_epoch(*epoch) == Era::ZERO) {
         return Ok(());
@@ -29,8 +29,8 @@ pub(super) fn fork(tables: &mut Tables, id: ConversationId) -> Result<(), Error>
 }
 
 impl Tables {
-    /// A conversation as other cells must hear of it: forked, also if no command has used it yet. A receipt for something that was
-    /// sent under the old lineage would otherwise settle what the resync has put into the outbox.
+    /// The conversation as other cells must see it: forked, even if no command has used it yet. Otherwise the
+    /// acknowledgement of a delivery under the old lineage would clear the outbox row that the resync has created.
     pub(crate) fn conversation_in_era(&self, id: ConversationId) -> Result<Arc<Conversation>, Error> {
         let (mut conversation, era) =
             (expect_row(self.conversations.get(&id)?, "conversation")?, self.cell.era(id.home()));

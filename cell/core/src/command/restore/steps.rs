@@ -1,4 +1,4 @@
-//! The steps that a planner asks for. Each may be repeated, and takes effect only in its turn.
+//! The restore steps that the planner requests. Each is idempotent, and takes effect only in the right order.
 
 use std::collections::BTreeSet;
 
@@ -57,7 +57,7 @@ pub(in crate::command) fn step(
     Ok(Reply::Done)
 }
 
-/// A range that is frozen for one of these cells stays so: that cell may have served it.
+/// A range that is frozen for a move to one of these cells stays frozen, because that cell may have served it.
 fn fence(tables: &mut Tables, effects: &mut Vec<Effect>, era: Era, cells: &BTreeSet<CellName>) {
     let unfrozen = tables.transfers.outgoing.iter().filter(|of| cells.contains(&of.to) && !of.is_frozen);
     for attempt in unfrozen.map(|of| of.attempt).collect::<Vec<_>>() {
@@ -69,7 +69,7 @@ fn fence(tables: &mut Tables, effects: &mut Vec<Effect>, era: Era, cells: &BTree
     let undecided = tables.cell.restore.clone().filter(|earlier| earlier.stage == RestoreStage::Fenced);
     let mut restore = Restore::begin(era, tables.cell.restore.take());
     if let Some(replaced) = undecided {
-        // What the replaced order has closed or left frozen stays so until this one is entered.
+        // Ranges that the replaced restore has closed or left frozen stay so until this one is entered.
         (restore.cells, restore.since) = (replaced.cells, replaced.since);
     }
     restore.cells.extend(cells.iter().cloned());
@@ -80,7 +80,8 @@ fn fence(tables: &mut Tables, effects: &mut Vec<Effect>, era: Era, cells: &BTree
     effects.push(Effect::CellChanged);
 }
 
-/// Gives up what is frozen, and takes these ranges from its whole copies. False, and nothing changes, if it has none of some part.
+/// Releases the frozen ranges, and takes ownership of `ranges` from the cell's complete copies. Returns false and
+/// changes nothing if a part has no complete copy.
 fn enter(tables: &mut Tables, effects: &mut Vec<Effect>, era: Era, ranges: &[KeyRange]) -> bool {
     let undecided = tables.transfers.outgoing.iter().filter(|of| tables.cell.is_fenced(&of.to));
     let undecided: Vec<_> = undecided.map(|of| (of.range, of.epoch)).collect();
@@ -107,7 +108,7 @@ fn revoke_again(
     revocations: &[Revocation],
 ) -> Result<(), Error> {
     for Revocation { user, device, before } in revocations {
-        // With too many revoked devices, all of the user's tokens go.
+        // If too many devices are revoked, all of the user's tokens are revoked instead.
         if tables.cell.era(user.placement()) >= since
             && !revoke_before(tables, effects, user, device.as_ref(), *before)?
         {

@@ -1,7 +1,8 @@
 //! The two walks of a restore through a cell's rows, a few hundred users or conversations per command.
 //!
-//! The resync puts each affected member into the conversation's outbox, one event before the newest. The mailbox then answers
-//! where it is, and the ordinary delivery rewinds or fills it. What no resync has reached by the sweep does not exist any more.
+//! The resync adds an outbox row for each affected member, one event before the newest. The mailbox then replies with
+//! its position, and ordinary delivery rewinds or refills it. The sweep treats everything that no resync has reached as
+//! lost.
 
 use cell_types::planted::{Planted, is_planted};
 use cell_types::restore::RestoreStage;
@@ -21,10 +22,10 @@ use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
 
-/// Users, conversations and members of one command. The last conversation is always finished.
+/// Users, conversations and members per command. The last conversation is always finished.
 const ROWS_MAX: usize = 512;
 
-/// [`Reply::GoesOn`] until the walk has ended.
+/// Replies [`Reply::InProgress`] until the walk has ended.
 pub(in crate::command) fn walk(tables: &mut Tables, effects: &mut Vec<Effect>, era: Era) -> Result<Reply, Error> {
     let Some(mut restore) = tables.cell.restore.clone().filter(|restore| restore.era == era) else {
         return Ok(Reply::Done);
@@ -65,7 +66,7 @@ pub(in crate::command) fn end_resync(tables: &mut Tables, effects: &mut Vec<Effe
     Reply::Done
 }
 
-/// Returns how many members it has looked at.
+/// Returns the number of members that it has visited.
 fn resync(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -110,13 +111,13 @@ fn resync(
     Ok(members.len())
 }
 
-/// Returns how many conversations it has looked at.
+/// Returns the number of conversations that it has visited.
 fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, restore: &Restore, user: UserKey) -> Result<usize, Error> {
     let lineage = |id: ConversationId| Lineage { incarnation: restore.era_of(id.home()).get(), ..Lineage::FIRST };
     let views: Vec<PersonalViewKey> = keys_of(&tables.personal_views, Entity::user(user))?;
     for at in &views {
         let view = expect_row(tables.personal_views.get(at)?, "personal view")?;
-        // The resync has repeated every decision that the conversation's home still knows.
+        // The resync has resent all member settings that the conversation's home still has.
         let era = lineage(at.conversation).incarnation;
         let is_unconfirmed = view.incarnation < era || (era > 0 && view.changed == Timestamp::default());
         if is_unconfirmed && (view.blocked.is_some() || !view.hidden.is_empty()) {

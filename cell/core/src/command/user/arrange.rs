@@ -1,4 +1,4 @@
-//! Muting and archiving a conversation: the member's own home knows, and nobody else.
+//! Mutes and archives a conversation. Only the member's home cell stores these settings.
 
 use std::sync::Arc;
 
@@ -41,7 +41,8 @@ pub(in crate::command) fn arrange(
     Ok(Reply::Done)
 }
 
-/// A group that somebody has come back to was just introduced, which does not say how it is shown to them.
+/// Repeats the mute and archive settings after a user has rejoined a group, because its introduction does not include
+/// them.
 pub(in crate::command) fn tell_again(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,

@@ -1,4 +1,5 @@
-//! Keeping somebody from writing to oneself: a fact of the conversation of the two, of which the other one hears only by trying.
+//! Blocks a user from writing in a direct conversation. The block is stored with the conversation, and the blocked user
+//! learns of it only by trying to write.
 
 use cell_types::ConversationId;
 
@@ -8,7 +9,7 @@ use crate::row::{Conversation, PersonalKey};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
-/// The conversation begins with this, if nobody has written yet; nobody sees it before somebody does.
+/// Creates the conversation's row if there is none. The conversation stays invisible until its first message.
 pub(in crate::command) fn block(tables: &mut Tables, effects: &mut Vec<Effect>, block: &Block) -> Result<Reply, Error> {
     let Block { by, user, on } = block;
     if by == user {
@@ -24,7 +25,8 @@ pub(in crate::command) fn block(tables: &mut Tables, effects: &mut Vec<Effect>, 
     }
     let known = tables.conversations.get(&id)?;
     let blocks = known.and_then(|known| known.place_of(by).map(|place| known.participants[place].blocks));
-    // The first word is taken down in any case: a recovery may have lost an earlier one, of which the member's home still knows.
+    // The first request is always recorded, because a recovery may have lost an earlier one that the member's home
+    // still has.
     if blocks.unwrap_or(false) != *on || tables.personal.get(&key)?.is_none() {
         let conversation =
             tables.conversations.get_mut_or(&id, || Conversation::direct(by, user, tables.cell.first_lineage(id)))?;
@@ -32,7 +34,7 @@ pub(in crate::command) fn block(tables: &mut Tables, effects: &mut Vec<Effect>, 
         conversation.participants[place].blocks = *on;
         decide(tables, key, by)?;
     }
-    // Also what is so already: a home that was recovered may not know it any more.
+    // Syncs even if nothing changed, because the member's home may have lost the setting in a recovery.
     tell(tables, effects, key)?;
     Ok(Reply::Done)
 }

@@ -1,4 +1,4 @@
-//! Hiding all messages up to one, for oneself: the others still see them.
+//! Clears a conversation's history up to a message, for one user. The other members still see the messages.
 
 use cell_types::Cseq;
 

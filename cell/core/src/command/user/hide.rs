@@ -1,4 +1,4 @@
-//! Deleting a message for oneself: the others still see it.
+//! Hides a message for one user. The other members still see it.
 
 use super::personal::{decide, has_room, tell};
 use crate::hidden::Full;
@@ -24,7 +24,8 @@ pub(in crate::command) fn hide(tables: &mut Tables, effects: &mut Vec<Effect>, h
     }
     let mut hidden = tables.personal.get(&key)?.map(|personal| personal.hidden.clone()).unwrap_or_default();
     if !hidden.contains(*cseq) {
-        // Only when there is no other room: a mailbox may still have what its conversation has not.
+        // Drops entries past retention only if the set is full, because a mailbox may still hold messages that the
+        // conversation has removed.
         let inserted = hidden.insert(*cseq).or_else(|Full| {
             hidden.forget_upto(conversation.floor.cseq);
             hidden.insert(*cseq)
@@ -34,7 +35,7 @@ pub(in crate::command) fn hide(tables: &mut Tables, effects: &mut Vec<Effect>, h
         }
         decide(tables, key, by)?.hidden = hidden;
     }
-    // Also what is so already: a home that was recovered may not know it any more.
+    // Syncs even if nothing changed, because the member's home may have lost the setting in a recovery.
     tell(tables, effects, key)?;
     Ok(Reply::Done)
 }

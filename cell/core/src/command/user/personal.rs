@@ -1,5 +1,5 @@
-//! Brings what a member has decided for themselves alone from the conversation's home to the member's. It has no place in the
-//! order of events, where the others would see a gap.
+//! Syncs a member's own settings (block and hidden messages) from the conversation's home to the member's home. They
+//! are not part of the event order, where other members would see a gap.
 
 use std::sync::Arc;
 
@@ -15,16 +15,17 @@ use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 
-/// Hidden messages that one entry tells a user's devices of. The rest comes with the next one.
+/// The number of newly hidden messages that one log entry reports to a user's devices. The rest follow with the next
+/// one.
 const HIDDEN_AT_ONCE: usize = 256;
 
-/// Whether somebody's decision can be told now, or can wait until it can.
+/// Whether a settings change can be applied locally or queued in the backlog.
 pub(in crate::command) fn has_room(tables: &Tables, key: PersonalKey) -> Result<bool, Error> {
     let is_noted = tables.owns(key.member.placement) || tables.due.has_room_for(key.member.placement);
     Ok(is_noted || tables.personal_due.get(&key.due())?.is_some())
 }
 
-/// Changes what a member has decided, and names the change.
+/// Returns a member's settings for a change, and advances their version.
 pub(in crate::command) fn decide<'a>(
     tables: &'a mut Tables,
     key: PersonalKey,
@@ -33,15 +34,16 @@ pub(in crate::command) fn decide<'a>(
     let now = tables.position.log_time;
     let new = || Personal { of: of.clone(), changed: Timestamp::default(), hidden: Default::default() };
     let personal = tables.personal.get_mut_or(&key, new)?;
-    // A conversation that a recovery has lost and that begins anew goes on above what was told before.
+    // The version is based on log time, so a conversation that is re-created after a recovery continues above the
+    // versions that were sent before.
     personal.changed = now.max(Timestamp::from_millis(personal.changed.as_millis() + 1));
     Ok(personal)
 }
 
-/// Tells the member's home what the member has decided, unless it knows.
+/// Sends a member's settings to the member's home, or queues them in the backlog.
 pub(crate) fn tell(tables: &mut Tables, effects: &mut Vec<Effect>, key: PersonalKey) -> Result<(), Error> {
     let Some((member, lineage, decided)) = tables.decided(key)? else { return Ok(()) };
-    // A recovery also comes by conversations that are frozen, and may have gone on in another cell.
+    // A recovery also visits frozen conversations, which may have continued in another cell.
     if !tables.owns(key.member.placement) || !tables.owns(key.conversation.home()) {
         tables.personal_due.get_mut_or(&key.due(), || PersonalDue)?;
         return Ok(());
@@ -53,7 +55,7 @@ pub(crate) fn tell(tables: &mut Tables, effects: &mut Vec<Effect>, key: Personal
 }
 
 impl Tables {
-    /// What a member's home is to know; `None` if the member has decided nothing.
+    /// The update for a member's home. `None` if the member has no settings.
     pub(crate) fn decided(&self, key: PersonalKey) -> Result<Option<(UserId, Lineage, Decided)>, Error> {
         let Some(personal) = self.personal.get(&key)? else { return Ok(None) };
         let Personal { of, changed, hidden } = &*personal;
@@ -69,8 +71,8 @@ impl Tables {
     }
 }
 
-/// At the member's home. Tells the devices of what is new, and returns the change up to which all is known here: of more than
-/// [`HIDDEN_AT_ONCE`] messages a time before that of `decided`.
+/// Applies an update at the member's home, and notifies the devices of the changes. Returns the version that is fully
+/// applied, which is just below the update's if more than [`HIDDEN_AT_ONCE`] messages are newly hidden.
 pub(in crate::command) fn take(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -120,7 +122,7 @@ pub(in crate::command) fn take(
     Ok(changed)
 }
 
-/// Puts the row in its place, and says in the member's row that there is one.
+/// Stores the view, and flags its existence in the member's row.
 pub(in crate::command) fn keep(tables: &mut Tables, at: PersonalViewKey, view: PersonalView) -> Result<(), Error> {
     *tables.personal_views.get_mut_or(&at, PersonalView::default)? = view;
     let PersonalViewKey { user, conversation } = at;
@@ -142,7 +144,7 @@ pub(in crate::command) fn tell_block(
     Ok(())
 }
 
-/// An event as a member with a personal view may see it: nothing of a message that is hidden from them.
+/// Filters an event for a member with a settings view, so that it reveals nothing of a hidden message.
 pub(in crate::command) fn shown(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -155,7 +157,7 @@ pub(in crate::command) fn shown(
         let view = expect_row(tables.personal_views.get_mut(&at)?, "personal view")?;
         view.rewind(lineage);
         if let (true, MailboxKind::Conversation { with, .. }) = (view.blocked.is_some(), introduction) {
-            // The conversation as it was just introduced does not say so.
+            // The introduction that was just appended does not include the block.
             tell_block(tables, effects, (id, key), with, true)?;
         }
     }

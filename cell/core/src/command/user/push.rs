@@ -1,4 +1,4 @@
-//! Which devices are told by push, how far they have been told, and what was given up.
+//! Push registrations, each device's notification position, and abandoned notifications.
 
 use cell_types::UserId;
 use cell_types::{DeviceId, PushRegistration, Useq, UserKey};
@@ -10,13 +10,14 @@ use crate::stored::{DeadPush, PushDevice};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
-/// As many as a user's devices: the one registered longest ago goes first.
+/// The same as the limit of a user's devices. The oldest registration is evicted first.
 const DEVICES_MAX: usize = 32;
 
-/// Pushes of one user that are kept for somebody to look at. The oldest go first.
+/// The number of abandoned notifications per user that are kept for an administrator to inspect. The oldest are dropped
+/// first.
 const DEAD_MAX: usize = 16;
 
-/// From here on the device is told. What came before is no news.
+/// Registers a device. It is notified only of later mailbox entries.
 pub(in crate::command) fn register(tables: &mut Tables, register: &RegisterPush) -> Result<Reply, Error> {
     let RegisterPush { user, device, registration } = register;
     let key = user.key();
@@ -25,7 +26,8 @@ pub(in crate::command) fn register(tables: &mut Tables, register: &RegisterPush)
     }
     let now = tables.position.log_time;
     let row = tables.user_mut(key, user)?;
-    // It comes from a session that is about to be ended, or the clock of whoever made its token is ahead: that one can ask again.
+    // Either the request comes from a session that is about to be closed, or the token issuer's clock is ahead. In the
+    // second case the client can retry.
     if now < row.revoked_before(device) {
         return Ok(Reply::Rejected(Rejection::JustRevoked));
     }
@@ -33,7 +35,7 @@ pub(in crate::command) fn register(tables: &mut Tables, register: &RegisterPush)
     let pushes = tables.pushes.get_mut_or(&PushKey(key), Pushes::default)?;
     let told = pushes.devices.iter().find(|known| known.device == *device).map_or(head, |known| known.told);
     let is_replaced = |known: &PushDevice| {
-        // An app that was installed anew is another device at the same address.
+        // A reinstalled app is a new device with the same push address.
         known.device == *device || registration.as_ref().is_some_and(|new| is_same_address(new, &known.registration))
     };
     let is_kept = |known: &PushDevice| {
@@ -53,7 +55,7 @@ pub(in crate::command) fn register(tables: &mut Tables, register: &RegisterPush)
     Ok(Reply::Done)
 }
 
-/// Users that this cell does not own (any more) are left out: their home pushes again, under the same names.
+/// Skips users that this cell does not own. Their home cell pushes again, with the same notification IDs.
 pub(in crate::command) fn settle(tables: &mut Tables, settle: &SettlePushes) -> Result<Reply, Error> {
     for settled in &settle.pushes {
         let key = settled.user.key();
@@ -75,7 +77,7 @@ pub(in crate::command) fn settle(tables: &mut Tables, settle: &SettlePushes) -> 
     Ok(Reply::Done)
 }
 
-/// Devices are told again from the oldest push on that was given up.
+/// Notifies the devices again, starting at the oldest abandoned notification.
 pub(in crate::command) fn replay(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -96,7 +98,7 @@ pub(in crate::command) fn replay(
     Ok(Reply::Done)
 }
 
-/// Of one device or of all: whoever had their token may have registered an address of their own.
+/// Unregisters one device or all of them, because the holder of a revoked token may have registered their own address.
 pub(in crate::command) fn unregister(
     tables: &mut Tables,
     user: UserKey,
@@ -203,7 +205,7 @@ mod tests {
         DeadPush { device: "phone".parse().unwrap(), conversation, useq: Useq::new(useq), at: START, why: "no".into() }
     }
 
-    /// Devices that have something to be told, and what.
+    /// The devices with pending notifications, and those notifications.
     fn due(cell: &TestCell) -> Vec<String> {
         let Some(due) = cell.state.pushes_due(user("bob").key()).unwrap() else { return Vec::new() };
         let news = |device: &PushDevice| {

@@ -1,4 +1,4 @@
-//! Refusing the tokens that a user was given so far.
+//! Revokes the tokens that were issued to a user so far.
 
 use std::time::Duration;
 
@@ -9,10 +9,11 @@ use crate::row::User;
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
-/// Devices whose tokens were revoked by themselves. No entry may be forgotten, because nobody here knows how long tokens are valid.
+/// The limit of individually revoked devices. No entry may be dropped, because the cell does not know how long tokens
+/// are valid.
 const DEVICES_MAX: usize = 64;
 
-/// Log time decides what was issued before.
+/// The cutoff is the log time plus the allowed clock skew.
 pub(in crate::command) fn revoke_tokens(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,

@@ -1,4 +1,4 @@
-//! Who may see when a user is online: the user's own home knows, and is the only one to be asked.
+//! Sets who may see a user's presence. Only the user's home cell stores and checks this setting.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Fits due events to the member who receives them: the introduction, and what the member may see.
+//! Adapts pending events to their recipient: builds the introduction, and hides what the member may not see.
 
 use cell_types::{ConversationKind, Cseq, Eseq, UserId};
 
@@ -9,14 +9,15 @@ use crate::row::{Conversation, GroupMember, OutboxKey};
 use crate::stored::MailboxKind;
 use crate::tables::expect_row;
 
-/// What stands for an event about what two said before one was erased. A restored mailbox may not know of the erasure.
+/// Returns a placeholder for an event about a direct message from before the recipient's erasure. A restored mailbox
+/// may not know of the erasure.
 pub(super) fn blank_for_erased(conversation: &Conversation, to: &UserId, event: &MailboxKind) -> Option<MailboxKind> {
     let (id, cseq) = event.message().filter(|(id, _)| id.kind() == ConversationKind::Direct && !event.is_deletion())?;
     let since = conversation.participants[conversation.place_of(to)?].since;
     (cseq <= since).then_some(MailboxKind::Hidden { conversation: id, cseq })
 }
 
-/// As [`super::Known::addressee`], in a direct conversation.
+/// Like [`super::GroupCache::addressee`], for a direct conversation.
 pub(super) fn addressee_of_two(key: OutboxKey, conversation: &Conversation) -> Result<(UserId, MailboxKind), Error> {
     let place = expect_row(conversation.participants.iter().position(|one| one.key() == key.member), "member")?;
     let introduction =
@@ -24,8 +25,9 @@ pub(super) fn addressee_of_two(key: OutboxKey, conversation: &Conversation) -> R
     Ok((conversation.participants[place].user.clone(), introduction))
 }
 
-/// After which message a member came who gets these events next, and then `further`. Only the latest stay has that written down.
-/// Where nothing near tells, too early a one does no harm: the latest stay is introduced afterwards.
+/// The message after which the member joined, for the period that has `events` and then `further`. It is stored only
+/// for the latest period. If no nearby event shows it, too early a value is harmless, because the latest period is
+/// introduced afterwards.
 pub(super) fn since(
     stored: &mut Events<'_>,
     member: &GroupMember,

@@ -1,7 +1,8 @@
 //! Mentions in muted groups, as far as the user's home cell knows them.
 //!
-//! The mailbox of a large group's member has no messages, and a busy group soon pushes a mention out of the recent entries. So the
-//! group's home cell finds the mention, and the mailbox only says whether the user's devices have it already.
+//! The mailbox of a large group's member has no messages, and a busy group soon pushes a mention out of the recent
+//! entries. So the group's home cell finds the mention, and the mailbox only shows whether the user's devices already
+//! have it.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use crate::stored::MailboxKind;
 use crate::view::{MutedGroup, PushNews};
 use crate::{Error, State};
 
-/// Entries of one walk through a mailbox, while nothing is applied: some dozen blocks.
+/// Entries per walk through a mailbox, during which no log entry is applied: a few dozen blocks.
 const WALKED_MAX: usize = 1_024;
 
 /// By how much the clocks of two cells may differ.
@@ -24,12 +25,12 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(60);
 struct Passed {
     useq: Useq,
     at: Timestamp,
-    /// If the entry is a message or a head of the group: how far the group had got.
+    /// The group's newest `cseq` as of this entry, if it is a message or a head of the group.
     head: Option<Cseq>,
 }
 
 impl State {
-    /// The news that a mention is, without its message. `None` if every device has it already.
+    /// The push item for a mention, without its message. `None` if every device already has it.
     pub fn mention_news(&self, user: UserKey, group: &MutedGroup, mention: Mention) -> Result<Option<PushNews>, Error> {
         let (at, cseq) = (MemberKey { user, conversation: group.conversation }, mention.cseq);
         if !self.tables.owns(user.placement) || cseq <= group.read || cseq > group.head {
@@ -40,7 +41,7 @@ impl State {
         if self.had_by(at, group.told, mention)? {
             return Ok(None);
         }
-        // The oldest entry that covers the mention has brought it.
+        // The mention arrived with the oldest entry that covers it.
         let mut arrival = None;
         for entry in self.walk_back(at, newest)? {
             match entry? {
@@ -71,7 +72,8 @@ impl State {
         Ok(self.is_muted(user, conversation, entry.at)?.then_some(group))
     }
 
-    /// Whether the mailbox had the mention with its entry `told`. A mention that lies too far before that entry counts as had.
+    /// Whether the mailbox already had the mention at the entry `notified`. A mention too far before that entry counts
+    /// as delivered.
     fn had_by(&self, at: MemberKey, told: Useq, mention: Mention) -> Result<bool, Error> {
         let mut walked = 0;
         for entry in self.walk_back(at, told)? {

@@ -11,7 +11,7 @@ use crate::row::Glimpse;
 /// A message matches if it has a body and meets every filter that is set.
 #[derive(Debug, Clone, Default)]
 pub struct Matcher {
-    /// Folded.
+    /// The terms, normalized and lowercased.
     terms: Vec<Finder<'static>>,
     from: Option<UserId>,
     mentions: Option<UserId>,

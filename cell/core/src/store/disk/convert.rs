@@ -1,5 +1,5 @@
-//! Packing the rows that a file had before format 4, in place and a step at a time. Each step is part of a checkpoint, which also saves
-//! how far the conversion has come. Readers cannot tell a converted row from another, so every replica has its own pace.
+//! Packs the rows that a file had before format 4, in place and in steps. Each step is part of a checkpoint, which also
+//! saves the progress. A converted row reads the same as any other, so every replica can have its own pace.
 
 use std::ops::Bound::Excluded;
 

@@ -13,7 +13,7 @@ pub(super) struct Values<'t> {
     parts: redb::Table<'t, Bytes, Bytes>,
     heaps: [HeapWriter<'t>; Heap::ALL.len()],
     packer: Packer,
-    /// Of the file. `None` until it has one.
+    /// The file's format. `None` until it has one.
     pub(super) format: Option<u32>,
     pub(super) effort: Effort,
 }

@@ -22,10 +22,11 @@ use crate::store::stub::{Lengths, Stub};
 /// Few such rows share a page, so nearly each new one splits a leaf and rewrites its branch page.
 const LARGE_ROW_LEN: usize = 1 << 10;
 
-/// Of rows that go into the tree together: that takes a fraction of a millisecond, in which a checkpoint cannot rest.
+/// The limit of bytes that are inserted into the tree together. That takes a fraction of a millisecond, during which a
+/// checkpoint cannot pause.
 const RUN_LEN_MAX: usize = 128 << 10;
 
-/// What becomes of the row with this key.
+/// The change to the row with this key.
 #[derive(Clone, Copy)]
 pub(crate) enum RowChange {
     Put(KeyBytes),
@@ -74,7 +75,7 @@ impl<'t> Writer<'t> {
         Ok(Self { rows, values, local, cell, sizes, tally, buffer, is_converting, changed })
     }
 
-    /// Of the file. `None` until it has one.
+    /// The file's format. `None` until it has one.
     pub(super) fn format(&self) -> Option<u32> {
         self.values.format
     }
@@ -129,7 +130,7 @@ impl<'t> Writer<'t> {
         Ok(())
     }
 
-    /// Whether it is new.
+    /// Returns whether the row is new.
     fn put_row(&mut self, key: &[u8], row: &[u8]) -> Result<bool, Error> {
         // redb merges leaves only when a key is removed. A stub that merely replaced an unpacked block would keep the block's page.
         let may_shrink = self.is_converting && self.values.packing(key, row).is_some();
@@ -141,7 +142,7 @@ impl<'t> Writer<'t> {
         Ok(before.is_none() && !was_removed)
     }
 
-    /// Whether it was there.
+    /// Returns whether the row existed.
     fn remove_row(&mut self, key: &[u8]) -> Result<bool, Error> {
         let removed = self.rows.remove(key).map_err(storage)?;
         let before = removed.map(|removed| self.values.release(key, removed.value())).transpose()?;
@@ -149,8 +150,9 @@ impl<'t> Writer<'t> {
         Ok(before.is_some())
     }
 
-    /// Changes [`Part::Rows`] as `next` says, which leaves each value in the buffer. The keys ascend. New rows that follow a large one
-    /// without a stored row in between go in together, as do nearly all of a range that comes.
+    /// Applies the changes that `next` yields to [`Part::Rows`]. `next` leaves each value in the buffer, and the keys
+    /// ascend. New rows that follow a large one with no stored row in between are inserted together, which covers
+    /// nearly all rows of an incoming range.
     pub(crate) fn change_rows(&mut self, mut next: impl FnMut(&mut Vec<u8>) -> Option<RowChange>) -> Result<(), Error> {
         let mut row = Vec::new();
         let mut change = next(&mut row);

@@ -11,7 +11,7 @@ use crate::store::RowKey;
 use crate::store::codec::BLOCK_PAYLOAD_AT;
 use crate::stored::MailboxKind;
 
-/// Of a `mid`, and of the tag in a conversation's ID.
+/// The length of a `mid`, and of the tag in a conversation's ID.
 const ID_LEN: usize = 16;
 
 /// Positions in a row. An entry begins where the one before it ends.

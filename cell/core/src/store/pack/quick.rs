@@ -17,7 +17,7 @@ use super::varint;
 /// The first blocks of a transaction only teach the code, and are left to zstd. So a quiet cell, which has CPU to spare, uses only zstd.
 const FIRST_SAMPLES: u32 = if cfg!(test) { 2 } else { 16 };
 
-/// After those, one block in so many is counted. Not a power of two, to avoid a pattern in the kinds of blocks.
+/// After those, one block in this many is sampled. Not a power of two, to avoid a pattern in the kinds of blocks.
 const SAMPLE_PERIOD: u32 = 15;
 
 /// Blocks between two codes. Making one takes as long as encoding five blocks.
@@ -135,7 +135,7 @@ impl Fields {
         self.entries.push(start..self.bytes.len());
     }
 
-    /// Of the entry that is `back` before the last one.
+    /// The words of the entry that is `back` before the last one.
     fn words(&self, back: usize) -> &[[u8; WORD_LEN]] {
         self.bytes[self.entries[self.entries.len() - 1 - back].clone()].as_chunks().0
     }

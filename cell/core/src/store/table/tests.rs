@@ -1,4 +1,4 @@
-//! A table against a map, across checkpoints.
+//! Compares a table with a map, across checkpoints.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::row::OutboxKey;
 use crate::store::Checkpoint;
 use crate::tests::test_cell::Memory;
 
-/// Some are long, and some not.
+/// A row that may be long or short.
 #[derive(Clone, serde::Serialize, serde::Deserialize)]
 struct List(Vec<u8>);
 codec::postcard_row!(List, "list", items: 0);

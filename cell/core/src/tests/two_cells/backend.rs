@@ -7,7 +7,7 @@ use crate::store::RowKey;
 use crate::stored::Setting;
 use crate::view::{ConversationSummary, HistoryPage};
 
-/// Two of them are at home in each cell.
+/// Each cell is the home of two of them.
 const FOUR: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
 struct Order {
@@ -244,7 +244,7 @@ fn a_system_message_from_an_outsider_makes_no_third_member() {
         assert_eq!(mailbox(&mut two, name)[1..], ["message 1 paid"]);
         two.home(user(name).placement()).ack(name, "phone", 2);
     }
-    // A delivered mark for the outsider would be due for ever.
+    // A delivery receipt for the non-member would stay in the backlog forever.
     two.deliver(0);
 
     let home = two.home(id.home());

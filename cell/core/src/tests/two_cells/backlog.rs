@@ -1,4 +1,4 @@
-//! The cap on what waits for other cells.
+//! The limit of the cross-cell delivery backlog.
 
 use super::*;
 

@@ -1,13 +1,13 @@
-//! Copies that take long, and copies that end half-way.
+//! Copies that take long, and copies that are aborted.
 
 use super::*;
 use crate::transfer::{StagedRow, weigh};
 
-/// The lower half on its way to the second cell, with a chat in it.
+/// A move of the lower half, which has one conversation, to the second cell.
 struct Copying {
     two: Two,
     offer: OfferRange,
-    /// All rows as they were when it began.
+    /// All rows as of the start of the move.
     rows: Vec<StagedRow>,
     progress: CopyProgress,
 }

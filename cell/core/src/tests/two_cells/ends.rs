@@ -1,10 +1,10 @@
-//! Messages that end by themselves while they, or their range, are on the way to another cell.
+//! Messages that expire during their delivery to another cell, or during a move of their range.
 
 use std::time::Duration;
 
 use super::*;
 
-/// Alice and bob, at home in different cells, let their messages stay for 5 s.
+/// Alice and Bob have their homes in different cells, and their messages expire after 5 s.
 fn timed() -> Two {
     let mut two = Two::new();
     two.send("alice", "bob", "this stays");

@@ -1,9 +1,9 @@
-//! A user's data are erased, wherever they are, while others go on.
+//! Erasing a user's data in all cells, while other users continue.
 
 use super::*;
 use crate::{Erased, Person};
 
-/// What an administrator's program does; the number of messages and reactions that went.
+/// Erases as the administration tools do. Returns the numbers of erased messages and reactions.
 pub(super) fn erase(two: &mut Two, who: &str) -> (u32, u32) {
     let id = user(who);
     let (mut conversations, mut next) = (Vec::new(), Some(PlacementKey::new(0)));
@@ -193,7 +193,7 @@ fn a_long_life_is_erased_part_by_part_and_the_numbers_go_on() {
     let mut two = Two::new();
     let mut names = ["alice", "bob", "carol", "dave"];
     names.sort_by_key(|name| user(name).placement());
-    // Of one cell, so that nothing is on its way.
+    // Both are in one cell, so that nothing is in transit.
     let [who, peer, ..] = names;
     two.home(direct(who, peer).home()).send_many(who, peer, 300);
     assert_eq!(erase(&mut two, who), (300, 0));
@@ -223,7 +223,7 @@ fn what_was_revoked_and_erased_stays_so_wherever_the_user_moves() {
     let admits = |issued_at| state.admits(&user("alice"), &"phone".parse().unwrap(), issued_at).unwrap().unwrap();
     assert!(!admits(START.minus(DAY)) && admits(START));
     let home = two.home(direct("bob", "alice").home());
-    // Each cell of the tests counts its own.
+    // Each test cell has its own counter for `mid`s.
     let new = SendMessage { mid: MessageId::from_u128(99), ..home.message("bob", "alice", "new") };
     home.apply(crate::Command::Send(new));
     two.deliver(0);
@@ -260,7 +260,7 @@ fn whom_somebody_blocked_without_a_word_is_forgotten_as_well() {
     assert_eq!(two.home(direct("alice", "bob").home()).messages("bob", "alice"), ["1 am I blocked?"]);
 }
 
-/// Alice has talked to bob, was erased, and has blocked him since.
+/// Alice has written to Bob, was erased, and has blocked him since.
 fn blocked_after_an_erasure() -> Two {
     let mut two = Two::new();
     two.send("alice", "bob", "hello");

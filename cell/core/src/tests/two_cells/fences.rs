@@ -1,4 +1,4 @@
-//! What a cell must not do with a range that is frozen, has come, or has stayed.
+//! What a cell must not do with a range that is frozen, installed, or kept after an aborted move.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What members of a group are shown as they come, go and come back, and as the group grows: at its home and elsewhere.
+//! What a group's members see as they join, leave and rejoin, and as the group grows, in its home cell and in another.
 
 mod former;
 mod lagging;
@@ -7,7 +7,7 @@ use super::*;
 use crate::stored::MailboxKind;
 use crate::view::{ConversationSummary, MailboxPage};
 
-/// Some of them are at home where alice's group is, and some are not.
+/// Some of them have the same home cell as Alice's group, and some do not.
 const OTHERS: [&str; 3] = ["bob", "carol", "dave"];
 
 struct Trip {
@@ -16,7 +16,7 @@ struct Trip {
 }
 
 impl Trip {
-    /// Alice alone.
+    /// A group whose only member is Alice.
     fn new(history: GroupHistory) -> Self {
         Self::among(Two::new(), history)
     }
@@ -42,7 +42,7 @@ impl Trip {
         self.apply(members("alice", self.id, change, &OTHERS));
     }
 
-    /// The group in somebody's list, once everything has arrived.
+    /// The group in a user's list, after all deliveries.
     fn listed(&mut self, name: &str) -> ConversationSummary {
         self.two.deliver(1);
         let page = self.two.home(user(name).placement()).state.conversations(&user(name), None, 1, usize::MAX);
@@ -62,7 +62,7 @@ impl Trip {
         self.amend(cseq, AmendKind::React { reaction: "👍".parse().unwrap(), on: true });
     }
 
-    /// What a replay tells of messages, once everything has arrived.
+    /// The message-related entries of a replay, after all deliveries.
     fn replayed(&mut self, name: &str) -> Vec<String> {
         self.two.deliver(1);
         let mailbox = self.two.home(user(name).placement()).mailbox(name);
@@ -70,7 +70,7 @@ impl Trip {
         entries.filter(|entry| !entry.starts_with("group") && !entry.ends_with("by alice")).collect()
     }
 
-    /// Makes it a big one.
+    /// Makes the group a large one.
     fn grow(&mut self) {
         let users = (0..256).map(|number| user(&format!("m{number}"))).collect();
         let mut next = Some(ChangeMembers { users, ..members("alice", self.id, MemberChange::Add, &[]) });
@@ -286,7 +286,7 @@ fn who_leaves_a_big_group_is_not_shown_what_it_deleted_by_heads() {
     trip.change(MemberChange::Add);
     ["one", "two", "stays"].iter().for_each(|text| trip.say(text));
     trip.two.deliver(0);
-    // This one is still on its way when the group grows.
+    // This deletion is still in transit when the group grows.
     trip.amend(1, AmendKind::Delete);
     trip.grow();
     trip.amend(2, AmendKind::Delete);
@@ -326,7 +326,7 @@ fn edit_while_members_wait(grows: bool) {
     trip.two.deliver(1);
     (0..100).for_each(|number| trip.edit(1, &format!("{number}")));
     if grows {
-        // Whoever has gone is not told of this one.
+        // A former member does not receive this edit.
         trip.grow();
         trip.edit(1, "in a big group");
     }

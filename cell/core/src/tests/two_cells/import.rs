@@ -17,7 +17,7 @@ fn import(two: &mut Two, import: Import) -> Reply {
     two.home(import.conversation.home()).apply(import)
 }
 
-/// Of the four users and so many others.
+/// Creates a group of the four users and `others` more.
 fn group(two: &mut Two, others: usize) -> ConversationId {
     let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
     let id = ConversationId::group(&maker, mid);

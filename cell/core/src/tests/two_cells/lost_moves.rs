@@ -4,7 +4,7 @@ use super::*;
 
 const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
-/// Everybody has written to everybody, and the lower half has gone to c1.
+/// Every user has written to every other, and the lower half has moved to c1.
 fn moved() -> Two {
     let mut two = Two::new();
     two.activate();

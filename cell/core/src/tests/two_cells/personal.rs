@@ -1,4 +1,4 @@
-//! What a user has decided for themselves alone reaches the user's own home once, and in the end as it is.
+//! A user's own settings reach the user's home exactly once, and converge to the latest version.
 
 use super::*;
 
@@ -79,7 +79,7 @@ fn a_message_that_was_hidden_before_it_arrived_arrives_without_its_body() {
     two.send(near, far, "one");
     two.send(near, far, "two");
     let home = two.home(direct(near, far).home());
-    // What is due for the user's own home goes first.
+    // The settings update is delivered before the events.
     let events = home.state.due_keys(None, 9);
     let reader = Hide { by: user(far), conversation: direct(near, far), cseq: Cseq::new(2) };
     home.apply(reader);
@@ -130,7 +130,7 @@ fn what_was_decided_moves_with_the_conversation_and_with_the_user() {
             mailbox[1..],
             ["2: message 1 (hidden)".into(), format!("3: {near} is blocked"), "4: 1 is hidden".into()]
         );
-        // The new home has made no ids of messages yet.
+        // The new home has not generated any message IDs yet.
         two.home(direct(near, far).home()).message(near, far, "never sent");
         assert_eq!(two.send(near, far, "two"), rejected(Rejection::Blocked));
         assert_eq!(two.home(direct(near, far).home()).messages(far, near), ["1 (hidden)"]);

@@ -1,4 +1,4 @@
-//! What members in another cell make of a cell that went on without its last entries.
+//! The effect on members in another cell when a cell recovers without its last log entries.
 
 use super::*;
 
@@ -124,12 +124,12 @@ fn a_second_recovery_tells_a_conversation_of_after_the_first_from_the_one_that_w
     }
 }
 
-/// Hands over the marks of reading alone, as if events took longer.
+/// Delivers only the read receipt, as if the events were delayed.
 fn deliver_marks(two: &mut Two, id: ConversationId, to: &str) -> u64 {
     deliver_chosen(two, id, to, |parcel| matches!(parcel, ParcelKind::Read { .. }))
 }
 
-/// Hands over one parcel, and says up to where it was taken.
+/// Delivers one record, and returns the acknowledged position.
 fn deliver_chosen(two: &mut Two, id: ConversationId, to: &str, is_meant: impl Fn(&ParcelKind) -> bool) -> u64 {
     let (keys, take) = pack(&two.home(id.home()).state);
     let is_chosen = |(_, parcel): &(DueKey, Parcel)| parcel.to == user(to) && is_meant(&parcel.what);
@@ -142,7 +142,7 @@ fn deliver_chosen(two: &mut Two, id: ConversationId, to: &str, is_meant: impl Fn
     *upto
 }
 
-/// Head and read, as a new device is shown them.
+/// The head and the read watermark that a new device sees.
 fn shown(two: &mut Two, to: &str) -> (u64, u64) {
     let Opening::Fresh { snapshot, .. } = two.home(user(to).placement()).open(to, None) else { panic!("resumed") };
     (snapshot.conversations[0].head.get(), snapshot.conversations[0].read.get())
@@ -165,7 +165,7 @@ fn a_mark_that_overtakes_the_news_of_a_recovery_is_not_forgotten_with_what_was_l
     assert_eq!(shown(&mut two, far), (2, 2));
 }
 
-/// Alice's, and a member whose home is in the other cell. Everybody knows of it.
+/// Creates Alice's large group and delivers it to all members. Also returns a member whose home is the other cell.
 fn big_group(two: &mut Two) -> (ConversationId, String) {
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let id = ConversationId::group(&maker, mid);
@@ -220,7 +220,7 @@ fn a_group_is_listed_again_though_the_parcel_that_rewinds_it_holds_only_old_even
     two.say(id, "alice", "lost");
     two.deliver(0);
     two.start_restore(id.home(), entries);
-    // The restored outbox starts at the first event, and a parcel holds about 1,000 bytes.
+    // The restored outbox starts at the first event, and a delivery record holds about 1,000 bytes.
     two.deliver(0);
     for name in ["alice", "bob", "carol", "dave"] {
         assert_eq!(shown(&mut two, name).0, 3, "{name}");
@@ -250,7 +250,7 @@ fn the_mark_of_somebody_who_has_left_does_not_wait_for_heads() {
     let (id, far) = big_group(&mut two);
     two.say(id, &far, "bye");
     two.home(id.home()).apply(members(&far, id, MemberChange::Leave, &[&far]));
-    // The mailbox first says how far it is, and then takes the leaving.
+    // The mailbox first reports its position, and then accepts the event of leaving.
     for eseq in [1, 3] {
         assert_eq!(deliver_chosen(&mut two, id, &far, |parcel| matches!(parcel, ParcelKind::Events { .. })), eseq);
     }

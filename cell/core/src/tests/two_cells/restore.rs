@@ -11,11 +11,11 @@ use crate::NewEra;
 use crate::stored::Identity;
 use crate::view::{ConversationSummary, HistoryPage, With};
 
-/// What the planner remembers.
+/// The planner's state.
 #[derive(Default)]
 pub(super) struct Orders {
     era: Era,
-    /// The oldest order that is not done.
+    /// The era of the oldest unfinished restore.
     since: Option<Era>,
     revocations: Vec<Revocation>,
     /// For each cell: after how many entries it began an era, and with which ranges. The log does not record that.
@@ -37,13 +37,13 @@ impl Two {
         self.cells.iter_mut().for_each(|cell| drop(cell.apply(Activate { level: Level::FOURTH })));
     }
 
-    /// Restores the home of a key to so many entries, up to where it serves again.
+    /// Restores the home of a key to this many log entries, up to the step at which it serves again.
     pub(super) fn start_restore(&mut self, key: PlacementKey, entries: usize) {
         let lost = self.cells.each_ref().map(|cell| cell.state.owns(key).then_some(entries));
         self.start_order(lost);
     }
 
-    /// The same for each cell that has a number of entries.
+    /// The same for each cell that has a number of entries in `lost`.
     pub(super) fn start_order(&mut self, lost: [Option<usize>; 2]) {
         let won = self.load(lost);
         for (cell, ranges) in won.into_iter().enumerate() {
@@ -119,7 +119,7 @@ impl Two {
         while self.cells[cell].apply(Command::WalkRestored(self.orders.era)) == Reply::GoesOn {}
     }
 
-    /// One delivery from a cell. Returns the receipts, which the cell has not seen yet.
+    /// Runs one delivery from a cell. Returns the acknowledgements, which the cell has not applied yet.
     fn hand(&mut self, from: usize) -> SettleParcels {
         for conversation in self.cells[from].state.due_keys(None, usize::MAX).iter().filter_map(DueKey::group) {
             self.cells[from].apply(TellHead { conversation });
@@ -192,7 +192,7 @@ impl Two {
     }
 }
 
-/// How a conversation belongs in a user's list, if at all.
+/// The entry that a user's list should have for a conversation, if any.
 fn at_home(state: &State, who: &str, id: ConversationId) -> Option<(ConversationId, With, Cseq, Option<Ttl>)> {
     let conversation = state.tables.conversations.get(&id).unwrap()?;
     let with = if let Some(group) = state.tables.group(id).unwrap() {
@@ -209,7 +209,7 @@ fn at_home(state: &State, who: &str, id: ConversationId) -> Option<(Conversation
 fn assert_details_agree(home: &State, who: &str, shown: &ConversationSummary) {
     let conversation = home.tables.conversations.get(&shown.id).unwrap().unwrap();
     let own = conversation.place_of(&user(who)).map(|place| &conversation.participants[place]);
-    // A read mark that only the conversation's home has lost stays in the list.
+    // A read watermark that only the conversation's home has lost stays in the list.
     assert!((own.map_or(Cseq::ZERO, |own| own.read)..=shown.head).contains(&shown.read), "{who}: {own:?}, {shown:?}");
     assert_eq!(shown.own.blocked, own.is_some_and(|own| own.blocks), "{who}: {shown:?}");
     let history = home.history(&user(who), shown.id, HistoryPage::Newest, 50, usize::MAX).unwrap().unwrap().messages;

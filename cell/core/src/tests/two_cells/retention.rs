@@ -1,4 +1,4 @@
-//! What retention has removed before another cell took it, and ranges that move without it.
+//! Events that retention removes before their delivery to another cell, and moves after retention.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::view::HistoryPage;
 
 const KEEP: Duration = Duration::from_secs(40 * 24 * 60 * 60);
 
-/// Nothing is older than 40 days.
+/// Two cells with a retention of 40 days.
 pub(super) fn short() -> Two {
     let mut two = Two::new();
     for cell in &mut two.cells {
@@ -19,7 +19,7 @@ pub(super) fn short() -> Two {
     two
 }
 
-/// Everything grows old, and is swept.
+/// Advances time past retention, and sweeps.
 pub(super) fn age(two: &mut Two) {
     for cell in &mut two.cells {
         cell.wait(KEEP + DAY);
@@ -32,7 +32,7 @@ pub(super) fn mailbox(two: &mut Two, id: &str) -> Vec<String> {
     mailbox.iter().map(|entry| entry.split_once(": ").unwrap().1.to_owned()).collect()
 }
 
-/// Whoever is not at home where the conversation is.
+/// The user whose home is not the conversation's home.
 fn away(one: &'static str, other: &'static str) -> &'static str {
     if direct(one, other).home() == user(one).placement() { other } else { one }
 }

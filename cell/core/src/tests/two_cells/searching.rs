@@ -1,11 +1,11 @@
-//! A user's conversations are found though the user's home has lost them.
+//! Finding a user's conversations after the user's home has lost them.
 
 use super::erasing::{erase_from, holds, person};
 use super::*;
 use crate::PersonsConversation;
 use crate::view::With;
 
-/// What an administrator's program does.
+/// Searches as the administration tools do.
 pub(super) fn search(two: &mut Two, who: &str) -> Vec<PersonsConversation> {
     let (mut all, mut next) = (Vec::new(), Some(ConversationId::FIRST));
     while let Some(from) = next {
@@ -56,7 +56,8 @@ fn what_a_recovered_home_has_lost_is_found_and_erased() {
     let mut two = Two::new();
     let home = user("alice").placement();
     let entries = two.home(home).log.len();
-    // What is lost with her cell cannot be erased: it stays in others' mailboxes for their time.
+    // Conversations that are lost with her cell cannot be erased. Their messages stay in other mailboxes until they are
+    // trimmed.
     let survives = |two: &mut Two, id: ConversationId| !two.home(home).state.owns(id.home());
     for number in 0..16 {
         let peer = format!("u{number}");

@@ -1,4 +1,4 @@
-//! How large ranges are said to be while they move.
+//! The reported sizes of ranges during a move.
 
 use super::*;
 

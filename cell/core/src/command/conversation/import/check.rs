@@ -11,7 +11,7 @@ use crate::row::{Conversation, Group, MessageBlockKey};
 use crate::tables::{Tables, expect_row};
 use crate::{Error, Rejection, Reply};
 
-/// The answer, unless the batch is to be stored.
+/// Returns the reply that refuses the batch, or `None` if the batch can be stored.
 pub(super) fn refusal(tables: &Tables, import: &Import, conversation: &Conversation) -> Result<Option<Reply>, Error> {
     let (id, head) = (import.conversation, conversation.head);
     if conversation.imported != head {
@@ -58,7 +58,7 @@ fn newest_ts(tables: &Tables, id: ConversationId, conversation: &Conversation) -
 struct Rules<'a> {
     conversation: &'a Conversation,
     group: Option<&'a Group>,
-    /// The users who were found to be members. A lookup in the group takes a SHA-256.
+    /// Caches the users who are known to be members, because a lookup in the group takes a SHA-256.
     members: BTreeSet<&'a UserId>,
     now: Timestamp,
     retained_from: Timestamp,

@@ -1,4 +1,4 @@
-//! Coming and going, roles, repeats, and big groups, in one cell.
+//! Joining and leaving, roles, retries and large groups, in one cell.
 
 use cell_types::{Cseq, GroupHistory};
 
@@ -7,7 +7,7 @@ use crate::record::MakeGroup;
 use crate::tests::test_cell::*;
 use crate::view::{HistoryPage, With};
 
-/// Alice's group with bob.
+/// Creates Alice's group with Bob.
 fn group(cell: &mut TestCell) -> ConversationId {
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let (name, history, users) = ("trip".to_owned(), GroupHistory::Join, vec![user("bob")]);
@@ -114,7 +114,7 @@ fn a_user_who_is_named_twice_takes_one_place() {
     assert_eq!(add(&["bob", "bob"]), Reply::Done);
 }
 
-/// Of so many users whose names begin alike, and with a `mid` of its own.
+/// A change for `count` users with a common name prefix, and with its own `mid`.
 fn many(by: &str, id: ConversationId, change: MemberChange, (name, count): (&str, u128)) -> ChangeMembers {
     let users = (1..=count).map(|n| user(&format!("{name}{n}"))).collect();
     ChangeMembers { mid: Some(MessageId::from_u128(1_000 + count)), users, ..members(by, id, change, &[]) }
@@ -317,7 +317,7 @@ fn a_change_that_was_refused_half_way_is_judged_anew() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
     change(&mut cell, id, "alice", MemberChange::Role, "bob");
-    // For a moment the name of its second part is taken, by a change that is under way.
+    // Another change in progress temporarily occupies the ID of its second part.
     let beside = many("bob", id, MemberChange::Add, ("u", 32));
     let mid = MessageId::from_u128(Asked::of(&beside).whole().as_u128().wrapping_sub(1 << 64));
     let kept = ChangeMembers { mid: Some(mid), ..many("bob", id, MemberChange::Add, ("friend", 32)) };
@@ -330,7 +330,7 @@ fn a_change_that_was_refused_half_way_is_judged_anew() {
     assert_eq!(cell.apply(kept.next_part().unwrap()), rejected(Rejection::NoSuchConversation));
 }
 
-/// The first of two parts; he is an admin.
+/// Makes Bob an admin, and returns the first of the two parts of his change.
 fn bob_adds_himself_last(cell: &mut TestCell) -> (ConversationId, ChangeMembers) {
     let id = group(cell);
     change(cell, id, "alice", MemberChange::Role, "bob");
@@ -371,7 +371,7 @@ fn a_change_that_was_broken_off_is_judged_anew_after_a_while() {
     assert_eq!(cell.apply(first.next_part().unwrap()), rejected(Rejection::NoSuchConversation));
 }
 
-/// Of alice, bob and 300 others.
+/// Creates a large group of Alice, Bob and 300 others.
 fn town(cell: &mut TestCell) -> ConversationId {
     let users: Vec<_> = (0..300).map(|n| user(&format!("u{n}"))).chain([user("bob")]).collect();
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
@@ -436,7 +436,7 @@ fn members_of_a_big_group_are_told_how_far_it_is() {
     assert_eq!((page.conversations[0].head.get(), page.conversations[0].read.get()), (3, 2));
 }
 
-/// As the leader does, until everybody knows.
+/// Broadcasts the head as the leader does, until all members are notified.
 fn tell(cell: &mut TestCell, id: ConversationId) {
     while !cell.state.due_keys(None, 1).is_empty() {
         cell.apply(crate::record::TellHead { conversation: id });

@@ -1,4 +1,4 @@
-//! What somebody who has gone from a big group is told, and can fetch.
+//! What a former member of a large group receives, and can fetch.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::*;
 use crate::view::HistoryPage;
 
 impl Trip {
-    /// A big group that has said one thing before the others came.
+    /// A large group with one message from before the others joined.
     fn crowded(history: GroupHistory) -> Self {
         let mut trip = Self::new(history);
         trip.grow();
@@ -23,7 +23,7 @@ impl Trip {
         self.two.home(self.id.home()).state.history(&user(name), self.id, page, 2, usize::MAX).unwrap()
     }
 
-    /// Number, text and count of reactions of all that somebody gets page by page.
+    /// The number, text and reaction count of all messages that a user fetches page by page.
     fn fetched(&mut self, name: &str) -> Result<Vec<String>, Rejection> {
         let (mut since, mut all) = (Eseq::ZERO, Vec::new());
         loop {

@@ -1,10 +1,10 @@
-//! Members whose cell has heard nothing for a while get what those at the group's home got at once.
+//! Members whose deliveries are delayed get the same entries as members in the group's home cell.
 
 use super::super::retention::{age, mailbox, short};
 use super::*;
 
 impl Trip {
-    /// Each one's mailbox without its numbers, once everything has arrived.
+    /// Each member's mailbox without its numbers, after all deliveries.
     fn mailboxes(&mut self) -> [Vec<String>; 3] {
         self.two.deliver(1);
         OTHERS.map(|name| mailbox(&mut self.two, name))

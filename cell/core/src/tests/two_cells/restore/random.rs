@@ -1,4 +1,4 @@
-//! Random histories in which cells go back to random moments, also during another restore.
+//! Random histories in which cells are restored to random points in time, including during another restore.
 
 use std::time::Duration;
 
@@ -28,7 +28,8 @@ enum Act {
     Timer(bool),
     Ack,
     Erase,
-    /// From the cell with the user's number; the receipts arrive with that cell's next `Settle`.
+    /// Delivers from the cell with the user's number. The acknowledgements arrive with that cell's next
+    /// `AckDeliveries`.
     Hand,
     Settle,
     DeliverAll,
@@ -40,11 +41,11 @@ type Op = (Act, usize, usize);
 #[derive(Debug, Clone)]
 struct Round {
     before: Vec<Op>,
-    /// How many moments each cell goes back; beyond the first one, to nothing.
+    /// The number of points by which each cell is rolled back. Beyond the first point, its state is empty.
     back: [Option<usize>; 2],
     /// Between `Enter` and the resync.
     during: Vec<Op>,
-    /// Deliveries of the resync after which the next round's loss comes.
+    /// The number of resync deliveries after which the next round's loss happens.
     interrupted_after: Option<usize>,
 }
 
@@ -78,7 +79,7 @@ fn round() -> impl Strategy<Value = Round> {
         .prop_map(|(before, back, during, interrupted_after)| Round { before, back, during, interrupted_after })
 }
 
-/// Something that a cell can go back to.
+/// A point in time to which a cell can be restored.
 #[derive(Clone, Copy, Default)]
 struct Moment {
     number: u64,
@@ -91,7 +92,7 @@ struct World {
     now: u64,
     moments: [Vec<Moment>; 2],
     receipts: [Vec<SettleParcels>; 2],
-    /// When, and of whom.
+    /// The time and the user of each erasure.
     erasures: Vec<(u64, usize)>,
 }
 
@@ -125,7 +126,7 @@ impl World {
         })
     }
 
-    /// Notes the present moment, and goes on to the next.
+    /// Records the current point, and advances to the next.
     fn tick(&mut self) {
         let mailbox_heads = self.mailbox_heads();
         self.now += 1;
@@ -216,7 +217,7 @@ impl World {
         erasing::erase_from(&mut self.two, USERS[who], ids);
     }
 
-    /// The messages that a user was given after a place in the mailbox.
+    /// The messages that a user received after a position in the mailbox.
     fn given(&mut self, who: usize, after: Useq) -> Vec<(ConversationId, Cseq, Timestamp)> {
         let who = user(USERS[who]);
         let page = self.two.home(who.placement()).state.mailbox(&who, after, usize::MAX, usize::MAX).unwrap();
@@ -234,7 +235,7 @@ impl World {
         block.is_none_or(|block| block.get(cseq).is_none_or(|message| message.ts != ts))
     }
 
-    /// Returns the earliest moment to which a cell went back.
+    /// Returns the earliest point to which a cell was restored.
     fn lose(&mut self, back: [Option<usize>; 2]) -> Moment {
         let mut points = [None; 2];
         for cell in 0..2 {
@@ -245,7 +246,7 @@ impl World {
             self.receipts[cell].clear();
         }
         self.two.start_order(points.map(|point| Some(point?.entries)));
-        // Receipts from a lost cell come late, but the fence lets none in after this.
+        // Acknowledgements from a lost cell arrive late, but the fence rejects any after this.
         (0..2).for_each(|cell| self.settle(cell));
         points.into_iter().flatten().min_by_key(|point| point.number).unwrap()
     }
@@ -286,7 +287,7 @@ impl World {
 
 fn play(rounds: &[Round]) {
     let mut world = World::new();
-    // The end of the last restore, and the earliest moment that an open order went back to.
+    // The end of the last restore, and the earliest point to which an unfinished restore went back.
     let (mut calm, mut earliest) = (Moment::default(), u64::MAX);
     for (number, round) in rounds.iter().enumerate() {
         round.before.iter().for_each(|op| world.run(*op));
@@ -316,7 +317,7 @@ fn play(rounds: &[Round]) {
             }
         }
         let repeated: Vec<_> = world.erasures.iter().filter(|(at, _)| *at >= earliest).map(|(_, who)| *who).collect();
-        // Heads of large groups and what clients sent meanwhile may still be on their way.
+        // Heads of large groups and new messages from clients may still be in flight.
         let is_quiet = repeated.is_empty() && round.during.is_empty();
         let has_heads = world
             .two
