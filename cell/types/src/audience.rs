@@ -1,4 +1,4 @@
-//! Who may see something of a user.
+//! Who may see a user's presence.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,18 +8,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
-/// To whom a user shows when they are online, and when they last were. Those whom the user blocks never see it.
+/// The users who may see when a user is online or was last seen. Blocked users never can.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Audience {
     #[default]
     Everybody,
-    /// Those to whom the user has written in a direct conversation.
+    /// The users to whom the user has written in a direct conversation.
     Contacts,
     Nobody,
 }
 
-/// By the names that the protocol has.
+/// Uses the protocol's names.
 impl fmt::Display for Audience {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.serialize(f)

@@ -1,4 +1,4 @@
-//! What the planner tells replicas about the application's backend: API keys, permissions, the hook and subscriptions.
+//! The backend settings that the planner passes to replicas: API keys, permissions, the hook and subscriptions.
 
 pub mod keys;
 pub mod settings;

@@ -10,7 +10,7 @@ pub struct Compaction {
     pub phase: Phase,
     pub completed: u64,
     pub failed: u64,
-    /// Of the newest compaction that has ended.
+    /// The outcome of the newest compaction that has ended.
     pub last: Option<Outcome>,
 }
 

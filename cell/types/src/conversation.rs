@@ -48,10 +48,10 @@ impl ConversationId {
     /// Sorts after every other one.
     pub const LAST: Self = Self { home: PlacementKey::new(u64::MAX), kind: ConversationKind::Group, tag: u128::MAX };
 
-    /// The conversation of two users (or of one with oneself), the same whoever asks.
+    /// The conversation of two users, or of a user with themselves. The order of the arguments does not matter.
     ///
-    /// Its home is the key of one of the two, chosen by a hash of the sorted, length-prefixed pair, so that an
-    /// account that talks to everybody does not own everything.
+    /// Its home is the key of one of the two, chosen by a hash of the sorted, length-prefixed pair, so that the home of
+    /// an account with very many contacts does not own all their conversations.
     pub fn direct(one: &UserId, other: &UserId) -> Self {
         let (low, high) = if one <= other { (one, other) } else { (other, one) };
         let mut hasher = Sha256::new();
@@ -68,7 +68,7 @@ impl ConversationId {
         Self { home: home.placement(), kind: ConversationKind::Direct, tag: u128::from_be_bytes(tag) }
     }
 
-    /// The group that a user makes with this `mid`: a retried creation meets the same home.
+    /// The group that a user creates with this `mid`. A retry yields the same ID, and thus the same home.
     pub fn group(creator: &UserId, mid: MessageId) -> Self {
         let mut hasher = Sha256::new();
         hasher.update(b"group");
@@ -215,7 +215,7 @@ mod tests {
         assert!((400..600).contains(&at_hub.count()));
     }
 
-    /// Stored in every row and known to clients: never changes.
+    /// IDs are stored in every row and known to clients, so they must never change.
     #[test]
     fn conversation_ids_match_their_golden_vector() {
         assert_eq!(

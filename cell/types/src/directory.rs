@@ -1,4 +1,4 @@
-//! What a process knows of the key space: which cell owns which range, at which epoch.
+//! A process's map of the key space: which cell owns which range, at which epoch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -35,7 +35,7 @@ impl fmt::Display for Claim {
     }
 }
 
-/// Who owns which point, merged from announcements: at each point the highest epoch wins.
+/// The owner of each key, merged from announcements. For each key, the highest epoch wins.
 ///
 /// Merging is commutative and idempotent, so late and repeated announcements are harmless. A stale entry is harmless
 /// too, because cells check what they own.
@@ -64,13 +64,13 @@ impl Directory {
         self.pieces.range(..=key.get()).next_back().map(claim_of).filter(|claim| claim.range.contains(key))
     }
 
-    /// Takes an announcement in; at points where an equal or higher epoch is known it changes nothing. Returns the ranges
-    /// that have another owner by it.
+    /// Merges an announcement. Keys with an equal or higher known epoch do not change. Returns the ranges whose owner
+    /// has changed.
     pub fn merge(&mut self, claim: &Claim) -> Vec<KeyRange> {
         self.take(claim, |known| known < claim.epoch)
     }
 
-    /// The same whatever epochs are known: not for what is merely heard.
+    /// The same, regardless of the known epochs. It must not be used for gossip.
     pub fn overwrite(&mut self, claim: &Claim) -> Vec<KeyRange> {
         self.take(claim, |_| true)
     }
@@ -135,7 +135,8 @@ impl Directory {
         }
     }
 
-    /// Makes one piece of those around and inside `range` that say the same, so that their number stays that of the ranges.
+    /// Merges adjacent pieces with the same owner and epoch in and around `range`, so that there are no more pieces
+    /// than ranges.
     fn join_neighbours(&mut self, range: KeyRange) {
         let first =
             self.pieces.range(..range.start().get()).next_back().map_or(range.start().get(), |(start, _)| *start);

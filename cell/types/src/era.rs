@@ -1,4 +1,4 @@
-//! Eras: whatever goes back in time continues in a new one.
+//! Eras. Every restored cell and range continues in a new era.
 
 use std::fmt;
 
@@ -9,16 +9,16 @@ use crate::{Epoch, Incarnation};
 /// An era has this many bits of epochs. Each move adds one, so the era travels with a range.
 const EPOCH_BITS: u32 = 20;
 
-/// No era but zero is lower. Smaller epochs and incarnations are those of release 0.1.0.
+/// The lowest era other than zero. Smaller epochs and incarnations are those of release 0.1.0.
 const FIRST_NUMBER: u64 = 1 << 20;
 
-/// The time of a restore order in Unix seconds, or one more than the highest known era if that is greater.
+/// The time of a restore request in Unix seconds, or one more than the highest known era if that is greater.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Era(u32);
 
 impl Era {
-    /// Of everything that was never restored.
+    /// The era of everything that was never restored.
     pub const ZERO: Self = Self(0);
 
     pub const fn new(number: u32) -> Self {
@@ -29,17 +29,17 @@ impl Era {
         self.0
     }
 
-    /// For an order that is given at this time.
+    /// The era for a restore that is requested at this time.
     pub fn after(highest: Self, now_s: u64) -> Self {
         Self::numbered(now_s.max(u64::from(highest.0) + 1).max(FIRST_NUMBER))
     }
 
-    /// Of a range.
+    /// The era of a range with this epoch.
     pub fn of_epoch(epoch: Epoch) -> Self {
         Self::numbered(epoch.get() >> EPOCH_BITS)
     }
 
-    /// Of a cell.
+    /// The era of a cell with this incarnation.
     pub fn of_incarnation(incarnation: Incarnation) -> Self {
         Self::numbered(incarnation.get())
     }

@@ -1,15 +1,15 @@
-//! What members of a group are to it.
+//! Roles, membership changes and history visibility in groups.
 
 use serde::{Deserialize, Serialize};
 
-/// What a member may do. Greater ones may do all that lesser ones may.
+/// A member's permissions. Each role includes those of the lower ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
     Member,
     /// Adds and removes members, and deletes others' messages.
     Admin,
-    /// Also gives roles. One per group, and removed or demoted by nobody else.
+    /// Also assigns roles. A group has one owner, whom no other member can remove or demote.
     Owner,
 }
 
@@ -23,13 +23,13 @@ pub enum MemberChange {
     Role,
 }
 
-/// What a member sees of the time before.
+/// The messages that a new member can see.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum GroupHistory {
-    /// Messages from joining on.
+    /// Only messages that were sent after joining.
     #[default]
     Join,
-    /// Everything.
+    /// All retained messages.
     All,
 }

@@ -1,6 +1,6 @@
-//! The words of Chatcells as types: ids, placement keys, ranges, sequences, epochs. Pure data, no I/O.
+//! The basic types of Chatcells: IDs, placement keys, ranges, sequence numbers and epochs. Pure data, no I/O.
 //!
-//! Everything that comes from outside is parsed here, once, into a type that cannot be wrong.
+//! All external input is parsed here, once, into types that are valid by construction.
 
 pub mod audience;
 pub mod backend;

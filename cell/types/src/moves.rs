@@ -1,4 +1,4 @@
-//! Ranges on their way between cells, and how heavy they are: what cells say of it, and planners and people read.
+//! The status of range moves and the load of ranges, which cells report to the planner and to administrators.
 
 use std::fmt;
 
@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{CellName, Epoch, KeyRange, PlacementKey};
 
-/// Ranges of one cell. It owns a handful; what is announced and looked through grows with them.
+/// The limit of ranges per cell. A cell normally owns a handful, and announcements and lookups grow with their number.
 pub const RANGES_MAX: usize = 1_024;
 
-/// Tells the attempts to move a range apart: where in the source's log this one started.
+/// Identifies one attempt to move a range, by the index of the source's log entry that started it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Attempt(u64);
 
@@ -29,16 +29,16 @@ impl fmt::Display for Attempt {
     }
 }
 
-/// How far a move has come.
+/// The phase of a move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum MovePhase {
-    /// Rows go over while the source serves.
+    /// Rows are copied while the source serves the range.
     Copying,
-    /// Nobody writes: the last rows go over, and the target takes the range.
+    /// The cutover: the range is frozen, the last rows are copied, and the target takes ownership.
     HandingOver,
-    /// The target owns the range; the source removes what it had of it.
+    /// The target owns the range, and the source deletes its copy.
     CleaningUp,
-    /// Given up: the source goes on with the range, and tells the target to forget it.
+    /// The move is being aborted: the source keeps the range, and asks the target to discard its copy.
     TakingBack,
 }
 
@@ -54,43 +54,43 @@ pub struct MoveStatus {
     pub range: KeyRange,
     pub to: CellName,
     pub phase: MovePhase,
-    /// Parts of a thousand that are copied.
+    /// The copied share, in thousandths.
     pub permille: u32,
 }
 
 impl MoveStatus {
-    /// Every row was copied once, and what changes meanwhile follows: under load for many seconds.
+    /// Whether every row was copied once, and only the changes since remain. Under load, this takes many seconds.
     #[must_use]
     pub fn is_catching_up(&self) -> bool {
         self.phase == MovePhase::Copying && self.permille >= 1_000
     }
 }
 
-/// A move that arrived, as the leader that handed the range over measured it.
+/// A completed move, as measured by the source's leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArrivedMove {
     pub range: KeyRange,
-    /// At which the other cell owns it since.
+    /// The epoch at which the target owns the range.
     pub epoch: Epoch,
-    /// Rows that went over while people chatted, with those that changed meanwhile.
+    /// The bytes that were copied while the range was served, including rows that changed during the copy.
     pub bytes: u64,
-    /// Milliseconds in which nobody served the range.
+    /// The milliseconds for which the range was not served.
     pub pause_ms: u32,
 }
 
-/// How heavy a range is, measured by the leader of the cell that owns it.
+/// The load of a range, measured by the leader of the cell that owns it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RangeLoad {
     pub range: KeyRange,
     pub epoch: Epoch,
     /// Messages that were stored or delivered here, per second over the last minute or so, times a thousand.
     pub millimessages_per_s: u64,
-    /// The same when its cell was busiest, in the last 30 to 60 minutes under this leader. 0 from an older program.
+    /// The same at the cell's busiest time in the last 30 to 60 minutes under this leader. An older program reports 0.
     pub peak_millimessages_per_s: u64,
-    /// On disk, roughly.
+    /// The approximate size on disk.
     pub bytes: u64,
     /// Devices that are connected, wherever their gateways are.
     pub sessions: u32,
-    /// Half of the messages are for keys before this one: where to split. None while too few were seen.
+    /// The split point: half of the messages are for keys before it. `None` until there are enough samples.
     pub middle: Option<PlacementKey>,
 }

@@ -38,17 +38,17 @@ number! {
     NodeId(u64)
 }
 number! {
-    /// Tells two cells apart that had the same name one after the other; carried by every call.
+    /// Distinguishes successive cells with the same name. Every call carries it.
     Incarnation(u64)
 }
 
 impl Incarnation {
-    /// Of a cell that was never recovered.
+    /// The incarnation of a cell that was never recovered.
     pub const FIRST: Self = Self(1);
 }
 
 number! {
-    /// How often a process has started on a volume; peers remember it, which unmasks a volume that was rolled back.
+    /// The number of process starts on a volume. Peers track it to detect a volume that was rolled back.
     BootCount(u64)
 }
 
@@ -193,7 +193,8 @@ impl CellName {
 }
 
 impl ReplicaName {
-    /// How a gateway appears in the logs of replicas: with the end of its name, which tells pods apart. It need not be unique.
+    /// A gateway's name in the logs of replicas. It uses the end of the given name, which distinguishes pods, and need
+    /// not be unique.
     pub fn of_gateway(name: &str) -> Self {
         let suffix = name.rsplit(|c: char| !c.is_ascii_alphanumeric()).find(|part| !part.is_empty()).unwrap_or("0");
         let room = NAME_LEN_MAX - GATEWAYS.len() - 1;
@@ -210,7 +211,7 @@ impl ReplicaName {
         Self(format!("{cell}-{ordinal}"))
     }
 
-    /// The cell that this slot is of.
+    /// The cell that this slot belongs to.
     pub fn cell(&self) -> Option<CellName> {
         self.0.rsplit_once('-').and_then(|(cell, _)| cell.parse().ok())
     }

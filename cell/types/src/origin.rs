@@ -1,4 +1,4 @@
-//! Where a web page comes from.
+//! Web origins, as in the `Origin` header.
 
 use std::fmt;
 use std::str::FromStr;

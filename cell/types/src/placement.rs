@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::Error;
 
-/// Fixed for ever: changing it would move every user to another cell. The bytes spell `chatcell`.
+/// This must never change, or every user would move to another cell. The bytes spell `chatcell`.
 const PLACEMENT_SEED: u64 = 0x6368_6174_6365_6c6c;
 
 /// A point of the key space, `xxh3_64(user id)` with a fixed seed. Golden vectors guard it.
@@ -16,10 +16,10 @@ const PLACEMENT_SEED: u64 = 0x6368_6174_6365_6c6c;
 pub struct PlacementKey(u64);
 
 impl PlacementKey {
-    /// Cluster-wide rows (keyring, counters, the operator's term) are led by this key.
+    /// The key of cluster-wide rows (keyring, counters, the operator's term).
     pub const CLUSTER: Self = Self(0);
 
-    /// Keys that differ only in so many last bits are one slice. Cells count bytes by slice, and not where in it they lie.
+    /// Keys that differ only in this many low bits form one slice. Cells count bytes per slice.
     pub const SLICE_BITS: u32 = 48;
 
     pub const fn new(key: u64) -> Self {

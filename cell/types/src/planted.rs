@@ -1,25 +1,26 @@
-//! Planted bugs: mistakes that real systems made, one of which a simulated world puts back to see it caught.
+//! Planted bugs: mistakes that real systems have made. A simulation run enables one to verify that a checker detects
+//! it.
 //!
-//! Only a build for the simulation (`--cfg simulation`) can switch one on; in any other [`is_planted`] is a constant
-//! `false`, and the mistakes are not even compiled in.
+//! Only a simulation build (`--cfg simulation`) can enable one. In any other build [`is_planted`] is a constant
+//! `false`, and the bugs are compiled out.
 
 use std::cell::Cell;
 
 macro_rules! planted {
     ($($(#[doc = $what:literal])+ $name:ident = $text:literal,)*) => {
-        /// A mistake. Where it is made, the code says `is_planted`.
+        /// A planted bug. The code that implements it calls `is_planted`.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Planted { $($(#[doc = $what])+ $name,)* }
 
         impl Planted {
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
-            /// As people name it.
+            /// Its name on the command line and in reports.
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$name => $text,)* }
             }
 
-            /// What is done wrong, in a sentence.
+            /// A one-sentence description of the bug.
             pub const fn what(self) -> &'static str {
                 match self { $(Self::$name => concat!($($what,)+).trim_ascii(),)* }
             }
@@ -30,11 +31,11 @@ macro_rules! planted {
 planted! {
     /// A send is answered with the number that it will probably get, before it is replicated.
     AckBeforeQuorum = "ack-before-quorum",
-    /// Log entries are reported as durable, and written to disk when there is time.
+    /// Log entries are reported as durable before they are written to disk.
     AckBeforeFsync = "ack-before-fsync",
     /// A vote is kept in memory only.
     VoteNotPersisted = "vote-not-persisted",
-    /// At its start a replica takes the last entry of its log for a torn one and drops it.
+    /// At startup, a replica treats the last entry of its log as torn and drops it.
     LogForgetsItsEnd = "log-forgets-its-end",
     /// The log is purged behind a checkpoint that was written and not synced.
     CheckpointNotSynced = "checkpoint-not-synced",
@@ -44,7 +45,7 @@ planted! {
     SnapshotMissesLastEntry = "snapshot-misses-last-entry",
     /// Mailbox numbers depend on what a process has in memory, not on the replicated state alone.
     UseqOutsideLog = "useq-outside-log",
-    /// A replica that was the leader answers reads without asking whether it still is.
+    /// A former leader answers reads without confirming that it is still the leader.
     DeposedLeaderReads = "deposed-leader-reads",
     /// An empty volume gets the node id that its slot had before.
     WipedReplicaKeepsId = "wiped-replica-keeps-id",
@@ -52,7 +53,7 @@ planted! {
     RepeatStoredAgain = "repeat-stored-again",
     /// A send is stored although the one before it is missing.
     AfterIgnored = "after-ignored",
-    /// A mark is overwritten by an older one.
+    /// A watermark is overwritten by an older one.
     WatermarkOverwritten = "watermark-overwritten",
     /// A mailbox is trimmed as soon as any device has acked.
     TrimmedForOthers = "trimmed-for-others",
@@ -62,73 +63,73 @@ planted! {
     ResumeRepeatsOne = "resume-repeats-one",
     /// What was sent to a device counts as delivered.
     SentCountsAsDelivered = "sent-counts-as-delivered",
-    /// A client that takes nothing is sent everything all the same.
+    /// The flow-control window is ignored for a client that acknowledges nothing.
     WindowIgnored = "window-ignored",
-    /// Sessions stay where they are when the leader changes.
+    /// Sessions stay with the old leader after a leader change.
     SessionsStayBehind = "sessions-stay-behind",
     /// An event that finds a session busy is dropped, because the next read of the mailbox would bring it.
     PushLostWhileBusy = "push-lost-while-busy",
-    /// A cell forgets what became of the ranges that it was offered.
+    /// A cell forgets the outcomes of earlier range offers.
     NoEpochFence = "no-epoch-fence",
     /// A range moves without the message ids that make a repeat harmless.
     DedupeLeftBehind = "dedupe-left-behind",
-    /// What other cells have yet to get of a range's conversations is forgotten when the range is frozen.
+    /// The outbox rows of a range's conversations are dropped when the range is frozen.
     OutboxDroppedAtFreeze = "outbox-dropped-at-freeze",
-    /// A source whose target does not answer in time takes the range back by itself.
+    /// A source whose target does not answer in time aborts the move without the target's refusal.
     TwoOwnersAfterAbort = "two-owners-after-abort",
-    /// A mailbox gives the number of its last entry once more in its new cell.
+    /// A mailbox reuses the number of its last entry in its new cell.
     UseqRestartedAtTarget = "useq-restarted-at-target",
-    /// A cell goes on writing to a range while it hands it over.
+    /// A cell keeps writing to a range during its cutover.
     WritesWhileFrozen = "writes-while-frozen",
-    /// A gateway goes on writing to its own cell for a range that has left it.
+    /// A gateway keeps writing to its own cell for a range that has moved away.
     GatewayKeepsOldOwner = "gateway-keeps-old-owner",
     /// Rows that were removed while a range was copied are still there in its new cell.
     MergeForgetsTombstone = "merge-forgets-tombstone",
-    /// A piece of a copy that comes late is written over the rows that are served.
+    /// A late chunk of a copy overwrites rows that are already served.
     LateChunkAfterInstall = "late-chunk-after-install",
-    /// The last word counts in the directory, not the highest epoch.
+    /// The directory keeps the latest announcement instead of the highest epoch.
     DirectoryTakesLowerEpoch = "directory-takes-lower-epoch",
-    /// A target says that it has a range before that is durable, and the source lets go.
+    /// A target confirms a range before it is durable, and the source releases it.
     ReleaseBeforeInstall = "release-before-install",
-    /// A piece of a copy is taken whichever attempt it belongs to.
+    /// A chunk of a copy is accepted regardless of its attempt.
     ChunkOfEarlierAttempt = "chunk-of-earlier-attempt",
-    /// What is left of a range that moved away is removed also when the range has come back.
+    /// The leftovers of a moved range are deleted even if the range has returned.
     DeleteEatsReturnedRange = "delete-eats-returned-range",
-    /// A repeated delivery is taken again once the mailbox has been trimmed of its conversation.
+    /// A repeated delivery is accepted again once its conversation has been trimmed from the mailbox.
     TakenTwiceAfterTrim = "taken-twice-after-trim",
-    /// A delivery to another cell counts as taken when it was sent.
+    /// A delivery to another cell counts as acknowledged when it is sent.
     DeliveredWhenSent = "delivered-when-sent",
     /// A snapshot shows messages as they were sent, whatever was edited since.
     SnapshotShowsOldBody = "snapshot-shows-old-body",
-    /// A deleted body stays in the mailboxes of those who have left its group.
+    /// A deleted body stays in the mailboxes of the group's former members.
     DeletionSkipsWhoLeft = "deletion-skips-who-left",
-    /// A range moves without who blocks whom.
+    /// A range moves without its users' blocks.
     BlocksLeftBehind = "blocks-left-behind",
-    /// A home forgets what its user has decided in a conversation that it does not know yet.
+    /// A home cell drops a user's settings for a conversation that it does not know yet.
     DecisionBeforeConversation = "decision-before-conversation",
     /// A snapshot shows hidden messages.
     SnapshotShowsHidden = "snapshot-shows-hidden",
-    /// Whoever puts a conversation into their archive hears of it again.
+    /// Archiving a conversation unmutes it.
     ArchiveEndsMute = "archive-ends-mute",
-    /// A replica that starts again does not know any more which messages will end by themselves.
+    /// A restarted replica loses its index of expiring messages.
     EndsForgottenAtStart = "ends-forgotten-at-start",
-    /// A range moves without the addresses of devices that are told by push.
+    /// A range moves without its push registrations.
     PushLeftBehind = "push-left-behind",
-    /// A new leader takes everybody for gone whose session has not come to it yet.
+    /// A new leader treats users as offline until their sessions have reconnected to it.
     OfflineAfterFailover = "offline-after-failover",
-    /// Whoever watched a user before goes on seeing when they are online, whatever that user decides.
+    /// Existing watchers keep seeing a user's presence after the user has restricted it.
     WatchersStay = "watchers-stay",
-    /// A send that its home got before the one that it names is refused to its client, although the gateway has both.
+    /// A send that reaches its home before its predecessor is refused, although the gateway has both.
     EarlySendRefused = "early-send-refused",
-    /// A copy lacks the message ids that make a repeat harmless, and its target compares it with its source as it should.
+    /// A copy lacks the deduplication entries, and the target still compares digests with the source.
     CopyLacksRows = "copy-lacks-rows",
-    /// A full page of what is new says to go on after the first message that did not fit.
+    /// A full page of changes continues after the first message that did not fit.
     PagePassesOver = "page-passes-over",
-    /// A snapshot lacks the conversation of the mailbox's last entry, and says to go on after that entry.
+    /// A snapshot lacks the conversation of the mailbox's last entry, but its cursor is after that entry.
     SnapshotPassesOver = "snapshot-passes-over",
-    /// Adding somebody who was a member before is answered, and changes nothing.
+    /// Adding a former member succeeds, but changes nothing.
     FormerMemberStaysOut = "former-member-stays-out",
-    /// The other cells go on accepting the earlier incarnation of a restored cell.
+    /// The other cells keep accepting the earlier incarnation of a restored cell.
     NoFence = "no-fence",
     /// A restored range keeps its era.
     EraNotRaised = "era-not-raised",
@@ -138,7 +139,7 @@ planted! {
     SourceReleasedEarly = "source-released-early",
     /// A restore does not repeat the erasures that came after its copy.
     ErasureNotRepeated = "erasure-not-repeated",
-    /// A piece of a backup object counts as whole whatever its checksum says.
+    /// A piece of a backup object is accepted regardless of its checksum.
     PieceNotChecked = "piece-not-checked",
     /// A subscription's events count as acknowledged when they are sent.
     EventAckedWhenSent = "event-acked-when-sent",
@@ -154,13 +155,13 @@ thread_local! {
     static PLANTED: Cell<Option<Planted>> = const { Cell::new(None) };
 }
 
-/// Makes everything that runs on this thread make this mistake from now on.
+/// Enables this bug for everything that runs on this thread.
 #[cfg(simulation)]
 pub fn plant(bug: Option<Planted>) {
     PLANTED.set(bug);
 }
 
-/// Whether this mistake is to be made: never, outside a build for the simulation.
+/// Whether this bug is enabled. Always false outside a simulation build.
 #[inline]
 pub fn is_planted(bug: Planted) -> bool {
     cfg!(simulation) && PLANTED.get() == Some(bug)

@@ -1,4 +1,4 @@
-//! How a device wants to be told that there is something new while nobody of its user is connected.
+//! A device's registration for push notifications, which it receives while its user has no connection.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -6,12 +6,12 @@ use sha2::{Digest, Sha256};
 /// Minutes of a day.
 pub const DAY_MINUTES: u16 = 24 * 60;
 
-/// Where a device is reached, and what it is told. Which providers and tokens there are is the business of whoever pushes.
+/// A device's push address and preferences. The push service defines the valid providers and tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PushRegistration {
     pub provider: Box<str>,
     pub token: Box<str>,
-    /// The provider may learn who wrote, and what.
+    /// Whether the provider may see the sender and the text.
     pub shows_text: bool,
     pub quiet: Option<QuietHours>,
 }
@@ -25,7 +25,7 @@ impl PushRegistration {
     }
 }
 
-/// When a device is told nothing: from one minute of the day to another one, which may be the next day's. In UTC.
+/// A daily period without notifications, in minutes of the UTC day. It may extend past midnight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuietHours {
     pub from_min: u16,
@@ -33,7 +33,7 @@ pub struct QuietHours {
 }
 
 impl QuietHours {
-    /// Minutes from this one of the day until the quiet ends; `None` if it is not quiet.
+    /// The minutes from this minute of the day until the period ends. `None` outside the period.
     pub fn minutes_left(self, minute: u16) -> Option<u16> {
         let since = |from: u16, to: u16| (to + DAY_MINUTES - from) % DAY_MINUTES;
         let (len, gone) = (since(self.from_min, self.to_min), since(self.from_min, minute));

@@ -18,7 +18,7 @@ pub struct KeyRange {
     end: u128,
 }
 
-/// What is read of a [`KeyRange`], before it is known to be one.
+/// The deserialized fields of a [`KeyRange`], before validation.
 #[derive(Deserialize)]
 struct Ends {
     start: u64,
@@ -34,7 +34,7 @@ impl TryFrom<Ends> for KeyRange {
 }
 
 impl KeyRange {
-    /// Every key there is.
+    /// The whole key space.
     pub const ALL: Self = Self { start: 0, end: KEY_SPACE_END };
 
     pub fn new(start: PlacementKey, end: u128) -> Result<Self, Error> {
@@ -70,7 +70,7 @@ impl KeyRange {
         self.end - u128::from(self.start)
     }
 
-    /// Never: a range has at least one key.
+    /// Always false, because a range has at least one key.
     pub const fn is_empty(self) -> bool {
         false
     }
@@ -94,13 +94,13 @@ impl KeyRange {
         self.intersection(other) == Some(other)
     }
 
-    /// Two ranges of which the second begins with `at`; `None` if that leaves nothing for the first or the second.
+    /// Splits the range so that the second half starts at `at`. `None` if either half would be empty.
     pub fn split(self, at: PlacementKey) -> Option<(Self, Self)> {
         let is_inside = self.start < at.get() && self.contains(at);
         is_inside.then_some((Self { end: at.get().into(), ..self }, Self { start: at.get(), ..self }))
     }
 
-    /// What is left of it before the other one, and behind.
+    /// The parts of this range before and after the other one.
     pub fn without(self, other: Self) -> impl Iterator<Item = Self> {
         let before = Self::new(self.start(), self.end.min(other.start.into()));
         let behind =
@@ -108,7 +108,7 @@ impl KeyRange {
         std::iter::once(before).chain(behind).flatten()
     }
 
-    /// Both as one, if `next` begins where this one ends.
+    /// The union of both ranges, if `next` starts where this one ends.
     pub fn join(self, next: Self) -> Option<Self> {
         (self.end == u128::from(next.start)).then_some(Self { end: next.end, ..self })
     }

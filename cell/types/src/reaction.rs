@@ -1,4 +1,4 @@
-//! What people put on a message.
+//! Reactions to messages.
 
 use std::fmt;
 use std::str::FromStr;

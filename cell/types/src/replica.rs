@@ -1,4 +1,5 @@
-//! What planners and replicas say of a replica: how many there are to be, how far one has come, what it does.
+//! The types with which the planner and replicas describe a replica: the desired count, its lifecycle state and its
+//! role.
 
 use std::fmt;
 
@@ -6,10 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
-/// Connections of clients that a replica takes unless it is told otherwise.
+/// The default limit of client connections per replica.
 pub const CONNECTIONS_MAX: u32 = 50_000;
 
-/// How many voters a cell has. Odd, because an even voter adds a machine to lose and no machine that may be lost.
+/// The number of voters in a cell. It is odd, because an even count adds a machine that can fail without tolerating
+/// another failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "u32", into = "u32")]
 pub enum ReplicaCount {
@@ -58,25 +60,25 @@ impl fmt::Display for ReplicaCount {
     }
 }
 
-/// How far a replica has come on its volume.
+/// The lifecycle state of a replica on its volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Lifecycle {
-    /// A new volume: it waits to be founded, or for peers that know the cell.
+    /// A new volume. It waits for the bootstrap, or for peers that know the cell.
     Empty,
-    /// It obeyed `Found`, which is not committed yet.
+    /// It has accepted the bootstrap request, which is not committed yet.
     Founding,
-    /// It found its cell and asks to be let in, or catches up as a learner.
+    /// It has discovered its cell, and is asking to join or catching up as a learner.
     Joining,
     /// A member of its cell.
     Running,
-    /// Its node id has left the cell for ever.
+    /// Its node ID has permanently left the cell.
     Removed,
-    /// It cannot go on without a person; its messages say why.
+    /// It needs an administrator's intervention. Its messages give the reason.
     Failed,
 }
 
-/// What a replica does in its cell.
+/// A replica's Raft role in its cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {

@@ -1,4 +1,4 @@
-//! What planners and cells tell each other about backups and restores. See `docs/dev/restore.md`.
+//! The messages that the planner and cells exchange about backups and restores. See `docs/dev/restore.md`.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,8 @@ pub enum RestoreStep {
     Fence {
         cells: BTreeSet<CellName>,
     },
-    /// Serves these ranges in the new era, after repeating the revocations in them. The cell has a whole copy of each.
+    /// Serves these ranges in the new era, after repeating the revocations in them. The cell has a complete copy of
+    /// each.
     Enter {
         ranges: Vec<KeyRange>,
         revocations: Vec<Revocation>,
@@ -29,15 +30,15 @@ pub enum RestoreStep {
     Finish,
 }
 
-/// How far a cell has got with a restore.
+/// A cell's progress in a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RestoreStage {
-    /// A restored cell starts here, and serves nobody yet.
+    /// A restored cell starts here, and does not serve yet.
     Fenced,
     Entered,
     /// Its leader walks the conversations.
     Resyncing,
-    /// Its leader waits until the other cells have taken what the walk sent.
+    /// Its leader waits until the other cells have acknowledged what the walk sent.
     Delivering,
     Resynced,
     /// Its leader walks the users.
@@ -50,11 +51,11 @@ pub enum RestoreStage {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CellRestore {
     pub era: Era,
-    /// The cells that are restored, and those of a replaced order that this cell never entered. Empty in a restored cell until its
-    /// own [`RestoreStep::Fence`].
+    /// The cells that are restored, and those of a replaced restore that this cell never entered. Empty in a restored
+    /// cell until its own [`RestoreStep::Fence`].
     pub cells: BTreeSet<CellName>,
     pub stage: RestoreStage,
-    /// Whole copies of ranges that the cell does not serve: frozen for a move, or kept after one.
+    /// Complete copies of ranges that the cell does not serve: frozen for a move, or kept after one.
     pub copies: Vec<(KeyRange, Epoch)>,
 }
 
@@ -66,7 +67,7 @@ pub struct Revocation {
     pub before: Timestamp,
 }
 
-/// Where one replica takes the state from that its cell is restored to.
+/// The source from which a replica loads the state for its cell's restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum LoadSource {
@@ -97,7 +98,7 @@ pub enum LoadState {
         bytes_total: u64,
     },
     Loaded(Loaded),
-    /// For people. It names the object that is missing or damaged.
+    /// A message for the administrator, which names the missing or damaged object.
     Failed(String),
 }
 
@@ -106,22 +107,23 @@ pub enum LoadState {
 pub struct Loaded {
     /// The log time of its last entry; none for [`LoadSource::Nothing`].
     pub until: Option<Timestamp>,
-    /// Every range of which it has a whole copy, served or not.
+    /// Every range of which it has a complete copy, served or not.
     pub copies: Vec<(KeyRange, Epoch)>,
     /// The highest era that the source or its store knows.
     pub highest_era: Era,
     /// From the store's notes: what may have happened after `until`.
     pub revocations: Vec<Revocation>,
     pub erasures: Vec<UserId>,
-    /// When the last erasure of each of them ended. A replica of release 0.2.0 does not say.
+    /// When the last erasure of each of them ended. A replica of release 0.2.0 does not report it.
     pub erased_at: std::collections::BTreeMap<UserId, Timestamp>,
-    /// Why those lists are incomplete. The restore then fails, unless its order does without them.
+    /// Why those lists are incomplete. The restore then fails, unless it was requested without them.
     pub notes_error: Option<String>,
     /// For [`LoadSource::Nothing`]: the ranges that the other cells remember as this cell's.
     pub last_owned: Vec<KeyRange>,
 }
 
-/// The last entry of a replica's log. Of a cell's replicas, the one with the greatest has the most that was committed.
+/// The last entry of a replica's log. Among a cell's replicas, the one with the greatest value has the most committed
+/// entries.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogEnd {
     pub term: u64,
@@ -159,12 +161,12 @@ pub struct BackupStatus {
     pub base_at: Option<Timestamp>,
     /// The earliest time to which a restore is possible.
     pub restorable_from: Option<Timestamp>,
-    /// Of the cell's objects in the store.
+    /// The size of the cell's objects in the store.
     pub bytes: u64,
     /// For the store `cells`, such as `6+3`.
     pub code: Option<String>,
     pub last_verified: Option<Timestamp>,
-    /// Why the backup is not in order, with a message for people.
+    /// Why the backup is unhealthy, with a message for the administrator.
     pub problem: Option<(BackupProblem, String)>,
     /// The base that is being written, or the verification that is running.
     pub progress: Option<BackupProgress>,

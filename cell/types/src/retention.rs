@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
-/// Message ids are known for 35 days, and found by their messages; the rest is for clocks and pauses.
+/// Deduplication needs the stored messages for 35 days. The rest allows for clock skew and pauses.
 const KEEP_DAYS_MIN: u32 = 40;
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1_000;

@@ -1,4 +1,4 @@
-//! The numbers that order things, and a device's cursor made of them.
+//! Sequence numbers and epochs, and a device's cursor.
 
 use std::fmt;
 use std::str::FromStr;
@@ -26,7 +26,7 @@ macro_rules! sequence {
                 self.0
             }
 
-            /// The number after this one; the last one of all stays. Clients may name any number, so this never wraps.
+            /// The next number. It saturates instead of wrapping, because clients may send any number.
             #[must_use]
             pub const fn next(self) -> Self {
                 Self(self.0.saturating_add(1))
@@ -62,13 +62,13 @@ impl Epoch {
     /// Seconds of a day.
     const PER_GENERATION: u64 = 24 * 60 * 60;
 
-    /// What moves leave as it is, and a new beginning raises: a range that begins empty gets that moment for its epoch, in seconds
-    /// since 1970, and this is the day.
+    /// The part of an epoch that moves do not change. A range that restarts empty gets the current Unix time in seconds
+    /// as its epoch, and the generation is that day.
     pub fn generation(self) -> u64 {
         self.get() / Self::PER_GENERATION
     }
 
-    /// The lowest of a generation.
+    /// The lowest epoch of a generation.
     pub fn first_of(generation: u64) -> Self {
         Self::new(generation.saturating_mul(Self::PER_GENERATION))
     }
@@ -87,7 +87,7 @@ impl HistoryEpoch {
         self.0
     }
 
-    /// Another one than before.
+    /// A value that differs from this one.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.wrapping_add(1))

@@ -1,23 +1,23 @@
-//! Limits that a simulated world sets lower, so that a dozen people reach them.
+//! Limits that a simulation run can lower, so that a dozen users reach them.
 //!
-//! Only a build for the simulation (`--cfg simulation`) can do that; in any other they are what their owners say.
+//! Only a simulation build (`--cfg simulation`) can do that. Any other build uses the caller's default.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// What a world can have less of.
+/// A limit that a simulation run can lower.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Limit {
-    /// Members of a group who get every event of it.
+    /// The largest group whose members receive every event.
     InlineMembers,
     /// Rows of a range that may change before the copy has caught up with them.
     ChangedRows,
     /// Bytes of changed rows that are read while a range is frozen.
     LastBytes,
-    /// Bytes that a courier brings in one command.
+    /// Bytes of cross-cell deliveries in one command.
     PackBytes,
-    /// Bytes that wait for a link before mailboxes wait for it.
+    /// Bytes queued for a link before it applies backpressure to mailboxes.
     CrowdedBytes,
 }
 
@@ -27,26 +27,26 @@ thread_local! {
 }
 
 impl Limit {
-    /// Sets it for this thread's world, or takes that back.
+    /// Overrides the limit for this thread's simulation run. `None` removes the override.
     #[cfg(simulation)]
     pub fn set(self, limit: Option<usize>) {
         LIMITS.with_borrow_mut(|limits| limits.insert(self, limit));
     }
 
-    /// That of this thread's world, or else the usual one.
+    /// The limit of this thread's simulation run, or else `default`.
     #[inline]
     pub fn or(self, usual: usize) -> usize {
         if cfg!(simulation) { LIMITS.with_borrow(|limits| *limits.get(&self)?).unwrap_or(usual) } else { usual }
     }
 }
 
-/// Sets the period of this thread's world.
+/// Sets the catch-up period of this thread's simulation run.
 #[cfg(simulation)]
 pub fn set_catch_up_period(period: Duration) {
     CATCH_UP_PERIOD.set(Some(period));
 }
 
-/// How long a range is copied before what has changed of the copied part follows.
+/// How long a range is copied before the changes to the copied part are sent.
 pub fn catch_up_period(usual: Duration) -> Duration {
     if cfg!(simulation) { CATCH_UP_PERIOD.get().unwrap_or(usual) } else { usual }
 }

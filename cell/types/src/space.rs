@@ -8,21 +8,21 @@ const BEFORE: &str = "its volume holds ";
 const BETWEEN: &str = " of ";
 const AFTER: &str = " bytes";
 
-/// What is to stay free for a cell's own users, and for its log: this much of a small volume, which on Kubernetes has been asked to
-/// grow before, and so many bytes of a large one.
+/// The space that is reserved for a cell's own users and its log: this percentage of a small volume, which on
+/// Kubernetes has already been asked to grow, and at most this many bytes of a large one.
 const RESERVE_PERCENT: u64 = 15;
 const RESERVE_BYTES_MAX: u64 = 1 << 30;
 
-/// Of the file system that a replica's files are in, which may hold others' files too.
+/// The usage of the file system that holds a replica's files. It may hold other files too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Space {
-    /// With what the file system keeps for itself.
+    /// Includes the space that the file system reserves for itself.
     pub used_bytes: u64,
     pub size_bytes: u64,
 }
 
 impl Space {
-    /// Less than 15 % are free, and less than 1 GiB: no range is to move here.
+    /// Whether less than 15 % and less than 1 GiB are free. No range may then move here.
     pub fn is_nearly_full(self) -> bool {
         self.free_bytes() < self.reserve_bytes()
     }
@@ -57,7 +57,8 @@ impl Space {
         (self.size_bytes / 100 * RESERVE_PERCENT).min(RESERVE_BYTES_MAX)
     }
 
-    /// Finds what [`fmt::Display`] wrote in a longer text: a process that has ended leaves nothing but words.
+    /// Parses the [`fmt::Display`] form out of a longer text, because a process that has exited leaves only its
+    /// message.
     pub fn mentioned_in(text: &str) -> Option<Self> {
         let (used, size) = text.rsplit_once(BEFORE)?.1.split_once(AFTER)?.0.split_once(BETWEEN)?;
         Some(Self { used_bytes: used.parse().ok()?, size_bytes: size.parse().ok()? })
@@ -90,7 +91,7 @@ mod tests {
         assert_eq!([is_full(89, 0), is_full(91, 0), is_full(91, 30), is_full(98, 30)], [false, true, false, true]);
     }
 
-    /// Operators read the words of replicas of other versions.
+    /// Operators parse this text from replicas of other versions.
     #[test]
     fn the_words_stay_as_they_are() {
         let space = Space { used_bytes: 7, size_bytes: 9 };

@@ -1,4 +1,4 @@
-//! How long messages stay that end by themselves.
+//! The time to live of expiring messages.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 
-/// Shorter ones would end before everybody has read them.
+/// With a shorter time, messages would expire before all members have read them.
 const TTL_MILLIS_MIN: u64 = 5_000;
 
 /// A year of 365 days.
@@ -15,7 +15,7 @@ const TTL_MILLIS_MAX: u64 = 365 * 24 * 60 * 60 * 1_000;
 const OUT_OF_BOUNDS: Error =
     Error::Malformed { what: "message timer", why: "expected 5,000 to 31,536,000,000 milliseconds" };
 
-/// The time from a message's sending to its end: 5 seconds to 365 days, in milliseconds.
+/// The time from sending a message to its expiry: 5 seconds to 365 days, in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "u64", into = "u64")]
 pub struct Ttl(u64);

@@ -51,7 +51,7 @@ pub struct BeforeSend {
     pub on_failure: OnFailure,
 }
 
-/// What becomes of a command when the hook fails.
+/// What happens to a command when the hook fails.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OnFailure {
