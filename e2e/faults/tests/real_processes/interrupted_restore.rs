@@ -80,7 +80,8 @@ async fn lose_during_move(lost: &str, phase: &str) -> anyhow::Result<()> {
 /// Reads `restore.json` directly, because a phase can be shorter than a call of `status`.
 async fn next_phase(cluster: &LocalCluster, seen: &BTreeSet<String>) -> anyhow::Result<String> {
     loop {
-        let record: Value = serde_json::from_slice(&std::fs::read(cluster.data().join("restore.json"))?)?;
+        let record: Value =
+            serde_json::from_slice::<Value>(&std::fs::read(cluster.data().join("cluster.json"))?)?["restore"].take();
         match record["phase"].as_str() {
             Some(phase) if !seen.contains(phase) => return Ok(phase.to_owned()),
             _ => sleep(Duration::from_millis(5)).await,

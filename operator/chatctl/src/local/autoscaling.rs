@@ -1,7 +1,6 @@
-//! Runs the planner's autoscaler for a local cluster. Its state is in `autoscaling.json`, because `cluster.json` gains no keys.
+//! Runs the planner's autoscaler for a local cluster.
 
 use std::io;
-use std::path::PathBuf;
 
 use crds::chat_cluster::Spec;
 use operator_plan::autoscale::{self, Decision, Outcome, State};
@@ -9,12 +8,11 @@ use operator_plan::{Desired, Observed};
 use operator_show::amount::counted;
 use serde::Serialize;
 
-use super::data_dir::DataDir;
 use super::execute::Executor;
 use super::prepare::Ask;
 use super::report::Report;
 use super::view::View;
-use super::{capacity, clock, file};
+use super::{capacity, clock};
 
 /// The autoscaler of one run of `up`.
 #[derive(Default)]
@@ -110,19 +108,6 @@ impl View {
     }
 }
 
-fn path(dir: &DataDir) -> PathBuf {
-    dir.root().join("autoscaling.json")
-}
-
-pub(super) fn read(dir: &DataDir) -> Result<Option<State>, file::Error> {
-    Ok(file::read_json::<Option<State>>(&path(dir))?.flatten())
-}
-
-/// A cluster that never used autoscaling gets no file.
-pub(super) fn write(dir: &DataDir, state: Option<State>) -> Result<(), file::Error> {
-    if read(dir)? == state { Ok(()) } else { file::replace_json(&path(dir), &state) }
-}
-
 #[cfg(test)]
 mod tests {
     use cell_types::{Epoch, KeyRange, RangeLoad};
@@ -141,7 +126,7 @@ mod tests {
         let text =
             format!("apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: {{ name: a }}\nspec: {spec}");
         let ask = Ask { file: Some(crds::from_yaml(&text).unwrap()), ..Ask::default() };
-        prepare(DataDir::create(data.path()).unwrap(), ask, |_| true).unwrap()
+        prepare(crate::local::data_dir::DataDir::create(data.path()).unwrap(), ask, |_| true).unwrap()
     }
 
     /// The lines of one step in which the only cell is full.
@@ -196,7 +181,11 @@ mod tests {
             drop(scaled_to_two(&data));
             let mut executor = up(&data, spec).executor;
             overloaded_at(&mut executor, 9_000);
-            assert_eq!((executor.desired.cells(), read(&executor.dir).unwrap()), (cells, None), "{spec}");
+            assert_eq!(
+                (executor.desired.cells(), ClusterFile::read(&executor.dir).unwrap().unwrap().autoscaling),
+                (cells, None),
+                "{spec}"
+            );
         }
     }
 }

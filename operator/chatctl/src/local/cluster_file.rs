@@ -1,6 +1,6 @@
-//! `cluster.json`: the spec of a local cluster and the addresses of its replicas, kept across starts.
-//!
-//! Release 0.1.0 must be able to read this file and refuses unknown keys, so it never gains one. See [`spec_file`].
+//! `cluster.json`: what is wanted of this local cluster and which addresses its replicas have, across starts.
+
+mod version_2;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,18 +13,18 @@ use operator_plan::{Desired, Recovery};
 use serde::{Deserialize, Serialize};
 
 use super::data_dir::DataDir;
+use super::file;
 use super::move_list::MoveList;
-use super::{file, spec_file};
 
 /// The format version that this release writes. Older versions are read, and newer ones are refused.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
     File(#[from] file::Error),
-    #[error(transparent)]
-    SpecFile(#[from] spec_file::Error),
+    #[error("failed to read the spec and state in {}, which a newer version of chatctl may have written: {source}", .dir.display())]
+    Invalid { dir: std::path::PathBuf, source: serde_json::Error },
     #[error(
         "the data directory was written by a newer version of chatctl (format {found}; supported: up to {VERSION})"
     )]
@@ -43,14 +43,14 @@ pub(crate) struct ClusterFile {
     /// The requested address. The first replica's client address may differ if the port was 0, or was in use at a later
     /// start.
     pub(crate) listen: SocketAddr,
-    #[serde(serialize_with = "spec_file::serialize_original")]
+
     pub(crate) spec: Spec,
     /// The number of the next cell. It is above every number that was ever used, including those of forgotten cells.
     #[serde(default)]
     next_cell: u32,
     pub(crate) replicas: BTreeMap<ReplicaName, Addresses>,
-    /// Stored in `gateways.json`. Their addresses are chosen with the replicas', and `peer` stays unused.
-    #[serde(skip)]
+    /// Their addresses are chosen with the replicas', and `peer` stays unused.
+    #[serde(default)]
     pub(crate) gateways: BTreeMap<ReplicaName, Addresses>,
     #[serde(default)]
     pub(crate) moves: MoveList,
@@ -60,11 +60,9 @@ pub(crate) struct ClusterFile {
     /// A rebalance was requested and has not finished.
     #[serde(default)]
     pub(crate) rebalancing: bool,
-    /// The newest restore, which is stored in `restore.json`.
-    #[serde(skip)]
+    /// The newest restore.
     pub(crate) restore: Option<Restore>,
-    /// The autoscaler's state, which is stored in `autoscaling.json`.
-    #[serde(skip)]
+    /// The autoscaler's state.
     pub(crate) autoscaling: Option<operator_plan::autoscale::State>,
 }
 
@@ -76,8 +74,8 @@ pub(crate) struct Addresses {
     pub(crate) peer: SocketAddr,
     pub(crate) admin: SocketAddr,
     pub(crate) metrics: SocketAddr,
-    /// Stored in `api-addresses.json`. None until the first `up` of a release with the server API.
-    #[serde(skip)]
+    /// None for a gateway, and in a directory of a release without the server API.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) api: Option<SocketAddr>,
 }
 
@@ -86,8 +84,6 @@ impl Addresses {
         [self.client, self.peer, self.admin, self.metrics].into_iter().chain(self.api)
     }
 }
-
-type ApiAddresses = BTreeMap<ReplicaName, SocketAddr>;
 
 impl ClusterFile {
     /// `processes` are the replicas and the gateways.
@@ -125,7 +121,7 @@ impl ClusterFile {
         self.next_cell = self.next_cell.max(earlier.next_cell());
         (self.moves, self.rebalancing) = (earlier.moves, earlier.rebalancing);
         (self.recoveries, self.restore) = (earlier.recoveries, earlier.restore);
-        self.autoscaling = earlier.autoscaling;
+        (self.autoscaling, self.version) = (earlier.autoscaling, earlier.version.max(2));
         self
     }
 
@@ -174,45 +170,40 @@ impl ClusterFile {
 
     /// Returns `None` before the first start.
     pub(crate) fn read(dir: &DataDir) -> Result<Option<Self>, Error> {
-        let version: Option<VersionOnly> = file::read_json(&dir.cluster())?;
-        if let Some(VersionOnly { version: found }) = version
-            && found > VERSION
-        {
-            return Err(Error::Newer { found });
+        let Some(mut json) = file::read_json::<serde_json::Value>(&dir.cluster())? else { return Ok(None) };
+        let invalid = |source| Error::Invalid { dir: dir.root().into(), source };
+        match VersionOnly::deserialize(&json).map_err(invalid)?.version {
+            VERSION => {}
+            found if found > VERSION => return Err(Error::Newer { found }),
+            _ => version_2::join(dir, &mut json)?,
         }
-        let Some(mut cluster) = file::read_json::<Self>(&dir.cluster())? else { return Ok(None) };
-        cluster.spec = spec_file::complete(dir, &cluster.spec)?;
-        cluster.autoscaling = super::autoscaling::read(dir)?;
-        let api: ApiAddresses = file::read_json(&dir.api_addresses())?.unwrap_or_default();
-        cluster.replicas.iter_mut().for_each(|(replica, addresses)| addresses.api = api.get(replica).copied());
-        cluster.gateways = file::read_json(&dir.gateways())?.unwrap_or_default();
-        match file::read_json::<Restore>(&dir.restore())? {
-            // Applies an open restore again, because a crash may have come between the writes of the two files.
-            Some(record) if record.is_open() => cluster.set_restore(record),
-            record => cluster.restore = record,
+        let mut cluster: Self = serde_json::from_value(json).map_err(invalid)?;
+        // In version 2, a crash may have come between two files.
+        if let Some(record) = cluster.restore.clone().filter(|record| cluster.version < VERSION && record.is_open()) {
+            cluster.set_restore(record);
         }
         Ok(Some(cluster))
     }
 
     pub(crate) fn write(&self, dir: &DataDir) -> Result<(), Error> {
-        // First, so that a crash cannot leave a new `cluster.json` without the `finalize: manual` that came with it.
-        spec_file::write(dir, &self.spec)?;
-        super::autoscaling::write(dir, self.autoscaling)?;
-        let api: ApiAddresses =
-            self.replicas.iter().filter_map(|(replica, addresses)| Some((replica.clone(), addresses.api?))).collect();
-        if file::read_json::<ApiAddresses>(&dir.api_addresses())?.unwrap_or_default() != api {
-            file::replace_json(&dir.api_addresses(), &api)?;
+        if self.version == VERSION {
+            file::replace_json(&dir.cluster(), self)?;
+            return Ok(version_2::remove_files(dir)?);
         }
-        let stored: Option<BTreeMap<ReplicaName, Addresses>> = file::read_json(&dir.gateways())?;
-        if stored.unwrap_or_default() != self.gateways {
-            file::replace_json(&dir.gateways(), &self.gateways)?;
-        }
-        if let Some(record) = &self.restore
-            && file::read_json(&dir.restore())?.as_ref() != Some(record)
-        {
-            file::replace_json(&dir.restore(), record)?;
-        }
-        Ok(file::replace_json(&dir.cluster(), self)?)
+        let mut fields =
+            serde_json::to_value(self).and_then(serde_json::from_value).expect("the file is a JSON object");
+        version_2::split(dir, &mut fields)?;
+        Ok(file::replace_json(&dir.cluster(), &fields)?)
+    }
+
+    /// Whether release 0.2.0 can still read the file.
+    pub(crate) fn has_old_version(&self) -> bool {
+        self.version < VERSION
+    }
+
+    /// For a cluster that can no longer be rolled back.
+    pub(crate) fn raise_version(&mut self) {
+        self.version = VERSION;
     }
 
     pub(crate) fn desired(&self) -> Result<Desired, Error> {
@@ -236,7 +227,7 @@ mod tests {
 
     use super::*;
 
-    /// Every key that release 0.1.0 accepts and uses.
+    /// A file of version 2 with every key of the first release.
     const RELEASED: &str = r#"{
         "version": 2, "cluster": "local", "operatorTerm": 3, "listen": "127.0.0.1:8080", "nextCell": 2, "rebalancing": true,
         "spec": {
@@ -275,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_json_has_only_the_keys_of_the_first_release_and_later_fields_survive_a_rollback() {
+    fn a_directory_keeps_version_2_until_its_version_is_raised() {
         let (_temp, dir) = dir();
         std::fs::write(dir.cluster(), RELEASED).unwrap();
         let mut cluster = ClusterFile::read(&dir).unwrap().unwrap();
@@ -286,13 +277,16 @@ mod tests {
         cluster.spec = Spec::from(&desired);
         cluster.write(&dir).unwrap();
 
-        let released: Value = serde_json::from_str(RELEASED).unwrap();
-        assert_eq!(file::read_json::<Value>(&dir.cluster()).unwrap(), Some(released));
-        let added = json!({"upgrade": {"finalize": "manual", "finalizeAfterS": 600}});
-        assert_eq!(file::read_json::<Value>(&dir.spec()).unwrap(), Some(added));
+        let stored = || file::read_json::<Value>(&dir.cluster()).unwrap().unwrap();
+        let mut released: Value = serde_json::from_str(RELEASED).unwrap();
+        released["spec"] = json!({});
+        assert_eq!((stored(), ClusterFile::read(&dir).unwrap()), (released, Some(cluster.clone())));
 
-        std::fs::write(dir.cluster(), RELEASED).unwrap();
-        assert_eq!(ClusterFile::read(&dir).unwrap().unwrap().desired().unwrap(), desired);
+        cluster.raise_version();
+        cluster.write(&dir).unwrap();
+
+        assert_eq!((&stored()["version"], ClusterFile::read(&dir).unwrap()), (&json!(3), Some(cluster)));
+        assert_eq!(std::fs::read_dir(dir.root()).unwrap().count(), 1);
     }
 
     #[test]
@@ -326,8 +320,8 @@ mod tests {
     #[test]
     fn a_folder_of_a_newer_version_is_refused_with_a_clear_error() {
         let (_temp, dir) = dir();
-        std::fs::write(dir.cluster(), r#"{"version":3,"what":"is this"}"#).unwrap();
+        std::fs::write(dir.cluster(), r#"{"version":4,"what":"is this"}"#).unwrap();
         let error = ClusterFile::read(&dir).unwrap_err().to_string();
-        assert!(error.contains("newer version") && error.contains('3'), "{error}");
+        assert!(error.contains("newer version") && error.contains('4'), "{error}");
     }
 }

@@ -60,29 +60,9 @@ impl DataDir {
         self.root.join("cluster.json")
     }
 
-    /// The fields of the spec that release 0.1.0 does not know.
-    pub(crate) fn spec(&self) -> PathBuf {
-        self.root.join("spec.json")
-    }
-
-    /// Where each replica serves the server API.
-    pub(crate) fn api_addresses(&self) -> PathBuf {
-        self.root.join("api-addresses.json")
-    }
-
-    /// Where each gateway listens.
-    pub(crate) fn gateways(&self) -> PathBuf {
-        self.root.join("gateways.json")
-    }
-
     /// The hashes of the server API's keys.
     pub(crate) fn api_keys(&self) -> PathBuf {
         self.root.join("api-keys.json")
-    }
-
-    /// The record of the newest restore.
-    pub(crate) fn restore(&self) -> PathBuf {
-        self.root.join("restore.json")
     }
 
     /// The key of the backup store `cells`.

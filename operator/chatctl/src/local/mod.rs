@@ -10,11 +10,11 @@ pub(crate) mod ask;
 pub(crate) mod autoscaling;
 pub(crate) mod backup;
 pub(crate) mod capacity;
+pub(crate) mod cells;
 pub(crate) mod clock;
 pub(crate) mod cluster_file;
 pub(crate) mod control;
 pub(crate) mod data_dir;
-pub(crate) mod cells;
 #[cfg(test)]
 #[path = "../../../plan/tests/support/example.rs"]
 pub(crate) mod example;
@@ -42,7 +42,6 @@ mod restoring;
 pub(crate) mod run_file;
 pub(crate) mod secrets;
 mod sign_in;
-mod spec_file;
 pub(crate) mod user_token;
 pub(crate) mod view;
 pub(crate) mod whole_cluster;
