@@ -64,7 +64,7 @@ impl Place {
     pub(crate) async fn cluster(&self) -> anyhow::Result<ChatClusterObject> {
         let mut found = self.whole_cluster().await?;
         if let Some(spec) = found.data["spec"].as_object_mut() {
-            spec.retain(|field, _| ["cells", "offline", "paused"].contains(&field.as_str()));
+            spec.retain(|field, _| ["cells", "hibernate", "offline", "paused"].contains(&field.as_str()));
         }
         found.try_parse().context("failed to read the ChatCluster")
     }
