@@ -74,6 +74,7 @@ reasons! {
     FoundingOnce,
     QuorumLost,
     ReplicaFailed,
+    ReleaseSkipped,
     NobodyTakes,
     VolumesFixed,
     InvalidSpec,
@@ -124,14 +125,10 @@ reasons! {
     TlsUnsupported,
     TlsSecretUnusable,
     BackendSupported,
-    BackendUnsupported,
-    BackendAwaitsUpgrade,
     BackendSecretUnusable,
     GatewaysServing,
     GatewaysStarting,
     GatewaysFailing,
-    GatewaysAwaitUpgrade,
-    GatewaysUnsupported,
 }
 
 impl Reason {

@@ -195,7 +195,7 @@ impl TryFrom<wire::Role> for Role {
 
 /// Release 0.1.0 does not send the field, so it reads as 0.
 fn level(number: u32) -> Level {
-    Level::new(number).max(Level::FIRST)
+    Level::new(number).max(Level::default())
 }
 
 /// Builds the wire request for a bootstrap.

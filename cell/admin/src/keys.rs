@@ -46,7 +46,7 @@ impl LoadedKeys {
 
 /// The first 16 hexadecimal digits of the content's SHA-256 hash.
 pub fn fingerprint(content: &[u8]) -> String {
-    Sha256::digest(content)[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&Sha256::digest(content)[..8])
 }
 
 impl From<LoadedKeys> for wire::LoadedKeys {

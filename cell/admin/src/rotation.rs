@@ -177,7 +177,7 @@ impl Rotation {
             hash.update((value.len() as u64).to_be_bytes());
             hash.update(value);
         }
-        hash.finalize()[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+        data_encoding::HEXLOWER.encode(&hash.finalize()[..8])
     }
 
     /// Whether the desired value is not in use yet.

@@ -41,13 +41,14 @@ impl Request {
     /// The feature level from which every replica can decode it.
     pub const fn level(&self) -> Level {
         match self {
-            Self::User(_, UserOp::Record(_)) => Level::SEVENTH,
-            Self::Conversation(_, ConversationOp::Search(_) | ConversationOp::SearchAs(_))
+            Self::User(_, UserOp::Record(_)) => Level::ACCOUNT_RECORDS,
+            Self::Conversation(..)
             | Self::File(..)
-            | Self::User(_, UserOp::Search(_))
+            | Self::Import(_)
             | Self::ImportFiles(..)
-            | Self::Tail(_) => Level::SIXTH,
-            Self::Conversation(..) | Self::Import(_) | Self::User(..) | Self::Events(_) => Level::FIFTH,
+            | Self::User(..)
+            | Self::Events(_)
+            | Self::Tail(_) => Level::OLDEST,
         }
     }
 }

@@ -1,12 +1,9 @@
 //! Message bodies. They are validated once, with the server's own parser, before they enter the outbox.
 
 use bytes::Bytes;
-use cell_protocol::{
-    ClientFrame, ClientMessage, Command, MessageView, Target, parse_client, smuggles_json, write_client,
-};
+use cell_protocol::{ClientFrame, ClientMessage, Command, Target, parse_client, write_client};
 use cell_types::{Body, MessageId, UserId};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 use crate::error::Error;
 
@@ -19,23 +16,10 @@ pub fn to_body<T: Serialize + ?Sized>(value: &T) -> Result<Body, Error> {
     check(Body::from_checked(Bytes::from(json)))
 }
 
-/// Deserializes a message's body. Returns `None` if the message was deleted, or the body is not a `T` or
-/// [`smuggles_json`].
-pub fn from_body<T: DeserializeOwned>(message: &MessageView) -> Option<T> {
-    message.body.as_ref().and_then(parse_body)
-}
-
-/// Like [`from_body`], for a body without its message, such as that of an edit.
-pub fn parse_body<T: DeserializeOwned>(body: &Body) -> Option<T> {
-    let json = body.as_bytes();
-    let is_safe = json.starts_with(b"\"") || !smuggles_json(json);
-    is_safe.then(|| serde_json::from_slice(json).ok())?
-}
-
 /// Parses the body as the server will, because a body that the server would refuse must not enter the outbox.
 fn check(body: Body) -> Result<Body, Error> {
     let to = Target::User("x".parse::<UserId>().expect("one letter is a user id"));
-    let command = Command::Send { to, mid: MessageId::from_u128(0), body: body.clone(), after: None, re: None };
+    let command = Command::send(to, MessageId::from_u128(0), body.clone());
     let mut line = Vec::new();
     write_client(&ClientFrame { ack: None, message: ClientMessage::Command { id: 0, command } }, &mut line);
     let line = str::from_utf8(&line).map_err(|error| Error::Body { why: error.to_string() })?;
@@ -56,7 +40,7 @@ mod tests {
     #[test]
     fn json_in_a_string_is_not_unpacked() {
         let body = Body::from_checked(r#"{"$serde_json::private::RawValue":"[1]"}"#.into());
-        assert_eq!(parse_body::<serde_json::Value>(&body), None);
+        assert_eq!(cell_protocol::parse_body::<serde_json::Value>(&body), None);
     }
 
     #[test]

@@ -15,7 +15,7 @@ use crate::error::{Error, StopReason};
 use crate::session::Sent;
 use crate::shell::Request;
 use crate::target::SendTarget;
-use crate::view::{Conversation, ConversationList, Message, MessageList};
+use crate::view::{ConversationList, MessageList};
 
 /// A connection to a cluster that reconnects automatically. Clones share it, and it closes when the last one is
 /// dropped.
@@ -84,11 +84,8 @@ impl Client {
         page: Page,
         limit: Option<u64>,
     ) -> Result<MessageList, Error> {
-        match self.query(Command::History { conversation: Ok(conversation), page, limit }).await?.split() {
-            (Answer::Page { messages, more, .. }, extras) => Ok(MessageList {
-                messages: messages.into_iter().map(|view| Message::new(view, &extras)).collect(),
-                more,
-            }),
+        match self.query(Command::History { conversation: Ok(conversation), page, limit }).await? {
+            Answer::Page { messages, more, .. } => Ok(MessageList { messages, more }),
             _ => Err(Error::UnexpectedAnswer),
         }
     }
@@ -103,11 +100,8 @@ impl Client {
         cursor: Option<String>,
         limit: Option<u64>,
     ) -> Result<ConversationList, Error> {
-        match self.query(Command::Conversations { cursor, limit }).await?.split() {
-            (Answer::Conversations { conversations, next }, extras) => {
-                let conversations = conversations.into_iter().map(|view| Conversation::new(view, &extras)).collect();
-                Ok(ConversationList { conversations, next })
-            }
+        match self.query(Command::Conversations { cursor, limit }).await? {
+            Answer::Conversations { conversations, next, .. } => Ok(ConversationList { conversations, next }),
             _ => Err(Error::UnexpectedAnswer),
         }
     }

@@ -11,7 +11,7 @@ pub enum Error {
     #[error(transparent)]
     Send(#[from] SendFailure),
     /// The server rejected a query. [`Error::refusal`] also names errors that [`ErrorCode`] does not list.
-    #[error("the server rejected the request with {}: {}", .0.code.name(), .0.message)]
+    #[error("the server rejected the request with {}: {}", .0.name, .0.message)]
     Refused(ErrorFrame),
     /// The body is not JSON, or exceeds the protocol's limits on size or depth.
     #[error("invalid message body: {why}")]
@@ -61,8 +61,8 @@ impl Error {
 /// Why a send has failed permanently.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SendFailure {
-    #[error("the server rejected the message with {}: {message}", .code.name())]
-    Refused { code: ErrorCode, message: String },
+    #[error("the server rejected the message with {name}: {message}")]
+    Refused { code: ErrorCode, name: String, message: String },
     /// The first attempt was so long ago that the server may have forgotten the `mid`. A retry could create a
     /// duplicate.
     #[error("the message may or may not have been stored, and it is too old to retry safely")]
@@ -77,9 +77,11 @@ pub enum SendFailure {
 pub enum StopReason {
     #[error("this connection was replaced by another connection from the same device")]
     Replaced,
-    /// Also for a banned user: the message then begins with `[banned]`.
+
     #[error("the server rejected the token: {message}")]
     TokenRefused { message: String },
+    #[error("the user is banned")]
+    Banned,
     /// A close code of the class 44xx.
     #[error("the server closed the connection permanently with code {code}")]
     Refused { code: u16 },

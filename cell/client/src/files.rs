@@ -9,12 +9,12 @@ use tokio::sync::oneshot;
 
 use crate::body::to_body;
 use crate::client::{Client, SendHandle, closed};
-use crate::content::FileReference;
 use crate::error::Error;
 use crate::session::with_files;
 use crate::shell::{Gateway, Request};
 use crate::target::SendTarget;
 use crate::transfer_error::TransferError;
+use cell_protocol::FileReference;
 
 /// The progress of a transfer, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub struct UploadedFile {
 impl UploadedFile {
     /// The entry for the `files` array of a message's body.
     pub fn reference(&self) -> FileReference {
-        FileReference { id: self.id, name: self.name.clone() }
+        FileReference::new(self.id, self.name.clone())
     }
 }
 

@@ -112,8 +112,7 @@ impl Client {
         self.execute(Command::ChangeRole { mid: Some(mid), conversation: Ok(conversation), user, role }).await
     }
 
-    /// Makes another member the owner of a group. Only the owner may, and becomes an admin. A cluster below feature level 2
-    /// rejects the call.
+    /// Makes another member the owner of a group. Only the owner may, and becomes an admin.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].

@@ -30,8 +30,7 @@
 //!
 //! # Compatibility
 //!
-//! [`Update`], [`Notice`], [`Message`], [`Conversation`] and [`Refusal`] are non-exhaustive, and later releases extend them.
-//! [`ClientEvent`], [`MessageView`], [`ConversationView`] and [`ErrorCode`] stay as they were in release 0.1.0.
+//! [`Update`], [`Notice`], [`Message`], [`Conversation`], [`ErrorCode`] and [`Refusal`] are non-exhaustive: later releases extend them.
 //!
 //! # Custom I/O
 //!
@@ -43,11 +42,11 @@ mod body;
 mod builder;
 mod client;
 mod clock;
-mod content;
+
 mod error;
 mod files;
 mod groups;
-mod legacy;
+
 mod mid;
 mod personal;
 mod pins;
@@ -65,23 +64,23 @@ mod update;
 mod updates;
 mod view;
 
-pub use body::{from_body, parse_body, to_body};
+pub use body::to_body;
 pub use builder::Builder;
+pub use cell_protocol::FileReference;
 pub use cell_protocol::limits::CONVERSATIONS_LIMIT_MAX;
 pub use cell_protocol::{
-    ConversationView, ErrorCode, ErrorFrame, MemberView, MessageView, Page, PageMore, PresenceView, ReceiptView,
-    Resume, Snapshot, WhyFresh,
+    Conversation, ErrorCode, ErrorFrame, MemberView, Message, Page, PageMore, PresenceView, ReceiptView, Resume,
+    WhyFresh, parse_body,
 };
 pub use cell_types::{
     Audience, Body, ConversationId, ConversationKind, Cseq, DeviceId, Eseq, FileId, GroupHistory, MemberChange,
     MemberRole, MessageId, Notice, PushRegistration, QuietHours, Reaction, ReportReason, Timestamp, Ttl, Useq, UserId,
 };
 pub use client::{Client, SendHandle};
-pub use content::FileReference;
 pub use error::{Error, SendFailure, StopReason};
 pub use files::{Download, Progress, Reservation, UploadedFile};
 pub use groups::{MembersPage, ReceiptsPage};
-pub use legacy::{ClientEvent, ConversationsPage, Events, HistoryPage};
+
 pub use profiles::Profile;
 pub use refusal::Refusal;
 pub use search::{Search, SearchPage};
@@ -92,4 +91,4 @@ pub use token::TokenError;
 pub use transfer_error::TransferError;
 pub use update::Update;
 pub use updates::Updates;
-pub use view::{Conversation, ConversationList, Message, MessageList};
+pub use view::{ConversationList, MessageList};

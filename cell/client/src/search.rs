@@ -6,7 +6,7 @@ use cell_types::{ConversationId, Cseq, UserId};
 
 use crate::client::Client;
 use crate::error::Error;
-use crate::view::Message;
+use cell_protocol::Message;
 
 /// What to search for. It needs at least one of [`text`](Self::text), [`sent_by`](Self::sent_by),
 /// [`mentioning`](Self::mentioning) and [`replying_to`](Self::replying_to), and a message must match all that are set.
@@ -80,11 +80,10 @@ impl Client {
         let (conversation, limit) = (search.conversation.map(Ok), search.limit);
         loop {
             let command = Command::Search { conversation, filter: search.filter.clone(), cursor, limit };
-            let (Answer::Found { messages, next }, extras) = self.query(command).await?.split() else {
+            let Answer::Found { messages, next } = self.query(command).await? else {
                 return Err(Error::UnexpectedAnswer);
             };
             if !messages.is_empty() || next.is_none() {
-                let messages = messages.into_iter().map(|view| Message::new(view, &extras)).collect();
                 return Ok(SearchPage { messages, next });
             }
             cursor = next;

@@ -11,26 +11,22 @@ use cell_types::{
 use crate::error::{SendFailure, StopReason};
 use crate::session::Sent;
 use crate::target::SendTarget;
-use crate::view::{Conversation, Message};
+use cell_protocol::{Conversation, Message};
 
 /// One event. Mailbox events arrive in order, once each and without gaps; for restarts, see
 /// [`Builder::keep_cursor`](crate::Builder::keep_cursor).
 ///
-/// Later releases add variants and fields, so a `match` needs a wildcard arm and `..` in its patterns. To build a value
-/// in a test, convert a [`ClientEvent`](crate::ClientEvent) with `into`.
+/// Later releases add variants and fields, so a `match` needs a wildcard arm and `..` in its patterns.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Update {
     /// A server accepted the session. Missed events follow, then [`Update::Live`].
-    #[non_exhaustive]
     Connected { user: UserId },
     /// The connection was lost or could not be established. The next attempt starts after this delay.
-    #[non_exhaustive]
     Reconnecting { after: Duration, why: String },
     /// All missed events were delivered. Messages of large groups may still follow ([`Update::Head`]).
     Live,
     /// Replace all local state with this snapshot. Later events continue from it.
-    #[non_exhaustive]
     Reset {
         why: WhyFresh,
         /// The mailbox position of the snapshot.
@@ -44,16 +40,13 @@ pub enum Update {
     /// A new message, possibly the user's own. If it has `exp`, discard it at that time: no event reports the expiry.
     Message(Message),
     /// A device of `user` has received all messages up to `upto`.
-    #[non_exhaustive]
     Delivered { conversation: ConversationId, user: UserId, upto: Cseq },
     /// `user` has read all messages up to `upto`.
-    #[non_exhaustive]
     Read { conversation: ConversationId, user: UserId, upto: Cseq },
     /// A conversation was created or changed. After a restart an older state may be delivered again, so keep the greater
     /// `head`.
     Conversation(Conversation),
     /// A group's membership or a member's role changed. `role` is the new role of `user`.
-    #[non_exhaustive]
     Member {
         conversation: ConversationId,
         user: UserId,
@@ -63,33 +56,24 @@ pub enum Update {
         ts: Timestamp,
     },
     /// A message was edited. Of several edits, the one with the greatest `rev` is current.
-    #[non_exhaustive]
     Edited { conversation: ConversationId, cseq: Cseq, rev: u32, body: Body, ts: Timestamp },
     /// A message was deleted for all members.
-    #[non_exhaustive]
     Deleted { conversation: ConversationId, cseq: Cseq, rev: u32, ts: Timestamp },
     /// A member added or removed a reaction.
-    #[non_exhaustive]
     Reacted { conversation: ConversationId, cseq: Cseq, user: UserId, reaction: Reaction, on: bool },
     /// This user blocked or unblocked `user` ([`Client::block`](crate::Client::block)).
-    #[non_exhaustive]
     Blocked { user: UserId, on: bool },
     /// A message was deleted for this user only ([`Client::hide`](crate::Client::hide)).
-    #[non_exhaustive]
     Hidden { conversation: ConversationId, cseq: Cseq },
     /// This user changed the mute or archive state of a conversation. A `mute_until` of zero means not muted.
-    #[non_exhaustive]
     Arranged { conversation: ConversationId, mute_until: Timestamp, archived: bool },
     /// A member is typing. It repeats while that lasts, and is the first event to be dropped under load.
-    #[non_exhaustive]
     Typing { conversation: ConversationId, from: UserId },
     /// Watched users ([`Client::watch`](crate::Client::watch)) went online or offline.
-    #[non_exhaustive]
     Presence { users: Vec<PresenceView> },
     /// A large group has messages up to `cseq`, or has changed. The client fetches what is missing: new messages follow in
     /// order as [`Update::Message`], and changes as [`Update::Changed`]. Pins are not fetched; call
     /// [`Client::pins`](crate::Client::pins).
-    #[non_exhaustive]
     Head { conversation: ConversationId, cseq: Cseq },
     /// The current state of a message in a large group that was edited, deleted or reacted to. It may be delivered more
     /// than once for one change, and after a restart without a change.
@@ -97,18 +81,14 @@ pub enum Update {
     /// The server stored a message that an earlier run left in the outbox.
     Sent(Sent),
     /// A message failed permanently and was removed from the outbox.
-    #[non_exhaustive]
     SendFailed { mid: MessageId, to: SendTarget, why: SendFailure },
     /// Another connection of the same user and device replaced this one. The client has stopped.
     Replaced,
     /// The client has stopped. Unanswered messages stay in the outbox.
-    #[non_exhaustive]
     Stopped { why: StopReason },
     /// New messages in the conversation expire after `ttl`; `None` turns that off.
-    #[non_exhaustive]
     Timer { conversation: ConversationId, ttl: Option<Ttl>, by: UserId, ts: Timestamp },
     /// This user changed who may see their presence ([`Client::show_presence`](crate::Client::show_presence)).
-    #[non_exhaustive]
     Shown { to: Audience },
     /// A pin, a rename, a cleared conversation, or a kind of mailbox event that a later release adds.
     Notice(Notice),

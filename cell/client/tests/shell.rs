@@ -9,7 +9,7 @@ mod tls;
 use std::time::Duration;
 
 use cell_client::store::{Durability, Record, Saved, Store};
-use cell_client::{Client, Cseq, Error, ErrorCode, GroupHistory, StopReason, Update, Updates, from_body};
+use cell_client::{Client, Cseq, Error, ErrorCode, GroupHistory, StopReason, Update, Updates};
 use fake::{Fake, Faults, user};
 use tokio::time::timeout;
 
@@ -62,7 +62,7 @@ async fn run_through_faults(seed: u64) {
     let (client, answers) = timeout(TIME_MAX, sending).await.unwrap().unwrap();
 
     let world = fake.world();
-    let stored: Vec<String> = world.messages.iter().map(|message| from_body(message).unwrap()).collect();
+    let stored: Vec<String> = world.messages.iter().map(|message| message.body_as().unwrap()).collect();
     assert_eq!(seen, stored, "seed {seed}: every event once, in the mailbox's order");
     let of_alice: Vec<_> = stored.iter().filter(|body| body.starts_with("alice")).cloned().collect();
     let expected: Vec<_> = (0..SENDS).map(|n| format!("alice {n}")).collect();

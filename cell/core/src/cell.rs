@@ -35,7 +35,7 @@ const DEFAULT_SETTINGS: Settings = Settings {
     history_epoch: HistoryEpoch::new(1),
     // Independent of what this binary supports: an empty replica must apply the log exactly as the replicas that wrote
     // it did.
-    level: Level::FIRST,
+    level: Level::INITIAL,
     // Five years, one or two of them leap years.
     direct_keep_millis: 1_826 * DAY_MILLIS,
     group_keep_millis: 1_826 * DAY_MILLIS,

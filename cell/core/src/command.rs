@@ -41,6 +41,7 @@ pub(crate) fn run(
     match command {
         Command::Found(found) => Ok(cell::found::found(tables, effects, found)),
         Command::Send(send) => conversation::send::send(tables, effects, send),
+        Command::Post(post) => conversation::post::post(tables, effects, post),
         Command::MarkRead(mark) => conversation::mark_read::mark_read(tables, effects, mark),
         Command::Acknowledge(acks) => mailbox::acknowledge::acknowledge(tables, effects, acks),
         Command::Sweep(sweep) => removal::sweep::sweep(tables, effects, sweep),

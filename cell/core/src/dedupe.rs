@@ -74,7 +74,7 @@ pub(crate) fn is_newest(
     mid: MessageId,
 ) -> Result<bool, Error> {
     let newest = conversation.head;
-    if tables.level() < Level::SIXTH || newest <= conversation.participants[sender].forgotten {
+    if tables.level() < Level::ATTACHMENTS || newest <= conversation.participants[sender].forgotten {
         return Ok(false);
     }
     let block = tables.messages.peek(&MessageBlockKey::of(id, newest))?;

@@ -11,6 +11,7 @@ mod import;
 mod moderation;
 mod parcel;
 mod personal;
+mod post;
 mod profile;
 mod push;
 mod subscription;
@@ -42,6 +43,7 @@ pub use import::{Import, ImportOutcome, ImportedMessage, Violation};
 pub use moderation::{Moderated, Report, Screened, Screening, Verdict};
 pub use parcel::{ImportedPrefix, Parcel, ParcelKind, Receipt, Restored, SettleParcels, TakeParcels};
 pub use personal::{Arrange, Block, Clear, Decided, FindBlockers, Hide, ShowPresence};
+pub use post::{Author, Post};
 pub use push::{RegisterPush, ReplayPushes, SettlePushes, SettledPush};
 pub use subscription::{EventPosition, EventTypes, Subscribed, SubscriptionCommand, SubscriptionKey};
 pub use timer::SetTimer;
@@ -212,6 +214,8 @@ pub enum Command {
     Conversation(Box<ConversationCommand>),
     File(Box<FileCommand>),
     Erasure(Box<ErasureCommand>),
+    /// Every send, from [`Level::TAGGED_RECORDS`] on. The other variants of a send remain for older log entries.
+    Post(#[serde(with = "cell_types::tagged")] Box<Post>),
 }
 
 /// Bootstraps a cell with its identity and ranges. It is the cell's first command, and a repeat changes nothing.

@@ -79,7 +79,7 @@ impl State {
     pub fn begin_era(&mut self, new: &NewEra<'_>) -> Result<NodeId, Error> {
         let (era, tables) = (Era::of_incarnation(new.identity.incarnation), &mut self.tables);
         tables.cell.identity = Some(new.identity.clone());
-        tables.cell.settings.level = tables.level().max(Level::FOURTH);
+        tables.cell.settings.level = tables.level().max(Level::ERAS);
         tables.cell.restore = Some(Restore::begin(era, tables.cell.restore.take()));
         tables.transfers.is_retired = false;
         while !tables.transfers.incoming.is_empty() {

@@ -1,13 +1,13 @@
 //! The messages between a gateway and a session's home. The server carries them between processes.
 
-mod as_json;
+pub mod as_json;
 
 use std::fmt;
 
 use cell_protocol::{Answer, Command, ErrorCode, Event, Order, PresenceView, Snapshot, WhyFresh};
 use cell_types::{
-    Audience, Body, CellName, ConversationId, Cseq, Cursor, DeviceId, Eseq, FileId, GroupHistory, HistoryEpoch,
-    MemberRole, MessageId, PlacementKey, PushRegistration, Reaction, Timestamp, Ttl, Useq, UserId,
+    CellName, ConversationId, Cursor, DeviceId, HistoryEpoch, MessageId, PlacementKey, PushRegistration, Timestamp,
+    Useq, UserId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -45,8 +45,15 @@ pub enum ToHome {
     Open(Open),
     /// The device has everything up to here.
     Acknowledge { session: SessionId, upto: Useq },
-    /// Answered by [`FromHome::Response`] with the same request.
-    Command { session: SessionId, trace: TraceId, request: RequestId, user: UserId, command: HomeCommand },
+    /// Answered by [`FromHome::Answered`] with the same request. A write states when its user's token was issued.
+    Command {
+        session: SessionId,
+        trace: TraceId,
+        request: RequestId,
+        user: UserId,
+        command: HomeCommand,
+        issued_at: Option<Timestamp>,
+    },
     /// The connection ended.
     Close { session: SessionId },
     /// Subscribes the session of user `by` to this user's presence, or unsubscribes it if `by` is `None`. Answered by
@@ -56,10 +63,8 @@ pub enum ToHome {
     Typing { session: SessionId, user: UserId, conversation: ConversationId },
     /// A typing notification for all sessions of `to`.
     TellTyping { to: UserId, conversation: ConversationId, from: UserId },
-    /// Follows each `Open` of a session that wants messages along with `head`. From feature level 6 on.
+    /// Follows each `Open` of a session that wants messages along with `head`.
     Inline { session: SessionId },
-    /// A [`Self::Command`] that writes, and when its user's token was issued. From feature level 7 on.
-    Dated { issued_at: Timestamp, command: Box<ToHome> },
 }
 
 /// A subscription.
@@ -109,228 +114,52 @@ pub enum OpenFrom {
     Sent { ep: HistoryEpoch, sent: Useq, acked: Useq },
 }
 
-/// A command that the home of a user or of a conversation carries out.
+/// A client's command, or a request that the gateway makes for a device.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HomeCommand {
-    Send {
-        to: HomeTarget,
-        mid: MessageId,
-        body: Body,
-        after: Option<MessageId>,
-        re: Option<Cseq>,
-    },
-    History {
-        conversation: ConversationId,
-        page: HomePage,
-        limit: u32,
-    },
-    /// `after` is the position where the last page ended.
-    Conversations {
-        after: Option<Useq>,
-        limit: u32,
-    },
-    Read {
-        conversation: ConversationId,
-        upto: Cseq,
-    },
-    /// The group is [`ConversationId::group`] of the asking user and this `mid`.
-    MakeGroup {
-        mid: MessageId,
-        name: String,
-        users: Vec<UserId>,
-        history: GroupHistory,
-    },
-    AddMembers {
-        conversation: ConversationId,
-        mid: MessageId,
-        users: Vec<UserId>,
-    },
-    RemoveMembers {
-        conversation: ConversationId,
-        mid: MessageId,
-        users: Vec<UserId>,
-    },
-    /// Without a `mid`, this command and the next are identified by [`TraceId::as_mid`].
-    Leave {
-        conversation: ConversationId,
-        mid: Option<MessageId>,
-    },
-    ChangeRole {
-        conversation: ConversationId,
-        mid: Option<MessageId>,
-        user: UserId,
-        role: MemberRole,
-    },
-    /// `after` is the position where the last page ended. Its text form is a decimal number, as for `convs`.
-    Members {
-        conversation: ConversationId,
-        after: Option<u64>,
-    },
-    Receipts {
-        conversation: ConversationId,
-        cseq: Cseq,
-        after: Option<u64>,
-    },
-    Edit {
-        conversation: ConversationId,
-        cseq: Cseq,
-        mid: MessageId,
-        body: Body,
-    },
-    Delete {
-        conversation: ConversationId,
-        cseq: Cseq,
-    },
-    React {
-        conversation: ConversationId,
-        cseq: Cseq,
-        reaction: Reaction,
-        on: bool,
-    },
-    /// Acknowledges the device's events up to here, from outside the connection that delivered them.
-    Acknowledge {
-        device: DeviceId,
-        upto: Useq,
-    },
+    /// Travels between replicas as the JSON that a client sends.
+    Client(#[serde(with = "as_json")] Command),
+    /// The device has everything up to here, and reports that outside the connection that received it.
+    Acknowledge { device: DeviceId, upto: Useq },
     /// Registers the device for push notifications, or unregisters it.
-    RegisterPush {
-        device: DeviceId,
-        registration: Option<PushRegistration>,
-    },
-    Block {
-        user: UserId,
-        on: bool,
-    },
-    Hide {
-        conversation: ConversationId,
-        cseq: Cseq,
-    },
-    /// Absent fields stay unchanged.
-    Arrange {
-        conversation: ConversationId,
-        mute_until: Option<Timestamp>,
-        archived: Option<bool>,
-    },
-    /// Checks that a token is still valid for a client that only sends commands. Such a client opens no subscription,
-    /// so there is no other check.
-    Admit {
-        device: DeviceId,
-        issued_at: Timestamp,
-    },
-    SetTimer {
-        conversation: ConversationId,
-        ttl: Option<Ttl>,
-    },
-    ShowPresence {
-        to: Audience,
-    },
-    /// Sent by a request of a device that reads an event stream. It makes the stream's session watch these users
-    /// ([`FromHome::Watch`]).
-    WatchAs {
-        device: DeviceId,
-        users: Vec<UserId>,
-    },
-    /// Every operation that was added after release 0.1.0, as the JSON that a client sends.
-    Operation(#[serde(with = "as_json")] Command),
-    /// [`Self::Send`] with at least one file, from feature level 6 on.
-    SendFiles {
-        to: HomeTarget,
-        mid: MessageId,
-        body: Body,
-        after: Option<MessageId>,
-        re: Option<Cseq>,
-        files: Vec<FileId>,
-    },
+    RegisterPush { device: DeviceId, registration: Option<PushRegistration> },
+    /// Checks the token of a request that opens no session.
+    Admit { device: DeviceId, issued_at: Timestamp },
+    /// Replaces the users that the device's event stream watches ([`FromHome::Watch`]).
+    WatchAs { device: DeviceId, users: Vec<UserId> },
 }
 
 impl HomeCommand {
-    /// The key whose home executes the command: the conversation's or the user's. The home uses this, because it has
-    /// only this frame. The gateway uses [`Command::decided_by`].
+    pub const fn client(&self) -> Option<&Command> {
+        if let Self::Client(command) = self { Some(command) } else { None }
+    }
+
+    /// The key whose home executes it: the conversation's, or the user's own.
     pub fn placement(&self, user: &UserId) -> PlacementKey {
         self.decided_by(user).map_or_else(|| user.placement(), ConversationId::home)
     }
 
-    /// The `mid` of a send, with or without files.
+    /// The `mid` of a send.
     pub const fn sent_mid(&self) -> Option<MessageId> {
-        if let Self::Send { mid, .. } | Self::SendFiles { mid, .. } = self { Some(*mid) } else { None }
+        if let Self::Client(Command::Send { mid, .. }) = self { Some(*mid) } else { None }
     }
 
     /// Whether it only reads, and its answer may be large.
     pub fn is_query(&self) -> bool {
-        match self {
-            Self::History { .. } | Self::Conversations { .. } | Self::Members { .. } | Self::Receipts { .. } => true,
-            Self::Operation(command) => command.order() == Order::Query,
-            _ => false,
-        }
+        self.client().is_some_and(|command| command.order() == Order::Query)
     }
 
-    /// The conversation whose home executes the command, or `None` for the user's own home.
+    /// The conversation whose home answers it, or `None` if the user's own home does.
     pub fn decided_by(&self, user: &UserId) -> Option<ConversationId> {
-        match self {
-            Self::Send { to, .. } | Self::SendFiles { to, .. } => Some(to.conversation(user)),
-            Self::MakeGroup { mid, .. } => Some(ConversationId::group(user, *mid)),
-            Self::History { conversation, .. }
-            | Self::Read { conversation, .. }
-            | Self::AddMembers { conversation, .. }
-            | Self::RemoveMembers { conversation, .. }
-            | Self::Leave { conversation, .. }
-            | Self::ChangeRole { conversation, .. }
-            | Self::Members { conversation, .. }
-            | Self::Receipts { conversation, .. }
-            | Self::Edit { conversation, .. }
-            | Self::Delete { conversation, .. }
-            | Self::React { conversation, .. }
-            | Self::Hide { conversation, .. }
-            | Self::SetTimer { conversation, .. } => Some(*conversation),
-            Self::Operation(command) => command.decided_by(user).ok().flatten(),
-            Self::Block { user: other, .. } => Some(ConversationId::direct(user, other)),
-            Self::Conversations { .. }
-            | Self::Acknowledge { .. }
-            | Self::RegisterPush { .. }
-            | Self::Arrange { .. }
-            | Self::ShowPresence { .. }
-            | Self::WatchAs { .. }
-            | Self::Admit { .. } => None,
-        }
+        self.client()?.decided_by(user).ok()?
     }
 }
 
-/// The text of a `convs` cursor, which is opaque to clients. It is the position where the last page ended.
-pub fn conversations_cursor(after: Useq) -> String {
-    after.to_string()
-}
-
-/// Parses the output of [`conversations_cursor`]. Returns `None` for any other text.
-pub fn parse_conversations_cursor(text: &str) -> Option<Useq> {
-    let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-    digits.then(|| text.parse().ok()).flatten().map(Useq::new)
-}
-
-/// Where a message goes.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HomeTarget {
-    User(UserId),
-    Conversation(ConversationId),
-}
-
-impl HomeTarget {
-    /// The conversation that receives this sender's message.
-    pub fn conversation(&self, sender: &UserId) -> ConversationId {
-        match self {
-            Self::User(other) => ConversationId::direct(sender, other),
-            Self::Conversation(id) => *id,
-        }
-    }
-}
-
-/// Which page of history.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HomePage {
-    Newest,
-    Before(Cseq),
-    After(Cseq),
-    Around(Cseq),
-    Since(Eseq),
+/// Reads a cursor of `convs`, `members` or `receipts`: the position at which the last page ended, as a decimal number.
+pub fn parse_cursor(cursor: Option<&str>) -> Result<Option<u64>, HomeError> {
+    let parse = |text: &str| text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
+    let invalid = || HomeError::new(ErrorCode::BadRequest, "invalid cursor: use one returned by the server");
+    cursor.map(|text| parse(text).ok_or_else(invalid)).transpose()
 }
 
 /// From a home to a session.
@@ -399,10 +228,7 @@ pub enum FromHome {
         session: SessionId,
         user: UserId,
     },
-    /// [`Self::Opened`] with the exact counts of its snapshot, from feature level 3 on.
-    CountedOpened(Opened, cell_protocol::Unread),
-    /// [`Self::CountedOpened`] with the newer fields of its snapshot, from feature level 5 on, like the variants below.
-    ExtendedOpened(Opened, cell_protocol::Unread, cell_protocol::Extras),
+
     /// The user is banned: `err 403 banned`, close 4403.
     Banned {
         session: SessionId,
@@ -417,8 +243,6 @@ impl FromHome {
     pub fn session(&self) -> SessionId {
         match self {
             Self::Opened(Opened { session, .. })
-            | Self::CountedOpened(Opened { session, .. }, _)
-            | Self::ExtendedOpened(Opened { session, .. }, ..)
             | Self::Banned { session }
             | Self::Working { session }
             | Self::Events { session, .. }
@@ -460,6 +284,23 @@ pub struct HomeError {
     /// The home refused without any effect, because it is not the leader or the owner. The command should be retried at
     /// the current home, within its deadline.
     pub elsewhere: bool,
+}
+
+impl HomeError {
+    pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
+        Self { code, retry_ms: None, message: message.into(), elsewhere: false }
+    }
+
+    #[must_use]
+    pub fn retry_after(self, millis: u64) -> Self {
+        Self { retry_ms: Some(millis), ..self }
+    }
+}
+
+impl From<cell_protocol::NoSuchConversation> for HomeError {
+    fn from(_: cell_protocol::NoSuchConversation) -> Self {
+        Self::new(ErrorCode::NotFound, "no such conversation")
+    }
 }
 
 /// The cell that is down. `None` for keys whose owner is unknown or does not serve them.

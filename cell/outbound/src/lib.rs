@@ -23,12 +23,14 @@ mod error;
 mod proxy;
 mod redirect;
 mod resolver;
+mod retry_after;
 mod tls;
 
 pub use client::{Client, Limits, ResponseChunks};
 pub use error::Error;
 pub use proxy::{Proxies, is_loopback};
 pub use redirect::is_downgrade;
+pub use retry_after::retry_after;
 
 /// Sent with every request that has no `User-Agent` of its own.
 static USER_AGENT: http::HeaderValue = http::HeaderValue::from_static(concat!("chatcells/", env!("CARGO_PKG_VERSION")));

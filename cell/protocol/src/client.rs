@@ -62,7 +62,7 @@ pub enum Target {
 }
 
 /// Which page of history.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum Page {
     Newest,
     Before(Cseq),

@@ -1,8 +1,10 @@
 //! Errors as clients see them.
 
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 
-/// The closed list of error names, each with its code.
+/// The error names that this version knows, each with its code. Later releases add names.
+#[non_exhaustive]
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ErrorCode {
     BadRequest,
@@ -18,11 +20,14 @@ pub enum ErrorCode {
     SlowDown,
     Unavailable,
     OutOfOrder,
+    Banned,
+    /// The before-send hook rejected the message.
+    Rejected,
 }
 
 impl ErrorCode {
     /// Every code, for tests and metrics.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::BadRequest,
         Self::UnknownCommand,
         Self::Token,
@@ -35,6 +40,8 @@ impl ErrorCode {
         Self::SlowDown,
         Self::Unavailable,
         Self::OutOfOrder,
+        Self::Banned,
+        Self::Rejected,
     ];
 
     /// The HTTP-like number.
@@ -42,7 +49,7 @@ impl ErrorCode {
         match self {
             Self::BadRequest | Self::UnknownCommand => 400,
             Self::Token => 401,
-            Self::Denied | Self::Blocked => 403,
+            Self::Denied | Self::Blocked | Self::Banned | Self::Rejected => 403,
             Self::NotFound => 404,
             Self::MidReuse => 409,
             Self::Trimmed => 410,
@@ -66,6 +73,8 @@ impl ErrorCode {
             Self::SlowDown => "slow_down",
             Self::Unavailable => "unavailable",
             Self::OutOfOrder => "out_of_order",
+            Self::Banned => "banned",
+            Self::Rejected => "rejected",
         }
     }
 
@@ -92,67 +101,17 @@ impl ErrorCode {
 pub struct ErrorFrame {
     /// The ID of the command that failed, if there is one.
     pub id: Option<u32>,
+    /// The nearest known code, if the server sent a name that this version does not know.
     pub code: ErrorCode,
+    /// The name as the server sent it.
+    pub name: Cow<'static, str>,
     pub retry_ms: Option<u64>,
     /// A human-readable description.
     pub message: String,
 }
 
 impl ErrorFrame {
-    /// The `name` and `msg` of the frame's JSON.
-    pub fn name_and_text(&self) -> (&'static str, &str) {
-        let later = LaterError::ALL.into_iter().filter(|later| later.nearest() == self.code).find_map(|later| {
-            let text = self.message.strip_prefix('[')?.strip_prefix(later.name())?.strip_prefix("] ")?;
-            Some((later.name(), text))
-        });
-        later.unwrap_or((self.code.name(), &self.message))
-    }
-}
-
-/// An error that was added after release 0.1.0, which froze [`ErrorCode`]. In frames and between replicas, it has the
-/// nearest code, and its name at the start of the message: `[name] text`. Only the JSON has the name in its proper
-/// place.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum LaterError {
-    Banned,
-    /// The before-send hook rejected the message.
-    Rejected,
-}
-
-impl LaterError {
-    pub const ALL: [Self; 2] = [Self::Banned, Self::Rejected];
-
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Banned => "banned",
-            Self::Rejected => "rejected",
-        }
-    }
-
-    /// The code with the same number and `temp`.
-    pub const fn nearest(self) -> ErrorCode {
-        match self {
-            Self::Banned | Self::Rejected => ErrorCode::Denied,
-        }
-    }
-
-    /// The message of a frame that reports this error.
-    pub fn message(self, text: &str) -> String {
-        format!("[{}] {text}", self.name())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_first_name_counts_and_only_with_its_own_code() {
-        let frame = |code, message| ErrorFrame { id: None, code, retry_ms: None, message };
-        let rejected = frame(ErrorCode::Denied, LaterError::Rejected.message("[banned] no"));
-        assert_eq!(rejected.name_and_text(), ("rejected", "[banned] no"));
-        let other = frame(ErrorCode::BadRequest, LaterError::Banned.message("no"));
-        assert_eq!(other.name_and_text(), ("bad_request", "[banned] no"));
+    pub fn new(id: Option<u32>, code: ErrorCode, retry_ms: Option<u64>, message: String) -> Self {
+        Self { id, code, name: code.name().into(), retry_ms, message }
     }
 }

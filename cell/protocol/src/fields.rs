@@ -71,6 +71,21 @@ impl<T, K: Key<T>> Codec<Option<T>> for Optional<K> {
     }
 }
 
+/// A list that may be absent or `null` instead of empty.
+pub(crate) struct OrEmpty<K>(pub(crate) K);
+
+impl<T, K: Key<Vec<T>>> Codec<Vec<T>> for OrEmpty<K> {
+    fn read(&self, object: &Object<'_>) -> Result<Vec<T>, Fault> {
+        object.optional(self.0.field())?.map_or(Ok(Vec::new()), |value| self.0.parse(value))
+    }
+
+    fn write(&self, items: &Vec<T>, object: &mut ObjectWriter<'_>) {
+        if !items.is_empty() {
+            self.0.print(items, self.0.field().name(), object);
+        }
+    }
+}
+
 /// Text that its type validates.
 pub(crate) struct Id(pub(crate) Field);
 key!([T: FromStr<Err: Display> + Serialize] Id, T, |self| self.0, |raw| raw.id(), |id, name, object| object.value(name, id));

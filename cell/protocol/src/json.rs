@@ -94,6 +94,22 @@ impl<'a> ObjectWriter<'a> {
         self.raw(name, if flag { b"true" } else { b"false" });
     }
 
+    /// Writes nothing for `false`.
+    #[inline]
+    pub(crate) fn flag_if_set(&mut self, name: &str, flag: bool) {
+        if flag {
+            self.flag(name, true);
+        }
+    }
+
+    /// Writes nothing for `None`.
+    #[inline]
+    pub(crate) fn optional<T: Serialize>(&mut self, name: &str, value: &Option<T>) {
+        if let Some(value) = value {
+            self.value(name, value);
+        }
+    }
+
     /// Writes JSON unchanged.
     #[inline]
     pub(crate) fn raw(&mut self, name: &str, json: &[u8]) {

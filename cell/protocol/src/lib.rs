@@ -18,9 +18,11 @@ pub mod write_client;
 pub mod write_server;
 
 mod body;
-mod extras;
+mod content;
+mod conversation;
 mod fields;
 mod json;
+mod message;
 mod notice;
 mod object;
 mod search;
@@ -33,19 +35,21 @@ pub use client::{
     ClientFrame, ClientMessage, Command, ConversationRef, Hello, NoSuchConversation, Page, Resume, Target,
 };
 pub use close::CloseCode;
-pub use error::{ErrorCode, ErrorFrame, LaterError};
-pub use extras::{Extra, Extras, Subject};
+pub use content::FileReference;
+pub use conversation::Conversation;
+pub use error::{ErrorCode, ErrorFrame};
 pub use lines::split_lines;
+pub use message::Message;
 pub use operation::{Operation, Order, Route, features, features_with_files};
 pub use parse_client::parse_client;
 pub use parse_error::{ParseError, ParseErrorKind};
-pub use parse_server::{parse_extended, parse_server};
+pub use parse_server::parse_server;
 pub use posted::{Poll, Posted, parse_commands, parse_device, parse_poll};
 pub use search::{InvalidFilter, SearchFilter, SearchScope};
 pub use server::{
-    Answer, ConversationView, Event, EventKind, Limits, MemberView, MessageView, OwnView, PageMore, PeerView,
-    PresenceView, ProfileView, ReceiptView, ServerFrame, Snapshot, Unread, Welcome, WhyFresh,
+    Answer, Event, EventKind, Limits, MemberView, OwnView, PageMore, PeerView, PresenceView, ProfileView, ReceiptView,
+    ServerFrame, Snapshot, Welcome, WhyFresh,
 };
-pub use smuggled::smuggles_json;
+pub use smuggled::{parse_body, smuggles_json};
 pub use write_client::write_client;
 pub use write_server::write_server;

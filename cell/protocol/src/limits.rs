@@ -97,3 +97,19 @@ pub const PUSH_PROVIDER_LEN_MAX: usize = 16;
 
 /// Bytes of the token or subscription that a device registers for push notifications.
 pub const PUSH_TOKEN_LEN_MAX: usize = 4_096;
+
+/// The number of items on a page, for the `limit` that a client asked for.
+pub fn page_len(limit: Option<u64>, default: u64, max: u64) -> u32 {
+    u32::try_from(limit.unwrap_or(default).clamp(1, max)).expect("limits of pages are small")
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_page_has_the_default_length_or_one_within_the_limits() {
+        assert_eq!(
+            [None, Some(0), Some(7), Some(u64::MAX)].map(|limit| super::page_len(limit, 50, 100)),
+            [50, 1, 7, 100]
+        );
+    }
+}

@@ -71,12 +71,6 @@ impl<'a> Object<'a> {
         Ok(self.get(field)?.filter(|value| value.raw() != "null"))
     }
 
-    /// Whether a field is absent, `null` or `[]`.
-    pub(crate) fn is_absent_or_empty(&self, field: Field) -> bool {
-        let is_empty = |value: Value<'_>| value.items().is_ok_and(|items| items.is_empty());
-        self.optional(field).is_ok_and(|value| value.is_none_or(is_empty))
-    }
-
     /// The value of a field that must be there. Without it the object has the wrong type.
     pub(crate) fn required(&self, field: Field) -> Result<Value<'a>, Fault> {
         self.get(field)?.ok_or_else(|| Fault::malformed(format!("`{}` is missing", field.name())))

@@ -56,16 +56,6 @@ fn weight_of(users: &[UserId]) -> u64 {
 }
 
 operations! {
-    /// [`Command::Send`] with at least one uploaded file, which it binds to the message.
-    SendFiles = "send" with Files as "send.files" {
-        to: Target = json::To,
-        mid: MessageId = json::Id(Field::Mid),
-        body: Body = json::Body,
-        after: Option<MessageId> = Optional(json::Id(Field::After)),
-        re: Option<Cseq> = Optional(json::Number(Field::Re)),
-        files: Vec<FileId> = json::Files,
-    } => { order: Message, route: to.route(), weight: 1, level: Level::SIXTH }
-
     Send = "send" {
         to: Target = json::To,
         mid: MessageId = json::Id(Field::Mid),
@@ -73,7 +63,9 @@ operations! {
         after: Option<MessageId> = Optional(json::Id(Field::After)),
         /// The message that this one replies to.
         re: Option<Cseq> = Optional(json::Number(Field::Re)),
-    } => { order: Message, route: to.route(), weight: 1, level: Level::FIRST }
+        /// Uploaded files, which this binds to the message.
+        files: Vec<FileId> = json::OrEmpty(json::Files),
+    } => { order: Message, route: to.route(), weight: 1 }
 
     /// Edits one of the user's own messages. The `mid` identifies the edit itself, which makes retries idempotent.
     Edit = "edit" {
@@ -81,36 +73,36 @@ operations! {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
         body: Body = json::Body,
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Deletes a message for all members.
     Delete = "del" {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     React = "react" {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
         reaction: Reaction = json::Id(Field::Key),
         on: bool = json::Flag(Field::On),
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     History = "hist" {
         conversation: ConversationRef = json::Conv,
         page: Page = json::Page,
         limit: Option<u64> = Optional(json::Number(Field::Limit)),
-    } => { order: Query, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Query, route: Route::Conversation(conversation), weight: 1 }
 
     Conversations = "convs" {
         cursor: Option<String> = Optional(json::Cursor),
         limit: Option<u64> = Optional(json::Number(Field::Limit)),
-    } => { order: Query, route: Route::User, weight: 1, level: Level::FIRST }
+    } => { order: Query, route: Route::User, weight: 1 }
 
     Read = "read" {
         conversation: ConversationRef = json::Conv,
         upto: Cseq = json::Number(Field::Upto),
-    } => { order: Unordered, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Unordered, route: Route::Conversation(conversation), weight: 1 }
 
     /// Creates a group of the requesting user and these users. Like every change with a `mid`, it is idempotent.
     MakeGroup = "mk" {
@@ -118,25 +110,25 @@ operations! {
         name: String = json::GroupName,
         users: Vec<UserId> = json::Users(GROUP_USERS_MAX),
         history: GroupHistory = json::History,
-    } => { order: Change, route: Route::NewGroup(*mid), weight: weight_of(users), level: Level::FIRST }
+    } => { order: Change, route: Route::NewGroup(*mid), weight: weight_of(users) }
 
     AddMembers = "add" {
         mid: MessageId = json::Id(Field::Mid),
         conversation: ConversationRef = json::Conv,
         users: Vec<UserId> = json::Users(GROUP_USERS_MAX),
-    } => { order: Change, route: Route::Conversation(conversation), weight: weight_of(users), level: Level::FIRST }
+    } => { order: Change, route: Route::Conversation(conversation), weight: weight_of(users) }
 
     RemoveMembers = "remove" {
         mid: MessageId = json::Id(Field::Mid),
         conversation: ConversationRef = json::Conv,
         users: Vec<UserId> = json::Users(GROUP_USERS_MAX),
-    } => { order: Change, route: Route::Conversation(conversation), weight: weight_of(users), level: Level::FIRST }
+    } => { order: Change, route: Route::Conversation(conversation), weight: weight_of(users) }
 
     /// Without a `mid`, a retry undoes an `add` that came in between.
     Leave = "leave" {
         mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         conversation: ConversationRef = json::Conv,
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Without a `mid`, a retry undoes a `role` that came in between.
     ChangeRole = "role" {
@@ -147,49 +139,48 @@ operations! {
     } => {
         order: Change,
         route: Route::Conversation(conversation),
-        weight: 1,
-        level: if *role == MemberRole::Owner { Level::SECOND } else { Level::FIRST }
+        weight: 1
     }
 
     Members = "members" {
         conversation: ConversationRef = json::Conv,
         cursor: Option<String> = Optional(json::Cursor),
-    } => { order: Query, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Query, route: Route::Conversation(conversation), weight: 1 }
 
     /// Lists the delivery and read receipts of a group's members for one message.
     Receipts = "receipts" {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
         cursor: Option<String> = Optional(json::Cursor),
-    } => { order: Query, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Query, route: Route::Conversation(conversation), weight: 1 }
 
     /// Replaces the set of users whose presence is watched.
     Watch = "watch" {
         users: Vec<UserId> = json::Users(WATCHED_USERS_MAX),
-    } => { order: Change, route: Route::Gateway, weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::Gateway, weight: 1 }
 
-    Ping = "ping" => { order: Unordered, route: Route::Gateway, weight: 1, level: Level::FIRST }
+    Ping = "ping" => { order: Unordered, route: Route::Gateway, weight: 1 }
 
     /// This connection wants the new messages of large groups along with their `head`.
-    Inline = "inline" => { order: Unordered, route: Route::Gateway, weight: 1, level: Level::SIXTH }
+    Inline = "inline" => { order: Unordered, route: Route::Gateway, weight: 1 }
 
     /// Registers this device for push notifications.
     RegisterPush = "push.reg" (registration: PushRegistration = json::Registration)
-        => { order: Change, route: Route::User, weight: 1, level: Level::FIRST }
+        => { order: Change, route: Route::User, weight: 1 }
 
-    UnregisterPush = "push.unreg" => { order: Change, route: Route::User, weight: 1, level: Level::FIRST }
+    UnregisterPush = "push.unreg" => { order: Change, route: Route::User, weight: 1 }
 
     /// Blocks or unblocks a user in the direct conversation with the requesting user.
     Block = "block" or "unblock" if !*on, {
         user: UserId = json::Id(Field::User),
         on: bool = json::IsNamed("block"),
-    } => { order: Change, route: Route::Direct(user), weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::Direct(user), weight: 1 }
 
     /// Deletes a message for this user alone.
     Hide = "hide" {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Changes this user's settings of a conversation. Absent fields stay unchanged.
     Arrange = "set" {
@@ -197,66 +188,66 @@ operations! {
         /// Zero unmutes the conversation.
         mute_until: Option<Timestamp> = Optional(json::Number(Field::MuteUntil)),
         archived: Option<bool> = json::Archived,
-    } => { order: Change, route: Route::UserAbout(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::UserAbout(conversation), weight: 1 }
 
     /// Makes messages that are sent from now on expire after this time. `None` disables the timer.
     SetTimer = "timer" {
         conversation: ConversationRef = json::Conv,
         ttl: Option<Ttl> = json::TtlMs,
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Sets who may see when this user is online.
     ShowPresence = "show" {
         to: Audience = json::Choice(Field::Presence, "`everybody`, `contacts` or `nobody`"),
-    } => { order: Change, route: Route::User, weight: 1, level: Level::FIRST }
+    } => { order: Change, route: Route::User, weight: 1 }
 
     /// Pins or unpins a message for all members.
     Pin = "pin" {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
         on: bool = json::Flag(Field::On),
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::SECOND }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     Pins = "pins" {
         conversation: ConversationRef = json::Conv,
-    } => { order: Query, route: Route::Conversation(conversation), weight: 1, level: Level::SECOND }
+    } => { order: Query, route: Route::Conversation(conversation), weight: 1 }
 
     Rename = "rename" {
         mid: MessageId = json::Id(Field::Mid),
         conversation: ConversationRef = json::Conv,
         name: String = json::GroupName,
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::SECOND }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Hides all messages up to this one, for this user alone.
     Clear = "clear" {
         conversation: ConversationRef = json::Conv,
         upto: Cseq = json::Number(Field::Upto),
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::SECOND }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Fetches profiles. The requesting user's home collects them from the homes of these users.
     Profiles = "profiles" {
         users: Vec<UserId> = json::Users(PROFILES_MAX),
-    } => { order: Query, route: Route::User, weight: 1, level: Level::FIFTH }
+    } => { order: Query, route: Route::User, weight: 1 }
 
     /// Reports a message to the application's backend.
     Report = "report" {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
         reason: ReportReason = json::Choice(Field::Reason, "`spam`, `abuse` or `other`"),
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::FIFTH }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Reserves a file, and asks for the URL that takes its bytes.
     Upload = "upload" {
         to: Target = json::To,
         name: FileName = json::Id(Field::Name),
         size: u64 = json::FileSize,
-    } => { order: Unordered, route: to.route(), weight: 1, level: Level::SIXTH }
+    } => { order: Unordered, route: to.route(), weight: 1 }
 
     /// Asks for the URL that serves a file's bytes.
     Download = "download" {
         conversation: ConversationRef = json::Conv,
         file: FileId = json::File,
-    } => { order: Query, route: Route::Conversation(conversation), weight: 1, level: Level::SIXTH }
+    } => { order: Query, route: Route::Conversation(conversation), weight: 1 }
 
     /// Without a conversation, the user's home asks the homes of all the user's conversations.
     Search = "search" {
@@ -264,18 +255,18 @@ operations! {
         filter: SearchFilter = json::Filter,
         cursor: Option<String> = Optional(json::Cursor),
         limit: Option<u64> = Optional(json::Number(Field::Limit)),
-    } => { order: Query, route: conversation.as_ref().map_or(Route::User, Route::Conversation), weight: 1, level: Level::SIXTH }
+    } => { order: Query, route: conversation.as_ref().map_or(Route::User, Route::Conversation), weight: 1 }
 }
 
 /// The features that `welcome` lists, and the level from which each is available.
 const FEATURES: [(&str, Level); 7] = [
-    ("clear", Level::SECOND),
-    (FILES, Level::SIXTH),
-    ("pins", Level::SECOND),
-    ("profiles", Level::FIFTH),
-    ("rename", Level::SECOND),
-    ("reports", Level::FIFTH),
-    ("search", Level::SIXTH),
+    ("clear", Level::OLDEST),
+    (FILES, Level::OLDEST),
+    ("pins", Level::OLDEST),
+    ("profiles", Level::OLDEST),
+    ("rename", Level::OLDEST),
+    ("reports", Level::OLDEST),
+    ("search", Level::OLDEST),
 ];
 
 /// The feature that also needs a store.
@@ -288,10 +279,16 @@ pub fn features(level: Level) -> Vec<String> {
 
 /// The same in a cluster with a file store.
 pub fn features_with_files(level: Level) -> Vec<String> {
+    let level = level.max(Level::OLDEST);
     FEATURES.iter().filter(|(_, needed)| *needed <= level).map(|(name, _)| (*name).to_owned()).collect()
 }
 
 impl Command {
+    /// A `send` without any optional field.
+    pub const fn send(to: Target, mid: MessageId, body: Body) -> Self {
+        Self::Send { to, mid, body, after: None, re: None, files: Vec::new() }
+    }
+
     pub const fn order(&self) -> Order {
         self.operation().order()
     }

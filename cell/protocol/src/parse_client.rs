@@ -55,7 +55,7 @@ fn frame(object: &Object<'_>) -> Result<ClientFrame, Fault> {
             return Ok(ClientFrame { ack, message: ClientMessage::Typing { conversation } });
         }
         "hello" => return Ok(ClientFrame { ack, message: ClientMessage::Hello(hello(object)?) }),
-        name => Operation::of(name, object).ok_or_else(|| unknown_command(name))?,
+        name => Operation::of(name).ok_or_else(|| unknown_command(name))?,
     };
     let id = object.required(Field::Id)?.number_u32()?;
     Ok(ClientFrame { ack, message: ClientMessage::Command { id, command: operation.read(object)? } })

@@ -48,7 +48,7 @@ impl ParseErrorKind {
 impl ParseError {
     /// The `err` frame that answers the refused one.
     pub fn to_frame(&self) -> ErrorFrame {
-        ErrorFrame { id: self.id, code: self.kind.code(), retry_ms: None, message: self.message.clone() }
+        ErrorFrame::new(self.id, self.kind.code(), None, self.message.clone())
     }
 }
 
@@ -81,10 +81,7 @@ mod tests {
     fn a_refused_frame_is_answered_with_its_id_and_the_name_of_the_field() {
         let refused = parse_client(r#"{"t":"read","id":10,"conv":"x","upto":-1}"#).unwrap_err();
         let message = "`upto` must not be negative".to_owned();
-        assert_eq!(
-            refused.to_frame(),
-            ErrorFrame { id: Some(10), code: ErrorCode::BadRequest, retry_ms: None, message }
-        );
+        assert_eq!(refused.to_frame(), ErrorFrame::new(Some(10), ErrorCode::BadRequest, None, message));
     }
 
     #[test]

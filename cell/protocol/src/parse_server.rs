@@ -6,14 +6,13 @@ use cell_types::{Audience, ConversationId, Cseq, Eseq, FileId, FileName, Reactio
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use crate::conversation::ConversationWire;
 use crate::error::{ErrorCode, ErrorFrame};
-use crate::extras::Extras;
+use crate::message::MessageWire;
 use crate::server::{
     Answer, Event, EventKind, Limits, PageMore, PresenceView, ServerFrame, Snapshot, Welcome, WhyFresh,
 };
-use crate::wire::{
-    ConversationWire, MemberEventWire, MemberWire, MessageWire, ProfileWire, ReceiptWire, TimerWire, opaque,
-};
+use crate::wire::{MemberEventWire, MemberWire, ProfileWire, ReceiptWire, TimerWire, all, opaque};
 
 /// The line is not a server frame.
 #[derive(Debug, thiserror::Error)]
@@ -24,18 +23,8 @@ pub enum Error {
     Json(#[from] serde_json::Error),
 }
 
-/// Reads one line, and yields no `Extended` variant.
+/// Reads one line.
 pub fn parse_server(line: &str) -> Result<ServerFrame, Error> {
-    Ok(parse_extended(line)?.0)
-}
-
-/// Like [`parse_server`], and also returns the newer fields of the frame's messages and conversations.
-pub fn parse_extended(line: &str) -> Result<(ServerFrame, Extras), Error> {
-    let mut extras = Extras::default();
-    Ok((frame(line, &mut extras)?, extras))
-}
-
-fn frame(line: &str, extras: &mut Extras) -> Result<ServerFrame, Error> {
     // Derived readers would take an array of the fields' values as well.
     if !line.trim_ascii_start().starts_with('{') {
         return Err(Error::NotAnObject);
@@ -43,14 +32,14 @@ fn frame(line: &str, extras: &mut Extras) -> Result<ServerFrame, Error> {
     let head: Head<'_> = serde_json::from_str(line)?;
     Ok(match &*head.t {
         "" => ServerFrame::KeepAlive,
-        "ev" => ServerFrame::Event(event(line, extras)?),
+        "ev" => ServerFrame::Event(event(line)?),
         "ok" | "page" | "convs" | "members" | "receipts" | "pong" | "pins" | "profiles" | "upload" | "file"
         | "found" => {
             let AnswerHead { id } = serde_json::from_str(line)?;
-            ServerFrame::Answer { id, answer: answer(&head.t, line, extras)? }
+            ServerFrame::Answer { id, answer: answer(&head.t, line)? }
         }
         "welcome" => ServerFrame::Welcome(welcome(line)?),
-        "snap" => ServerFrame::Snapshot(snapshot(line, extras)?),
+        "snap" => ServerFrame::Snapshot(snapshot(line)?),
         "live" => ServerFrame::Live { head: serde_json::from_str::<LiveWire>(line)?.u },
         "err" => ServerFrame::Error(error(line)?),
         "pres" => {
@@ -155,10 +144,10 @@ struct ShowWire {
     presence: Audience,
 }
 
-fn event(line: &str, extras: &mut Extras) -> Result<Event, serde_json::Error> {
+fn event(line: &str) -> Result<Event, serde_json::Error> {
     let EventHead { u, n, k } = serde_json::from_str(line)?;
     let kind = match &*k {
-        "msg" => EventKind::Message(serde_json::from_str::<MessageWire<'_>>(line)?.into_view(extras)),
+        "msg" => EventKind::Message(serde_json::from_str::<MessageWire<'_>>(line)?.into()),
         "read" => {
             let WatermarkWire { conv, user, upto } = serde_json::from_str(line)?;
             EventKind::Read { conversation: conv, user, upto }
@@ -167,14 +156,12 @@ fn event(line: &str, extras: &mut Extras) -> Result<Event, serde_json::Error> {
             let WatermarkWire { conv, user, upto } = serde_json::from_str(line)?;
             EventKind::Delivered { conversation: conv, user, upto }
         }
-        "conv" => EventKind::Conversation(serde_json::from_str::<ConversationWire<'_>>(line)?.into_view(extras)),
+        "conv" => EventKind::Conversation(serde_json::from_str::<ConversationWire<'_>>(line)?.into()),
         "member" => serde_json::from_str::<MemberEventWire>(line)?.into(),
         "head" => match serde_json::from_str(line)? {
             HeadWire { conv, cseq, eseq, since: None, .. } => EventKind::Head { conversation: conv, cseq, eseq },
             HeadWire { conv, cseq, eseq, since: Some(since), msgs } => {
-                let mut extras = Extras::default();
-                let messages = msgs.into_iter().map(|message| message.into_view(&mut extras)).collect();
-                EventKind::InlineHead { conversation: conv, cseq, eseq, since, messages, extras }
+                EventKind::InlineHead { conversation: conv, cseq, eseq, since, messages: all(msgs) }
             }
         },
         "edit" => {
@@ -241,6 +228,7 @@ struct ConversationsWire<'a> {
     #[serde(borrow)]
     convs: Vec<ConversationWire<'a>>,
     next: Option<String>,
+    unread: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -300,20 +288,20 @@ struct PongWire {
 }
 
 /// An answer does not name its command, so the variant is inferred from its `t` and its fields.
-fn answer(t: &str, line: &str, extras: &mut Extras) -> Result<Answer, serde_json::Error> {
+fn answer(t: &str, line: &str) -> Result<Answer, serde_json::Error> {
     Ok(match t {
-        "page" => page(serde_json::from_str(line)?, extras),
+        "page" => page(serde_json::from_str(line)?),
         "convs" => {
-            let ConversationsWire { convs, next } = serde_json::from_str(line)?;
-            Answer::Conversations { conversations: convs.into_iter().map(|one| one.into_view(extras)).collect(), next }
+            let ConversationsWire { convs, next, unread } = serde_json::from_str(line)?;
+            Answer::Conversations { conversations: all(convs), next, unread }
         }
         "members" => {
             let MembersWire { conv, members, next } = serde_json::from_str(line)?;
-            Answer::Members { conversation: conv, members: members.into_iter().map(Into::into).collect(), next }
+            Answer::Members { conversation: conv, members: all(members), next }
         }
         "receipts" => {
             let ReceiptsWire { conv, receipts, next } = serde_json::from_str(line)?;
-            Answer::Receipts { conversation: conv, receipts: receipts.into_iter().map(Into::into).collect(), next }
+            Answer::Receipts { conversation: conv, receipts: all(receipts), next }
         }
         "pins" => {
             let PinsWire { conv, pins } = serde_json::from_str(line)?;
@@ -321,7 +309,7 @@ fn answer(t: &str, line: &str, extras: &mut Extras) -> Result<Answer, serde_json
         }
         "profiles" => {
             let ProfilesWire { profiles } = serde_json::from_str(line)?;
-            Answer::Profiles { profiles: profiles.into_iter().map(Into::into).collect() }
+            Answer::Profiles { profiles: all(profiles) }
         }
         "upload" => {
             let UploadWire { conv, file, url, exp } = serde_json::from_str(line)?;
@@ -333,7 +321,7 @@ fn answer(t: &str, line: &str, extras: &mut Extras) -> Result<Answer, serde_json
         }
         "found" => {
             let FoundWire { msgs, next } = serde_json::from_str(line)?;
-            Answer::Found { messages: msgs.into_iter().map(|message| message.into_view(extras)).collect(), next }
+            Answer::Found { messages: all(msgs), next }
         }
         "pong" => Answer::Pong { now: serde_json::from_str::<PongWire>(line)?.now },
         _ => match serde_json::from_str(line)? {
@@ -347,7 +335,7 @@ fn answer(t: &str, line: &str, extras: &mut Extras) -> Result<Answer, serde_json
     })
 }
 
-fn page(wire: PageWire<'_>, extras: &mut Extras) -> Answer {
+fn page(wire: PageWire<'_>) -> Answer {
     let more = match wire {
         PageWire { eseq: Some(eseq), more, .. } => PageMore::Since { more, eseq },
         PageWire { more_before: None, more_after: None, more, .. } => PageMore::OneWay(more),
@@ -355,7 +343,7 @@ fn page(wire: PageWire<'_>, extras: &mut Extras) -> Answer {
             PageMore::Around { before: more_before.unwrap_or(false), after: more_after.unwrap_or(false) }
         }
     };
-    let messages = wire.msgs.into_iter().map(|message| message.into_view(extras)).collect();
+    let messages = all(wire.msgs);
     Answer::Page { conversation: wire.conv, messages, more }
 }
 
@@ -408,12 +396,12 @@ struct SnapshotWire<'a> {
     next: Option<String>,
     #[serde(default)]
     show: Option<Audience>,
+    unread: Option<u64>,
 }
 
-fn snapshot(line: &str, extras: &mut Extras) -> Result<Snapshot, serde_json::Error> {
-    let SnapshotWire { at, convs, next, show } = serde_json::from_str(line)?;
-    let conversations = convs.into_iter().map(|one| one.into_view(extras)).collect();
-    Ok(Snapshot { at, conversations, next, shown_to: show.unwrap_or_default() })
+fn snapshot(line: &str) -> Result<Snapshot, serde_json::Error> {
+    let SnapshotWire { at, convs, next, show, unread } = serde_json::from_str(line)?;
+    Ok(Snapshot { at, conversations: all(convs), next, shown_to: show.unwrap_or_default(), unread })
 }
 
 #[derive(Deserialize)]
@@ -457,5 +445,6 @@ struct ErrorWire {
 fn error(line: &str) -> Result<ErrorFrame, serde_json::Error> {
     let ErrorWire { id, code, name, temp, retry_ms, msg } = serde_json::from_str(line)?;
     let code = ErrorCode::by_name(&name).unwrap_or_else(|| ErrorCode::nearest(code, temp));
-    Ok(ErrorFrame { id, code, retry_ms, message: msg })
+    let name = if name.is_empty() { code.name().into() } else { name.into() };
+    Ok(ErrorFrame { id, code, name, retry_ms, message: msg })
 }

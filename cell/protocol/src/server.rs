@@ -1,13 +1,13 @@
 //! The frames that a server sends, as data.
 
 use cell_types::{
-    Audience, Body, ConversationId, ConversationKind, Cseq, Eseq, FileId, FileName, HistoryEpoch, MemberChange,
-    MemberRole, MessageId, Notice, Reaction, Timestamp, Ttl, Useq, UserId,
+    Audience, Body, ConversationId, Cseq, Eseq, FileId, FileName, HistoryEpoch, MemberChange, MemberRole, Notice,
+    Reaction, Timestamp, Ttl, Useq, UserId,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::error::ErrorFrame;
-use crate::extras::Extras;
+use crate::{Conversation, Message};
 
 /// One JSON object from a server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,10 +41,6 @@ pub enum ServerFrame {
     },
     /// A kind of frame that this version does not know; clients skip it.
     Unknown,
-    /// [`Self::Snapshot`] with exact counts. Only servers use it: parsing yields the plain form.
-    CountedSnapshot(Snapshot, Unread),
-    /// A snapshot with newer fields.
-    ExtendedSnapshot(Snapshot, Option<Unread>, Extras),
 }
 
 /// The answer to `hello`.
@@ -63,7 +59,7 @@ pub struct Welcome {
     pub now: Timestamp,
     /// The key with which browsers subscribe to push notifications (`"vapid"`), if they are configured.
     pub vapid: Option<String>,
-    /// The optional features that are available; `None` from a server of release 0.1.0.
+    /// The optional features that are available.
     pub features: Option<Vec<String>>,
 }
 
@@ -94,40 +90,14 @@ pub enum WhyFresh {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
     pub at: Useq,
-    pub conversations: Vec<ConversationView>,
+    #[serde(with = "cell_types::tagged")]
+    pub conversations: Vec<Conversation>,
     /// Cursor for `convs`.
     pub next: Option<String>,
     /// Who may see when this user is online.
     pub shown_to: Audience,
-}
-
-/// The unread messages of a list of conversations, without deleted, expired and hidden ones.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Unread {
-    /// Over all of the user's conversations that are not muted, whether they are in the list or not.
-    pub total: u64,
-    /// In the order of the list.
-    pub each: Vec<u64>,
-}
-
-/// A conversation as its member sees it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ConversationView {
-    pub id: ConversationId,
-    pub kind: ConversationKind,
-    /// The other user of a direct conversation, or the user themselves in their notes to self.
-    pub with: Option<UserId>,
-    pub name: Option<String>,
-    pub members: Option<u32>,
-    pub head: Cseq,
-    pub read: Cseq,
-    /// The watermarks of the other user of a direct conversation.
-    pub peer: Option<PeerView>,
-    pub own: OwnView,
-    /// Oldest first.
-    pub last: Vec<MessageView>,
-    /// The lifetime of messages that are sent now. `None` if they do not expire.
-    pub ttl: Option<Ttl>,
+    /// The unread messages in all of the user's conversations that are not muted, listed or not.
+    pub unread: Option<u64>,
 }
 
 /// A user's read watermark, and the position up to which one of their devices has received everything.
@@ -148,37 +118,6 @@ pub struct OwnView {
     pub archived: bool,
 }
 
-impl ConversationView {
-    /// `head` - `read`.
-    pub fn unread(&self) -> u64 {
-        self.head.get().saturating_sub(self.read.get())
-    }
-}
-
-/// A message as a member sees it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MessageView {
-    pub conversation: ConversationId,
-    pub cseq: Cseq,
-    pub from: UserId,
-    /// Absent on messages older than the dedupe window.
-    pub mid: Option<MessageId>,
-    pub ts: Timestamp,
-    /// Absent when deleted or hidden.
-    pub body: Option<Body>,
-    /// Above 0 after edits and deletion.
-    pub rev: u32,
-    pub deleted: bool,
-    /// Deleted for this member alone; `deleted` is true then, too.
-    pub hidden: bool,
-    /// The message that this one replies to.
-    pub re: Option<Cseq>,
-    /// The reactions, oldest first.
-    pub reactions: Vec<(UserId, Reaction)>,
-    /// When the message expires. It counts as deleted from then on.
-    pub exp: Option<Timestamp>,
-}
-
 /// A mailbox entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
@@ -191,7 +130,7 @@ pub struct Event {
 /// What changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventKind {
-    Message(MessageView),
+    Message(#[serde(with = "cell_types::tagged")] Message),
     Read {
         conversation: ConversationId,
         user: UserId,
@@ -202,7 +141,7 @@ pub enum EventKind {
         user: UserId,
         upto: Cseq,
     },
-    Conversation(ConversationView),
+    Conversation(#[serde(with = "cell_types::tagged")] Conversation),
     /// A group's membership or a member's role has changed.
     Member {
         conversation: ConversationId,
@@ -273,18 +212,15 @@ pub enum EventKind {
     },
     /// Every kind that was added later.
     Notice(Notice),
-    /// [`Self::Message`] with newer fields.
-    ExtendedMessage(MessageView, Extras),
-    /// [`Self::Conversation`] with newer fields.
-    ExtendedConversation(ConversationView, Extras),
+
     /// [`Self::Head`] with all events after `since`, each of which is a new message. Only after [`Command::Inline`](crate::Command).
     InlineHead {
         conversation: ConversationId,
         cseq: Cseq,
         eseq: Eseq,
         since: Eseq,
-        messages: Vec<MessageView>,
-        extras: Extras,
+        #[serde(with = "cell_types::tagged")]
+        messages: Vec<Message>,
     },
 }
 
@@ -307,12 +243,16 @@ pub enum Answer {
     Page {
         conversation: ConversationId,
         /// Ascending `cseq`.
-        messages: Vec<MessageView>,
+        #[serde(with = "cell_types::tagged")]
+        messages: Vec<Message>,
         more: PageMore,
     },
     Conversations {
-        conversations: Vec<ConversationView>,
+        #[serde(with = "cell_types::tagged")]
+        conversations: Vec<Conversation>,
         next: Option<String>,
+        /// As in [`Snapshot::unread`].
+        unread: Option<u64>,
     },
     /// `ok` to `mk`.
     Made {
@@ -340,30 +280,12 @@ pub enum Answer {
         /// Ascending.
         pins: Vec<Cseq>,
     },
-    /// [`Self::Conversations`] with exact counts. Only servers use it: parsing yields the plain form.
-    CountedConversations {
-        conversations: Vec<ConversationView>,
-        next: Option<String>,
-        unread: Unread,
-    },
+
     /// In the order of the request.
     Profiles {
         profiles: Vec<ProfileView>,
     },
-    /// [`Self::Page`] with newer fields.
-    ExtendedPage {
-        conversation: ConversationId,
-        messages: Vec<MessageView>,
-        more: PageMore,
-        extras: Extras,
-    },
-    /// A list of conversations with newer fields.
-    ExtendedConversations {
-        conversations: Vec<ConversationView>,
-        next: Option<String>,
-        unread: Option<Unread>,
-        extras: Extras,
-    },
+
     /// A reserved file. `url` is a signed path and query that takes its bytes by PUT until `exp`.
     Upload {
         conversation: ConversationId,
@@ -383,14 +305,9 @@ pub enum Answer {
     /// A page of a search. It may be empty although `next` is set.
     Found {
         /// Newest first within each conversation.
-        messages: Vec<MessageView>,
+        #[serde(with = "cell_types::tagged")]
+        messages: Vec<Message>,
         next: Option<String>,
-    },
-    /// [`Self::Found`] with newer fields.
-    ExtendedFound {
-        messages: Vec<MessageView>,
-        next: Option<String>,
-        extras: Extras,
     },
 }
 

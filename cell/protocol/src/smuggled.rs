@@ -16,6 +16,13 @@ pub fn smuggles_json(json: &[u8]) -> bool {
     plain.windows(KEY.len()).any(|part| part == KEY)
 }
 
+/// Deserializes a body. Returns `None` if it is not a `T`, or if it [`smuggles_json`].
+pub fn parse_body<T: serde::de::DeserializeOwned>(body: &cell_types::Body) -> Option<T> {
+    let json = body.as_bytes();
+    let is_safe = json.starts_with(b"\"") || !smuggles_json(json);
+    is_safe.then(|| serde_json::from_slice(json).ok())?
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,45 +1,15 @@
-//! The JSON shapes of messages, conversations and members, as a client reads them.
+//! The JSON shapes of profiles, members and timers, as a client reads them.
 
-use std::collections::BTreeMap;
-
-use cell_types::{
-    Body, ConversationId, ConversationKind, Cseq, MemberChange, MemberRole, MessageId, Reaction, Timestamp, Ttl, UserId,
-};
+use cell_types::{Body, ConversationId, Cseq, MemberChange, MemberRole, Timestamp, Ttl, UserId};
 use serde::de::value::{Error as NameError, StrDeserializer};
 use serde::de::{DeserializeOwned, IntoDeserializer};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-use crate::extras::{Extra, Extras, Subject};
-use crate::server::{
-    ConversationView, EventKind, MemberView, MessageView, OwnView, PeerView, ProfileView, ReceiptView,
-};
-
-#[derive(Deserialize)]
-pub(crate) struct MessageWire<'a> {
-    conv: ConversationId,
-    cseq: Cseq,
-    from: UserId,
-    mid: Option<MessageId>,
-    ts: Timestamp,
-    #[serde(borrow, default, deserialize_with = "present")]
-    body: Option<&'a RawValue>,
-    #[serde(default)]
-    rev: u32,
-    #[serde(default)]
-    deleted: bool,
-    #[serde(default)]
-    hidden: bool,
-    re: Option<Cseq>,
-    #[serde(default)]
-    reacts: BTreeMap<Reaction, Vec<UserId>>,
-    exp: Option<Timestamp>,
-    #[serde(default)]
-    system: bool,
-}
+use crate::server::{EventKind, MemberView, ProfileView, ReceiptView};
 
 /// Unlike serde's own `Option`, keeps `null`: it is a body like any other.
-fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
+pub(crate) fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
     Deserialize::deserialize(deserializer).map(Some)
 }
 
@@ -48,52 +18,9 @@ pub(crate) fn opaque(raw: &RawValue) -> Body {
     Body::copy_checked(raw.get().as_bytes())
 }
 
-impl MessageWire<'_> {
-    pub(crate) fn into_view(self, extras: &mut Extras) -> MessageView {
-        let Self { conv, cseq, from, mid, ts, body, rev, deleted, hidden, re, reacts, exp, system } = self;
-        extras.add(Subject::Message(conv, cseq), system.then_some(Extra::System));
-        let body = body.map(opaque);
-        let by =
-            |(reaction, users): (Reaction, Vec<UserId>)| users.into_iter().map(move |user| (user, reaction.clone()));
-        let reactions = reacts.into_iter().flat_map(by).collect();
-        MessageView { conversation: conv, cseq, from, mid, ts, body, rev, deleted, hidden, re, reactions, exp }
-    }
+pub(crate) fn all<T, U: From<T>>(items: Vec<T>) -> Vec<U> {
+    items.into_iter().map(U::from).collect()
 }
-
-#[derive(Deserialize)]
-pub(crate) struct ConversationWire<'a> {
-    conv: ConversationId,
-    kind: ConversationKind,
-    with: Option<UserId>,
-    name: Option<String>,
-    members: Option<u32>,
-    head: Cseq,
-    read: Cseq,
-    peer: Option<PeerView>,
-    #[serde(default)]
-    blocked: bool,
-    #[serde(default)]
-    mute_until: Timestamp,
-    #[serde(default)]
-    archived: bool,
-    #[serde(borrow, default)]
-    last: Vec<MessageWire<'a>>,
-    #[serde(default)]
-    ttl_ms: u64,
-    #[serde(borrow, default, deserialize_with = "present")]
-    data: Option<&'a RawValue>,
-}
-
-impl ConversationWire<'_> {
-    pub(crate) fn into_view(self, extras: &mut Extras) -> ConversationView {
-        let Self { conv: id, kind, with, name, members, head, read, peer, last, .. } = self;
-        extras.add(Subject::Conversation(id), self.data.map(opaque).map(Extra::Data));
-        let own = OwnView { blocked: self.blocked, mute_until: self.mute_until, archived: self.archived };
-        let last = last.into_iter().map(|message| message.into_view(extras)).collect();
-        ConversationView { id, kind, with, name, members, head, read, peer, own, last, ttl: ttl_of(self.ttl_ms) }
-    }
-}
-
 #[derive(Deserialize)]
 pub(crate) struct ProfileWire<'a> {
     user: UserId,
@@ -178,7 +105,7 @@ impl From<TimerWire> for EventKind {
 
 /// Zero means no timer. So does a value from a later version that this one cannot represent, because each message
 /// carries its own expiry time.
-fn ttl_of(millis: u64) -> Option<Ttl> {
+pub(crate) fn ttl_of(millis: u64) -> Option<Ttl> {
     Ttl::try_from(millis).ok()
 }
 

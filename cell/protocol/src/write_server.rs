@@ -1,17 +1,15 @@
 //! Writes a server's frames as JSON. Bodies are copied unchanged.
 
-use std::collections::BTreeMap;
-
-use cell_types::{Audience, ConversationId, ConversationKind, Cseq, Timestamp, Ttl, UserId};
+use cell_types::{Audience, ConversationId, Cseq, Ttl, UserId};
 
 use crate::error::ErrorFrame;
-use crate::extras::{Extras, Subject};
 use crate::json::ObjectWriter;
 use crate::limits::VERSION;
 use crate::server::{
-    Answer, ConversationView, Event, EventKind, MemberView, MessageView, OwnView, PageMore, PresenceView, ProfileView,
-    ReceiptView, ServerFrame, Snapshot, Unread, Welcome,
+    Answer, Event, EventKind, MemberView, PageMore, PresenceView, ProfileView, ReceiptView, ServerFrame, Snapshot,
+    Welcome,
 };
+use crate::{Conversation, Message};
 
 /// The kind under which an unknown frame or event is written. No version defines it.
 const UNKNOWN: &str = "unknown";
@@ -23,11 +21,7 @@ pub fn write_server(frame: &ServerFrame, out: &mut Vec<u8>) {
         ServerFrame::Answer { id, answer } => write_answer(*id, answer, out),
         ServerFrame::KeepAlive => out.extend_from_slice(b"{}"),
         ServerFrame::Welcome(welcome) => write_welcome(welcome, out),
-        ServerFrame::Snapshot(snapshot) => write_snapshot(snapshot, None, Extras::NONE, out),
-        ServerFrame::CountedSnapshot(snapshot, unread) => write_snapshot(snapshot, Some(unread), Extras::NONE, out),
-        ServerFrame::ExtendedSnapshot(snapshot, unread, extras) => {
-            write_snapshot(snapshot, unread.as_ref(), extras, out)
-        }
+        ServerFrame::Snapshot(snapshot) => write_snapshot(snapshot, out),
         ServerFrame::Live { head } => {
             let mut object = ObjectWriter::frame(out, "live");
             object.number("u", head.get());
@@ -48,8 +42,8 @@ pub fn write_server(frame: &ServerFrame, out: &mut Vec<u8>) {
         ServerFrame::GoAway { after_ms, url, why } => {
             let mut object = ObjectWriter::frame(out, "goaway");
             object.number("after_ms", *after_ms);
-            optional_text("url", url.as_deref(), &mut object);
-            optional_text("why", why.as_deref(), &mut object);
+            object.optional("url", &url);
+            object.optional("why", &why);
             object.end();
         }
         ServerFrame::Unknown => ObjectWriter::frame(out, UNKNOWN).end(),
@@ -63,12 +57,16 @@ fn write_event(event: &Event, out: &mut Vec<u8>) {
         object.number("n", event.covers);
     }
     match &event.kind {
-        EventKind::Message(message) => message_event(message, Extras::NONE, &mut object),
-        EventKind::ExtendedMessage(message, extras) => message_event(message, extras, &mut object),
+        EventKind::Message(message) => {
+            object.plain("k", "msg");
+            message.write_fields(&mut object);
+        }
         EventKind::Read { conversation, user, upto } => watermark("read", *conversation, user, *upto, &mut object),
         EventKind::Delivered { conversation, user, upto } => watermark("dlvd", *conversation, user, *upto, &mut object),
-        EventKind::Conversation(conversation) => conversation_event(conversation, Extras::NONE, &mut object),
-        EventKind::ExtendedConversation(conversation, extras) => conversation_event(conversation, extras, &mut object),
+        EventKind::Conversation(conversation) => {
+            object.plain("k", "conv");
+            conversation.write_fields(&mut object);
+        }
         EventKind::Member { conversation, user, change, role, by, ts } => {
             object.plain("k", "member");
             object.plain("conv", conversation);
@@ -84,11 +82,11 @@ fn write_event(event: &Event, out: &mut Vec<u8>) {
             of_message("head", *conversation, *cseq, &mut object);
             object.number("eseq", eseq.get());
         }
-        EventKind::InlineHead { conversation, cseq, eseq, since, messages, extras } => {
+        EventKind::InlineHead { conversation, cseq, eseq, since, messages } => {
             of_message("head", *conversation, *cseq, &mut object);
             object.number("eseq", eseq.get());
             object.number("since", since.get());
-            object.array("msgs", messages, |message, out| write_message(message, extras, out));
+            object.array("msgs", messages, Message::write_json);
         }
         EventKind::Edited { conversation, cseq, rev, body, ts } => {
             of_message("edit", *conversation, *cseq, &mut object);
@@ -136,16 +134,6 @@ fn write_event(event: &Event, out: &mut Vec<u8>) {
     object.end();
 }
 
-fn message_event(message: &MessageView, extras: &Extras, object: &mut ObjectWriter<'_>) {
-    object.plain("k", "msg");
-    message_fields(message, extras, object);
-}
-
-fn conversation_event(conversation: &ConversationView, extras: &Extras, object: &mut ObjectWriter<'_>) {
-    object.plain("k", "conv");
-    conversation_fields(conversation, conversation.unread(), extras, object);
-}
-
 fn watermark(kind: &str, conversation: ConversationId, user: &UserId, upto: Cseq, object: &mut ObjectWriter<'_>) {
     object.plain("k", kind);
     object.plain("conv", conversation);
@@ -162,10 +150,8 @@ fn of_message(kind: &str, conversation: ConversationId, cseq: Cseq, object: &mut
 fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
     let t = match answer {
         Answer::Sent { .. } | Answer::Done | Answer::Amended { .. } | Answer::Made { .. } => "ok",
-        Answer::Page { .. } | Answer::ExtendedPage { .. } => "page",
-        Answer::Conversations { .. } | Answer::CountedConversations { .. } | Answer::ExtendedConversations { .. } => {
-            "convs"
-        }
+        Answer::Page { .. } => "page",
+        Answer::Conversations { .. } => "convs",
         Answer::Members { .. } => "members",
         Answer::Receipts { .. } => "receipts",
         Answer::Presence { .. } => "pres",
@@ -174,7 +160,7 @@ fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
         Answer::Profiles { .. } => "profiles",
         Answer::Upload { .. } => "upload",
         Answer::File { .. } => "file",
-        Answer::Found { .. } | Answer::ExtendedFound { .. } => "found",
+        Answer::Found { .. } => "found",
     };
     let mut object = ObjectWriter::frame(out, t);
     object.number("id", u64::from(id));
@@ -190,19 +176,10 @@ fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
         Answer::Done => {}
         Answer::Amended { rev } => object.number("rev", u64::from(*rev)),
         Answer::Page { conversation, messages, more } => {
-            page_fields(*conversation, messages, *more, Extras::NONE, &mut object);
+            page_fields(*conversation, messages, *more, &mut object);
         }
-        Answer::ExtendedPage { conversation, messages, more, extras } => {
-            page_fields(*conversation, messages, *more, extras, &mut object);
-        }
-        Answer::Conversations { conversations, next } => {
-            conversation_list(conversations, next.as_deref(), None, Extras::NONE, &mut object);
-        }
-        Answer::CountedConversations { conversations, next, unread } => {
-            conversation_list(conversations, next.as_deref(), Some(unread), Extras::NONE, &mut object);
-        }
-        Answer::ExtendedConversations { conversations, next, unread, extras } => {
-            conversation_list(conversations, next.as_deref(), unread.as_ref(), extras, &mut object);
+        Answer::Conversations { conversations, next, unread } => {
+            conversation_list(conversations, next.as_deref(), *unread, &mut object)
         }
         Answer::Profiles { profiles } => object.array("profiles", profiles, write_profile),
         Answer::Made { conversation } => object.plain("conv", conversation),
@@ -236,9 +213,9 @@ fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
             object.text("url", url);
             object.number("exp", exp.as_millis());
         }
-        Answer::Found { messages, next } => found_fields(messages, next.as_deref(), Extras::NONE, &mut object),
-        Answer::ExtendedFound { messages, next, extras } => {
-            found_fields(messages, next.as_deref(), extras, &mut object);
+        Answer::Found { messages, next } => {
+            object.array("msgs", messages, Message::write_json);
+            object.text_or_null("next", next.as_deref());
         }
     }
     object.end();
@@ -255,8 +232,8 @@ fn write_profile(profile: &ProfileView, out: &mut Vec<u8>) {
     let mut object = ObjectWriter::begin(out);
     object.text("user", profile.user.as_str());
     object.number("rev", profile.rev);
-    optional_text("name", profile.name.as_deref(), &mut object);
-    optional_text("avatar", profile.avatar.as_deref(), &mut object);
+    object.optional("name", &profile.name);
+    object.optional("avatar", &profile.avatar);
     if let Some(data) = &profile.data {
         object.raw("data", data.as_bytes());
     }
@@ -282,27 +259,15 @@ fn write_receipt(receipt: &ReceiptView, out: &mut Vec<u8>) {
 }
 
 /// Appends a `page` frame without `t` and `id`.
-pub fn write_page(
-    conversation: ConversationId,
-    messages: &[MessageView],
-    more: PageMore,
-    extras: &Extras,
-    out: &mut Vec<u8>,
-) {
+pub fn write_page(conversation: ConversationId, messages: &[Message], more: PageMore, out: &mut Vec<u8>) {
     let mut object = ObjectWriter::begin(out);
-    page_fields(conversation, messages, more, extras, &mut object);
+    page_fields(conversation, messages, more, &mut object);
     object.end();
 }
 
-fn page_fields(
-    conversation: ConversationId,
-    messages: &[MessageView],
-    more: PageMore,
-    extras: &Extras,
-    object: &mut ObjectWriter<'_>,
-) {
+fn page_fields(conversation: ConversationId, messages: &[Message], more: PageMore, object: &mut ObjectWriter<'_>) {
     object.plain("conv", conversation);
-    object.array("msgs", messages, |message, out| write_message(message, extras, out));
+    object.array("msgs", messages, Message::write_json);
     match more {
         PageMore::OneWay(more) => object.flag("more", more),
         PageMore::Around { before, after } => {
@@ -314,11 +279,6 @@ fn page_fields(
             object.number("eseq", eseq.get());
         }
     }
-}
-
-fn found_fields(messages: &[MessageView], next: Option<&str>, extras: &Extras, object: &mut ObjectWriter<'_>) {
-    object.array("msgs", messages, |message, out| write_message(message, extras, out));
-    object.text_or_null("next", next);
 }
 
 fn write_welcome(welcome: &Welcome, out: &mut Vec<u8>) {
@@ -345,10 +305,10 @@ fn write_welcome(welcome: &Welcome, out: &mut Vec<u8>) {
     object.end();
 }
 
-fn write_snapshot(snapshot: &Snapshot, unread: Option<&Unread>, extras: &Extras, out: &mut Vec<u8>) {
+fn write_snapshot(snapshot: &Snapshot, out: &mut Vec<u8>) {
     let mut object = ObjectWriter::frame(out, "snap");
     object.number("at", snapshot.at.get());
-    conversation_list(&snapshot.conversations, snapshot.next.as_deref(), unread, extras, &mut object);
+    conversation_list(&snapshot.conversations, snapshot.next.as_deref(), snapshot.unread, &mut object);
     if snapshot.shown_to != Audience::default() {
         object.value("show", &snapshot.shown_to);
     }
@@ -361,124 +321,17 @@ fn write_error(error: &ErrorFrame, out: &mut Vec<u8>) {
         object.number("id", u64::from(id));
     }
     object.number("code", u64::from(error.code.code()));
-    let (name, text) = error.name_and_text();
-    object.plain("name", name);
+    object.text("name", &error.name);
     object.flag("temp", error.code.is_temporary());
     if let Some(retry_ms) = error.retry_ms {
         object.number("retry_ms", retry_ms);
     }
-    object.text("msg", text);
+    object.text("msg", &error.message);
     object.end();
 }
 
-/// Appends a `<message>`.
-pub fn write_message(message: &MessageView, extras: &Extras, out: &mut Vec<u8>) {
-    let mut object = ObjectWriter::begin(out);
-    message_fields(message, extras, &mut object);
-    object.end();
-}
-
-fn message_fields(message: &MessageView, extras: &Extras, object: &mut ObjectWriter<'_>) {
-    object.plain("conv", message.conversation);
-    object.number("cseq", message.cseq.get());
-    object.text("from", message.from.as_str());
-    if let Some(mid) = message.mid {
-        object.plain("mid", mid);
-    }
-    object.number("ts", message.ts.as_millis());
-    // A deleted body is never written, even if the caller has set it.
-    if let Some(body) = message.body.as_ref().filter(|_| !message.deleted) {
-        object.raw("body", body.as_bytes());
-    }
-    if message.rev > 0 {
-        object.number("rev", u64::from(message.rev));
-    }
-    if message.deleted {
-        object.flag("deleted", true);
-    }
-    if message.hidden {
-        object.flag("hidden", true);
-    }
-    if let Some(re) = message.re {
-        object.number("re", re.get());
-    }
-    if !message.reactions.is_empty() {
-        let mut by_reaction: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for (user, reaction) in &message.reactions {
-            by_reaction.entry(reaction.as_str()).or_default().push(user.as_str());
-        }
-        object.value("reacts", &by_reaction);
-    }
-    if let Some(exp) = message.exp {
-        object.number("exp", exp.as_millis());
-    }
-    extras.write(message.into(), object);
-}
-
-fn conversation_list(
-    list: &[ConversationView],
-    next: Option<&str>,
-    unread: Option<&Unread>,
-    extras: &Extras,
-    object: &mut ObjectWriter<'_>,
-) {
-    let count = |place: usize| unread.and_then(|unread| unread.each.get(place).copied());
-    let counted: Vec<_> =
-        list.iter().enumerate().map(|(place, one)| (one, count(place).unwrap_or(one.unread()))).collect();
-    object
-        .array("convs", &counted, |(conversation, unread), out| write_conversation(conversation, *unread, extras, out));
+fn conversation_list(list: &[Conversation], next: Option<&str>, unread: Option<u64>, object: &mut ObjectWriter<'_>) {
+    object.array("convs", list, Conversation::write_json);
     object.text_or_null("next", next);
-    if let Some(unread) = unread {
-        object.number("unread", unread.total);
-    }
-}
-
-/// Appends a `<conversation>`.
-pub fn write_conversation(conversation: &ConversationView, unread: u64, extras: &Extras, out: &mut Vec<u8>) {
-    let mut object = ObjectWriter::begin(out);
-    conversation_fields(conversation, unread, extras, &mut object);
-    object.end();
-}
-
-fn conversation_fields(conversation: &ConversationView, unread: u64, extras: &Extras, object: &mut ObjectWriter<'_>) {
-    object.plain("conv", conversation.id);
-    object.plain(
-        "kind",
-        match conversation.kind {
-            ConversationKind::Direct => "direct",
-            ConversationKind::Group => "group",
-        },
-    );
-    optional_text("with", conversation.with.as_ref().map(UserId::as_str), object);
-    optional_text("name", conversation.name.as_deref(), object);
-    if let Some(members) = conversation.members {
-        object.number("members", u64::from(members));
-    }
-    object.number("head", conversation.head.get());
-    object.number("read", conversation.read.get());
-    object.number("unread", unread);
-    if let Some(peer) = &conversation.peer {
-        object.value("peer", peer);
-    }
-    let OwnView { blocked, mute_until, archived } = conversation.own;
-    if blocked {
-        object.flag("blocked", true);
-    }
-    if mute_until > Timestamp::default() {
-        object.number("mute_until", mute_until.as_millis());
-    }
-    if archived {
-        object.flag("archived", true);
-    }
-    object.array("last", &conversation.last, |message, out| write_message(message, extras, out));
-    if let Some(ttl) = conversation.ttl {
-        object.number("ttl_ms", ttl.as_millis());
-    }
-    extras.write(Subject::Conversation(conversation.id), object);
-}
-
-fn optional_text(name: &str, text: Option<&str>, object: &mut ObjectWriter<'_>) {
-    if let Some(text) = text {
-        object.text(name, text);
-    }
+    object.optional("unread", &unread);
 }

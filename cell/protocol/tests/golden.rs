@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use cell_protocol::{
-    CloseCode, ErrorCode, ErrorFrame, LaterError, ParseError, ParseErrorKind, ServerFrame, parse_client,
-    parse_extended, parse_server, write_client, write_server,
+    CloseCode, ErrorCode, ErrorFrame, ParseError, ParseErrorKind, ServerFrame, parse_client, parse_server,
+    write_client, write_server,
 };
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -112,9 +112,9 @@ fn what_clients_must_not_say_is_refused_with_the_verdict_written_down() {
 #[test]
 fn what_servers_say_is_understood_as_written_down() {
     for line in read::<Valid>("server_valid.jsonl") {
-        let (frame, extras) = parse_extended(&line.frame()).unwrap_or_else(|error| panic!("{}: {error:?}", line.name));
+        let frame = parse_server(&line.frame()).unwrap_or_else(|error| panic!("{}: {error:?}", line.name));
         let mut out = Vec::new();
-        write_server(&frame.with(extras), &mut out);
+        write_server(&frame, &mut out);
         assert_eq!(text(out), line.canonical(), "{}", line.name);
     }
 }
@@ -128,14 +128,12 @@ fn what_no_server_says_is_an_error_to_a_client() {
 
 #[test]
 fn the_list_of_errors_is_closed() {
-    let first = ErrorCode::ALL.map(|code| (code, String::new()));
-    let later = LaterError::ALL.map(|error| (error.nearest(), error.message("")));
-    let written = |(code, message)| {
+    let written = |code| {
         let mut out = Vec::new();
-        write_server(&ServerFrame::Error(ErrorFrame { id: None, code, retry_ms: None, message }), &mut out);
+        write_server(&ServerFrame::Error(ErrorFrame::new(None, code, None, String::new())), &mut out);
         serde_json::from_slice(&out).unwrap()
     };
-    let ours: Vec<ErrorLine> = first.into_iter().chain(later).map(written).collect();
+    let ours: Vec<ErrorLine> = ErrorCode::ALL.into_iter().map(written).collect();
     assert_eq!(read::<ErrorLine>("errors.jsonl"), ours);
 }
 

@@ -9,10 +9,10 @@ mod second_level;
 
 use bytes::Bytes;
 use cell_protocol::{
-    Answer, ClientFrame, ClientMessage, Command, ConversationRef, ConversationView, ErrorCode, ErrorFrame, Event,
-    EventKind, Hello, Limits, MemberView, MessageView, NoSuchConversation, OwnView, Page, PageMore, PeerView,
-    ReceiptView, Resume, ServerFrame, Snapshot, Target, Welcome, WhyFresh, parse_client, parse_server, split_lines,
-    write_client, write_server,
+    Answer, ClientFrame, ClientMessage, Command, Conversation, ConversationRef, ErrorCode, ErrorFrame, Event,
+    EventKind, Hello, Limits, MemberView, Message, NoSuchConversation, OwnView, Page, PageMore, PeerView, ReceiptView,
+    Resume, ServerFrame, Snapshot, Target, Welcome, WhyFresh, parse_client, parse_server, split_lines, write_client,
+    write_server,
 };
 use cell_types::{
     Body, ConversationId, ConversationKind, Cseq, DeviceId, Eseq, MemberRole, MessageId, Reaction, Timestamp, Ttl,
@@ -111,7 +111,7 @@ fn command() -> impl Strategy<Value = Command> {
     let target = prop_oneof![user().prop_map(Target::User), conversation_ref().prop_map(Target::Conversation)];
     prop_oneof![
         (target, mid(), body(), option::of(mid()), option::of(cseq()))
-            .prop_map(|(to, mid, body, after, re)| Command::Send { to, mid, body, after, re })
+            .prop_map(|(to, mid, body, after, re)| Command::Send { to, mid, body, after, re, files: Vec::new() })
             .boxed(),
         (mid(), conversation_ref(), cseq(), body()).prop_map(|(mid, conversation, cseq, body)| Command::Edit {
             mid,
@@ -150,31 +150,28 @@ fn client_frame() -> impl Strategy<Value = ClientFrame> {
     ]
 }
 
-fn message() -> impl Strategy<Value = MessageView> {
+fn message() -> impl Strategy<Value = Message> {
     let shown = prop_oneof![
         body().prop_map(|body| (Some(body), false, false)),
         any::<bool>().prop_map(|hidden| (None, true, hidden)), // Deleted.
     ];
     let about = (option::of(cseq()), vec((user(), reaction()), 0..2), option::of(time()));
     (conversation(), cseq(), user(), option::of(mid()), time(), shown, any::<u32>(), about).prop_map(
-        |(conversation, cseq, from, mid, ts, (body, deleted, hidden), rev, (re, reactions, exp))| MessageView {
-            conversation,
-            cseq,
-            from,
-            mid,
-            ts,
-            body,
-            rev,
-            deleted,
-            hidden,
-            re,
-            reactions,
-            exp,
+        |(conversation, cseq, from, mid, ts, (body, deleted, hidden), rev, (re, reactions, exp))| {
+            Message::new(conversation, cseq, from, ts, body).with(|it| {
+                it.mid = mid;
+                it.rev = rev;
+                it.deleted = deleted;
+                it.hidden = hidden;
+                it.re = re;
+                it.reactions = reactions;
+                it.exp = exp;
+            })
         },
     )
 }
 
-fn conversation_view() -> impl Strategy<Value = ConversationView> {
+fn conversation_view() -> impl Strategy<Value = Conversation> {
     (
         conversation(),
         prop_oneof![Just(ConversationKind::Direct), Just(ConversationKind::Group)],
@@ -186,20 +183,18 @@ fn conversation_view() -> impl Strategy<Value = ConversationView> {
         ttl(),
     )
         .prop_map(
-            |(id, kind, with, name, members, (head, read, peer, (blocked, mute_until, archived)), last, ttl)| {
-                ConversationView {
-                    id,
-                    kind,
-                    with,
-                    name,
-                    members,
-                    head,
-                    read,
-                    peer: peer.map(|(read, delivered)| PeerView { read, delivered }),
-                    own: OwnView { blocked, mute_until, archived },
-                    last,
-                    ttl,
-                }
+            |(id, _, with, name, members, (head, read, peer, (blocked, mute_until, archived)), last, ttl)| {
+                Conversation::new(id).with(|it| {
+                    it.with = with;
+                    it.name = name;
+                    it.members = members;
+                    it.head = head;
+                    it.read = read;
+                    it.peer = peer.map(|(read, delivered)| PeerView { read, delivered });
+                    it.own = OwnView { blocked, mute_until, archived };
+                    it.last = last;
+                    it.ttl = ttl;
+                })
             },
         )
 }
@@ -269,7 +264,7 @@ fn answer() -> impl Strategy<Value = Answer> {
             more
         }),
         (vec(conversation_view(), 0..3), option::of(any::<String>()))
-            .prop_map(|(conversations, next)| Answer::Conversations { conversations, next }),
+            .prop_map(|(conversations, next)| Answer::Conversations { conversations, next, unread: None }),
         conversation().prop_map(|conversation| Answer::Made { conversation }),
         (conversation(), vec((user(), role()), 0..4), option::of(any::<String>())).prop_map(
             |(conversation, members, next)| {
@@ -316,12 +311,18 @@ fn server_frame() -> impl Strategy<Value = ServerFrame> {
         option::of(any::<u64>()),
         any::<String>(),
     )
-        .prop_map(|(id, code, retry_ms, message)| ErrorFrame { id, code, retry_ms, message });
+        .prop_map(|(id, code, retry_ms, message)| ErrorFrame::new(id, code, retry_ms, message));
     prop_oneof![
         Just(ServerFrame::KeepAlive),
         welcome().prop_map(ServerFrame::Welcome),
         (useq(), vec(conversation_view(), 0..3), option::of(any::<String>()), personal::audience()).prop_map(
-            |(at, conversations, next, shown_to)| ServerFrame::Snapshot(Snapshot { at, conversations, next, shown_to })
+            |(at, conversations, next, shown_to)| ServerFrame::Snapshot(Snapshot {
+                at,
+                conversations,
+                next,
+                shown_to,
+                unread: None
+            })
         ),
         event().prop_map(ServerFrame::Event),
         useq().prop_map(|head| ServerFrame::Live { head }),
@@ -402,20 +403,7 @@ proptest! {
         prop_assert_eq!(body.as_bytes(), json.as_bytes());
 
         let (alice, bob) = ("alice".parse().unwrap(), "bob".parse().unwrap());
-        let message = MessageView {
-            conversation: ConversationId::direct(&alice, &bob),
-            cseq: Cseq::new(1),
-            from: alice,
-            mid: Some(mid),
-            ts: Timestamp::default(),
-            body: Some(body),
-            rev: 0,
-            deleted: false,
-            hidden: false,
-            re: None,
-            reactions: Vec::new(),
-            exp: None,
-        };
+        let message = Message::new(ConversationId::direct(&alice, &bob), Cseq::new(1), alice, Timestamp::default(), Some(body)).with(|it| it.mid = Some(mid));
         let event = ServerFrame::Event(Event { useq: Useq::new(1), covers: 1, kind: EventKind::Message(message) });
         let line = written(|out| write_server(&event, out));
         prop_assert!(line.contains(&format!("\"body\":{json}}}")), "{}", line);

@@ -1,10 +1,10 @@
 //! Requests to providers. Redirects are not followed, because a user's subscription could lead anywhere through one.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
 use cell_outbound::{Client, Limits};
-use http::header::RETRY_AFTER;
+
 use http::{HeaderMap, Request};
 
 use crate::outcome::{Answer, Outcome};
@@ -49,17 +49,8 @@ impl Answer {
     }
 }
 
-/// Parses `Retry-After`, which is in seconds or a date.
 fn retry_after(headers: &HeaderMap, now: u64) -> Option<Duration> {
-    let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    let after = match text.parse() {
-        Ok(seconds) => Duration::from_secs(seconds),
-        Err(_) => {
-            let date = httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok()?;
-            date.saturating_sub(Duration::from_secs(now))
-        }
-    };
-    Some(after.min(RETRY_AFTER_MAX))
+    Some(cell_outbound::retry_after(headers, Duration::from_secs(now))?.min(RETRY_AFTER_MAX))
 }
 
 #[cfg(test)]
@@ -71,7 +62,7 @@ mod tests {
         // Sun, 06 Nov 1994 08:49:37 GMT
         const NOW: u64 = 784_111_777;
         let after = |text: &str| {
-            let headers = HeaderMap::from_iter([(RETRY_AFTER, text.parse().unwrap())]);
+            let headers = HeaderMap::from_iter([(http::header::RETRY_AFTER, text.parse().unwrap())]);
             retry_after(&headers, NOW).map(|after| after.as_secs())
         };
         assert_eq!(after("120"), Some(120));

@@ -1,7 +1,5 @@
 //! Webhooks: the application's own server receives each notification as signed JSON ([`crate::settings::Webhook`]).
 
-use std::fmt::Write;
-
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Request, StatusCode};
 use ring::hmac;
@@ -72,10 +70,7 @@ impl Webhook {
 
     fn signature(&self, now: u64, body: &[u8]) -> String {
         let tag = hmac::sign(&self.key, &[format!("{now}.").as_bytes(), body].concat());
-        tag.as_ref().iter().fold(format!("t={now},v1="), |mut text, byte| {
-            write!(text, "{byte:02x}").expect("a text grows");
-            text
-        })
+        format!("t={now},v1={}", data_encoding::HEXLOWER.encode(tag.as_ref()))
     }
 }
 

@@ -117,7 +117,11 @@ impl Replica {
 
     /// The cell's feature level, as far as this replica has applied its log.
     pub fn level(&self) -> Level {
-        self.read(State::level).or_else(|| Some(self.inner.base()?.level)).unwrap_or(Level::FIRST)
+        self.inner
+            .running()
+            .map(|running| running.level())
+            .or_else(|| Some(self.inner.base()?.level))
+            .unwrap_or(Level::INITIAL)
     }
 
     pub fn level_supported(&self) -> Level {

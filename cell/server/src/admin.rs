@@ -290,7 +290,7 @@ fn not_restorable(error: restore::Error) -> Refusal {
 fn not_started(refused: Refused) -> Refusal {
     match refused {
         Refused::NotLeader => Refusal::NotLeader { leader: None },
-        Refused::Off | Refused::NotFinalized | Refused::Store(_) => Refusal::Conflict(refused.to_string()),
+        Refused::Off | Refused::Store(_) => Refusal::Conflict(refused.to_string()),
     }
 }
 

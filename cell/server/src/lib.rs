@@ -8,7 +8,7 @@
 //! A module imports only from layers with a lower number. To call upwards, it declares a trait that the higher module
 //! implements, as `home::Outlet` does. `e2e/house/tests/house/layers.rs` reads this list and enforces it outside tests.
 //!
-//! 1. `render`, `meters`, `log_limit`, `vital`, `budget`, `traces`, `cell_view`, `capacity`, `file_url`, `shares`: stored types as JSON, metrics, log rate limiting, tasks that must not exit, shares of memory and disk, spans, what a gateway needs from a cell, capacity measurements, signed URLs, and users' shares of pools.
+//! 1. `compat`, `render`, `meters`, `log_limit`, `vital`, `budget`, `traces`, `cell_view`, `capacity`, `file_url`, `shares`: stored types as JSON, metrics, log rate limiting, tasks that must not exit, shares of memory and disk, spans, what a gateway needs from a cell, capacity measurements, signed URLs, and users' shares of pools.
 //! 2. `application`, `peers`, `health`: the application's rules and endpoints, connections between processes, and liveness and readiness.
 //! 3. `gossip`, `halt`: the cell descriptors, and stopping a cell that is fenced or rolled back.
 //! 4. `calls`, `ranges`, `tokens`, `pieces`, `rpc`, `grant`: commands to other cells, range administration, keys for resume tokens, the pieces of the store `cells`, routing of server API requests, and what replicas give to gateways without storage.
@@ -35,6 +35,7 @@ mod calls;
 mod capacity;
 mod capacity_monitor;
 mod cell_view;
+mod compat;
 mod cut_off;
 mod delivery;
 pub mod file_url;

@@ -205,7 +205,7 @@ impl Meters {
         let FromHome::Events { events, .. } = message else { return };
         // Several events at once are a replay, whose messages are old.
         if let [event] = &events[..]
-            && let EventKind::Message(message) | EventKind::ExtendedMessage(message, _) = &event.kind
+            && let EventKind::Message(message) = &event.kind
         {
             self.delivery.observe(now.since(message.ts).as_secs_f64());
         }

@@ -3,30 +3,25 @@
 use cell_api::model::Raw;
 use cell_core::stored::Message;
 use cell_core::view::{ConversationSummary, History, HistoryPage, OwnSettings, With};
-use cell_protocol::write_server::{write_conversation, write_message, write_page};
-use cell_protocol::{ConversationView, Extra, Extras, MessageView, OwnView, PageMore, PeerView, Subject};
+use cell_protocol::write_server::write_page;
+use cell_protocol::{OwnView, PageMore, PeerView};
 use cell_types::ConversationId;
 use serde_json::value::RawValue;
 
 /// A `<message>`.
 pub(crate) fn message(conversation: ConversationId, message: &Message) -> Raw {
-    let mut extras = Extras::default();
-    let view = message_view(conversation, message.clone(), &mut extras);
-    raw(|out| write_message(&view, &extras, out))
+    raw(|out| message_view(conversation, message.clone()).write_json(out))
 }
 
 /// A `page` frame without `t` and `id`.
 pub(crate) fn page(conversation: ConversationId, page: HistoryPage, history: &History) -> Raw {
-    let mut extras = Extras::default();
-    let views = message_views(conversation, history.messages.clone(), &mut extras);
-    raw(|out| write_page(conversation, &views, more(page, history), &extras, out))
+    let views = message_views(conversation, history.messages.clone());
+    raw(|out| write_page(conversation, &views, more(page, history), out))
 }
 
 /// A `<conversation>`.
 pub(crate) fn conversation(summary: ConversationSummary) -> Raw {
-    let (mut extras, unread) = (Extras::default(), summary.unread);
-    add_extras(&summary, &mut extras);
-    raw(|out| write_conversation(&conversation_view(summary), unread, &extras, out))
+    raw(|out| conversation_view(summary).write_json(out))
 }
 
 fn raw(write: impl FnOnce(&mut Vec<u8>)) -> Raw {
@@ -46,63 +41,29 @@ pub(crate) fn more(page: HistoryPage, history: &History) -> PageMore {
     }
 }
 
-pub(crate) fn message_views(
-    conversation: ConversationId,
-    messages: Vec<Message>,
-    extras: &mut Extras,
-) -> Vec<MessageView> {
-    messages.into_iter().map(|message| message_view(conversation, message, extras)).collect()
+pub(crate) fn message_views(conversation: ConversationId, messages: Vec<Message>) -> Vec<cell_protocol::Message> {
+    messages.into_iter().map(|message| message_view(conversation, message)).collect()
 }
 
-pub(crate) fn message_view(conversation: ConversationId, message: Message, extras: &mut Extras) -> MessageView {
-    add_message_extras(conversation, &message, extras);
-    plain_view(conversation, message)
+pub(crate) fn message_view(conversation: ConversationId, message: Message) -> cell_protocol::Message {
+    let Message { cseq, eseq: _, sender, mid, ts, body, flags, revision, re, reactions, exp } = message;
+    cell_protocol::Message::new(conversation, cseq, sender, ts, body).with(|view| {
+        (view.mid, view.rev, view.re, view.reactions, view.exp) = (mid, revision, re, reactions, exp);
+        (view.hidden, view.system) = (flags.hidden, flags.system);
+    })
 }
 
-fn add_message_extras(conversation: ConversationId, message: &Message, extras: &mut Extras) {
-    extras.add(Subject::Message(conversation, message.cseq), message.flags.system.then_some(Extra::System));
-}
-
-fn plain_view(conversation: ConversationId, message: Message) -> MessageView {
-    MessageView {
-        conversation,
-        cseq: message.cseq,
-        from: message.sender,
-        mid: message.mid,
-        ts: message.ts,
-        deleted: message.body.is_none(),
-        body: message.body,
-        rev: message.revision,
-        hidden: message.flags.hidden,
-        re: message.re,
-        reactions: message.reactions,
-        exp: message.exp,
+pub(crate) fn conversation_view(summary: ConversationSummary) -> cell_protocol::Conversation {
+    let mut view = cell_protocol::Conversation::new(summary.id);
+    match summary.with {
+        With::User(user) => view.with = Some(user),
+        With::Group { name, members } => (view.name, view.members) = (Some(name), Some(members)),
     }
-}
-
-/// Adds the fields that [`conversation_view`] cannot hold.
-pub(crate) fn add_extras(summary: &ConversationSummary, extras: &mut Extras) {
-    extras.add(Subject::Conversation(summary.id), summary.data.clone().map(Extra::Data));
-    summary.last.iter().for_each(|message| add_message_extras(summary.id, message, extras));
-}
-
-pub(crate) fn conversation_view(summary: ConversationSummary) -> ConversationView {
-    let (with, name, members) = match summary.with {
-        With::User(user) => (Some(user), None, None),
-        With::Group { name, members } => (None, Some(name), Some(members)),
-    };
     let OwnSettings { blocked, mute_until, archived } = summary.own;
-    ConversationView {
-        id: summary.id,
-        kind: summary.id.kind(),
-        with,
-        name,
-        members,
-        head: summary.head,
-        read: summary.read,
-        peer: summary.peer.map(|(read, delivered)| PeerView { read, delivered }),
-        own: OwnView { blocked, mute_until, archived },
-        last: summary.last.into_iter().map(|message| plain_view(summary.id, message)).collect(),
-        ttl: summary.ttl,
-    }
+    view.own = OwnView { blocked, mute_until, archived };
+    (view.head, view.read, view.ttl, view.data) = (summary.head, summary.read, summary.ttl, summary.data);
+    view.peer = summary.peer.map(|(read, delivered)| PeerView { read, delivered });
+    view.last = message_views(summary.id, summary.last);
+    view.set_unread(summary.unread);
+    view
 }

@@ -11,22 +11,36 @@ use serde::{Deserialize, Serialize};
 pub struct Level(u32);
 
 impl Level {
-    /// Release 0.1.0. Every replica starts here and follows its log.
-    pub const FIRST: Self = Self(1);
+    /// Every replica starts here and follows its log.
+    pub const INITIAL: Self = Self(1);
     /// Adds pins, renaming and clearing, and the transfer of a group's ownership.
-    pub const SECOND: Self = Self(2);
+    pub const PINS: Self = Self(2);
     /// Adds exact unread counts, blocks that apply to groups, long rows in parts, and a backlog limit that follows memory.
-    pub const THIRD: Self = Self(3);
+    pub const EXACT_COUNTS: Self = Self(3);
     /// Adds eras, and with them backups and restores.
-    pub const FOURTH: Self = Self(4);
+    pub const ERAS: Self = Self(4);
     /// Adds the server API: profiles, bans, restrictions, system messages, the hook's verdicts, subscriptions and imports.
-    pub const FIFTH: Self = Self(5);
+    pub const SERVER_API: Self = Self(5);
     /// Adds attachments, push hubs, compressed blocks, and messages that lose their `mid` after the deduplication window.
-    pub const SIXTH: Self = Self(6);
-    /// Adds backups that hold the settings and the attachments. An older program would never delete those objects.
-    pub const SEVENTH: Self = Self(7);
+    pub const ATTACHMENTS: Self = Self(6);
+
+    /// The lowest level at which a cell serves, and that a peer must support. Below it, a replica only replays, replicates and raises
+    /// its level. Only `cell/core` and storage know the lower levels.
+    pub const OLDEST: Self = Self(6);
+    /// The release whose highest level is [`Self::OLDEST`].
+    pub const OLDEST_RELEASE: &str = "release 0.2.0";
+
+    /// Backups hold the settings and the attachments. An older program would never delete those objects.
+    pub const CLUSTER_BACKUPS: Self = Self(7);
+    /// Erasures and revocations are recorded and fenced, and a push address has one owner.
+    pub const ACCOUNT_RECORDS: Self = Self(7);
+    /// File URLs name the user whose share of transfers they use.
+    pub const TRANSFER_SHARES: Self = Self(7);
+    /// Sends and session frames have tagged optional fields.
+    pub const TAGGED_RECORDS: Self = Self(7);
+
     /// The highest level that this program supports.
-    pub const NEWEST: Self = Self::SEVENTH;
+    pub const NEWEST: Self = Self(7);
 
     pub const fn new(level: u32) -> Self {
         Self(level)
@@ -39,7 +53,7 @@ impl Level {
 
 impl Default for Level {
     fn default() -> Self {
-        Self::FIRST
+        Self::INITIAL
     }
 }
 

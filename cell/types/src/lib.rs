@@ -4,6 +4,7 @@
 
 pub mod audience;
 pub mod backend;
+mod backoff;
 pub mod body;
 pub mod capacity;
 pub mod compaction;
@@ -31,12 +32,14 @@ pub mod retention;
 pub mod sequence;
 pub mod small_world;
 pub mod space;
+pub mod tagged;
 pub mod text;
 pub mod time;
 pub mod ttl;
 pub mod user;
 
 pub use audience::Audience;
+pub use backoff::Backoff;
 pub use body::Body;
 pub use capacity::{Busiest, CapacityReport, HotSpot};
 pub use conversation::{ConversationId, ConversationKind};

@@ -47,7 +47,7 @@ impl Notice {
     /// The level that a cell needs to store it.
     pub const fn level(&self) -> Level {
         match self {
-            Self::Pin { .. } | Self::Rename { .. } | Self::Clear { .. } => Level::SECOND,
+            Self::Pin { .. } | Self::Rename { .. } | Self::Clear { .. } => Level::PINS,
         }
     }
 

@@ -34,7 +34,7 @@ pub enum Release {
 
 impl Release {
     /// The highest feature level of the previous release, at which its clusters start.
-    pub const OLD_LEVEL: Level = Level::SIXTH;
+    pub const OLD_LEVEL: Level = Level::OLDEST;
 
     /// Its `chatctl`. The other binaries are in the same directory.
     pub fn chatctl(self) -> anyhow::Result<Chatctl> {

@@ -44,7 +44,7 @@ impl Notes {
         loop {
             let to = To::User(USER.parse()?);
             let body = Body::from_checked(format!("\"note {number}\"").into());
-            match self.session.ask(Command::Send { to, mid, body, after: None, re: None }).await {
+            match self.session.ask(Command::Send { to, mid, body, after: None, re: None, files: Vec::new() }).await {
                 Ok(Answer::Sent { conversation, cseq, .. }) => {
                     self.conversation = Some(Ok(conversation));
                     return Ok(cseq.get());

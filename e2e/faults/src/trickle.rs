@@ -110,6 +110,6 @@ impl Client {
         let mid = String::from_utf8_lossy(&mid).parse().expect("the cast makes UUIDs");
         let body = Body::from_checked(body.into());
         let to = self.cast.user(self.number, Side::B).parse().expect("the cast makes user ids");
-        Command::Send { to: To::User(to), mid, body, after: None, re: None }
+        Command::Send { to: To::User(to), mid, body, after: None, re: None, files: Vec::new() }
     }
 }

@@ -18,7 +18,7 @@ use crate::controllers;
 use restore::started_as;
 
 /// The image whose replicas support only the first feature level. All other images support the newest one.
-pub const LEVEL_1_IMAGE: &str = "level-1";
+pub const PREVIOUS_IMAGE: &str = "previous";
 
 /// The cells of one `ChatCluster`.
 #[derive(Debug, Clone)]
@@ -101,7 +101,7 @@ fn volume(api: &Api, cluster: &ClusterId, replica: &ReplicaName) -> Option<Strin
 /// The feature level that a replica's image supports. None if it has no pod.
 fn level_supported(api: &Api, cluster: &ClusterId, replica: &ReplicaName) -> Option<Level> {
     let image = text(&pod(api, cluster, replica)?["spec"]["containers"][0]["image"]);
-    Some(if image == LEVEL_1_IMAGE { Level::FIRST } else { Level::NEWEST })
+    Some(if image == PREVIOUS_IMAGE { Level::OLDEST } else { Level::NEWEST })
 }
 
 impl Cell {
@@ -275,7 +275,7 @@ impl Cells {
             role: if leads { Role::Leader } else { Role::Follower },
             leader: cell.leader.clone(),
             raft_term: 1,
-            level: if is_voter { cell.level } else { Level::FIRST },
+            level: if is_voter { cell.level } else { Level::default() },
             level_supported: level_supported(api, &self.cluster, replica)?,
             ranges: if is_voter { ranges.collect() } else { Vec::new() },
             loads: self.messages_per_s.filter(|_| leads).map(|rate| cell.range_loads(rate)).unwrap_or_default(),

@@ -26,19 +26,19 @@ use server::Server;
 /// Measures the operator with many clusters or cells.
 #[derive(Debug, Parser)]
 struct Cli {
-    /// How many ChatClusters there are.
+    /// Number of ChatClusters.
     #[arg(long, default_value_t = 500)]
     clusters: u32,
-    /// Cells of each.
+    /// Cells per cluster.
     #[arg(long, default_value_t = 1)]
     cells: u32,
-    /// Seconds that a quiet operator is watched for.
+    /// Seconds for which the idle operator is measured.
     #[arg(long, default_value_t = 60)]
     quiet: u64,
-    /// Give up if not everything is ready after so many seconds.
+    /// Fail if the clusters are not all ready after this many seconds.
     #[arg(long, default_value_t = 540)]
     within: u64,
-    /// The operator's binary; the one beside this one if none is given.
+    /// The operator's binary. Default: `operator` in this binary's directory.
     #[arg(long)]
     operator: Option<PathBuf>,
 }

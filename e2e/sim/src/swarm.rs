@@ -33,7 +33,7 @@ pub struct Broken {
     finding: Finding,
 }
 
-/// What is added to the plan of every seed.
+/// Options that are added to the plan of every seed.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct Variant {
     /// The operator bootstraps and decommissions cells, on a Kubernetes in memory

@@ -1,4 +1,4 @@
-//! Rolling upgrades from feature level 1, while users chat and pin, ranges move and faults occur.
+//! Rolling upgrades from the previous release, while people chat and pin, ranges move and faults happen.
 #![cfg(simulation)]
 
 use cell_types::Level;
@@ -19,14 +19,4 @@ fn a_rolling_upgrade_loses_nothing_and_ends_at_the_newest_level() {
         faults += outcome.faults.len();
     }
     assert!(moves > 0 && faults > 0, "{moves} moves, {faults} faults");
-}
-
-#[test]
-fn pins_are_refused_until_the_level_is_raised_and_accepted_afterwards() {
-    let plan = Plan { faults: Vec::new(), ..Plan::of(1).with_rollout() };
-    let outcome = world::run(&plan, &Telling::Told { logs: "cell_raft=info,e2e_sim::client::tap=trace".into() });
-    assert_eq!(outcome.findings, []);
-    let first = |words: &str| outcome.story.iter().position(|line| line.contains(words)).expect(words);
-    let order = ["feature level 2", "raised the cell's feature level", r#""k":"pin""#].map(first);
-    assert!(order.is_sorted(), "{order:?}");
 }

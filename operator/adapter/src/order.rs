@@ -64,7 +64,7 @@ mod tests {
             lifecycle: Lifecycle::Empty,
             role: Role::Down,
             raft_term: 0,
-            level: Level::FIRST,
+            level: Level::OLDEST,
             level_supported: Level::NEWEST,
             voters: [].into(),
             voters_wanted: None,

@@ -26,7 +26,7 @@ impl Backoff {
     pub(crate) fn failed(&self, cluster: ObjectRef<Guarded>) -> Duration {
         let mut failures = self.failures();
         let before = failures.entry(cluster).or_default();
-        let wait = FIRST.saturating_mul(1 << (*before).min(10)).min(LONGEST);
+        let wait = cell_types::Backoff { first: FIRST, max: LONGEST }.delay(*before);
         *before += 1;
         wait
     }

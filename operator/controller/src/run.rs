@@ -230,5 +230,5 @@ fn retry(cluster: Arc<Guarded>, error: &Error, acting: Arc<Acting>) -> Action {
 fn secret() -> String {
     let mut bytes = [0; 32];
     SysRng.try_fill_bytes(&mut bytes).expect("the operating system gives random bytes");
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&bytes)
 }

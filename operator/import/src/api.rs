@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cell_outbound::{Client, Limits};
+use cell_types::Backoff;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -30,8 +31,7 @@ const RETRY_FOR: Duration = Duration::from_secs(120);
 /// An address that has never answered is probably wrong.
 const FIRST_CONTACT_WITHIN: Duration = Duration::from_secs(3);
 
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(100), max: Duration::from_secs(5) };
 
 /// A key has 68 bytes.
 const KEY_FILE_LEN_MAX: u64 = 4_096;
@@ -158,7 +158,7 @@ impl Api {
         limits: Limits,
         request: impl Fn(String) -> http::Result<Request<Bytes>>,
     ) -> Result<T, Failure> {
-        let (started, mut pause) = (Instant::now(), PAUSE_MIN);
+        let (started, mut pause) = (Instant::now(), RETRY.first);
         loop {
             let current = self.current.get();
             let url = &self.urls[current];
@@ -177,8 +177,8 @@ impl Api {
                 return Err(Failure::Fatal(Error::Unavailable(format!("{url}: {why}"))));
             }
             self.current.set((current + 1) % self.urls.len());
-            sleep(asked_pause.unwrap_or(pause).clamp(pause, PAUSE_MAX)).await;
-            pause = PAUSE_MAX.min(2 * pause);
+            sleep(asked_pause.unwrap_or(pause).clamp(pause, RETRY.max)).await;
+            pause = RETRY.after(pause);
         }
     }
 }

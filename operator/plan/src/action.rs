@@ -197,6 +197,8 @@ pub enum Gate {
     NobodyTakes,
     /// A cell runs on old copies of its volumes, and has stopped serving.
     RolledBack,
+    /// The cluster is older than the previous release, and must be upgraded through that one.
+    ReleaseSkipped,
     /// A restore cannot continue until a new order replaces it.
     RestoreFailed,
     /// `spec.restore` names a backup that the cluster did not start from.
@@ -214,6 +216,7 @@ impl Gate {
             Self::ReplicaFailed => "ReplicaFailed",
             Self::NobodyTakes => "NobodyTakes",
             Self::RolledBack => "RolledBack",
+            Self::ReleaseSkipped => "ReleaseSkipped",
             Self::RestoreFailed => "RestoreFailed",
             Self::RestoreNotFollowed => "RestoreNotFollowed",
             Self::StoreHoldsBackup => "StoreHoldsBackup",

@@ -122,7 +122,7 @@ pub(crate) fn foreign_files(observed: &Observed) -> Option<Condition> {
 pub(crate) fn guard_store(cell: &Cell<'_>) -> Option<Action> {
     let store = &cell.desired.backup.as_ref().filter(|backup| !backup.is_in_cells())?.store;
     // An image of release 0.2.0 does not read the store.
-    cell.answers().find(|(_, status)| status.level_supported >= Level::SEVENTH)?;
+    cell.answers().find(|(_, status)| status.level_supported >= Level::CLUSTER_BACKUPS)?;
     let uses = cell.answers().filter_map(|(_, status)| status.durability.store_use.as_ref());
     let object = Object::Cell(cell.name.clone());
     let (why, clears) = match uses.min_by_key(|of| matches!(of, StoreUse::Unknown(_))) {

@@ -45,15 +45,40 @@ pub(crate) fn activate(cells: &Cells<'_>, desired: &Desired, observed: &Observed
     cells.all.iter().filter(|cell| cell.purpose != Purpose::Over).filter_map(raise).collect()
 }
 
+/// Stops rolling updates of a cluster that is older than [`Level::OLDEST`], whose replicas could not talk to the new ones.
+///
+/// A replica that supports a higher level raises its cell by itself.
+pub(crate) fn too_old(observed: &Observed) -> Option<Action> {
+    let mut answers = observed.cells.values().filter(|seen| !seen.has_ended()).flat_map(ObservedCell::answers);
+    let is_unfinalized = |status: &crate::ReplicaStatus| {
+        status.serving && status.level < Level::OLDEST && status.level_supported == Level::OLDEST
+    };
+    let (replica, status) =
+        answers.find(|(_, status)| status.level_supported < Level::OLDEST || is_unfinalized(status))?;
+    let why = format!("{replica} is at feature level {}, and this release needs level {}", status.level, Level::OLDEST);
+    let clears = format!(
+        "Upgrade to {} first, with its operator and its image, and finalize that upgrade",
+        Level::OLDEST_RELEASE
+    );
+    Some(Action {
+        verb: Verb::Blocked {
+            gate: crate::action::Gate::ReleaseSkipped,
+            object: Object::Replica(replica.clone()),
+            clears,
+        },
+        why,
+    })
+}
+
 /// The level at which a cell is bootstrapped.
 ///
 /// An added cell must not start above the cluster's level, which would finalize an upgrade. If that level is unknown, the cell starts
-/// at the first one and is raised later.
+/// at the oldest one and is raised later.
 pub(crate) fn initial(cell: &Cell<'_>, record: &FoundingRecord, levels: Levels) -> Level {
     let members = lowest(record.founders.keys().map(|replica| supported_in(cell.seen, replica)));
     let is_first_cell = !record.ranges.is_empty();
     let level = if is_first_cell { members } else { members.min(levels.active) };
-    level.unwrap_or(Level::FIRST)
+    level.unwrap_or(Level::OLDEST)
 }
 
 /// Replaces a move to a cell at a lower level than its source. That cell could not read the range's rows, and would refuse it.

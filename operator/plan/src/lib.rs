@@ -83,7 +83,10 @@ fn plan_following(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<
     actions.extend(drain::give_away(&mut ledger));
     actions.extend(room::stay_empty(&ledger));
     actions.extend(ending::retire(&ledger));
-    actions.extend(renew::renew(&cells, desired.updates));
+    match level::too_old(observed) {
+        Some(blocked) => actions.push(blocked),
+        None => actions.extend(renew::renew(&cells, desired.updates)),
+    }
     actions.extend(even_out(&mut ledger, desired.balance));
     moves::prepared(actions, observed)
 }

@@ -163,7 +163,7 @@ fn no_step_is_taken_while_the_cluster_is_unhealthy_or_changing() {
     let causes: [(Hold, Cause); 6] = [
         (Hold::Degraded, |seen| follower(seen).status = None),
         (Hold::Upgrading, |seen| follower(seen).outdated = true),
-        (Hold::Upgrading, |seen| follower(seen).status.as_mut().unwrap().level_supported = Level::FIRST),
+        (Hold::Upgrading, |seen| follower(seen).status.as_mut().unwrap().level_supported = Level::OLDEST),
         (Hold::Upgrading, |seen| seen.is_finalize_deferred = true),
         (Hold::Restoring, |seen| {
             seen.restore = Some(Restore::of_cluster([name(0)].into(), "s3://old", None, Era::ZERO, 1))

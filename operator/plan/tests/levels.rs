@@ -11,14 +11,14 @@ use support::example::{cell, observed, range, status};
 use support::users::Users;
 use support::{Seen, desired, replica};
 
-const OLD: Level = Level::FIRST;
-const NEW: Level = Level::new(2);
+const OLD: Level = Level::OLDEST;
+const NEW: Level = Level::NEWEST;
 
 const LOW: &str = "0-8000000000000000";
 const HIGH: &str = "8000000000000000-10000000000000000";
 
-const RAISE_C0: &str = "raise c0 to feature level 2";
-const RAISE_C1: &str = "raise c1 to feature level 2";
+const RAISE_C0: &str = "raise c0 to feature level 7";
+const RAISE_C1: &str = "raise c1 to feature level 7";
 
 /// A cell of three replicas at the old level, all of which run the new program.
 fn upgraded() -> Seen {
@@ -201,7 +201,23 @@ fn an_added_cell_with_an_old_program_stays_empty_until_it_is_upgraded() {
 fn a_requested_move_waits_for_a_target_at_a_lower_level_but_not_for_one_at_a_higher_level() {
     let wanted = WantedMove { range: range(LOW), to: cell("c1") };
     let next = |seen: &Observed| wanted.next(seen).iter().map(ToString::to_string).collect::<Vec<_>>();
-    let why = "the target c1 is at feature level 1, and must first reach level 2 like c0";
+    let why = "the target c1 is at feature level 6, and must first reach level 7 like c0";
     assert_eq!(next(&two_cells(NEW, OLD)), [format!("wait for {}: {why}", range(LOW))]);
     assert_eq!(next(&two_cells(OLD, NEW)), [format!("move {} from c0 to c1: requested manually", range(LOW))]);
+}
+
+#[test]
+fn a_cluster_that_is_older_than_the_previous_release_is_not_updated() {
+    for (level, level_supported) in [(Level::new(1), Level::new(1)), (Level::new(5), OLD)] {
+        let mut seen = Seen::serving(3);
+        for ordinal in 0..3 {
+            let status = seen.status(ordinal);
+            (status.level, status.level_supported) = (level, level_supported);
+        }
+        seen.0.slots.values_mut().for_each(|slot| slot.outdated = true);
+
+        let verbs: Vec<Verb> = seen.actions(3).into_iter().map(|action| action.verb).collect();
+
+        assert!(matches!(&verbs[..], [Verb::Blocked { clears, .. }] if clears.contains("release 0.2.0")), "{verbs:?}");
+    }
 }

@@ -121,7 +121,7 @@ fn of_two_lost_cells_the_one_with_the_later_copy_gets_the_range() {
 #[test]
 fn fencing_finalizes_the_upgrade_and_ends_moves_between_healthy_cells() {
     let mut cluster = c1_lost(copies(&[(C, 1)]));
-    (cluster.status("c2").level, cluster.seen.is_finalize_deferred) = (Level::FIRST, true);
+    (cluster.status("c2").level, cluster.seen.is_finalize_deferred) = (Level::OLDEST, true);
     cluster.sends("c0", B, "c2", MovePhase::Copying);
     cluster.order(&from_backup(&["c1"])).unwrap();
     let kinds: Vec<_> = cluster.run_until(Phase::Loading).iter().map(Verb::kind).collect();
@@ -232,7 +232,7 @@ fn an_order_is_refused_for_a_serving_or_unknown_cell_and_beside_an_old_program()
     let mut cluster = c1_lost(copies(&[(C, 1)]));
     assert!(matches!(cluster.order(&from_backup(&["c0", "c1"])), Err(Refusal::Serves { .. })));
     assert_eq!(cluster.order(&from_backup(&["c9"])), Err(Refusal::NoSuchCell(cell("c9"))));
-    cluster.status("c2").level_supported = Level::FIRST;
+    cluster.status("c2").level_supported = Level::new(5);
     assert_eq!(cluster.order(&from_backup(&["c1"])), Err(Refusal::TooOld("c2-0".parse().unwrap())));
 }
 

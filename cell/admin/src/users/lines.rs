@@ -96,7 +96,7 @@ impl Tally {
 
     /// The closing line that belongs after these lines.
     pub fn end(&self) -> End {
-        let sha256 = self.hash.clone().finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+        let sha256 = data_encoding::HEXLOWER.encode(&self.hash.clone().finalize());
         End { counts: self.counts, sha256 }
     }
 }

@@ -1,7 +1,7 @@
 //! What the routes of attachments and searches pass to the backend.
 
 use cell_protocol::SearchFilter;
-use cell_types::{Cseq, FileId, Level};
+use cell_types::{Cseq, FileId};
 use serde_json::json;
 
 use super::*;
@@ -20,7 +20,7 @@ async fn a_reservation_is_named_by_its_idempotency_key() {
 }
 
 #[tokio::test]
-async fn only_a_request_with_files_needs_the_sixth_level() {
+async fn only_a_request_that_names_files_is_one_about_files() {
     let (api, file) = (TestApi::new(), FILE.parse::<FileId>().unwrap());
     let send = |files: Value| json!({"from": "a", "to": {"conv": group()}, "body": 1, "files": files}).to_string();
     let import = |files: Value| {
@@ -28,8 +28,8 @@ async fn only_a_request_with_files_needs_the_sixth_level() {
         json!({"conv": group(), "after": 0, "msgs": msgs}).to_string()
     };
     for none in [json!([]), Value::Null] {
-        assert_eq!(api.parsed("POST /v1/messages", &send(none.clone())).await.level(), Level::FIFTH);
-        assert_eq!(api.parsed("POST /v1/imports", &import(none)).await.level(), Level::FIFTH);
+        assert!(matches!(api.parsed("POST /v1/messages", &send(none.clone())).await, Request::Conversation(..)));
+        assert!(matches!(api.parsed("POST /v1/imports", &import(none)).await, Request::Import(_)));
     }
     let sent = api.parsed("POST /v1/messages", &send(json!([FILE, "unknown"]))).await;
     assert!(matches!(&sent, Request::File(_, FileOp::Send(_, files)) if *files == [file, FileId::named("unknown")]));
@@ -37,7 +37,6 @@ async fn only_a_request_with_files_needs_the_sixth_level() {
     assert!(matches!(&imported, Request::ImportFiles(_, files) if *files == [vec![], vec![file]]));
     let link = api.parsed(&format!("GET $C/files/{FILE}"), "").await;
     assert_eq!(link, Request::File(group(), FileOp::Link(file)));
-    assert_eq!([sent, imported, link].map(|request| request.level()), [Level::SIXTH; 3]);
 }
 
 #[tokio::test]
@@ -52,5 +51,4 @@ async fn a_search_carries_its_decoded_filters() {
     let across = api.parsed("GET /v1/users/b/search?from=a", "").await;
     let search = Search { filter: SearchFilter { from, ..SearchFilter::default() }, cursor: None, limit: 50 };
     assert_eq!(across, Request::User(user("b"), UserOp::Search(search)));
-    assert_eq!([within.level(), across.level()], [Level::SIXTH; 2]);
 }

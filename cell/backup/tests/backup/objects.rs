@@ -8,7 +8,7 @@ use crate::support::{KEY, at, cell, writer};
 
 fn state(time: u64) -> State {
     let ranges = vec![OwnedRange { range: KeyRange::ALL, epoch: Epoch::new(3) }];
-    State { level: Level::SECOND, time: at(time), digest: u128::MAX - 1, ranges }
+    State { level: Level::PINS, time: at(time), digest: u128::MAX - 1, ranges }
 }
 
 fn log() -> Log {

@@ -134,7 +134,7 @@ async fn damage_is_reported_with_the_objects_name(store: &dyn Store) {
     assert_eq!(store.put(&base.done(), noise(1)).await, Ok(()));
     let mut logs = Vec::new();
     for index in 1..=3 {
-        let state = State { level: Level::FIRST, time: at(index), digest: 0, ranges: Vec::new() };
+        let state = State { level: Level::INITIAL, time: at(index), digest: 0, ranges: Vec::new() };
         let log = Log { state, first_time: at(index), entries: vec![noise(100)] };
         let name = log.name(&base.writer, index);
         assert_eq!(store.put(&name.to_string(), log.seal(&KEY, &name, Salt(1)).expect("it seals")).await, Ok(()));

@@ -25,10 +25,8 @@ pub fn with_files(body: Body, files: &[FileId]) -> Body {
 
 pub(super) fn command(send: SavedSend, after: Option<MessageId>) -> Command {
     let SavedSend { mid, to, body, re, tried: _ } = send;
-    match split(&body) {
-        Some((body, files)) => Command::SendFiles { to: to.into(), mid, body, after, re, files },
-        None => Command::Send { to: to.into(), mid, body, after, re },
-    }
+    let (body, files) = split(&body).unwrap_or((body, Vec::new()));
+    Command::Send { to: to.into(), mid, body, after, re, files }
 }
 
 fn split(stored: &Body) -> Option<(Body, Vec<FileId>)> {

@@ -19,8 +19,7 @@ pub(super) struct Backoff {
 impl Backoff {
     /// Counts a failure and returns the delay. It is random between zero and the bound, so that clients spread out.
     pub(super) fn next(&mut self, rng: &mut impl Rng) -> Duration {
-        // 0.2 s times 2^8 is past the cap.
-        let bound = BACKOFF_FIRST.saturating_mul(1 << self.failures.min(8)).min(BACKOFF_MAX);
+        let bound = cell_types::Backoff { first: BACKOFF_FIRST, max: BACKOFF_MAX }.delay(self.failures);
         self.failures = self.failures.saturating_add(1);
         bound.mul_f64(rng.random_range(0.0..=1.0))
     }

@@ -120,9 +120,7 @@ impl Session {
             Verdict::Resume => self.lost(now, Wait::Backoff, &why),
             Verdict::Later => self.lost(now, Wait::Later, &why),
             Verdict::Refresh => match refused {
-                Some((message, Freshness::Fresh)) if self.config.has_one_token => {
-                    self.stop(StopReason::TokenRefused { message });
-                }
+                Some((reason, Freshness::Fresh)) if self.config.has_one_token => self.stop(reason),
                 _ => {
                     self.tokens.clear();
                     self.lost(now, Wait::Backoff, &why);
@@ -136,7 +134,7 @@ impl Session {
             Verdict::Terminal => match (refused, code) {
                 // The provider may have a newer token.
                 (Some((_, Freshness::Kept)), _) => self.lost(now, Wait::Backoff, &why),
-                (Some((message, Freshness::Fresh)), _) => self.stop(StopReason::TokenRefused { message }),
+                (Some((reason, Freshness::Fresh)), _) => self.stop(reason),
                 (None, code) => self.stop(StopReason::Refused { code: code.unwrap_or_default() }),
             },
         }

@@ -178,14 +178,6 @@ impl Feed {
         event
     }
 
-    /// Suppresses the event that [`Self::next`] just returned. It counts as taken together with the previous one.
-    pub(super) fn skip_last_handed(&mut self) {
-        if let Some(Handed { mark: Some(mark), .. }) = self.handed.pop_back() {
-            self.queue.push_front(Item::Mail(None, Some(mark)));
-            self.skip_silent();
-        }
-    }
-
     /// Records that the application has taken `count` more events.
     pub(super) fn take(&mut self, count: u64) {
         for _ in 0..count {

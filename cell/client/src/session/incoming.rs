@@ -1,8 +1,8 @@
 //! Handles the frames that a server sends.
 
 use cell_protocol::{
-    Answer, ConversationView, ErrorCode, ErrorFrame, Event, EventKind, Extras, MessageView, PageMore, ServerFrame,
-    Snapshot, Welcome, WhyFresh, parse_extended, split_lines,
+    Answer, Conversation, ErrorCode, ErrorFrame, Event, EventKind, Message, PageMore, ServerFrame, Snapshot, Welcome,
+    WhyFresh, parse_server, split_lines,
 };
 use cell_types::{ConversationId, ConversationKind, Eseq, MessageId, Timestamp, Useq};
 
@@ -14,10 +14,9 @@ use super::position::Arrival;
 use super::sends::Entry;
 use super::{Session, State};
 use crate::error::{Error, SendFailure, StopReason};
-use crate::refusal::keep_name;
+
 use crate::store::Record;
 use crate::update::Update;
-use crate::view::{Conversation, Message};
 
 /// A snapshot is read before the welcome is written, and cells' clocks differ slightly.
 const SNAPSHOT_AGE_MAX_MS: u64 = 2_000;
@@ -28,8 +27,8 @@ impl Session {
             // A frame may close the connection. The frames after it are then ignored.
             let State::Open(link) = &mut self.state else { return };
             link.hears(now.elapsed);
-            match parse_extended(line) {
-                Ok((frame, extras)) => self.frame(now, frame, extras, line),
+            match parse_server(line) {
+                Ok(frame) => self.frame(now, frame),
                 Err(error) => {
                     tracing::warn!(%error, "the server sent an invalid frame");
                     self.leave(now, "the server sent an invalid frame");
@@ -38,17 +37,15 @@ impl Session {
         }
     }
 
-    fn frame(&mut self, now: Now, frame: ServerFrame, extras: Extras, line: &str) {
+    fn frame(&mut self, now: Now, frame: ServerFrame) {
         match frame {
             ServerFrame::KeepAlive | ServerFrame::Unknown => {}
             ServerFrame::Welcome(welcome) => self.welcome(now, welcome),
-            ServerFrame::Snapshot(snapshot)
-            | ServerFrame::CountedSnapshot(snapshot, _)
-            | ServerFrame::ExtendedSnapshot(snapshot, ..) => self.snapshot(now, snapshot, &extras),
-            ServerFrame::Event(event) => self.event(now, event, &extras),
+            ServerFrame::Snapshot(snapshot) => self.snapshot(now, snapshot),
+            ServerFrame::Event(event) => self.event(now, event),
             ServerFrame::Live { head } => self.live(now, head),
-            ServerFrame::Answer { id, answer } => self.answer(now, id, answer, extras),
-            ServerFrame::Error(error) => self.error(now, keep_name(error, line)),
+            ServerFrame::Answer { id, answer } => self.answer(now, id, answer),
+            ServerFrame::Error(error) => self.error(now, error),
             ServerFrame::Typing { conversation, from } => {
                 self.feed.push_news(Update::Typing { conversation, from });
             }
@@ -92,7 +89,7 @@ impl Session {
         self.feed.push_news(Update::Connected { user: welcome.user });
     }
 
-    fn snapshot(&mut self, now: Now, snapshot: Snapshot, extras: &Extras) {
+    fn snapshot(&mut self, now: Now, snapshot: Snapshot) {
         let Some(link) = self.link() else { return };
         let Phase::Resetting { ep, why, at } = std::mem::replace(&mut link.phase, Phase::Replaying) else {
             return self.leave(now, "the server sent an unexpected snapshot");
@@ -110,8 +107,7 @@ impl Session {
         self.note_groups(records);
         self.places.reset();
         snapshot.conversations.iter().for_each(|view| self.introduce(view, mark));
-        let conversations: Vec<Conversation> =
-            snapshot.conversations.into_iter().map(|view| Conversation::new(view, extras)).collect();
+        let conversations = snapshot.conversations;
         for message in conversations.iter().flat_map(|conversation| &conversation.last) {
             self.note_own(message);
         }
@@ -119,7 +115,7 @@ impl Session {
         self.reset(Update::Reset { why, at, conversations, next, shown_to }, mark);
     }
 
-    fn event(&mut self, now: Now, event: Event, extras: &Extras) {
+    fn event(&mut self, now: Now, event: Event) {
         let Some(link) = self.link() else { return };
         if !matches!(link.phase, Phase::Replaying | Phase::Live) {
             return self.leave(now, "the server sent an event before the snapshot");
@@ -128,15 +124,15 @@ impl Session {
         match self.position.arrive(&event) {
             Arrival::Again => {}
             Arrival::Gap => self.leave(now, "an event is missing"),
-            Arrival::Next(mark) => self.deliver(event.kind, extras, mark),
+            Arrival::Next(mark) => self.deliver(event.kind, mark),
         }
     }
 
-    fn deliver(&mut self, kind: EventKind, extras: &Extras, mark: Mark) {
+    fn deliver(&mut self, kind: EventKind, mark: Mark) {
         let event = match kind {
-            EventKind::Message(message) | EventKind::ExtendedMessage(message, _) => {
+            EventKind::Message(message) => {
                 let is_shown = self.pulls.may_show(&message, mark);
-                let message = Message::new(message, extras);
+
                 self.note_own(&message);
                 if is_shown && message.conversation.kind() == ConversationKind::Group {
                     let place = self.pulls.shown(message.conversation);
@@ -148,20 +144,20 @@ impl Session {
             }
             EventKind::Read { conversation, user, upto } => Some(Update::Read { conversation, user, upto }),
             EventKind::Delivered { conversation, user, upto } => Some(Update::Delivered { conversation, user, upto }),
-            EventKind::Conversation(conversation) | EventKind::ExtendedConversation(conversation, _) => {
+            EventKind::Conversation(conversation) => {
                 self.introduce(&conversation, mark);
-                Some(Update::Conversation(Conversation::new(conversation, extras)))
+                Some(Update::Conversation(conversation))
             }
             EventKind::Member { conversation, user, change, role, by, ts } => {
                 Some(Update::Member { conversation, user, change, role, by, ts })
             }
-            EventKind::InlineHead { conversation, cseq, eseq, since, mut messages, extras } => {
-                self.deliver(EventKind::Head { conversation, cseq, eseq }, &extras, mark);
+            EventKind::InlineHead { conversation, cseq, eseq, since, mut messages } => {
+                self.deliver(EventKind::Head { conversation, cseq, eseq }, mark);
                 if self.feed.wants_pages() && self.pulls.accepts_inline(conversation, since, mark) {
                     // A page may already have delivered the first ones.
                     let shown = self.pulls.shown(conversation).cseq;
                     messages.retain(|message| message.cseq > shown);
-                    self.show_page(conversation, (messages, &extras), eseq, false);
+                    self.show_page(conversation, messages, eseq, false);
                 }
                 return;
             }
@@ -187,14 +183,14 @@ impl Session {
             }
             EventKind::Timer { conversation, ttl, by, ts } => Some(Update::Timer { conversation, ttl, by, ts }),
             EventKind::Shown { to } => Some(Update::Shown { to }),
-            EventKind::Notice(notice) => (!self.is_legacy).then_some(Update::Notice(notice)),
+            EventKind::Notice(notice) => Some(Update::Notice(notice)),
         };
         self.feed.push_mail(event, mark);
         self.note_taken();
     }
 
     /// Registers a conversation of the user. For a group, only messages after its current head count as new.
-    fn introduce(&mut self, conversation: &ConversationView, mark: Mark) {
+    fn introduce(&mut self, conversation: &Conversation, mark: Mark) {
         if let Some(place) = self.pulls.introduced(conversation) {
             self.places.comes(conversation.id, place, Until::Mail(mark));
         }
@@ -223,15 +219,15 @@ impl Session {
         self.feed.push_news(Update::Live);
     }
 
-    fn answer(&mut self, now: Now, id: u32, answer: Answer, extras: Extras) {
+    fn answer(&mut self, now: Now, id: u32, answer: Answer) {
         match self.link().and_then(|link| link.answered(id)) {
             Some(Asked::Send(mid)) => match answer {
                 Answer::Sent { conversation, cseq, ts, again: _ } => self.sent(Sent { mid, conversation, cseq, ts }),
                 _ => tracing::warn!(%mid, "the server sent an unexpected response to a send"),
             },
-            Some(Asked::Query(request)) if self.is_legacy => self.answer_query(request, Ok(answer)),
-            Some(Asked::Query(request)) => self.answer_query(request, Ok(answer.with(extras))),
-            Some(Asked::Pull(conversation)) => self.pulled(now, conversation, answer, &extras),
+
+            Some(Asked::Query(request)) => self.answer_query(request, Ok(answer)),
+            Some(Asked::Pull(conversation)) => self.pulled(now, conversation, answer),
             Some(Asked::Presence | Asked::Inline) => {}
             // The query has timed out.
             None => {}
@@ -239,7 +235,7 @@ impl Session {
     }
 
     /// Handles a page that was pulled after a large group's `head`.
-    fn pulled(&mut self, now: Now, conversation: ConversationId, answer: Answer, extras: &Extras) {
+    fn pulled(&mut self, now: Now, conversation: ConversationId, answer: Answer) {
         let Answer::Page { messages, more: PageMore::Since { more, eseq }, .. } = answer else {
             tracing::warn!(%conversation, "the server sent an unexpected response to a pull");
             return self.not_pulled(now, conversation, None);
@@ -247,7 +243,7 @@ impl Session {
         if self.pulls.goes_back(conversation, &messages) {
             return;
         }
-        self.show_page(conversation, (messages, extras), eseq, more);
+        self.show_page(conversation, messages, eseq, more);
         if more && !self.pulls.go_on(conversation) {
             tracing::warn!(%conversation, "the server reported more events but returned none");
             self.not_pulled(now, conversation, None);
@@ -255,14 +251,8 @@ impl Session {
     }
 
     /// Passes a large group's messages to the application. They cover the events up to `eseq`.
-    fn show_page(
-        &mut self,
-        conversation: ConversationId,
-        (messages, extras): (Vec<MessageView>, &Extras),
-        eseq: Eseq,
-        more: bool,
-    ) {
-        for event in self.pulls.page(conversation, messages, extras, eseq) {
+    fn show_page(&mut self, conversation: ConversationId, messages: Vec<Message>, eseq: Eseq, more: bool) {
+        for event in self.pulls.page(conversation, messages, eseq) {
             if let Update::Message(message) = &event {
                 self.note_own(message);
             }
@@ -300,11 +290,15 @@ impl Session {
 
     fn error(&mut self, now: Now, error: ErrorFrame) {
         let Some(id) = error.id else {
-            // A ban is the only denial that concerns the whole connection.
-            if matches!(error.code, ErrorCode::Token | ErrorCode::Denied)
+            if matches!(error.code, ErrorCode::Token | ErrorCode::Banned)
                 && let Some(link) = self.link()
             {
-                link.token_refused = Some(error.message);
+                let is_banned = error.code == ErrorCode::Banned;
+                link.token_refused = Some(if is_banned {
+                    StopReason::Banned
+                } else {
+                    StopReason::TokenRefused { message: error.message }
+                });
             } else {
                 tracing::warn!(code = error.code.name(), message = error.message, "the server rejected a frame");
             }
@@ -340,7 +334,10 @@ impl Session {
 
     fn refused(&mut self, mid: MessageId, error: ErrorFrame) {
         if let Some(entry) = self.sends.remove(mid) {
-            self.fail(entry, SendFailure::Refused { code: error.code, message: error.message });
+            self.fail(
+                entry,
+                SendFailure::Refused { code: error.code, name: error.name.into_owned(), message: error.message },
+            );
         }
     }
 

@@ -44,7 +44,7 @@ pub(super) struct Link {
     pub(super) resume: Option<Resume>,
     pub(super) token: Freshness,
     /// The server's reason for refusing the token.
-    pub(super) token_refused: Option<String>,
+    pub(super) token_refused: Option<crate::StopReason>,
     /// When a frame was last received. The next field is when one was last sent.
     pub(super) heard: Duration,
     pub(super) said: Duration,

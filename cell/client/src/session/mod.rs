@@ -17,7 +17,6 @@ mod connection;
 mod feed;
 mod incoming;
 mod io;
-mod legacy;
 mod link;
 mod outgoing;
 mod places;
@@ -83,8 +82,6 @@ pub struct Session {
     flushed_at: Duration,
     /// From the latest welcome.
     features: Vec<String>,
-    /// The driver cannot take notices, so they must not make [`Self::has_event`] true.
-    is_legacy: bool,
 }
 
 #[derive(Debug)]
@@ -127,7 +124,6 @@ impl Session {
             outputs: Vec::new(),
             flushed_at: Duration::ZERO,
             features: Vec::new(),
-            is_legacy: false,
             user,
             config,
         };

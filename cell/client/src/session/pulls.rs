@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use cell_protocol::{ConversationView, ErrorFrame, Extras, MessageView};
+use cell_protocol::{Conversation, ErrorFrame, Message};
 use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, Timestamp, Useq};
 use rand::Rng;
 
@@ -17,7 +17,6 @@ use super::feed::{Mark, UNANSWERED_MAX};
 use super::places::Until;
 use crate::store::{GroupPlace, Record};
 use crate::update::Update;
-use crate::view::Message;
 
 /// How many events back the client first searches for the starting point of a group that the snapshot left out.
 const LOOK_BACK: u64 = 200;
@@ -98,7 +97,7 @@ impl Pulls {
     }
 
     /// Registers a conversation, whose existing messages count as history. Returns its position if it is a group.
-    pub(super) fn introduced(&mut self, view: &ConversationView) -> Option<GroupPlace> {
+    pub(super) fn introduced(&mut self, view: &Conversation) -> Option<GroupPlace> {
         if view.kind != ConversationKind::Group {
             return None;
         }
@@ -146,7 +145,7 @@ impl Pulls {
     /// Whether a message from the mailbox can be emitted now. If earlier ones are missing, it is pulled with them
     /// instead.
     #[must_use]
-    pub(super) fn may_show(&mut self, message: &MessageView, at: Mark) -> bool {
+    pub(super) fn may_show(&mut self, message: &Message, at: Mark) -> bool {
         if message.conversation.kind() != ConversationKind::Group {
             return true;
         }
@@ -222,12 +221,12 @@ impl Pulls {
     /// Returns true if this is the first page of a group that was left out, and it may not reach back to the snapshot.
     /// The pull is then repeated from twice as far back.
     #[must_use]
-    pub(super) fn goes_back(&mut self, from: ConversationId, messages: &[MessageView]) -> bool {
+    pub(super) fn goes_back(&mut self, from: ConversationId, messages: &[Message]) -> bool {
         let Some(back) = self.looking.remove(&from) else { return false };
         let (Some(since), Some(place)) = (self.left_out_since, self.position(from)) else { return false };
         // An old message may be in the page because it has changed, even if the change was undone. A gap then follows
         // it.
-        let is_from_before = |message: &MessageView| message.ts < since && !has_changed(message);
+        let is_from_before = |message: &Message| message.ts < since && !has_changed(message);
         let last_run = messages.chunk_by(|one, next| one.cseq.next() == next.cseq).next_back().unwrap_or_default();
         if let Some(old) = last_run.iter().rfind(|message| is_from_before(message)) {
             self.shown.entry(from).and_modify(|shown| shown.cseq = shown.cseq.min(old.cseq));
@@ -243,30 +242,24 @@ impl Pulls {
     }
 
     /// Processes a page that covers the events up to `eseq`, and returns the updates for its new and changed messages.
-    pub(super) fn page(
-        &mut self,
-        from: ConversationId,
-        messages: Vec<MessageView>,
-        extras: &Extras,
-        eseq: Eseq,
-    ) -> Vec<Update> {
+    pub(super) fn page(&mut self, from: ConversationId, messages: Vec<Message>, eseq: Eseq) -> Vec<Update> {
         // A snapshot may have arrived in the meantime.
         if self.position(from).is_none() {
             return Vec::new();
         }
         let begins = self.left_out.get(&from).zip(self.left_out_since);
         let is_history =
-            |message: &MessageView| begins.is_some_and(|(first, since)| message.cseq < *first && message.ts < since);
+            |message: &Message| begins.is_some_and(|(first, since)| message.cseq < *first && message.ts < since);
         let shown = self.shown.entry(from).or_default();
         let last = messages.last().map_or(shown.cseq, |last| last.cseq.max(shown.cseq));
         let is_exact = self.exact.contains(&from);
-        let news = |message: MessageView| {
+        let news = |message: Message| {
             let is_beyond = message.cseq > shown.cseq;
             if is_beyond && !is_history(&message) {
-                return Some(Update::Message(Message::new(message, extras)));
+                return Some(Update::Message(message));
             }
             // The application may have fetched that history itself, so changes to it are reported.
-            ((is_exact && !is_beyond) || has_changed(&message)).then(|| Update::Changed(Message::new(message, extras)))
+            ((is_exact && !is_beyond) || has_changed(&message)).then_some(Update::Changed(message))
         };
         let new: Vec<_> = messages.into_iter().filter_map(news).collect();
         shown.cseq = last;
@@ -382,7 +375,7 @@ impl Pulls {
     }
 }
 
-fn has_changed(message: &MessageView) -> bool {
+fn has_changed(message: &Message) -> bool {
     message.rev > 0 || !message.reactions.is_empty()
 }
 

@@ -114,7 +114,7 @@ async fn a_message_keeps_its_files_in_the_outbox_file() {
     while !matches!(next(&mut updates).await, Update::Sent(_)) {}
     let expected = (to_body("photos").unwrap(), re, files.to_vec());
     let sent = fake.world().commands.iter().find_map(|command| match command.clone() {
-        Command::SendFiles { body, re, files, .. } => Some((body, re, files)),
+        Command::Send { body, re, files, .. } => Some((body, re, files)),
         _ => None,
     });
     assert_eq!(sent, Some(expected));

@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 
-use cell_client::{ErrorCode, ErrorFrame, Snapshot, Timestamp, Useq, WhyFresh};
+use cell_client::{ErrorCode, ErrorFrame, Timestamp, Useq, WhyFresh};
+use cell_protocol::Snapshot;
 use cell_protocol::{
     Answer, ClientMessage, Command, Limits, ServerFrame, Welcome, limits, parse_client, split_lines, write_server,
 };
@@ -76,7 +77,7 @@ pub(super) async fn serve(fake: Fake, stream: TcpStream) {
 }
 
 impl Connection {
-    /// Counts a frame. Returns false if the connection must drop now.
+    /// Handles a frame. Returns false if the connection must drop now.
     fn count(&mut self) -> bool {
         match &mut self.frames_left {
             Some(0) => false,
@@ -149,8 +150,13 @@ impl Connection {
                 self.acked = resume.unwrap_or_default();
                 self.out.push_back(welcome(&world, resume.is_none()));
                 if resume.is_none() {
-                    let snapshot =
-                        Snapshot { at: Useq::ZERO, conversations: vec![], next: None, shown_to: Default::default() };
+                    let snapshot = Snapshot {
+                        at: Useq::ZERO,
+                        conversations: vec![],
+                        next: None,
+                        shown_to: Default::default(),
+                        unread: None,
+                    };
                     self.out.push_back(ServerFrame::Snapshot(snapshot));
                 }
             }
@@ -161,23 +167,19 @@ impl Connection {
     }
 
     fn command(&self, world: &mut World, id: u32, command: Command) -> Option<ServerFrame> {
-        if !matches!(command, Command::Send { .. }) {
+        if !matches!(&command, Command::Send { files, .. } if files.is_empty()) {
             world.commands.push(command.clone());
         }
-        let (Command::Send { mid, body, after, .. } | Command::SendFiles { mid, body, after, .. }) = command else {
+        let Command::Send { mid, body, after, .. } = command else {
             return Some(match world.answer_content(&command).map_or_else(|| world.groups.answer(command), Ok) {
                 Ok(answer) => ServerFrame::Answer { id, answer },
-                Err(code) => {
-                    ServerFrame::Error(ErrorFrame { id: Some(id), code, retry_ms: None, message: "scripted".into() })
-                }
+                Err(code) => ServerFrame::Error(ErrorFrame::new(Some(id), code, None, "scripted".into())),
             });
         };
         if !self.is_live {
             world.broken.push(format!("{mid} was sent before live"));
         }
-        let refused = |code| {
-            Some(ServerFrame::Error(ErrorFrame { id: Some(id), code, retry_ms: Some(5), message: "scripted".into() }))
-        };
+        let refused = |code| Some(ServerFrame::Error(ErrorFrame::new(Some(id), code, Some(5), "scripted".into())));
         let (cseq, again) = match world.by_mid.get(&mid).copied() {
             Some(cseq) => (cseq, true),
             None if world.one_in(self.fake.faults.refuse_one_in) => return refused(ErrorCode::Unavailable),

@@ -9,7 +9,7 @@ mod groups;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use cell_client::{Body, ConversationId, Cseq, MessageId, MessageView, Notice, Timestamp, Useq, UserId};
+use cell_client::{Body, ConversationId, Cseq, Message, MessageId, Notice, Timestamp, Useq, UserId};
 use cell_protocol::{Command, Event, EventKind};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -34,7 +34,7 @@ pub(crate) struct Faults {
 pub(crate) struct World {
     pub mailbox: Vec<Event>,
     /// The messages of the only conversation.
-    pub messages: Vec<MessageView>,
+    pub messages: Vec<Message>,
     pub groups: groups::Groups,
     pub files: files::Files,
     /// Every command other than a send without files, in order of arrival.
@@ -124,20 +124,8 @@ impl Fake {
 impl World {
     fn store(&mut self, from: &str, mid: MessageId, body: Body) -> Cseq {
         let cseq = Cseq::new(self.messages.len() as u64 + 1);
-        let message = MessageView {
-            conversation: conversation(),
-            cseq,
-            from: user(from),
-            mid: Some(mid),
-            ts: Timestamp::from_millis(cseq.get()),
-            body: Some(body),
-            rev: 0,
-            deleted: false,
-            hidden: false,
-            re: None,
-            reactions: Vec::new(),
-            exp: None,
-        };
+        let message = Message::new(conversation(), cseq, user(from), Timestamp::from_millis(cseq.get()), Some(body))
+            .with(|it| it.mid = Some(mid));
         self.messages.push(message.clone());
         self.by_mid.insert(mid, cseq);
         self.append(EventKind::Message(message));

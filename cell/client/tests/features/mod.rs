@@ -1,6 +1,6 @@
-//! The commands and notices of feature level 2, and the deprecated stream that skips those notices.
+//! Pins, renaming and clearing, with their notices.
 
-use cell_client::{Client, ClientEvent, Cseq, MemberRole, Notice, Update, from_body};
+use cell_client::{Cseq, MemberRole, Notice, Update};
 use cell_protocol::Command;
 use tokio::time::timeout;
 
@@ -15,7 +15,7 @@ fn pinned(cseq: u64) -> Notice {
 async fn features_waits_for_the_first_connection() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let (client, _updates) = connect(&fake).await;
-    assert_eq!(client.features().await.unwrap(), ["clear", "pins", "rename"]);
+    assert_eq!(client.features().await.unwrap(), cell_protocol::features(cell_types::Level::OLDEST));
 }
 
 #[tokio::test]
@@ -55,19 +55,4 @@ async fn a_notice_arrives_in_mailbox_order_and_is_acked() {
     assert_eq!(messages(&mut updates, 1).await, ["hello"]);
     assert_eq!(next(&mut updates).await, Update::Notice(pinned(1)));
     timeout(TIME_MAX, fake.until(|world| world.acked.get() == 2)).await.unwrap();
-}
-
-#[tokio::test]
-#[expect(deprecated, reason = "tests the deprecated stream")]
-async fn the_old_stream_skips_more_notices_than_the_window_holds() {
-    let fake = Fake::start(1, NO_FAULTS).await;
-    let builder = Client::builder("phone".parse().unwrap()).url(&fake.url).token("jwt");
-    let (_client, mut events) = builder.connect().await.unwrap();
-    let mut next_event = async || timeout(TIME_MAX, events.next()).await.unwrap().unwrap();
-    while next_event().await != ClientEvent::Live {}
-    (1..=200).for_each(|cseq| fake.notify(pinned(cseq)));
-    fake.bob_says("hello");
-    let ClientEvent::Message(message) = next_event().await else { panic!("the notices are skipped") };
-    assert_eq!(from_body::<String>(&message).unwrap(), "hello");
-    timeout(TIME_MAX, fake.until(|world| world.acked.get() == 201)).await.unwrap();
 }

@@ -8,6 +8,7 @@ pub(super) mod log;
 pub(super) mod mark_read;
 pub(super) mod moderate;
 pub(super) mod pin;
+pub(super) mod post;
 mod report;
 mod restrict;
 pub(super) mod send;

@@ -103,7 +103,7 @@ fn forget(tables: &mut Tables, files: &[(ConversationId, FileId)]) -> Reply {
 ///
 /// Only holders with something to discard are charged, so that every call makes progress.
 pub(super) fn sweep_files(tables: &mut Tables, id: ConversationId, budget: &mut Budget) -> Result<bool, Error> {
-    if tables.level() < Level::SIXTH {
+    if tables.level() < Level::ATTACHMENTS {
         return Ok(true);
     }
     let [first, last] = [UserKey::FIRST, UserKey::LAST].map(|user| HolderKey(id, Holder::Uploader(user)));

@@ -36,7 +36,7 @@ impl State {
     /// Whether this device's address is known to have no other owner. Below feature level 7, addresses have no owners.
     pub fn is_push_confirmed(&self, user: UserKey, device: &cell_types::DeviceId) -> Result<bool, Error> {
         let row = self.tables.pushes.get(&PushKey(user))?;
-        Ok(self.level() < cell_types::Level::SEVENTH || row.is_some_and(|row| row.confirmed.contains(device)))
+        Ok(self.level() < cell_types::Level::ACCOUNT_RECORDS || row.is_some_and(|row| row.confirmed.contains(device)))
     }
 
     /// `address` is a [`cell_types::PushRegistration::account`].

@@ -50,9 +50,9 @@ impl Account {
             AccountChange::SetProfile(_)
             | AccountChange::Ban { .. }
             | AccountChange::RequestErasure
-            | AccountChange::FinishErasure { .. } => Level::FIFTH,
+            | AccountChange::FinishErasure { .. } => Level::SERVER_API,
             AccountChange::OwnPush { .. } | AccountChange::ReleasePush { .. } | AccountChange::ConfirmPush { .. } => {
-                Level::SEVENTH
+                Level::ACCOUNT_RECORDS
             }
         }
     }

@@ -30,7 +30,7 @@ pub enum AmendKind {
 }
 
 impl AmendKind {
-    pub(crate) fn body(&self) -> Option<&Body> {
+    pub fn body(&self) -> Option<&Body> {
         if let Self::Edit { body, .. } = self { Some(body) } else { None }
     }
 }

@@ -107,8 +107,8 @@ impl ConversationCommand {
     pub(super) fn level(&self) -> Level {
         match self {
             Self::Moderated(Moderated { command: super::Screened::SendFiles(..), .. })
-            | Self::Backend(BackendCommand::SendFiles(..) | BackendCommand::SendSystemFiles(..)) => Level::SIXTH,
-            Self::Moderated(_) | Self::Report(_) | Self::Backend(_) => Level::FIFTH,
+            | Self::Backend(BackendCommand::SendFiles(..) | BackendCommand::SendSystemFiles(..)) => Level::ATTACHMENTS,
+            Self::Moderated(_) | Self::Report(_) | Self::Backend(_) => Level::SERVER_API,
         }
     }
 

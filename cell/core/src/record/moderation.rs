@@ -28,8 +28,9 @@ pub enum Screened {
 }
 
 /// What the leader has decided about a command that is no repeat.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict {
+    #[default]
     Allow,
     /// This body is stored. Repeats are compared with the original.
     Replace(Body),

@@ -18,8 +18,8 @@ struct Profile {
     level: Level,
 }
 
-/// A short command of release 0.1.0.
-const SMALL: Profile = Profile { bytes: 64, effort: 1, level: Level::FIRST };
+/// A short command that every level has.
+const SMALL: Profile = Profile { bytes: 64, effort: 1, level: Level::INITIAL };
 
 impl Command {
     /// Its approximate size in the log. Entries are filled by this estimate, and an entry thirty times larger than
@@ -56,46 +56,60 @@ impl Command {
                     Recipient::User(_) => sized(SMALL.bytes + bytes),
                 }
             }
+            Self::Post(post) => {
+                let replacement =
+                    if let super::Verdict::Replace(body) = &post.verdict { body.as_bytes().len() } else { 0 };
+                let send = &post.message;
+                let bytes =
+                    send.sender.as_str().len() + send.body.as_bytes().len() + replacement + 16 * post.files.len();
+                let profile = match send.to {
+                    Recipient::Conversation(id) => in_conversation(id, bytes),
+                    Recipient::User(_) => sized(SMALL.bytes + bytes),
+                };
+                Profile { level: Level::TAGGED_RECORDS, ..profile }
+            }
             Self::Amend(amend) => {
                 in_conversation(amend.conversation, amend.change.body().map_or(0, |body| body.as_bytes().len()))
             }
             Self::SetTimer(set) => in_conversation(set.conversation, 0),
-            Self::Pin(pin) => Profile { level: Level::SECOND, ..in_conversation(pin.conversation, 0) },
+            Self::Pin(pin) => Profile { level: Level::PINS, ..in_conversation(pin.conversation, 0) },
             Self::Rename(rename) => {
-                Profile { level: Level::SECOND, ..in_conversation(rename.conversation, rename.name.len()) }
+                Profile { level: Level::PINS, ..in_conversation(rename.conversation, rename.name.len()) }
             }
-            Self::Clear(_) => Profile { level: Level::SECOND, ..SMALL },
+            Self::Clear(_) => Profile { level: Level::PINS, ..SMALL },
             Self::MakeGroup(make) => Profile { bytes: listing(&make.users), effort: GROUP_EFFORT, ..SMALL },
             Self::ChangeMembers(change) => Profile {
                 bytes: listing(&change.users),
                 effort: GROUP_EFFORT * change.of_part().len().max(1),
-                level: if change.role == Some(MemberRole::Owner) { Level::SECOND } else { Level::FIRST },
+                level: if change.role == Some(MemberRole::Owner) { Level::PINS } else { Level::INITIAL },
             },
-            Self::MakeGroupWithout(make, left_out) => {
-                Profile { bytes: listing(&make.users) + listing(left_out), effort: GROUP_EFFORT, level: Level::THIRD }
-            }
+            Self::MakeGroupWithout(make, left_out) => Profile {
+                bytes: listing(&make.users) + listing(left_out),
+                effort: GROUP_EFFORT,
+                level: Level::EXACT_COUNTS,
+            },
             Self::AddWithout(add, left_out) => Profile {
                 bytes: listing(&add.users) + listing(left_out),
                 effort: GROUP_EFFORT * add.of_part().len().max(1),
-                level: Level::THIRD,
+                level: Level::EXACT_COUNTS,
             },
             Self::FindBlockers(find) => {
-                Profile { bytes: listing(&find.among), effort: GROUP_EFFORT, level: Level::THIRD }
+                Profile { bytes: listing(&find.among), effort: GROUP_EFFORT, level: Level::EXACT_COUNTS }
             }
-            Self::LimitBacklog(_) => Profile { level: Level::THIRD, ..SMALL },
+            Self::LimitBacklog(_) => Profile { level: Level::EXACT_COUNTS, ..SMALL },
             Self::Restore(_, step) => {
                 let bytes = postcard::to_stdvec(step).expect("writing to memory cannot fail").len();
-                Profile { bytes, level: Level::FOURTH, ..SMALL }
+                Profile { bytes, level: Level::ERAS, ..SMALL }
             }
-            Self::WalkRestored(_) => Profile { effort: 32 * GROUP_EFFORT, level: Level::FOURTH, ..SMALL },
-            Self::EndResync(_) => Profile { level: Level::FOURTH, ..SMALL },
+            Self::WalkRestored(_) => Profile { effort: 32 * GROUP_EFFORT, level: Level::ERAS, ..SMALL },
+            Self::EndResync(_) => Profile { level: Level::ERAS, ..SMALL },
             Self::Import(import) => Profile {
                 bytes: import.weight(),
                 effort: GROUP_EFFORT + import.messages.len() / 4,
-                level: Level::FIFTH,
+                level: Level::SERVER_API,
             },
             Self::Subscription(command) => {
-                Profile { bytes: 64 + 40 * command.items(), effort: 1 + command.items() / 16, level: Level::FIFTH }
+                Profile { bytes: 64 + 40 * command.items(), effort: 1 + command.items() / 16, level: Level::SERVER_API }
             }
             Self::Account(account) => Profile { bytes: account.weight(), level: account.level(), ..SMALL },
             Self::Conversation(command) => {
@@ -162,7 +176,7 @@ fn of_file(command: &FileCommand) -> Profile {
         }
         FileCommand::Forget(files) => (SMALL.bytes + 48 * files.len(), 1 + files.len() / 4),
     };
-    Profile { bytes, effort, level: Level::SIXTH }
+    Profile { bytes, effort, level: Level::ATTACHMENTS }
 }
 
 fn of_erasure(command: &ErasureCommand) -> Profile {
@@ -174,7 +188,7 @@ fn of_erasure(command: &ErasureCommand) -> Profile {
         ErasureCommand::RepeatInConversation(..) => (SMALL.bytes, GROUP_EFFORT),
         ErasureCommand::Fence(..) | ErasureCommand::RepeatAtHome(..) => (SMALL.bytes, 1),
     };
-    Profile { bytes, effort, level: Level::SEVENTH }
+    Profile { bytes, effort, level: Level::ACCOUNT_RECORDS }
 }
 
 fn delivery_bytes(take: &TakeParcels) -> usize {
@@ -189,14 +203,14 @@ fn delivery_level(take: &TakeParcels) -> Level {
     let introductions = take.parcels.iter().flat_map(Parcel::introductions);
     let of_contents = take.contents.iter().chain(introductions).map(MailboxKind::level);
     let of_decisions = take.parcels.iter().map(|parcel| match &parcel.what {
-        ParcelKind::Decided(decided) if decided.hidden.cleared().is_some() => Level::SECOND,
-        ParcelKind::Forked { .. } => Level::FOURTH,
-        ParcelKind::Imported { .. } => Level::FIFTH,
+        ParcelKind::Decided(decided) if decided.hidden.cleared().is_some() => Level::PINS,
+        ParcelKind::Forked { .. } => Level::ERAS,
+        ParcelKind::Imported { .. } => Level::SERVER_API,
         ParcelKind::Decided(_)
         | ParcelKind::Events { .. }
         | ParcelKind::Read { .. }
         | ParcelKind::Delivered { .. }
-        | ParcelKind::Withdrawn { .. } => Level::FIRST,
+        | ParcelKind::Withdrawn { .. } => Level::INITIAL,
     });
-    of_contents.chain(of_decisions).max().unwrap_or(Level::FIRST)
+    of_contents.chain(of_decisions).max().unwrap_or(Level::INITIAL)
 }

@@ -17,8 +17,8 @@ impl RegisterPush {
     /// A program below level 6 knows no push hubs. As a leader, it would abandon every notification to such a device.
     pub(crate) fn level(&self) -> Level {
         match self.registration.as_ref().map(|new| &*new.provider) {
-            Some("sns" | "azure" | "onesignal") => Level::SIXTH,
-            _ => Level::FIRST,
+            Some("sns" | "azure" | "onesignal") => Level::ATTACHMENTS,
+            _ => Level::INITIAL,
         }
     }
 }

@@ -76,9 +76,9 @@ type Bytes = &'static [u8];
 
 /// The format that every program which supports this level can read.
 pub(crate) fn format_at(level: Level) -> u32 {
-    if level >= Level::SIXTH {
+    if level >= Level::ATTACHMENTS {
         PACKED_FORMAT
-    } else if level >= Level::THIRD {
+    } else if level >= Level::EXACT_COUNTS {
         SPLIT_FORMAT
     } else {
         UNSPLIT_FORMAT

@@ -270,7 +270,7 @@ pub(crate) fn take<const N: usize>(bytes: &[u8]) -> [u8; N] {
 
 /// For messages about rows.
 pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(bytes)
 }
 
 #[cfg(test)]

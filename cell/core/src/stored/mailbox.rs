@@ -288,9 +288,9 @@ impl MailboxKind {
     /// The feature level that a cell needs to accept it.
     pub(crate) fn level(&self) -> Level {
         match self {
-            Self::Message { message, .. } if message.flags.system => Level::FIFTH,
-            Self::WithData { .. } | Self::GroupDeleted { .. } => Level::FIFTH,
-            other => other.notice().map_or(Level::FIRST, Notice::level),
+            Self::Message { message, .. } if message.flags.system => Level::SERVER_API,
+            Self::WithData { .. } | Self::GroupDeleted { .. } => Level::SERVER_API,
+            other => other.notice().map_or(Level::INITIAL, Notice::level),
         }
     }
 

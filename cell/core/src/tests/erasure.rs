@@ -172,7 +172,7 @@ fn the_commands_match_their_golden_vectors() {
     ];
     let changes = changes.map(|change| Command::Account(Account { user: alice.clone(), change }));
     let encode = |command: Command| {
-        assert_eq!(command.level(), Level::SEVENTH);
+        assert_eq!(command.level(), Level::ACCOUNT_RECORDS);
         crate::store::key::hex(&Batch { stamp: START, commands: vec![command] }.encode())
     };
     let lines: Vec<_> = changes.into_iter().chain(erasures.map(Command::from)).map(encode).collect();

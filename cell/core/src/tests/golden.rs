@@ -62,7 +62,7 @@ fn stored_formats_match_their_golden_vectors() {
     conversation_rows(&mut lines);
     lines.row(SigningKeyId(3), SigningKey { id: 3, secret: [1; 32], public: [2; 32], from: START, until: START });
     cell_rows(&mut lines);
-    commands().into_iter().for_each(|command| lines.command(command, Level::FIRST));
+    commands().into_iter().for_each(|command| lines.command(command, Level::INITIAL));
     rows_of_many_cells(&mut lines);
     lines.value(&[0x12], SizesRow([(0x1234, 300), (0x12ff, 1)].into()));
     let (back_after, first_head) = (Useq::new(7), Some((Cseq::new(5), Eseq::new(6))));
@@ -106,7 +106,7 @@ fn second_level(lines: &mut Lines) {
         TakeParcels { contents: notices.clone().map(MailboxKind::Notice).into(), parcels: Vec::new() }.into(),
         TakeParcels { contents: Vec::new(), parcels: vec![parcel] }.into(),
     ] {
-        lines.command(command, Level::SECOND);
+        lines.command(command, Level::PINS);
     }
     let pins = vec![Pinned { cseq, exp: Some(START) }];
     lines.value(&[16], Conversation { pins, ..Conversation::of_group(Lineage::FIRST) });
@@ -132,7 +132,7 @@ fn third_level(lines: &mut Lines) {
         Command::AddWithout(add, vec![user("bob")]),
         Command::LimitBacklog(backlog_max),
     ] {
-        lines.command(command, Level::THIRD);
+        lines.command(command, Level::EXACT_COUNTS);
     }
     let mut member = Member::erased(&alice, ErasedUpto { incarnation: 0, eseq: Eseq::new(2), cseq: Cseq::new(2) });
     member.uncounted.note_deleted(Cseq::new(3));
@@ -357,7 +357,7 @@ fn commands() -> Vec<Command> {
         Acknowledge { devices: vec![ack] }.into(),
         Sweep { from: vec![1, 2], entities_max: 300 }.into(),
         Command::ChangeSetting(Setting::DedupeKeepEntries(300)),
-        Activate { level: Level::FIRST }.into(),
+        Activate { level: Level::INITIAL }.into(),
         CompareDigest { index: 300, digest: 1 }.into(),
         RegisterVolume { replica, volume: VolumeId::new(1) }.into(),
         ReportBoot { node: NodeId::new(1), boot: BootCount::new(2) }.into(),

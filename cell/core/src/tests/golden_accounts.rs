@@ -15,7 +15,7 @@ use crate::{Batch, Command};
 
 fn record(change: AccountChange) -> String {
     let command = Command::Account(Account { user: user("alice"), change });
-    assert_eq!(command.level(), Level::FIFTH);
+    assert_eq!(command.level(), Level::SERVER_API);
     let batch = Batch { stamp: START, commands: vec![command] };
     assert_eq!(Batch::decode(&batch.encode()).unwrap(), batch);
     format!("record Account: {}", hex(&batch.encode()))

@@ -16,7 +16,7 @@ const ESEQ: Eseq = Eseq::new(6);
 #[test]
 fn stored_formats_of_the_backend_match_their_golden_vectors() {
     let (mut lines, id) = (Lines::default(), ConversationId::group_with_key("order-1"));
-    commands(id).into_iter().chain(deliveries(id)).for_each(|command| lines.command(command, Level::FIFTH));
+    commands(id).into_iter().chain(deliveries(id)).for_each(|command| lines.command(command, Level::SERVER_API));
     rows(&mut lines, id);
     let expected: Vec<_> = include_str!("golden_backend.txt").lines().collect();
     assert!(lines.0 == expected, "stored formats changed:\n{}", lines.0.join("\n"));

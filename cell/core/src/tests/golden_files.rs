@@ -16,7 +16,7 @@ use crate::{Batch, Command};
 
 fn record(command: impl Into<Command>) -> String {
     let batch = Batch { stamp: START, commands: vec![command.into()] };
-    assert_eq!(batch.commands[0].level(), Level::SIXTH);
+    assert_eq!(batch.commands[0].level(), Level::ATTACHMENTS);
     assert_eq!(Batch::decode(&batch.encode()).unwrap(), batch);
     format!("record: {}", hex(&batch.encode()))
 }

@@ -20,7 +20,7 @@ const ERA: Era = Era::new(1_800_000_000);
 
 fn record(command: Command) -> String {
     let name = format!("{command:?}");
-    assert_eq!(command.level(), Level::FOURTH, "{name}");
+    assert_eq!(command.level(), Level::ERAS, "{name}");
     let batch = Batch { stamp: START, commands: vec![command] };
     assert_eq!(Batch::decode(&batch.encode()).unwrap(), batch);
     format!("record {}: {}", name.split('(').next().unwrap(), hex(&batch.encode()))

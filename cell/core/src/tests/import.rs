@@ -44,7 +44,7 @@ fn the_commands_of_imports_match_their_golden_vectors() {
     let parcels = vec![Parcel { conversation, lineage: Lineage::FIRST, to: user("bob"), what }];
     let take = TakeParcels { contents: vec![MailboxKind::Head { conversation, cseq, eseq }], parcels };
     let lines = [Command::Import(import), Command::TakeParcels(take)].map(|command| {
-        assert_eq!(command.level(), Level::FIFTH);
+        assert_eq!(command.level(), Level::SERVER_API);
         let batch = Batch { stamp: START, commands: vec![command] };
         assert_eq!(Batch::decode(&batch.encode()).unwrap(), batch);
         hex(&batch.encode())

@@ -20,7 +20,7 @@ fn key_of(name: &str) -> SubscriptionKey {
 
 impl TestCell {
     pub(super) fn subscribe(&mut self, list: Vec<Subscribed>) {
-        self.apply(Activate { level: Level::FIFTH });
+        self.apply(Activate { level: Level::SERVER_API });
         assert_eq!(self.apply(Command::Subscription(SubscriptionCommand::Set(list))), Reply::Done);
     }
 
@@ -208,7 +208,7 @@ fn stored_formats_match_their_golden_vectors() {
     let hex = crate::store::key::hex;
     let record = |command| {
         let batch = crate::Batch { stamp: START, commands: vec![Command::Subscription(command)] };
-        assert_eq!(batch.commands[0].level(), Level::FIFTH);
+        assert_eq!(batch.commands[0].level(), Level::SERVER_API);
         format!("record: {}", hex(&batch.encode()))
     };
     let mut lines = Vec::from(commands.map(record));

@@ -54,7 +54,7 @@ fn bytes_per_message() {
     println!("{messages} messages in {pairs} conversations; allocated or written bytes and CPU time per message");
     println!("body  level  fresh  compacted  old, compacted  written  checkpoint  history page");
     for body_len in variable("DISK_BODIES", "100,180").split(',').map(|len| len.parse().expect("a length")) {
-        for level in [Level::FIFTH, Level::SIXTH] {
+        for level in [Level::SERVER_API, Level::ATTACHMENTS] {
             let Figures { fresh, fresh_compacted, old_compacted, written, checkpoint, history_page } =
                 measure(level, Load { messages, pairs, body_len });
             let (level, sizes) = (level.to_string(), format!("{fresh:>6} {fresh_compacted:>10} {old_compacted:>15}"));

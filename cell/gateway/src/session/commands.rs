@@ -1,22 +1,16 @@
 //! Handles commands: answers some in the gateway, and forwards the rest to their homes.
 
-use cell_protocol::limits::{
-    CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX, INFLIGHT_MAX,
-};
-use cell_protocol::{Answer, Command, ConversationRef, ErrorCode, ErrorFrame, Operation, Page, ServerFrame, Target};
+use cell_protocol::limits::INFLIGHT_MAX;
+use cell_protocol::{Answer, Command, ErrorCode, ErrorFrame, Operation, ServerFrame};
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, DeviceId, Level, Useq};
+use cell_types::{DeviceId, Level};
 
 use super::limits::{ANSWER_MS, INFLIGHT_RETRY_MS, PAGE_BACKLOG_MAX, UNAVAILABLE_RETRY_MS};
 use super::manner::Manner;
 use super::pending::Accepted;
 use super::{Session, Turn};
 use crate::counters::CommandKind;
-use crate::home::{
-    HomeCommand, HomeError, HomePage, HomeTarget, RequestId, ToHome, TraceId, parse_conversations_cursor,
-};
-
-const NO_SUCH_CONVERSATION: (ErrorCode, &str) = (ErrorCode::NotFound, "no such conversation");
+use crate::home::{HomeCommand, HomeError, RequestId, ToHome, TraceId};
 
 impl Session {
     pub(super) fn command(&mut self, turn: &mut Turn<'_>, id: u32, command: Command) {
@@ -50,7 +44,7 @@ impl Session {
         }
         let Some(peer) = &self.peer else { return };
         let (needed, level) = (command.level(), &turn.environment.level);
-        if needed > Level::FIRST && needed > level() {
+        if needed > Level::OLDEST && needed > level() {
             let message = format!(
                 "this needs feature level {needed}, which the cluster has not activated yet; finalize its upgrade"
             );
@@ -62,9 +56,9 @@ impl Session {
             turn.counters().command(kind, None);
             return self.say(turn, ServerFrame::Answer { id, answer: Answer::Done });
         }
-        let routed = command.decided_by(peer.user()).map_err(|_| NO_SUCH_CONVERSATION);
+        let routed = command.decided_by(peer.user()).map_err(HomeError::from);
         match routed.and_then(|conversation| Ok((conversation, for_home(command, &peer.device)?))) {
-            Err((code, message)) => self.refuse(turn, id, kind, code, None, message.to_owned()),
+            Err(error) => self.refuse(turn, id, kind, error.code, None, error.message),
             Ok((conversation, command)) => {
                 let pending = self.pending.push(
                     peer.user(),
@@ -78,15 +72,6 @@ impl Session {
                 self.refuse_stranded(turn);
                 self.dispatch(turn);
             }
-        }
-    }
-
-    /// Adds the issue time of this session's token to a write.
-    pub(crate) fn dated(&self, message: ToHome, environment: &super::Environment) -> ToHome {
-        let is_write = matches!(&message, ToHome::Command { command, .. } if !command.is_query());
-        match self.peer.as_ref().filter(|_| is_write && (environment.level)() >= cell_types::Level::SEVENTH) {
-            Some(peer) => ToHome::Dated { issued_at: peer.bearer.issued_at, command: Box::new(message) },
-            None => message,
         }
     }
 
@@ -107,9 +92,7 @@ impl Session {
                 session: self.id,
                 trace,
                 request: pending.asked_as(),
-                user: peer.user().clone(),
-                command,
-            };
+                user: peer.user().clone(), issued_at: (!command.is_query()).then_some(peer.bearer.issued_at), command };
             turn.home(pending.home(), message);
         });
     }
@@ -155,7 +138,7 @@ impl Session {
         match result {
             Ok(answer) => self.say(turn, ServerFrame::Answer { id, answer: done.for_client(answer) }),
             Err(HomeError { code, retry_ms, message, .. }) => {
-                self.say(turn, ServerFrame::Error(ErrorFrame { id: Some(id), code, retry_ms, message }));
+                self.say(turn, ServerFrame::Error(ErrorFrame::new(Some(id), code, retry_ms, message)));
             }
         }
         self.dispatch(turn);
@@ -205,101 +188,23 @@ impl Session {
         message: String,
     ) {
         turn.counters().command(kind, Some(code));
-        self.say(turn, ServerFrame::Error(ErrorFrame { id: Some(id), code, retry_ms, message }));
+        self.say(turn, ServerFrame::Error(ErrorFrame::new(Some(id), code, retry_ms, message)));
     }
 }
 
-/// Converts a command to the form that a home accepts, or returns its error. The operations of release 0.1.0 keep their
-/// dedicated variants, and all later ones are forwarded unchanged.
-fn for_home(command: Command, device: &DeviceId) -> Result<HomeCommand, (ErrorCode, &'static str)> {
+/// The command as a home takes it, or the error that answers it.
+fn for_home(command: Command, device: &DeviceId) -> Result<HomeCommand, HomeError> {
+    let register = |registration| Ok(HomeCommand::RegisterPush { device: device.clone(), registration });
     match command {
-        Command::Send { to: Target::User(user), mid, body, after, re } => {
-            Ok(HomeCommand::Send { to: HomeTarget::User(user), mid, body, after, re })
+        Command::RegisterPush(registration) => register(Some(registration)),
+        Command::UnregisterPush => register(None),
+        Command::Inline => Err(HomeError::new(ErrorCode::BadRequest, "`inline` needs a WebSocket")),
+        Command::Conversations { ref cursor, .. }
+        | Command::Members { ref cursor, .. }
+        | Command::Receipts { ref cursor, .. } => {
+            crate::home::parse_cursor(cursor.as_deref())?;
+            Ok(HomeCommand::Client(command))
         }
-        Command::Send { to: Target::Conversation(conversation), mid, body, after, re } => {
-            Ok(HomeCommand::Send { to: HomeTarget::Conversation(known(conversation)?), mid, body, after, re })
-        }
-        Command::SendFiles { to, mid, body, after, re, files } => {
-            let to = match to {
-                Target::User(user) => HomeTarget::User(user),
-                Target::Conversation(conversation) => HomeTarget::Conversation(known(conversation)?),
-            };
-            Ok(HomeCommand::SendFiles { to, mid, body, after, re, files })
-        }
-        Command::Edit { mid, conversation, cseq, body } => {
-            Ok(HomeCommand::Edit { conversation: known(conversation)?, cseq, mid, body })
-        }
-        Command::Delete { conversation, cseq } => Ok(HomeCommand::Delete { conversation: known(conversation)?, cseq }),
-        Command::React { conversation, cseq, reaction, on } => {
-            Ok(HomeCommand::React { conversation: known(conversation)?, cseq, reaction, on })
-        }
-        Command::History { conversation, page, limit } => Ok(HomeCommand::History {
-            conversation: known(conversation)?,
-            page: home_page(page),
-            limit: clamp(limit, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX),
-        }),
-        Command::Conversations { cursor, limit } => Ok(HomeCommand::Conversations {
-            after: place(cursor)?,
-            limit: clamp(limit, CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX),
-        }),
-        Command::Read { conversation, upto } => Ok(HomeCommand::Read { conversation: known(conversation)?, upto }),
-        Command::MakeGroup { mid, name, users, history } => Ok(HomeCommand::MakeGroup { mid, name, users, history }),
-        Command::AddMembers { mid, conversation, users } => {
-            Ok(HomeCommand::AddMembers { conversation: known(conversation)?, mid, users })
-        }
-        Command::RemoveMembers { mid, conversation, users } => {
-            Ok(HomeCommand::RemoveMembers { conversation: known(conversation)?, mid, users })
-        }
-        Command::Leave { mid, conversation } => Ok(HomeCommand::Leave { conversation: known(conversation)?, mid }),
-        Command::ChangeRole { mid, conversation, user, role } => {
-            Ok(HomeCommand::ChangeRole { conversation: known(conversation)?, mid, user, role })
-        }
-        Command::Members { conversation, cursor } => {
-            Ok(HomeCommand::Members { conversation: known(conversation)?, after: place(cursor)?.map(Useq::get) })
-        }
-        Command::Receipts { conversation, cseq, cursor } => {
-            Ok(HomeCommand::Receipts { conversation: known(conversation)?, cseq, after: place(cursor)?.map(Useq::get) })
-        }
-        Command::RegisterPush(registration) => {
-            Ok(HomeCommand::RegisterPush { device: device.clone(), registration: Some(registration) })
-        }
-        Command::UnregisterPush => Ok(HomeCommand::RegisterPush { device: device.clone(), registration: None }),
-        Command::Block { user, on } => Ok(HomeCommand::Block { user, on }),
-        Command::Hide { conversation, cseq } => Ok(HomeCommand::Hide { conversation: known(conversation)?, cseq }),
-        Command::Arrange { conversation, mute_until, archived } => {
-            Ok(HomeCommand::Arrange { conversation: known(conversation)?, mute_until, archived })
-        }
-        Command::SetTimer { conversation, ttl } => {
-            Ok(HomeCommand::SetTimer { conversation: known(conversation)?, ttl })
-        }
-        Command::ShowPresence { to } => Ok(HomeCommand::ShowPresence { to }),
-        Command::Inline => Err((ErrorCode::BadRequest, "`inline` needs a WebSocket")),
-        Command::Ping | Command::Watch { .. } => Err((ErrorCode::BadRequest, "this command is handled by the gateway")),
-        later => Ok(HomeCommand::Operation(later)),
+        command => Ok(HomeCommand::Client(command)),
     }
-}
-
-fn known(conversation: ConversationRef) -> Result<ConversationId, (ErrorCode, &'static str)> {
-    conversation.map_err(|_| NO_SUCH_CONVERSATION)
-}
-
-/// Parses a cursor into the position where the last page ended.
-fn place(cursor: Option<String>) -> Result<Option<Useq>, (ErrorCode, &'static str)> {
-    let Some(text) = cursor else { return Ok(None) };
-    let place = parse_conversations_cursor(&text);
-    place.map(Some).ok_or((ErrorCode::BadRequest, "invalid cursor: use one returned by the server"))
-}
-
-fn home_page(page: Page) -> HomePage {
-    match page {
-        Page::Newest => HomePage::Newest,
-        Page::Before(cseq) => HomePage::Before(cseq),
-        Page::After(cseq) => HomePage::After(cseq),
-        Page::Around(cseq) => HomePage::Around(cseq),
-        Page::Since(eseq) => HomePage::Since(eseq),
-    }
-}
-
-fn clamp(limit: Option<u64>, default: u64, max: u64) -> u32 {
-    u32::try_from(limit.unwrap_or(default).clamp(1, max)).expect("limits of pages are small")
 }

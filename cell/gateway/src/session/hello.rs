@@ -1,7 +1,7 @@
 //! The first frame of a connection, which identifies the client and the position from which it resumes.
 
 use cell_protocol::limits::VERSION;
-use cell_protocol::{ClientFrame, ClientMessage, CloseCode, ErrorCode, Hello, LaterError, ServerFrame, parse_client};
+use cell_protocol::{ClientFrame, ClientMessage, CloseCode, ErrorCode, Hello, ServerFrame, parse_client};
 use cell_types::{Cursor, DeviceId, Timestamp};
 
 use super::subscription::Opening;
@@ -89,7 +89,7 @@ impl Session {
     /// Closes the session after the home has reported that its user is banned.
     pub(super) fn banned(&mut self, turn: &mut Turn<'_>) {
         if !self.is_closed() {
-            self.error(turn, None, LaterError::Banned.nearest(), &LaterError::Banned.message("this user is banned"));
+            self.error(turn, None, ErrorCode::Banned, "this user is banned");
             self.close(turn, CloseCode::TokenRefused);
         }
     }

@@ -186,7 +186,7 @@ impl Visit {
         for place in self.places.iter_mut().filter(|place| place.answer.is_empty() && !place.is_silent) {
             let message = "a newer request or the server closed the request before this command was answered; retry it";
             let (code, retry_ms) = (ErrorCode::Unavailable, Some(UNAVAILABLE_RETRY_MS));
-            let error = ErrorFrame { id: place.id, code, retry_ms, message: message.to_owned() };
+            let error = ErrorFrame::new(place.id, code, retry_ms, message.to_owned());
             append(&ServerFrame::Error(error), &mut place.answer);
         }
     }
@@ -248,9 +248,7 @@ fn append(frame: &ServerFrame, to: &mut Vec<u8>) -> usize {
 pub(super) fn write_event(frame: &ServerFrame, ep: Option<HistoryEpoch>, out: &mut Vec<u8>) {
     let upto = match frame {
         ServerFrame::Event(event) => Some(event.useq),
-        ServerFrame::Snapshot(Snapshot { at, .. })
-        | ServerFrame::CountedSnapshot(Snapshot { at, .. }, _)
-        | ServerFrame::ExtendedSnapshot(Snapshot { at, .. }, ..) => Some(*at),
+        ServerFrame::Snapshot(Snapshot { at, .. }) => Some(*at),
         ServerFrame::Live { head } => Some(*head),
         _ => None,
     };

@@ -21,7 +21,7 @@ mod tests;
 
 use cell_protocol::limits::MALFORMED_IN_A_ROW_MAX;
 use cell_protocol::{
-    ClientFrame, ClientMessage, CloseCode, ErrorCode, ErrorFrame, Extras, ParseError, ParseErrorKind, ServerFrame,
+    ClientFrame, ClientMessage, CloseCode, ErrorCode, ErrorFrame, ParseError, ParseErrorKind, ServerFrame,
     parse_client, split_lines,
 };
 use cell_types::{DeviceId, PlacementKey, Timestamp, Useq, UserId};
@@ -209,9 +209,7 @@ impl Session {
 
     pub fn from_home(&mut self, turn: &mut Turn<'_>, message: FromHome) {
         match message {
-            FromHome::Opened(opened) => self.opened(turn, opened, None, Extras::default()),
-            FromHome::CountedOpened(opened, unread) => self.opened(turn, opened, Some(unread), Extras::default()),
-            FromHome::ExtendedOpened(opened, unread, extras) => self.opened(turn, opened, Some(unread), extras),
+            FromHome::Opened(opened) => self.opened(turn, opened),
             FromHome::Events { events, .. } => self.events(turn, events),
             FromHome::Answered { request, result, .. } => self.answered(turn, request, result),
             FromHome::Replaced { .. } => self.close(turn, CloseCode::Replaced),
@@ -349,7 +347,7 @@ impl Session {
 
     fn error(&mut self, turn: &mut Turn<'_>, id: Option<u32>, code: ErrorCode, message: &str) {
         let retry_ms = None;
-        self.say(turn, ServerFrame::Error(ErrorFrame { id, code, retry_ms, message: message.to_owned() }));
+        self.say(turn, ServerFrame::Error(ErrorFrame::new(id, code, retry_ms, message.to_owned())));
     }
 
     fn say(&mut self, turn: &mut Turn<'_>, frame: ServerFrame) {

@@ -9,6 +9,7 @@
 //! after that one. Other changes cannot name a predecessor, so they wait for the answers to earlier commands, and later
 //! ones wait for theirs (ADR 0027).
 
+use cell_protocol::{Command, Page};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ use super::limits::{
     STRANDED_LOOK_MS,
 };
 use crate::counters::CommandKind;
-use crate::home::{HomeCommand, HomeError, HomePage, Outage, RequestId};
+use crate::home::{HomeCommand, HomeError, Outage, RequestId};
 use crate::traces::CommandSpan;
 
 /// Set in the ID of a request that checks membership for a `set`, as opposed to the `set` itself.
@@ -109,7 +110,9 @@ impl Pending {
 
     fn doubted(&self) -> Option<ConversationId> {
         match self.command {
-            HomeCommand::Arrange { conversation, .. } if self.is_in_doubt => Some(conversation),
+            HomeCommand::Client(Command::Arrange { conversation: Ok(conversation), .. }) if self.is_in_doubt => {
+                Some(conversation)
+            }
             _ => None,
         }
     }
@@ -117,7 +120,7 @@ impl Pending {
     /// The predecessor that the client named for this send.
     fn after(&self) -> Option<MessageId> {
         match self.command {
-            HomeCommand::Send { after, .. } | HomeCommand::SendFiles { after, .. } => after,
+            HomeCommand::Client(Command::Send { after, .. }) => after,
             _ => None,
         }
     }
@@ -126,10 +129,14 @@ impl Pending {
     /// one.
     fn command_after(&self, before: Option<MessageId>) -> HomeCommand {
         if let Some(conversation) = self.doubted() {
-            return HomeCommand::History { conversation, page: HomePage::Newest, limit: 1 };
+            return HomeCommand::Client(Command::History {
+                conversation: Ok(conversation),
+                page: Page::Newest,
+                limit: Some(1),
+            });
         }
         let mut command = self.command.clone();
-        if let HomeCommand::Send { after, .. } | HomeCommand::SendFiles { after, .. } = &mut command {
+        if let HomeCommand::Client(Command::Send { after, .. }) = &mut command {
             *after = after.or(before);
         }
         command
@@ -170,7 +177,8 @@ impl Pending {
         }
         // A `set` has the user's key, but may wait for its conversation's home. That must not delay other
         // conversations.
-        if let (Some(own), HomeCommand::Arrange { conversation, .. }) = (self.conversation, &earlier.command)
+        if let (Some(own), HomeCommand::Client(Command::Arrange { conversation: Ok(conversation), .. })) =
+            (self.conversation, &earlier.command)
             && own != *conversation
         {
             return false;
@@ -367,11 +375,13 @@ impl PendingCommands {
     /// page to the user, the `set` is retried.
     pub(super) fn doubt(&mut self, request: RequestId, result: &Result<Answer, HomeError>, now_ms: u64) -> bool {
         let pending = self.position(request).map(|at| &mut self.commands[at]);
-        let Some(pending) = pending.filter(|pending| matches!(pending.command, HomeCommand::Arrange { .. })) else {
+        let Some(pending) =
+            pending.filter(|pending| matches!(pending.command, HomeCommand::Client(Command::Arrange { .. })))
+        else {
             return false;
         };
         let (is_in_doubt, pause_ms) = match result {
-            Ok(Answer::Page { .. } | Answer::ExtendedPage { .. }) => (false, HOME_RETRY_MS),
+            Ok(Answer::Page { .. }) => (false, HOME_RETRY_MS),
             Err(HomeError { code: ErrorCode::NotFound, .. }) if !pending.is_in_doubt => (true, 0),
             _ => return false,
         };

@@ -3,7 +3,7 @@
 use std::iter::repeat_n;
 
 use cell_protocol::limits::{BODY_LEN_MAX, FRAME_LEN_MAX, INFLIGHT_MAX, WINDOW_BYTES_MAX, WINDOW_EVENTS_MAX};
-use cell_protocol::{CloseCode, ErrorCode, Event, Extras, Limits, ServerFrame, Unread, Welcome};
+use cell_protocol::{CloseCode, ErrorCode, Event, Limits, ServerFrame, Welcome};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{HistoryEpoch, PlacementKey, Useq};
 
@@ -210,14 +210,14 @@ impl Session {
         }
     }
 
-    pub(super) fn opened(&mut self, turn: &mut Turn<'_>, opened: Opened, unread: Option<Unread>, extras: Extras) {
+    pub(super) fn opened(&mut self, turn: &mut Turn<'_>, opened: Opened) {
         if !self.awaits_opened || opened.attempt != self.attempt {
             return;
         }
         self.awaits_opened = false;
         self.open_at_ms = None;
         match &mut self.phase {
-            Phase::Opening(_) => self.welcome(turn, opened, unread, extras),
+            Phase::Opening(_) => self.welcome(turn, opened),
             Phase::Open(at) if opened.fresh.is_some() || opened.ep != at.ep => {
                 // The client's history cannot be continued, so it must start from a snapshot.
                 self.close(turn, CloseCode::CursorTrimmed);
@@ -236,7 +236,7 @@ impl Session {
         }
     }
 
-    fn welcome(&mut self, turn: &mut Turn<'_>, opened: Opened, unread: Option<Unread>, extras: Extras) {
+    fn welcome(&mut self, turn: &mut Turn<'_>, opened: Opened) {
         // A resuming poll needs nothing from `welcome`, and signing a token takes time.
         let polls_on = matches!(self.manner, Manner::Visits(_)) && opened.fresh.is_none();
         let greeting = if polls_on { None } else { self.greeting(turn, &opened) };
@@ -263,11 +263,7 @@ impl Session {
             self.say(turn, ServerFrame::Welcome(welcome));
         }
         if let Some(snapshot) = fresh {
-            let frame = match unread {
-                Some(unread) => ServerFrame::CountedSnapshot(snapshot, unread),
-                None => ServerFrame::Snapshot(snapshot),
-            };
-            self.say(turn, frame.with(extras));
+            self.say(turn, ServerFrame::Snapshot(snapshot));
         }
         self.announce_live(turn);
         self.lines(turn, held);
@@ -394,7 +390,10 @@ impl Session {
         // No command has this ID, so the response is ignored.
         let request = RequestId(0);
         let trace = TraceId(peer.hello_nonce, request);
-        Some((peer.key, ToHome::Command { session: self.id, trace, request, user: peer.user().clone(), command }))
+        Some((
+            peer.key,
+            ToHome::Command { session: self.id, trace, request, user: peer.user().clone(), command, issued_at: None },
+        ))
     }
 
     /// Closes the session because the user has too many connections.

@@ -98,7 +98,7 @@ fn frame(error: ParseError) -> ErrorFrame {
 }
 
 fn error(code: ErrorCode, message: String) -> ErrorFrame {
-    ErrorFrame { id: None, code, retry_ms: None, message }
+    ErrorFrame::new(None, code, None, message)
 }
 
 impl Manners {

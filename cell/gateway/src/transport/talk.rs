@@ -138,7 +138,7 @@ impl Talk {
     pub(super) fn tell_homes(&mut self, shared: &Shared) {
         // The vector is taken, so that an idle connection keeps no allocation.
         for (key, message) in std::mem::take(&mut self.outputs.to_home) {
-            shared.send_home(self.session.id(), key, self.session.dated(message, &shared.environment));
+            shared.send_home(self.session.id(), key, message);
         }
     }
 

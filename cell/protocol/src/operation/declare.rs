@@ -1,16 +1,14 @@
 //! The macro behind the table of operations. Every function that it generates has one arm for each operation.
 
-/// Each entry is `Variant = "t" { field: Type = codec, ... } => { order, route, weight, level }`. The last three may use the
-/// fields, which are references.
-///
-/// `"t" with Key as "label"` declares the form of a command in which that key has items. It precedes the plain form.
+/// Each entry is `Variant = "t" { field: Type = codec, ... } => { order, route, weight }`. The last two may use the fields, which are
+/// references. An operation that is newer than `Level::OLDEST` also states its `level`.
 macro_rules! operations {
     ($(
         $(#[$doc:meta])*
-        $variant:ident = $name:literal $(with $key:ident as $label:literal)? $(or $other_name:literal if $is_other:expr,)?
+        $variant:ident = $name:literal  $(or $other_name:literal if $is_other:expr,)?
         $({ $($(#[$field_doc:meta])* $field:ident: $type:ty = $codec:expr),+ $(,)? })?
         $(($only:ident: $only_type:ty = $only_codec:expr))?
-        => { order: $order:ident, route: $route:expr, weight: $weight:expr, level: $level:expr }
+        => { order: $order:ident, route: $route:expr, weight: $weight:expr$(, level: $level:expr)? }
     )+) => {
         /// A command; gets exactly one answer with its `id`.
         #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,18 +26,18 @@ macro_rules! operations {
             /// In the order of their discriminants.
             pub const ALL: &[Self] = &[$(Self::$variant),+];
 
-            /// Its label in metrics, which is its `t` unless another operation has the same.
+            /// Its label in metrics, which is its `t`.
             pub const fn name(self) -> &'static str {
-                match self { $(Self::$variant => [$($label,)? $name][0],)+ }
+                match self { $(Self::$variant => $name,)+ }
             }
 
             pub const fn order(self) -> Order {
                 match self { $(Self::$variant => Order::$order,)+ }
             }
 
-            pub(crate) fn of(name: &str, object: &$crate::object::Object<'_>) -> Option<Self> {
+            pub(crate) fn of(name: &str) -> Option<Self> {
                 match name {
-                    $($name $(| $other_name)? $(if !object.is_absent_or_empty(Field::$key))? => Some(Self::$variant),)+
+                    $($name $(| $other_name)?  => Some(Self::$variant),)+
                     _ => None,
                 }
             }
@@ -69,7 +67,7 @@ macro_rules! operations {
 
             /// The feature level that it needs.
             pub fn level(&self) -> Level {
-                match self { $(Self::$variant $({ $($field),+ })? $(($only))? => $level,)+ }
+                match self { $(Self::$variant $({ $($field),+ })? $(($only))? => [$($level,)? Level::OLDEST][0],)+ }
             }
 
             pub(crate) fn name(&self) -> &'static str {

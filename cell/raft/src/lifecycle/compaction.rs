@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use cell_core::State;
 use cell_types::compaction::{Compaction, Outcome, Phase};
-use cell_types::{Level, ReplicaName, Space};
+use cell_types::{ReplicaName, Space};
 use futures_util::future::join_all;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
@@ -64,8 +64,6 @@ pub(crate) struct Compactor {
 /// Why a compaction did not start or was aborted.
 #[derive(Debug, thiserror::Error)]
 enum Error {
-    #[error("compaction needs feature level {}; finalize the upgrade first", Level::SIXTH)]
-    Level,
     #[error("the cell is degraded: {0} is unreachable, catching up, or missing a peer")]
     Degraded(ReplicaName),
     #[error("{0} is compacting")]
@@ -100,8 +98,7 @@ pub(super) async fn run(inner: Arc<Inner>, store: Arc<Store>, running: Arc<Runni
         // The result is not needed: the phase shows whether there is a request.
         drop(timeout(PERIOD, compactor.requested.notified()).await);
         let sizes = running.machine.read(Sizes::of);
-        let is_stale = inner.time().since(wiped_at) >= wipe::period(sizes.stored)
-            && running.machine.read(State::level) >= Level::SIXTH;
+        let is_stale = inner.time().since(wiped_at) >= wipe::period(sizes.stored);
         let is_due =
             (sizes.is_due(std::mem::replace(&mut before, sizes)) || is_stale) && Instant::now() >= paused_until;
         if !is_due && !compactor.is_requested() {
@@ -152,10 +149,6 @@ impl Sizes {
 
 /// Acquires the claim, and waits for as long as another replica compacts.
 async fn take_turn(inner: &Inner, running: &Running) -> Result<(), Error> {
-    // Older versions know neither the readiness request nor the temporary file.
-    if running.machine.read(State::level) < Level::SIXTH {
-        return Err(Error::Level);
-    }
     let mut healthy_at = Instant::now();
     loop {
         check_room(inner, running)?;

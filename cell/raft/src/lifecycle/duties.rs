@@ -93,7 +93,7 @@ impl Duties {
     async fn found(&self) {
         let Ok(Some(record)) = self.base.store.founding() else { return };
         let Ok(level) = self.base.store.founding_level() else { return };
-        let raise = (level > Level::FIRST).then_some(Command::Activate(Activate { level }));
+        let raise = (level > Level::INITIAL).then_some(Command::Activate(Activate { level }));
         // Usually one entry. If only the first is committed, the planner raises the level as it does after an upgrade.
         let commands = [Command::Found(found(record))].into_iter().chain(raise);
         join_all(commands.map(|command| self.propose("bootstrap", command))).await;

@@ -11,12 +11,23 @@ use super::{Inner, Running};
 use crate::error::{NotRaised, Unavailable};
 
 impl Running {
+    pub(crate) fn level(&self) -> Level {
+        if self.is_at_newest_level.load(Ordering::Relaxed) {
+            return Level::NEWEST;
+        }
+        let level = self.machine.read(State::level);
+        if level == Level::NEWEST {
+            self.is_at_newest_level.store(true, Ordering::Relaxed);
+        }
+        level
+    }
+
     /// Every command enters the log through here.
     pub(crate) fn submit(&self, command: Command, tell: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
         let needed = command.level();
         if self.is_closed.load(Ordering::Relaxed) {
             tell(Err(Unavailable::NotLeader { leader: None }));
-        } else if needed == Level::FIRST || needed <= self.machine.read(State::level) {
+        } else if needed == Level::INITIAL || needed <= self.level() {
             self.proposals.submit(command, tell);
         } else if self.is_leader() {
             tell(Ok(Reply::Rejected(Rejection::NeedsLevel(needed))));
@@ -43,7 +54,10 @@ impl Inner {
             false => running.heard.of(node).is_some_and(|heard| heard.is_recent() && heard.level_supported >= level),
         };
         let membership = running.metrics().membership_config;
-        if let Some((_, member)) = membership.nodes().find(|(id, _)| !supports(NodeId::new(**id))) {
+        // The handshake admits no program that lacks the oldest level, so a member that is down does not delay that one.
+        if level > Level::OLDEST
+            && let Some((_, member)) = membership.nodes().find(|(id, _)| !supports(NodeId::new(**id)))
+        {
             return Err(NotRaised::Unsupported { replica: member.replica.clone(), level });
         }
         self.propose(Command::Activate(Activate { level })).await?;

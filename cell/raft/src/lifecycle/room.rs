@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cell_core::State;
-use cell_types::{Level, Space};
+use cell_types::Space;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
@@ -51,8 +51,8 @@ impl Inner {
 pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
     loop {
         sleep(PERIOD).await;
-        // Versions below this level do not know the request.
-        let asks = inner.status.borrow().term_led().is_some() && running.machine.read(State::level) >= Level::THIRD;
+
+        let asks = inner.status.borrow().term_led().is_some();
         let is_full = asks && check_followers(&inner, &running).await;
         inner.room.majority_is_full.store(is_full, Ordering::Relaxed);
     }

@@ -42,6 +42,8 @@ pub(crate) struct Running {
     pub(super) compactor: Compactor,
     /// The process is about to stop, and accepts no more commands.
     pub(crate) is_closed: AtomicBool,
+    /// Set once the cell has reached [`cell_types::Level::NEWEST`], so that a send need not lock the state to read the level.
+    pub(crate) is_at_newest_level: AtomicBool,
     /// Signals the end of the run to openraft's network clients.
     is_over: watch::Sender<bool>,
 }
@@ -105,6 +107,7 @@ impl Running {
             is_damaged,
             compactor: Compactor::default(),
             is_closed: AtomicBool::new(false),
+            is_at_newest_level: AtomicBool::new(false),
             is_over,
         });
         let (stamping, seams) = (running.clone(), inner.seams.clone());

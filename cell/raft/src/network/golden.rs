@@ -69,7 +69,7 @@ fn our_own_messages_have_their_bytes() {
         boot,
         start: 5,
         clock: Timestamp::from_millis(6),
-        level_supported: Level::FIRST,
+        level_supported: Level::INITIAL,
     };
     check(&Request::Tick(tick.clone()), &with_volume(&[8, 1, 2], &[4, 5, 6, 1]));
     check(&Request::Digest, &[9]);

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use cell_core::record::{Amend, AmendKind, SendMessage};
 use cell_core::{Command, Reply, State};
+use cell_types::Body;
 use cell_types::compaction::{Compaction, Outcome, Phase};
-use cell_types::{Body, Level};
 use tokio::time::sleep;
 
 use super::snapshots::rot;
@@ -267,18 +267,6 @@ fn a_damaged_row_is_not_copied_into_a_file_that_looks_whole() {
         world.leader().await;
         world.replica(0).compact().unwrap();
         assert!(world.failure(0).await.contains("failed to copy"));
-    });
-}
-
-#[test]
-fn a_cell_that_may_still_be_rolled_back_is_not_compacted() {
-    run(|| async {
-        let mut world = World::new(1);
-        world.start(0).await;
-        world.replica(0).found(world.record(1), Level::FIFTH).await.unwrap();
-        world.send().await;
-        world.replica(0).compact().unwrap();
-        assert!(world.failure(0).await.contains("finalize the upgrade"));
     });
 }
 

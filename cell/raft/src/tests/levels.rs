@@ -17,7 +17,7 @@ const TICKS: Duration = Duration::from_secs(5);
 async fn old_cell() -> World {
     let mut world = World::new(3);
     for n in 0..3 {
-        world.slots[n].level_supported = Level::FIRST;
+        world.slots[n].level_supported = Level::INITIAL;
         world.start(n).await;
     }
     world.found(3).await;
@@ -35,7 +35,7 @@ async fn install(world: &mut World, n: usize, level: Level) {
 }
 
 async fn activate(world: &World) -> Result<(), NotRaised> {
-    world.replica(world.leader().await).activate(Level::SECOND).await
+    world.replica(world.leader().await).activate(Level::PINS).await
 }
 
 /// Pins the first message of [`Fixture::send`].
@@ -52,19 +52,19 @@ fn the_level_rises_only_on_request_and_once_every_member_supports_it() {
         let mut world = old_cell().await;
         for n in 0..3 {
             assert!(matches!(activate(&world).await, Err(NotRaised::Unsupported { .. })), "{n} are upgraded");
-            install(&mut world, n, Level::SECOND).await;
+            install(&mut world, n, Level::PINS).await;
         }
-        assert_eq!(pin(&world).await, Reply::Rejected(Rejection::NeedsLevel(Level::SECOND)));
+        assert_eq!(pin(&world).await, Reply::Rejected(Rejection::NeedsLevel(Level::PINS)));
         // Rolling back is possible until the level is raised.
-        install(&mut world, 1, Level::FIRST).await;
-        let refusal = NotRaised::Unsupported { replica: world.slots[1].name.clone(), level: Level::SECOND };
+        install(&mut world, 1, Level::INITIAL).await;
+        let refusal = NotRaised::Unsupported { replica: world.slots[1].name.clone(), level: Level::PINS };
         assert_eq!(activate(&world).await, Err(refusal));
-        install(&mut world, 1, Level::SECOND).await;
+        install(&mut world, 1, Level::PINS).await;
 
         assert_eq!([activate(&world).await, activate(&world).await], [Ok(()), Ok(())]);
         assert_eq!(pin(&world).await, Reply::Done);
         world.agree().await;
-        assert_eq!([0, 1, 2].map(|n| world.replica(n).level()), [Level::SECOND; 3]);
+        assert_eq!([0, 1, 2].map(|n| world.replica(n).level()), [Level::PINS; 3]);
     });
 }
 
@@ -74,11 +74,11 @@ fn a_replica_with_a_new_volume_follows_the_level_of_its_log() {
         let mut world = old_cell().await;
         world.kill(2);
         world.slots[2].volume.wipe();
-        world.slots[2].level_supported = Level::SECOND;
+        world.slots[2].level_supported = Level::PINS;
         world.start(2).await;
         world.send().await;
         world.agree().await;
-        assert_eq!(world.replica(2).level(), Level::FIRST);
+        assert_eq!(world.replica(2).level(), Level::INITIAL);
     });
 }
 
@@ -93,7 +93,7 @@ fn an_older_program_refuses_a_volume_of_a_higher_level_and_keeps_it() {
         world.kill(2);
         let files = world.slots[2].volume.names();
 
-        world.slots[2].level_supported = Level::FIRST;
+        world.slots[2].level_supported = Level::INITIAL;
         let error = world.try_start(2).await.unwrap_err().to_string();
         assert!(error.contains(&format!("feature level {}", Level::NEWEST)), "{error}");
         assert_eq!(world.slots[2].volume.names(), files);

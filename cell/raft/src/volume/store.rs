@@ -225,7 +225,7 @@ impl Store {
     /// check.
     pub(crate) fn set_founding(&self, record: &FoundingRecord, level: Level, node: NodeId) -> io::Result<()> {
         let mut rows = vec![("founding", encode_row(record)), ("node", encode_row(&node))];
-        rows.extend((level > Level::FIRST).then(|| ("founding_level", encode_row(&level))));
+        rows.extend((level > Level::INITIAL).then(|| ("founding_level", encode_row(&level))));
         put_rows(&self.database, &rows)
     }
 

@@ -14,7 +14,7 @@ use cell_core::record::{EraseConversation, EraseUser, ErasedUpto, ForgetConversa
 use cell_core::stored::{Message, Profile, ProfileFields};
 use cell_core::view::{OwnSettings, With};
 use cell_core::{Attachment, Command, Erased, Rejection, Reply, Said, State};
-use cell_gateway::home::HomePage;
+
 use cell_gateway::token::CLOCK_SKEW_MAX;
 use cell_raft::{Replica, Unavailable};
 use cell_types::Level;
@@ -96,7 +96,7 @@ impl UserData {
 
     /// Makes this cell refuse the user's revoked tokens. Returns false if none was revoked recently.
     async fn fence(&self, user: &UserId) -> Result<bool, Error> {
-        if self.read(|state| Ok(Ok(state.level()))).await? < Level::SEVENTH {
+        if self.read(|state| Ok(Ok(state.level()))).await? < Level::ACCOUNT_RECORDS {
             return Ok(false);
         }
         let asked = self.home.router.ask_record(user, cell_api::op::RecordOp::RevokedBefore);
@@ -113,7 +113,7 @@ impl UserData {
     /// everything.
     async fn repeats(&self, before: Option<Timestamp>) -> Result<Option<Timestamp>, Error> {
         let Some(before) = before else { return Ok(None) };
-        self.read(|state| Ok(Ok((state.level() >= Level::SEVENTH).then_some(before)))).await
+        self.read(|state| Ok(Ok((state.level() >= Level::ACCOUNT_RECORDS).then_some(before)))).await
     }
 
     pub(crate) async fn search_conversations(&self, user: UserId, from: ConversationId) -> Result<Found, Error> {
@@ -299,7 +299,13 @@ fn page_of_messages(
         return Ok(history.map(|history| {
             let next = history.messages.last().filter(|_| history.more_after).map(|last| last.cseq.get());
             let with_body = with_body(&history.messages);
-            (Page { frame: convert::frame(convert::history(of, HomePage::After(after), history)), next }, with_body)
+            (
+                Page {
+                    frame: convert::frame(convert::history(of, cell_core::view::HistoryPage::After(after), history)),
+                    next,
+                },
+                with_body,
+            )
         }));
     }
     let said = if_there(state.said(user, of, after, PAGE_BYTES_MAX)?);

@@ -7,7 +7,7 @@ use cell_api::{Failure, Json, Outcome};
 use cell_core::record::{Account, AccountChange};
 use cell_core::stored::ProfileFields;
 use cell_core::{Command, State};
-use cell_gateway::home::{conversations_cursor, parse_conversations_cursor};
+use cell_gateway::home::parse_cursor;
 use cell_protocol::ErrorCode;
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
 use cell_raft::Unavailable;
@@ -79,11 +79,11 @@ impl Accounts {
 
     async fn conversations(&self, user: &UserId, cursor: Option<String>, limit: u32) -> Outcome {
         let invalid = || Failure::of(ErrorCode::BadRequest, "`cursor` must be the `next` of an earlier page");
-        let after = cursor.map(|text| parse_conversations_cursor(&text).ok_or_else(invalid)).transpose()?;
+        let after = parse_cursor(cursor.as_deref()).map_err(|_| invalid())?.map(cell_types::Useq::new);
         let read = |state: &State| state.conversations(user, after, limit as usize, SERVER_FRAME_LEN_MAX);
         let page = self.home.read_confirmed(read).await?;
         let convs = page.conversations.into_iter().map(render::conversation).collect();
-        Ok(Json::of(&model::UserConversations { convs, next: page.next.map(conversations_cursor) }))
+        Ok(Json::of(&model::UserConversations { convs, next: page.next.map(|next| next.to_string()) }))
     }
 
     async fn erasure(&self, user: &UserId) -> Outcome {

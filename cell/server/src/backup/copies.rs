@@ -48,13 +48,13 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
 
 /// The attachments, if the backup copies them.
 pub(super) fn folder<'a>(parts: &'a Parts, session: &Session) -> Option<&'a Files> {
-    let is_on = session.cells.is_none() && parts.replica.level() >= Level::SEVENTH;
+    let is_on = session.cells.is_none() && parts.replica.level() >= Level::CLUSTER_BACKUPS;
     parts.files.as_ref().filter(|files| is_on && files.bucket.is_none())
 }
 
 /// A lower bound on the upload times of the files that the backup lacks.
 pub(super) fn oldest_uncopied(leader: &Leader) -> Option<Instant> {
-    let files = leader.parts.files.as_ref().filter(|_| leader.parts.replica.level() >= Level::SEVENTH)?;
+    let files = leader.parts.files.as_ref().filter(|_| leader.parts.replica.level() >= Level::CLUSTER_BACKUPS)?;
     let uploaded = files.custody.uncopied().front().map(|upload| upload.since);
     uploaded.into_iter().chain(leader.ledger().comparing_since).min()
 }

@@ -197,5 +197,5 @@ pub(super) fn era_if_ready(state: &State) -> Option<Era> {
     let era = Era::of_incarnation(state.identity()?.incarnation);
     let is_starting =
         state.restore().is_some_and(|restore| restore.era == era && restore.stage == RestoreStage::Fenced);
-    (state.level() >= Level::FOURTH && !is_starting).then_some(era)
+    (state.level() >= Level::OLDEST && !is_starting).then_some(era)
 }

@@ -245,14 +245,14 @@ impl Ledger {
 mod tests {
     use super::*;
 
-    const PRESENT: Present = Present { time: Timestamp::from_millis(99_000), level: Level::FOURTH, state_bytes: 0 };
+    const PRESENT: Present = Present { time: Timestamp::from_millis(99_000), level: Level::OLDEST, state_bytes: 0 };
 
     fn at(index: u64) -> Position {
         Position { index, time: Timestamp::from_millis(index * 1_000) }
     }
 
     fn base(index: u64) -> Base {
-        Base { at: at(index), level: Level::FOURTH }
+        Base { at: at(index), level: Level::OLDEST }
     }
 
     fn intact() -> Ledger {
@@ -309,7 +309,7 @@ mod tests {
         assert!(ledger.base_occasion(PRESENT).is_some());
         assert_eq!(ledger.base_occasion(Present { state_bytes: 3 * LOG_BYTES_MIN, ..PRESENT }), None);
 
-        ledger.add_base(Base { level: Level::FIRST, ..base(22) });
+        ledger.add_base(Base { level: Level::default(), ..base(22) });
         assert_eq!(ledger.base_occasion(PRESENT), Some("the feature level was raised"));
     }
 }

@@ -41,7 +41,7 @@ use cell_backup::{CellsStore, ClusterFile, ClusterSettings, Key, Note, Store};
 use cell_raft::Replica;
 use cell_raft::seams::Entropy;
 use cell_types::restore::{BackupProblem, BackupStatus, StoreUse};
-use cell_types::{CellName, ClusterId, Level};
+use cell_types::{CellName, ClusterId};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -100,8 +100,7 @@ pub enum Place {
 pub enum Refused {
     #[error("backups are off; set spec.backup.store")]
     Off,
-    #[error("backups start when the upgrade is finalized")]
-    NotFinalized,
+
     #[error("this replica is not the leader")]
     NotLeader,
     #[error("{0}")]
@@ -244,7 +243,7 @@ impl Backups {
     fn check_on(&self) -> Result<(), Refused> {
         match self.settings {
             None => Err(Refused::Off),
-            Some(_) if self.parts.replica.level() < Level::FOURTH => Err(Refused::NotFinalized),
+
             Some(_) => Ok(()),
         }
     }

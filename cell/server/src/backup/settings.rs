@@ -42,7 +42,7 @@ pub(super) async fn store(
     settings: &Settings,
     session: &Session,
 ) -> Result<Option<ClusterSettings>, Error> {
-    if session.cells.is_some() || parts.replica.level() < Level::SEVENTH || !is_first_cell(&parts.replica) {
+    if session.cells.is_some() || parts.replica.level() < Level::CLUSTER_BACKUPS || !is_first_cell(&parts.replica) {
         return Ok(None);
     }
     let stored = read(session).await?;

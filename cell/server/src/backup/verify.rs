@@ -104,7 +104,8 @@ pub(crate) async fn verify(source: &Source, cell: &CellName, loader: Loader, pro
     let mut findings = verify_chain(source, cell, Some(&file), progress).await;
     if let Some(chain) = findings.chain.as_ref().filter(|_| findings.problems.is_empty()) {
         let base = read_tip(source, cell_backup::catalog::Tip::Base(chain.base.clone())).await;
-        let settings = findings.check_settings(source, base.is_ok_and(|state| state.level >= Level::SEVENTH)).await;
+        let settings =
+            findings.check_settings(source, base.is_ok_and(|state| state.level >= Level::CLUSTER_BACKUPS)).await;
         match settings.and_then(|settings| settings.attachments).map(|stored| Kept::open(source, &stored)) {
             Some(Ok(kept)) => attachments::verify_loaded(&kept, Uploads::of_file(&file), &mut findings).await,
             Some(Err(error)) => findings.add(format!("failed to open the bucket of the attachments: {error}"), None),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_core::record::EventTypes;
 use cell_core::{Command, State};
 use cell_raft::{Replica, Role, Status};
-use cell_types::{Level, Space, Timestamp};
+use cell_types::{Space, Timestamp};
 use tokio::time::{sleep, timeout};
 
 use crate::application::Subscription;
@@ -56,7 +56,7 @@ pub(super) fn is_nearly_full(replica: &Replica) -> bool {
 /// Whether subscriptions would miss the events of a range that arrived now. The leader of a new cell sets its list
 /// within moments.
 pub(super) fn would_miss_events(replica: &Replica, configured: &[Subscription]) -> bool {
-    replica.read(|state| state.level() >= Level::FIFTH && !records_all(state, configured)).unwrap_or(false)
+    replica.read(|state| !records_all(state, configured)).unwrap_or(false)
 }
 
 /// Whether the cell's list has all these subscriptions, with all their event types.

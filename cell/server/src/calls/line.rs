@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use cell_core::Command;
 use cell_raft::Replica;
-use cell_types::{CellName, Level};
+use cell_types::CellName;
 
 use super::trunk::Sharing;
 use super::way::Way;
@@ -39,9 +39,7 @@ pub(crate) enum Failed {
 pub(crate) struct Line {
     caller: Caller,
     cell: CellName,
-    own: Option<Arc<Way>>,
-    /// Used from feature level 5 on. Older versions serve the calls of one connection sequentially.
-    shared: Option<Arc<Way>>,
+    way: Arc<Way>,
     is_idle: bool,
     lacks_room: bool,
 }
@@ -56,7 +54,7 @@ impl SharedLines {
         let known = ways.entry(cell.clone()).or_default();
         let way = known.upgrade().unwrap_or_else(|| Way::new(cell.clone(), Sharing::Shared));
         *known = Arc::downgrade(&way);
-        Line { shared: Some(way), ..caller.line(cell) }
+        Line { way, ..caller.line(cell) }
     }
 }
 
@@ -69,7 +67,13 @@ impl Caller {
     /// A client with a dedicated connection, as for a range move: deliveries do not wait behind the copy, and the
     /// cutover does not wait behind deliveries.
     pub(crate) fn line(&self, cell: CellName) -> Line {
-        Line { caller: self.clone(), cell, own: None, shared: None, is_idle: false, lacks_room: false }
+        Line {
+            caller: self.clone(),
+            way: Way::new(cell.clone(), Sharing::Exclusive),
+            cell,
+            is_idle: false,
+            lacks_room: false,
+        }
     }
 }
 
@@ -92,8 +96,7 @@ impl Line {
         if self.cell == self.caller.mesh.belonging().cell {
             return self.call_home(call.commands).await;
         }
-        let level = self.caller.replica.level();
-        let (frame, way) = (call.encode(level), self.way(level));
+        let (frame, way) = (call.encode(self.caller.replica.level()), self.way.clone());
         let Caller { board, mesh, .. } = &self.caller;
         for _ in 0..HOPS_MAX {
             let Some(open) = way.connect(board, mesh).await? else { continue };
@@ -136,13 +139,5 @@ impl Line {
     async fn call_home(&self, commands: Vec<Command>) -> Result<Vec<Told>, Failed> {
         let replies = self.caller.replica.propose_many(commands).await;
         replies.into_iter().map(|reply| reply.ok().and_then(Told::of).ok_or(Failed::Unknown)).collect()
-    }
-
-    fn way(&mut self, level: Level) -> Arc<Way> {
-        if let Some(shared) = self.shared.as_ref().filter(|_| level >= Level::FIFTH) {
-            self.own = None;
-            return shared.clone();
-        }
-        self.own.get_or_insert_with(|| Way::new(self.cell.clone(), Sharing::Exclusive)).clone()
     }
 }

@@ -44,14 +44,11 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// The sending cell's level follows the call, where release 0.1.0 ignores it.
+    /// The sending cell's level follows the call.
     fn encode(&self, level: Level) -> Bytes {
-        let mut frame =
-            postcard::to_extend(self, Command::buffer_for(&self.commands)).expect("commands are plain data");
-        if level > Level::FIRST {
-            frame = postcard::to_extend(&level, frame).expect("a level is a number");
-        }
-        frame.into()
+        postcard::to_extend(&(self, level), Command::buffer_for(&self.commands))
+            .expect("commands are plain data")
+            .into()
     }
 
     /// On a shared connection, the call's number follows the level.
@@ -139,9 +136,10 @@ mod tests {
     #[test]
     fn calls_and_answers_have_their_golden_bytes() {
         let call = Call { commands: Vec::new(), is_awaited: true };
-        for (level, bytes) in [(Level::FIRST, &[0, 1][..]), (Level::SECOND, &[0, 1, 2])] {
-            assert_eq!((&*call.encode(level), Call::decode(bytes).unwrap().1), (bytes, level));
-        }
+        assert_eq!(
+            (&*call.encode(Level::OLDEST), Call::decode(&[0, 1, 6]).unwrap().1),
+            (&[0, 1, 6][..], Level::OLDEST)
+        );
         let told = vec![
             Told::Copied(CopyProgress { next: 7, after: vec![8], is_swept: true, as_of: 9 }),
             Told::Installed,
@@ -155,7 +153,7 @@ mod tests {
         assert_eq!(*Answer::Told(told).encode(&postscript), bytes);
         assert_eq!(*Answer::NotLeading(None).encode(&postscript), [1, 0, 0, 1, 0]);
         assert_eq!(*Answer::Unknown.encode(&postscript), [2, 0, 1, 0]);
-        assert_eq!(*Call::numbered(&call.encode(Level::FIFTH), 9), [0, 1, 5, 1, 9]);
+        assert_eq!(*Call::numbered(&call.encode(Level::OLDEST), 9), [0, 1, 6, 1, 9]);
         assert_eq!(*Answer::Unknown.encode(&Postscript { number: Some(9), ..postscript }), [2, 0, 1, 0, 1, 9]);
     }
 

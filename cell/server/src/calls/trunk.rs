@@ -26,7 +26,7 @@ const BYTES_PER_MS_MIN: u64 = 50;
 /// How a connection is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sharing {
-    /// By one caller, for one call at a time, with the frames of release 0.1.0.
+    /// By one caller, for one call at a time.
     Exclusive,
     /// By any number of calls at a time. From feature level 5 on.
     Shared,
@@ -162,7 +162,7 @@ mod tests {
     }
 
     fn call() -> Bytes {
-        Call { commands: Vec::new(), is_awaited: false }.encode(Level::FIFTH)
+        Call { commands: Vec::new(), is_awaited: false }.encode(Level::OLDEST)
     }
 
     async fn answer(peer: &Connection, told: Told, number: Option<u64>) {

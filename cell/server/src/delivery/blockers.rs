@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cell_core::Command;
 use cell_core::record::FindBlockers;
-use cell_core::{Command, Rejection};
-use cell_types::{CellName, ConversationId, Level, UserId};
+use cell_types::{CellName, ConversationId, UserId};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
@@ -57,8 +57,7 @@ impl Dispatcher {
         let find = Command::FindBlockers(FindBlockers { user: user.clone(), among: among.clone() });
         match self.line(cell).call(vec![find]).await.map(|mut told| told.pop()) {
             Ok(Some(Told::Blockers(found))) => Ok(found),
-            // During an upgrade, blocks apply to groups as each cell's level is raised.
-            Ok(Some(Told::Rejected(code, _))) if code == Rejection::NeedsLevel(Level::THIRD).code() => Ok(Vec::new()),
+
             _ => Err(among),
         }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use cell_core::record::{Receipt, SettleParcels, TakeParcels};
 use cell_core::{Command, Due, DueKey, DueLook, State};
 use cell_raft::Role;
+use cell_types::Backoff;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, KeyRange, PlacementKey};
 use tokio::sync::{Notify, watch};
@@ -28,8 +29,7 @@ const PARCELS_TO_PROBE: usize = 4;
 const PARCELS_PER_LOOK: usize = 64;
 
 /// The bounds of the backoff between attempts while a cell accepts nothing.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(10), max: Duration::from_secs(1) };
 
 /// Keys that are routed under one lock, in less than a millisecond.
 pub(super) const LOOK_MAX: usize = 250;
@@ -260,7 +260,7 @@ impl Dispatcher {
 
     async fn carry(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
         let mut line = self.line(cell.clone());
-        let (mut pause, mut parcels_max) = (PAUSE_MIN, PARCELS_MAX);
+        let (mut pause, mut parcels_max) = (RETRY.first, PARCELS_MAX);
         loop {
             let keys = target.queue().take(parcels_max);
             if keys.is_empty() {
@@ -274,10 +274,10 @@ impl Dispatcher {
             target.queue().ends();
             match brought {
                 None => yield_now().await,
-                Some(Brought::Some | Brought::Nothing) => (pause, parcels_max) = (PAUSE_MIN, PARCELS_MAX),
+                Some(Brought::Some | Brought::Nothing) => (pause, parcels_max) = (RETRY.first, PARCELS_MAX),
                 Some(Brought::NoAnswer) => {
                     sleep(pause).await;
-                    (pause, parcels_max) = ((pause * 2).min(PAUSE_MAX), PARCELS_TO_PROBE);
+                    (pause, parcels_max) = (RETRY.after(pause), PARCELS_TO_PROBE);
                 }
             }
         }
@@ -320,7 +320,7 @@ impl Dispatcher {
             if timeout(IDLE_MAX, target.has_refused.notified()).await.is_err() {
                 continue;
             }
-            let mut pause = PAUSE_MIN;
+            let mut pause = RETRY.first;
             loop {
                 sleep(pause).await;
                 let keys = target.queue().take_refused(PARCELS_MAX);
@@ -328,9 +328,9 @@ impl Dispatcher {
                     break;
                 }
                 pause = match self.attempt(&mut line, (&cell, &target), keys, Lane::Refused).await {
-                    None | Some(Brought::Some) => PAUSE_MIN,
+                    None | Some(Brought::Some) => RETRY.first,
                     // Backs off slowly: most refusals are due to a cutover, and only the next attempt detects its end.
-                    Some(Brought::Nothing | Brought::NoAnswer) => (pause + pause / 4).min(PAUSE_MAX),
+                    Some(Brought::Nothing | Brought::NoAnswer) => (pause + pause / 4).min(RETRY.max),
                 };
                 target.call_a_carrier();
             }

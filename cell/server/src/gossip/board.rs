@@ -291,7 +291,7 @@ impl Board {
 
     /// On a replica, its cell's feature level. On a gateway, the highest level that a cell has reported.
     pub fn level(&self) -> Level {
-        Level::new(self.level.load(Ordering::Relaxed)).max(Level::FIRST)
+        Level::new(self.level.load(Ordering::Relaxed)).max(Level::OLDEST)
     }
 
     /// The level only rises.

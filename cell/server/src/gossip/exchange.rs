@@ -7,7 +7,7 @@ use std::io;
 use std::sync::Arc;
 
 use cell_raft::seams::Connection;
-use cell_types::{CellName, Level, ReplicaName};
+use cell_types::{CellName, ReplicaName};
 
 use super::card::is_large_batch;
 use super::frames::{Differences, Frame, News, Opening, Question, Repair, Summary, closed, receive, send};
@@ -77,39 +77,17 @@ struct Exchange<'a> {
 
 impl Exchange<'_> {
     async fn ask(&mut self) -> io::Result<()> {
-        self.open().await?;
-        let Frame { message: News { cards, versions }, marks, trailer } = receive(&mut self.connection).await?;
-        if let Some(Summary { level, hashes }) = trailer {
-            if self.is_gateway() && self.counts() {
-                self.board.note_level(level);
-            }
-            self.take_marks(marks);
-            self.ask_for_differences(&hashes).await?;
-            self.note_heard();
-        } else if self.is_gateway() {
-            // An older version would mistake a reply for that of another cell.
-            self.take_cards(cards);
-        } else {
-            let own_marks = self.all_marks();
-            self.take_marks(marks);
-            self.take_cards(cards);
-            self.note_heard();
-            send(&self.connection, &(first_batch(&self.board.newer_than(&versions)), own_marks)).await?;
-            closed(&mut self.connection).await;
-        }
-        Ok(())
-    }
-
-    /// Below level 5 the peer may run an older version, which needs the list. A gateway learns the level from a
-    /// [`Summary`].
-    async fn open(&self) -> io::Result<()> {
-        let is_hashed = self.board.level() >= Level::FIFTH;
-        let question = if is_hashed { Question::default() } else { Question { versions: self.board.versions() } };
-        if !is_hashed && !self.is_gateway() {
-            return send(&self.connection, &question).await;
-        }
         let opening = Opening { digest: self.board.digest().to_le_bytes() };
-        send(&self.connection, &(question, self.some_marks(), Some(opening))).await
+        send(&self.connection, &(Question::default(), self.some_marks(), Some(opening))).await?;
+        let Frame::<News, _> { marks, trailer, .. } = receive(&mut self.connection).await?;
+        let Summary { level, hashes } = trailer.ok_or(io::ErrorKind::InvalidData)?;
+        if self.is_gateway() && self.counts() {
+            self.board.note_level(level);
+        }
+        self.take_marks(marks);
+        self.ask_for_differences(&hashes).await?;
+        self.note_heard();
+        Ok(())
     }
 
     async fn ask_for_differences(&mut self, hashes: &[Hash]) -> io::Result<()> {

@@ -1,16 +1,15 @@
 //! The messages of a gossip exchange, and their encoding.
 //!
 //! ```text
-//! below level 5                          from level 5 on
-//! Request                   ──▶          Request (empty), marks, Opening   ──▶
-//!       ◀──  Response, marks                     ◀──  Response (empty), marks, Summary    ends if the digests are equal
-//! descriptors, marks        ──▶          Differences                       ──▶
-//!                                                ◀──  Repair                              ends if nothing is wanted
-//!                                        descriptors                       ──▶
+//! Question (empty), marks, Opening  ──▶
+//!         ◀──  News (empty), marks, Summary    ends if the digests are equal
+//! Differences                       ──▶
+//!         ◀──  Repair                          ends if nothing is wanted
+//! descriptors                       ──▶
 //! ```
 //!
-//! Marks, [`Opening`] and [`Summary`] follow a message, where older versions ignore them. An older version responds to
-//! an `Opening` without a `Summary`, and the exchange continues as on the left.
+//! A replica of release 0.2.0 that has no state yet sends a `Question` with its versions and no [`Opening`]. It gets `News` and marks, and
+//! replies with descriptors and marks.
 
 use std::io;
 use std::time::Duration;
@@ -112,10 +111,10 @@ mod tests {
     }
 
     #[test]
-    fn gossip_of_level_5_has_its_golden_bytes() {
+    fn hashed_gossip_has_its_golden_bytes() {
         let (cell, hash) = (Card::example(1).cell, *b"12345678");
         assert_eq!(bytes(&Some(Opening { digest: hash })), b"\x0112345678");
-        assert_eq!(bytes(&Some(Summary { level: Level::FIFTH, hashes: vec![hash] })), b"\x01\x05\x0112345678");
+        assert_eq!(bytes(&Some(Summary { level: Level::OLDEST, hashes: vec![hash] })), b"\x01\x06\x0112345678");
         let versions = vec![(cell.clone(), Version(2, 3))];
         assert_eq!(bytes(&Differences { buckets: Buckets(9), versions }), b"\x09\x01\x02c1\x02\x03");
         assert_eq!(bytes(&Repair { cards: Vec::new(), wanted: vec![cell] }), b"\0\x01\x02c1");

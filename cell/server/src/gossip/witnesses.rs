@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_raft::runtime::spawn;
-use cell_types::{CellName, Level, ReplicaName};
+use cell_types::{CellName, ReplicaName};
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
@@ -68,7 +68,7 @@ pub(super) async fn visit(board: &Arc<Board>, mesh: &Arc<Mesh>) {
                 board.marks.note_heard();
                 surveyed = witnesses;
             }
-        } else if board.level() >= Level::FIFTH && board.marks.is_author(own) {
+        } else if board.marks.is_author(own) {
             turn = (turn + 1) % witnesses.len();
             spawn(ask(&witnesses[turn]));
         }

@@ -149,7 +149,7 @@ impl CellView for Grants {
     }
 
     fn level(&self) -> Level {
-        self.read(|_, grant| grant.level).unwrap_or(Level::FIRST)
+        self.read(|_, grant| grant.level).unwrap_or(Level::OLDEST)
     }
 
     fn signing_keys(&self) -> Option<Vec<SigningKey>> {

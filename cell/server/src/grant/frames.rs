@@ -5,7 +5,7 @@ use cell_types::{CellName, Era, Level, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// Below this level, a cell may still be rolled back to a version without grants.
-pub(super) const LEVEL_MIN: Level = Level::FIFTH;
+pub(super) const LEVEL_MIN: Level = Level::OLDEST;
 
 pub(super) type Answer = Result<Grant, Denial>;
 

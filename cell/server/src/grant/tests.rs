@@ -49,7 +49,7 @@ impl Entropy for Machine {
 fn grant() -> Grant {
     let (from, until) = (Timestamp::from_millis(1), Timestamp::from_millis(2));
     let keys = vec![SigningKey { id: 7, secret: [3; 32], public: [4; 32], from, until }];
-    Grant { time: CELL_TIME, level: Level::FIFTH, keys, fences: vec![("c1".parse().unwrap(), Era::new(6))] }
+    Grant { time: CELL_TIME, level: Level::OLDEST, keys, fences: vec![("c1".parse().unwrap(), Era::new(6))] }
 }
 
 /// Starts a gateway whose only seed responds with the returned sender's value.
@@ -78,14 +78,14 @@ fn start(first: Answer) -> (Arc<Grants>, Arc<Mesh>, watch::Sender<Answer>) {
 async fn a_gateway_takes_time_level_keys_and_fences_from_its_grant() {
     let (grants, mesh, _answer) = start(Ok(grant()));
     sleep(SECOND / 2).await;
-    assert_eq!((grants.time(), grants.level()), (CELL_TIME.plus(SECOND / 2), Level::FIFTH));
+    assert_eq!((grants.time(), grants.level()), (CELL_TIME.plus(SECOND / 2), Level::OLDEST));
     assert_eq!(grants.signing_keys(), Some(grant().keys));
     assert!(mesh.standing().refuses(&"c1".parse().unwrap(), Incarnation::FIRST));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_gateway_names_the_level_that_it_waits_for() {
-    let (grants, _, answer) = start(Err(Denial::Level(Level::FOURTH)));
+    let (grants, _, answer) = start(Err(Denial::Level(Level::new(4))));
     sleep(SECOND).await;
     let why = grants.why_none_within(SECOND).unwrap();
     assert!(why.contains("c0-0: its cell is at feature level 4, and gateways need level 5"), "{why}");
@@ -103,7 +103,7 @@ async fn a_level_that_the_gateway_does_not_support_cuts_it_off() {
     answer.send_modify(|answer| *answer = Ok(Grant { level: Level::new(99), ..grant() }));
     sleep(SECOND).await;
     assert!(grants.contact().borrow().why_lost().unwrap().contains("feature level 99"));
-    assert_eq!(grants.level(), Level::FIFTH);
+    assert_eq!(grants.level(), Level::OLDEST);
 }
 
 #[tokio::test(start_paused = true)]
@@ -122,7 +122,7 @@ fn grants_have_their_golden_bytes() {
     let bytes = |answer: Answer| postcard::to_stdvec(&answer).unwrap();
     let golden = [&[0, 0xa8, 0x46, 5, 1, 7][..], &[3; 32], &[4; 32], b"\x01\x02\x01\x02c1\x06"].concat();
     assert_eq!(bytes(Ok(grant())), golden);
-    let denials = [Denial::Level(Level::FOURTH), Denial::NoQuorum, Denial::NoKey, Denial::Retired];
+    let denials = [Denial::Level(Level::new(4)), Denial::NoQuorum, Denial::NoKey, Denial::Retired];
     assert_eq!(denials.map(|denial| bytes(Err(denial))), [&[1, 0, 4][..], &[1, 1], &[1, 2], &[1, 3]]);
     assert_eq!(postcard::to_stdvec(&Purpose::Grant).unwrap(), [6]);
 }

@@ -7,13 +7,11 @@ use cell_api::model::{Profile, Raw};
 use cell_core::stored::{Amendment, MailboxEntry, MailboxKind, Message};
 use cell_core::view::{ConversationPage, History, HistoryPage, Why};
 use cell_core::{Page, ReadUpto, Said};
-use cell_gateway::home::{FromHome, HomePage, Opened, conversations_cursor};
-use cell_protocol::server::{MemberView, OwnView, PageMore, ReceiptView};
+use cell_protocol::server::{MemberView, PageMore, ReceiptView};
 use cell_protocol::{
-    Answer, ConversationView, Event, EventKind, Extra, Extras, MessageView, ProfileView, ServerFrame, Snapshot,
-    Subject, Unread, WhyFresh, write_server,
+    Answer, Conversation, Event, EventKind, ProfileView, ServerFrame, Snapshot, WhyFresh, write_server,
 };
-use cell_types::{Audience, Body, ConversationId, Cseq, Level, MemberRole, Reaction, Timestamp, Useq, UserId};
+use cell_types::{Audience, Body, ConversationId, Cseq, MemberRole, Reaction, Timestamp, Useq, UserId};
 
 use crate::render;
 
@@ -22,29 +20,17 @@ const ENVELOPE_LEN: usize = 220;
 
 /// A mailbox entry as its user sees it.
 pub(super) fn event(useq: Useq, entry: &MailboxEntry) -> Event {
-    let mut extras = Extras::default();
-    let kind = event_kind(&entry.kind, &mut extras);
-    Event { useq, covers: 1, kind: kind.with(extras) }
+    Event { useq, covers: 1, kind: event_kind(&entry.kind) }
 }
 
-fn event_kind(kind: &MailboxKind, extras: &mut Extras) -> EventKind {
+fn event_kind(kind: &MailboxKind) -> EventKind {
     match kind {
-        MailboxKind::Conversation { conversation, with } => EventKind::Conversation(ConversationView {
-            id: *conversation,
-            kind: conversation.kind(),
-            with: Some(with.clone()),
-            name: None,
-            members: None,
-            // The event precedes the conversation's first message.
-            head: Cseq::ZERO,
-            read: Cseq::ZERO,
-            peer: None,
-            own: OwnView::default(),
-            last: Vec::new(),
-            ttl: None,
-        }),
+        // The event precedes the conversation's first message.
+        MailboxKind::Conversation { conversation, with } => {
+            EventKind::Conversation(Conversation::new(*conversation).with(|direct| direct.with = Some(with.clone())))
+        }
         MailboxKind::Message { conversation, message } => {
-            EventKind::Message(render::message_view(*conversation, message.clone(), extras))
+            EventKind::Message(render::message_view(*conversation, message.clone()))
         }
         MailboxKind::Read { conversation, user, upto } => {
             EventKind::Read { conversation: *conversation, user: user.clone(), upto: *upto }
@@ -52,20 +38,13 @@ fn event_kind(kind: &MailboxKind, extras: &mut Extras) -> EventKind {
         MailboxKind::Delivered { conversation, user, upto } => {
             EventKind::Delivered { conversation: *conversation, user: user.clone(), upto: *upto }
         }
-        MailboxKind::Group { conversation, name, members, head, ttl } => EventKind::Conversation(ConversationView {
-            id: *conversation,
-            kind: conversation.kind(),
-            with: None,
-            name: Some(name.clone()),
-            members: Some(*members),
-            head: *head,
-            // Earlier messages do not count as unread.
-            read: *head,
-            peer: None,
-            own: OwnView::default(),
-            last: Vec::new(),
-            ttl: *ttl,
-        }),
+        MailboxKind::Group { conversation, name, members, head, ttl } => {
+            EventKind::Conversation(Conversation::new(*conversation).with(|group| {
+                (group.name, group.members, group.ttl) = (Some(name.clone()), Some(*members), *ttl);
+                // Earlier messages do not count as unread.
+                (group.head, group.read) = (*head, *head);
+            }))
+        }
         MailboxKind::Member { conversation, user, change, role, by, ts } => EventKind::Member {
             conversation: *conversation,
             user: user.clone(),
@@ -91,9 +70,9 @@ fn event_kind(kind: &MailboxKind, extras: &mut Extras) -> EventKind {
         MailboxKind::Shown { to } => EventKind::Shown { to: *to },
         MailboxKind::Notice(notice) => EventKind::Notice(notice.clone()),
         MailboxKind::WithData { group, data } => {
-            let kind = event_kind(group, extras);
-            if let EventKind::Conversation(view) = &kind {
-                extras.add(Subject::Conversation(view.id), data.clone().map(Extra::Data));
+            let mut kind = event_kind(group);
+            if let EventKind::Conversation(view) = &mut kind {
+                view.data.clone_from(data);
             }
             kind
         }
@@ -135,7 +114,7 @@ pub(super) fn head_len(head: &EventKind) -> usize {
     ENVELOPE_LEN + messages.iter().map(view_len).sum::<usize>()
 }
 
-fn view_len(message: &MessageView) -> usize {
+fn view_len(message: &cell_protocol::Message) -> usize {
     ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len())
 }
 
@@ -153,36 +132,15 @@ pub(super) fn frame_lens(entries: &[(Useq, Arc<MailboxEntry>)]) -> Vec<usize> {
 }
 
 pub(super) fn snapshot(at: Useq, page: ConversationPage, shown_to: Audience) -> Snapshot {
+    let unread = Some(page.unread);
     let (conversations, next) = conversations(page);
-    Snapshot { at, conversations, next, shown_to }
+    Snapshot { at, conversations, next, shown_to, unread }
 }
 
-/// The data that a [`Snapshot`] has no field for. `None` below the level from which every gateway can decode it.
-pub(super) fn snapshot_extras(page: &ConversationPage, level: Level) -> Option<(Unread, Extras)> {
-    (level >= Level::THIRD).then(|| {
-        let mut extras = Extras::default();
-        page.conversations.iter().for_each(|summary| render::add_extras(summary, &mut extras));
-        let each = page.conversations.iter().map(|conversation| conversation.unread).collect();
-        (Unread { total: page.unread, each }, extras)
-    })
-}
-
-/// Chooses the oldest frame type that can hold all the data.
-pub(super) fn opened(opened: Opened, extras: Option<(Unread, Extras)>) -> FromHome {
-    match extras {
-        None => FromHome::Opened(opened),
-        Some((unread, extras)) if extras.is_empty() => FromHome::CountedOpened(opened, unread),
-        Some((unread, extras)) => FromHome::ExtendedOpened(opened, unread, extras),
-    }
-}
-
-pub(super) fn conversation_list(page: ConversationPage, level: Level) -> Answer {
-    let extras = snapshot_extras(&page, level);
+pub(super) fn conversation_list(page: ConversationPage) -> Answer {
+    let unread = Some(page.unread);
     let (conversations, next) = conversations(page);
-    match extras {
-        Some((unread, extras)) => Answer::CountedConversations { conversations, next, unread }.with(extras),
-        None => Answer::Conversations { conversations, next },
-    }
+    Answer::Conversations { conversations, next, unread }
 }
 
 /// The approximate size of a message in a frame.
@@ -193,10 +151,8 @@ pub(super) fn message_bytes(message: &Message) -> usize {
 /// The approximate size of the messages or members in an answer.
 pub(super) fn body_bytes(answer: &Answer) -> usize {
     match answer {
-        Answer::Page { messages, .. } | Answer::ExtendedPage { messages, .. } => messages.iter().map(view_len).sum(),
-        Answer::Conversations { conversations, .. }
-        | Answer::CountedConversations { conversations, .. }
-        | Answer::ExtendedConversations { conversations, .. } => {
+        Answer::Page { messages, .. } => messages.iter().map(view_len).sum(),
+        Answer::Conversations { conversations, .. } => {
             conversations.iter().flat_map(|conversation| &conversation.last).map(view_len).sum()
         }
         Answer::Members { members, .. } => ENVELOPE_LEN * members.len(),
@@ -206,8 +162,8 @@ pub(super) fn body_bytes(answer: &Answer) -> usize {
     }
 }
 
-fn conversations(page: ConversationPage) -> (Vec<ConversationView>, Option<String>) {
-    (page.conversations.into_iter().map(render::conversation_view).collect(), page.next.map(conversations_cursor))
+fn conversations(page: ConversationPage) -> (Vec<Conversation>, Option<String>) {
+    (page.conversations.into_iter().map(render::conversation_view).collect(), next(page.next.map(Useq::get)))
 }
 
 /// Positions in a group's member list are opaque text to clients.
@@ -236,19 +192,19 @@ pub(super) fn why(why: Why) -> WhyFresh {
     }
 }
 
-pub(super) fn history_page(page: HomePage) -> HistoryPage {
+pub(super) fn history_page(page: cell_protocol::Page) -> HistoryPage {
     match page {
-        HomePage::Newest => HistoryPage::Newest,
-        HomePage::Before(cseq) => HistoryPage::Before(cseq),
-        HomePage::After(cseq) => HistoryPage::After(cseq),
-        HomePage::Around(cseq) => HistoryPage::Around(cseq),
-        HomePage::Since(eseq) => HistoryPage::Since(eseq),
+        cell_protocol::Page::Newest => HistoryPage::Newest,
+        cell_protocol::Page::Before(cseq) => HistoryPage::Before(cseq),
+        cell_protocol::Page::After(cseq) => HistoryPage::After(cseq),
+        cell_protocol::Page::Around(cseq) => HistoryPage::Around(cseq),
+        cell_protocol::Page::Since(eseq) => HistoryPage::Since(eseq),
     }
 }
 
 /// The answer to a history command, which indicates whether more follows in the requested direction.
-pub(crate) fn history(conversation: ConversationId, page: HomePage, history: History) -> Answer {
-    let more = render::more(history_page(page), &history);
+pub(crate) fn history(conversation: ConversationId, page: HistoryPage, history: History) -> Answer {
+    let more = render::more(page, &history);
     self::page(conversation, history.messages, more)
 }
 
@@ -258,9 +214,7 @@ pub(crate) fn said(conversation: ConversationId, said: &Said) -> Answer {
 }
 
 pub(super) fn page(conversation: ConversationId, messages: Vec<Message>, more: PageMore) -> Answer {
-    let mut extras = Extras::default();
-    let messages = render::message_views(conversation, messages, &mut extras);
-    Answer::Page { conversation, messages, more }.with(extras)
+    Answer::Page { conversation, messages: render::message_views(conversation, messages), more }
 }
 
 pub(super) fn profiles(profiles: Vec<Profile>) -> Answer {

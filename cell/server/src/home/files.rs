@@ -19,7 +19,6 @@ use cell_types::{Level, PlacementKey};
 use serde::{Deserialize, Serialize};
 
 use super::backend::failure;
-use super::outlet::Outlet;
 use super::pacing::Pacing;
 use super::refusal::{rejected, unavailable};
 use super::service::Home;
@@ -85,29 +84,32 @@ impl Home {
 
     pub(super) fn link_for_client(
         self: &Arc<Self>,
-        outlet: &Arc<dyn Outlet>,
-        user: UserId,
+        caller: super::pipeline::Caller,
         key: FileKey,
-        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+        answer: super::pipeline::Respond,
     ) {
         let files = match self.store() {
             Ok(files) => files.clone(),
             Err(refusal) => return answer(Err(refusal)),
         };
-        let (now, share) = (self.replica.time(), self.share_of(&user));
-        self.read(outlet, answer, move |state| {
-            let link = state
-                .visible_file(&user, key.conversation, key.file, now)?
-                .and_then(|info| link(&files, key, share, info, now));
-            Ok(link.map_err(rejected).map(|model::FileLink { file, name, size, r#type, url, exp }| Answer::File {
-                file,
-                name,
-                size,
-                media_type: r#type.as_str().to_owned(),
-                url,
-                exp,
-            }))
-        });
+        let (now, share, user) = (self.replica.time(), self.share_of(&caller.user), caller.user.clone());
+        self.read(
+            caller,
+            answer,
+            Box::new(move |state| {
+                let link = state
+                    .visible_file(&user, key.conversation, key.file, now)?
+                    .and_then(|info| link(&files, key, share, info, now));
+                Ok(link.map_err(rejected).map(|model::FileLink { file, name, size, r#type, url, exp }| Answer::File {
+                    file,
+                    name,
+                    size,
+                    media_type: r#type.as_str().to_owned(),
+                    url,
+                    exp,
+                }))
+            }),
+        );
     }
 
     pub(crate) async fn serve_file(&self, id: ConversationId, op: FileOp) -> Outcome {
@@ -161,18 +163,18 @@ impl Home {
     /// Fails with status 400 unless attachments are configured.
     pub(super) fn store(&self) -> Result<&Files, HomeError> {
         let files = self.application.files.as_ref();
-        files.ok_or_else(|| refusal(ErrorCode::BadRequest, "attachments are not configured on this cluster".into()))
+        files.ok_or_else(|| HomeError::new(ErrorCode::BadRequest, "attachments are not configured on this cluster"))
     }
 
     /// Older versions cannot read a URL that names a user.
     fn share_of(&self, user: &UserId) -> Option<PlacementKey> {
-        (self.replica.level() >= Level::SEVENTH).then(|| user.placement())
+        (self.replica.level() >= Level::TRANSFER_SHARES).then(|| user.placement())
     }
 
     fn store_for(&self, size: u64) -> Result<&Files, HomeError> {
         let files = self.store()?;
         if size > files.size_max {
-            return Err(refusal(
+            return Err(HomeError::new(
                 ErrorCode::TooLarge,
                 format!("size is {size}, but files.sizeMax is {} bytes", files.size_max),
             ));
@@ -223,8 +225,4 @@ fn inspect_all(
         });
     }
     Ok(Ok(found))
-}
-
-fn refusal(code: ErrorCode, message: String) -> HomeError {
-    HomeError { code, retry_ms: None, message, elsewhere: false }
 }

@@ -12,7 +12,7 @@ use cell_api::Outcome;
 use cell_api::op::{Json, Request, Tail};
 use cell_gateway::home::FromHome;
 use cell_protocol::server::PageMore;
-use cell_protocol::{Answer, Event, EventKind, Extras, MessageView, ServerFrame, parse_server};
+use cell_protocol::{Answer, Event, EventKind, Message, ServerFrame, parse_server};
 use cell_raft::runtime::spawn;
 use cell_types::{ConversationId, Cseq, Eseq, Useq, UserKey};
 use tokio::time::timeout;
@@ -60,14 +60,14 @@ pub(super) type HeldHeads = BTreeMap<Head, Vec<Reader>>;
 
 impl Head {
     /// Builds the event, with those of the group's last `messages` that follow `after`.
-    fn event(self, after: Eseq, messages: &[MessageView], extras: &Extras) -> EventKind {
+    fn event(self, after: Eseq, messages: &[Message]) -> EventKind {
         let Self { conversation, cseq, eseq } = self;
         let count = eseq.get().saturating_sub(after.get()).min(messages.len() as u64);
         if count == 0 {
             return EventKind::Head { conversation, cseq, eseq };
         }
         let (since, messages) = (Eseq::new(eseq.get() - count), messages[messages.len() - count as usize..].to_vec());
-        EventKind::InlineHead { conversation, cseq, eseq, since, messages, extras: extras.clone() }
+        EventKind::InlineHead { conversation, cseq, eseq, since, messages }
     }
 }
 
@@ -76,8 +76,8 @@ impl Home {
         for (head, readers) in held {
             let home = self.clone();
             spawn(async move {
-                let (messages, extras) = home.fetch_tail(head, &readers).await.unwrap_or_default();
-                home.release(head, &readers, &messages, &extras);
+                let messages = home.fetch_tail(head, &readers).await.unwrap_or_default();
+                home.release(head, &readers, &messages);
             });
         }
     }
@@ -88,7 +88,7 @@ impl Home {
         Ok(Json(convert::frame(convert::page(conversation, messages, PageMore::OneWay(false))).into()))
     }
 
-    async fn fetch_tail(&self, head: Head, readers: &[Reader]) -> Option<(Vec<MessageView>, Extras)> {
+    async fn fetch_tail(&self, head: Head, readers: &[Reader]) -> Option<Vec<Message>> {
         let after = readers.iter().map(|reader| reader.after).min()?;
         let readers = readers.iter().map(|reader| reader.user).collect();
         let tail = Tail { conversation: head.conversation, readers, after, upto: head.eseq };
@@ -97,8 +97,7 @@ impl Home {
             None => self.ask_for_tail(tail).await,
         };
         match page {
-            Some(Answer::Page { messages, .. }) => Some((messages, Extras::default())),
-            Some(Answer::ExtendedPage { messages, extras, .. }) => Some((messages, extras)),
+            Some(Answer::Page { messages, .. }) => Some(messages),
             _ => {
                 tracing::debug!(group = %head.conversation, "failed to read a group's new messages in time; its members fetch them");
                 None
@@ -121,13 +120,13 @@ impl Home {
         }
     }
 
-    fn release(&self, head: Head, readers: &[Reader], messages: &[MessageView], extras: &Extras) {
+    fn release(&self, head: Head, readers: &[Reader], messages: &[Message]) {
         let (mut inner, mut behind) = (self.lock(), Vec::new());
         for Reader { place, useq, after, .. } in readers {
             let Some(subscription) = inner.table.get_mut(*place) else { continue };
             // An ack may have caused the plain `head` to be sent meanwhile.
             if subscription.hears(*useq) {
-                let kind = head.event(*after, messages, extras);
+                let kind = head.event(*after, messages);
                 subscription.sends(*useq, convert::head_len(&kind));
                 self.meters.events_sent(1);
                 let events = vec![Event { useq: *useq, covers: 1, kind }];

@@ -8,7 +8,7 @@ use cell_core::{ACCEPTED_FOR_MS, Command};
 use cell_gateway::home::HomeError;
 use cell_protocol::{Answer, ErrorCode};
 use cell_raft::runtime::spawn;
-use cell_types::{ConversationId, ConversationKind, Level, MemberChange, MemberRole, MessageId, UserId};
+use cell_types::{ConversationId, ConversationKind, MemberChange, UserId};
 use tokio::time::{Instant, sleep};
 
 use super::pacing::Growing;
@@ -38,19 +38,17 @@ impl Home {
 
     pub(super) fn change_members(
         self: &Arc<Self>,
-        (by, conversation, mid): (UserId, ConversationId, MessageId),
-        change: MemberChange,
-        (users, role): (Vec<UserId>, Option<MemberRole>),
-        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+        first: ChangeMembers,
+        verdict: Verdict,
+        answer: super::pipeline::Respond,
     ) {
-        let first = ChangeMembers { by, conversation, mid: Some(mid), change, users, part: 0, role };
-        if change == MemberChange::Add {
-            return self.add_members_with(first, Verdict::Allow, answer);
+        if first.change == MemberChange::Add {
+            return self.add_members_with(first, verdict, answer);
         }
         self.change_part(first, Terms::new(Verdict::Allow), answer);
     }
 
-    pub(super) fn add_members_with(
+    fn add_members_with(
         self: &Arc<Self>,
         first: ChangeMembers,
         verdict: Verdict,
@@ -74,11 +72,8 @@ impl Home {
         if !self.leads() {
             return Err(not_leading());
         }
-        // A new leader knows the level only once it has applied the log.
-        if self.replica.level() < Level::THIRD {
-            self.replica.read_index().await.map_err(|_| not_leading())?;
-        }
-        match self.dispatcher.get().filter(|_| self.replica.level() >= Level::THIRD) {
+
+        match self.dispatcher.get() {
             Some(dispatcher) => match dispatcher.blockers(user, among).await {
                 Some(blockers) => Ok(blockers),
                 None => Err(if self.leads() { blocks_unknown() } else { not_leading() }),

@@ -6,13 +6,11 @@ mod acks;
 pub(crate) mod backend;
 mod chores;
 pub(crate) mod convert;
-mod cost;
-mod effects;
-mod execute;
+
 mod fair_queue;
 mod files;
 pub(crate) use self::files::trash;
-mod hook;
+
 mod inline;
 mod keyring;
 mod leaving;
@@ -20,10 +18,10 @@ mod loads;
 mod membership;
 mod missed;
 mod opening;
-mod operations;
 mod outlet;
 mod pacing;
 mod peaks;
+mod pipeline;
 mod presence;
 mod push_registration;
 mod quota;

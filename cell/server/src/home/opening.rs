@@ -11,9 +11,9 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{Cursor, Useq};
 
 use super::convert;
-use super::cost::READ;
 use super::missed::Word;
 use super::outlet::{LinkId, Outlet};
+use super::pipeline::cost::READ;
 use super::revoking::refusal;
 use super::service::Home;
 use super::subscription::{Subscriber, Subscription};
@@ -114,13 +114,9 @@ impl Home {
             }
         };
         let written = self.written_ack(&open);
-        let extras = match &opening {
-            Opening::Fresh { snapshot, .. } => {
-                turn.end(snapshot.conversations.iter().flat_map(|one| &one.last).map(convert::message_bytes).sum());
-                convert::snapshot_extras(snapshot, self.replica.level())
-            }
-            Opening::Resumed { .. } => None,
-        };
+        if let Opening::Fresh { snapshot, .. } = &opening {
+            turn.end(snapshot.conversations.iter().flat_map(|one| &one.last).map(convert::message_bytes).sum());
+        }
         match plan(&open, opening) {
             Plan::Open { opened, .. } if opened.fresh.is_some() && outlet.is_crowded() => {
                 self.not_now(place, open.attempt)
@@ -148,7 +144,7 @@ impl Home {
                     if !is_known || subscription.acked() > acked {
                         acks.note(&subscription.user, &subscription.device, subscription.acked());
                     }
-                    subscription.outlet.push(convert::opened(opened, extras));
+                    subscription.outlet.push(FromHome::Opened(opened));
                 }
                 self.catch_up(place);
             }

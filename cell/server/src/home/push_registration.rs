@@ -21,23 +21,22 @@ const RETRY_MS: u64 = 1_000;
 impl Home {
     pub(super) fn register_push(
         self: &Arc<Self>,
-        (outlet, session): (&Arc<dyn super::Outlet>, cell_gateway::home::SessionId),
+        caller: super::pipeline::Caller,
         register: RegisterPush,
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
         if let Some(Err(why)) = register.registration.as_ref().map(|new| self.check_push(new)) {
             return answer(Err(why));
         }
-        let (home, outlet, RegisterPush { user, device, registration }) =
-            (self.clone(), outlet.clone(), register.clone());
+        let (home, RegisterPush { user, device, registration }) = (self.clone(), register.clone());
         let (tell, written) = tokio::sync::oneshot::channel();
         self.write(Command::RegisterPush(register), move |result| drop(tell.send(result)));
         spawn(async move {
-            let mut result = written.await.unwrap_or_else(|_| Err(super::refusal::elsewhere(super::execute::STOPPED)));
+            let mut result = written.await.unwrap_or_else(|_| Err(super::refusal::elsewhere(super::pipeline::STOPPED)));
             if let Some(registration) =
-                registration.filter(|_| result.is_ok() && home.replica.level() >= Level::SEVENTH)
+                registration.filter(|_| result.is_ok() && home.replica.level() >= Level::ACCOUNT_RECORDS)
                 && let Err(failure) =
-                    home.showing_life(&*outlet, session, home.claim_push(&user, device, registration.account())).await
+                    home.showing_life(&caller, home.claim_push(&user, device, registration.account())).await
             {
                 let message =
                     format!("failed to take the push address from its previous owner; retry later: {failure}");

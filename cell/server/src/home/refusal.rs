@@ -2,7 +2,7 @@
 
 use cell_core::Rejection;
 use cell_gateway::home::HomeError;
-use cell_protocol::{ErrorCode, LaterError};
+use cell_protocol::ErrorCode;
 use cell_raft::Unavailable;
 
 /// A client whose message was out of order sends its predecessor first, which is already in flight.
@@ -63,11 +63,7 @@ pub(super) fn revoked() -> HomeError {
 }
 
 pub(super) fn banned() -> HomeError {
-    later(LaterError::Banned, "this user is banned")
-}
-
-pub(super) fn later(error: LaterError, text: &str) -> HomeError {
-    HomeError { code: error.nearest(), retry_ms: None, message: error.message(text), elsewhere: false }
+    HomeError::new(ErrorCode::Banned, "this user is banned")
 }
 
 /// The replicated state rejected the command.

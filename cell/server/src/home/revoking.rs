@@ -7,8 +7,8 @@ use cell_core::Admission;
 use cell_gateway::home::{FromHome, Open, SessionId};
 use cell_types::{DeviceId, Timestamp, UserKey};
 
-use super::cost::READ;
 use super::outlet::Outlet;
+use super::pipeline::cost::READ;
 use super::service::Home;
 use super::subscription::Subscription;
 use super::table::Table;

@@ -15,9 +15,9 @@ use cell_api::{Failure, Json, Outcome, Problem, model};
 use cell_core::Rejection;
 use cell_core::scan::{Found, Room};
 use cell_core::stored::Message;
-use cell_gateway::home::{HomeError, SessionId};
+use cell_gateway::home::HomeError;
 use cell_protocol::limits::{HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX};
-use cell_protocol::{Answer, ConversationRef, ErrorCode, Extras, SearchFilter};
+use cell_protocol::{Answer, ConversationRef, ErrorCode, SearchFilter};
 use cell_raft::Unavailable;
 use cell_raft::runtime::spawn;
 use cell_types::{ConversationId, UserId};
@@ -26,8 +26,8 @@ use tokio::time::{Instant, timeout_at};
 use self::cursor::Position;
 use self::scan::{NEWEST, Query, WORK_MAX};
 use super::backend::failure;
-use super::cost::READ;
-use super::outlet::{Outlet, until_there_is_room};
+use super::outlet::until_there_is_room;
+use super::pipeline::cost::READ;
 use super::refusal::{rejected, unavailable};
 use super::service::Home;
 use crate::render;
@@ -61,16 +61,15 @@ struct Page {
 impl Home {
     pub(super) fn search(
         self: &Arc<Self>,
-        outlet: Arc<dyn Outlet>,
-        session: SessionId,
-        user: UserId,
+        caller: super::pipeline::Caller,
         Asked { conversation, filter, cursor, limit }: Asked,
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
         let Ok(conversation) = conversation.transpose() else {
             return answer(Err(rejected(Rejection::NoSuchConversation)));
         };
-        let limit = limit.unwrap_or(HISTORY_LIMIT_DEFAULT).clamp(1, HISTORY_LIMIT_MAX) as u32;
+        let (user, limit) =
+            (caller.user.clone(), cell_protocol::limits::page_len(limit, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX));
         let (home, search) = (self.clone(), Search { filter, cursor, limit });
         spawn(async move {
             let searching = async {
@@ -79,8 +78,8 @@ impl Home {
                     None => home.search_user(&user, search).await,
                 }
             };
-            let page = home.showing_life(&*outlet, session, searching).await;
-            if !until_there_is_room(&*outlet).await {
+            let page = home.showing_life(&caller, searching).await;
+            if !until_there_is_room(&*caller.outlet).await {
                 return answer(Err(unavailable(&Unavailable::Overloaded)));
             }
             answer(page.map(Page::into_answer).map_err(for_client));
@@ -156,10 +155,8 @@ impl Page {
     }
 
     fn into_answer(self) -> Answer {
-        let mut extras = Extras::default();
-        let messages =
-            self.messages.iter().map(|(id, one)| render::message_view(*id, one.clone(), &mut extras)).collect();
-        Answer::Found { messages, next: self.next }.with(extras)
+        let messages = self.messages.iter().map(|(id, one)| render::message_view(*id, one.clone())).collect();
+        Answer::Found { messages, next: self.next }
     }
 
     fn into_json(self) -> Json {

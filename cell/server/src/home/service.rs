@@ -19,13 +19,13 @@ use tokio::time::Instant;
 
 use super::acks::PendingAcks;
 use super::convert;
-use super::execute::Asked;
-use super::hook::Moderation;
 use super::loads::{ENTRY_BYTES_MIN, Loads};
 use super::missed::{Missed, Word};
 use super::opening::OPENINGS_MAX;
 use super::outlet::{LinkId, Outlet};
 use super::pacing::Pacing;
+use super::pipeline::Caller;
+use super::pipeline::screen::Moderation;
 use super::presence::{Connected, Moment, Presence};
 use super::refusal::{elsewhere, unavailable};
 use super::scheduler::Scheduler;
@@ -222,16 +222,9 @@ impl Home {
         match message {
             ToHome::Open(open) => self.open(link, outlet, open),
             ToHome::Acknowledge { session, upto } => self.acknowledge((link, session), upto),
-            ToHome::Command { session, trace, request, user, command } => {
-                let asked = Asked { trace, session, request };
-                self.execute(outlet, asked, user, command);
+            ToHome::Command { session, trace, request, user, command, issued_at } => {
+                self.execute(Caller { outlet: outlet.clone(), session, trace, user, issued_at }, request, command);
             }
-            ToHome::Dated { issued_at, command } => match *command {
-                ToHome::Command { session, request, user, .. } if self.is_fenced(&user, issued_at) => {
-                    outlet.push(FromHome::Answered { session, request, result: Err(super::refusal::revoked()) });
-                }
-                command => self.take(link, outlet, command),
-            },
             ToHome::Close { session } => {
                 let mut inner = self.lock();
                 if let Some(gone) = inner.table.remove((link, session)).filter(|gone| gone.stay == Stay::Poll) {

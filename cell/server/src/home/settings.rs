@@ -30,9 +30,10 @@ impl Home {
     ) -> impl Future<Output = ()> {
         self.awaits_settings.store(true, Ordering::Relaxed);
         let differs = move |home: &Self, state: &cell_core::State| {
-            let lacks_subscription =
-                state.level() >= Level::FIFTH && !crate::calls::records_all(state, &home.application.subscriptions);
-            lacks_subscription || changes(&state.settings(), direct, group).next().is_some()
+            let lacks_subscription = !crate::calls::records_all(state, &home.application.subscriptions);
+            state.level() < Level::OLDEST
+                || lacks_subscription
+                || changes(&state.settings(), direct, group).next().is_some()
         };
         async move {
             loop {
@@ -42,6 +43,7 @@ impl Home {
                     .flatten()
                     .filter(|_| self.leads())
                 {
+                    self.raise_to_oldest_level().await;
                     for setting in changes(&settings, direct, group) {
                         match self.replica.propose(Command::ChangeSetting(setting)).await {
                             Ok(_) => tracing::info!(?setting, "changed the message retention period"),
@@ -63,9 +65,17 @@ impl Home {
         self.awaits_settings.load(Ordering::Relaxed) && self.leads()
     }
 
+    /// Data of an earlier release opens at its own level, at which this program does not serve.
+    async fn raise_to_oldest_level(&self) {
+        if self.replica.level() < Level::OLDEST
+            && let Err(error) = self.replica.activate(Level::OLDEST).await
+        {
+            tracing::debug!(%error, "failed to raise the cell to the oldest supported feature level; will retry");
+        }
+    }
+
     async fn limit_backlog(&self, rows: NonZeroU32) {
-        let differs =
-            self.replica.read(|state| state.level() >= Level::THIRD && state.backlog_limit() != rows.get() as usize);
+        let differs = self.replica.read(|state| state.backlog_limit() != rows.get() as usize);
         if differs == Some(true) {
             match self.replica.propose(Command::LimitBacklog(rows)).await {
                 Ok(_) => tracing::info!(rows, "changed the limit of the delivery backlog"),

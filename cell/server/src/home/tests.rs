@@ -153,7 +153,14 @@ impl Process {
     /// Executes a command on the connection with this nonce, and expects the answer `ok`.
     async fn does(&mut self, by: &str, (nonce, request): (u64, u64), command: HomeCommand) {
         let (session, request) = (SessionId(nonce), RequestId(request));
-        let asked = ToHome::Command { session, trace: TraceId(nonce, request), request, user: user(by), command };
+        let asked = ToHome::Command {
+            session,
+            trace: TraceId(nonce, request),
+            request,
+            user: user(by),
+            command,
+            issued_at: None,
+        };
         self.home.take(LinkId(1), &self.outlet, asked);
         assert_eq!(self.told.recv().await.unwrap(), FromHome::Answered { session, request, result: Ok(Answer::Done) });
     }
@@ -313,8 +320,11 @@ fn commands_for_a_frozen_range_stay_out_of_the_log() {
         // An answer from the log arrives only after this task has yielded.
         let mut is_refused_at_once = async || {
             let (session, request) = (SessionId(1), RequestId(1));
-            let (trace, command) = (TraceId(7, request), HomeCommand::Block { user: user("bob"), on: true });
-            let block = ToHome::Command { session, trace, request, user: user("alice"), command };
+            let (trace, command) = (
+                TraceId(7, request),
+                HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on: true }),
+            );
+            let block = ToHome::Command { session, trace, request, user: user("alice"), command, issued_at: None };
             process.home.take(LinkId(1), &process.outlet, block);
             let at_once = process.told.try_recv();
             let is_at_once = at_once.is_ok();
@@ -347,8 +357,11 @@ fn an_add_that_is_begun_goes_on_after_a_full_queue() {
         });
         let users = (0..17).map(|n| user(&format!("u{n}"))).collect();
         let (session, request) = (SessionId(1), RequestId(1));
-        let (trace, command) = (TraceId(7, request), HomeCommand::AddMembers { conversation, mid, users });
-        let add = ToHome::Command { session, trace, request, user: user("alice"), command };
+        let (trace, command) = (
+            TraceId(7, request),
+            HomeCommand::Client(cell_protocol::Command::AddMembers { conversation: Ok(conversation), mid, users }),
+        );
+        let add = ToHome::Command { session, trace, request, user: user("alice"), command, issued_at: None };
         process.home.take(LinkId(1), &process.outlet, add);
         let told = process.told.recv().await.unwrap();
         let members = replica.query(|state| state.members(&user("alice"), conversation, None)).unwrap().unwrap();
@@ -362,12 +375,34 @@ fn a_leave_that_its_gateway_sends_again_does_not_undo_an_add() {
     Process::lives(folder.path(), async |process| {
         process.found().await;
         let conversation = process.makes_group(vec![user("bob")]).await;
-        let add = HomeCommand::AddMembers { conversation, mid: MessageId::from_u128(2), users: vec![user("bob")] };
-        process.does("bob", (7, 1), HomeCommand::Leave { conversation, mid: None }).await;
+        let add = HomeCommand::Client(cell_protocol::Command::AddMembers {
+            conversation: Ok(conversation),
+            mid: MessageId::from_u128(2),
+            users: vec![user("bob")],
+        });
+        process
+            .does(
+                "bob",
+                (7, 1),
+                HomeCommand::Client(cell_protocol::Command::Leave { conversation: Ok(conversation), mid: None }),
+            )
+            .await;
         process.does("alice", (8, 1), add).await;
-        process.does("bob", (7, 1), HomeCommand::Leave { conversation, mid: None }).await;
+        process
+            .does(
+                "bob",
+                (7, 1),
+                HomeCommand::Client(cell_protocol::Command::Leave { conversation: Ok(conversation), mid: None }),
+            )
+            .await;
         assert_eq!(process.role_of("bob", conversation), Some(MemberRole::Member));
-        process.does("bob", (7, 2), HomeCommand::Leave { conversation, mid: None }).await;
+        process
+            .does(
+                "bob",
+                (7, 2),
+                HomeCommand::Client(cell_protocol::Command::Leave { conversation: Ok(conversation), mid: None }),
+            )
+            .await;
         assert_eq!(process.role_of("bob", conversation), None, "the connection's next one is no repeat");
     });
 }
@@ -378,7 +413,14 @@ fn a_role_that_its_gateway_sends_again_does_not_undo_a_later_one() {
     Process::lives(folder.path(), async |process| {
         process.found().await;
         let conversation = process.makes_group(vec![user("bob")]).await;
-        let give = |role| HomeCommand::ChangeRole { conversation, mid: None, user: user("bob"), role };
+        let give = |role| {
+            HomeCommand::Client(cell_protocol::Command::ChangeRole {
+                conversation: Ok(conversation),
+                mid: None,
+                user: user("bob"),
+                role,
+            })
+        };
         process.does("alice", (7, 1), give(MemberRole::Admin)).await;
         process.does("alice", (8, 1), give(MemberRole::Member)).await;
         process.does("alice", (7, 1), give(MemberRole::Admin)).await;
@@ -417,7 +459,7 @@ fn a_range_from_a_cell_at_a_higher_level_is_refused() {
     Process::lives(folder.path(), async |process| {
         process.found_with(Vec::new()).await;
         let home = &process.home;
-        for (level, is_taken) in [(Level::new(Level::NEWEST.get() + 1), false), (Level::FIRST, true)] {
+        for (level, is_taken) in [(Level::new(Level::NEWEST.get() + 1), false), (Level::INITIAL, true)] {
             let (source, attempt) = ("c1".parse().unwrap(), Attempt::new(1));
             let offer = OfferRange { source, attempt, range: KeyRange::ALL, epoch: Epoch::new(1), term: 1 };
             let call = Call { commands: vec![Command::OfferRange(offer)], is_awaited: true };
@@ -460,9 +502,13 @@ fn a_write_with_a_token_from_before_an_erasure_is_refused() {
         replica.propose(Command::Activate(cell_core::record::Activate { level })).await.unwrap();
         let mut is_written = async |issued_at| {
             let (session, request) = (SessionId(1), RequestId(1));
-            let (trace, command) = (TraceId(7, request), HomeCommand::Block { user: user("bob"), on: true });
-            let command = Box::new(ToHome::Command { session, trace, request, user: user("alice"), command });
-            process.home.take(LinkId(1), &process.outlet, ToHome::Dated { issued_at, command });
+            let (trace, command) = (
+                TraceId(7, request),
+                HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on: true }),
+            );
+            let command =
+                ToHome::Command { session, trace, request, user: user("alice"), command, issued_at: Some(issued_at) };
+            process.home.take(LinkId(1), &process.outlet, command);
             matches!(process.told.recv().await, Some(FromHome::Answered { result: Ok(_), .. }))
         };
         let old = now.minus(std::time::Duration::from_secs(1));

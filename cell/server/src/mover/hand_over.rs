@@ -7,6 +7,7 @@ use cell_core::record::{FreezeRange, InstallRange, RefuseRange, ReleaseRange, St
 use cell_core::transfer::Outgoing;
 use cell_core::{Command, Reply};
 use cell_raft::Unavailable;
+use cell_types::Backoff;
 use cell_types::Claim;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::small_world::Limit;
@@ -25,8 +26,7 @@ const HAND_OVER_MAX: Duration = Duration::from_secs(1);
 const LAST_BYTES_MAX: usize = 64 << 20;
 
 /// The bounds of the backoff between queries to the target. The range's users wait meanwhile.
-const PAUSE_MIN: Duration = Duration::from_millis(5);
-const PAUSE_MAX: Duration = Duration::from_millis(200);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(5), max: Duration::from_millis(200) };
 
 /// The most attempts to notify a target of an aborted move. The target also abandons a stalled move by itself.
 const REFUSALS_MAX: usize = 3;
@@ -75,7 +75,7 @@ async fn freeze(tools: &Tools, outgoing: &Outgoing) -> Option<Instant> {
         match tools.caller.replica.propose(Command::FreezeRange(freeze)).await {
             Ok(Reply::Done) => return Some(began),
             // Starting over would read the whole range again, in the very cell that the move should relieve.
-            Err(Unavailable::Overloaded) if first.elapsed() < HAND_OVER_MAX => sleep(PAUSE_MIN).await,
+            Err(Unavailable::Overloaded) if first.elapsed() < HAND_OVER_MAX => sleep(RETRY.first).await,
             // The move was aborted meanwhile, or this replica lost leadership. The current leader handles it.
             _ => return None,
         }
@@ -126,7 +126,7 @@ fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Read
 /// Determines the outcome for a frozen range, however long that takes, because only the target knows it. `since` is
 /// when the range was frozen, if this leader froze it.
 pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing, term: u64, since: Option<Instant>) {
-    let mut pause = PAUSE_MIN;
+    let mut pause = RETRY.first;
     let Outgoing { range, epoch, .. } = *outgoing;
     let own = Claim { range, cell: tools.caller.mesh.belonging().cell.clone(), epoch };
     while tools.term() == Some(term) && tools.outgoing(outgoing.attempt).is_some() {
@@ -155,7 +155,7 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
             }
         }
         sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        pause = RETRY.after(pause);
     }
 }
 
@@ -171,7 +171,7 @@ pub(super) async fn refuse(line: &mut Line, tools: &Tools, outgoing: &Outgoing) 
         if line.call(vec![refusal(tools, outgoing)]).await.is_ok() {
             return;
         }
-        sleep(PAUSE_MAX).await;
+        sleep(RETRY.max).await;
     }
 }
 

@@ -1,18 +1,17 @@
 //! Posts to the application's backend, signed as Standard Webhooks specifies.
 
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::Context;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use cell_outbound::{Client, Limits};
 use cell_raft::seams::Clock;
-use cell_types::Timestamp;
 use cell_types::backend::{self, SigningSecrets};
 use futures_util::future::BoxFuture;
-use http::header::{CONTENT_TYPE, RETRY_AFTER};
-use http::{HeaderValue, Request, Uri};
+use http::header::CONTENT_TYPE;
+use http::{Request, Uri};
 use ring::hmac;
 use tokio::sync::watch;
 
@@ -62,7 +61,8 @@ impl Endpoint for HttpEndpoint {
             let limits = Limits { timeout: post.timeout, response_len_max: post.response_len_max };
             let response = self.client.send_truncating(request, limits).await.map_err(|error| error.to_string())?;
             let (head, body) = response.into_parts();
-            let retry_after = head.headers.get(RETRY_AFTER).and_then(|value| delay(value, SystemClock.now()));
+            let retry_after =
+                cell_outbound::retry_after(&head.headers, Duration::from_millis(SystemClock.now().as_millis()));
             Ok(Posted { status: head.status.as_u16(), retry_after, body })
         })
     }
@@ -83,15 +83,6 @@ fn signatures(keys: &[hmac::Key], id: &str, seconds: u64, body: &[u8]) -> String
     keys.iter().map(sign).collect::<Vec<_>>().join(" ")
 }
 
-/// `Retry-After` has seconds or a date (RFC 9110, 10.2.3).
-fn delay(value: &HeaderValue, now: Timestamp) -> Option<Duration> {
-    let text = value.to_str().ok()?.trim();
-    text.parse().map(Duration::from_secs).ok().or_else(|| {
-        let at = httpdate::parse_http_date(text).ok()?.duration_since(UNIX_EPOCH).ok()?;
-        Some(at.saturating_sub(Duration::from_millis(now.as_millis())))
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -103,13 +94,5 @@ mod tests {
             signatures(&keys, "id", 1_790_000_000, b"[]"),
             "v1,yBFZHf3J2HYpViBLtSeGULHnYOS651dgFVovlYX6Y6E= v1,AHX+bwbfqEIiPR3wotc+sHUCjMz02Acsuz91wttXYmc="
         );
-    }
-
-    #[test]
-    fn retry_after_is_seconds_or_a_date() {
-        let delay = |text| delay(&HeaderValue::from_static(text), Timestamp::from_millis(20_000));
-        assert_eq!(delay("7"), Some(Duration::from_secs(7)));
-        assert_eq!(delay("Thu, 01 Jan 1970 00:01:00 GMT"), Some(Duration::from_secs(40)));
-        assert_eq!(delay("soon"), None);
     }
 }

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::standing::{Peer, Standing};
 use super::{PeerTokens, take_if_there};
 
-/// Never changes: release 0.1.0 refuses any other. Compatibility is expressed by the [`Levels`] that follow the greeting.
+/// Never changes, because every release refuses any other. Compatibility is expressed by the [`Levels`] that follow the greeting.
 const PEER_VERSION: u32 = 13;
 
 /// Both ends are on one network. A peer that takes longer is dead or not part of the cluster.
@@ -32,12 +32,14 @@ pub enum Error {
     Refused(Refusal),
     #[error("refused the peer's connection: {0}")]
     Refusing(Refusal),
-    #[error("the peer supports feature levels {theirs}, but this process supports {ours}; upgrade in smaller steps")]
+    #[error(
+        "the peer supports feature levels {theirs}, but this process supports {ours}; upgrade one release at a time, through {}",
+        Level::OLDEST_RELEASE
+    )]
     NoCommonLevel { theirs: Levels, ours: Levels },
 }
 
-/// The feature levels at which a process can run. They follow the greeting and its response, where release 0.1.0
-/// ignores them.
+/// The feature levels at which a process can run. They follow the greeting and its answer.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Levels {
     oldest: Level,
@@ -45,7 +47,7 @@ pub struct Levels {
 }
 
 impl Levels {
-    const OURS: Self = Self { oldest: Level::FIRST, newest: Level::NEWEST };
+    const OURS: Self = Self { oldest: Level::OLDEST, newest: Level::NEWEST };
 
     /// Each side checks this for itself.
     fn check(self) -> Result<(), Error> {
@@ -92,11 +94,11 @@ pub enum Purpose {
     Commands,
     /// The addresses and ranges of cells.
     Gossip,
-    /// One request about pieces or about a cell's backup. From feature level 4 on.
+    /// One request about pieces or about a cell's backup.
     Backup,
-    /// Requests of the server API that are forwarded to a leader. From feature level 5 on.
+    /// Requests of the server API, on their way to a leader.
     Api,
-    /// A gateway without storage requests signing keys, time and fences. From feature level 5 on.
+    /// A gateway without storage asks for signing keys, time and fences.
     Grant,
 }
 
@@ -160,7 +162,7 @@ impl Belonging {
         };
         send(connection, &greeting, Some(self.postscript(standing, to))).await?;
         let (verdict, levels, postscript) = receive::<Result<(), Refusal>>(connection).await?;
-        let peer = self.hear(standing, to.clone(), postscript);
+        let peer = self.hear(standing, to.clone(), levels, postscript);
         verdict.map_err(Error::Refused)?;
         levels.check()?;
         self.admit(standing, &peer, purpose).map_err(Error::Refusing)?;
@@ -174,7 +176,7 @@ impl Belonging {
             send(connection, &Err::<(), _>(&refusal), None).await?;
             return Err(Error::Refusing(refusal));
         }
-        let peer = self.hear(standing, greeting.from, postscript);
+        let peer = self.hear(standing, greeting.from, levels, postscript);
         let verdict = self.admit(standing, &peer, greeting.purpose);
         send(connection, &verdict, Some(self.postscript(standing, &peer.replica))).await?;
         verdict.map_err(Error::Refusing)?;
@@ -201,15 +203,21 @@ impl Belonging {
         }
     }
 
-    fn hear(&self, standing: &Standing, replica: ReplicaName, postscript: Option<Postscript>) -> Peer {
+    fn hear(
+        &self,
+        standing: &Standing,
+        replica: ReplicaName,
+        Levels { newest, .. }: Levels,
+        postscript: Option<Postscript>,
+    ) -> Peer {
         let Some(Postscript { incarnation, fence, rolled_back }) = postscript else {
-            return Peer { replica, incarnation: Incarnation::new(0) };
+            return Peer { replica, incarnation: Incarnation::new(0), newest };
         };
         standing.fence(&self.cell, fence);
         if let Some(why) = rolled_back.filter(|_| incarnation == self.incarnation) {
             standing.roll_back(why);
         }
-        Peer { replica, incarnation }
+        Peer { replica, incarnation, newest }
     }
 
     fn check(&self, greeting: &Greeting) -> Result<(), Refusal> {
@@ -326,7 +334,7 @@ mod tests {
     async fn two_replicas_of_one_cell_learn_each_others_purpose() {
         let (introduced, received) = meet(belonging("c0-0"), belonging("c0-1")).await;
         introduced.unwrap();
-        let peer = Peer { replica: "c0-0".parse().unwrap(), incarnation: Incarnation::new(1) };
+        let peer = Peer { replica: "c0-0".parse().unwrap(), incarnation: Incarnation::new(1), newest: Level::NEWEST };
         assert_eq!(received.unwrap(), (peer, Purpose::Raft(Channel::Log)));
     }
 
@@ -364,7 +372,7 @@ mod tests {
         let (received, answer) = greeted_with(FIRST_GREETING.to_vec()).await;
         assert_eq!(received.unwrap().1, Purpose::Raft(Channel::Log));
         // The levels, and a trailer: incarnation 1, no fence, not rolled back.
-        let appended: &[u8] = &[1, u8::try_from(Level::NEWEST.get()).unwrap(), 1, 1, 0, 0];
+        let appended: &[u8] = &[6, u8::try_from(Level::NEWEST.get()).unwrap(), 1, 1, 0, 0];
         assert_eq!(answer, [&[0], appended].concat());
 
         let (mut here, mut there) = pair();

@@ -74,10 +74,10 @@ impl Mesh {
         purpose: Purpose,
     ) -> io::Result<(Connection, Peer)> {
         if let Some(incarnation) = incarnation {
-            let expected = Peer { replica: to.clone(), incarnation };
+            let expected = Peer { replica: to.clone(), incarnation, newest: cell_types::Level::NEWEST };
             self.belonging.admit(&self.standing, &expected, purpose).map_err(io::Error::other)?;
         }
-        // During a rotation, a replica of release 0.1.0 knows only the value that it was started with.
+        // During a rotation, a peer may not have loaded the new value yet.
         for token in self.belonging.token.values() {
             let belonging = Belonging { token: token.as_str().into(), ..self.belonging.clone() };
             let mut connection = self.wire.dial(to).await?;

@@ -15,8 +15,10 @@ use tokio::sync::watch;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Peer {
     pub replica: ReplicaName,
-    /// The incarnation of its cell. Zero for release 0.1.0, which does not send it.
+    /// The incarnation of its cell.
     pub incarnation: Incarnation,
+    /// The highest level that its program supports. It decides how frames are encoded.
+    pub newest: cell_types::Level,
 }
 
 /// The fences and the rollback state, shared by all components of a process.
@@ -175,7 +177,10 @@ mod tests {
         standing.fence(&cell("c1"), ERA);
         standing.fence(&cell("c1"), Era::ZERO);
         let is_severed = |(replica, incarnation): (&str, Incarnation)| {
-            standing.severed(&Peer { replica: replica.parse().unwrap(), incarnation }).now_or_never().is_some()
+            standing
+                .severed(&Peer { replica: replica.parse().unwrap(), incarnation, newest: cell_types::Level::NEWEST })
+                .now_or_never()
+                .is_some()
         };
         let peers = [("c1-0", Incarnation::new(3)), ("c1-0", ERA.incarnation()), ("c2-0", Incarnation::new(1))];
         assert_eq!(peers.map(is_severed), [true, false, false]);

@@ -27,7 +27,7 @@ pub(super) struct Retry {
 impl Retry {
     /// Schedules a retry after `failures` earlier failures. `retry_after` is the pause that the provider requests.
     pub(super) fn new(user: UserKey, device: PushDevice, failures: u32, asked: Option<Duration>, now: Instant) -> Self {
-        let pause = RETRY_FIRST.saturating_mul(2_u32.saturating_pow(failures)).min(RETRY_MAX);
+        let pause = cell_types::Backoff { first: RETRY_FIRST, max: RETRY_MAX }.delay(failures);
         let seed = (user, &device.device, &device.registration.token, device.told, failures);
         let at = now + asked.unwrap_or_default().max(pause) + jitter(pause, seed);
         Self { failures: failures + 1, at, token: device.registration.token, told: device.told }

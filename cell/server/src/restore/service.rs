@@ -109,7 +109,7 @@ impl Restorer {
 
     pub async fn step(&self, era: Era, step: RestoreStep) -> Result<Reply, Unavailable> {
         // A loaded state can lack a subscription, which would miss the first events of the era. The leader adds it within moments.
-        let is_behind = |state: &State| state.level() >= Level::FIFTH && !records_all(state, &self.subscriptions);
+        let is_behind = |state: &State| state.level() < Level::OLDEST || !records_all(state, &self.subscriptions);
         if self.replica.read(is_behind) == Some(true) {
             return Err(Unavailable::Overloaded);
         }

@@ -197,7 +197,7 @@ async fn another_key_cluster_or_feature_level_is_refused() {
     assert!(backup.load(&reader, None).await.unwrap_err().to_string().starts_with("wrong key"));
     reader.source.kind = SourceKind::Own(cluster(2));
     assert!(backup.load(&reader, None).await.unwrap_err().to_string().contains("another cluster"));
-    let older = plan_single(&backup.reader(), &writer("c0").cell, None, Level::FIRST).await;
+    let older = plan_single(&backup.reader(), &writer("c0").cell, None, Level::INITIAL).await;
     assert!(matches!(older, Err(Error::NewerLevel { .. })));
 }
 

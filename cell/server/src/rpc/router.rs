@@ -9,6 +9,7 @@ use cell_api::op::{RecordOp, UserOp};
 use cell_api::{Failure, Outcome};
 use cell_protocol::ErrorCode;
 use cell_raft::Replica;
+use cell_types::Backoff;
 use cell_types::UserId;
 use cell_types::{CellName, Incarnation, Level, PlacementKey, ReplicaName};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -29,8 +30,7 @@ const ATTEMPT_MAX: Duration = Duration::from_secs(5);
 const LEVEL_KNOWN_WITHIN: Duration = Duration::from_secs(3);
 
 /// Pauses between attempts double from the first to the last. A cutover takes tens of milliseconds, and an election hundreds.
-const PAUSE_FIRST: Duration = Duration::from_millis(2);
-const PAUSE_MAX: Duration = Duration::from_millis(200);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(2), max: Duration::from_millis(200) };
 
 pub(crate) struct Router {
     /// `None` in a gateway without storage.
@@ -135,19 +135,19 @@ impl Router {
     ) -> Outcome {
         let began = Instant::now();
         while self.check_level(request.level()).is_err() && began.elapsed() < LEVEL_KNOWN_WITHIN {
-            sleep(PAUSE_MAX).await;
+            sleep(RETRY.max).await;
         }
         self.check_level(request.level())?;
         let mut last = String::from("no response");
         let attempts = async {
-            let (mut search, mut pause) = (Search::default(), PAUSE_FIRST);
+            let (mut search, mut pause) = (Search::default(), RETRY.first);
             loop {
                 match self.attempt(cell(), key, request.clone(), &mut search).await {
                     Err(failure) if failure.elsewhere => last = failure.detail,
                     outcome => return outcome,
                 }
                 sleep(pause).await;
-                pause = PAUSE_MAX.min(2 * pause);
+                pause = RETRY.after(pause);
             }
         };
         timeout_at(began + ANSWER_WITHIN, attempts).await.unwrap_or_else(|_| {

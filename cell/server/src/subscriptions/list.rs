@@ -29,7 +29,7 @@ impl Subscriptions {
     pub(super) async fn maintain_list(self: Arc<Self>) {
         loop {
             if self.leads()
-                && self.replica.level() >= Level::FIFTH
+                && self.replica.level() >= Level::OLDEST
                 && let Err(error) = self.reconcile().await
             {
                 tracing::debug!(%error, "failed to update the list of subscriptions; retrying");

@@ -200,7 +200,7 @@ impl Schedule {
 
 /// Doubles with each failure, and varies by a tenth in either direction.
 fn backoff(failures: u32, jitter: u64) -> Duration {
-    let nominal = BACKOFF_FIRST.saturating_mul(2_u32.saturating_pow(failures - 1)).min(BACKOFF_MAX);
+    let nominal = cell_types::Backoff { first: BACKOFF_FIRST, max: BACKOFF_MAX }.delay(failures - 1);
     nominal * (900 + (jitter % 201) as u32) / 1_000
 }
 

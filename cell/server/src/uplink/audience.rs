@@ -93,7 +93,7 @@ fn key_of(message: &ToHome) -> Option<PlacementKey> {
         ToHome::Open(open) => Some(open.user.placement()),
         ToHome::Command { user, command, .. } => Some(command.placement(user)),
         ToHome::Watch { user, .. } | ToHome::TellTyping { to: user, .. } => Some(user.placement()),
-        ToHome::Dated { command, .. } => key_of(command),
+
         ToHome::Typing { conversation, .. } => Some(conversation.home()),
         ToHome::Acknowledge { .. } | ToHome::Close { .. } | ToHome::Inline { .. } => None,
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cell_gateway::Gateway;
 use cell_raft::seams::Connection;
+use cell_types::Backoff;
 use cell_types::{CellName, Incarnation, ReplicaName};
 use tokio::time::{sleep, timeout};
 
@@ -20,8 +21,7 @@ use crate::peers::Purpose;
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The bounds of the backoff between attempts to find a cell's leader. Only that cell's users wait for it.
-const PAUSE_MIN: Duration = Duration::from_millis(5);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+const RETRY: Backoff = Backoff { first: Duration::from_millis(5), max: Duration::from_millis(500) };
 
 /// How a link ended.
 pub(super) enum Visit {
@@ -43,7 +43,7 @@ impl Uplink {
 
     /// Follows a cell's leadership from replica to replica, according to its descriptor.
     pub(super) async fn follow_leader(&self, gateway: &Arc<Gateway>, cell: &CellName) {
-        let (mut pause, mut attempt, mut hint) = (PAUSE_MIN, 0, None);
+        let (mut pause, mut attempt, mut hint) = (RETRY.first, 0, None);
         // Sessions retry when the link opens. A watch has no other trigger to retry.
         self.board.hears_of(cell).await;
         // There is no replica for a decommissioned or unknown cell. Its ranges have another owner, or will soon.
@@ -60,7 +60,7 @@ impl Uplink {
             let was_open = matches!(self.links().insert(cell.clone(), Link::Opening), Some(Link::Remote(_)));
             let begins_anew = was_open || self.board.is_replaced(&lead);
             if begins_anew {
-                (pause, attempt) = (PAUSE_MIN, 0);
+                (pause, attempt) = (RETRY.first, 0);
             }
             if let Visit::Elsewhere(Some(leader)) = visited {
                 hint = Some(leader);
@@ -68,8 +68,8 @@ impl Uplink {
                 attempt += 1;
             }
             match timeout(pause, self.board.led_anew(&lead)).await {
-                Ok(()) => (pause, attempt, hint) = (PAUSE_MIN, 0, None),
-                Err(_) => pause = (pause * 2).min(PAUSE_MAX),
+                Ok(()) => (pause, attempt, hint) = (RETRY.first, 0, None),
+                Err(_) => pause = RETRY.after(pause),
             }
         }
     }
@@ -110,7 +110,7 @@ impl Uplink {
         let Connection { outgoing, mut incoming } = connection;
         let queue = Arc::new(Queue::default());
         let mut ended = Visit::Broken;
-        let read = frames::read(&mut incoming, |message| match message {
+        let read = frames::read(&mut incoming, peer.newest, |message| match message {
             Down::Leading => {
                 self.set(cell, Some(Link::Remote(Remote::new(queue.clone()))));
                 self.reset(gateway, cell);
@@ -124,7 +124,7 @@ impl Uplink {
         tokio::select! {
             () = read => ended,
             () = self.mesh.standing().severed(&peer) => Visit::Broken,
-            () = frames::write(queue.clone(), outgoing) => Visit::Overfull,
+            () = frames::write(queue.clone(), outgoing, peer.newest) => Visit::Overfull,
         }
     }
 }

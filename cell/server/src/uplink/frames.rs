@@ -1,11 +1,11 @@
 //! The two pumps of a session link, which carry batches of messages as frames, and keepalives while the link is idle.
 
+use crate::compat::Encoded;
+use cell_types::Level;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::timeout;
@@ -33,8 +33,8 @@ const MESSAGES_PER_FRAME_MAX: usize = 4_096;
 /// of resubscriptions after a failover would otherwise depose the new leader.
 const MESSAGES_PER_TURN: usize = 512;
 
-/// Writes the queue's messages until the connection breaks, or the queue overflows.
-pub(super) async fn write<T: Serialize + Weigh>(queue: Arc<Queue<T>>, frames: mpsc::Sender<Bytes>) {
+/// Writes what comes into the queue until the connection breaks, or too much waits. `peer` is the highest level that the receiver supports.
+pub(super) async fn write<T: Encoded + Weigh>(queue: Arc<Queue<T>>, frames: mpsc::Sender<Bytes>, peer: Level) {
     loop {
         let messages = match timeout(ALIVE_INTERVAL, queue.take()).await {
             Ok(Some(messages)) => messages,
@@ -44,7 +44,7 @@ pub(super) async fn write<T: Serialize + Weigh>(queue: Arc<Queue<T>>, frames: mp
             }
             Err(_) => Vec::new(),
         };
-        for frame in encode(&messages) {
+        for frame in encode(messages, peer) {
             // Frames that wait in the connection do not count as congestion, and its hundreds of slots are meant for
             // small frames.
             let free = frames.max_capacity().saturating_sub(AHEAD_OF_LARGE_MAX);
@@ -59,8 +59,8 @@ pub(super) async fn write<T: Serialize + Weigh>(queue: Arc<Queue<T>>, frames: mp
 }
 
 /// Sends a single message.
-pub(super) async fn say<T: Serialize>(frames: &mpsc::Sender<Bytes>, message: &T) {
-    for frame in encode(std::slice::from_ref(message)) {
+pub(super) async fn say<T: Encoded>(frames: &mpsc::Sender<Bytes>, message: T, peer: Level) {
+    for frame in encode(vec![message], peer) {
         if frames.send(frame).await.is_err() {
             tracing::debug!("peer disconnected before the reply was sent");
         }
@@ -68,7 +68,7 @@ pub(super) async fn say<T: Serialize>(frames: &mpsc::Sender<Bytes>, message: &T)
 }
 
 /// Reads messages until the connection breaks or falls silent.
-pub(super) async fn read<T: DeserializeOwned>(frames: &mut mpsc::Receiver<Bytes>, mut take: impl FnMut(T)) {
+pub(super) async fn read<T: Encoded>(frames: &mut mpsc::Receiver<Bytes>, peer: Level, mut take: impl FnMut(T)) {
     let mut count = 0_usize;
     while let Ok(Some(frame)) = timeout(SILENCE_MAX, frames.recv()).await {
         let mut rest: &[u8] = &frame;
@@ -77,7 +77,7 @@ pub(super) async fn read<T: DeserializeOwned>(frames: &mut mpsc::Receiver<Bytes>
             if count.is_multiple_of(MESSAGES_PER_TURN) {
                 yield_now().await;
             }
-            match postcard::take_from_bytes(rest) {
+            match T::take(rest, peer) {
                 Ok((message, left)) => {
                     take(message);
                     rest = left;
@@ -92,11 +92,11 @@ pub(super) async fn read<T: DeserializeOwned>(frames: &mut mpsc::Receiver<Bytes>
 }
 
 /// Encodes messages consecutively, in frames of a bounded size. An empty list becomes one empty frame.
-fn encode<T: Serialize>(messages: &[T]) -> Vec<Bytes> {
+fn encode<T: Encoded>(messages: Vec<T>, peer: Level) -> Vec<Bytes> {
     let mut frames = Vec::new();
     let mut frame = Vec::new();
-    for (number, message) in messages.iter().enumerate() {
-        frame = postcard::to_extend(message, frame).expect("messages between processes are plain data");
+    for (number, message) in messages.into_iter().enumerate() {
+        frame = message.append(frame, peer);
         if frame.len() >= FRAME_LEN_SOFT_MAX || (number + 1) % MESSAGES_PER_FRAME_MAX == 0 {
             frames.push(Bytes::from(std::mem::take(&mut frame)));
         }
@@ -119,20 +119,26 @@ mod tests {
     #[tokio::test]
     async fn messages_arrive_in_order_whatever_frames_carried_them() {
         let (sender, mut receiver) = mpsc::channel(64);
-        let sent: Vec<String> = (0..100).map(|n| "x".repeat(n * 1000)).collect();
-        for frame in encode(&sent) {
+        let cell = |n: usize| {
+            Down::Session(FromHome::Watch {
+                session: SessionId(1),
+                users: vec!["x".repeat(100).parse().unwrap(); n * 10],
+            })
+        };
+        let sent: Vec<Down> = (0..100).map(cell).collect();
+        for frame in encode(sent.clone(), Level::NEWEST) {
             sender.send(frame).await.unwrap();
         }
         drop(sender);
-        let mut got: Vec<String> = Vec::new();
-        read(&mut receiver, |message| got.push(message)).await;
+        let mut got: Vec<Down> = Vec::new();
+        read(&mut receiver, Level::NEWEST, |message| got.push(message)).await;
         assert_eq!(got, sent);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_slow_connection_makes_its_queue_crowded() {
         let (queue, (sender, receiver)) = (Arc::<Queue<Down>>::default(), mpsc::channel(256));
-        tokio::spawn(write(queue.clone(), sender));
+        tokio::spawn(write(queue.clone(), sender, Level::NEWEST));
         let body = cell_types::Body::from_checked(format!("\"{}\"", "x".repeat(LARGE_FRAME_LEN)).into());
         let conversation = ConversationId::direct(&"a".parse().unwrap(), &"b".parse().unwrap());
         let kind = EventKind::Edited { conversation, cseq: Cseq::ZERO, rev: 1, body, ts: Default::default() };
@@ -148,25 +154,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_silent_link_is_given_up() {
         let (_sender, mut receiver) = mpsc::channel(1);
-        read(&mut receiver, |(): ()| panic!("nothing was sent")).await;
+        read(&mut receiver, Level::NEWEST, |_: Down| panic!("nothing was sent")).await;
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_idle_writer_shows_that_it_lives() {
         let (sender, mut receiver) = mpsc::channel(1);
-        let writer = tokio::spawn(write::<usize>(Arc::default(), sender));
+        let writer = tokio::spawn(write::<Down>(Arc::default(), sender, Level::NEWEST));
         assert_eq!(receiver.recv().await, Some(Bytes::new()));
         drop(receiver);
         writer.await.unwrap();
-    }
-
-    #[test]
-    fn the_frames_of_the_last_release_are_understood() {
-        use crate::released_frames::{after, assert_all, is};
-        fn holds<T: Serialize + DeserializeOwned>(frame: &[u8]) -> bool {
-            frame.is_empty() || is::<T>(frame) || after::<T>(frame).is_some_and(holds::<T>)
-        }
-        assert_all("sessions > data", holds::<cell_gateway::home::ToHome>);
-        assert_all("sessions < data", holds::<crate::uplink::down::Down>);
     }
 }

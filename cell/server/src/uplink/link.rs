@@ -122,7 +122,6 @@ fn need_of(message: &ToHome) -> Option<(SessionId, Need, bool)> {
         ToHome::Watch { session, by, .. } => Some((*session, Need::Watch, by.is_some())),
         ToHome::Acknowledge { .. }
         | ToHome::Command { .. }
-        | ToHome::Dated { .. }
         | ToHome::Typing { .. }
         | ToHome::TellTyping { .. }
         | ToHome::Inline { .. } => None,

@@ -60,7 +60,7 @@ impl Homes for Uplink {
         {
             cell = self.own_cell().clone();
         }
-        if matches!(message, ToHome::Command { .. } | ToHome::Dated { .. }) {
+        if matches!(message, ToHome::Command { .. }) {
             self.arrivals.silences.ask(&cell, key);
         }
         let mut links = self.links();

@@ -84,7 +84,7 @@ impl SessionServer {
             };
             let Connection { outgoing, mut incoming } = connection;
             if role != Role::Leader {
-                frames::say(&outgoing, &Down::Elsewhere { leader }).await;
+                frames::say(&outgoing, Down::Elsewhere { leader }, peer.newest).await;
                 return;
             }
             let link = server.next_link();
@@ -100,7 +100,7 @@ impl SessionServer {
                 audience.tell_news(server.board.card(&server.cell).as_slice());
             }
             let outlet: Arc<dyn Outlet> = Arc::new(RemoteOutlet(queue.clone()));
-            let read = frames::read(&mut incoming, |message| {
+            let read = frames::read(&mut incoming, peer.newest, |message| {
                 if let Some(slice) = audience.note_use(&message) {
                     server.tell_newcomer(&audience, slice);
                 }
@@ -108,7 +108,7 @@ impl SessionServer {
             });
             tokio::select! {
                 () = read => {}
-                () = frames::write(queue.clone(), outgoing) => {}
+                () = frames::write(queue.clone(), outgoing, peer.newest) => {}
                 () = server.refill(link, &queue) => {}
                 () = server.deposed() => {}
                 () = server.standing.severed(&peer) => {}

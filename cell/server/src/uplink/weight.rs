@@ -1,7 +1,8 @@
 //! Estimates the memory that a message between a gateway and a home holds, and whether it is urgent.
 
 use cell_gateway::home::{FromHome, HomeCommand, Opened, ToHome};
-use cell_protocol::{Answer, ConversationView, Event, EventKind, MessageView};
+use cell_protocol::Command;
+use cell_protocol::{Answer, Conversation, Event, EventKind, Message};
 use cell_types::UserId;
 
 /// The size of a message's IDs, numbers and names, without its body.
@@ -27,20 +28,14 @@ pub(super) trait Weigh {
 impl Weigh for ToHome {
     fn weight(&self) -> usize {
         let body = match self {
-            Self::Command {
-                command:
-                    HomeCommand::Send { body, .. } | HomeCommand::SendFiles { body, .. } | HomeCommand::Edit { body, .. },
-                ..
-            } => body.as_bytes().len(),
-            Self::Command {
-                command:
-                    HomeCommand::MakeGroup { users, .. }
-                    | HomeCommand::AddMembers { users, .. }
-                    | HomeCommand::RemoveMembers { users, .. }
-                    | HomeCommand::WatchAs { users, .. },
-                ..
-            } => names(users),
-            Self::Dated { command, .. } => return command.weight(),
+            Self::Command { command: HomeCommand::Client(command), .. } => match command {
+                Command::Send { body, .. } | Command::Edit { body, .. } => body.as_bytes().len(),
+                Command::MakeGroup { users, .. }
+                | Command::AddMembers { users, .. }
+                | Command::RemoveMembers { users, .. } => names(users),
+                _ => 0,
+            },
+            Self::Command { command: HomeCommand::WatchAs { users, .. }, .. } => names(users),
             Self::Open(open) => size_of_val(&open.unacked[..]),
             _ => 0,
         };
@@ -55,13 +50,7 @@ impl Weigh for ToHome {
 impl Weigh for FromHome {
     fn weight(&self) -> usize {
         let content = match self {
-            Self::Opened(Opened { fresh: Some((_, snapshot)), .. })
-            | Self::CountedOpened(Opened { fresh: Some((_, snapshot)), .. }, _) => {
-                conversations(&snapshot.conversations)
-            }
-            Self::ExtendedOpened(Opened { fresh: Some((_, snapshot)), .. }, _, extras) => {
-                conversations(&snapshot.conversations) + extras.text_len()
-            }
+            Self::Opened(Opened { fresh: Some((_, snapshot)), .. }) => conversations(&snapshot.conversations),
             Self::Events { events, .. } => events.iter().map(event).sum(),
             Self::Answered { result: Ok(ok), .. } => answer(ok),
             Self::Watch { users, .. } => names(users),
@@ -74,13 +63,7 @@ impl Weigh for FromHome {
 fn answer(answer: &Answer) -> usize {
     match answer {
         Answer::Page { messages, .. } | Answer::Found { messages, .. } => messages.iter().map(message).sum(),
-        Answer::ExtendedPage { messages, extras, .. } | Answer::ExtendedFound { messages, extras, .. } => {
-            messages.iter().map(message).sum::<usize>() + extras.text_len()
-        }
-        Answer::Conversations { conversations: all, .. } | Answer::CountedConversations { conversations: all, .. } => {
-            conversations(all)
-        }
-        Answer::ExtendedConversations { conversations: all, extras, .. } => conversations(all) + extras.text_len(),
+        Answer::Conversations { conversations: all, .. } => conversations(all),
         Answer::Members { members, .. } => ENVELOPE_LEN * members.len(),
         Answer::Receipts { receipts, .. } => ENVELOPE_LEN * receipts.len(),
         Answer::Profiles { profiles } => profiles.iter().map(|profile| ENVELOPE_LEN + profile.text_len()).sum(),
@@ -95,28 +78,26 @@ fn names(users: &[UserId]) -> usize {
 fn event(event: &Event) -> usize {
     match &event.kind {
         EventKind::Message(of) => message(of),
-        EventKind::ExtendedMessage(of, extras) => message(of) + extras.text_len(),
-        EventKind::ExtendedConversation(_, extras) => ENVELOPE_LEN + extras.text_len(),
-        EventKind::InlineHead { messages, extras, .. } => {
-            ENVELOPE_LEN + messages.iter().map(message).sum::<usize>() + extras.text_len()
-        }
+        EventKind::Conversation(of) => conversations(std::slice::from_ref(of)),
+        EventKind::InlineHead { messages, .. } => ENVELOPE_LEN + messages.iter().map(message).sum::<usize>(),
         EventKind::Edited { body, .. } => ENVELOPE_LEN + body.as_bytes().len(),
         _ => ENVELOPE_LEN,
     }
 }
 
-fn message(message: &MessageView) -> usize {
+fn message(message: &Message) -> usize {
     let reactions = message.reactions.iter().map(|(user, key)| 2 * TEXT_LEN + user.as_str().len() + key.as_str().len());
     ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len()) + reactions.sum::<usize>()
 }
 
-fn conversations(conversations: &[ConversationView]) -> usize {
-    conversations.iter().map(|one| ENVELOPE_LEN + one.last.iter().map(message).sum::<usize>()).sum()
+fn conversations(conversations: &[Conversation]) -> usize {
+    let data = |one: &Conversation| one.data.as_ref().map_or(0, |data| data.as_bytes().len());
+    conversations.iter().map(|one| ENVELOPE_LEN + data(one) + one.last.iter().map(message).sum::<usize>()).sum()
 }
 
 #[cfg(test)]
 mod tests {
-    use cell_gateway::home::{HomeTarget, RequestId, SessionId, TraceId};
+    use cell_gateway::home::{RequestId, SessionId, TraceId};
     use cell_protocol::PageMore;
     use cell_types::{Body, ConversationId, Cseq, MessageId, Timestamp, Useq};
 
@@ -128,22 +109,10 @@ mod tests {
         let (session, request, user) = (SessionId(1), RequestId(1), "alice".parse::<UserId>().unwrap());
         let (conversation, mid) = (ConversationId::direct(&user, &user), MessageId::from_u128(1));
         let body = Body::from_checked("1".repeat(LEN).into());
-        let view = MessageView {
-            conversation,
-            cseq: Cseq::ZERO,
-            from: user.clone(),
-            mid: Some(mid),
-            ts: Timestamp::default(),
-            body: Some(body.clone()),
-            rev: 0,
-            deleted: false,
-            hidden: false,
-            re: None,
-            reactions: Vec::new(),
-            exp: None,
-        };
-        let command = HomeCommand::Send { to: HomeTarget::User(user.clone()), mid, body, after: None, re: None };
-        let send = ToHome::Command { session, trace: TraceId(1, request), request, user, command };
+        let view = Message::new(conversation, Cseq::ZERO, user.clone(), Timestamp::default(), Some(body.clone()))
+            .with(|it| it.mid = Some(mid));
+        let command = HomeCommand::Client(Command::send(cell_protocol::Target::User(user.clone()), mid, body));
+        let send = ToHome::Command { session, trace: TraceId(1, request), request, user, command, issued_at: None };
         let events = vec![Event { useq: Useq::ZERO, covers: 1, kind: EventKind::Message(view.clone()) }];
         let result = Ok(Answer::Page { conversation, messages: vec![view], more: PageMore::OneWay(false) });
         let down = [FromHome::Events { session, events }, FromHome::Answered { session, request, result }];

@@ -183,7 +183,8 @@ impl Route {
         };
         let (mut socket, _) = Session::open(opening).await?;
         let (to, body) = (To::User(user.parse()?), Body::from_checked("\"by socket\"".into()));
-        let sent = socket.ask(ChatCommand::Send { to, mid: mid(1), body, after: None, re: None }).await?;
+        let sent =
+            socket.ask(ChatCommand::Send { to, mid: mid(1), body, after: None, re: None, files: Vec::new() }).await?;
         assert!(matches!(sent, Answer::Sent { .. }), "{sent:?}");
         read_until(&mut events, "by socket").await?;
 

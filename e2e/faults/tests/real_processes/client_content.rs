@@ -12,7 +12,7 @@ const FILE_LEN: usize = 3_000_000;
 #[tokio::test]
 async fn the_rust_client_sends_a_file_and_finds_messages() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
-    cluster.wait_level(Level::SIXTH).await?;
+    cluster.wait_level(Level::OLDEST).await?;
     let (follower, leader) = (cluster.follower().await?, cluster.leader().await?);
     let to: UserId = "bob".parse()?;
     let (alice, _) = cluster.connect(&"alice".parse()?, &follower).await?;

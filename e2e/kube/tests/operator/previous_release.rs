@@ -19,7 +19,7 @@ const OLD_OPERATOR: &str = "docker.io/chatcells/operator:old";
 const NEW_OPERATOR: &str = concat!("docker.io/chatcells/operator:", env!("CARGO_PKG_VERSION"));
 
 /// The highest feature level of the previous release, at which its clusters start.
-const OLD_LEVEL: Level = Level::SIXTH;
+const OLD_LEVEL: Level = Level::OLDEST;
 
 const CELL_PODS: &str = "chatcells.dev/cluster=demo";
 const OPERATOR_PODS: &str = "app.kubernetes.io/name=chatcells-operator";

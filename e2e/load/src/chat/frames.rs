@@ -146,9 +146,7 @@ impl Reader<'_> {
     fn frame(&mut self, frame: ServerFrame) {
         match frame {
             ServerFrame::Welcome(welcome) => self.welcome(welcome),
-            ServerFrame::Snapshot(snapshot)
-            | ServerFrame::CountedSnapshot(snapshot, _)
-            | ServerFrame::ExtendedSnapshot(snapshot, ..) => self.snapshot(&snapshot),
+            ServerFrame::Snapshot(snapshot) => self.snapshot(&snapshot),
             ServerFrame::Live { head } => self.live(head.get()),
             ServerFrame::Error(error) => self.error(&error),
             ServerFrame::GoAway { after_ms, .. } => {

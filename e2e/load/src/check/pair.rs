@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use cell_protocol::{ConversationView, Snapshot};
+use cell_protocol::{Conversation, Snapshot};
 
 use super::ledger::{Entry, Ledger};
 use super::view::with_message;
@@ -180,7 +180,7 @@ impl Pair {
         violations: &mut Violations,
     ) {
         let other = self.name(self.mailbox(device).side.other());
-        let theirs = |view: &&ConversationView| view.with.as_ref().is_some_and(|user| user.as_str() == other);
+        let theirs = |view: &&Conversation| view.with.as_ref().is_some_and(|user| user.as_str() == other);
         let shown = snapshot.conversations.iter().find(theirs);
         let head = shown.map(|view| u32::try_from(view.head.get()).unwrap_or(u32::MAX - 1));
         self.mailbox_mut(device).snapshot(ep, snapshot.at.get(), head);

@@ -1,11 +1,9 @@
 //! Converts messages that `cell_protocol` has parsed into the checker's form.
 
-use cell_protocol::MessageView;
-
 use crate::scan::Message;
 
 /// Calls `check` with a message from a page or a snapshot.
-pub fn with_message<T>(view: &MessageView, look: impl FnOnce(&Message<'_>) -> T) -> T {
+pub fn with_message<T>(view: &cell_protocol::Message, look: impl FnOnce(&Message<'_>) -> T) -> T {
     let conversation = view.conversation.to_string();
     let mid = view.mid.map(|mid| mid.to_string()).unwrap_or_default();
     look(&Message {

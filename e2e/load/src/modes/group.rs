@@ -106,7 +106,7 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
         let to = SendTo::Conversation(Ok(group));
         let text = String::from_utf8_lossy(crate::text::passage(crate::mix::mix(at), 130));
         let body = Body::from_checked(format!("\"{at} {text}\"").into_bytes().into());
-        match writer.ask(Command::Send { to, mid: mid(at), body, after: None, re: None }).await? {
+        match writer.ask(Command::Send { to, mid: mid(at), body, after: None, re: None, files: Vec::new() }).await? {
             Answer::Sent { cseq, .. } => sent.push((cseq.get(), at)),
             other => return Err(Error::OutOfPlace(format!("{other:?}"))),
         }

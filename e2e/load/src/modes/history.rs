@@ -162,7 +162,7 @@ impl PageCheck<'_> {
     fn check(
         &mut self,
         conversation: ConversationId,
-        messages: &[cell_protocol::MessageView],
+        messages: &[cell_protocol::Message],
         (first, count): (u64, u64),
         violations: &mut Violations,
     ) {

@@ -146,7 +146,16 @@ async fn fill_and_leave(config: &Config, cast: &Cast, index: u32, user: &str) ->
         cast.write_body(index, Side::A, number, BODY_LEN, &mut body);
         let mid: MessageId = String::from_utf8_lossy(&mid).parse().expect("a cast makes UUIDs");
         let to = SendTo::User(user_id.clone());
-        sender.ask(Command::Send { to, mid, body: Body::from_checked(body.into()), after: None, re: None }).await?;
+        sender
+            .ask(Command::Send {
+                to,
+                mid,
+                body: Body::from_checked(body.into()),
+                after: None,
+                re: None,
+                files: Vec::new(),
+            })
+            .await?;
     }
     // One event for the conversation, and one for each message.
     let head = opened.useq + u64::from(config.events) + 1;

@@ -143,7 +143,6 @@ impl Session {
                         ServerFrame::KeepAlive
                         | ServerFrame::Typing { .. }
                         | ServerFrame::Presence { .. }
-                        | ServerFrame::CountedSnapshot(..)
                         | ServerFrame::Unknown,
                         _,
                     ) => {}

@@ -159,7 +159,7 @@ impl Session {
         state.commands += 1;
         let breaks = state.manners.breaks_every.is_some_and(|every| state.commands.is_multiple_of(every));
         let answer = match command {
-            Command::Send { to, mid, body, after, re: _ } => {
+            Command::Send { to, mid, body, after, .. } => {
                 let to = match to {
                     cell_protocol::Target::User(user) => Recipient::User(user),
                     cell_protocol::Target::Conversation(conversation) => Recipient::Conversation(conversation.ok()?),

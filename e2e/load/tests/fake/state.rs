@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use cell_protocol::{
-    Answer, ConversationView, ErrorCode, ErrorFrame, Event, EventKind, MessageView, Page, PageMore, ServerFrame,
+    Answer, ErrorCode, ErrorFrame, Event, EventKind, Message, Page, PageMore, ServerFrame,
     Snapshot, write_server,
 };
 use cell_types::{Body, ConversationId, ConversationKind, Cseq, MessageId, Timestamp, Useq, UserId};
@@ -36,11 +36,11 @@ struct User {
 #[derive(Debug)]
 struct Conversation {
     members: [UserId; 2],
-    messages: Vec<MessageView>,
+    messages: Vec<Message>,
     sent: HashMap<(UserId, MessageId), (Cseq, Body)>,
     delivered: BTreeMap<UserId, u64>,
     /// A message that waits for the next one of its sender, to be stored after it.
-    held: Option<MessageView>,
+    held: Option<Message>,
 }
 
 impl Default for User {
@@ -85,7 +85,7 @@ impl State {
     pub(crate) fn snapshot(&self, user: &UserId) -> Snapshot {
         let mine = self.conversations.iter().filter(|(_, conversation)| conversation.members.contains(user));
         let conversations = mine.map(|(id, conversation)| conversation.view(*id, user)).collect();
-        Snapshot { at: Useq::new(self.head(user)), conversations, next: None, shown_to: Default::default() }
+        Snapshot { at: Useq::new(self.head(user)), conversations, next: None, shown_to: Default::default(), unread: None }unread: None }
     }
 
     fn push(&mut self, user: &UserId, kind: EventKind) {
@@ -151,12 +151,12 @@ impl State {
         }
         if let Some(held) = self.conversations.get_mut(&id).unwrap().held.take() {
             self.deliver(id, message);
-            self.deliver(id, MessageView { cseq: cseq.next(), ..held });
+            selheld.with(|it| it.cseq = cseq.next())= cseq.next()));
             return sent(id, cseq, false);
         }
         self.deliver(id, message.clone());
         if self.lies(Lie::StoresOneTwice) {
-            self.deliver(id, MessageView { cseq: cseq.next(), ..message });
+            selmessage.with(|it| it.cseq = cseq.next())= cseq.next()));
         }
         let said = if self.lies(Lie::AcksAnotherCseq) { cseq.next() } else { cseq };
         sent(id, said, false)
@@ -177,7 +177,7 @@ impl State {
         }
     }
 
-    fn deliver(&mut self, id: ConversationId, message: MessageView) {
+    fn deliver(&mut self, id: ConversationId, message: Message) {
         let conversation = self.conversations.get_mut(&id).unwrap();
         conversation.messages.push(message.clone());
         let members = conversation.members.clone();
@@ -232,62 +232,19 @@ impl State {
 }
 
 impl Conversation {
-    fn view(&self, id: ConversationId, user: &UserId) -> ConversationView {
-        let last = self.messages.len().saturating_sub(15);
-        ConversationView {
-            id,
-            kind: ConversationKind::Direct,
-            with: self.members.iter().find(|member| *member != user).cloned(),
-            name: None,
-            members: None,
-            head: Cseq::new(self.messages.len() as u64),
-            read: Cseq::ZERO,
-            peer: None,
-            own: Default::default(),
-            last: self.messages[last..].to_vec(),
-            ttl: None,
-        }
-    }
-}
-
-/// The recipient of a send.
-#[derive(Debug, Clone)]
-pub(crate) enum Recipient {
-    User(UserId),
-    Conversation(ConversationId),
-}
-
-/// The response to a send.
-pub(crate) type Outcome = Result<Answer, ErrorFrame>;
-
-fn sent(conversation: ConversationId, cseq: Cseq, again: bool) -> Outcome {
+    fn view(&self, id: ConversationId, user: &UserId) -> cell_protocol::Conversation {
+        let last = self.messages.len().saturating_subcell_protocol::Conversation::new(id).with(|it| { it.with = self.members.iter().find(|member| *member != user).cloned(); it.head = Cseq::new(self.messages.len() as u64); it.last = self.messages[last..].to_vec(); })sent(conversation: ConversationId, cseq: Cseq, again: bool) -> Outcome {
     Ok(Answer::Sent { conversation, cseq, ts: Timestamp::from_millis(1), again })
 }
 
 fn refusal(code: ErrorCode) -> Outcome {
-    Err(ErrorFrame { id: None, code, retry_ms: Some(5), message: "not now".into() })
+    Err(ErrorFrame::new(None, code, Some(5), "not now".into()))
 }
 
 fn change(body: &Body) -> Body {
     let mut bytes = body.as_bytes().to_vec();
     let last_letter = bytes.len() - 2;
     bytes[last_letter] ^= 1;
-    Body::from_checked(bytes.into())
-}
-
-fn message(conversation: ConversationId, cseq: Cseq, from: &UserId, mid: MessageId, body: Body) -> MessageView {
-    MessageView {
-        conversation,
-        cseq,
-        from: from.clone(),
-        mid: Some(mid),
-        ts: Timestamp::from_millis(1),
-        body: Some(body),
-        rev: 0,
-        deleted: false,
-        hidden: false,
-        re: None,
-        reactions: Vec::new(),
-        exp: None,
-    }
+    Body::from_chErrorFrame::new(None, code, Some(5), "not now".into()) from: &UserId, mid: MessageId, body: Body) -> Message {
+    Message::new(conversation, cseq, from.clone(), Timestamp::from_millis(1), Some(body)).with(|it| it.mid = Some(mid))
 }

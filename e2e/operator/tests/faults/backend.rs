@@ -1,7 +1,7 @@
 //! The settings for the application's backend: their Service, their Secrets, and images that do not support them.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use e2e_operator::cells::LEVEL_1_IMAGE;
+
 use e2e_operator::text;
 use serde_json::{Value, json};
 
@@ -52,27 +52,5 @@ fn an_unusable_signing_secret_is_reported_and_changes_no_pod() {
         operator.settle().await.unwrap();
         assert_ne!(template(&operator), before);
         assert!(condition(&operator, "Ready").starts_with("True"));
-    });
-}
-
-#[test]
-fn a_permission_that_the_image_ignores_is_reported_until_the_upgrade_is_finalized() {
-    in_its_time(async {
-        let spec = |image: &str, finalize: &str| {
-            let upgrade = json!({ "finalize": finalize, "finalizeAfterS": 0 });
-            json!({ "cells": 1, "image": image, "upgrade": upgrade, "permissions": { "startDirect": false } })
-                .to_string()
-        };
-        let mut operator = Operator::settled(&json!({ "cells": 1, "image": LEVEL_1_IMAGE }).to_string()).await;
-        operator.wish(&spec(LEVEL_1_IMAGE, "manual"));
-        operator.look_often(100).await;
-        let ready = condition(&operator, "Ready");
-        assert!(ready.starts_with("False BackendUnsupported") && ready.contains("spec.permissions"), "{ready}");
-        for (finalize, expected) in [("manual", "False BackendAwaitsUpgrade"), ("automatic", "True BackendSupported")] {
-            operator.wish(&spec("next", finalize));
-            operator.settle().await.unwrap();
-            let active = condition(&operator, "BackendActive");
-            assert!(active.starts_with(expected), "{active}");
-        }
     });
 }

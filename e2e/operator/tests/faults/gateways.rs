@@ -2,7 +2,7 @@
 
 use cell_types::Level;
 use e2e_operator::api::{is_settled, says};
-use e2e_operator::cells::LEVEL_1_IMAGE;
+use e2e_operator::cells::PREVIOUS_IMAGE;
 use e2e_operator::{controllers, text};
 use serde_json::{Value, json};
 
@@ -108,40 +108,16 @@ fn gateways_keep_their_template_until_a_replica_serves_with_the_new_spec_and_are
 }
 
 #[test]
-fn an_image_without_the_role_gets_no_gateways_until_its_upgrade_is_finalized() {
-    in_its_time(async {
-        let spec = |image: &str, finalize: &str| {
-            let upgrade = json!({ "finalize": finalize, "finalizeAfterS": 0 });
-            json!({ "cells": 1, "image": image, "upgrade": upgrade, "gateway": { "replicas": 2 } }).to_string()
-        };
-        let mut operator = Operator::settled(&json!({ "cells": 1, "image": LEVEL_1_IMAGE }).to_string()).await;
-        operator.wish(&spec(LEVEL_1_IMAGE, "manual"));
-        operator.look_often(10).await;
-        assert_eq!(["GatewaysReady", "Ready"].map(|kind| reason(&operator, kind)), ["GatewaysUnsupported"; 2]);
-        assert!(get(&operator, "deployments", NAME).is_null());
-
-        change(&mut operator, &spec("next", "manual")).await;
-        assert_eq!(
-            (reason(&operator, "GatewaysReady").as_str(), gateways(&operator).len()),
-            ("GatewaysAwaitUpgrade", 0)
-        );
-
-        change(&mut operator, &spec("next", "automatic")).await;
-        assert_eq!(gateways(&operator).len(), 2);
-    });
-}
-
-#[test]
 fn the_supported_level_is_that_of_the_gateways_if_it_is_lower() {
     in_its_time(async {
         let spec = r#"{"cells":1,"mutualTls":{"enabled":false},"gateway":{"replicas":2}}"#;
         let mut operator = Operator::settled(spec).await;
         let pod = text(&gateways(&operator)[0]["metadata"]["name"]).to_owned();
-        let downgrade = |pod: &mut Value| pod["spec"]["containers"][0]["image"] = json!(LEVEL_1_IMAGE);
+        let downgrade = |pod: &mut Value| pod["spec"]["containers"][0]["image"] = json!(PREVIOUS_IMAGE);
         operator.server.way().kubernetes.api.change("pods", &pod, downgrade);
         operator.look_often(3).await;
         let upgrade = get(&operator, "chatclusters", "demo")["status"]["upgrade"].take();
-        assert_eq!(upgrade["supportedLevel"], json!(Level::FIRST));
+        assert_eq!(upgrade["supportedLevel"], json!(Level::OLDEST));
     });
 }
 

@@ -1,7 +1,7 @@
 //! Feature levels: when the operator finalizes an upgrade, and at which level a cell starts.
 
 use cell_types::Level;
-use e2e_operator::cells::LEVEL_1_IMAGE;
+use e2e_operator::cells::PREVIOUS_IMAGE;
 use e2e_operator::text;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
@@ -13,19 +13,20 @@ const PERIOD_S: i64 = 100;
 
 fn spec(cells: u32, image: &str, finalize: &str) -> String {
     let upgrade = json!({ "finalize": finalize, "finalizeAfterS": PERIOD_S });
-    // The image of level 1 has no mutual TLS.
+    // The fake of the previous image has no mutual TLS.
     json!({ "cells": cells, "image": image, "upgrade": upgrade, "mutualTls": { "enabled": false } }).to_string()
 }
 
+const OLDEST: u32 = Level::OLDEST.get();
 const NEWEST: u32 = Level::NEWEST.get();
 
-/// A cluster at level 1 whose replicas have all supported the newest level since second 0.
+/// A cluster at the oldest level whose replicas have all supported the newest level since second 0.
 async fn upgraded(cells: u32, finalize: &str) -> Operator {
-    let mut operator = Operator::settled(&spec(cells, LEVEL_1_IMAGE, finalize)).await;
-    assert_eq!(reported(&operator), json!([1, 1, null]));
+    let mut operator = Operator::settled(&spec(cells, PREVIOUS_IMAGE, finalize)).await;
+    assert_eq!(reported(&operator), json!([OLDEST, OLDEST, null]));
     operator.wish(&spec(cells, "next", finalize));
     settle_at(&mut operator, 0).await;
-    assert_eq!(reported(&operator), json!([1, NEWEST, "1970-01-01T00:00:00Z"]));
+    assert_eq!(reported(&operator), json!([OLDEST, NEWEST, "1970-01-01T00:00:00Z"]));
     operator
 }
 
@@ -68,7 +69,7 @@ fn manual_finalization_never_raises_the_level() {
     in_its_time(async {
         let mut operator = upgraded(1, "manual").await;
         settle_at(&mut operator, 1_000 * PERIOD_S).await;
-        assert_eq!(cell_levels(&operator), [1]);
+        assert_eq!(cell_levels(&operator), [OLDEST]);
 
         operator.wish(&spec(1, "next", "automatic"));
         settle_at(&mut operator, 1_000 * PERIOD_S).await;
@@ -82,7 +83,7 @@ fn automatic_finalization_waits_for_the_period_across_a_restart_of_the_operator(
         let mut operator = upgraded(2, "automatic").await;
         operator.restart();
         settle_at(&mut operator, PERIOD_S - 1).await;
-        assert_eq!(cell_levels(&operator), [1, 1]);
+        assert_eq!(cell_levels(&operator), [OLDEST; 2]);
 
         settle_at(&mut operator, PERIOD_S).await;
         assert_eq!(cell_levels(&operator), [NEWEST; 2]);
@@ -95,14 +96,14 @@ fn automatic_finalization_waits_for_the_period_across_a_restart_of_the_operator(
 fn a_rollback_cancels_the_period_and_the_next_upgrade_waits_again() {
     in_its_time(async {
         let mut operator = upgraded(1, "automatic").await;
-        operator.wish(&spec(1, LEVEL_1_IMAGE, "automatic"));
+        operator.wish(&spec(1, PREVIOUS_IMAGE, "automatic"));
         settle_at(&mut operator, PERIOD_S / 2).await;
-        assert_eq!(reported(&operator), json!([1, 1, null]));
+        assert_eq!(reported(&operator), json!([OLDEST, OLDEST, null]));
 
         operator.wish(&spec(1, "next", "automatic"));
         settle_at(&mut operator, 2 * PERIOD_S).await;
         settle_at(&mut operator, 3 * PERIOD_S - 1).await;
-        assert_eq!(cell_levels(&operator), [1]);
+        assert_eq!(cell_levels(&operator), [OLDEST]);
         settle_at(&mut operator, 3 * PERIOD_S).await;
         assert_eq!(cell_levels(&operator), [NEWEST]);
     });
@@ -112,9 +113,9 @@ fn a_rollback_cancels_the_period_and_the_next_upgrade_waits_again() {
 fn a_rollback_that_the_operator_first_sees_after_the_period_is_not_finalized() {
     in_its_time(async {
         let mut operator = upgraded(1, "automatic").await;
-        operator.wish(&spec(1, LEVEL_1_IMAGE, "automatic"));
+        operator.wish(&spec(1, PREVIOUS_IMAGE, "automatic"));
         settle_at(&mut operator, PERIOD_S).await;
-        assert_eq!(cell_levels(&operator), [1]);
+        assert_eq!(cell_levels(&operator), [OLDEST]);
     });
 }
 
@@ -124,7 +125,7 @@ fn an_added_cell_starts_at_the_level_of_the_cluster() {
         let mut operator = upgraded(1, "automatic").await;
         operator.wish(&spec(2, "next", "automatic"));
         settle_at(&mut operator, 1).await;
-        assert_eq!(cell_levels(&operator), [1, 1]);
+        assert_eq!(cell_levels(&operator), [OLDEST; 2]);
 
         settle_at(&mut operator, PERIOD_S).await;
         operator.wish(&spec(3, "next", "automatic"));

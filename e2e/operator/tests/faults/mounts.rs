@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use cell_admin::keys::{LoadedKeys, TLS_CA, TLS_CERTIFICATE, TLS_FILES, TLS_MODE, fingerprint};
 use cell_admin::tls::{Mode, Tls, validity};
 use cell_types::Timestamp;
-use e2e_operator::cells::LEVEL_1_IMAGE;
+use e2e_operator::cells::PREVIOUS_IMAGE;
 use e2e_operator::{Api, text};
 use serde_json::Value;
 
@@ -14,7 +14,7 @@ use crate::life::NOW;
 
 #[derive(Clone, Default)]
 pub(crate) struct Mounts {
-    /// The mounts, by pod name. A pod with [`LEVEL_1_IMAGE`] loads nothing.
+    /// By pod name. A pod with [`PREVIOUS_IMAGE`] loads nothing.
     pods: BTreeMap<String, Mount>,
     /// Pods whose kubelet refreshes nothing for now.
     pub(crate) frozen: BTreeSet<String>,
@@ -33,7 +33,7 @@ struct Files(BTreeMap<&'static str, Vec<u8>>);
 impl Mounts {
     /// Kubelets write the files when a pod starts or is annotated. Returns a description of a split, if there is one.
     pub(crate) fn refresh(&mut self, api: &Api) -> Option<String> {
-        let has_support = |pod: &Value| text(&pod["spec"]["containers"][0]["image"]) != LEVEL_1_IMAGE;
+        let has_support = |pod: &Value| text(&pod["spec"]["containers"][0]["image"]) != PREVIOUS_IMAGE;
         let running =
             api.named("pods", "demo-").filter(|(_, pod)| !pod["status"]["podIP"].is_null() && has_support(pod));
         let mut before = std::mem::take(&mut self.pods);

@@ -1,7 +1,7 @@
 //! Mutual TLS over a cluster's lifetime. `mounts.rs` checks at every moment that all replicas can connect.
 
 use cell_admin::tls::Mode as TlsMode;
-use e2e_operator::cells::LEVEL_1_IMAGE;
+use e2e_operator::cells::PREVIOUS_IMAGE;
 use e2e_operator::text;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
@@ -94,14 +94,14 @@ fn a_cluster_from_an_earlier_operator_stays_as_it_is() {
 fn an_image_change_never_lowers_the_mode() {
     in_its_time(async {
         let spec = |image| json!({ "cells": 2, "image": image, "upgrade": { "finalize": "manual" } });
-        let mut operator = Operator::settled(&spec(LEVEL_1_IMAGE).to_string()).await;
+        let mut operator = Operator::settled(&spec(PREVIOUS_IMAGE).to_string()).await;
         change(&mut operator, spec("next")).await;
-        operator.wish(&spec(LEVEL_1_IMAGE).to_string());
+        operator.wish(&spec(PREVIOUS_IMAGE).to_string());
         for _ in 0..100 {
             operator.look().await;
             assert_eq!(status(&operator)["mode"], "Required", "a replica without TLS is not reached");
         }
-        let mut without_tls = spec(LEVEL_1_IMAGE);
+        let mut without_tls = spec(PREVIOUS_IMAGE);
         without_tls["mutualTls"] = json!({ "enabled": false });
         change(&mut operator, without_tls).await;
         operator.check().await.unwrap();

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_protocol::{Answer, Command, Event, EventKind, MessageView};
+use cell_protocol::{Answer, Command, Event, EventKind, Message};
 use cell_types::{ConversationId, ConversationKind, Cseq, DeviceId, Reaction, UserId};
 
 use super::{Check, Seen, Truth, Violation, Who, name};
@@ -34,7 +34,7 @@ pub(super) struct AmendmentsArrive {
 }
 
 impl Shown {
-    fn of(message: &MessageView) -> Self {
+    fn of(message: &Message) -> Self {
         let reactions = message.reactions.iter().cloned().collect();
         Self { rev: message.rev, is_deleted: message.deleted, is_hidden: message.hidden, reactions }
     }

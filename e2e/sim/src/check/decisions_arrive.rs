@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cell_core::stored::MailboxKind;
-use cell_protocol::{ConversationView, Event, EventKind, OwnView};
+use cell_protocol::{Conversation, Event, EventKind, OwnView};
 use cell_types::{ConversationId, DeviceId, UserId};
 
 use super::truth::Own;
@@ -19,7 +19,7 @@ pub(super) struct DecisionsArrive {
     connected: BTreeMap<u64, Device>,
 }
 
-fn own(view: &ConversationView) -> Own {
+fn own(view: &Conversation) -> Own {
     let OwnView { blocked, mute_until, archived } = view.own;
     Own { blocked, mute_until, archived, ttl: view.ttl }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_protocol::{Answer, Command, EventKind, MessageView};
+use cell_protocol::{Answer, Command, EventKind, Message};
 use cell_types::{ConversationId, ConversationKind, Cseq, Useq, UserId};
 
 use super::{Check, Seen, Truth, Violation, Who, name};
@@ -22,7 +22,7 @@ pub(super) struct HiddenStaysHidden {
 }
 
 impl HiddenStaysHidden {
-    fn check_mailbox(&self, who: &Who, messages: &[MessageView], asked: Duration) -> Result<(), Violation> {
+    fn check_mailbox(&self, who: &Who, messages: &[Message], asked: Duration) -> Result<(), Violation> {
         let is_told = |place: &Place| self.told.get(place).is_some_and(|(_, at)| *at < asked);
         messages.iter().try_for_each(|message| shows(who, message, is_told))
     }
@@ -89,8 +89,8 @@ impl Check for HiddenStaysHidden {
     }
 }
 
-fn shows(who: &Who, message: &MessageView, is_hidden: impl Fn(&Place) -> bool) -> Result<(), Violation> {
-    let MessageView { conversation, cseq, body, .. } = message;
+fn shows(who: &Who, message: &Message, is_hidden: impl Fn(&Place) -> bool) -> Result<(), Violation> {
+    let Message { conversation, cseq, body, .. } = message;
     if body.is_some() && is_hidden(&(who.user.clone(), *conversation, *cseq)) {
         return Err(format!("{} has hidden message {cseq}, and is shown {message:?}", name(&who.user)));
     }

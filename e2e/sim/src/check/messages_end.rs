@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use cell_protocol::{Answer, MessageView};
+use cell_protocol::{Answer, Message};
 use cell_types::Timestamp;
 
 use super::{Check, Seen, Truth, Violation, Who, name};
@@ -23,7 +23,7 @@ impl Check for MessagesEnd {
 
     fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
         let Seen::Answered { asked, answer: Ok(answer), .. } = seen else { return Ok(()) };
-        let is_over = |message: &&MessageView| message.body.is_some() && has_ended(message.exp, asked);
+        let is_over = |message: &&Message| message.body.is_some() && has_ended(message.exp, asked);
         let shown = match answer {
             Answer::Page { messages, .. } => messages.iter().find(is_over),
             Answer::Conversations { conversations, .. } => {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_protocol::{Answer, Command, EventKind, MessageView, PageMore, Target};
+use cell_protocol::{Answer, Command, EventKind, Message, PageMore, Target};
 use cell_types::{Body, ConversationId, Cseq, MessageId, Timestamp, UserId};
 
 use super::{Check, Seen, Truth, Violation, Who, name};
@@ -36,8 +36,8 @@ pub(super) struct OneOrder {
 }
 
 impl OneOrder {
-    fn sees(&mut self, who: &UserId, message: &MessageView) -> Result<(), Violation> {
-        let MessageView { conversation, cseq, from, mid, ts, body, rev, .. } = message;
+    fn sees(&mut self, who: &UserId, message: &Message) -> Result<(), Violation> {
+        let Message { conversation, cseq, from, mid, ts, body, rev, .. } = message;
         let now = First { from: from.clone(), mid: *mid, ts: *ts, body: body.clone().filter(|_| *rev == 0) };
         let first = self.seen.entry((*conversation, *cseq)).or_insert_with(|| now.clone());
         if !first.is(&now) {

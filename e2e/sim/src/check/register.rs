@@ -82,7 +82,7 @@ mod tests {
         for (value, asked, answered) in writes {
             register.asked(*value, at(*asked));
             let Some((now, error)) = answered else { continue };
-            let error = error.map(|code| ErrorFrame { id: None, code, retry_ms: None, message: String::new() });
+            let error = error.map(|code| ErrorFrame::new(None, code, None, String::new()));
             let answer = error.as_ref().map_or(Ok(&Answer::Done), Err);
             register.answered(value, at(*asked), answer, at(*now));
         }

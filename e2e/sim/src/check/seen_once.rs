@@ -148,14 +148,10 @@ impl Check for SeenOnce {
 
 fn what(kind: &EventKind) -> What {
     match kind {
-        EventKind::Message(message) | EventKind::ExtendedMessage(message, _) => {
-            What::Message(message.conversation, message.cseq)
-        }
+        EventKind::Message(message) => What::Message(message.conversation, message.cseq),
         EventKind::Read { conversation, user, upto } => What::Read(*conversation, user.clone(), *upto),
         EventKind::Delivered { conversation, user, upto } => What::Delivered(*conversation, user.clone(), *upto),
-        EventKind::Conversation(conversation) | EventKind::ExtendedConversation(conversation, _) => {
-            What::Conversation(conversation.id)
-        }
+        EventKind::Conversation(conversation) => What::Conversation(conversation.id),
         EventKind::Member { conversation, user, change, .. } => What::Member(*conversation, user.clone(), *change),
         EventKind::Head { conversation, cseq, .. } | EventKind::InlineHead { conversation, cseq, .. } => {
             What::Head(*conversation, *cseq)

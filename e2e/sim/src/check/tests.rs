@@ -42,7 +42,7 @@ fn a_number_is_given_to_one_message() {
     let mut check = acked_is_durable::AckedIsDurable::default();
     let is_acked = |mid| {
         let (to, mid, body) = (Target::User(who().user), MessageId::from_u128(mid), Body::from_checked("1".into()));
-        let command = &Command::Send { to, mid, body, after: None, re: None };
+        let command = &Command::Send { to, mid, body, after: None, re: None, files: Vec::new() };
         let sent =
             Answer::Sent { conversation: group(), cseq: Cseq::new(5), ts: Timestamp::from_millis(1), again: false };
         check.client(&who(), Seen::Answered { command, asked: NOW, answer: Ok(&sent) }, NOW).is_ok()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cell_core::stored::MailboxKind;
-use cell_protocol::{Answer, Command, ConversationView, Event, EventKind};
+use cell_protocol::{Answer, Command, Conversation, Event, EventKind};
 use cell_types::{ConversationId, Cseq, UserId};
 
 use super::{Check, Seen, Truth, Violation, Who, name};
@@ -23,7 +23,7 @@ pub(super) struct WatermarksNeverBack {
 
 impl WatermarksNeverBack {
     /// A response must reflect every watermark that was confirmed before its request.
-    fn shows(&self, who: &Who, asked: Duration, views: &[ConversationView]) -> Result<(), Violation> {
+    fn shows(&self, who: &Who, asked: Duration, views: &[Conversation]) -> Result<(), Violation> {
         for view in views {
             let confirmed = self.read.get(&(who.user.clone(), view.id)).into_iter().flatten();
             let confirmed = confirmed.filter(|(at, _)| *at < asked).map(|(_, upto)| *upto).max();

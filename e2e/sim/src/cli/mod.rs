@@ -15,7 +15,8 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use e2e_sim::power;
 
-/// A simulated world for the real server and client: time, network, disks, crashes and scheduling follow from a seed.
+/// Deterministic simulation of the real server and client: a seed determines time, network, disks, crashes and
+/// scheduling.
 #[derive(Debug, Parser)]
 #[command(name = "cargo sim", version)]
 struct Cli {
@@ -25,19 +26,19 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Lives many worlds, each with its own mix of faults, and ends with a table of what was reached
+    /// Executes many runs, each with its own mix of faults, and prints the faults and states that they covered
     Run(run::Options),
-    /// Lives one world again
+    /// Replays one run
     Replay(replay::Options),
-    /// Cuts a world that breaks a promise down to a smallest one that still does
+    /// Shrinks a failing run to a minimal plan that still fails
     Shrink(shrink::Options),
-    /// Plants each known bug and looks how soon a checker finds it
+    /// Plants each known bug and measures how soon a checker detects it
     Planted(planted::Options),
     /// Loses cells and restores them, one simulation run for each seed
     Restore(restore::Options),
-    /// Cuts the power under the store, thousands of times
+    /// Tests the store under thousands of power cuts
     Power(power::Options),
-    /// Measures simulated seconds per CPU second in a world as most are
+    /// Measures simulated seconds per CPU second in a typical run
     Speed(speed::Options),
     /// Measures how control traffic, range moves and CPU per message grow with the number of cells
     Cells(cells::Options),

@@ -6,16 +6,16 @@ use e2e_sim::hunt::{Hunt, hunt};
 
 #[derive(Debug, Args)]
 pub(super) struct Options {
-    /// Give a bug up after so many worlds
+    /// Count a bug as missed after this many runs
     #[arg(long, default_value_t = 200)]
     worlds: u64,
-    /// The first world's seed
+    /// Seed of the first run
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Bugs at the same time
+    /// Number of bugs to test in parallel
     #[arg(long, default_value_t = 1)]
     jobs: usize,
-    /// Only these
+    /// Test only this bug (repeatable)
     #[arg(long)]
     only: Vec<String>,
 }

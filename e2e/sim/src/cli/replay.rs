@@ -9,10 +9,10 @@ use super::source::Source;
 pub(super) struct Options {
     #[command(flatten)]
     source: Source,
-    /// Tell what happens, line by line
+    /// Print a trace of the run
     #[arg(long)]
     trace: bool,
-    /// What the processes log goes into the story, by this filter
+    /// Add the processes' logs to the trace, with this filter
     #[arg(long, default_value = "warn,openraft=error")]
     logs: String,
 }

@@ -14,7 +14,7 @@ const PROGRESS: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub(super) struct Options {
-    /// Seeds, such as 1..100 (the end excluded); without them new ones are drawn and printed
+    /// Seeds, such as 1..100 (the end excluded). By default, new seeds are drawn and printed
     #[arg(long, value_parser = parse_seeds)]
     seeds: Option<Range<u64>>,
     /// Stop after this much real time, such as 10m
@@ -25,10 +25,10 @@ pub(super) struct Options {
     simulated: Option<Duration>,
     #[command(flatten)]
     variant: Variant,
-    /// Worlds at the same time
+    /// Number of parallel runs
     #[arg(long, default_value_t = 1)]
     jobs: usize,
-    /// A kind of fault or a state that was never reached is a failure, too
+    /// Also fail if a kind of fault or a state was never reached
     #[arg(long)]
     no_holes: bool,
 }

@@ -14,7 +14,7 @@ use super::source::Source;
 pub(super) struct Options {
     #[command(flatten)]
     source: Source,
-    /// Write it to this file, with a sentence about what it shows
+    /// Save the shrunk plan to this file
     #[arg(long)]
     keep: Option<PathBuf>,
 }

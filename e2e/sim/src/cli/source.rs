@@ -11,22 +11,22 @@ use e2e_sim::swarm::Variant;
 #[derive(Debug, Clone, Args)]
 #[group(required = true, multiple = false)]
 struct Which {
-    /// The world of this seed
+    /// Use the plan of this seed
     #[arg(long)]
     seed: Option<u64>,
-    /// The world of this file
+    /// Use the plan in this file
     #[arg(long)]
     plan: Option<PathBuf>,
 }
 
-/// Names a world.
+/// Selects a run.
 #[derive(Debug, Clone, Args)]
 pub(super) struct Source {
     #[command(flatten)]
     which: Which,
     #[command(flatten)]
     variant: Variant,
-    /// With this planted bug
+    /// Plant this bug
     #[arg(long)]
     bug: Option<String>,
 }

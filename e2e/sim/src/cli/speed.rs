@@ -10,16 +10,16 @@ use super::time::cpu;
 
 #[derive(Debug, Args)]
 pub(super) struct Options {
-    /// Worlds to live
+    /// Number of runs
     #[arg(long, default_value_t = 5)]
     worlds: u64,
-    /// Cells in each
+    /// Cells per run
     #[arg(long, default_value_t = 1)]
     cells: u32,
-    /// Replicas of a cell
+    /// Replicas per cell
     #[arg(long, default_value_t = 3)]
     replicas: u32,
-    /// Fewer simulated seconds per CPU second than this are a failure
+    /// Fail below this many simulated seconds per CPU second
     #[arg(long, default_value_t = 0.0)]
     least: f64,
 }

@@ -312,9 +312,9 @@ impl Device {
                 ..
             } => {}
             // Only a deliberate bad reply names a missing message. A missing conversation is still a violation.
-            Update::SendFailed { why: SendFailure::Refused { code: ErrorCode::NotFound, message }, .. }
+            Update::SendFailed { why: SendFailure::Refused { code: ErrorCode::NotFound, message, .. }, .. }
                 if self.setup.habits.customs.misquotes && message == Rejection::NoSuchMessage.to_string() => {}
-            Update::SendFailed { mid, why: SendFailure::Refused { code: ErrorCode::Denied, message }, .. }
+            Update::SendFailed { mid, why: SendFailure::Refused { code: ErrorCode::Denied, message, .. }, .. }
                 if is_rejected(mid) && message.contains("rejected") => {}
             Update::SendFailed { mid, why, .. } => {
                 let what = format!("{} gave {mid} up: {why}", self.name());

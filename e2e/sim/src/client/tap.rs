@@ -70,9 +70,7 @@ impl Tap {
                 reach(Reached::opened(welcome.fresh));
                 Seen::Welcome(welcome)
             }
-            ServerFrame::Snapshot(snapshot)
-            | ServerFrame::CountedSnapshot(snapshot, _)
-            | ServerFrame::ExtendedSnapshot(snapshot, ..) => Seen::Snapshot(snapshot),
+            ServerFrame::Snapshot(snapshot) => Seen::Snapshot(snapshot),
             ServerFrame::Event(event) => {
                 self.checks.note_event();
                 Seen::Event(event)

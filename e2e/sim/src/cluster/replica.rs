@@ -74,7 +74,7 @@ impl Replica {
     /// Creates a machine. `seed` is its cell's seed.
     pub fn new(slot: Slot, sizes: Sizes, seed: Seed, network: Network, clock: WallClock, checks: Checks) -> Arc<Self> {
         let seed = seed.fork("replica", u64::from(slot.number));
-        let program = if sizes.rollout_ms.is_some() { Level::FIRST } else { Level::NEWEST };
+        let program = if sizes.rollout_ms.is_some() { Level::OLDEST } else { Level::NEWEST };
         Arc::new(Self {
             slot,
             disk: Disk::new(seed.fork("disk", 0).0),

@@ -1,4 +1,4 @@
-//! A rolling upgrade from feature level 1, with one rollback on the way.
+//! A rolling upgrade from the previous release, with one rollback on the way.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ impl Cluster {
         let last = &self.cells[0].replicas[0];
         machines.retain(|machine| machine.slot != last.slot);
         let upgrades = machines.iter().map(|machine| (*machine, Level::NEWEST));
-        let rollback = [(machines[0], Level::FIRST), (machines[0], Level::NEWEST), (last, Level::NEWEST)];
+        let rollback = [(machines[0], Level::OLDEST), (machines[0], Level::NEWEST), (last, Level::NEWEST)];
         let steps: Vec<_> = upgrades.chain(rollback).collect();
         let pause = within / u32::try_from(steps.len()).expect("a world has few machines");
         for (machine, level) in steps {

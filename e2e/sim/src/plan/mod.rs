@@ -149,7 +149,7 @@ impl Plan {
         self
     }
 
-    /// Like [`Self::with_planner`], but with a rolling upgrade from feature level 1.
+    /// As under a planner, during a rolling upgrade from the previous release.
     #[must_use]
     pub fn with_rollout(self) -> Self {
         let mut plan = self.under_a_planner();

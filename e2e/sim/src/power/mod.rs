@@ -26,19 +26,19 @@ const LIVES_PER_STATE: u64 = 8;
 /// The most violations that a report prints.
 const VIOLATIONS_SHOWN_MAX: usize = 10;
 
-/// How much to try.
+/// The options of `cargo sim power`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Options {
-    /// Power cuts in all, rounded up to whole lives of fifty
+    /// Total number of power cuts, rounded up to a multiple of 50
     #[arg(long, default_value_t = 30_000)]
     pub cuts: u64,
-    /// Seed of the first database; each further one has the next
+    /// Seed of the first database. Each further database uses the next seed
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
-    /// Threads
+    /// Number of threads
     #[arg(long, default_value_t = 1)]
     pub jobs: u64,
-    /// What is broken on purpose, to see that it is found
+    /// Plant this bug, to verify that it is detected
     #[arg(long, value_enum)]
     pub bug: Option<Bug>,
 }
@@ -46,9 +46,9 @@ pub struct Options {
 /// Planted bugs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Bug {
-    /// Syncs promise everything and do nothing.
+    /// Syncs succeed without making anything durable.
     LyingDisk,
-    /// A database is created under its own name.
+    /// A database is created directly under its final name.
     CreationInPlace,
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_protocol::{Answer, Command, EventKind, MessageView, Welcome, WhyFresh};
+use cell_protocol::{Answer, Command, EventKind, Message, Welcome, WhyFresh};
 use cell_types::{Body, ConversationId, Cseq, Incarnation, KeyRange, MessageId, PlacementKey, Timestamp, UserId};
 
 use super::now;
@@ -61,7 +61,7 @@ pub(super) struct Device {
     /// Each `ep` that it received in a `welcome`, and since when.
     pub(super) eps: Vec<(String, Timestamp)>,
     /// The messages that it received under the last `ep`.
-    pub(super) told: Vec<MessageView>,
+    pub(super) told: Vec<Message>,
 }
 
 impl SharedLedger {

@@ -138,7 +138,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_change_is_asked_for_again_when_the_server_says() {
         let allowed = Instant::now() + Duration::from_millis(3_200);
-        let refusal = ErrorFrame { id: None, code: ErrorCode::SlowDown, retry_ms: Some(3_200), message: String::new() };
+        let refusal = ErrorFrame::new(None, ErrorCode::SlowDown, Some(3_200), String::new());
         let ask = async || if Instant::now() < allowed { Err(Error::Refused(refusal.clone())) } else { Ok(()) };
         assert!(insist(ask).await.is_ok());
     }

@@ -140,25 +140,18 @@ pub(super) fn list_lines(conversations: &[Conversation]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use cell_client::{ConversationId, MessageView, Timestamp, to_body};
+    use cell_client::{ConversationId, Message, Timestamp, to_body};
 
     use super::*;
 
-    fn message(body: &impl serde::Serialize) -> MessageView {
-        MessageView {
-            conversation: ConversationId::direct(&"alice".parse().unwrap(), &"bob".parse().unwrap()),
-            cseq: Cseq::new(1),
-            from: "bob".parse().unwrap(),
-            mid: None,
-            ts: Timestamp::from_millis(0),
-            body: Some(to_body(body).unwrap()),
-            rev: 0,
-            deleted: false,
-            hidden: false,
-            re: None,
-            reactions: Vec::new(),
-            exp: None,
-        }
+    fn message(body: &impl serde::Serialize) -> Message {
+        Message::new(
+            ConversationId::direct(&"alice".parse().unwrap(), &"bob".parse().unwrap()),
+            Cseq::new(1),
+            "bob".parse().unwrap(),
+            Timestamp::from_millis(0),
+            Some(to_body(body).unwrap()),
+        )
     }
 
     #[test]
@@ -183,6 +176,16 @@ mod tests {
     #[test]
     fn a_body_that_is_no_text_is_shown_as_its_json_and_a_deleted_one_as_that() {
         assert_eq!(message_line(&message(&[1, 2]).into()), "bob: [1,2]");
-        assert_eq!(message_line(&MessageView { body: None, deleted: true, ..message(&0) }.into()), "bob: (deleted)");
+        assert_eq!(
+            message_line(
+                &message(&0)
+                    .with(|it| {
+                        it.body = None;
+                        it.deleted = true;
+                    })
+                    .into()
+            ),
+            "bob: (deleted)"
+        );
     }
 }

@@ -43,7 +43,7 @@ impl Announcement {
 fn has_final_level(desired: &Desired, observed: &Observed) -> bool {
     let level = match desired.finalize {
         Policy::Automatic => Level::NEWEST,
-        Policy::Manual => levels(observed).active.unwrap_or(Level::FIRST),
+        Policy::Manual => levels(observed).active.unwrap_or(Level::OLDEST),
     };
     let mut answers = observed.cells.values().filter(|seen| !seen.has_ended()).flat_map(|seen| seen.answers());
     answers.all(|(_, status)| !status.serving || status.level >= level)
@@ -61,7 +61,7 @@ mod tests {
         let mut desired = Desired::default_of("local".parse().unwrap());
         desired.replicas = cell_types::ReplicaCount::One;
         let mut seen = observed(&[("c0", &["0-10000000000000000"])]);
-        status(&mut seen, "c0").level = Level::FIRST;
+        status(&mut seen, "c0").level = Level::OLDEST;
         let mut announcement = Announcement::default();
         announcement.request(start);
         (announcement, desired, seen)

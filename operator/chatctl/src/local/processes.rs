@@ -178,7 +178,7 @@ impl Processes {
 }
 
 fn backoff(ends_before: u32) -> Duration {
-    BACKOFF_MIN.saturating_mul(2_u32.saturating_pow(ends_before)).min(BACKOFF_MAX)
+    cell_types::Backoff { first: BACKOFF_MIN, max: BACKOFF_MAX }.delay(ends_before)
 }
 
 impl Running {

@@ -32,7 +32,7 @@ pub(crate) fn random() -> String {
 fn random_of_len(len: usize) -> String {
     let mut bytes = vec![0; len];
     SysRng.try_fill_bytes(&mut bytes).expect("the operating system gives random bytes");
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&bytes)
 }
 
 /// The secret in this file.

@@ -98,9 +98,7 @@ fn is_bad(condition: &Condition) -> bool {
         "Degraded" | "Blocked" | "Fragile" | "TokenWarning" | "StorageLow" => status == "True",
         "BackedUp" => status == "False" && reason != Reason::Off.as_str(),
         "MutualTls" => status == "False" && reason != Reason::TlsSwitching.as_str(),
-        "GatewaysReady" => {
-            [Reason::GatewaysFailing, Reason::GatewaysUnsupported].map(Reason::as_str).contains(&&**reason)
-        }
+        "GatewaysReady" => *reason == Reason::GatewaysFailing.as_str(),
         "Progressing" => reason == Reason::Failing.as_str(),
         _ => false,
     };

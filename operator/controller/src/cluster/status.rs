@@ -95,9 +95,7 @@ pub(crate) fn status(scope: Scope<'_>, plan: &Plan, found: &Found, outcome: &Out
     }
     findings.extend(fragile::judge(&plan.spec, &found.pods, &before));
     findings.extend(warnings(&health));
-    if let Some(ignored) = findings.iter().find(|finding| finding.reason == Reason::BackendUnsupported).cloned() {
-        flip(&mut findings, Finding { kind: "Ready", ..ignored });
-    }
+
     plan.keys.report(&mut findings);
     plan.gateways.add_to(&mut findings);
     // The operator reaches replicas directly, and can see them serve before the kubelet's probe does.

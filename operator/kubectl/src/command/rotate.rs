@@ -147,7 +147,7 @@ fn progress(cluster: &ChatClusterObject, entry: &str, rotation: &Rotation) -> an
 pub(super) fn random() -> anyhow::Result<String> {
     let mut bytes = [0; 32];
     SysRng.try_fill_bytes(&mut bytes).context("failed to get random bytes")?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(data_encoding::HEXLOWER.encode(&bytes))
 }
 
 #[cfg(test)]

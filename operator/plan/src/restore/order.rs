@@ -132,7 +132,7 @@ fn take_over(restore: &mut Restore, replaced: &Restore) {
 
 fn check_others(observed: &Observed, order: &Order) -> Result<(), Refusal> {
     let mut answers = observed.cells.values().filter(|seen| !seen.has_ended()).flat_map(ObservedCell::answers);
-    if let Some((old, _)) = answers.find(|(_, status)| status.level_supported < Level::FOURTH) {
+    if let Some((old, _)) = answers.find(|(_, status)| status.level_supported < Level::OLDEST) {
         return Err(Refusal::TooOld(old.clone()));
     }
     for (name, seen) in order.others(observed) {

@@ -115,7 +115,7 @@ impl<'a> Run<'a> {
             let restore = status.durability.restore.as_ref().filter(|of| of.era == self.restore.era);
             // A loaded state can be older than the cluster's level, and would refuse what the resync delivers.
             let level =
-                active.filter(|_| self.restore.loaders.contains_key(cell)).unwrap_or_default().max(Level::FOURTH);
+                active.filter(|_| self.restore.loaders.contains_key(cell)).unwrap_or_default().max(Level::OLDEST);
             if restore.is_some_and(|of| !of.cells.is_empty()) {
                 leaders.push(leader);
             } else if restore.is_none() && self.restore.loaders.contains_key(cell) {

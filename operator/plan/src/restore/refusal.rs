@@ -22,9 +22,7 @@ pub enum Refusal {
     NoLeader(CellName),
     #[error("{0} was rolled back or belongs to the unfinished restore: name it in the same `restore` command")]
     AlsoNeedsRestore(CellName),
-    #[error(
-        "{0} runs an older version, such as 0.1.0, that cannot take part in a restore: upgrade every replica first"
-    )]
+    #[error("{0} runs a release before 0.2.0, which cannot take part in a restore: upgrade every replica first")]
     TooOld(ReplicaName),
     #[error("{0} is decommissioned and is being cleaned up: do not restore it")]
     Ended(CellName),

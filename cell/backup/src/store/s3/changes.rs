@@ -71,7 +71,8 @@ impl S3Store {
                 Err(error) if error.is_retryable() && Instant::now() < deadline => sleep(pause).await,
                 outcome => return outcome,
             }
-            pause = RETRY.backoff.max_backoff.min(pause * 2);
+            pause =
+                cell_types::Backoff { first: RETRY.backoff.init_backoff, max: RETRY.backoff.max_backoff }.after(pause);
         }
         self.send_once(change).await
     }

@@ -156,7 +156,7 @@ fn a_change_above_the_feature_level_fails_with_the_reason_and_is_not_retried() {
     say(&mut rig, 2);
     rig.forget();
     let message = "pin needs feature level 2";
-    let frame = ErrorFrame { id: Some(1), code: ErrorCode::Unavailable, retry_ms: None, message: message.into() };
+    let frame = ErrorFrame::new(Some(1), ErrorCode::Unavailable, None, message.into());
     rig.server([ServerFrame::Error(frame)]);
     let [(1, Err(error))] = &rig.answers[..] else { panic!("{:?}", rig.answers) };
     let refusal = error.refusal().unwrap();

@@ -9,7 +9,7 @@ fn wait_after(rig: &mut Rig, code: Option<u16>) -> Duration {
     rig.take_all();
     rig.close(code);
     match &rig.take_all()[..] {
-        [ClientEvent::Reconnecting { after, .. }] => *after,
+        [Update::Reconnecting { after, .. }] => *after,
         other => panic!("{code:?}: {other:?}"),
     }
 }
@@ -56,7 +56,7 @@ fn nine_servers_of_twelve_that_are_gone_are_passed_in_seconds_and_an_outage_is_s
 fn code_4105_stops_the_session_and_says_so() {
     let mut rig = Rig::live(9);
     rig.close(4105);
-    assert_eq!(rig.take_all(), [ClientEvent::Replaced]);
+    assert_eq!(rig.take_all(), [Update::Replaced]);
     rig.pass(DAY);
     assert_eq!(rig.connects.len(), 1);
 }
@@ -80,10 +80,7 @@ fn class_43_drops_the_cursor_and_starts_from_a_snapshot() {
     assert_eq!(rig.hello().resume, None);
     rig.server([welcome("k1", Some(WhyFresh::New)), snapshot(2000), live(2000)]);
     let events = rig.take_all();
-    assert!(
-        events.iter().any(|event| matches!(event, ClientEvent::Reset { why: WhyFresh::Trimmed, .. })),
-        "{events:?}"
-    );
+    assert!(events.iter().any(|event| matches!(event, Update::Reset { why: WhyFresh::Trimmed, .. })), "{events:?}");
 }
 
 #[test]
@@ -93,7 +90,7 @@ fn class_44_is_terminal_and_answers_everybody() {
     rig.input(Input::Query { request: 2, command: Command::Ping });
     rig.close(4413);
     let why = StopReason::Refused { code: 4413 };
-    assert_eq!(rig.take_all(), [ClientEvent::Stopped { why }]);
+    assert_eq!(rig.take_all(), [Update::Stopped { why }]);
     assert!(matches!(rig.sent[..], [(1, Err(Error::Stopped(_)))]));
     assert!(matches!(rig.answers[..], [(2, Err(Error::Stopped(_)))]));
     assert!(!rig.records.iter().any(|record| matches!(record, Record::Done(_))), "the send stays in the outbox");
@@ -104,7 +101,7 @@ fn class_44_is_terminal_and_answers_everybody() {
 }
 
 fn refuse_token(rig: &mut Rig, code: u16) {
-    let frame = ErrorFrame { id: None, code: ErrorCode::Token, retry_ms: None, message: "bad".into() };
+    let frame = ErrorFrame::new(None, ErrorCode::Token, None, "bad".into());
     rig.server([ServerFrame::Error(frame)]);
     rig.close(code);
 }
@@ -120,7 +117,7 @@ fn a_refused_resume_token_is_replaced_by_a_fresh_jwt_and_a_refused_fresh_jwt_is_
     rig.take_all();
     refuse_token(&mut rig, 4403);
     let why = StopReason::TokenRefused { message: "bad".into() };
-    assert_eq!(rig.take_all(), [ClientEvent::Stopped { why }]);
+    assert_eq!(rig.take_all(), [Update::Stopped { why }]);
 }
 
 #[test]
@@ -155,7 +152,7 @@ fn a_refused_token_is_not_shown_again_whatever_ends_the_connection() {
     let mut rig = Rig::live(9);
     rig.close(None);
     rig.connect();
-    let frame = ErrorFrame { id: None, code: ErrorCode::Token, retry_ms: None, message: "expired".into() };
+    let frame = ErrorFrame::new(None, ErrorCode::Token, None, "expired".into());
     rig.server([ServerFrame::Error(frame)]);
     rig.close(None);
     rig.connect();
@@ -211,6 +208,6 @@ fn a_store_that_fails_stops_the_session() {
     rig.session.handle(rig.now, Input::StoreFailed { message: "disk full".into() });
     rig.perform();
     let why = StopReason::Store { message: "disk full".into() };
-    assert_eq!(rig.take_all(), [ClientEvent::Stopped { why }]);
+    assert_eq!(rig.take_all(), [Update::Stopped { why }]);
     assert_eq!(rig.disconnects, 1);
 }

@@ -64,7 +64,7 @@ fn the_session_is_not_live_before_everything_has_come() {
     rig.connect();
     rig.server([welcome("k1", None), event(10), live(11)]);
     assert_eq!(rig.disconnects, 1);
-    assert!(!rig.take_all().contains(&ClientEvent::Live));
+    assert!(!rig.take_all().contains(&Update::Live));
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn typing_and_presence_push_out_neither_live_nor_each_users_last_state() {
         rig.server([ServerFrame::Presence { users: vec![seen("bob", round % 2 == 1)] }]);
     }
     let mut events = rig.take_all();
-    events.retain(|event| !matches!(event, ClientEvent::Typing { .. }));
+    events.retain(|event| !matches!(event, Update::Typing { .. }));
     let users = vec![seen("carol", false), seen("bob", true)];
-    assert_eq!(events[2..], [ClientEvent::Live, ClientEvent::Presence { users }]);
+    assert_eq!(events[2..], [Update::Live, Update::Presence { users }]);
 }

@@ -1,8 +1,8 @@
 //! Tests of large groups: the messages that a head announces are pulled, emitted once and in order, and acked when
 //! taken.
 
-use cell_protocol::{ConversationView, Page, PageMore};
-use cell_types::{ConversationKind, Eseq, MemberChange, MemberRole};
+use cell_protocol::{Conversation, Page, PageMore};
+use cell_types::{Eseq, MemberChange, MemberRole};
 
 use super::*;
 
@@ -16,25 +16,17 @@ fn head(useq: u64, group: ConversationId, cseq: u64, eseq: u64) -> ServerFrame {
     event_of(useq, 1, EventKind::Head { conversation: group, cseq: Cseq::new(cseq), eseq: Eseq::new(eseq) })
 }
 
-fn said(group: ConversationId, cseq: u64) -> MessageView {
-    MessageView { conversation: group, ..message("bob", cseq, cseq.into()) }
+fn said(group: ConversationId, cseq: u64) -> Message {
+    message("bob", cseq, cseq.into()).with(|it| it.conversation = group)
 }
 
 /// The first group, with `head` messages.
-fn team(head: u64) -> ConversationView {
-    ConversationView {
-        id: group(1),
-        kind: ConversationKind::Group,
-        with: None,
-        name: Some("team".into()),
-        members: Some(300),
-        head: Cseq::new(head),
-        read: Cseq::ZERO,
-        peer: None,
-        own: Default::default(),
-        last: vec![],
-        ttl: None,
-    }
+fn team(head: u64) -> Conversation {
+    Conversation::new(group(1)).with(|it| {
+        it.name = Some("team".into());
+        it.members = Some(300);
+        it.head = Cseq::new(head);
+    })
 }
 
 fn page(id: u32, group: ConversationId, cseqs: std::ops::RangeInclusive<u64>, more: bool, eseq: u64) -> ServerFrame {
@@ -101,7 +93,7 @@ fn what_a_head_tells_of_is_asked_for_from_where_the_group_was_shown() {
     assert_eq!(pulls(&mut rig), [(2, group(1), 6)]);
     rig.server([page(2, group(1), 5..=8, false, 11)]);
     let events = rig.take_all();
-    assert_eq!(events[0], ClientEvent::Head { conversation: group(1), cseq: Cseq::new(7) });
+    assert_eq!(events[0], Update::Head { conversation: group(1), cseq: Cseq::new(7) });
     assert_eq!(messages(&events), [5, 6, 7, 8]);
 
     rig.server([head(12, group(1), 8, 11)]);
@@ -258,8 +250,14 @@ fn what_was_asked_for_on_a_lost_connection_is_asked_for_on_the_next() {
 fn a_snapshot_says_from_where_its_groups_go_on() {
     let mut rig = Rig::new();
     rig.connect();
-    let view = ConversationView { last: vec![said(group(1), 40)], ..team(40) };
-    let snapshot = Snapshot { at: Useq::new(9), conversations: vec![view], next: None, shown_to: Default::default() };
+    let view = team(40).with(|it| it.last = vec![said(group(1), 40)]);
+    let snapshot = Snapshot {
+        at: Useq::new(9),
+        conversations: vec![view],
+        next: None,
+        shown_to: Default::default(),
+        unread: None,
+    };
     rig.server([welcome("k1", Some(WhyFresh::New)), ServerFrame::Snapshot(snapshot), live(9)]);
     rig.server([head(10, group(1), 42, 52)]);
     // The event of message 40 is not known; its number is at least 40.
@@ -268,7 +266,7 @@ fn a_snapshot_says_from_where_its_groups_go_on() {
     rig.server([page(2, group(1), 36..=42, false, 52)]);
     let events = rig.take_all();
     assert_eq!(messages(&events), [41, 42]);
-    assert!(!events.iter().any(|event| matches!(event, ClientEvent::Changed(_))));
+    assert!(!events.iter().any(|event| matches!(event, Update::Changed(_))));
 }
 
 #[test]
@@ -278,7 +276,7 @@ fn a_group_that_the_snapshot_left_out_begins_with_what_was_said_since() {
     next.server([head(12, group(2), 300, 310)]);
     assert_eq!(pulls(&mut next), [(1, group(2), 110)], "also for the next start");
 
-    let said_at = |cseq, ms| MessageView { ts: Timestamp::from_millis(ms), ..said(group(1), cseq) };
+    let said_at = |cseq, ms| said(group(1), cseq).with(|it| it.ts = Timestamp::from_millis(ms));
     let messages_of = [(296, 3_000), (297, 7_000), (298, 10_100), (299, 10_200), (300, 1_000)];
     let messages_of = messages_of.map(|(cseq, ms)| said_at(cseq, ms)).to_vec();
     let more = PageMore::Since { more: false, eseq: Eseq::new(310) };
@@ -319,7 +317,13 @@ fn places_in_groups_are_void_when_history_was_rewritten() {
     let mut next = Rig::with(before.clone(), |_| {});
     next.connect();
     next.forget();
-    let snapshot = Snapshot { at: Useq::new(9), conversations: Vec::new(), next: None, shown_to: Default::default() };
+    let snapshot = Snapshot {
+        at: Useq::new(9),
+        conversations: Vec::new(),
+        next: None,
+        shown_to: Default::default(),
+        unread: None,
+    };
     next.server([welcome("k7", Some(WhyFresh::Epoch)), ServerFrame::Snapshot(snapshot), live(9)]);
     assert_eq!(saved(&next, before).groups, [].into());
     next.server([head(10, group(1), 3, 4)]);
@@ -332,9 +336,15 @@ fn a_client_that_is_sent_away_when_history_is_rewritten_knows_that_by_the_epoch(
     rig.close(Some(4301));
     rig.connect();
     rig.take_all();
-    let snapshot = Snapshot { at: Useq::new(9), conversations: Vec::new(), next: None, shown_to: Default::default() };
+    let snapshot = Snapshot {
+        at: Useq::new(9),
+        conversations: Vec::new(),
+        next: None,
+        shown_to: Default::default(),
+        unread: None,
+    };
     rig.server([welcome("k7", Some(WhyFresh::New)), ServerFrame::Snapshot(snapshot), live(9)]);
-    assert!(rig.take_all().iter().any(|event| matches!(event, ClientEvent::Reset { why: WhyFresh::Epoch, .. })));
+    assert!(rig.take_all().iter().any(|event| matches!(event, Update::Reset { why: WhyFresh::Epoch, .. })));
     rig.server([head(10, group(1), 3, 4)]);
     assert_eq!(pulls(&mut rig), [(1, group(1), 3)]);
 }
@@ -344,11 +354,15 @@ fn a_head_without_a_new_message_brings_what_has_changed() {
     let mut rig = reader();
     rig.server([head(11, group(1), 4, 7)]);
     assert_eq!(pulls(&mut rig), [(2, group(1), 6)]);
-    let deleted = MessageView { body: None, rev: 1, deleted: true, ..said(group(1), 4) };
+    let deleted = said(group(1), 4).with(|it| {
+        it.body = None;
+        it.rev = 1;
+        it.deleted = true;
+    });
     let more = PageMore::Since { more: false, eseq: Eseq::new(7) };
     let answer = Answer::Page { conversation: group(1), messages: vec![deleted.clone()], more };
     rig.server([ServerFrame::Answer { id: 2, answer }]);
-    assert_eq!(rig.take_all()[1..], [ClientEvent::Changed(deleted)]);
+    assert_eq!(rig.take_all()[1..], [Update::Changed(deleted)]);
 }
 
 #[test]
@@ -410,7 +424,10 @@ fn ones_own_message_behind_a_head_answers_its_send() {
     rig.input(Input::Send { request: 1, to: group(1).into(), body: to_body("hi").unwrap(), re: None });
     let mid = rig.mid(1);
     rig.server([head(11, group(1), 5, 7)]);
-    let own = MessageView { from: user("alice"), mid: Some(mid), ..said(group(1), 5) };
+    let own = said(group(1), 5).with(|it| {
+        it.from = user("alice");
+        it.mid = Some(mid);
+    });
     let more = PageMore::Since { more: false, eseq: Eseq::new(7) };
     let answer = Answer::Page { conversation: group(1), messages: vec![own], more };
     rig.server([ServerFrame::Answer { id: 3, answer }]);
@@ -435,7 +452,7 @@ fn changes_of_membership_are_told() {
     let (change, role) = (MemberChange::Role, Some(MemberRole::Admin));
     let change = |conversation| EventKind::Member { conversation, user: user("bob"), change, role, by: by.clone(), ts };
     rig.server([event_of(10, 1, change(group(1)))]);
-    let [ClientEvent::Member { conversation, user: of, role, .. }] = &rig.take_all()[..] else { panic!("one event") };
+    let [Update::Member { conversation, user: of, role, .. }] = &rig.take_all()[..] else { panic!("one event") };
     assert_eq!((*conversation, of, *role), (group(1), &user("bob"), Some(MemberRole::Admin)));
 }
 
@@ -447,7 +464,8 @@ fn left_out() -> Rig {
     let ServerFrame::Welcome(mut at_ten) = welcome("k1", Some(WhyFresh::New)) else { panic!() };
     at_ten.now = Timestamp::from_millis(10_000);
     let next = Some("more".into());
-    let snapshot = Snapshot { at: Useq::new(9), conversations: vec![], next, shown_to: Default::default() };
+    let snapshot =
+        Snapshot { at: Useq::new(9), conversations: vec![], next, shown_to: Default::default(), unread: None };
     rig.server([ServerFrame::Welcome(at_ten), ServerFrame::Snapshot(snapshot), live(9)]);
     rig.server([head(10, group(1), 300, 310)]);
     assert_eq!(pulls(&mut rig), [(1, group(1), 110)]);
@@ -457,7 +475,7 @@ fn left_out() -> Rig {
 /// A page of the first group, whose messages after the seventh were sent since that snapshot.
 fn page_around_snapshot(id: u32, cseqs: impl Iterator<Item = u64>, eseq: u64) -> ServerFrame {
     let ts = |cseq| Timestamp::from_millis(if cseq > 7 { 11_000 } else { 1_000 });
-    let messages = cseqs.map(|cseq| MessageView { ts: ts(cseq), ..said(group(1), cseq) }).collect();
+    let messages = cseqs.map(|cseq| said(group(1), cseq).with(|it| it.ts = ts(cseq))).collect();
     let more = PageMore::Since { more: true, eseq: Eseq::new(eseq) };
     ServerFrame::Answer { id, answer: Answer::Page { conversation: group(1), messages, more } }
 }
@@ -473,11 +491,18 @@ fn a_group_that_the_snapshot_left_out_is_looked_through_back_to_the_snapshot() {
 
 #[test]
 fn a_deletion_is_told_in_the_history_of_a_group_that_was_left_out() {
-    let (mut rig, deleted) = (left_out(), MessageView { rev: 1, deleted: true, body: None, ..said(group(1), 299) });
+    let (mut rig, deleted) = (
+        left_out(),
+        said(group(1), 299).with(|it| {
+            it.rev = 1;
+            it.deleted = true;
+            it.body = None;
+        }),
+    );
     let more = PageMore::Since { more: false, eseq: Eseq::new(310) };
     let messages = vec![said(group(1), 298), deleted.clone()];
     rig.server([ServerFrame::Answer { id: 1, answer: Answer::Page { conversation: group(1), messages, more } }]);
-    assert_eq!(rig.take_all().pop(), Some(ClientEvent::Changed(deleted)));
+    assert_eq!(rig.take_all().pop(), Some(Update::Changed(deleted)));
 }
 
 #[test]
@@ -496,5 +521,5 @@ fn a_reaction_that_was_taken_back_is_told_also_after_a_restart() {
     next.server([head(12, group(1), 4, 7)]);
     assert_eq!(pulls(&mut next), [(1, group(1), 6)]);
     next.server([page(1, group(1), 4..=4, false, 7)]);
-    assert!(next.take_all().contains(&ClientEvent::Changed(said(group(1), 4))));
+    assert!(next.take_all().contains(&Update::Changed(said(group(1), 4))));
 }

@@ -14,7 +14,7 @@ mod queries;
 use std::time::Duration;
 
 use cell_protocol::{
-    Answer, ClientFrame, ClientMessage, Command, ErrorCode, ErrorFrame, Event, EventKind, Hello, Limits, MessageView,
+    Answer, ClientFrame, ClientMessage, Command, ErrorCode, ErrorFrame, Event, EventKind, Hello, Limits, Message,
     Resume, ServerFrame, Snapshot, Welcome, WhyFresh, parse_client, split_lines, write_server,
 };
 use cell_types::{ConversationId, Cseq, MessageId, Timestamp, Useq, UserId};
@@ -22,9 +22,10 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 
 use super::{Config, Input, Now, Output, RequestId, Sent, Session};
+use crate::Update;
 use crate::body::to_body;
 use crate::error::Error;
-use crate::legacy::ClientEvent;
+
 use crate::store::{GroupPlace, Record, Saved, SavedSend};
 use crate::target::SendTarget;
 
@@ -163,16 +164,16 @@ impl Rig {
     }
 
     /// Emits all events without taking them.
-    #[expect(deprecated, reason = "reading through the old entry point tests it together with the current one")]
-    fn hand_over(&mut self) -> Vec<ClientEvent> {
-        std::iter::from_fn(|| self.session.next_event()).collect()
+
+    fn hand_over(&mut self) -> Vec<Update> {
+        std::iter::from_fn(|| self.session.next_update()).collect()
     }
 
     fn take(&mut self, count: usize) {
         self.input(Input::Taken { count: count as u64 });
     }
 
-    fn take_all(&mut self) -> Vec<ClientEvent> {
+    fn take_all(&mut self) -> Vec<Update> {
         let events = self.hand_over();
         self.take(events.len());
         events
@@ -207,7 +208,7 @@ impl Rig {
     }
 
     fn refuse(&mut self, id: u32, code: ErrorCode, retry_ms: Option<u64>) {
-        let frame = ErrorFrame { id: Some(id), code, retry_ms, message: "no".into() };
+        let frame = ErrorFrame::new(Some(id), code, retry_ms, "no".into());
         self.server([ServerFrame::Error(frame)]);
     }
 
@@ -269,6 +270,7 @@ fn snapshot(at: u64) -> ServerFrame {
         conversations: vec![],
         next: None,
         shown_to: Default::default(),
+        unread: None,
     })
 }
 
@@ -285,27 +287,21 @@ fn event(useq: u64) -> ServerFrame {
     event_of(useq, 1, EventKind::Message(message("bob", useq, useq.into())))
 }
 
-fn message(from: &str, cseq: u64, mid: u128) -> MessageView {
-    MessageView {
-        conversation: conversation("bob"),
-        cseq: Cseq::new(cseq),
-        from: user(from),
-        mid: Some(MessageId::from_u128(mid)),
-        ts: Timestamp::from_millis(1),
-        body: Some(to_body("hi").unwrap()),
-        rev: 0,
-        deleted: false,
-        hidden: false,
-        re: None,
-        reactions: Vec::new(),
-        exp: None,
-    }
+fn message(from: &str, cseq: u64, mid: u128) -> Message {
+    Message::new(
+        conversation("bob"),
+        Cseq::new(cseq),
+        user(from),
+        Timestamp::from_millis(1),
+        Some(to_body("hi").unwrap()),
+    )
+    .with(|it| it.mid = Some(MessageId::from_u128(mid)))
 }
 
 /// The `cseq` of the messages among events.
-fn messages(events: &[ClientEvent]) -> Vec<u64> {
-    let cseq = |event: &ClientEvent| match event {
-        ClientEvent::Message(message) => Some(message.cseq.get()),
+fn messages(events: &[Update]) -> Vec<u64> {
+    let cseq = |event: &Update| match event {
+        Update::Message(message) => Some(message.cseq.get()),
         _ => None,
     };
     events.iter().filter_map(cseq).collect()

@@ -1,6 +1,5 @@
-//! Notices and features, through the current entry points and the deprecated ones.
+//! Notices and features.
 
-use cell_protocol::{Extra, Extras, LaterError};
 use cell_types::Notice;
 
 use super::*;
@@ -27,37 +26,13 @@ fn notices_arrive_once_in_mailbox_order_and_are_acked_only_when_taken() {
     let mut rig = Rig::live(9);
     rig.server([notice(10), event(11), notice(10), notice(12)]);
     let updates: Vec<_> = std::iter::from_fn(|| rig.session.next_update()).collect();
-    let between = Update::Message(message("bob", 11, 11).into());
+    let between = Update::Message(message("bob", 11, 11));
     assert_eq!(updates, [Update::Notice(clear(10)), between, Update::Notice(clear(12))]);
     assert!(acks_after_delay(&mut rig).is_empty());
     rig.take(2);
     assert_eq!(acks_after_delay(&mut rig), [11]);
     rig.take(1);
     assert_eq!(acks_after_delay(&mut rig), [12]);
-}
-
-#[test]
-fn next_event_skips_a_notice_and_acks_it_with_the_event_before_it() {
-    let mut rig = Rig::live(9);
-    rig.server([notice(10), event(11), notice(12), notice(13)]);
-    assert_eq!(messages(&rig.hand_over()), [11]);
-    assert_eq!(acks_after_delay(&mut rig), [10]);
-    rig.take(1);
-    assert_eq!(acks_after_delay(&mut rig), [13]);
-}
-
-#[test]
-#[expect(deprecated, reason = "tests the deprecated constructor")]
-fn an_old_driver_is_not_offered_notices_and_they_are_acked_without_it() {
-    let mut rig = Rig::new();
-    rig.session = Session::new(rig.session.config.clone(), Saved::default(), StdRng::seed_from_u64(7));
-    rig.connect();
-    rig.go_live_from_snapshot(9);
-    rig.take_all();
-    rig.forget();
-    rig.server([notice(10), notice(11)]);
-    assert!(!rig.session.has_event());
-    assert_eq!(acks_after_delay(&mut rig), [11]);
 }
 
 #[test]
@@ -74,18 +49,16 @@ fn the_features_are_those_of_the_latest_welcome() {
 
 #[test]
 fn a_system_message_is_marked() {
-    let (mut rig, mut extras) = (Rig::live(9), Extras::default());
-    extras.add((&message("bob", 10, 10)).into(), [Extra::System]);
-    rig.server([event(10).with(extras), event(11)]);
+    let (mut rig, system) = (Rig::live(9), message("bob", 10, 10).with(|message| message.system = true));
+    rig.server([event_of(10, 1, EventKind::Message(system)), event(11)]);
     let is_system = |update| matches!(update, Update::Message(message) if message.system);
     assert_eq!(std::iter::from_fn(|| rig.session.next_update()).map(is_system).collect::<Vec<_>>(), [true, false]);
 }
 
 #[test]
 fn a_ban_stops_the_client_and_is_named() {
-    let (mut rig, message) = (Rig::live(9), LaterError::Banned.message("no"));
-    let error = ErrorFrame { id: None, code: ErrorCode::Denied, retry_ms: None, message: message.clone() };
+    let (mut rig, error) = (Rig::live(9), ErrorFrame::new(None, ErrorCode::Banned, None, "no".into()));
     rig.server([ServerFrame::Error(error)]);
     rig.close(4403);
-    assert_eq!(rig.session.next_update(), Some(Update::Stopped { why: StopReason::TokenRefused { message } }));
+    assert_eq!(rig.session.next_update(), Some(Update::Stopped { why: StopReason::Banned }));
 }

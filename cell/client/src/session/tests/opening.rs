@@ -19,12 +19,14 @@ fn a_fresh_session_tells_the_application_to_start_over_and_then_that_it_is_live(
     let mut rig = Rig::new();
     rig.connect();
     rig.go_live_from_snapshot(9);
-    let snapshot = Snapshot { at: Useq::new(9), conversations: vec![], next: None, shown_to: Default::default() };
-    let expected = [
-        ClientEvent::Connected { user: user("alice") },
-        ClientEvent::Reset { why: WhyFresh::New, snapshot },
-        ClientEvent::Live,
-    ];
+    let reset = Update::Reset {
+        why: WhyFresh::New,
+        at: Useq::new(9),
+        conversations: vec![],
+        next: None,
+        shown_to: Default::default(),
+    };
+    let expected = [Update::Connected { user: user("alice") }, reset, Update::Live];
     assert_eq!(rig.take_all(), expected);
 }
 
@@ -63,7 +65,7 @@ fn a_cursor_that_is_not_honoured_is_replaced_by_the_snapshot_and_never_mixed_wit
     rig.server([welcome("k2", Some(WhyFresh::Epoch)), snapshot(3), event(4), live(4)]);
     let events = rig.take_all();
     assert_eq!(messages(&events), [4], "what was not handed over before the reset is not shown after it");
-    assert!(events.iter().any(|event| matches!(event, ClientEvent::Reset { why: WhyFresh::Epoch, .. })));
+    assert!(events.iter().any(|event| matches!(event, Update::Reset { why: WhyFresh::Epoch, .. })));
     rig.close(None);
     rig.connect();
     assert_eq!(rig.hello().resume, Some(cursor("k2", 4)));
@@ -104,7 +106,7 @@ fn a_provider_that_fails_is_asked_again_after_a_while() {
     rig.input(Input::Tick);
     rig.input(Input::Token(Err("no network".into())));
     let events = rig.take_all();
-    assert!(matches!(&events[..], [ClientEvent::Reconnecting { why, .. }] if why.contains("no network")));
+    assert!(matches!(&events[..], [Update::Reconnecting { why, .. }] if why.contains("no network")));
     rig.pass(Duration::from_millis(200));
     assert_eq!(rig.token_fetches, 2);
 }
@@ -115,11 +117,11 @@ fn a_session_of_another_user_is_not_used() {
     let mut rig = Rig::with(Saved::default(), |config| config.user = Some(user("bob")));
     rig.connect();
     rig.server([welcome("k1", Some(WhyFresh::New))]);
-    assert_eq!(rig.take_all(), [ClientEvent::Stopped { why: expected.clone() }]);
+    assert_eq!(rig.take_all(), [Update::Stopped { why: expected.clone() }]);
 
     let saved = Saved { user: Some(user("alice")), sends: [saved_send(1, None)].into(), ..Saved::default() };
     let mut rig = Rig::with(saved, |config| config.user = Some(user("bob")));
     rig.pass(DAY);
     assert!(rig.connects.is_empty(), "somebody else's messages stay where they are");
-    assert_eq!(rig.take_all(), [ClientEvent::Stopped { why: expected }]);
+    assert_eq!(rig.take_all(), [Update::Stopped { why: expected }]);
 }

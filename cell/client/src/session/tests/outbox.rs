@@ -127,10 +127,10 @@ fn final_refusals_leave_the_outbox_and_are_reported_with_their_code() {
         rig.send(1, "bob");
         rig.forget();
         rig.refuse(1, code, None);
-        let why = SendFailure::Refused { code, message: "no".into() };
+        let why = SendFailure::Refused { code, message: "no".into(), name: code.name().into() };
         assert!(matches!(&rig.sent[..], [(1, Err(Error::Send(failure)))] if *failure == why));
         let mid = rig.mid(1);
-        assert_eq!(rig.take_all(), [ClientEvent::SendFailed { mid, to: user("bob").into(), why }]);
+        assert_eq!(rig.take_all(), [Update::SendFailed { mid, to: user("bob").into(), why }]);
         assert_eq!(rig.records, [Record::Done(mid)]);
     }
 }
@@ -144,7 +144,7 @@ fn a_send_first_tried_more_than_30_days_ago_is_reported_as_unknown_and_never_sen
     let mut rig = Rig::with(Saved { sends: [old, young, unsent].into(), ..Saved::default() }, |_| {});
     rig.in_outbox = (1..=3).map(|n| (n, MessageId::from_u128(n.into()))).collect();
     rig.input(Input::Tick);
-    let failed = ClientEvent::SendFailed { mid: rig.mid(1), to: user("bob").into(), why: SendFailure::Unknown };
+    let failed = Update::SendFailed { mid: rig.mid(1), to: user("bob").into(), why: SendFailure::Unknown };
     assert_eq!(rig.take_all(), [failed], "said without a connection");
     assert_eq!(rig.records, [Record::Done(rig.mid(1))]);
     rig.connect();
@@ -217,5 +217,5 @@ fn that_a_send_of_an_earlier_run_has_arrived_is_an_event() {
     rig.connect();
     rig.go_live_from_snapshot(9);
     rig.ok(1, 3);
-    assert!(matches!(rig.take_all().pop(), Some(ClientEvent::Sent(sent)) if sent.mid == MessageId::from_u128(5)));
+    assert!(matches!(rig.take_all().pop(), Some(Update::Sent(sent)) if sent.mid == MessageId::from_u128(5)));
 }

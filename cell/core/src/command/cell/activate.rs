@@ -30,8 +30,8 @@ mod tests {
     #[test]
     fn a_cell_starts_at_the_first_level_and_never_goes_back() {
         let mut cell = TestCell::new();
-        assert_eq!(cell.state.level(), Level::FIRST);
-        for level in [Level::NEWEST, Level::FIRST] {
+        assert_eq!(cell.state.level(), Level::INITIAL);
+        for level in [Level::NEWEST, Level::INITIAL] {
             assert_eq!(cell.apply(Activate { level }), Reply::Done);
             assert_eq!(cell.state.level(), Level::NEWEST);
         }

@@ -126,7 +126,8 @@ fn judge(
         AmendKind::Delete => Ok(Amendment::Deleted),
         AmendKind::React { .. } if is_deleted => Err(Reply::Rejected(Rejection::NoSuchMessage)),
         AmendKind::React { reaction, on } => {
-            let reaction = if level >= Level::THIRD { spelling_in(message, &amend.by, reaction) } else { reaction };
+            let reaction =
+                if level >= Level::EXACT_COUNTS { spelling_in(message, &amend.by, reaction) } else { reaction };
             let (user, reaction, on) = (amend.by.clone(), reaction.clone(), *on);
             let is_there = message.reactions.iter().any(|(by, known)| (by, known) == (&user, &reaction));
             let own = message.reactions.iter().filter(|(by, _)| *by == user).count();

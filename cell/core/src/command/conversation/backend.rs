@@ -1,16 +1,17 @@
 //! Dispatches the commands of the application's backend, which is no member of any conversation.
 
+use super::post::{of_old_entry, post};
 use cell_types::{ConversationId, ConversationKind, UserId};
 
 use super::amend::amend_as;
 use super::pin::set_pin;
 use super::restrict::restrict;
-use super::send::{Author, Sending, send_as};
+use super::send::Author;
 use crate::command::group::change_members::change_members_as;
 use crate::command::group::delete::{delete_group, was_deleted_by};
 use crate::command::group::make_group::create_group;
 use crate::command::group::update::update_group;
-use crate::record::{Amend, BackendCommand, Recipient};
+use crate::record::{Amend, BackendCommand};
 use crate::row::Conversation;
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
@@ -32,21 +33,16 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
     match (command, floor) {
         (BackendCommand::OpenDirect(one, other), _) => open_direct(tables, id, one, other),
         (BackendCommand::CreateGroup(create), _) => create_group(tables, effects, create),
-        (BackendCommand::Send(send), _) if floor.is_some() || matches!(send.to, Recipient::User(_)) => {
-            send_as(tables, effects, Sending::of(send, Author::Backend), None)
+        (BackendCommand::Send(send), _) => post(tables, effects, &of_old_entry(send, Author::Backend, &[])),
+        (BackendCommand::SendFiles(send, files), _) => {
+            post(tables, effects, &of_old_entry(send, Author::Backend, files))
         }
-        // A reservation for a user answers with the ID of a direct conversation that may have no message yet.
-        (BackendCommand::SendFiles(send, files), _) if floor.is_some() || id.kind() == ConversationKind::Direct => {
-            send_as(tables, effects, Sending { send, author: Author::Backend, files }, None)
+        (BackendCommand::SendSystem(send), _) => post(tables, effects, &of_old_entry(send, Author::System, &[])),
+        (BackendCommand::SendSystemFiles(send, files), _) => {
+            post(tables, effects, &of_old_entry(send, Author::System, files))
         }
         (BackendCommand::DeleteGroup { mid, .. }, None) if was_deleted_by(tables, id, *mid)? => Ok(Reply::Done),
-        (BackendCommand::Send(_) | BackendCommand::SendFiles(..), _) | (_, None) => {
-            Ok(Reply::Rejected(Rejection::NoSuchConversation))
-        }
-        (BackendCommand::SendSystem(send), _) => send_as(tables, effects, Sending::of(send, Author::System), None),
-        (BackendCommand::SendSystemFiles(send, files), _) => {
-            send_as(tables, effects, Sending { send, author: Author::System, files }, None)
-        }
+        (_, None) => Ok(Reply::Rejected(Rejection::NoSuchConversation)),
         (
             BackendCommand::UpdateGroup(_) | BackendCommand::DeleteGroup { .. } | BackendCommand::ChangeMembers(..),
             _,

@@ -19,18 +19,27 @@ pub(in crate::command) const NO_NEW_DIRECT: Rejection =
 
 pub(super) fn moderate(tables: &mut Tables, effects: &mut Vec<Effect>, moderated: &Moderated) -> Result<Reply, Error> {
     let Moderated { command, verdict, may_start_direct } = moderated;
-    if *verdict == Verdict::Refuse || !may_start_direct {
-        match screen(tables, command, *may_start_direct)? {
-            // The command reaches this rejection itself, and an `add` then cancels its later parts.
-            Screening::Refused(Rejection::MidReuse) => {}
-            Screening::Refused(rejection) => return Ok(Reply::Rejected(rejection)),
-            Screening::Permitted { .. } if *verdict == Verdict::Refuse => {
-                return Ok(Reply::Rejected(Rejection::Vetoed));
-            }
-            Screening::Permitted { .. } | Screening::Repeat => {}
-        }
+    if (*verdict == Verdict::Refuse || !may_start_direct)
+        && let Some(rejection) = veto(tables, command, verdict, *may_start_direct)?
+    {
+        return Ok(Reply::Rejected(rejection));
     }
     run(tables, effects, command, if let Verdict::Replace(body) = verdict { Some(body) } else { None })
+}
+
+/// Why a refused or restricted command must not run. A repeat runs, and gets its first answer.
+pub(super) fn veto(
+    tables: &Tables,
+    command: &Screened,
+    verdict: &Verdict,
+    may_start_direct: bool,
+) -> Result<Option<Rejection>, Error> {
+    Ok(match screen(tables, command, may_start_direct)? {
+        // The command reaches this answer itself, and an `add` then abandons its later parts.
+        Screening::Refused(Rejection::MidReuse) | Screening::Repeat => None,
+        Screening::Refused(rejection) => Some(rejection),
+        Screening::Permitted { .. } => (*verdict == Verdict::Refuse).then_some(Rejection::Vetoed),
+    })
 }
 
 fn run(

@@ -24,14 +24,7 @@ use crate::{Effect, Error, Rejection, Reply};
 /// members, plus 256.
 const PLACES_MAX: usize = 20_256;
 
-/// The party that submits a message in its sender's name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::command) enum Author {
-    Client,
-    Backend,
-    /// The backend, with a system message.
-    System,
-}
+pub(in crate::command) use crate::record::Author;
 
 /// A message with all of its sender's options.
 #[derive(Clone, Copy)]
@@ -87,7 +80,7 @@ pub(super) fn send_as(
     let stored = store(tables, id, (send, author), replacement.unwrap_or(&send.body), hash)?;
     tables.attach(id, stored.message.cseq, files)?;
     if author == Author::System
-        && tables.level() >= cell_types::Level::SEVENTH
+        && tables.level() >= cell_types::Level::ACCOUNT_RECORDS
         && tables.visible(&send.sender, id)?.is_none()
     {
         let key = OutsiderKey { conversation: id, member: send.sender.key() };

@@ -236,7 +236,7 @@ fn check(
             let is_known = change.users.iter().all(|user| role_of(user).is_some());
             let gives_a_role = change.role.is_some_and(|role| match role {
                 MemberRole::Member | MemberRole::Admin => true,
-                MemberRole::Owner => level >= Level::SECOND && change.users.len() == 1,
+                MemberRole::Owner => level >= Level::PINS && change.users.len() == 1,
             });
             let is_own = match actor {
                 Actor::Client => change.users.contains(&change.by),

@@ -88,7 +88,7 @@ pub(super) fn record(
         (Event::Updated, MailboxKind::blank(id))
     };
     let eseq = append_event(tables, id, event)?;
-    if tables.level() >= Level::FIFTH {
+    if tables.level() >= Level::SERVER_API {
         let details = tables.group_details.get_mut_or(&GroupDetailsKey(id), GroupDetails::default)?;
         details.first_name.get_or_insert(old_name);
         if has_new_data {

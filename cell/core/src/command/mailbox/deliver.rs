@@ -136,7 +136,7 @@ fn note_activity(
         member.read = member.read.max(member.head);
         member.has_written = true;
         member.uncounted.forget_upto(member.read);
-    } else if level >= Level::THIRD
+    } else if level >= Level::EXACT_COUNTS
         && let MailboxKind::Message { message, .. } = kind
     {
         match message.exp {
@@ -193,7 +193,7 @@ fn introduce(
                     expect_row(tables.group_views.get_mut(&at)?, "group view")?.members = *members;
                 }
                 follow_timer(tables, MemberKey { user: key, conversation }, lineage, introduction)?;
-                if view.name != *name && tables.level() >= Level::SECOND {
+                if view.name != *name && tables.level() >= Level::PINS {
                     let ts = tables.position.log_time;
                     let kind =
                         MailboxKind::Notice(Notice::Rename { conv: conversation, name: name.clone(), by: None, ts });

@@ -41,7 +41,7 @@ pub(in crate::command) fn settle(
     let (delivered, upto) = newest_from_others(tables, (key, &user.id), (from, upto), budget)?;
     expect_row(tables.users.get_mut(&key)?, "user")?.receipted = upto;
     for (conversation, (sender, mut upto)) in delivered {
-        if tables.level() >= Level::FOURTH {
+        if tables.level() >= Level::ERAS {
             // The mailbox still has the entries of messages that a restore has lost.
             let Some(member) = tables.members.get(&MemberKey { user: key, conversation })? else { continue };
             upto = upto.min(member.head);

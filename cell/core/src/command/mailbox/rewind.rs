@@ -21,7 +21,7 @@ pub(in crate::command) fn rewind(
     forks: &[Lineage],
 ) -> Result<(), Error> {
     let known = expect_row(tables.members.get(&at)?, "member")?;
-    let has_eras = tables.level() >= Level::FOURTH;
+    let has_eras = tables.level() >= Level::ERAS;
     // Without forks, the conversation is either new, as its lineage shows, or was recovered by release 0.1.0.
     let to = if forks.is_empty() { to.seen_from(known.incarnation) } else { to.shared_with(known.incarnation, forks) };
     // A read receipt or a head can arrive before the message that it names.

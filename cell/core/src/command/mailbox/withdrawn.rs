@@ -118,7 +118,7 @@ pub(in crate::command) fn withdraw(
     withdrawn: Withdrawn,
 ) -> Result<(), Error> {
     if withdrawn == Withdrawn::ForAll
-        && tables.level() >= Level::THIRD
+        && tables.level() >= Level::EXACT_COUNTS
         && let Some(member) = tables.members.get_mut(&at)?.filter(|member| cseq > member.read)
     {
         member.uncounted.note_deleted(cseq);
@@ -128,7 +128,7 @@ pub(in crate::command) fn withdraw(
     user.withdrawn.push((at.conversation, cseq, withdrawn));
     // A scrub reads the whole mailbox. Letting the list grow in proportion amortizes that to a few rows per deletion.
     let blocks = MailboxBlockKey::of(at.user, user.head).block.saturating_sub(user.first_block);
-    let more = if level >= Level::SEVENTH { blocks / BLOCKS_PER_WITHDRAWN } else { 0 };
+    let more = if level >= Level::ACCOUNT_RECORDS { blocks / BLOCKS_PER_WITHDRAWN } else { 0 };
     if user.withdrawn.len() > WITHDRAWN_MAX + (more + at.user.placement.get() % WITHDRAWN_SPREAD) as usize {
         let mut user = User::clone(user);
         scrub(tables, at.user, &mut user, &mut Budget(STEP_ROWS))?;

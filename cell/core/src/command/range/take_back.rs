@@ -36,7 +36,7 @@ pub(in crate::command) fn release_range(
     }
     let Some(Outgoing { range, epoch, to, .. }) = end(tables, release.attempt) else { return Reply::Done };
     tables.cell.ranges.retain(|(owned, _)| *owned != range);
-    if tables.level() >= Level::FOURTH {
+    if tables.level() >= Level::ERAS {
         tables.transfers.keep(range, epoch);
     } else {
         tables.transfers.leftovers.push(Leftover { range, epoch, after: Vec::new() });

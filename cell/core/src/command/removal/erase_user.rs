@@ -97,7 +97,7 @@ pub(in crate::command) fn erase_user(
 
 /// Stores the time of the erasure. Returns false if this erasure was already applied to the user's rows.
 fn record(tables: &mut Tables, user: &cell_types::UserId, ended: Option<Timestamp>) -> Result<bool, Error> {
-    if tables.level() < Level::SEVENTH {
+    if tables.level() < Level::ACCOUNT_RECORDS {
         return Ok(true);
     }
     let before = ended.unwrap_or(tables.position.log_time);

@@ -21,7 +21,7 @@ pub(super) fn sweep_mids(
     conversation: &mut Conversation,
     budget: &mut Budget,
 ) -> Result<bool, Error> {
-    if tables.level() < Level::SIXTH {
+    if tables.level() < Level::ATTACHMENTS {
         return Ok(true);
     }
     let time = tables.position.log_time.minus(Duration::from_millis(tables.cell.settings.dedupe_keep_millis));
@@ -112,14 +112,14 @@ mod tests {
     #[test]
     fn messages_that_were_swept_below_level_6_lose_them_after_the_upgrade_in_bounded_steps() {
         let mut cell = TestCell::new();
-        cell.apply(Activate { level: Level::FIFTH });
+        cell.apply(Activate { level: Level::SERVER_API });
         cell.send_many("alice", "bob", 3_000);
         sweep_after(&mut cell, 36);
         assert_eq!(first_with_mid(&cell), Some(1));
         let removed = |cell: &TestCell| {
             cell.state.tables.conversations.get(&direct("alice", "bob")).unwrap().unwrap().mids_removed.get()
         };
-        cell.apply(Activate { level: Level::SIXTH });
+        cell.apply(Activate { level: Level::ATTACHMENTS });
         cell.apply(Sweep { from: Vec::new(), entities_max: 100 });
         // The budget is 1,000 rows, and the last block may exceed it.
         assert!((1..1_016).contains(&removed(&cell)), "{}", removed(&cell));

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Era};
 
-use crate::record::Recipient;
 use crate::row::Conversation;
 use crate::tables::{Tables, expect_row};
 use crate::{Command, Error};
@@ -44,10 +43,8 @@ impl Tables {
 /// Has no default arm, so that a new command cannot be forgotten.
 fn conversation_of(command: &Command) -> Option<ConversationId> {
     Some(match command {
-        Command::Send(send) => match &send.to {
-            Recipient::User(other) => ConversationId::direct(&send.sender, other),
-            Recipient::Conversation(id) => *id,
-        },
+        Command::Send(send) => send.conversation(),
+        Command::Post(post) => post.message.conversation(),
         Command::Block(block) => ConversationId::direct(&block.by, &block.user),
         Command::ChangeMembers(change) | Command::AddWithout(change, _) => change.conversation,
         Command::MarkRead(mark) => mark.conversation,

@@ -53,7 +53,7 @@ fn ban(tables: &mut Tables, effects: &mut Vec<Effect>, user: &UserId, until: Tim
     tables.bans.get_mut_or(&BanKey(key), || Ban { until })?.until = until;
     effects.push(Effect::Banned { user: key });
     // Clients sign out on a ban, and cannot unregister any more.
-    if tables.level() >= cell_types::Level::SEVENTH {
+    if tables.level() >= cell_types::Level::ACCOUNT_RECORDS {
         super::push::unregister(tables, key, None)?;
     }
     Ok(())
@@ -198,7 +198,7 @@ mod tests {
     #[test]
     fn only_the_users_home_changes_or_shows_an_account() {
         let mut cell = TestCell::owning(&["bob"]);
-        cell.apply(crate::record::Activate { level: cell_types::Level::FIFTH });
+        cell.apply(crate::record::Activate { level: cell_types::Level::SERVER_API });
         assert_eq!(apply(&mut cell, AccountChange::RequestErasure), rejected(Rejection::NotOwner));
         assert_eq!(cell.state.profile(&user("alice")).unwrap(), Err(Rejection::NotOwner));
         assert_eq!(cell.state.erasure(&user("alice")).unwrap(), Err(Rejection::NotOwner));

@@ -59,7 +59,7 @@ impl State {
     pub(super) fn muted_group(&self, at: MemberKey, told: Useq) -> Result<Option<MutedGroup>, Error> {
         let MemberKey { user, conversation } = at;
         // Below this level, the group's home cell cannot be asked.
-        if conversation.kind() == ConversationKind::Direct || self.level() < Level::SIXTH {
+        if conversation.kind() == ConversationKind::Direct || self.level() < Level::ATTACHMENTS {
             return Ok(None);
         }
         let unread = self.tables.members.get(&at)?.filter(|member| member.read < member.head);

@@ -93,7 +93,7 @@ fn rewrite_fully(cell: &mut TestCell, mut meanwhile: impl FnMut(&mut TestCell)) 
 
 #[test]
 fn from_level_6_settled_rows_are_packed_and_readers_see_the_same_bytes() {
-    let (old, mut new) = (talkative(Level::FIFTH), talkative(Level::SIXTH));
+    let (old, mut new) = (talkative(Level::SERVER_API), talkative(Level::ATTACHMENTS));
     assert_eq!((old.state.tables.disk().format(), packed(&old.state)), (3, BTreeMap::new()));
     assert_eq!(old.state.stored_bytes(), old.state.total_bytes());
     for _ in 0..2 {
@@ -111,7 +111,7 @@ fn from_level_6_settled_rows_are_packed_and_readers_see_the_same_bytes() {
 
 #[test]
 fn a_block_that_changes_or_goes_leaves_nothing_in_its_heap() {
-    let mut cell = talkative(Level::SIXTH);
+    let mut cell = talkative(Level::ATTACHMENTS);
     let (by, conversation) = (user("alice"), direct("alice", "bob"));
     cell.apply(Amend { by, conversation, cseq: Cseq::new(20), change: AmendKind::Delete });
     for days in [0, 36, 1_900] {
@@ -126,10 +126,10 @@ fn a_block_that_changes_or_goes_leaves_nothing_in_its_heap() {
 
 #[test]
 fn an_old_file_is_converted_in_steps_that_survive_a_crash_while_its_rows_change() {
-    let (mut cell, mut twin) = (talkative(Level::FIFTH), talkative(Level::FIFTH));
+    let (mut cell, mut twin) = (talkative(Level::SERVER_API), talkative(Level::SERVER_API));
     assert!(!cell.state.request_conversion());
     for cell in [&mut cell, &mut twin] {
-        cell.apply(Activate { level: Level::SIXTH });
+        cell.apply(Activate { level: Level::ATTACHMENTS });
         cell.checkpoint();
     }
     let before = cell.state.stored_bytes();
@@ -159,11 +159,11 @@ fn conversion_frees_the_pages_of_the_rows_that_it_packs() {
         let read = cell.state.tables.disk().file.database.begin_read().unwrap();
         read.open_table(ROWS).unwrap().stats().unwrap().leaf_pages()
     };
-    let mut cell = at_level(Level::FIFTH);
+    let mut cell = at_level(Level::SERVER_API);
     (0..400).for_each(|_| drop(cell.send("alice", "bob", &"some words ".repeat(12))));
     cell.checkpoint();
     let before = leaves(&cell);
-    cell.apply(Activate { level: Level::SIXTH });
+    cell.apply(Activate { level: Level::ATTACHMENTS });
     cell.checkpoint();
     assert!(convert_fully(&mut cell) > 1);
     assert!(leaves(&cell) < before * 2 / 3, "{} of {before} leaves are left", leaves(&cell));
@@ -171,7 +171,7 @@ fn conversion_frees_the_pages_of_the_rows_that_it_packs() {
 
 #[test]
 fn a_rewrite_follows_the_checkpoints_that_are_written_meanwhile() {
-    for level in [Level::FIRST, Level::FIFTH, Level::SIXTH] {
+    for level in [Level::INITIAL, Level::SERVER_API, Level::ATTACHMENTS] {
         let (mut cell, mut round) = (talkative(level), 0);
         rewrite_fully(&mut cell, |cell| {
             round += 1;
@@ -191,8 +191,8 @@ fn a_rewrite_follows_the_checkpoints_that_are_written_meanwhile() {
 
 #[test]
 fn a_rewrite_converts_and_packs_unfinished_blocks_too() {
-    let mut cell = talkative(Level::FIFTH);
-    cell.apply(Activate { level: Level::SIXTH });
+    let mut cell = talkative(Level::SERVER_API);
+    cell.apply(Activate { level: Level::ATTACHMENTS });
     cell.checkpoint();
     rewrite_fully(&mut cell, |_| {});
     assert_eq!(packed(&cell.state), [(MAILBOX, 2 * 19), (LONG_BODY, 2), (MESSAGE, 20), (BUCKET, 2)].into());
@@ -201,7 +201,7 @@ fn a_rewrite_converts_and_packs_unfinished_blocks_too() {
 
 #[test]
 fn a_rewrite_that_is_unfinished_or_outdated_is_refused() {
-    let (mut cell, memory) = (talkative(Level::SIXTH), Memory::default());
+    let (mut cell, memory) = (talkative(Level::ATTACHMENTS), Memory::default());
     let checkpoint = cell.state.begin_checkpoint().unwrap();
     assert!(cell.state.begin_rewrite(Memory::default().database()).is_none(), "it would miss this checkpoint");
     cell.state.end_checkpoint(checkpoint.write().unwrap());
@@ -222,7 +222,7 @@ fn a_rewrite_that_is_unfinished_or_outdated_is_refused() {
 
 #[test]
 fn a_flipped_byte_in_a_packed_block_is_damage_to_readers_and_to_the_scrub() {
-    let mut cell = at_level(Level::SIXTH);
+    let mut cell = at_level(Level::ATTACHMENTS);
     talk(&mut cell, "alice", "bob", 16);
     cell.checkpoint();
     let heap = cell.state.tables.disk().heaps[Heap::Recent as usize].as_ref().unwrap();
@@ -245,7 +245,7 @@ fn a_flipped_byte_in_a_packed_block_is_damage_to_readers_and_to_the_scrub() {
 
 #[test]
 fn a_missing_piece_is_damage() {
-    let cell = talkative(Level::SIXTH);
+    let cell = talkative(Level::ATTACHMENTS);
     let memory = cell.memory.clone();
     drop(cell);
     let database = memory.database();

@@ -8,7 +8,7 @@ use crate::stored::{Profile, ProfileFields};
 fn a_profile_a_ban_and_a_running_erasure_move_with_their_user() {
     let (mut two, alice) = (Two::new(), user("alice"));
     for cell in &mut two.cells {
-        assert_eq!(cell.apply(Activate { level: Level::FIFTH }), Reply::Done);
+        assert_eq!(cell.apply(Activate { level: Level::SERVER_API }), Reply::Done);
     }
     let change = |two: &mut Two, change| {
         let command = Command::Account(Account { user: alice.clone(), change });

@@ -130,7 +130,7 @@ fn the_data_does_not_travel_with_every_message() {
         order.apply(TellHead { conversation });
         let (_, take) = pack(&order.home().state);
         assert!(!take.parcels.is_empty());
-        assert_eq!(Command::from(take).level(), Level::FIRST);
+        assert_eq!(Command::from(take).level(), Level::INITIAL);
     }
 }
 
@@ -238,7 +238,7 @@ fn a_system_message_from_an_outsider_makes_no_third_member() {
     assert_eq!(home.state.describe(id).unwrap().unwrap().users, Some(vec![user("alice"), user("bob")]));
     let outsider = OutboxKey { conversation: id, member: user("shop").key() }.to_bytes();
     assert_eq!(home.state.tables.outboxes.has(outsider.as_slice()).unwrap(), Some(false));
-    assert_eq!(Command::from(pack(&home.state).1).level(), Level::FIFTH);
+    assert_eq!(Command::from(pack(&home.state).1).level(), Level::SERVER_API);
     two.deliver(1);
     for name in ["alice", "bob"] {
         assert_eq!(mailbox(&mut two, name)[1..], ["message 1 paid"]);

@@ -7,7 +7,7 @@ use crate::tests::files::to;
 fn attached_unattached_and_discarded_files_move_with_their_conversation() {
     let (mut two, id) = (Two::new(), direct("alice", "bob"));
     for cell in &mut two.cells {
-        assert_eq!(cell.apply(Activate { level: Level::SIXTH }), Reply::Done);
+        assert_eq!(cell.apply(Activate { level: Level::ATTACHMENTS }), Reply::Done);
     }
     let from = two.cells.iter().position(|cell| cell.state.owns(id.home())).unwrap();
     let [deleted, attached] = [(); 2].map(|()| two.cells[from].share("alice", to("bob")));

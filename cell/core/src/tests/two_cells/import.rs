@@ -9,7 +9,7 @@ const USERS: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
 fn two() -> Two {
     let mut two = Two::new();
-    two.cells.iter_mut().for_each(|cell| drop(cell.apply(Activate { level: Level::FIFTH })));
+    two.cells.iter_mut().for_each(|cell| drop(cell.apply(Activate { level: Level::SERVER_API })));
     two
 }
 

@@ -16,7 +16,7 @@ fn a_pin_and_a_clear_reach_a_member_in_another_cell_as_commands_of_the_second_le
     ] {
         assert_eq!(two.home(conversation.home()).apply(command), Reply::Done);
         let (_, delivery) = pack(&two.home(conversation.home()).state);
-        assert_eq!(Command::TakeParcels(delivery).level(), Level::SECOND);
+        assert_eq!(Command::TakeParcels(delivery).level(), Level::PINS);
         two.deliver(1);
     }
     let mailbox = two.home(user(far).placement()).mailbox(far);

@@ -34,7 +34,7 @@ fn begin_era(state: &mut State, cell: usize, era: Era, ranges: &[KeyRange]) {
 
 impl Two {
     pub(super) fn activate(&mut self) {
-        self.cells.iter_mut().for_each(|cell| drop(cell.apply(Activate { level: Level::FOURTH })));
+        self.cells.iter_mut().for_each(|cell| drop(cell.apply(Activate { level: Level::ERAS })));
     }
 
     /// Restores the home of a key to this many log entries, up to the step at which it serves again.
@@ -61,7 +61,7 @@ impl Two {
             if let Some(entries) = entries {
                 self.go_back(cell, entries);
             } else {
-                self.cells[cell].apply(Activate { level: Level::FOURTH });
+                self.cells[cell].apply(Activate { level: Level::ERAS });
                 self.step(cell, RestoreStep::Fence { cells: cells.clone() });
             }
         }

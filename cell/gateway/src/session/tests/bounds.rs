@@ -39,8 +39,13 @@ fn line() -> impl Strategy<Value = String> {
 }
 
 fn input() -> impl Strategy<Value = Input> {
-    let snapshot =
-        |at| Snapshot { at: Useq::new(at), conversations: Vec::new(), next: None, shown_to: Default::default() };
+    let snapshot = |at| Snapshot {
+        at: Useq::new(at),
+        conversations: Vec::new(),
+        next: None,
+        shown_to: Default::default(),
+        unread: None,
+    };
     let from_home = prop_oneof![
         (0u32..4, 0u64..20, 0u64..20, any::<bool>()).prop_map(move |(attempt, at, head, is_fresh)| {
             opened(attempt, head, is_fresh.then(|| (WhyFresh::New, snapshot(at))))

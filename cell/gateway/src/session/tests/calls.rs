@@ -332,7 +332,10 @@ fn whose_device_has_a_session_here_is_not_judged_again() {
     };
     let is_send = |rig: &mut Rig| {
         let sent = rig.home_messages();
-        matches!(&sent[..], [(_, ToHome::Command { command: HomeCommand::Send { .. }, .. })])
+        matches!(
+            &sent[..],
+            [(_, ToHome::Command { command: HomeCommand::Client(cell_protocol::Command::Send { .. }), .. })]
+        )
     };
     let call = |rig: &mut Rig| rig.act(|_, turn| drop(Session::called(SessionId(2), turn, commands())));
     call(&mut rig);

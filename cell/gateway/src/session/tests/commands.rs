@@ -4,7 +4,6 @@ use cell_protocol::limits::INFLIGHT_MAX;
 use cell_types::{Body, Eseq, Level, MessageId, Ttl};
 
 use super::*;
-use crate::home::{HomePage, HomeTarget};
 use crate::session::limits::PAGE_BACKLOG_MAX;
 
 fn commands(rig: &mut Rig) -> Vec<(PlacementKey, HomeCommand)> {
@@ -24,7 +23,14 @@ fn a_send_goes_to_the_conversations_home_and_its_answer_comes_back_with_the_clie
     );
     rig.text(&command);
     let body = Body::from_checked("{\"a\": 1}".into());
-    let sent = HomeCommand::Send { to: HomeTarget::User(user("bob")), mid, body, after: Some(after), re: None };
+    let sent = HomeCommand::Client(cell_protocol::Command::Send {
+        to: cell_protocol::Target::User(user("bob")),
+        mid,
+        body,
+        after: Some(after),
+        re: None,
+        files: Vec::new(),
+    });
     assert_eq!(commands(&mut rig), [(with_bob().home(), sent)]);
 
     let answer = Answer::Sent { conversation: with_bob(), cseq: Cseq::new(4), ts: START, again: false };
@@ -36,53 +42,58 @@ fn a_send_goes_to_the_conversations_home_and_its_answer_comes_back_with_the_clie
 }
 
 #[test]
-fn features_are_announced_and_accepted_from_their_level_on() {
-    let pin = json!({"t": "pin", "id": 7, "conv": with_bob().to_string(), "cseq": 1, "on": true}).to_string();
-    let connect = |level: Level| {
-        let mut rig = Rig::opening();
-        rig.environment.level = Arc::new(move || level);
-        rig.home(fresh(1, 0, 0));
-        let features = rig.raw_frames()[0]["features"].clone();
-        rig.text(&pin);
-        (rig, features)
-    };
+fn a_gateway_that_does_not_know_the_level_yet_offers_the_features_of_the_oldest() {
+    let mut rig = Rig::opening();
+    rig.environment.level = Arc::new(Level::default);
+    rig.home(fresh(1, 0, 0));
+    assert_eq!(rig.raw_frames()[0]["features"], json!(["clear", "pins", "profiles", "rename", "reports", "search"]));
 
-    let (mut rig, features) = connect(Level::FIRST);
-    let refusal = rig.raw_frames().remove(0);
-    assert_eq!((features, &refusal["code"], &refusal["retry_ms"]), (json!([]), &json!(503), &Value::Null));
-    assert!(refusal.to_string().contains("needs feature level 2"), "{refusal}");
-    assert_eq!(commands(&mut rig), []);
-
-    let (mut rig, features) = connect(Level::SECOND);
-    assert_eq!(features, json!(["clear", "pins", "rename"]));
-    assert!(matches!(&commands(&mut rig)[..], [(to, HomeCommand::Operation(_))] if *to == with_bob().home()));
+    rig.text(&json!({"t": "pin", "id": 7, "conv": with_bob().to_string(), "cseq": 1, "on": true}).to_string());
+    assert!(matches!(&commands(&mut rig)[..], [(to, HomeCommand::Client(_))] if *to == with_bob().home()));
 }
 
 #[test]
-fn pages_and_reads_go_to_their_homes_with_limits_clamped() {
+fn pages_and_reads_go_to_their_homes() {
     let conv = with_bob().to_string();
-    let history = |page, limit| HomeCommand::History { conversation: with_bob(), page, limit };
+    let history = |page, limit| {
+        HomeCommand::Client(cell_protocol::Command::History { conversation: Ok(with_bob()), page, limit })
+    };
     let at = (with_bob().home(), key("alice"));
     for (command, to, expected) in [
-        (json!({"t": "hist", "conv": conv}), at.0, history(HomePage::Newest, 50)),
-        (json!({"t": "hist", "conv": conv, "before": 9, "limit": 0}), at.0, history(HomePage::Before(Cseq::new(9)), 1)),
+        (json!({"t": "hist", "conv": conv}), at.0, history(cell_protocol::Page::Newest, None)),
+        (
+            json!({"t": "hist", "conv": conv, "before": 9, "limit": 0}),
+            at.0,
+            history(cell_protocol::Page::Before(Cseq::new(9)), Some(0)),
+        ),
         (
             json!({"t": "hist", "conv": conv, "after": 9, "limit": 101}),
             at.0,
-            history(HomePage::After(Cseq::new(9)), 100),
+            history(cell_protocol::Page::After(Cseq::new(9)), Some(101)),
         ),
-        (json!({"t": "hist", "conv": conv, "around": 9, "limit": 7}), at.0, history(HomePage::Around(Cseq::new(9)), 7)),
-        (json!({"t": "hist", "conv": conv, "since": 0}), at.0, history(HomePage::Since(Eseq::ZERO), 50)),
-        (json!({"t": "convs"}), at.1, HomeCommand::Conversations { after: None, limit: 20 }),
+        (
+            json!({"t": "hist", "conv": conv, "around": 9, "limit": 7}),
+            at.0,
+            history(cell_protocol::Page::Around(Cseq::new(9)), Some(7)),
+        ),
+        (json!({"t": "hist", "conv": conv, "since": 0}), at.0, history(cell_protocol::Page::Since(Eseq::ZERO), None)),
+        (
+            json!({"t": "convs"}),
+            at.1,
+            HomeCommand::Client(cell_protocol::Command::Conversations { cursor: None, limit: None }),
+        ),
         (
             json!({"t": "convs", "cursor": "17", "limit": 1_000_000_000_000_u64}),
             at.1,
-            HomeCommand::Conversations { after: Some(Useq::new(17)), limit: 100 },
+            HomeCommand::Client(cell_protocol::Command::Conversations {
+                cursor: Some("17".into()),
+                limit: Some(1_000_000_000_000),
+            }),
         ),
         (
             json!({"t": "read", "conv": conv, "upto": 3}),
             at.0,
-            HomeCommand::Read { conversation: with_bob(), upto: Cseq::new(3) },
+            HomeCommand::Client(cell_protocol::Command::Read { conversation: Ok(with_bob()), upto: Cseq::new(3) }),
         ),
     ] {
         let mut rig = Rig::live_at(0);
@@ -221,7 +232,7 @@ fn a_timer_goes_to_the_conversations_home_and_zero_ends_it() {
     for (millis, ttl) in [(5_000, Ttl::try_from(5_000).ok()), (0, None)] {
         let mut rig = Rig::live_at(0);
         rig.text(&json!({"t": "timer", "id": 1, "conv": with_bob().to_string(), "ttl_ms": millis}).to_string());
-        let set = HomeCommand::SetTimer { conversation: with_bob(), ttl };
+        let set = HomeCommand::Client(cell_protocol::Command::SetTimer { conversation: Ok(with_bob()), ttl });
         assert_eq!(commands(&mut rig), [(with_bob().home(), set)]);
         rig.home(FromHome::Answered { session: ID, request: RequestId(1), result: Ok(Answer::Done) });
         assert_eq!(rig.raw_frames(), [json!({"t": "ok", "id": 1})]);

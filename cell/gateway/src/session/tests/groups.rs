@@ -31,42 +31,73 @@ fn every_command_of_a_group_goes_to_the_groups_home() {
     for (command, expected) in [
         (
             json!({"t": "mk", "mid": mid(1).to_string(), "name": "team", "users": ["bob", "carol"]}),
-            HomeCommand::MakeGroup {
+            HomeCommand::Client(cell_protocol::Command::MakeGroup {
                 mid: mid(1),
                 name: "team".into(),
                 users: users.clone(),
                 history: GroupHistory::Join,
-            },
+            }),
         ),
         (
             json!({"t": "add", "mid": mid(2).to_string(), "conv": conv, "users": ["bob", "carol"]}),
-            HomeCommand::AddMembers { conversation, mid: mid(2), users: users.clone() },
+            HomeCommand::Client(cell_protocol::Command::AddMembers {
+                conversation: Ok(conversation),
+                mid: mid(2),
+                users: users.clone(),
+            }),
         ),
         (
             json!({"t": "remove", "mid": mid(3).to_string(), "conv": conv, "users": ["bob", "carol"]}),
-            HomeCommand::RemoveMembers { conversation, mid: mid(3), users },
+            HomeCommand::Client(cell_protocol::Command::RemoveMembers {
+                conversation: Ok(conversation),
+                mid: mid(3),
+                users,
+            }),
         ),
-        (json!({"t": "leave", "conv": conv}), HomeCommand::Leave { conversation, mid: None }),
+        (
+            json!({"t": "leave", "conv": conv}),
+            HomeCommand::Client(cell_protocol::Command::Leave { conversation: Ok(conversation), mid: None }),
+        ),
         (
             json!({"t": "leave", "mid": mid(4).to_string(), "conv": conv}),
-            HomeCommand::Leave { conversation, mid: Some(mid(4)) },
+            HomeCommand::Client(cell_protocol::Command::Leave { conversation: Ok(conversation), mid: Some(mid(4)) }),
         ),
         (
             json!({"t": "role", "conv": conv, "user": "bob", "role": "admin"}),
-            HomeCommand::ChangeRole { conversation, mid: None, user: user("bob"), role: MemberRole::Admin },
+            HomeCommand::Client(cell_protocol::Command::ChangeRole {
+                conversation: Ok(conversation),
+                mid: None,
+                user: user("bob"),
+                role: MemberRole::Admin,
+            }),
         ),
         (
             json!({"t": "role", "mid": mid(5).to_string(), "conv": conv, "user": "bob", "role": "admin"}),
-            HomeCommand::ChangeRole { conversation, mid: Some(mid(5)), user: user("bob"), role: MemberRole::Admin },
+            HomeCommand::Client(cell_protocol::Command::ChangeRole {
+                conversation: Ok(conversation),
+                mid: Some(mid(5)),
+                user: user("bob"),
+                role: MemberRole::Admin,
+            }),
         ),
-        (json!({"t": "members", "conv": conv}), HomeCommand::Members { conversation, after: None }),
+        (
+            json!({"t": "members", "conv": conv}),
+            HomeCommand::Client(cell_protocol::Command::Members { conversation: Ok(conversation), cursor: None }),
+        ),
         (
             json!({"t": "members", "conv": conv, "cursor": "256"}),
-            HomeCommand::Members { conversation, after: Some(256) },
+            HomeCommand::Client(cell_protocol::Command::Members {
+                conversation: Ok(conversation),
+                cursor: Some("256".into()),
+            }),
         ),
         (
             json!({"t": "receipts", "conv": conv, "cseq": 9, "cursor": "7"}),
-            HomeCommand::Receipts { conversation, cseq: Cseq::new(9), after: Some(7) },
+            HomeCommand::Client(cell_protocol::Command::Receipts {
+                conversation: Ok(conversation),
+                cseq: Cseq::new(9),
+                cursor: Some("7".into()),
+            }),
         ),
     ] {
         let mut rig = Rig::live_at(0);

@@ -198,7 +198,13 @@ fn resumed(attempt: u32, head: u64) -> FromHome {
 }
 
 fn fresh(attempt: u32, at: u64, head: u64) -> FromHome {
-    let snapshot = Snapshot { at: Useq::new(at), conversations: Vec::new(), next: None, shown_to: Default::default() };
+    let snapshot = Snapshot {
+        at: Useq::new(at),
+        conversations: Vec::new(),
+        next: None,
+        shown_to: Default::default(),
+        unread: None,
+    };
     opened(attempt, head, Some((WhyFresh::New, snapshot)))
 }
 

@@ -13,9 +13,9 @@ fn send_after(id: u32, after: u32) -> String {
 /// The sends dispatched since the last call, each with the predecessor that it names.
 fn sends(rig: &mut Rig) -> Vec<(u64, Option<u32>)> {
     let sends = rig.home_messages().into_iter().filter_map(|(_, message)| match message {
-        ToHome::Command { request, command: HomeCommand::Send { after, .. }, .. } => {
-            Some((request.0, after.map(|after| (0..100).find(|id| mid(*id) == after.to_string()).unwrap())))
-        }
+        ToHome::Command {
+            request, command: HomeCommand::Client(cell_protocol::Command::Send { after, .. }), ..
+        } => Some((request.0, after.map(|after| (0..100).find(|id| mid(*id) == after.to_string()).unwrap()))),
         // Alice has the same home as her chat with Bob, so a reset also reopens her mailbox.
         ToHome::Open { .. } => None,
         other => panic!("{other:?}"),

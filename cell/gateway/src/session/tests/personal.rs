@@ -3,7 +3,6 @@
 use cell_protocol::PageMore;
 
 use super::*;
-use crate::home::HomePage;
 
 fn asked(rig: &mut Rig) -> Vec<(PlacementKey, HomeCommand)> {
     let asked = rig.home_messages().into_iter().filter_map(|(to, message)| match message {
@@ -16,19 +15,23 @@ fn asked(rig: &mut Rig) -> Vec<(PlacementKey, HomeCommand)> {
 #[test]
 fn each_command_goes_to_the_home_that_has_to_know() {
     let (conv, conversation) = (with_bob().to_string(), with_bob());
-    let block = |on| HomeCommand::Block { user: user("bob"), on };
+    let block = |on| HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on });
     for (mut command, home, expected) in [
         (json!({"t": "block", "user": "bob"}), conversation.home(), block(true)),
         (json!({"t": "unblock", "user": "bob"}), conversation.home(), block(false)),
         (
             json!({"t": "hide", "conv": conv, "cseq": 9}),
             conversation.home(),
-            HomeCommand::Hide { conversation, cseq: Cseq::new(9) },
+            HomeCommand::Client(cell_protocol::Command::Hide { conversation: Ok(conversation), cseq: Cseq::new(9) }),
         ),
         (
             json!({"t": "set", "conv": conv, "mute_until": START.as_millis()}),
             key("alice"),
-            HomeCommand::Arrange { conversation, mute_until: Some(START), archived: None },
+            HomeCommand::Client(cell_protocol::Command::Arrange {
+                conversation: Ok(conversation),
+                mute_until: Some(START),
+                archived: None,
+            }),
         ),
     ] {
         let mut rig = Rig::live_at(0);
@@ -46,7 +49,14 @@ fn only_a_conversations_home_can_say_that_who_sets_it_is_no_member() {
         rig.text(&json!({"t": "set", "id": 5, "conv": conversation.to_string(), "archived": true}).to_string());
         let set = asked(&mut rig);
         rig.home(failed(1, ErrorCode::NotFound, false));
-        let question = [(conversation.home(), HomeCommand::History { conversation, page: HomePage::Newest, limit: 1 })];
+        let question = [(
+            conversation.home(),
+            HomeCommand::Client(cell_protocol::Command::History {
+                conversation: Ok(conversation),
+                page: cell_protocol::Page::Newest,
+                limit: Some(1),
+            }),
+        )];
         assert_eq!(asked(&mut rig), question);
         rig.reset(&[conversation.home()]);
         assert_eq!(asked(&mut rig), question, "it may be lost");

@@ -10,16 +10,17 @@ mod talk;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
+use tokio_tungstenite::tungstenite::Message;
 
-use cell_protocol::{Answer, Event, EventKind, MessageView, PageMore, Snapshot, WhyFresh};
+use cell_protocol::{Answer, Event, EventKind, PageMore, Snapshot, WhyFresh};
 use cell_types::{Body, ConversationId, Cseq, HistoryEpoch, MessageId, PlacementKey, Useq};
 use futures_util::{SinkExt, StreamExt};
 use serde_json::Value;
 use tokio::io::DuplexStream;
 use tokio::time::Instant;
 use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::client::ClientRequestBuilder;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
-use tokio_tungstenite::tungstenite::{Message, client::ClientRequestBuilder};
 
 use crate::home::{FromHome, HomeCommand, Open, OpenFrom, Opened, SessionId, ToHome};
 use crate::test_support::{START, good_jwt, hello, keyring, verifier};
@@ -41,29 +42,35 @@ impl Homes for FakeHome {
     }
 
     fn send(&self, _: PlacementKey, message: ToHome) {
-        let message = if let ToHome::Dated { command, .. } = message { *command } else { message };
         self.heard.lock().unwrap().push(message.clone());
         let gateway = self.gateway.get().and_then(Weak::upgrade).unwrap();
         match message {
             ToHome::Open(Open { session, attempt, from, .. }) => {
-                let snapshot =
-                    Snapshot { at: Useq::ZERO, conversations: Vec::new(), next: None, shown_to: Default::default() };
+                let snapshot = Snapshot {
+                    at: Useq::ZERO,
+                    conversations: Vec::new(),
+                    next: None,
+                    shown_to: Default::default(),
+                    unread: None,
+                };
                 let fresh = (from == OpenFrom::Nothing).then_some((WhyFresh::New, snapshot));
                 let opened = Opened { session, attempt, ep: HistoryEpoch::new(1), head: Useq::ZERO, fresh };
                 gateway.deliver(FromHome::Opened(opened));
             }
             ToHome::Command { session, request, command, .. } => {
                 let answer = match command {
-                    HomeCommand::History { conversation, .. } => Answer::Page {
-                        conversation,
-                        messages: vec![message_of(self.page_len)],
-                        more: PageMore::OneWay(false),
-                    },
+                    HomeCommand::Client(cell_protocol::Command::History { conversation: Ok(conversation), .. }) => {
+                        Answer::Page {
+                            conversation,
+                            messages: vec![message_of(self.page_len)],
+                            more: PageMore::OneWay(false),
+                        }
+                    }
                     _ => Answer::Done,
                 };
                 gateway.deliver(FromHome::Answered { session, request, result: Ok(answer) });
             }
-            ToHome::Dated { .. } => unreachable!("only commands are dated"),
+
             ToHome::Typing { session, user: from, conversation } => {
                 let to = vec!["bob".parse().unwrap()];
                 gateway.deliver(FromHome::TellTyping { session, from, conversation, to });
@@ -83,21 +90,15 @@ impl FakeHome {
     }
 }
 
-fn message_of(len: usize) -> MessageView {
-    MessageView {
-        conversation: conversation(),
-        cseq: Cseq::new(1),
-        from: "bob".parse().unwrap(),
-        mid: Some(MessageId::from_u128(1)),
-        ts: START,
-        body: Some(Body::from_checked(format!("\"{}\"", "x".repeat(len)).into())),
-        rev: 0,
-        deleted: false,
-        hidden: false,
-        re: None,
-        reactions: Vec::new(),
-        exp: None,
-    }
+fn message_of(len: usize) -> cell_protocol::Message {
+    cell_protocol::Message::new(
+        conversation(),
+        Cseq::new(1),
+        "bob".parse().unwrap(),
+        START,
+        Some(Body::from_checked(format!("\"{}\"", "x".repeat(len)).into())),
+    )
+    .with(|it| it.mid = Some(MessageId::from_u128(1)))
 }
 
 fn conversation() -> ConversationId {

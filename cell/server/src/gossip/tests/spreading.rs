@@ -9,7 +9,6 @@ use tokio::time::sleep;
 
 use super::cluster::{Network, Process, card};
 use crate::gossip::exchange::talk;
-use crate::gossip::frames::{Frame, News, Opening, Question, receive, send};
 use crate::gossip::{Card, Mark, Version, witnesses};
 
 fn mark(index: u64) -> Mark {
@@ -51,23 +50,24 @@ async fn seconds(count: f64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn below_level_5_an_exchange_has_the_bytes_of_earlier_programs() {
+async fn a_replica_of_the_previous_release_without_state_is_answered_in_its_form() {
     let network = Arc::default();
-    let [caller, callee] = pair(&network, 1, Level::FOURTH);
-    callee.board.note_level(Level::FIFTH);
-    let frames: [&[u8]; 3] =
-        [b"\x01\x02c0\x01\x01", b"\0\x01\x02c0\x01\x01\x01\x02c0\x01\x09\x02\x03", b"\0\x01\x02c0\x01\x09\x02\x03"];
-    assert_eq!(exchange(&network, &caller, &callee).await, frames);
-    assert_eq!(caller.board.level(), Level::FOURTH, "a replica's level comes only from its log");
+    let [caller, callee] = pair(&network, 1, Level::OLDEST);
+    let to = &callee.mesh.belonging().replica;
+    let (mut connection, _) = caller.mesh.meet(to, None, crate::peers::Purpose::Gossip).await.unwrap();
+
+    connection.outgoing.send(Bytes::from_static(b"\x01\x02c0\x01\x01")).await.unwrap();
+
+    assert_eq!(connection.incoming.recv().await.unwrap(), &b"\0\x01\x02c0\x01\x01\x01\x02c0\x01\x09\x02\x03"[..]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_exchange_among_a_thousand_cells_is_small_when_idle_and_after_a_change_at_either_end() {
     let network = Arc::default();
-    let [caller, callee] = pair(&network, 10, Level::FIFTH);
+    let [caller, callee] = pair(&network, 10, Level::OLDEST);
     let among_ten = len(&exchange(&network, &caller, &callee).await);
     drop((caller, callee));
-    let [caller, callee] = pair(&network, 1_000, Level::FIFTH);
+    let [caller, callee] = pair(&network, 1_000, Level::OLDEST);
     let idle = exchange(&network, &caller, &callee).await;
     assert!(idle.len() == 2 && len(&idle) < among_ten * 3 / 2, "{} bytes against {among_ten}", len(&idle));
     for (number, writer, frames) in [(500, &callee, 4), (501, &caller, 5)] {
@@ -80,20 +80,18 @@ async fn an_exchange_among_a_thousand_cells_is_small_when_idle_and_after_a_chang
 
 #[tokio::test(start_paused = true)]
 async fn a_new_process_fetches_all_descriptors_at_once() {
-    for level in [Level::FOURTH, Level::FIFTH] {
-        let network = Arc::default();
-        let [_, callee] = pair(&network, 1_500, level);
-        let new = network.process(card(7).leader, level);
-        exchange(&network, &new, &callee).await;
-        assert_eq!(new.board.versions(), callee.board.versions());
-    }
+    let network = Arc::default();
+    let [_, callee] = pair(&network, 1_500, Level::OLDEST);
+    let new = network.process(card(7).leader, Level::OLDEST);
+    exchange(&network, &new, &callee).await;
+    assert_eq!(new.board.versions(), callee.board.versions());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_fenced_process_learns_descriptors_and_passes_on_nothing() {
     for is_caller in [false, true] {
         let network = Arc::default();
-        let [fenced, healthy] = pair(&network, 4, Level::FIFTH);
+        let [fenced, healthy] = pair(&network, 4, Level::OLDEST);
         healthy.mesh.standing().fence(&card(0).cell, Era::new(1_800_000_000));
         fenced.board.take_cards(vec![changed(2)]);
         fenced.board.marks.take(vec![(card(2).cell, mark(50))]);
@@ -111,10 +109,10 @@ async fn a_fenced_process_learns_descriptors_and_passes_on_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn a_gateway_fetches_descriptors_and_the_level_and_does_not_count_as_another_cell() {
-    for level in [Level::FOURTH, Level::FIFTH] {
+    for level in [Level::OLDEST, Level::NEWEST] {
         let network = Arc::default();
         let [_, replica] = pair(&network, 3, level);
-        let gateway = network.process("gateway-0".parse::<ReplicaName>().unwrap(), Level::FIRST);
+        let gateway = network.process("gateway-0".parse::<ReplicaName>().unwrap(), Level::default());
         gateway.board.take_cards(vec![changed(2)]);
         exchange(&network, &gateway, &replica).await;
         assert_eq!((gateway.board.count(), gateway.board.level()), (3, level));
@@ -124,26 +122,9 @@ async fn a_gateway_fetches_descriptors_and_the_level_and_does_not_count_as_anoth
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_gateway_fetches_descriptors_from_an_earlier_program() {
-    let network = Arc::<Network>::default();
-    let (earlier, mut accepted) = network.mesh(card(0).leader);
-    let gateway = network.process("gateway-0".parse::<ReplicaName>().unwrap(), Level::FIRST);
-    gateway.board.take_cards(vec![card(1)]);
-    let answers = async {
-        let mut connection = accepted.recv().await.unwrap().connection;
-        let Frame::<Question, Opening> { message, marks, .. } = receive(&mut connection).await.unwrap();
-        assert_eq!((message.versions, marks), (gateway.board.versions(), Vec::new()));
-        send(&connection, &News { cards: vec![card(0)], versions: Vec::new() }).await.unwrap();
-        assert_eq!(connection.incoming.recv().await, None);
-    };
-    tokio::join!(answers, talk(gateway.board.clone(), gateway.mesh.clone(), earlier.belonging().replica.clone()));
-    assert_eq!((gateway.board.count(), gateway.board.level()), (2, Level::FIRST));
-}
-
-#[tokio::test(start_paused = true)]
 async fn changes_reach_every_cell_while_levels_are_mixed() {
-    let cells = Arc::<Network>::default().cells(40, Level::FOURTH);
-    cells.iter().step_by(2).for_each(|cell| cell.board.note_level(Level::FIFTH));
+    let cells = Arc::<Network>::default().cells(40, Level::OLDEST);
+    cells.iter().step_by(2).for_each(|cell| cell.board.note_level(Level::NEWEST));
     cells.iter().enumerate().for_each(|(number, cell)| drop(cell.board.take_cards(vec![changed(number)])));
     seconds(10.0).await;
     let versions: Vec<_> = (0..40).map(|number| (card(number).cell, Version(1, 2))).collect();
@@ -154,7 +135,7 @@ async fn changes_reach_every_cell_while_levels_are_mixed() {
 async fn a_restarted_cell_hears_its_latest_mark_at_once_and_before_it_can_overwrite_it() {
     for count in [5, 120] {
         let network = Arc::<Network>::default();
-        let mut cells = network.cells(count, Level::FIFTH);
+        let mut cells = network.cells(count, Level::OLDEST);
         seconds(0.5).await;
         for index in 1..=3 {
             assert!(publish(&cells[0], index));
@@ -164,7 +145,7 @@ async fn a_restarted_cell_hears_its_latest_mark_at_once_and_before_it_can_overwr
         let seed = cells.iter().min_by_key(|cell| cell.board.mark(&card(0).cell)).unwrap();
         assert!(count == 5 || seed.board.mark(&card(0).cell).is_none(), "among many cells, the seed cannot help");
         let restarted =
-            network.process(card(0).leader, Level::FIFTH).gossiping(vec![seed.mesh.belonging().replica.clone()]);
+            network.process(card(0).leader, Level::OLDEST).gossiping(vec![seed.mesh.belonging().replica.clone()]);
         for _ in 0..25 {
             let known = restarted.board.mark(&card(0).cell);
             assert!(
@@ -180,7 +161,7 @@ async fn a_restarted_cell_hears_its_latest_mark_at_once_and_before_it_can_overwr
 
 #[tokio::test(start_paused = true)]
 async fn a_mark_outlives_its_cell_and_all_its_witnesses() {
-    let mut cells = Arc::<Network>::default().cells(40, Level::FIFTH);
+    let mut cells = Arc::<Network>::default().cells(40, Level::OLDEST);
     seconds(0.5).await;
     assert!(publish(&cells[0], 7));
     seconds(1.0).await;

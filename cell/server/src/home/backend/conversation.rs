@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use cell_api::op::{ConversationOp, HistoryPage, Json, NewMessage};
 use cell_api::{Failure, Outcome, model};
-use cell_core::record::{AmendKind, BackendCommand, MarkRead, Recipient, SendMessage};
+use cell_core::record::{AmendKind, Author, BackendCommand, MarkRead, Post, Recipient, SendMessage};
 use cell_core::view::{self, Description};
 use cell_core::{Command, Reply};
 use cell_protocol::ErrorCode;
 use cell_types::{ConversationId, Cseq, FileId, Ttl, UserId};
 
 use super::failure;
-use crate::home::execute::PAGE_BYTES_MAX;
+use crate::home::pipeline::PAGE_BYTES_MAX;
 use crate::home::service::Home;
 use crate::render;
 
@@ -78,14 +78,10 @@ impl Home {
         let NewMessage { from, to_user, mid, body, re, system } = message;
         let to = to_user.map_or(Recipient::Conversation(id), Recipient::User);
         let send = SendMessage { sender: from, to, mid, body, after: None, re };
-        let command = match (system, files.is_empty()) {
-            (false, true) => BackendCommand::Send(send),
-            (true, true) => BackendCommand::SendSystem(send),
-            (false, false) => BackendCommand::SendFiles(send, files),
-            (true, false) => BackendCommand::SendSystemFiles(send, files),
-        };
+        let author = if system { Author::System } else { Author::Backend };
+        let post = Post { author, files, ..Post::new(send) };
         self.pacing.take_message(id).map_err(failure)?;
-        let reply = self.commit(command.into()).await;
+        let reply = self.commit(post.into_command(self.replica.level())).await;
         if !matches!(reply, Ok(Reply::Sent { again: false, .. })) {
             self.pacing.give_back_message(id);
         }

@@ -62,7 +62,7 @@ impl Home {
 
     /// Queries the home cells of all users who sent a message or a reaction.
     async fn erased_before(&self, messages: &[op::ImportedMessage]) -> Result<BTreeMap<UserId, Timestamp>, Failure> {
-        if self.read_confirmed(|state| Ok(Ok(state.level()))).await? < Level::SEVENTH {
+        if self.read_confirmed(|state| Ok(Ok(state.level()))).await? < Level::ACCOUNT_RECORDS {
             return Ok(BTreeMap::new());
         }
         let users: BTreeSet<UserId> =

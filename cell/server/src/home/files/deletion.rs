@@ -53,7 +53,7 @@ impl Home {
 
     /// A backup does not copy a bucket, so the bucket must keep what a restore can bring back.
     pub(super) fn delays_deletion(&self, files: &Files) -> bool {
-        files.bucket.is_some() && files.custody.backup_reach.is_some() && self.replica.level() >= Level::SEVENTH
+        files.bucket.is_some() && files.custody.backup_reach.is_some() && self.replica.level() >= Level::CLUSTER_BACKUPS
     }
 
     pub(super) async fn delete_file(&self, files: &Files, key: FileKey) -> Result<(), cell_backup::store::Error> {

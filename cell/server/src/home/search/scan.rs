@@ -12,8 +12,8 @@ use cell_raft::runtime::run_blocking;
 use cell_types::{ConversationId, Cseq, UserId};
 
 use crate::home::backend::{failure, refusal};
-use crate::home::cost::READ;
-use crate::home::execute::STOPPED;
+use crate::home::pipeline::STOPPED;
+use crate::home::pipeline::cost::READ;
 use crate::home::refusal::unavailable;
 use crate::home::service::Home;
 

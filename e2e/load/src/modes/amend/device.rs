@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use cell_protocol::{Answer, Command, ErrorFrame, EventKind, MessageView, Page, PageMore, Resume};
+use cell_protocol::{Answer, Command, ErrorFrame, EventKind, Message, Page, PageMore, Resume};
 use cell_types::{ConversationId, Useq};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -41,7 +41,7 @@ pub(super) struct Device<'a> {
     cursor: Option<Resume>,
     pub(super) shown: Shown,
     /// The messages that arrived as events, for the user who responds to them.
-    pub(super) news: Vec<MessageView>,
+    pub(super) news: Vec<Message>,
     /// The number of connections after the first.
     pub(super) reconnects: u64,
     backoff: Backoff,

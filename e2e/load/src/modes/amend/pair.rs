@@ -269,7 +269,7 @@ impl Actor<'_> {
 
     async fn send(&mut self, to: &SendTo, text: &str, re: Option<Cseq>) -> Result<Cseq, Failure> {
         let (mid, body) = (self.mid(), body(text));
-        let command = Command::Send { to: to.clone(), mid, body: body.clone(), after: None, re };
+        let command = Command::Send { to: to.clone(), mid, body: body.clone(), after: None, re, files: Vec::new() };
         match self.ask(command).await? {
             Answer::Sent { cseq, .. } => {
                 self.deeds.push((cseq, Deed::Sent { body, re }));

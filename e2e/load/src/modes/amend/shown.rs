@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cell_protocol::EventKind;
 use cell_protocol::server::OwnView;
-use cell_protocol::{EventKind, MessageView};
 use cell_types::{Body, Cseq, Reaction, UserId};
 
 /// A message as one user sees it.
@@ -22,8 +22,8 @@ pub(super) struct Shown {
     pub(super) own: OwnView,
 }
 
-impl From<MessageView> for Message {
-    fn from(view: MessageView) -> Self {
+impl From<cell_protocol::Message> for Message {
+    fn from(view: cell_protocol::Message) -> Self {
         match view.body {
             _ if view.hidden => Self::Hidden,
             Some(body) if !view.deleted => {
@@ -36,7 +36,7 @@ impl From<MessageView> for Message {
 
 impl Shown {
     /// Adds a page of messages.
-    pub(super) fn page(&mut self, messages: Vec<MessageView>) {
+    pub(super) fn page(&mut self, messages: Vec<cell_protocol::Message>) {
         self.messages.extend(messages.into_iter().map(|view| (view.cseq, view.into())));
     }
 
@@ -132,20 +132,13 @@ mod tests {
     }
 
     fn said(cseq: u64, text: &str) -> EventKind {
-        EventKind::Message(MessageView {
-            conversation: conversation(),
-            cseq: Cseq::new(cseq),
-            from: user("a"),
-            mid: None,
-            ts: Timestamp::from_millis(1),
-            body: Some(body(text)),
-            rev: 0,
-            deleted: false,
-            hidden: false,
-            re: None,
-            reactions: vec![],
-            exp: None,
-        })
+        EventKind::Message(cell_protocol::Message::new(
+            conversation(),
+            Cseq::new(cseq),
+            user("a"),
+            Timestamp::from_millis(1),
+            Some(body(text)),
+        ))
     }
 
     fn edited(cseq: u64, rev: u32, text: &str) -> EventKind {

@@ -2,16 +2,13 @@
 
 use std::time::Duration;
 
-use cell_client::{
-    ClientEvent, ConversationKind, ConversationView, MemberChange, MemberRole, MessageView, Snapshot, Timestamp,
-    to_body,
-};
+use cell_client::{Conversation, MemberChange, MemberRole, Message, Timestamp, Update, to_body};
 
 use super::*;
 
 impl Talk {
     /// Only the client can construct most updates, so the tests convert events.
-    fn event(&mut self, event: ClientEvent) -> Vec<Do> {
+    fn event(&mut self, event: Update) -> Vec<Do> {
         self.heard(event.into())
     }
 }
@@ -28,21 +25,9 @@ fn alice_with_bob() -> Talk {
     Talk::new(user("alice"), Some(user("bob")))
 }
 
-fn message(from: &str, cseq: u64, text: &str) -> MessageView {
-    MessageView {
-        conversation: conversation(),
-        cseq: Cseq::new(cseq),
-        from: user(from),
-        mid: Some(MessageId::from_u128(u128::from(cseq))),
-        ts: Timestamp::from_millis(0),
-        body: Some(to_body(text).unwrap()),
-        rev: 0,
-        deleted: false,
-        hidden: false,
-        re: None,
-        reactions: Vec::new(),
-        exp: None,
-    }
+fn message(from: &str, cseq: u64, text: &str) -> Message {
+    Message::new(conversation(), Cseq::new(cseq), user(from), Timestamp::from_millis(0), Some(to_body(text).unwrap()))
+        .with(|it| it.mid = Some(MessageId::from_u128(u128::from(cseq))))
 }
 
 fn sent(talk: &mut Talk, number: u64, text: &str) -> Vec<Do> {
@@ -84,11 +69,10 @@ fn commands_are_never_sent_as_text() {
 fn an_own_message_is_ticked_when_sent_delivered_and_read_once_each() {
     let mut talk = alice_with_bob();
     assert_eq!(printed(sent(&mut talk, 1, "hi")), ["  ✓ hi"]);
-    let delivered =
-        |upto| ClientEvent::Delivered { conversation: conversation(), user: user("bob"), upto: Cseq::new(upto) };
+    let delivered = |upto| Update::Delivered { conversation: conversation(), user: user("bob"), upto: Cseq::new(upto) };
     assert_eq!(printed(talk.event(delivered(1))), ["  ✓✓ hi"]);
     assert!(talk.event(delivered(1)).is_empty());
-    let read = ClientEvent::Read { conversation: conversation(), user: user("bob"), upto: Cseq::new(1) };
+    let read = Update::Read { conversation: conversation(), user: user("bob"), upto: Cseq::new(1) };
     assert_eq!(printed(talk.event(read.clone())), ["  ✓✓ (read) hi"]);
     assert!(talk.event(delivered(1)).is_empty() && talk.event(read).is_empty());
 }
@@ -99,8 +83,8 @@ fn ticks_that_overtake_the_answer_are_shown_after_it() {
     let mid = MessageId::from_u128(7);
     talk.in_outbox(mid, conversation(), "hi".to_owned());
     let (conversation, upto) = (conversation(), Cseq::new(1));
-    assert!(talk.event(ClientEvent::Delivered { conversation, user: user("bob"), upto }).is_empty());
-    assert!(talk.event(ClientEvent::Read { conversation, user: user("bob"), upto }).is_empty());
+    assert!(talk.event(Update::Delivered { conversation, user: user("bob"), upto }).is_empty());
+    assert!(talk.event(Update::Read { conversation, user: user("bob"), upto }).is_empty());
     let answer = Sent { mid, conversation, cseq: upto, ts: Timestamp::from_millis(0) };
     assert_eq!(printed(talk.sent(mid, answer)), ["  ✓ hi", "  ✓✓ hi", "  ✓✓ (read) hi"]);
     assert_eq!(printed(sent(&mut talk, 2, "again")), ["  ✓ again"]);
@@ -110,14 +94,14 @@ fn ticks_that_overtake_the_answer_are_shown_after_it() {
 fn ones_own_reading_ticks_nothing() {
     let mut talk = alice_with_bob();
     sent(&mut talk, 1, "hi");
-    let own = ClientEvent::Read { conversation: conversation(), user: user("alice"), upto: Cseq::new(1) };
+    let own = Update::Read { conversation: conversation(), user: user("alice"), upto: Cseq::new(1) };
     assert!(talk.event(own).is_empty());
 }
 
 #[test]
 fn what_the_peer_says_is_shown_and_read() {
     let mut talk = alice_with_bob();
-    let wants = talk.event(ClientEvent::Message(message("bob", 4, "hello")));
+    let wants = talk.event(Update::Message(message("bob", 4, "hello")));
     assert_eq!(
         wants,
         [Do::Print("bob: hello".into()), Do::MarkRead { conversation: conversation(), upto: Cseq::new(4) }]
@@ -127,7 +111,7 @@ fn what_the_peer_says_is_shown_and_read() {
 #[test]
 fn what_somebody_else_says_is_shown_and_read_only_when_turned_to() {
     let mut talk = Talk::new(user("alice"), Some(user("carol")));
-    assert_eq!(talk.event(ClientEvent::Message(message("bob", 4, "hello"))), [Do::Print("bob: hello".into())]);
+    assert_eq!(talk.event(Update::Message(message("bob", 4, "hello"))), [Do::Print("bob: hello".into())]);
     assert!(talk.typed("/to bob").contains(&Do::MarkRead { conversation: conversation(), upto: Cseq::new(4) }));
 }
 
@@ -135,54 +119,48 @@ fn what_somebody_else_says_is_shown_and_read_only_when_turned_to() {
 fn what_was_typed_here_is_not_shown_again_and_what_another_device_sent_is() {
     let mut talk = alice_with_bob();
     sent(&mut talk, 1, "hi");
-    assert!(talk.event(ClientEvent::Message(message("alice", 1, "hi"))).is_empty());
+    assert!(talk.event(Update::Message(message("alice", 1, "hi"))).is_empty());
     talk.in_outbox(MessageId::from_u128(2), conversation(), "before its answer".into());
-    assert!(talk.event(ClientEvent::Message(message("alice", 2, "before its answer"))).is_empty());
-    assert_eq!(printed(talk.event(ClientEvent::Message(message("alice", 3, "phone")))), ["alice: phone"]);
+    assert!(talk.event(Update::Message(message("alice", 2, "before its answer"))).is_empty());
+    assert_eq!(printed(talk.event(Update::Message(message("alice", 3, "phone")))), ["alice: phone"]);
 }
 
 #[test]
 fn what_was_typed_here_is_not_shown_again_however_late_it_comes_back() {
     let mut talk = alice_with_bob();
     (1..=FOLLOWED_MAX as u64 + 1).for_each(|number| drop(sent(&mut talk, number, "hi")));
-    assert_eq!(printed(talk.event(ClientEvent::Message(message("alice", 1, "hi")))), [""; 0]);
+    assert_eq!(printed(talk.event(Update::Message(message("alice", 1, "hi")))), [""; 0]);
 }
 
 /// A large group sends the whole message again for each reaction to it.
 #[test]
 fn an_edit_is_shown_once_however_often_its_message_changes_otherwise() {
     let mut talk = alice_with_bob();
-    let revised = |rev| MessageView { rev, ..message("bob", 7, "new") };
-    talk.event(ClientEvent::Message(revised(1)));
-    let lines = [1, 2, 2, 3].map(|rev| printed(talk.event(ClientEvent::Changed(revised(rev)))).len());
+    let revised = |rev| message("bob", 7, "new").with(|it| it.rev = rev);
+    talk.event(Update::Message(revised(1)));
+    let lines = [1, 2, 2, 3].map(|rev| printed(talk.event(Update::Changed(revised(rev)))).len());
     assert_eq!(lines, [0, 1, 0, 1]);
 }
 
-fn two_unread_from_bob() -> Snapshot {
-    Snapshot {
-        at: Default::default(),
-        conversations: vec![ConversationView {
-            id: conversation(),
-            kind: ConversationKind::Direct,
-            with: Some(user("bob")),
-            name: None,
-            members: None,
-            head: Cseq::new(2),
-            read: Cseq::ZERO,
-            peer: None,
-            own: Default::default(),
-            last: vec![message("bob", 1, "one"), message("bob", 2, "two")],
-            ttl: None,
-        }],
-        next: None,
-        shown_to: Default::default(),
-    }
+fn reset_to(why: WhyFresh, (conversations, next): (Vec<Conversation>, Option<String>)) -> Update {
+    Update::Reset { why, at: Default::default(), conversations, next, shown_to: Default::default() }
+}
+
+fn two_unread_from_bob() -> (Vec<Conversation>, Option<String>) {
+    (
+        vec![Conversation::new(conversation()).with(|it| {
+            it.with = Some(user("bob"));
+            it.head = Cseq::new(2);
+            it.last = vec![message("bob", 1, "one"), message("bob", 2, "two")];
+        })],
+        None,
+    )
 }
 
 #[test]
 fn what_was_said_to_be_unread_is_shown_when_one_turns_there() {
     let mut talk = Talk::new(user("alice"), None);
-    let reset = ClientEvent::Reset { why: WhyFresh::New, snapshot: two_unread_from_bob() };
+    let reset = reset_to(WhyFresh::New, two_unread_from_bob());
     assert_eq!(printed(talk.event(reset)), ["2 unread from bob: /to bob"]);
     let conversation = conversation();
     let wants = [Do::ShowHistory { conversation }, Do::MarkRead { conversation, upto: Cseq::new(2) }];
@@ -193,7 +171,7 @@ fn what_was_said_to_be_unread_is_shown_when_one_turns_there() {
 #[test]
 fn a_reset_shows_nothing_twice() {
     let mut talk = alice_with_bob();
-    let reset = |why| ClientEvent::Reset { why, snapshot: two_unread_from_bob() };
+    let reset = |why| reset_to(why, two_unread_from_bob());
     assert_eq!(printed(talk.event(reset(WhyFresh::New))), ["bob: one", "bob: two"]);
     assert!(talk.event(reset(WhyFresh::New)).is_empty());
     assert!(talk.event(reset(WhyFresh::Trimmed)).is_empty());
@@ -202,13 +180,12 @@ fn a_reset_shows_nothing_twice() {
 #[test]
 fn numbers_that_are_given_again_after_a_recovery_are_new_messages() {
     let mut talk = alice_with_bob();
-    talk.event(ClientEvent::Message(message("bob", 1, "lost")));
+    talk.event(Update::Message(message("bob", 1, "lost")));
     sent(&mut talk, 2, "lost, too");
-    let snapshot =
-        Snapshot { at: Default::default(), conversations: Vec::new(), next: None, shown_to: Default::default() };
-    talk.event(ClientEvent::Reset { why: WhyFresh::Epoch, snapshot });
-    assert_eq!(printed(talk.event(ClientEvent::Message(message("bob", 1, "anew")))), ["bob: anew"]);
-    let read = ClientEvent::Read { conversation: conversation(), user: user("bob"), upto: Cseq::new(2) };
+    let snapshot = (Vec::new(), None);
+    talk.event(reset_to(WhyFresh::Epoch, snapshot));
+    assert_eq!(printed(talk.event(Update::Message(message("bob", 1, "anew")))), ["bob: anew"]);
+    let read = Update::Read { conversation: conversation(), user: user("bob"), upto: Cseq::new(2) };
     assert_eq!(talk.event(read), [], "nobody has read what was lost");
 }
 
@@ -222,8 +199,8 @@ fn a_strangers_group_takes_neither_the_number_nor_the_name_of_another() {
 
     let mut talk = Talk::new(user("alice"), None);
     let (conversations, next) = (vec![strange(2, "team").into()], Some("more".to_owned()));
-    let snapshot = Snapshot { at: Default::default(), conversations, next, shown_to: Default::default() };
-    talk.event(ClientEvent::Reset { why: WhyFresh::New, snapshot });
+    let snapshot = (conversations, next);
+    talk.event(reset_to(WhyFresh::New, snapshot));
     assert_eq!(talk.typed("/group team"), [Do::LookForGroup { name: "team".into() }]);
     assert_eq!(printed(talk.looked_for("team", &[strange(2, "team")])), ["talking to [team]"]);
 }
@@ -232,21 +209,21 @@ fn a_strangers_group_takes_neither_the_number_nor_the_name_of_another() {
 fn a_group_that_the_snapshot_leaves_out_has_its_name() {
     let mut talk = Talk::new(user("alice"), None);
     let (conversations, next) = (Vec::new(), Some("more".to_owned()));
-    let snapshot = Snapshot { at: Default::default(), conversations, next, shown_to: Default::default() };
-    assert_eq!(talk.event(ClientEvent::Reset { why: WhyFresh::New, snapshot }), [Do::LearnNames]);
+    let snapshot = (conversations, next);
+    assert_eq!(talk.event(reset_to(WhyFresh::New, snapshot)), [Do::LearnNames]);
     assert_eq!(talk.named(&[view(team(), "team", 0)]), []);
-    let said = MessageView { conversation: team(), ..message("bob", 1, "hi") };
-    assert_eq!(printed(talk.event(ClientEvent::Message(said))), ["[team] bob: hi"]);
+    let said = message("bob", 1, "hi").with(|it| it.conversation = team());
+    assert_eq!(printed(talk.event(Update::Message(said))), ["[team] bob: hi"]);
 }
 
 #[test]
 fn a_lost_connection_is_said_once_and_so_is_its_return() {
     let mut talk = alice_with_bob();
-    let lost = || ClientEvent::Reconnecting { after: Duration::ZERO, why: "refused".into() };
-    assert_eq!(printed(talk.event(ClientEvent::Live)), ["connected"]);
+    let lost = || Update::Reconnecting { after: Duration::ZERO, why: "refused".into() };
+    assert_eq!(printed(talk.event(Update::Live)), ["connected"]);
     assert_eq!(printed(talk.event(lost())), ["reconnecting… (refused)"]);
     assert!(talk.event(lost()).is_empty());
-    assert_eq!(printed(talk.event(ClientEvent::Live)), ["connected again"]);
+    assert_eq!(printed(talk.event(Update::Live)), ["connected again"]);
 }
 
 fn team() -> ConversationId {
@@ -254,23 +231,15 @@ fn team() -> ConversationId {
 }
 
 fn view(group: ConversationId, name: &str, head: u64) -> Conversation {
-    Conversation::from(ConversationView {
-        id: group,
-        kind: ConversationKind::Group,
-        with: None,
-        name: Some(name.into()),
-        members: Some(3),
-        head: Cseq::new(head),
-        read: Cseq::ZERO,
-        peer: None,
-        own: Default::default(),
-        last: Vec::new(),
-        ttl: None,
-    })
+    Conversation::from(Conversation::new(group).with(|it| {
+        it.name = Some(name.into());
+        it.members = Some(3);
+        it.head = Cseq::new(head);
+    }))
 }
 
-fn in_team(from: &str, cseq: u64, text: &str) -> ClientEvent {
-    ClientEvent::Message(MessageView { conversation: team(), ..message(from, cseq, text) })
+fn in_team(from: &str, cseq: u64, text: &str) -> Update {
+    Update::Message(message(from, cseq, text).with(|it| it.conversation = team()))
 }
 
 /// Alice, with her group selected.
@@ -280,9 +249,9 @@ fn alice_in_team() -> Talk {
     talk
 }
 
-fn changed(who: &str, change: MemberChange, by: &str) -> ClientEvent {
+fn changed(who: &str, change: MemberChange, by: &str) -> Update {
     let (conversation, role, ts) = (team(), Some(MemberRole::Admin), Timestamp::from_millis(0));
-    ClientEvent::Member { conversation, user: user(who), change, role, by: user(by), ts }
+    Update::Member { conversation, user: user(who), change, role, by: user(by), ts }
 }
 
 #[test]
@@ -297,8 +266,8 @@ fn a_group_that_a_whole_snapshot_lacks_gives_up_its_name() {
     let mut talk = alice_in_team();
     let other = view(ConversationId::group(&user("bob"), MessageId::from_u128(2)), "team", 0);
     let (id, conversations) = (other.id, vec![other.into()]);
-    let snapshot = Snapshot { at: Default::default(), conversations, next: None, shown_to: Default::default() };
-    talk.event(ClientEvent::Reset { why: WhyFresh::Trimmed, snapshot });
+    let snapshot = (conversations, None);
+    talk.event(reset_to(WhyFresh::Trimmed, snapshot));
     assert_eq!(talk.find_group("team"), Ok(id));
 }
 
@@ -385,16 +354,11 @@ fn leaving_is_said_once_and_nothing_more_is_said_there() {
 #[test]
 fn who_comes_into_a_group_is_told_and_sees_what_is_unread_there() {
     let mut talk = Talk::new(user("dave"), None);
-    let invited = ClientEvent::Conversation(view(team(), "team", 0).into());
+    let invited = Update::Conversation(view(team(), "team", 0).into());
     assert_eq!(printed(talk.event(invited.clone())), ["you are in [team]: /group team"]);
     assert!(talk.event(invited).is_empty());
-    let snapshot = Snapshot {
-        at: Default::default(),
-        conversations: vec![view(team(), "team", 2).into()],
-        next: None,
-        shown_to: Default::default(),
-    };
-    let reset = ClientEvent::Reset { why: WhyFresh::New, snapshot };
+    let snapshot = (vec![view(team(), "team", 2).into()], None);
+    let reset = reset_to(WhyFresh::New, snapshot);
     assert_eq!(printed(talk.event(reset)), ["2 unread in [team]: /group team"]);
 }
 
@@ -405,9 +369,9 @@ fn what_is_decided_for_oneself_is_asked_for_and_shown_when_it_is_so() {
     assert_eq!(talk.typed("/unblock dave"), [Do::Block { user: user("dave"), on: false }]);
     assert_eq!(talk.typed("/hide 3"), [Do::Hide { conversation: conversation(), cseq: Cseq::new(3) }]);
     assert_eq!(printed(talk.typed("/hide that")), ["! expected a message number: /history shows the numbers"]);
-    let blocked = ClientEvent::Blocked { user: user("dave"), on: true };
+    let blocked = Update::Blocked { user: user("dave"), on: true };
     assert_eq!(printed(talk.event(blocked)), ["  ~ dave is blocked"]);
-    let hidden = ClientEvent::Hidden { conversation: conversation(), cseq: Cseq::new(3) };
+    let hidden = Update::Hidden { conversation: conversation(), cseq: Cseq::new(3) };
     assert_eq!(printed(talk.event(hidden)), ["  ~ message 3: (deleted)"]);
 }
 
@@ -415,8 +379,8 @@ fn what_is_decided_for_oneself_is_asked_for_and_shown_when_it_is_so() {
 fn what_a_snapshot_does_not_show_of_the_group_one_is_turned_to_is_counted() {
     let mut talk = alice_in_team();
     let conversations = vec![view(team(), "team", 2).into()];
-    let snapshot = Snapshot { at: Default::default(), conversations, next: None, shown_to: Default::default() };
-    let reset = ClientEvent::Reset { why: WhyFresh::Trimmed, snapshot };
+    let snapshot = (conversations, None);
+    let reset = reset_to(WhyFresh::Trimmed, snapshot);
     assert_eq!(printed(talk.event(reset)), ["2 unread in [team]: /group team"]);
 }
 
@@ -431,7 +395,7 @@ fn the_last_messages_of_a_big_group_name_it_after_one_has_gone() {
 #[test]
 fn a_message_that_is_refused_is_told_of_once() {
     let (mut talk, mid) = (alice_in_team(), MessageId::from_u128(1));
-    let failed = || ClientEvent::SendFailed { mid, to: team().into(), why: cell_client::SendFailure::TooLarge };
+    let failed = || Update::SendFailed { mid, to: team().into(), why: cell_client::SendFailure::TooLarge };
     talk.in_outbox(mid, conversation(), "hi".into());
     assert_eq!(talk.not_sent(mid, "no").len(), 1);
     assert!(talk.event(failed()).is_empty());

@@ -263,8 +263,8 @@ mod tests {
         };
         let mut view = View::example();
         let replica = status(&mut view.observed, "c0");
-        (replica.level, replica.level_supported) = (Level::FIRST, Level::new(2));
-        assert_eq!(shown(Report::of(&view)), serde_json::json!([1, 2]));
+        (replica.level, replica.level_supported) = (Level::OLDEST, Level::NEWEST);
+        assert_eq!(shown(Report::of(&view)), serde_json::json!([6, 7]));
         assert_eq!(shown(Report::of_nothing(None)), serde_json::json!([null, null]));
     }
 

@@ -126,10 +126,10 @@ mod tests {
         assert_eq!(of(&view)[0].last().unwrap(), &format!("  feature level {}", Level::NEWEST));
 
         let replica = status(&mut view.observed, "c0");
-        (replica.level, replica.level_supported) = (Level::FIRST, Level::new(2));
-        assert_eq!(level(&view).unwrap(), "  feature level 1; the upgrade to level 2 is being finalized");
+        (replica.level, replica.level_supported) = (Level::OLDEST, Level::NEWEST);
+        assert_eq!(level(&view).unwrap(), "  feature level 6; the upgrade to level 7 is being finalized");
         view.desired.finalize = Policy::Manual;
-        assert!(level(&view).unwrap().contains("level 2 is waiting to be finalized"));
+        assert!(level(&view).unwrap().contains("level 7 is waiting to be finalized"));
     }
 
     #[test]

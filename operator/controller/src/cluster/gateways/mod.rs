@@ -2,8 +2,7 @@
 //!
 //! Kubernetes rolls and scales the pods. The operator decides three things:
 //!
-//! * **Whether the Deployment exists.** It is created only at the feature level that gateways need, so an image without the
-//!   role never gets one.
+//! * **Whether the Deployment exists.** It is created once a cell serves.
 //! * **When its template changes.** Only after a replica serves with the new spec, so gateways share the replicas' canary,
 //!   update policy and maintenance windows.
 //! * **What the client Service selects.** Only the gateways while one of them is ready, and otherwise all pods of the cluster.
@@ -35,9 +34,6 @@ use super::steps::Steps;
 use super::survey::Statuses;
 use super::upgrade::Progress;
 use super::validate::ValidatedSpec;
-
-/// The first feature level at which replicas admit gateways, and whose programs have the role.
-const LEVEL: Level = Level::FIFTH;
 
 /// The existing objects of a cluster's gateways.
 pub(crate) struct Gateways<'a> {
@@ -90,7 +86,7 @@ impl<'a> Gateways<'a> {
     /// Adds the gateways' objects to `steps`, and points the client Service in it at them.
     pub(crate) fn plan(&self, cluster: Cluster<'_>, steps: &mut Steps) -> Report {
         let Cluster { spec, levels, hibernation, .. } = cluster;
-        if spec.desired.gateways == 0 || levels.level.is_none_or(|level| level < LEVEL) {
+        if spec.desired.gateways == 0 || levels.level.is_none_or(|level| level < Level::OLDEST) {
             steps.deletes.extend(self.remove());
             return Report::without_deployment(cluster);
         }

@@ -11,7 +11,7 @@ use kube::ResourceExt;
 use super::super::objects::CLIENT_PORT;
 use super::super::observe::last_words;
 use super::super::status::{Finding, flip};
-use super::{Cluster, Gateways, LEVEL, Report, is_rolled_out, is_serving};
+use super::{Cluster, Gateways, Report, is_rolled_out, is_serving};
 
 const CONDITION: &str = "GatewaysReady";
 
@@ -21,30 +21,13 @@ const MEMBERS_MAX: usize = 1_000;
 const REPLICAS_SERVE: &str = "the replicas hold the client connections";
 
 impl Report {
-    /// For a cluster that wants no gateways, or is below their feature level.
-    pub(super) fn without_deployment(Cluster { spec, levels, observed, .. }: Cluster<'_>) -> Self {
+    /// For a cluster that wants no gateways, or has no cell that serves yet.
+    pub(super) fn without_deployment(Cluster { spec, .. }: Cluster<'_>) -> Self {
         if spec.desired.gateways == 0 {
             return Self::default();
         }
-        let mut current = observed.cells.values().flat_map(|seen| seen.slots.values()).filter(|slot| !slot.outdated);
-        let is_too_old = current.any(|slot| slot.status.as_ref().is_some_and(|status| status.level_supported < LEVEL));
-        let (reason, message) = match levels.level {
-            _ if is_too_old => (
-                Reason::GatewaysUnsupported,
-                format!(
-                    "the image {} has no gateway role, so {REPLICAS_SERVE}: upgrade it, or remove spec.gateway.replicas",
-                    spec.pods.image
-                ),
-            ),
-            Some(level) => (
-                Reason::GatewaysAwaitUpgrade,
-                format!(
-                    "gateways need feature level {LEVEL}, and the cluster is at level {level}: {REPLICAS_SERVE} until \
-                     the upgrade is finalized"
-                ),
-            ),
-            None => (Reason::GatewaysStarting, "the gateways start when the first cell is bootstrapped".to_owned()),
-        };
+        let (reason, message) =
+            (Reason::GatewaysStarting, "the gateways start when the first cell is bootstrapped".to_owned());
         Self { members: None, finding: Some(Finding::new(CONDITION, false, reason, message)) }
     }
 
@@ -66,7 +49,7 @@ impl Report {
         let Some(finding) = &self.finding else { return };
         let affected: &[_] = match finding.reason {
             Reason::GatewaysStarting => &[("Ready", false)],
-            Reason::GatewaysFailing | Reason::GatewaysUnsupported => &[("Ready", false), ("Degraded", true)],
+            Reason::GatewaysFailing => &[("Ready", false), ("Degraded", true)],
             _ => &[],
         };
         for &(kind, holds) in affected {

@@ -1,7 +1,5 @@
 //! Messages that come with a large group's `head`, in place of a page.
 
-use cell_protocol::Extras;
-
 use super::*;
 
 /// In the group of [`reader`], the `eseq` of a message is its `cseq` plus two.
@@ -9,7 +7,7 @@ fn inline_head(useq: u64, cseqs: std::ops::RangeInclusive<u64>) -> ServerFrame {
     let (conversation, first, last) = (group(1), *cseqs.start(), *cseqs.end());
     let (cseq, eseq, since) = (Cseq::new(last), Eseq::new(last + 2), Eseq::new(first + 1));
     let messages = cseqs.map(|cseq| said(conversation, cseq)).collect();
-    event_of(useq, 1, EventKind::InlineHead { conversation, cseq, eseq, since, messages, extras: Extras::default() })
+    event_of(useq, 1, EventKind::InlineHead { conversation, cseq, eseq, since, messages })
 }
 
 fn inline_commands(rig: &Rig) -> Vec<u32> {
@@ -46,7 +44,7 @@ fn inline_messages_need_no_page_and_their_head_is_acknowledged_after_them() {
     rig.server([inline_head(11, 5..=6)]);
     assert_eq!(pulls(&mut rig), []);
     let events = rig.hand_over();
-    assert_eq!(events[0], ClientEvent::Head { conversation: group(1), cseq: Cseq::new(6) });
+    assert_eq!(events[0], Update::Head { conversation: group(1), cseq: Cseq::new(6) });
     assert_eq!(messages(&events), [5, 6]);
     rig.take(2);
     rig.pass(Duration::from_secs(1));

@@ -233,7 +233,7 @@ fn the_largest_row_of_a_group_fits_an_entry() {
             &group,
             (&members("alice", ConversationId::FIRST, MemberChange::Add, users), Actor::Client),
             START,
-            Level::FIRST,
+            Level::INITIAL,
         )
         .is_ok()
     };
@@ -454,7 +454,7 @@ fn from_the_second_level_on_the_owner_can_transfer_ownership_and_becomes_an_admi
     let transfer =
         |by, to| ChangeMembers { role: Some(MemberRole::Owner), ..members(by, id, MemberChange::Role, &[to]) };
     assert_eq!(cell.apply(transfer("alice", "u1")), rejected(Rejection::RoleForbids), "as release 0.1.0 applies it");
-    cell.apply(crate::record::Activate { level: Level::SECOND });
+    cell.apply(crate::record::Activate { level: Level::PINS });
     assert_eq!(cell.apply(transfer("u2", "u1")), rejected(Rejection::RoleForbids));
 
     assert_eq!(cell.apply(transfer("alice", "u1")), Reply::Done);

@@ -1,11 +1,11 @@
 //! Reads a message's text, mentions and files. The server reads text and mentions the same way, for search and notifications.
 
-use cell_protocol::limits::FILES_PER_MESSAGE_MAX;
+use crate::limits::FILES_PER_MESSAGE_MAX;
 use cell_types::{FileId, UserId};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::view::Message;
+use crate::Message;
 
 /// The server ignores further mentions.
 const MENTIONS_MAX: usize = 64;
@@ -19,6 +19,11 @@ pub struct FileReference {
     pub name: String,
 }
 
+impl FileReference {
+    pub const fn new(id: FileId, name: String) -> Self {
+        Self { id, name }
+    }
+}
 impl Message {
     /// The body if it is a string, otherwise its string field `text`.
     pub fn text(&self) -> Option<String> {

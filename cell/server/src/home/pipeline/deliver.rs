@@ -9,14 +9,14 @@ use cell_gateway::home::FromHome;
 use cell_types::planted::{Planted, is_planted};
 use tokio::time::Instant;
 
-use super::convert;
-use super::inline::{Head, HeldHeads, Reader};
-use super::revoking::{end_banned, end_revoked};
-use super::service::{Home, Inner, close_trimmed};
+use crate::home::convert;
+use crate::home::inline::{Head, HeldHeads, Reader};
+use crate::home::revoking::{end_banned, end_revoked};
+use crate::home::service::{Home, Inner, close_trimmed};
 use crate::pushes::may_lower_unread;
 
 impl Home {
-    pub(super) fn applied(self: &Arc<Self>, effects: Vec<Effect>) {
+    pub(in crate::home) fn applied(self: &Arc<Self>, effects: Vec<Effect>) {
         let mut held = HeldHeads::new();
         let mut inner = self.lock();
         let Inner { table, acks, presence, tenure, .. } = &mut *inner;

@@ -1,0 +1,63 @@
+//! The one log record for a send, whoever sends it. Led by the conversation's home.
+
+use cell_types::{FileId, Level, tagged};
+use serde::{Deserialize, Serialize};
+
+use super::{BackendCommand, Command, Moderated, Screened, SendMessage, Verdict};
+
+/// A message with everything that its sender and the leader chose. A new option is a new tagged field.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Post {
+    pub message: SendMessage,
+    pub author: Author,
+    /// The uploaded files that it attaches.
+    pub files: Vec<FileId>,
+    /// The leader's decision on a client's message.
+    pub verdict: Verdict,
+    /// Whether a client's message is denied if it would start a direct conversation.
+    pub must_exist: bool,
+}
+
+tagged!(Post { message; 1 author, 2 files, 3 verdict, 4 must_exist });
+
+/// Who sends a message in its sender's name.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Author {
+    #[default]
+    Client,
+    Backend,
+    /// The backend, with a system message.
+    System,
+}
+
+impl Post {
+    /// A client's message without any option.
+    pub fn new(message: SendMessage) -> Self {
+        Self { message, author: Author::Client, files: Vec::new(), verdict: Verdict::Allow, must_exist: false }
+    }
+
+    /// The log command for a cell at this level.
+    pub fn into_command(self, level: Level) -> Command {
+        if level >= Level::TAGGED_RECORDS { Command::Post(Box::new(self)) } else { self.into_level_6() }
+    }
+
+    /// What permissions and the before-send hook see of it.
+    pub fn screened(&self) -> Screened {
+        let message = self.message.clone();
+        if self.files.is_empty() { Screened::Send(message) } else { Screened::SendFiles(message, self.files.clone()) }
+    }
+
+    /// Needed only until an upgrade from level 6 is finalized.
+    fn into_level_6(self) -> Command {
+        match (self.author, self.files.is_empty()) {
+            (Author::Client, true) if self.verdict == Verdict::Allow && !self.must_exist => Command::Send(self.message),
+            (Author::Client, _) => {
+                Moderated { command: self.screened(), verdict: self.verdict, may_start_direct: !self.must_exist }.into()
+            }
+            (Author::Backend, true) => BackendCommand::Send(self.message).into(),
+            (Author::Backend, false) => BackendCommand::SendFiles(self.message, self.files).into(),
+            (Author::System, true) => BackendCommand::SendSystem(self.message).into(),
+            (Author::System, false) => BackendCommand::SendSystemFiles(self.message, self.files).into(),
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! A message as a member sees it, with its JSON and its encoding between replicas.
+
+use std::collections::BTreeMap;
+
+use cell_types::{Body, ConversationId, Cseq, MessageId, Reaction, Timestamp, UserId, tagged};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::json::ObjectWriter;
+use crate::smuggled::parse_body;
+use crate::wire::{opaque, present};
+
+/// A message as one member sees it. Later releases add fields.
+// Applications store this type, so a new field needs `#[serde(default)]`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Message {
+    pub conversation: ConversationId,
+    pub cseq: Cseq,
+    pub from: UserId,
+    /// Absent on messages that are older than the deduplication window.
+    pub mid: Option<MessageId>,
+    pub ts: Timestamp,
+    /// Absent if the message is deleted or hidden.
+    pub body: Option<Body>,
+    /// Above 0 after an edit or a deletion.
+    pub rev: u32,
+    pub deleted: bool,
+    /// Deleted for this member only. `deleted` is then true as well.
+    pub hidden: bool,
+    /// The message that this one replies to.
+    pub re: Option<Cseq>,
+    /// Oldest first.
+    pub reactions: Vec<(UserId, Reaction)>,
+    /// When the message expires.
+    pub exp: Option<Timestamp>,
+    /// The application's backend posted it as a system message. `from` need not be a member.
+    #[serde(default)]
+    pub system: bool,
+}
+
+tagged!(Message { conversation, cseq, from, mid, ts, body; 1 rev, 2 deleted, 3 hidden, 4 re, 5 reactions, 6 exp, 7 system });
+
+impl Message {
+    /// A message without any optional field. It is deleted if it has no body.
+    pub fn new(conversation: ConversationId, cseq: Cseq, from: UserId, ts: Timestamp, body: Option<Body>) -> Self {
+        let deleted = body.is_none();
+        Self {
+            conversation,
+            cseq,
+            from,
+            mid: None,
+            ts,
+            body,
+            rev: 0,
+            deleted,
+            hidden: false,
+            re: None,
+            reactions: Vec::new(),
+            exp: None,
+            system: false,
+        }
+    }
+
+    /// Sets the fields that [`Self::new`] leaves out.
+    #[must_use]
+    pub fn with(mut self, set: impl FnOnce(&mut Self)) -> Self {
+        set(&mut self);
+        self
+    }
+
+    /// Deserializes the body. Returns `None` if the message has no body, or the body is not a `T`.
+    pub fn body_as<T: DeserializeOwned>(&self) -> Option<T> {
+        self.body.as_ref().and_then(parse_body)
+    }
+
+    /// Appends a `<message>`.
+    pub fn write_json(&self, out: &mut Vec<u8>) {
+        let mut object = ObjectWriter::begin(out);
+        self.write_fields(&mut object);
+        object.end();
+    }
+
+    pub(crate) fn write_fields(&self, object: &mut ObjectWriter<'_>) {
+        object.plain("conv", self.conversation);
+        object.number("cseq", self.cseq.get());
+        object.text("from", self.from.as_str());
+        if let Some(mid) = self.mid {
+            object.plain("mid", mid);
+        }
+        object.number("ts", self.ts.as_millis());
+        // A deleted message never shows a body, even if the field is set.
+        if let Some(body) = self.body.as_ref().filter(|_| !self.deleted) {
+            object.raw("body", body.as_bytes());
+        }
+        if self.rev > 0 {
+            object.number("rev", u64::from(self.rev));
+        }
+        object.flag_if_set("deleted", self.deleted);
+        object.flag_if_set("hidden", self.hidden);
+        object.optional("re", &self.re);
+        if !self.reactions.is_empty() {
+            let mut by_reaction: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+            for (user, reaction) in &self.reactions {
+                by_reaction.entry(reaction.as_str()).or_default().push(user.as_str());
+            }
+            object.value("reacts", &by_reaction);
+        }
+        if let Some(exp) = self.exp {
+            object.number("exp", exp.as_millis());
+        }
+        object.flag_if_set("system", self.system);
+    }
+}
+
+#[derive(Deserialize)]
+pub(crate) struct MessageWire<'a> {
+    conv: ConversationId,
+    cseq: Cseq,
+    from: UserId,
+    mid: Option<MessageId>,
+    ts: Timestamp,
+    #[serde(borrow, default, deserialize_with = "present")]
+    body: Option<&'a RawValue>,
+    #[serde(default)]
+    rev: u32,
+    #[serde(default)]
+    deleted: bool,
+    #[serde(default)]
+    hidden: bool,
+    re: Option<Cseq>,
+    #[serde(default)]
+    reacts: BTreeMap<Reaction, Vec<UserId>>,
+    exp: Option<Timestamp>,
+    #[serde(default)]
+    system: bool,
+}
+
+impl From<MessageWire<'_>> for Message {
+    fn from(wire: MessageWire<'_>) -> Self {
+        let MessageWire { conv, cseq, from, mid, ts, body, rev, deleted, hidden, re, reacts, exp, system } = wire;
+        let by =
+            |(reaction, users): (Reaction, Vec<UserId>)| users.into_iter().map(move |user| (user, reaction.clone()));
+        let (body, reactions) = (body.map(opaque), reacts.into_iter().flat_map(by).collect());
+        Self { conversation: conv, cseq, from, mid, ts, body, rev, deleted, hidden, re, reactions, exp, system }
+    }
+}
