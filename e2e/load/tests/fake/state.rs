@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use cell_protocol::{
-    Answer, ErrorCode, ErrorFrame, Event, EventKind, Message, Page, PageMore, ServerFrame,
-    Snapshot, write_server,
+    Answer, ErrorCode, ErrorFrame, Event, EventKind, Message, Page, PageMore, ServerFrame, Snapshot, write_server,
 };
-use cell_types::{Body, ConversationId, ConversationKind, Cseq, MessageId, Timestamp, Useq, UserId};
+use cell_types::{Body, ConversationId, Cseq, MessageId, Timestamp, Useq, UserId};
 use tokio::sync::watch;
 
 use super::{Lie, Manners};
@@ -85,7 +84,13 @@ impl State {
     pub(crate) fn snapshot(&self, user: &UserId) -> Snapshot {
         let mine = self.conversations.iter().filter(|(_, conversation)| conversation.members.contains(user));
         let conversations = mine.map(|(id, conversation)| conversation.view(*id, user)).collect();
-        Snapshot { at: Useq::new(self.head(user)), conversations, next: None, shown_to: Default::default(), unread: None }unread: None }
+        Snapshot {
+            at: Useq::new(self.head(user)),
+            conversations,
+            next: None,
+            shown_to: Default::default(),
+            unread: None,
+        }
     }
 
     fn push(&mut self, user: &UserId, kind: EventKind) {
@@ -151,12 +156,12 @@ impl State {
         }
         if let Some(held) = self.conversations.get_mut(&id).unwrap().held.take() {
             self.deliver(id, message);
-            selheld.with(|it| it.cseq = cseq.next())= cseq.next()));
+            self.deliver(id, held.with(|it| it.cseq = cseq.next()));
             return sent(id, cseq, false);
         }
         self.deliver(id, message.clone());
         if self.lies(Lie::StoresOneTwice) {
-            selmessage.with(|it| it.cseq = cseq.next())= cseq.next()));
+            self.deliver(id, message.with(|it| it.cseq = cseq.next()));
         }
         let said = if self.lies(Lie::AcksAnotherCseq) { cseq.next() } else { cseq };
         sent(id, said, false)
@@ -233,7 +238,26 @@ impl State {
 
 impl Conversation {
     fn view(&self, id: ConversationId, user: &UserId) -> cell_protocol::Conversation {
-        let last = self.messages.len().saturating_subcell_protocol::Conversation::new(id).with(|it| { it.with = self.members.iter().find(|member| *member != user).cloned(); it.head = Cseq::new(self.messages.len() as u64); it.last = self.messages[last..].to_vec(); })sent(conversation: ConversationId, cseq: Cseq, again: bool) -> Outcome {
+        let last = self.messages.len().saturating_sub(15);
+        cell_protocol::Conversation::new(id).with(|view| {
+            view.with = self.members.iter().find(|member| *member != user).cloned();
+            view.head = Cseq::new(self.messages.len() as u64);
+            view.last = self.messages[last..].to_vec();
+        })
+    }
+}
+
+/// The recipient of a send.
+#[derive(Debug, Clone)]
+pub(crate) enum Recipient {
+    User(UserId),
+    Conversation(ConversationId),
+}
+
+/// The response to a send.
+pub(crate) type Outcome = Result<Answer, ErrorFrame>;
+
+fn sent(conversation: ConversationId, cseq: Cseq, again: bool) -> Outcome {
     Ok(Answer::Sent { conversation, cseq, ts: Timestamp::from_millis(1), again })
 }
 
@@ -245,6 +269,10 @@ fn change(body: &Body) -> Body {
     let mut bytes = body.as_bytes().to_vec();
     let last_letter = bytes.len() - 2;
     bytes[last_letter] ^= 1;
-    Body::from_chErrorFrame::new(None, code, Some(5), "not now".into()) from: &UserId, mid: MessageId, body: Body) -> Message {
-    Message::new(conversation, cseq, from.clone(), Timestamp::from_millis(1), Some(body)).with(|it| it.mid = Some(mid))
+    Body::from_checked(bytes.into())
+}
+
+fn message(conversation: ConversationId, cseq: Cseq, from: &UserId, mid: MessageId, body: Body) -> Message {
+    Message::new(conversation, cseq, from.clone(), Timestamp::from_millis(1), Some(body))
+        .with(|message| message.mid = Some(mid))
 }
