@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_absent_report_says_that_everything_is_unknown() {
+    fn an_absent_report_reads_as_unknown() {
         assert_eq!(wire::CapacityReport::default().try_into(), Ok(CapacityReport::default()));
     }
 

@@ -7,7 +7,7 @@ use cell_types::{KeyRange, Level, PlacementKey, ReplicaName};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response};
 
-use crate::model::{Fence, Found, HandOver, MoveRange, SetVoters, Status};
+use crate::model::{Bootstrap, Fence, MoveRange, SetVoters, Status, TransferLeadership};
 use crate::tls::{Connector, Mode, Tls};
 use crate::wire::admin_client::AdminClient;
 use crate::wire::users_client::UsersClient;
@@ -108,22 +108,22 @@ impl Client {
     }
 
     pub async fn status(&self) -> Result<Status, Error> {
-        self.status_on(None).await
+        self.status_with_pvc(None).await
     }
 
     /// Like [`Self::status`], and also reports the UID of the replica's PVC to the replica.
-    pub async fn status_on(&self, pvc: Option<String>) -> Result<Status, Error> {
+    pub async fn status_with_pvc(&self, pvc: Option<String>) -> Result<Status, Error> {
         let message = wire::StatusRequest { fence: Some((&self.fence).into()), pvc };
-        let answer = call!(self.admin.status(message), STATUS_TIMEOUT).await?;
-        answer.try_into().map_err(|error: field::Error| Error::Malformed(error.to_string()))
+        let response = call!(self.admin.status(message), STATUS_TIMEOUT).await?;
+        response.try_into().map_err(|error: field::Error| Error::Malformed(error.to_string()))
     }
 
-    pub async fn found(&self, found: &Found) -> Result<(), Error> {
-        call!(self.admin.found(convert::found_request(&self.fence, found)), CHANGE_TIMEOUT).await.map(drop)
+    pub async fn bootstrap(&self, request: &Bootstrap) -> Result<(), Error> {
+        call!(self.admin.found(convert::bootstrap_request(&self.fence, request)), CHANGE_TIMEOUT).await.map(drop)
     }
 
-    pub async fn hand_over(&self, hand_over: &HandOver) -> Result<(), Error> {
-        let to = hand_over.to.as_ref().map(ReplicaName::to_string);
+    pub async fn transfer_leadership(&self, transfer: &TransferLeadership) -> Result<(), Error> {
+        let to = transfer.to.as_ref().map(ReplicaName::to_string);
         let message = wire::HandOverRequest { fence: Some((&self.fence).into()), to };
         call!(self.admin.hand_over(message), CHANGE_TIMEOUT).await.map(drop)
     }
@@ -160,13 +160,13 @@ impl Client {
     }
 
     /// Aborts the move of this range, unless its ownership has already changed.
-    pub async fn take_back(&self, range: KeyRange) -> Result<(), Error> {
+    pub async fn abort_move(&self, range: KeyRange) -> Result<(), Error> {
         let message = wire::TakeBackRequest { fence: Some((&self.fence).into()), range: Some(range.into()) };
         call!(self.admin.take_back(message), CHANGE_TIMEOUT).await.map(drop)
     }
 
     /// Decommissions the cell permanently.
-    pub async fn retire(&self) -> Result<(), Error> {
+    pub async fn decommission(&self) -> Result<(), Error> {
         let message = wire::RetireRequest { fence: Some((&self.fence).into()) };
         call!(self.admin.retire(message), CHANGE_TIMEOUT).await.map(drop)
     }
@@ -198,7 +198,7 @@ impl Client {
             request.metadata_mut().insert("authorization", bearer);
             match send(request).await {
                 Err(rpc) if rpc.code() == Code::Unauthenticated => {}
-                answer => return answer.map(Response::into_inner).map_err(|rpc| Error::from(&rpc)),
+                response => return response.map(Response::into_inner).map_err(|rpc| Error::from(&rpc)),
             }
         }
         Err(Error::Unauthenticated)

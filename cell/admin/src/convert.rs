@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cell_types::{Incarnation, KeyRange, Level, Lifecycle, NodeId, ReplicaCount, Role, Space};
 
 use crate::field::{Error, parse};
-use crate::model::{CellIdentity, Fence, Found, HandOver, OperatorTerm, SetVoters, Status};
+use crate::model::{Bootstrap, CellIdentity, Fence, OperatorTerm, SetVoters, Status, TransferLeadership};
 use crate::{ranges, wire};
 
 fn count(field: &'static str, count: u32) -> Result<ReplicaCount, Error> {
@@ -55,12 +55,12 @@ impl From<Status> for wire::StatusResponse {
             measuring: status.measuring,
             moves: status.moves.iter().map(Into::into).collect(),
             arrived: status.arrived.iter().map(Into::into).collect(),
-            receives: status.receives.into_iter().map(Into::into).collect(),
-            took_too_long: status.took_too_long.into_iter().map(Into::into).collect(),
+            receives: status.incoming.into_iter().map(Into::into).collect(),
+            took_too_long: status.cutover_timed_out.into_iter().map(Into::into).collect(),
             outranked: status.outranked.iter().map(Into::into).collect(),
-            retired: status.retired,
+            retired: status.decommissioned,
             voters: status.voters.iter().map(ToString::to_string).collect(),
-            voters_wanted: status.voters_wanted.map(ReplicaCount::get),
+            voters_wanted: status.desired_voters.map(ReplicaCount::get),
             log_index: status.log_index,
             committed_index: status.committed_index,
             applied_index: status.applied_index,
@@ -106,12 +106,12 @@ impl TryFrom<wire::StatusResponse> for Status {
             measuring: status.measuring,
             moves: status.moves.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             arrived: status.arrived.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            receives: parse_ranges(status.receives)?,
-            took_too_long: parse_ranges(status.took_too_long)?,
+            incoming: parse_ranges(status.receives)?,
+            cutover_timed_out: parse_ranges(status.took_too_long)?,
             outranked: status.outranked.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            retired: status.retired,
+            decommissioned: status.retired,
             voters: status.voters.iter().map(|slot| parse("voters", slot)).collect::<Result<BTreeSet<_>, _>>()?,
-            voters_wanted: status.voters_wanted.map(|wanted| count("voters_wanted", wanted)).transpose()?,
+            desired_voters: status.voters_wanted.map(|wanted| count("voters_wanted", wanted)).transpose()?,
             log_index: status.log_index,
             committed_index: status.committed_index,
             applied_index: status.applied_index,
@@ -143,7 +143,7 @@ impl From<Lifecycle> for wire::Lifecycle {
     fn from(lifecycle: Lifecycle) -> Self {
         match lifecycle {
             Lifecycle::Empty => Self::Empty,
-            Lifecycle::Founding => Self::Founding,
+            Lifecycle::Bootstrapping => Self::Founding,
             Lifecycle::Joining => Self::Joining,
             Lifecycle::Running => Self::Running,
             Lifecycle::Removed => Self::Removed,
@@ -159,7 +159,7 @@ impl TryFrom<wire::Lifecycle> for Lifecycle {
         match lifecycle {
             wire::Lifecycle::Unspecified => Err(Error::Missing("lifecycle")),
             wire::Lifecycle::Empty => Ok(Self::Empty),
-            wire::Lifecycle::Founding => Ok(Self::Founding),
+            wire::Lifecycle::Founding => Ok(Self::Bootstrapping),
             wire::Lifecycle::Joining => Ok(Self::Joining),
             wire::Lifecycle::Running => Ok(Self::Running),
             wire::Lifecycle::Removed => Ok(Self::Removed),
@@ -199,32 +199,32 @@ fn level(number: u32) -> Level {
 }
 
 /// Builds the wire request for a bootstrap.
-pub(crate) fn found_request(fence: &Fence, found: &Found) -> wire::FoundRequest {
-    let founders = found.founders.iter();
+pub(crate) fn bootstrap_request(fence: &Fence, bootstrap: &Bootstrap) -> wire::FoundRequest {
+    let initial_members = bootstrap.initial_members.iter();
     wire::FoundRequest {
         fence: Some(fence.into()),
-        founders: founders
+        founders: initial_members
             .map(|(slot, volume)| wire::Founder { replica: slot.to_string(), volume: volume.to_string() })
             .collect(),
-        voters: found.voters.get(),
-        level: found.level.get(),
-        ranges: found.ranges.iter().map(Into::into).collect(),
+        voters: bootstrap.voters.get(),
+        level: bootstrap.level.get(),
+        ranges: bootstrap.ranges.iter().map(Into::into).collect(),
     }
 }
 
-impl TryFrom<wire::FoundRequest> for Found {
+impl TryFrom<wire::FoundRequest> for Bootstrap {
     type Error = Error;
 
     fn try_from(request: wire::FoundRequest) -> Result<Self, Error> {
-        let mut founders = BTreeMap::new();
-        for founder in &request.founders {
-            let replica = parse("founder", &founder.replica)?;
-            if founders.insert(replica, parse("founders.volume", &founder.volume)?).is_some() {
-                return Err(Error::Invalid { field: "founders", why: format!("{} is listed twice", founder.replica) });
+        let mut initial_members = BTreeMap::new();
+        for member in &request.founders {
+            let replica = parse("founder", &member.replica)?;
+            if initial_members.insert(replica, parse("founders.volume", &member.volume)?).is_some() {
+                return Err(Error::Invalid { field: "founders", why: format!("{} is listed twice", member.replica) });
             }
         }
         Ok(Self {
-            founders,
+            initial_members,
             voters: count("voters", request.voters)?,
             level: level(request.level),
             ranges: request.ranges.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
@@ -232,7 +232,7 @@ impl TryFrom<wire::FoundRequest> for Found {
     }
 }
 
-impl TryFrom<wire::HandOverRequest> for HandOver {
+impl TryFrom<wire::HandOverRequest> for TransferLeadership {
     type Error = Error;
 
     fn try_from(request: wire::HandOverRequest) -> Result<Self, Error> {
@@ -257,20 +257,20 @@ mod tests {
     }
 
     #[test]
-    fn a_founder_that_is_listed_twice_is_refused() {
-        let founder = wire::Founder { replica: "c0-0".into(), volume: "0".repeat(32) };
+    fn a_duplicate_initial_member_is_refused() {
+        let member = wire::Founder { replica: "c0-0".into(), volume: "0".repeat(32) };
         let request = wire::FoundRequest {
             fence: Some(fence()),
-            founders: vec![founder.clone(), founder],
+            founders: vec![member.clone(), member],
             level: 0,
             voters: 1,
             ranges: vec![],
         };
-        assert!(Found::try_from(request).unwrap_err().to_string().contains("c0-0 is listed twice"));
+        assert!(Bootstrap::try_from(request).unwrap_err().to_string().contains("c0-0 is listed twice"));
     }
 
     #[test]
-    fn a_wrong_value_is_named() {
+    fn an_error_names_the_invalid_field() {
         let wrong = wire::Fence { cell: "C0".into(), ..fence() };
         assert!(Fence::try_from(Some(wrong)).unwrap_err().to_string().starts_with("field cell is invalid"));
         assert_eq!(Fence::try_from(None), Err(Error::Missing("fence")));

@@ -24,7 +24,9 @@ mod wire;
 
 pub use backup::{Durability, StoredCluster};
 pub use client::Client;
-pub use model::{CellIdentity, Fence, Found, HandOver, MoveRange, OperatorTerm, OwnedRange, SetVoters, Status};
+pub use model::{
+    Bootstrap, CellIdentity, Fence, MoveRange, OperatorTerm, OwnedRange, SetVoters, Status, TransferLeadership,
+};
 pub use refusal::Refusal;
 pub use service::{Admin, service};
 pub use token::{SharedToken, Token};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use cell_types::{
-    ArrivedMove, CapacityReport, CellName, Claim, ClusterId, Epoch, Incarnation, KeyRange, Level, Lifecycle,
+    CapacityReport, CellName, Claim, ClusterId, CompletedMove, Epoch, Incarnation, KeyRange, Level, Lifecycle,
     MoveStatus, NodeId, RangeLoad, ReplicaCount, ReplicaName, Role, Space, VolumeId,
 };
 
@@ -80,19 +80,19 @@ pub struct Status {
     /// Unfinished moves to other cells. Only the leader knows their progress.
     pub moves: Vec<MoveStatus>,
     /// Leader only: the latest moves to other cells that have completed since this process started.
-    pub arrived: Vec<ArrivedMove>,
+    pub arrived: Vec<CompletedMove>,
     /// Leader only: ranges whose cutover timed out recently. They must be split before they move.
-    pub took_too_long: Vec<KeyRange>,
+    pub cutover_timed_out: Vec<KeyRange>,
     /// Leader only: other cells' claims to own some of this cell's ranges at a later epoch.
     pub outranked: Vec<Claim>,
     /// Ranges that other cells are sending here.
-    pub receives: Vec<KeyRange>,
+    pub incoming: Vec<KeyRange>,
     /// The cell is decommissioned: it owns no range and never will again.
-    pub retired: bool,
+    pub decommissioned: bool,
     /// Slots that vote, as far as this replica knows.
     pub voters: BTreeSet<ReplicaName>,
     /// The desired number of voters. `None` before bootstrap.
-    pub voters_wanted: Option<ReplicaCount>,
+    pub desired_voters: Option<ReplicaCount>,
     pub log_index: u64,
     pub committed_index: u64,
     pub applied_index: u64,
@@ -127,9 +127,9 @@ pub struct Status {
 
 /// Bootstraps a cell. The call is idempotent: a replica that has applied the same request responds as it did then.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
+pub struct Bootstrap {
     /// The slots and volumes of the initial members. A replica refuses the request if its own volume is not listed.
-    pub founders: BTreeMap<ReplicaName, VolumeId>,
+    pub initial_members: BTreeMap<ReplicaName, VolumeId>,
     /// The desired number of voters.
     pub voters: ReplicaCount,
     /// The first cell starts with the whole key space at epoch 1, and every later cell with no range.
@@ -140,7 +140,7 @@ pub struct Found {
 
 /// Transfers leadership to another voter.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HandOver {
+pub struct TransferLeadership {
     /// `None` selects the most up-to-date other voter.
     pub to: Option<ReplicaName>,
 }

@@ -1,6 +1,6 @@
 //! Converts ranges, their loads and their moves between wire types and domain types.
 
-use cell_types::{ArrivedMove, Claim, Epoch, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad};
+use cell_types::{Claim, CompletedMove, Epoch, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad};
 
 use crate::field::{self, Error};
 use crate::model::{MoveRange, OwnedRange};
@@ -92,14 +92,14 @@ impl TryFrom<wire::Move> for MoveStatus {
     }
 }
 
-impl From<&ArrivedMove> for wire::ArrivedMove {
-    fn from(arrived: &ArrivedMove) -> Self {
-        let ArrivedMove { range, epoch, bytes, pause_ms } = *arrived;
+impl From<&CompletedMove> for wire::ArrivedMove {
+    fn from(arrived: &CompletedMove) -> Self {
+        let CompletedMove { range, epoch, bytes, pause_ms } = *arrived;
         Self { range: Some(range.into()), epoch: epoch.get(), bytes, pause_ms }
     }
 }
 
-impl TryFrom<wire::ArrivedMove> for ArrivedMove {
+impl TryFrom<wire::ArrivedMove> for CompletedMove {
     type Error = Error;
 
     fn try_from(arrived: wire::ArrivedMove) -> Result<Self, Error> {

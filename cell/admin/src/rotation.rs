@@ -41,7 +41,7 @@ pub fn state_path(key_file: &Path) -> PathBuf {
 }
 
 /// Strips the byte order mark and the white space that editors add around a key.
-fn bare(key: &str) -> &str {
+fn trim_key(key: &str) -> &str {
     key.trim_start_matches('\u{feff}').trim()
 }
 
@@ -83,7 +83,7 @@ pub struct Rotation {
     overlap_s: Option<u32>,
     /// How many of the oldest values have expired, although the state file still lists them.
     #[serde(skip)]
-    lapsed: usize,
+    expired: usize,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,7 +98,7 @@ struct Previous {
 pub enum Loaded {
     All,
     /// All replicas that respond, but some do not respond.
-    AllThatAnswer,
+    AllResponsive,
     NotAll,
 }
 
@@ -116,7 +116,7 @@ impl Rotation {
     /// # Errors
     /// As [`Self::read`].
     pub fn read_at(desired: &str, state: Option<&str>, now: u64) -> Result<Self, Error> {
-        let first = || Ok(Self { current: bare(desired).to_owned(), ..Self::default() });
+        let first = || Ok(Self { current: trim_key(desired).to_owned(), ..Self::default() });
         let mut rotation = state.map_or_else(first, Self::parse)?;
         rotation.request(desired, now)?;
         Ok(rotation)
@@ -152,11 +152,11 @@ impl Rotation {
 
     /// All valid values: the current one, then the others from the newest to the oldest.
     pub fn accepted(&self) -> impl Iterator<Item = &str> {
-        self.values(self.lapsed)
+        self.values(self.expired)
     }
 
-    fn values(&self, lapsed: usize) -> impl Iterator<Item = &str> {
-        let previous = self.previous.iter().skip(lapsed).rev().map(|previous| previous.value.as_str());
+    fn values(&self, expired: usize) -> impl Iterator<Item = &str> {
+        let previous = self.previous.iter().skip(expired).rev().map(|previous| previous.value.as_str());
         [self.current.as_str()].into_iter().chain(self.next.as_deref()).chain(previous)
     }
 
@@ -203,7 +203,7 @@ impl Rotation {
     /// Takes the next step, if the replicas are ready for it and it is due.
     pub fn advance(&mut self, loaded: Loaded, overlap_s: u32, now: u64) {
         let has_waited = self.is_urgent || now >= self.changed_at.saturating_add(SILENCE_S_MAX);
-        if loaded == Loaded::NotAll || (loaded == Loaded::AllThatAnswer && !has_waited) {
+        if loaded == Loaded::NotAll || (loaded == Loaded::AllResponsive && !has_waited) {
             return;
         }
         if self.is_pending() || !self.previous.is_empty() {
@@ -211,7 +211,7 @@ impl Rotation {
         }
         if let Some(next) = self.next.take() {
             let replaced = std::mem::replace(&mut self.current, next);
-            self.keep(replaced, now);
+            self.push_previous(replaced, now);
             self.changed_at = now;
             return;
         }
@@ -225,7 +225,7 @@ impl Rotation {
     }
 
     /// Skips the overlap but not the steps, so that replicas stay connected. For a peer token that has leaked.
-    pub fn hurry(&mut self) {
+    pub fn expedite(&mut self) {
         self.is_urgent = true;
     }
 
@@ -240,12 +240,12 @@ impl Rotation {
         let (stale, revoked_at) = (self.stale, now.max(self.revoked_at.saturating_add(1)));
         self.complete();
         (self.stale, self.revoked_at, self.changed_at) = (stale, revoked_at, now);
-        self.hurry();
+        self.expedite();
     }
 
     /// Makes `desired` the next value, unless it already is the desired one.
     fn request(&mut self, desired: &str, now: u64) -> Result<(), Error> {
-        let desired = bare(desired);
+        let desired = trim_key(desired);
         if desired.is_empty() {
             return Err(Error::Empty);
         }
@@ -255,7 +255,7 @@ impl Rotation {
         self.previous.retain(|previous| previous.value != desired);
         // Replicas may have accepted it already, so it may be in use.
         if let Some(abandoned) = self.next.take() {
-            self.keep(abandoned, now);
+            self.push_previous(abandoned, now);
         }
         let is_undone = desired == self.current;
         self.next = (!is_undone).then(|| desired.to_owned());
@@ -264,7 +264,7 @@ impl Rotation {
         Ok(())
     }
 
-    fn keep(&mut self, value: String, replaced_at: u64) {
+    fn push_previous(&mut self, value: String, replaced_at: u64) {
         self.previous.push(Previous { value, replaced_at });
         if self.previous.len() > PREVIOUS_MAX {
             self.previous.remove(0);
@@ -295,19 +295,19 @@ impl Follower {
         let mut rotation = match (state, self.0.clone()) {
             (None, Some(mut own)) => {
                 own.request(desired, now)?;
-                own.advance(Loaded::AllThatAnswer, OVERLAP_S_DEFAULT, now);
+                own.advance(Loaded::AllResponsive, OVERLAP_S_DEFAULT, now);
                 own
             }
             _ => Rotation::read_at(desired, state, now)?,
         };
         // The process that writes the state file may be down.
         let overlap_s = rotation.overlap_s.filter(|_| state.is_some()).map_or(u64::MAX, u64::from);
-        rotation.lapsed = rotation
+        rotation.expired = rotation
             .previous
             .iter()
             .take_while(|previous| previous.replaced_at.saturating_add(overlap_s) <= now)
             .count();
-        let step = |rotation: &Rotation| (rotation.fingerprint(), rotation.lapsed);
+        let step = |rotation: &Rotation| (rotation.fingerprint(), rotation.expired);
         let is_changed = self.0.as_ref().is_none_or(|last| step(last) != step(&rotation));
         let rotation = &*self.0.insert(rotation);
         Ok(is_changed.then_some(rotation))
@@ -319,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replica_ends_an_overlap_while_nobody_advances_the_state() {
+    fn a_replica_ends_an_overlap_even_if_the_state_does_not_advance() {
         let state = Rotation::read("old", None).unwrap().to_json();
         let mut rotation = Rotation::read("\u{feff}new\r\n", Some(&state)).unwrap();
         rotation.advance(Loaded::All, 60, 1_000);
@@ -364,8 +364,8 @@ mod tests {
     #[test]
     fn a_replica_that_lags_holds_every_step_and_one_that_is_down_only_for_a_while() {
         assert_eq!(advanced(pending(), Loaded::NotAll, T + 100_000), pending());
-        assert_eq!(advanced(pending(), Loaded::AllThatAnswer, T + SILENCE_S_MAX - 1), pending());
-        let switched = advanced(pending(), Loaded::AllThatAnswer, T + SILENCE_S_MAX);
+        assert_eq!(advanced(pending(), Loaded::AllResponsive, T + SILENCE_S_MAX - 1), pending());
+        let switched = advanced(pending(), Loaded::AllResponsive, T + SILENCE_S_MAX);
         assert_eq!(switched.current(), "new");
         assert_eq!(advanced(switched.clone(), Loaded::NotAll, T + 100_000), switched);
     }
@@ -395,12 +395,12 @@ mod tests {
     }
 
     #[test]
-    fn hurrying_skips_the_overlap_once() {
+    fn expediting_skips_the_overlap_once() {
         let mut urgent = pending();
-        urgent.hurry();
-        let switched = advanced(urgent, Loaded::AllThatAnswer, T);
+        urgent.expedite();
+        let switched = advanced(urgent, Loaded::AllResponsive, T);
         assert_eq!(values(&switched), ["new", "old"]);
-        let dropped = advanced(switched, Loaded::AllThatAnswer, T);
+        let dropped = advanced(switched, Loaded::AllResponsive, T);
         assert_eq!((values(&dropped), dropped.is_settled()), (vec!["new"], false));
         let done = advanced(dropped, Loaded::All, T);
         assert!(done.is_settled());

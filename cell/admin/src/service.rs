@@ -12,7 +12,7 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status as Rpc};
 
 use crate::backup::{StoredCluster, requests};
-use crate::model::{CellIdentity, Fence, Found, HandOver, MoveRange, OperatorTerm, SetVoters, Status};
+use crate::model::{Bootstrap, CellIdentity, Fence, MoveRange, OperatorTerm, SetVoters, Status, TransferLeadership};
 use crate::wire::admin_server::{Admin as WireAdmin, AdminServer};
 use crate::{Refusal, SharedToken, field, ranges, wire};
 
@@ -24,9 +24,9 @@ pub trait Admin: Send + Sync + 'static {
     /// Responds from memory, in any state of the replica.
     fn status(&self) -> impl Future<Output = Status> + Send;
 
-    fn found(&self, found: Found) -> impl Future<Output = Result<(), Refusal>> + Send;
+    fn bootstrap(&self, request: Bootstrap) -> impl Future<Output = Result<(), Refusal>> + Send;
 
-    fn hand_over(&self, hand_over: HandOver) -> impl Future<Output = Result<(), Refusal>> + Send;
+    fn transfer_leadership(&self, transfer: TransferLeadership) -> impl Future<Output = Result<(), Refusal>> + Send;
 
     fn set_voters(&self, set: SetVoters) -> impl Future<Output = Result<(), Refusal>> + Send;
 
@@ -40,10 +40,10 @@ pub trait Admin: Send + Sync + 'static {
     fn move_range(&self, move_range: MoveRange) -> impl Future<Output = Result<(), Refusal>> + Send;
 
     /// Aborts the move of this range. Also succeeds if the cell owns the range and no move is in progress.
-    fn take_back(&self, range: KeyRange) -> impl Future<Output = Result<(), Refusal>> + Send;
+    fn abort_move(&self, range: KeyRange) -> impl Future<Output = Result<(), Refusal>> + Send;
 
     /// Decommissions the cell permanently. Also succeeds if it is already decommissioned.
-    fn retire(&self) -> impl Future<Output = Result<(), Refusal>> + Send;
+    fn decommission(&self) -> impl Future<Output = Result<(), Refusal>> + Send;
 
     /// Raises the cell's feature level, if all its members support that one.
     fn activate(&self, level: Level) -> impl Future<Output = Result<(), Refusal>> + Send;
@@ -81,7 +81,7 @@ pub type Service<A> = InterceptedService<AdminServer<Checked<A>>, TokenCheck>;
 
 /// Serves `admin` to callers that present `token`.
 pub fn service<A: Admin>(admin: A, token: SharedToken) -> Service<A> {
-    let checked = Checked { admin, term_seen: AtomicU64::new(0) };
+    let checked = Checked { admin, highest_term: AtomicU64::new(0) };
     let server = AdminServer::new(checked).max_decoding_message_size(crate::backup::MESSAGE_BYTES_MAX);
     InterceptedService::new(server, TokenCheck { token })
 }
@@ -94,8 +94,8 @@ pub struct TokenCheck {
 
 impl Interceptor for TokenCheck {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Rpc> {
-        let shown = request.metadata().get("authorization");
-        if shown.is_some_and(|header| self.token.matches(header.as_bytes())) {
+        let presented = request.metadata().get("authorization");
+        if presented.is_some_and(|header| self.token.matches(header.as_bytes())) {
             Ok(request)
         } else {
             Err(Rpc::unauthenticated("this call requires the cluster token"))
@@ -108,7 +108,7 @@ impl Interceptor for TokenCheck {
 pub struct Checked<A> {
     admin: A,
     /// The highest operator term since this process started: an older planner's changes are refused.
-    term_seen: AtomicU64,
+    highest_term: AtomicU64,
 }
 
 impl<A: Admin> Checked<A> {
@@ -126,7 +126,7 @@ impl<A: Admin> Checked<A> {
         let fence = fence.map_err(|error| malformed(&error))?;
         self.check_identity(&fence).map_err(Refusal::into_rpc)?;
         let term = fence.term.get();
-        let seen = self.term_seen.fetch_max(term, Ordering::Relaxed);
+        let seen = self.highest_term.fetch_max(term, Ordering::Relaxed);
         if term < seen {
             let why = format!("the request has operator term {term}, but the highest term seen is {seen}");
             return Err(Refusal::StaleTerm(why).into_rpc());
@@ -142,68 +142,68 @@ impl<A: Admin> WireAdmin for Checked<A> {
         self.check_any_term(fence)?;
         pvc.into_iter().for_each(|uid| self.admin.report_pvc(uid));
         let mut status = self.admin.status().await;
-        status.operator_term = OperatorTerm::new(self.term_seen.load(Ordering::Relaxed));
+        status.operator_term = OperatorTerm::new(self.highest_term.load(Ordering::Relaxed));
         Ok(Response::new(status.into()))
     }
 
     async fn found(&self, request: Request<wire::FoundRequest>) -> Result<Response<wire::Empty>, Rpc> {
         let mut request = request.into_inner();
         self.check(request.fence.take().try_into())?;
-        answer(self.admin.found(request.try_into().map_err(|error| malformed(&error))?).await)
+        respond(self.admin.bootstrap(request.try_into().map_err(|error| malformed(&error))?).await)
     }
 
     async fn hand_over(&self, request: Request<wire::HandOverRequest>) -> Result<Response<wire::Empty>, Rpc> {
         let mut request = request.into_inner();
         self.check(request.fence.take().try_into())?;
-        answer(self.admin.hand_over(request.try_into().map_err(|error| malformed(&error))?).await)
+        respond(self.admin.transfer_leadership(request.try_into().map_err(|error| malformed(&error))?).await)
     }
 
     async fn set_voters(&self, request: Request<wire::SetVotersRequest>) -> Result<Response<wire::Empty>, Rpc> {
         let mut request = request.into_inner();
         self.check(request.fence.take().try_into())?;
-        answer(self.admin.set_voters(request.try_into().map_err(|error| malformed(&error))?).await)
+        respond(self.admin.set_voters(request.try_into().map_err(|error| malformed(&error))?).await)
     }
 
     async fn split(&self, request: Request<wire::SplitRequest>) -> Result<Response<wire::Empty>, Rpc> {
         let wire::SplitRequest { fence, at } = request.into_inner();
         self.check(fence.try_into())?;
-        answer(self.admin.split(PlacementKey::new(at)).await)
+        respond(self.admin.split(PlacementKey::new(at)).await)
     }
 
     async fn merge(&self, request: Request<wire::MergeRequest>) -> Result<Response<wire::Empty>, Rpc> {
         let wire::MergeRequest { fence, at } = request.into_inner();
         self.check(fence.try_into())?;
-        answer(self.admin.merge(PlacementKey::new(at)).await)
+        respond(self.admin.merge(PlacementKey::new(at)).await)
     }
 
     async fn move_range(&self, request: Request<wire::MoveRangeRequest>) -> Result<Response<wire::Empty>, Rpc> {
         let mut request = request.into_inner();
         self.check(request.fence.take().try_into())?;
-        answer(self.admin.move_range(request.try_into().map_err(|error| malformed(&error))?).await)
+        respond(self.admin.move_range(request.try_into().map_err(|error| malformed(&error))?).await)
     }
 
     async fn take_back(&self, request: Request<wire::TakeBackRequest>) -> Result<Response<wire::Empty>, Rpc> {
         let wire::TakeBackRequest { fence, range } = request.into_inner();
         self.check(fence.try_into())?;
-        answer(self.admin.take_back(ranges::parse(range).map_err(|error| malformed(&error))?).await)
+        respond(self.admin.abort_move(ranges::parse(range).map_err(|error| malformed(&error))?).await)
     }
 
     async fn retire(&self, request: Request<wire::RetireRequest>) -> Result<Response<wire::Empty>, Rpc> {
         self.check(request.into_inner().fence.try_into())?;
-        answer(self.admin.retire().await)
+        respond(self.admin.decommission().await)
     }
 
     async fn activate(&self, request: Request<wire::ActivateRequest>) -> Result<Response<wire::Empty>, Rpc> {
         let wire::ActivateRequest { fence, level } = request.into_inner();
         self.check(fence.try_into())?;
-        answer(self.admin.activate(Level::new(level)).await)
+        respond(self.admin.activate(Level::new(level)).await)
     }
 
     async fn restore_step(&self, request: Request<wire::RestoreStepRequest>) -> Result<Response<wire::Empty>, Rpc> {
         let wire::RestoreStepRequest { fence, era, step } = request.into_inner();
         self.check(fence.try_into())?;
         let step = requests::step(step).map_err(|error| malformed(&error))?;
-        answer(self.admin.restore_step(Era::new(era), step).await)
+        respond(self.admin.restore_step(Era::new(era), step).await)
     }
 
     async fn inspect(&self, request: Request<wire::InspectRequest>) -> Result<Response<wire::Loaded>, Rpc> {
@@ -217,7 +217,7 @@ impl<A: Admin> WireAdmin for Checked<A> {
         let wire::LoadRequest { fence, era, source } = request.into_inner();
         self.check(fence.try_into())?;
         let source = requests::source(source).map_err(|error| malformed(&error))?;
-        answer(self.admin.load(Era::new(era), source).await)
+        respond(self.admin.load(Era::new(era), source).await)
     }
 
     async fn stored_cluster(
@@ -271,6 +271,6 @@ pub(crate) fn malformed(error: &field::Error) -> Rpc {
     Rpc::invalid_argument(error.to_string())
 }
 
-fn answer(result: Result<(), Refusal>) -> Result<Response<wire::Empty>, Rpc> {
+fn respond(result: Result<(), Refusal>) -> Result<Response<wire::Empty>, Rpc> {
     result.map(|()| Response::new(wire::Empty {})).map_err(Refusal::into_rpc)
 }

@@ -43,8 +43,8 @@ impl Token {
 
     /// Compares in constant time, so that the duration of a refusal reveals nothing about the token.
     pub fn matches(&self, header: &[u8]) -> bool {
-        let Some(shown) = header.strip_prefix(b"Bearer ") else { return false };
-        self.0.iter().any(|value| shown.ct_eq(value.as_bytes()).into())
+        let Some(presented) = header.strip_prefix(b"Bearer ") else { return false };
+        self.0.iter().any(|value| presented.ct_eq(value.as_bytes()).into())
     }
 }
 

@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_names_its_user_and_its_end_and_is_signed_with_the_keys_text() {
+    fn a_token_has_its_user_and_expiry_and_is_signed_with_the_key_text() {
         let token = signer().sign(&"alice".parse().unwrap(), 1_000_000, Duration::from_secs(60)).unwrap();
         let mut rules = Validation::new(Algorithm::HS256);
         rules.validate_exp = false;
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_for_no_time_or_for_ever_is_refused() {
+    fn a_lifetime_out_of_range_is_refused() {
         for ttl in [Duration::ZERO, Duration::from_secs(367 * 86_400)] {
             assert!(matches!(signer().sign(&"a".parse().unwrap(), 0, ttl), Err(Error::Ttl)));
         }

@@ -23,12 +23,12 @@ use crate::service::{TokenCheck, check_identity, malformed};
 use crate::wire::users_server::{Users as WireUsers, UsersServer};
 use crate::{Refusal, SharedToken, wire};
 
-pub use erase::{Ending, Erased, Erasure, SHUT_OUT_FOR};
+pub use erase::{Erased, Erasure, ErasureOutcome, LOCKOUT_DURATION};
 pub use export::{Export, Output};
 pub use leaders::{BackupNote, Leaders};
 pub use model::{
-    DeadPush, ErasedConversation, ErasedPart, Found, Page, Person, PersonsCompany, PersonsConversation, Rest,
-    Undelivered,
+    Counterpart, DeadPush, ErasedConversation, ErasedPart, Page, Remainder, SearchResults, Undelivered,
+    UserConversation, UserDetails,
 };
 
 /// The user calls that a replica implements. The token and identity are checked first. Every call is safe to retry.
@@ -48,7 +48,7 @@ pub trait Users: Send + Sync + 'static {
         &self,
         user: UserId,
         after: Option<ConversationId>,
-    ) -> impl Future<Output = Result<Person, Refusal>> + Send;
+    ) -> impl Future<Output = Result<UserDetails, Refusal>> + Send;
 
     /// Lists conversations that the user's home cell may not know, from the key `from` to the end of its range. If the
     /// user's tokens were revoked recently, the cell refuses their writes from now on, and removes deleted bodies from
@@ -64,14 +64,14 @@ pub trait Users: Send + Sync + 'static {
         &self,
         user: UserId,
         from: ConversationId,
-    ) -> impl Future<Output = Result<Found, Refusal>> + Send;
+    ) -> impl Future<Output = Result<SearchResults, Refusal>> + Send;
 
     /// Lists the messages that the user can read in a conversation. In a group that the user has left, these are the
     /// user's own.
     fn list_messages(
         &self,
         user: UserId,
-        of: ConversationId,
+        conversation: ConversationId,
         after: Option<u64>,
     ) -> impl Future<Output = Result<Page, Refusal>> + Send;
 
@@ -79,7 +79,7 @@ pub trait Users: Send + Sync + 'static {
     fn list_members(
         &self,
         user: UserId,
-        of: ConversationId,
+        conversation: ConversationId,
         after: Option<u64>,
     ) -> impl Future<Output = Result<Page, Refusal>> + Send;
 
@@ -88,7 +88,7 @@ pub trait Users: Send + Sync + 'static {
     fn erase_conversation(
         &self,
         user: UserId,
-        of: ConversationId,
+        conversation: ConversationId,
         after: Cseq,
         before: Option<Timestamp>,
     ) -> impl Future<Output = Result<ErasedPart, Refusal>> + Send;
@@ -133,8 +133,8 @@ impl<U: Users> Checked<U> {
         check_identity(&fence, &self.0.identity()).map_err(Refusal::into_rpc)
     }
 
-    fn page_of(&self, asked: wire::PageRequest) -> Result<(UserId, ConversationId, Option<u64>), Rpc> {
-        let wire::PageRequest { fence, user, conversation, after } = asked;
+    fn parse_page_request(&self, request: wire::PageRequest) -> Result<(UserId, ConversationId, Option<u64>), Rpc> {
+        let wire::PageRequest { fence, user, conversation, after } = request;
         self.check(fence)?;
         Ok((typed(parse("user", &user))?, typed(parse("conversation", &conversation))?, after))
     }
@@ -144,8 +144,8 @@ fn typed<T>(value: Result<T, Error>) -> Result<T, Rpc> {
     value.map_err(|error| malformed(&error))
 }
 
-fn answer<T, W: From<T>>(result: Result<T, Refusal>) -> Result<Response<W>, Rpc> {
-    result.map(|answer| Response::new(answer.into())).map_err(Refusal::into_rpc)
+fn respond<T, W: From<T>>(result: Result<T, Refusal>) -> Result<Response<W>, Rpc> {
+    result.map(|value| Response::new(value.into())).map_err(Refusal::into_rpc)
 }
 
 #[tonic::async_trait]
@@ -168,7 +168,7 @@ impl<U: Users> WireUsers for Checked<U> {
         let wire::DescribeUserRequest { fence, user, after } = request.into_inner();
         self.check(fence)?;
         let after = typed(after.map(|after| parse("after", &after)).transpose())?;
-        answer(self.0.describe_user(typed(parse("user", &user))?, after).await)
+        respond(self.0.describe_user(typed(parse("user", &user))?, after).await)
     }
 
     async fn list_undelivered(
@@ -177,7 +177,7 @@ impl<U: Users> WireUsers for Checked<U> {
     ) -> Result<Response<wire::ListUndeliveredResponse>, Rpc> {
         let wire::ListUndeliveredRequest { fence, user, from } = request.into_inner();
         self.check(fence)?;
-        answer(self.0.list_undelivered(typed(parse("user", &user))?, PlacementKey::new(from)).await)
+        respond(self.0.list_undelivered(typed(parse("user", &user))?, PlacementKey::new(from)).await)
     }
 
     async fn search_conversations(
@@ -186,17 +186,17 @@ impl<U: Users> WireUsers for Checked<U> {
     ) -> Result<Response<wire::SearchConversationsResponse>, Rpc> {
         let wire::SearchConversationsRequest { fence, user, from } = request.into_inner();
         self.check(fence)?;
-        answer(self.0.search_conversations(typed(parse("user", &user))?, typed(parse("from", &from))?).await)
+        respond(self.0.search_conversations(typed(parse("user", &user))?, typed(parse("from", &from))?).await)
     }
 
     async fn list_messages(&self, request: Request<wire::PageRequest>) -> Result<Response<wire::PageResponse>, Rpc> {
-        let (user, conversation, after) = self.page_of(request.into_inner())?;
-        answer(self.0.list_messages(user, conversation, after).await)
+        let (user, conversation, after) = self.parse_page_request(request.into_inner())?;
+        respond(self.0.list_messages(user, conversation, after).await)
     }
 
     async fn list_members(&self, request: Request<wire::PageRequest>) -> Result<Response<wire::PageResponse>, Rpc> {
-        let (user, conversation, after) = self.page_of(request.into_inner())?;
-        answer(self.0.list_members(user, conversation, after).await)
+        let (user, conversation, after) = self.parse_page_request(request.into_inner())?;
+        respond(self.0.list_members(user, conversation, after).await)
     }
 
     async fn erase_conversation(
@@ -206,7 +206,7 @@ impl<U: Users> WireUsers for Checked<U> {
         let wire::EraseConversationRequest { fence, user, conversation, after, before } = request.into_inner();
         self.check(fence)?;
         let (user, conversation) = (typed(parse("user", &user))?, typed(parse("conversation", &conversation))?);
-        answer(
+        respond(
             self.0.erase_conversation(user, conversation, Cseq::new(after), before.map(Timestamp::from_millis)).await,
         )
     }
@@ -233,7 +233,7 @@ impl<U: Users> WireUsers for Checked<U> {
             (false, true) => Orphans::Delete,
             (false, false) => Orphans::Report,
         };
-        answer(self.0.check_file_store(cursor, orphans).await)
+        respond(self.0.check_file_store(cursor, orphans).await)
     }
 
     async fn list_dead_pushes(

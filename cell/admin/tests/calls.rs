@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex};
 
 use cell_admin::client::Error;
 use cell_admin::{
-    Admin, CellIdentity, Client, Durability, Fence, Found, HandOver, MoveRange, OperatorTerm, OwnedRange, Refusal,
-    SetVoters, Status, StoredCluster, Token,
+    Admin, Bootstrap, CellIdentity, Client, Durability, Fence, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters,
+    Status, StoredCluster, Token, TransferLeadership,
 };
 use cell_types::compaction::Compaction;
 use cell_types::restore::{
@@ -15,7 +15,7 @@ use cell_types::restore::{
     RestoreStage, RestoreStep, Revocation, StoreUse, Verification,
 };
 use cell_types::{
-    ArrivedMove, Epoch, Era, Incarnation, KeyRange, Level, Lifecycle, MovePhase, MoveStatus, NodeId, PlacementKey,
+    CompletedMove, Epoch, Era, Incarnation, KeyRange, Level, Lifecycle, MovePhase, MoveStatus, NodeId, PlacementKey,
     RangeLoad, ReplicaCount, Role, Timestamp, VolumeId,
 };
 use tokio::net::TcpListener;
@@ -27,7 +27,7 @@ const ERA: Era = Era::new(1_800_000_000);
 /// A replica that records its calls and is never the leader.
 #[derive(Clone, Default)]
 struct Recorder {
-    asked: Arc<Mutex<Vec<String>>>,
+    calls: Arc<Mutex<Vec<String>>>,
 }
 
 impl Admin for Recorder {
@@ -39,51 +39,51 @@ impl Admin for Recorder {
         status()
     }
 
-    async fn found(&self, found: Found) -> Result<(), Refusal> {
-        self.asked.lock().unwrap().push(format!("{found:?}"));
+    async fn bootstrap(&self, request: Bootstrap) -> Result<(), Refusal> {
+        self.calls.lock().unwrap().push(format!("{request:?}"));
         Ok(())
     }
 
-    async fn hand_over(&self, _: HandOver) -> Result<(), Refusal> {
+    async fn transfer_leadership(&self, _: TransferLeadership) -> Result<(), Refusal> {
         Err(Refusal::NotLeader { leader: Some("c0-1".parse().unwrap()) })
     }
 
     async fn set_voters(&self, set: SetVoters) -> Result<(), Refusal> {
-        self.asked.lock().unwrap().push(format!("{set:?}"));
+        self.calls.lock().unwrap().push(format!("{set:?}"));
         Ok(())
     }
 
     async fn split(&self, at: PlacementKey) -> Result<(), Refusal> {
-        self.asked.lock().unwrap().push(format!("split at {at}"));
+        self.calls.lock().unwrap().push(format!("split at {at}"));
         Ok(())
     }
 
     async fn merge(&self, at: PlacementKey) -> Result<(), Refusal> {
-        self.asked.lock().unwrap().push(format!("merge at {at}"));
+        self.calls.lock().unwrap().push(format!("merge at {at}"));
         Ok(())
     }
 
     async fn move_range(&self, MoveRange { range, to }: MoveRange) -> Result<(), Refusal> {
-        self.asked.lock().unwrap().push(format!("move {range} to {to}"));
+        self.calls.lock().unwrap().push(format!("move {range} to {to}"));
         Ok(())
     }
 
-    async fn take_back(&self, range: KeyRange) -> Result<(), Refusal> {
-        self.asked.lock().unwrap().push(format!("take {range} back"));
+    async fn abort_move(&self, range: KeyRange) -> Result<(), Refusal> {
+        self.calls.lock().unwrap().push(format!("take {range} back"));
         Ok(())
     }
 
     async fn activate(&self, level: Level) -> Result<(), Refusal> {
-        self.asked.lock().unwrap().push(format!("activate {level}"));
+        self.calls.lock().unwrap().push(format!("activate {level}"));
         Ok(())
     }
 
-    async fn retire(&self) -> Result<(), Refusal> {
+    async fn decommission(&self) -> Result<(), Refusal> {
         Err(Refusal::Conflict("it owns a range".into()))
     }
 
     async fn restore_step(&self, era: Era, step: RestoreStep) -> Result<(), Refusal> {
-        self.asked.lock().unwrap().push(format!("{era} {step:?}"));
+        self.calls.lock().unwrap().push(format!("{era} {step:?}"));
         Ok(())
     }
 
@@ -92,7 +92,7 @@ impl Admin for Recorder {
     }
 
     async fn load(&self, era: Era, source: LoadSource) -> Result<(), Refusal> {
-        self.asked.lock().unwrap().push(format!("{era} {source:?}"));
+        self.calls.lock().unwrap().push(format!("{era} {source:?}"));
         Ok(())
     }
 
@@ -145,13 +145,13 @@ fn status() -> Status {
         moves: [MovePhase::Copying, MovePhase::HandingOver, MovePhase::CleaningUp, MovePhase::TakingBack]
             .map(|phase| MoveStatus { range: KeyRange::ALL, to: "c1".parse().unwrap(), phase, permille: 400 })
             .to_vec(),
-        arrived: vec![ArrivedMove { range: KeyRange::ALL, epoch: Epoch::new(7), bytes: 1 << 40, pause_ms: 12 }],
-        took_too_long: vec!["20-30".parse().unwrap()],
+        arrived: vec![CompletedMove { range: KeyRange::ALL, epoch: Epoch::new(7), bytes: 1 << 40, pause_ms: 12 }],
+        cutover_timed_out: vec!["20-30".parse().unwrap()],
         outranked: vec!["20-28=c7@3".parse().unwrap()],
-        receives: vec!["10-20".parse().unwrap()],
-        retired: true,
+        incoming: vec!["10-20".parse().unwrap()],
+        decommissioned: true,
         voters: BTreeSet::from(["c0-0".parse().unwrap(), "c0-1".parse().unwrap()]),
-        voters_wanted: Some(ReplicaCount::Three),
+        desired_voters: Some(ReplicaCount::Three),
         log_index: 10,
         committed_index: 9,
         applied_index: 8,
@@ -234,10 +234,10 @@ fn loaded() -> Loaded {
     }
 }
 
-fn found() -> Found {
-    Found {
+fn bootstrap() -> Bootstrap {
+    Bootstrap {
         level: Level::new(2),
-        founders: BTreeMap::from([("c0-0".parse().unwrap(), VolumeId::new(7))]),
+        initial_members: BTreeMap::from([("c0-0".parse().unwrap(), VolumeId::new(7))]),
         voters: ReplicaCount::One,
         ranges: vec![OwnedRange { range: KeyRange::ALL, epoch: Epoch::new(1) }],
     }
@@ -283,11 +283,11 @@ async fn a_status_arrives_as_it_was_given_with_the_highest_term_seen() {
 }
 
 #[tokio::test]
-async fn a_founding_arrives_as_it_was_sent() {
+async fn a_bootstrap_arrives_as_it_was_sent() {
     let recorder = Recorder::default();
     let address = serve(recorder.clone()).await;
-    client(&address, TOKEN, identity("local", "c0", 1), 1).found(&found()).await.unwrap();
-    assert_eq!(*recorder.asked.lock().unwrap(), [format!("{:?}", found())]);
+    client(&address, TOKEN, identity("local", "c0", 1), 1).bootstrap(&bootstrap()).await.unwrap();
+    assert_eq!(*recorder.calls.lock().unwrap(), [format!("{:?}", bootstrap())]);
 }
 
 #[tokio::test]
@@ -295,19 +295,19 @@ async fn an_activation_arrives_with_its_level() {
     let recorder = Recorder::default();
     let address = serve(recorder.clone()).await;
     client(&address, TOKEN, identity("local", "c0", 1), 1).activate(Level::new(7)).await.unwrap();
-    assert_eq!(*recorder.asked.lock().unwrap(), ["activate 7"]);
+    assert_eq!(*recorder.calls.lock().unwrap(), ["activate 7"]);
 }
 
 #[tokio::test]
-async fn what_is_to_become_of_ranges_arrives_as_it_was_sent() {
+async fn range_operations_arrive_as_they_were_sent() {
     let recorder = Recorder::default();
     let client = client(&serve(recorder.clone()).await, TOKEN, identity("local", "c0", 1), 1);
     client.split(PlacementKey::new(0x80)).await.unwrap();
     client.merge(PlacementKey::new(u64::MAX)).await.unwrap();
     client.move_range(&MoveRange { range: KeyRange::ALL, to: "c1".parse().unwrap() }).await.unwrap();
-    client.take_back("10-20".parse().unwrap()).await.unwrap();
+    client.abort_move("10-20".parse().unwrap()).await.unwrap();
     assert_eq!(
-        *recorder.asked.lock().unwrap(),
+        *recorder.calls.lock().unwrap(),
         [
             "split at 0000000000000080",
             "merge at ffffffffffffffff",
@@ -315,7 +315,7 @@ async fn what_is_to_become_of_ranges_arrives_as_it_was_sent() {
             "take 0000000000000010-0000000000000020 back"
         ]
     );
-    let refused = client.retire().await;
+    let refused = client.decommission().await;
     assert!(matches!(refused, Err(Error::Refused(Refusal::Conflict(why))) if why == "it owns a range"));
 }
 
@@ -325,48 +325,50 @@ async fn a_call_for_another_cluster_cell_or_incarnation_is_refused_and_changes_n
     let address = serve(recorder.clone()).await;
     for other in [identity("other", "c0", 1), identity("local", "c1", 1), identity("local", "c0", 2)] {
         let client = client(&address, TOKEN, other, 1);
-        assert!(matches!(client.found(&found()).await, Err(Error::Refused(Refusal::OtherCell(_)))));
+        assert!(matches!(client.bootstrap(&bootstrap()).await, Err(Error::Refused(Refusal::OtherCell(_)))));
         assert!(matches!(client.status().await, Err(Error::Refused(Refusal::OtherCell(_)))));
     }
-    assert!(recorder.asked.lock().unwrap().is_empty());
+    assert!(recorder.calls.lock().unwrap().is_empty());
 }
 
 #[tokio::test]
-async fn an_older_planner_may_look_but_change_nothing() {
+async fn an_older_planner_can_read_but_not_change() {
     let recorder = Recorder::default();
     let address = serve(recorder.clone()).await;
     let (old, new) = (
         client(&address, TOKEN, identity("local", "c0", 1), 4),
         client(&address, TOKEN, identity("local", "c0", 1), 5),
     );
-    new.found(&found()).await.unwrap();
-    assert!(matches!(old.found(&found()).await, Err(Error::Refused(Refusal::StaleTerm(_)))));
+    new.bootstrap(&bootstrap()).await.unwrap();
+    assert!(matches!(old.bootstrap(&bootstrap()).await, Err(Error::Refused(Refusal::StaleTerm(_)))));
     let all = MoveRange { range: KeyRange::ALL, to: "c1".parse().unwrap() };
     for stale in [
         old.split(PlacementKey::new(1)).await,
         old.merge(PlacementKey::new(1)).await,
         old.move_range(&all).await,
-        old.take_back(KeyRange::ALL).await,
-        old.retire().await,
+        old.abort_move(KeyRange::ALL).await,
+        old.decommission().await,
     ] {
         assert!(matches!(stale, Err(Error::Refused(Refusal::StaleTerm(_)))), "{stale:?}");
     }
     assert!(old.status().await.is_ok());
-    assert_eq!(recorder.asked.lock().unwrap().len(), 1);
+    assert_eq!(recorder.calls.lock().unwrap().len(), 1);
 }
 
 #[tokio::test]
 async fn a_call_without_the_clusters_token_is_refused() {
     let address = serve(Recorder::default()).await;
-    let stranger = client(&address, "fedcba9876543210fedcba9876543210", identity("local", "c0", 1), 1);
-    assert!(matches!(stranger.status().await, Err(Error::Unauthenticated)));
-    assert!(matches!(stranger.found(&found()).await, Err(Error::Unauthenticated)));
+    let unauthorized = client(&address, "fedcba9876543210fedcba9876543210", identity("local", "c0", 1), 1);
+    assert!(matches!(unauthorized.status().await, Err(Error::Unauthenticated)));
+    assert!(matches!(unauthorized.bootstrap(&bootstrap()).await, Err(Error::Unauthenticated)));
 }
 
 #[tokio::test]
 async fn a_follower_names_the_leader() {
     let address = serve(Recorder::default()).await;
-    let error = client(&address, TOKEN, identity("local", "c0", 1), 1).hand_over(&HandOver { to: None }).await;
+    let error = client(&address, TOKEN, identity("local", "c0", 1), 1)
+        .transfer_leadership(&TransferLeadership { to: None })
+        .await;
     assert!(
         matches!(error, Err(Error::Refused(Refusal::NotLeader { leader: Some(leader) })) if leader.as_str() == "c0-1")
     );
@@ -380,17 +382,17 @@ async fn a_port_where_nothing_listens_is_unreachable() {
 }
 
 #[tokio::test]
-async fn a_replica_that_falls_silent_within_its_answer_is_given_up() {
+async fn a_replica_that_stalls_during_its_response_is_unreachable() {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let client = client(&listener.local_addr().unwrap().to_string(), TOKEN, identity("local", "c0", 1), 1);
     let replica = async {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let mut asked = Vec::new();
+        let mut received = Vec::new();
         // The cluster's name is in the body of the request.
-        while !asked.windows(5).any(|bytes| bytes == b"local") {
-            assert!(stream.read_buf(&mut asked).await.unwrap() > 0);
+        while !received.windows(5).any(|bytes| bytes == b"local") {
+            assert!(stream.read_buf(&mut received).await.unwrap() > 0);
         }
         // RFC 9113: SETTINGS, and the HEADERS of stream 1 with `:status: 200`.
         stream.write_all(&[0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 1, 1, 4, 0, 0, 0, 1, 0x88]).await.unwrap();
@@ -423,7 +425,7 @@ async fn the_steps_and_sources_of_a_restore_arrive_as_they_were_sent() {
         client.load(ERA, source).await.unwrap();
         sent.push(format!("{ERA} {source:?}"));
     }
-    assert_eq!(*recorder.asked.lock().unwrap(), sent);
+    assert_eq!(*recorder.calls.lock().unwrap(), sent);
 }
 
 #[tokio::test]

@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex};
 use cell_admin::client::Error;
 use cell_admin::files::{CheckedFiles, Orphans};
 use cell_admin::users::{
-    DeadPush, ErasedConversation, ErasedPart, Found, Page, Person, PersonsCompany, PersonsConversation, Rest,
-    Undelivered,
+    Counterpart, DeadPush, ErasedConversation, ErasedPart, Page, Remainder, SearchResults, Undelivered,
+    UserConversation, UserDetails,
 };
 use cell_admin::{CellIdentity, Client, Fence, OperatorTerm, Refusal, Users};
 use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, Incarnation, PlacementKey, Timestamp, UserId};
@@ -21,8 +21,8 @@ const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 struct Recorder(Arc<Mutex<Vec<String>>>);
 
 impl Recorder {
-    fn note(&self, asked: String) {
-        self.0.lock().unwrap().push(asked);
+    fn record(&self, call: String) {
+        self.0.lock().unwrap().push(call);
     }
 }
 
@@ -44,8 +44,8 @@ fn dead_push() -> DeadPush {
     DeadPush { device, conversation: conversation(), at, why: "no such app".into() }
 }
 
-fn person() -> Person {
-    let known = |with| PersonsConversation {
+fn details() -> UserDetails {
+    let entry = |with| UserConversation {
         conversation: conversation(),
         with,
         head: Cseq::new(8),
@@ -54,10 +54,10 @@ fn person() -> Person {
         mute_until: Timestamp::from_millis(6),
         archived: true,
     };
-    let group = PersonsCompany::Group { name: "trip".into(), members: 3 };
-    Person {
+    let group = Counterpart::Group { name: "trip".into(), members: 3 };
+    UserDetails {
         devices: vec![("phone".parse().unwrap(), Timestamp::from_millis(5))],
-        conversations: [PersonsCompany::User("bob".parse().unwrap()), group, PersonsCompany::Left].map(known).to_vec(),
+        conversations: [Counterpart::User("bob".parse().unwrap()), group, Counterpart::Left].map(entry).to_vec(),
         next: Some(conversation()),
         shown_to: Audience::Contacts,
         profile: Some(r#"{"user":"alice","rev":1,"name":"Alice"}"#.into()),
@@ -71,29 +71,29 @@ impl Users for Recorder {
     }
 
     async fn revoke_tokens(&self, user: UserId, device: Option<DeviceId>) -> Result<Timestamp, Refusal> {
-        self.note(format!("revoke {user} {device:?}"));
+        self.record(format!("revoke {user} {device:?}"));
         Ok(Timestamp::from_millis(7))
     }
 
-    async fn describe_user(&self, user: UserId, after: Option<ConversationId>) -> Result<Person, Refusal> {
-        self.note(format!("describe {user} {}", after == Some(conversation())));
-        Ok(person())
+    async fn describe_user(&self, user: UserId, after: Option<ConversationId>) -> Result<UserDetails, Refusal> {
+        self.record(format!("describe {user} {}", after == Some(conversation())));
+        Ok(details())
     }
 
     async fn list_undelivered(&self, _: UserId, from: PlacementKey) -> Result<Undelivered, Refusal> {
         Ok(Undelivered { conversations: vec![conversation()], next: Some(from) })
     }
 
-    async fn search_conversations(&self, _: UserId, from: ConversationId) -> Result<Found, Refusal> {
-        Ok(Found { conversations: person().conversations, next: Some(from) })
+    async fn search_conversations(&self, _: UserId, from: ConversationId) -> Result<SearchResults, Refusal> {
+        Ok(SearchResults { conversations: details().conversations, next: Some(from) })
     }
 
     async fn list_messages(&self, _: UserId, _: ConversationId, after: Option<u64>) -> Result<Page, Refusal> {
         Ok(Page { frame: format!("messages after {after:?}"), next: after })
     }
 
-    async fn list_members(&self, user: UserId, of: ConversationId, _: Option<u64>) -> Result<Page, Refusal> {
-        Ok(Page { frame: format!("members for {user}: {}", of == conversation()), next: None })
+    async fn list_members(&self, user: UserId, id: ConversationId, _: Option<u64>) -> Result<Page, Refusal> {
+        Ok(Page { frame: format!("members for {user}: {}", id == conversation()), next: None })
     }
 
     async fn erase_conversation(
@@ -103,7 +103,7 @@ impl Users for Recorder {
         after: Cseq,
         _: Option<Timestamp>,
     ) -> Result<ErasedPart, Refusal> {
-        let rest = if after == Cseq::ZERO { Rest::After(Cseq::new(4)) } else { Rest::Nothing(erased()) };
+        let rest = if after == Cseq::ZERO { Remainder::After(Cseq::new(4)) } else { Remainder::Nothing(erased()) };
         Ok(ErasedPart { messages: 3, reactions: 2, rest })
     }
 
@@ -113,7 +113,7 @@ impl Users for Recorder {
         conversations: Vec<ErasedConversation>,
         _: Option<Timestamp>,
     ) -> Result<(), Refusal> {
-        self.note(format!("erase {user} {}", conversations == [erased()]));
+        self.record(format!("erase {user} {}", conversations == [erased()]));
         Err(Refusal::NotLeader { leader: None })
     }
 
@@ -126,7 +126,7 @@ impl Users for Recorder {
     }
 
     async fn replay_pushes(&self, user: UserId) -> Result<(), Refusal> {
-        self.note(format!("replay {user}"));
+        self.record(format!("replay {user}"));
         Ok(())
     }
 }
@@ -147,24 +147,24 @@ async fn client(recorder: &Recorder, token: &str, cell: &str) -> Client {
 }
 
 #[tokio::test]
-async fn questions_and_answers_arrive_as_they_were_sent() {
+async fn requests_and_responses_arrive_as_they_were_sent() {
     let recorder = Recorder::default();
     let client = client(&recorder, TOKEN, "c0").await;
     let phone = "phone".parse().unwrap();
     assert_eq!(client.revoke_tokens(&alice(), Some(&phone)).await.unwrap(), Timestamp::from_millis(7));
-    assert_eq!(client.describe_user(&alice(), Some(conversation())).await.unwrap(), person());
+    assert_eq!(client.describe_user(&alice(), Some(conversation())).await.unwrap(), details());
     let undelivered = client.list_undelivered(&alice(), PlacementKey::new(7)).await.unwrap();
     assert_eq!(undelivered, Undelivered { conversations: vec![conversation()], next: Some(PlacementKey::new(7)) });
-    let found = client.search_conversations(&alice(), ConversationId::FIRST).await.unwrap();
-    assert_eq!(found, Found { conversations: person().conversations, next: Some(ConversationId::FIRST) });
+    let results = client.search_conversations(&alice(), ConversationId::FIRST).await.unwrap();
+    assert_eq!(results, SearchResults { conversations: details().conversations, next: Some(ConversationId::FIRST) });
     let messages = client.list_messages(&alice(), conversation(), Some(3)).await.unwrap();
     assert_eq!(messages, Page { frame: "messages after Some(3)".into(), next: Some(3) });
     let members = client.list_members(&alice(), conversation(), None).await.unwrap();
     assert_eq!(members, Page { frame: "members for alice: true".into(), next: None });
     let part = client.erase_conversation(&alice(), conversation(), Cseq::ZERO, None).await.unwrap();
-    assert_eq!(part, ErasedPart { messages: 3, reactions: 2, rest: Rest::After(Cseq::new(4)) });
+    assert_eq!(part, ErasedPart { messages: 3, reactions: 2, rest: Remainder::After(Cseq::new(4)) });
     let part = client.erase_conversation(&alice(), conversation(), Cseq::new(4), None).await.unwrap();
-    assert_eq!(part.rest, Rest::Nothing(erased()));
+    assert_eq!(part.rest, Remainder::Nothing(erased()));
     let refused = client.erase_user(&alice(), &[erased()], None).await;
     assert!(matches!(refused, Err(Error::Refused(Refusal::NotLeader { .. }))));
     assert_eq!(client.dead_pushes(&alice()).await.unwrap(), [dead_push()]);
@@ -176,12 +176,12 @@ async fn questions_and_answers_arrive_as_they_were_sent() {
 }
 
 #[tokio::test]
-async fn strangers_and_calls_for_another_cell_are_refused() {
+async fn calls_with_a_wrong_token_or_for_another_cell_are_refused() {
     let recorder = Recorder::default();
-    let stranger = client(&recorder, "fedcba9876543210fedcba9876543210", "c0").await;
-    assert!(matches!(stranger.revoke_tokens(&alice(), None).await, Err(Error::Unauthenticated)));
-    let lost = client(&recorder, TOKEN, "c1").await;
-    assert!(matches!(lost.describe_user(&alice(), None).await, Err(Error::Refused(Refusal::OtherCell(_)))));
-    assert!(matches!(lost.erase_user(&alice(), &[], None).await, Err(Error::Refused(Refusal::OtherCell(_)))));
+    let unauthorized = client(&recorder, "fedcba9876543210fedcba9876543210", "c0").await;
+    assert!(matches!(unauthorized.revoke_tokens(&alice(), None).await, Err(Error::Unauthenticated)));
+    let misdirected = client(&recorder, TOKEN, "c1").await;
+    assert!(matches!(misdirected.describe_user(&alice(), None).await, Err(Error::Refused(Refusal::OtherCell(_)))));
+    assert!(matches!(misdirected.erase_user(&alice(), &[], None).await, Err(Error::Refused(Refusal::OtherCell(_)))));
     assert!(recorder.0.lock().unwrap().is_empty());
 }

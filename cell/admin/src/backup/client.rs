@@ -22,8 +22,8 @@ impl Client {
     /// Reports what a source holds for the replica's cell. Changes nothing.
     pub async fn inspect(&self, source: LoadSource) -> Result<Loaded, Error> {
         let message = wire::InspectRequest { fence: Some((&self.fence).into()), source: Some(source.into()) };
-        let answer = call!(self.admin.inspect(message), LISTING_TIMEOUT).await;
-        answer?.try_into().map_err(|error| malformed(&error))
+        let response = call!(self.admin.inspect(message), LISTING_TIMEOUT).await;
+        response?.try_into().map_err(|error| malformed(&error))
     }
 
     /// Success means that loading has started. The status shows the outcome.
@@ -35,20 +35,20 @@ impl Client {
 
     /// Lists the store of `spec.restore`.
     pub async fn stored_cluster(&self) -> Result<StoredCluster, Error> {
-        let answer = call!(self.admin.stored_cluster(self.backup_request()), LISTING_TIMEOUT).await;
-        answer?.try_into().map_err(|error| malformed(&error))
+        let response = call!(self.admin.stored_cluster(self.backup_request()), LISTING_TIMEOUT).await;
+        response?.try_into().map_err(|error| malformed(&error))
     }
 
     /// See [`crate::Admin::backup_now`].
     pub async fn backup_now(&self) -> Result<u64, Error> {
-        let answer = call!(self.admin.backup_now(self.backup_request()), CHANGE_TIMEOUT).await;
-        Ok(answer?.number)
+        let response = call!(self.admin.backup_now(self.backup_request()), CHANGE_TIMEOUT).await;
+        Ok(response?.number)
     }
 
     /// See [`crate::Admin::backup_verify`].
     pub async fn backup_verify(&self) -> Result<u64, Error> {
-        let answer = call!(self.admin.backup_verify(self.backup_request()), CHANGE_TIMEOUT).await;
-        Ok(answer?.number)
+        let response = call!(self.admin.backup_verify(self.backup_request()), CHANGE_TIMEOUT).await;
+        Ok(response?.number)
     }
 
     fn backup_request(&self) -> wire::BackupRequest {

@@ -18,7 +18,7 @@ pub(crate) fn step(step: Option<Step>) -> Result<RestoreStep, Error> {
             RestoreStep::Enter { ranges: parse_ranges(enter.ranges)?, revocations: revocations(enter.revocations)? }
         }
         Step::Resync(resync) => {
-            let era = |of: wire::RangeEra| Ok((ranges::parse(of.range)?, Era::new(of.era)));
+            let era = |entry: wire::RangeEra| Ok((ranges::parse(entry.range)?, Era::new(entry.era)));
             let eras = resync.eras.into_iter().map(era).collect::<Result<_, Error>>()?;
             RestoreStep::Resync { since: Era::new(resync.since), eras }
         }

@@ -147,11 +147,13 @@ impl From<BackupStatus> for wire::BackupStatus {
             problem: problem.into(),
             problem_message: problem_message.unwrap_or_default(),
             base_index: backup.base_index,
-            verification: backup.verification.map(|of| wire::Verification { number: of.number, problems: of.problems }),
+            verification: backup
+                .verification
+                .map(|value| wire::Verification { number: value.number, problems: value.problems }),
             holders: texts(&backup.holders),
             progress: backup
                 .progress
-                .map(|of| wire::Progress { bytes_done: of.bytes_done, bytes_total: of.bytes_total }),
+                .map(|value| wire::Progress { bytes_done: value.bytes_done, bytes_total: value.bytes_total }),
         }
     }
 }
@@ -178,9 +180,11 @@ impl TryFrom<wire::BackupStatus> for BackupStatus {
             problem: problem.map(|problem| (problem, backup.problem_message)),
             progress: backup
                 .progress
-                .map(|of| BackupProgress { bytes_done: of.bytes_done, bytes_total: of.bytes_total }),
+                .map(|value| BackupProgress { bytes_done: value.bytes_done, bytes_total: value.bytes_total }),
             base_index: backup.base_index,
-            verification: backup.verification.map(|of| Verification { number: of.number, problems: of.problems }),
+            verification: backup
+                .verification
+                .map(|value| Verification { number: value.number, problems: value.problems }),
             holders: parse_all("holders", &backup.holders)?,
         })
     }

@@ -141,19 +141,19 @@ pub fn validity(pem: &[u8]) -> Result<RangeInclusive<u64>, Error> {
 
 /// Parses a PEM file with at least one certificate.
 fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let found = found.map_err(|_| "it is not well-formed PEM".to_owned())?;
-    if !(1..=CERTIFICATES_MAX).contains(&found.len()) {
-        return Err(format!("it must have 1 to {CERTIFICATES_MAX} PEM certificates, but has {}", found.len()));
+    let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    let parsed = parsed.map_err(|_| "it is not well-formed PEM".to_owned())?;
+    if !(1..=CERTIFICATES_MAX).contains(&parsed.len()) {
+        return Err(format!("it must have 1 to {CERTIFICATES_MAX} PEM certificates, but has {}", parsed.len()));
     }
-    Ok(found)
+    Ok(parsed)
 }
 
 /// A wildcard does not count, because it would also name the neighboring clusters.
 fn check_name(leaf: &CertificateDer<'_>, name: &DnsName<'_>) -> Result<(), Error> {
     let names = Certificate::from_der(leaf).and_then(|leaf| leaf.tbs_certificate.get::<SubjectAltName>());
     let names = names.map_err(|error| Error::Certificate(error.to_string()))?;
-    let is_ours = |found: &GeneralName| matches!(found, GeneralName::DnsName(dns) if dns.as_str().eq_ignore_ascii_case(name.as_ref()));
+    let is_ours = |candidate: &GeneralName| matches!(candidate, GeneralName::DnsName(dns) if dns.as_str().eq_ignore_ascii_case(name.as_ref()));
     if names.is_some_and(|(_, names)| names.0.iter().any(is_ours)) { Ok(()) } else { Err(other_name(name)) }
 }
 

@@ -2,13 +2,13 @@
 
 use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
 
-use super::model::{DeadPush, ErasedConversation, ErasedPart, Found, Page, Person, Undelivered};
+use super::model::{DeadPush, ErasedConversation, ErasedPart, Page, SearchResults, Undelivered, UserDetails};
 use crate::client::{CHANGE_TIMEOUT, Client, Error, call};
 use crate::field;
 use crate::wire;
 
-fn page(answer: Result<wire::PageResponse, Error>) -> Result<Page, Error> {
-    let wire::PageResponse { frame, next } = answer?;
+fn page(response: Result<wire::PageResponse, Error>) -> Result<Page, Error> {
+    let wire::PageResponse { frame, next } = response?;
     Ok(Page { frame, next })
 }
 
@@ -23,16 +23,16 @@ impl Client {
     pub async fn revoke_tokens(&self, user: &UserId, device: Option<&DeviceId>) -> Result<Timestamp, Error> {
         let (fence, device) = (Some((&self.fence).into()), device.map(ToString::to_string));
         let message = wire::RevokeTokensRequest { fence, user: user.to_string(), device };
-        let answer = call!(self.users.revoke_tokens(message), CHANGE_TIMEOUT).await;
-        answer.map(|answer| Timestamp::from_millis(answer.before))
+        let response = call!(self.users.revoke_tokens(message), CHANGE_TIMEOUT).await;
+        response.map(|response| Timestamp::from_millis(response.before))
     }
 
     /// Returns the user's devices and a page of the conversations, starting after `after`.
-    pub async fn describe_user(&self, user: &UserId, after: Option<ConversationId>) -> Result<Person, Error> {
+    pub async fn describe_user(&self, user: &UserId, after: Option<ConversationId>) -> Result<UserDetails, Error> {
         let (fence, after) = (Some((&self.fence).into()), after.map(|after| after.to_string()));
         let message = wire::DescribeUserRequest { fence, user: user.to_string(), after };
-        let answer = call!(self.users.describe_user(message), CHANGE_TIMEOUT).await;
-        answer?.try_into().map_err(malformed)
+        let response = call!(self.users.describe_user(message), CHANGE_TIMEOUT).await;
+        response?.try_into().map_err(malformed)
     }
 
     /// Lists conversations with events that the user's home cell has not accepted, from the key `from` to the end of
@@ -40,34 +40,34 @@ impl Client {
     pub async fn list_undelivered(&self, user: &UserId, from: PlacementKey) -> Result<Undelivered, Error> {
         let (fence, user) = (Some((&self.fence).into()), user.to_string());
         let message = wire::ListUndeliveredRequest { fence, user, from: from.get() };
-        let answer = call!(self.users.list_undelivered(message), CHANGE_TIMEOUT).await;
-        answer?.try_into().map_err(malformed)
+        let response = call!(self.users.list_undelivered(message), CHANGE_TIMEOUT).await;
+        response?.try_into().map_err(malformed)
     }
 
     /// Scans part of one range for the user's conversations, starting at `from`. The call must go to the home cell of
     /// `from`.
-    pub async fn search_conversations(&self, user: &UserId, from: ConversationId) -> Result<Found, Error> {
+    pub async fn search_conversations(&self, user: &UserId, from: ConversationId) -> Result<SearchResults, Error> {
         let (fence, user) = (Some((&self.fence).into()), user.to_string());
         let message = wire::SearchConversationsRequest { fence, user, from: from.to_string() };
-        let answer = call!(self.users.search_conversations(message), CHANGE_TIMEOUT).await;
-        answer?.try_into().map_err(malformed)
+        let response = call!(self.users.search_conversations(message), CHANGE_TIMEOUT).await;
+        response?.try_into().map_err(malformed)
     }
 
     /// Lists the messages that the user can read in a conversation. In a group that the user has left, these are the
     /// user's own.
-    pub async fn list_messages(&self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Error> {
-        let message = self.page_request(user, of, after);
+    pub async fn list_messages(&self, user: &UserId, id: ConversationId, after: Option<u64>) -> Result<Page, Error> {
+        let message = self.page_request(user, id, after);
         page(call!(self.users.list_messages(message), CHANGE_TIMEOUT).await)
     }
 
     /// Lists the members of a group. The list is empty if the user is not a member.
-    pub async fn list_members(&self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Error> {
-        let message = self.page_request(user, of, after);
+    pub async fn list_members(&self, user: &UserId, id: ConversationId, after: Option<u64>) -> Result<Page, Error> {
+        let message = self.page_request(user, id, after);
         page(call!(self.users.list_members(message), CHANGE_TIMEOUT).await)
     }
 
-    fn page_request(&self, user: &UserId, of: ConversationId, after: Option<u64>) -> wire::PageRequest {
-        let (user, conversation) = (user.to_string(), of.to_string());
+    fn page_request(&self, user: &UserId, id: ConversationId, after: Option<u64>) -> wire::PageRequest {
+        let (user, conversation) = (user.to_string(), id.to_string());
         wire::PageRequest { fence: Some((&self.fence).into()), user, conversation, after }
     }
 
@@ -75,11 +75,11 @@ impl Client {
     pub async fn erase_conversation(
         &self,
         user: &UserId,
-        of: ConversationId,
+        id: ConversationId,
         after: Cseq,
         before: Option<Timestamp>,
     ) -> Result<ErasedPart, Error> {
-        let (user, conversation, after) = (user.to_string(), of.to_string(), after.get());
+        let (user, conversation, after) = (user.to_string(), id.to_string(), after.get());
         let message = wire::EraseConversationRequest {
             fence: Some((&self.fence).into()),
             user,
@@ -87,8 +87,8 @@ impl Client {
             after,
             before: before.map(Timestamp::as_millis),
         };
-        let answer = call!(self.users.erase_conversation(message), CHANGE_TIMEOUT).await;
-        answer?.try_into().map_err(malformed)
+        let response = call!(self.users.erase_conversation(message), CHANGE_TIMEOUT).await;
+        response?.try_into().map_err(malformed)
     }
 
     /// Removes the fully erased conversations, the mailbox and the devices from the user's own rows.
@@ -105,22 +105,22 @@ impl Client {
             conversations: conversations.iter().map(Into::into).collect(),
             before: before.map(Timestamp::as_millis),
         };
-        let answer = call!(self.users.erase_user(message), CHANGE_TIMEOUT).await;
-        answer.map(drop)
+        let response = call!(self.users.erase_user(message), CHANGE_TIMEOUT).await;
+        response.map(drop)
     }
 
     /// Lists the push notifications that failed permanently, oldest first.
     pub async fn dead_pushes(&self, user: &UserId) -> Result<Vec<DeadPush>, Error> {
         let message = wire::ListDeadPushesRequest { fence: Some((&self.fence).into()), user: user.to_string() };
-        let answer = call!(self.users.list_dead_pushes(message), CHANGE_TIMEOUT).await;
-        let pushes = answer?.pushes.into_iter();
+        let response = call!(self.users.list_dead_pushes(message), CHANGE_TIMEOUT).await;
+        let pushes = response?.pushes.into_iter();
         pushes.map(|push| push.try_into().map_err(malformed)).collect()
     }
 
     /// Retries those push notifications.
     pub async fn replay_pushes(&self, user: &UserId) -> Result<(), Error> {
         let message = wire::ReplayPushesRequest { fence: Some((&self.fence).into()), user: user.to_string() };
-        let answer = call!(self.users.replay_pushes(message), CHANGE_TIMEOUT).await;
-        answer.map(drop)
+        let response = call!(self.users.replay_pushes(message), CHANGE_TIMEOUT).await;
+        response.map(drop)
     }
 }

@@ -8,18 +8,18 @@ use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 use tokio::time::{Instant, sleep};
 
 use super::ErasedConversation;
-use super::{BackupNote, ErasedPart, Leaders, Person, PersonsConversation, Rest, Undelivered};
+use super::{BackupNote, ErasedPart, Leaders, Remainder, Undelivered, UserConversation, UserDetails};
 
 /// Within this time, a healthy cluster commits or abandons every request from the user or the backend: a request is
 /// retried for 10 s, and a cell queues it for up to 5 s more. Later requests from the user's devices are fenced (ADR
 /// 0055).
-pub const SHUT_OUT_FOR: Duration = Duration::from_secs(20);
+pub const LOCKOUT_DURATION: Duration = Duration::from_secs(20);
 
 /// Much less than the 5 s for which a revocation also refuses new tokens.
-const REVOKED_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const REVOKE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The wait before each round, so that deliveries in flight can arrive.
-const SETTLED_AFTER: Duration = Duration::from_secs(1);
+const SETTLE_DELAY: Duration = Duration::from_secs(1);
 
 /// A sender who keeps writing to the user creates conversations as fast as they are erased.
 const ROUNDS_MAX: u32 = 5;
@@ -46,13 +46,13 @@ pub struct Erased {
 }
 
 #[derive(Debug)]
-pub enum Ending<E> {
+pub enum ErasureOutcome<E> {
     /// An export would have no device and no conversation.
     Empty,
     /// Everything from before the last round is erased, but others have written to the user since.
     KeptArriving,
     /// Everything that the user's home cell knows is erased, but a cell that may have more did not respond.
-    CellMissed(E),
+    CellUnreachable(E),
 }
 
 impl<'a, L: Leaders> Erasure<'a, L> {
@@ -73,16 +73,16 @@ impl<'a, L: Leaders> Erasure<'a, L> {
     /// [`LOCKOUT_DURATION`], less the time for which the user has `already` been locked out.
     ///
     /// Erasing must not start earlier, because a later round may miss a late write.
-    pub async fn shut_out(
+    pub async fn lock_out(
         &mut self,
         already: Duration,
         revoked: impl FnOnce() -> Result<(), L::Error>,
     ) -> Result<(), L::Error> {
         self.revocation_note = self.leaders.revoke_tokens(self.user).await?;
-        let until = Instant::now() + SHUT_OUT_FOR.saturating_sub(already);
+        let until = Instant::now() + LOCKOUT_DURATION.saturating_sub(already);
         revoked()?;
         while Instant::now() < until {
-            sleep(REVOKED_AGAIN_AFTER).await;
+            sleep(REVOKE_INTERVAL).await;
             // Otherwise a client would return with a new token, and keep writing.
             self.revocation_note = self.leaders.revoke_tokens(self.user).await?;
         }
@@ -93,37 +93,41 @@ impl<'a, L: Leaders> Erasure<'a, L> {
     pub async fn erase_all(
         &mut self,
         mut progress: impl FnMut(Erased) -> Result<(), L::Error>,
-    ) -> Result<Ending<L::Error>, L::Error> {
+    ) -> Result<ErasureOutcome<L::Error>, L::Error> {
         for _ in 0..ROUNDS_MAX {
-            sleep(SETTLED_AFTER).await;
+            sleep(SETTLE_DELAY).await;
             // This comes first, so that the home cell knows of everything delivered in between. What the home cell
             // knows is erased even if another cell is down.
-            let asked_all = self.undelivered().await;
-            let listed: Vec<_> = self.listed().await?.iter().map(|known| (known.conversation, Cseq::ZERO)).collect();
-            for some in listed.chunks(16 * CONCURRENT_MAX) {
-                self.conversations(some.to_vec(), |_| true).await?;
+            let undelivered_result = self.erase_undelivered().await;
+            let listed: Vec<_> =
+                self.list_conversations().await?.iter().map(|entry| (entry.conversation, Cseq::ZERO)).collect();
+            for batch in listed.chunks(16 * CONCURRENT_MAX) {
+                self.erase_conversations(batch.to_vec(), |_| true).await?;
                 progress(self.erased)?;
             }
             self.empty_mailbox().await?;
-            if let Err(error) = asked_all {
-                return Ok(Ending::CellMissed(error));
+            if let Err(error) = undelivered_result {
+                return Ok(ErasureOutcome::CellUnreachable(error));
             }
-            let Person { devices, conversations, .. } = self.leaders.describe_user(self.user, None).await?;
+            let UserDetails { devices, conversations, .. } = self.leaders.describe_user(self.user, None).await?;
             if devices.is_empty() && conversations.is_empty() {
                 // After this wait the deletions have reached other users' mailboxes, and the call makes every cell
                 // remove the bodies there.
-                sleep(SETTLED_AFTER).await;
-                return Ok(self.undelivered().await.map_or_else(Ending::CellMissed, |()| Ending::Empty));
+                sleep(SETTLE_DELAY).await;
+                return Ok(self
+                    .erase_undelivered()
+                    .await
+                    .map_or_else(ErasureOutcome::CellUnreachable, |()| ErasureOutcome::Empty));
             }
         }
-        Ok(Ending::KeptArriving)
+        Ok(ErasureOutcome::KeptArriving)
     }
 
     /// All conversations that the user's home cell knows.
-    pub async fn listed(&mut self) -> Result<Vec<PersonsConversation>, L::Error> {
+    pub async fn list_conversations(&mut self) -> Result<Vec<UserConversation>, L::Error> {
         let (mut all, mut after) = (Vec::new(), None);
         loop {
-            let Person { conversations, next, .. } = self.leaders.describe_user(self.user, after).await?;
+            let UserDetails { conversations, next, .. } = self.leaders.describe_user(self.user, after).await?;
             all.extend(conversations);
             after = next;
             if after.is_none() {
@@ -134,20 +138,20 @@ impl<'a, L: Leaders> Erasure<'a, L> {
 
     /// Erases the messages after the given `cseq` in each conversation, and then the membership. The user's home cell
     /// then forgets the conversations for which `forgets` is true.
-    pub async fn conversations(
+    pub async fn erase_conversations(
         &mut self,
-        mut left: Vec<(ConversationId, Cseq)>,
+        mut pending: Vec<(ConversationId, Cseq)>,
         forgets: impl Fn(&ErasedConversation) -> bool,
     ) -> Result<(), L::Error> {
-        while !left.is_empty() {
-            let (parts, mut done) = (left.split_off(left.len().saturating_sub(CONCURRENT_MAX)), Vec::new());
-            let answers = self.leaders.erase_conversations(self.user, &parts).await?;
-            for ((id, _), ErasedPart { messages, reactions, rest }) in parts.into_iter().zip(answers) {
+        while !pending.is_empty() {
+            let (parts, mut done) = (pending.split_off(pending.len().saturating_sub(CONCURRENT_MAX)), Vec::new());
+            let responses = self.leaders.erase_conversations(self.user, &parts).await?;
+            for ((id, _), ErasedPart { messages, reactions, rest }) in parts.into_iter().zip(responses) {
                 self.erased.messages += u64::from(messages);
                 self.erased.reactions += u64::from(reactions);
                 match rest {
-                    Rest::After(next) => left.push((id, next)),
-                    Rest::Nothing(erased) => done.extend(Some(erased).filter(&forgets)),
+                    Remainder::After(next) => pending.push((id, next)),
+                    Remainder::Nothing(erased) => done.extend(Some(erased).filter(&forgets)),
                 }
             }
             if !done.is_empty() {
@@ -166,11 +170,11 @@ impl<'a, L: Leaders> Erasure<'a, L> {
     }
 
     /// Erases the conversations that the user's home cell may not know yet.
-    async fn undelivered(&mut self) -> Result<(), L::Error> {
+    async fn erase_undelivered(&mut self) -> Result<(), L::Error> {
         let mut rest = Some(PlacementKey::new(0));
         while let Some(from) = rest {
             let Undelivered { conversations, next } = self.leaders.list_undelivered(self.user, from).await?;
-            self.conversations(conversations.into_iter().map(|id| (id, Cseq::ZERO)).collect(), |_| true).await?;
+            self.erase_conversations(conversations.into_iter().map(|id| (id, Cseq::ZERO)).collect(), |_| true).await?;
             rest = next;
         }
         Ok(())

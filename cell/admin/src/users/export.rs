@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 use tokio::time::sleep;
 
 use super::lines::{Ban, Counts, FORMAT, Header, Line, Settings, Tally};
-use super::{Leaders, Page, Person, PersonsCompany, PersonsConversation};
+use super::{Counterpart, Leaders, Page, UserConversation, UserDetails};
 
 /// The pause after each page of a hundred messages, so that the leader can serve other requests.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -59,21 +59,21 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
     }
 
     /// Exports the user's own data, and the conversations that an erasure would find.
-    pub async fn listed(&mut self) -> Result<(), L::Error> {
-        let mut person = self.leaders.describe_user(self.user, None).await?;
-        self.add_account(&person)?;
+    pub async fn add_listed(&mut self) -> Result<(), L::Error> {
+        let mut details = self.leaders.describe_user(self.user, None).await?;
+        self.add_account(&details)?;
         self.flush().await?;
         loop {
-            for known in &person.conversations {
-                self.conversation(known).await?;
+            for entry in &details.conversations {
+                self.conversation(entry).await?;
             }
-            let Some(after) = person.next else { return self.unlisted().await };
-            person = self.leaders.describe_user(self.user, Some(after)).await?;
+            let Some(after) = details.next else { return self.add_unlisted().await };
+            details = self.leaders.describe_user(self.user, Some(after)).await?;
         }
     }
 
     /// Exports the conversations that the user's home cell does not know.
-    async fn unlisted(&mut self) -> Result<(), L::Error> {
+    async fn add_unlisted(&mut self) -> Result<(), L::Error> {
         let mut rest = Some(cell_types::PlacementKey::new(0));
         while let Some(from) = rest {
             let super::Undelivered { conversations, next } = self.leaders.list_undelivered(self.user, from).await?;
@@ -90,15 +90,15 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
     }
 
     /// Exports a conversation that a search returned, unless it is already exported.
-    pub async fn found(&mut self, known: &PersonsConversation) -> Result<(), L::Error> {
+    pub async fn add_search_result(&mut self, entry: &UserConversation) -> Result<(), L::Error> {
         // A former group without messages would reveal where an earlier owner of this ID was before an erasure.
-        let is_due = !self.exported.contains(&known.conversation)
-            && (known.with != PersonsCompany::Left || self.has_content(known.conversation).await?);
-        if is_due { self.conversation(known).await } else { Ok(()) }
+        let is_included = !self.exported.contains(&entry.conversation)
+            && (entry.with != Counterpart::Left || self.has_content(entry.conversation).await?);
+        if is_included { self.conversation(entry).await } else { Ok(()) }
     }
 
     /// Writes the closing line. Without it, the export counts as truncated.
-    pub async fn end(&mut self) -> Result<Counts, L::Error> {
+    pub async fn finish(&mut self) -> Result<Counts, L::Error> {
         self.add(&Line::End(self.tally.end()));
         self.flush().await?;
         Ok(self.tally.counts)
@@ -115,29 +115,29 @@ impl<'a, L: Leaders, O: Output<L::Error>> Export<'a, L, O> {
         self.output.write(std::mem::take(&mut self.lines)).await
     }
 
-    fn add_account(&mut self, person: &Person) -> Result<(), L::Error> {
-        if person.shown_to != Audience::default() {
-            self.add(&Line::Settings(Settings { presence: person.shown_to }));
+    fn add_account(&mut self, details: &UserDetails) -> Result<(), L::Error> {
+        if details.shown_to != Audience::default() {
+            self.add(&Line::Settings(Settings { presence: details.shown_to }));
         }
-        if let Some(profile) = &person.profile {
+        if let Some(profile) = &details.profile {
             self.add(&Line::Profile(serde_json::from_str(profile).map_err(|error| L::malformed("a profile", error))?));
         }
-        if let Some(until) = person.banned_until {
+        if let Some(until) = details.banned_until {
             self.add(&Line::Ban(Ban { until: Some(until).filter(|until| *until != Timestamp::MAX) }));
         }
-        for (device, seen) in &person.devices {
+        for (device, seen) in &details.devices {
             self.add(&Line::Device(&raw(&json!({"device": device, "seen": seen}))));
         }
         Ok(())
     }
 
-    async fn conversation(&mut self, known: &PersonsConversation) -> Result<(), L::Error> {
-        self.exported.insert(known.conversation);
-        self.add(&Line::Conversation(&raw(&describe(known))));
-        if matches!(known.with, PersonsCompany::Group { .. }) {
-            self.members(known.conversation).await?;
+    async fn conversation(&mut self, entry: &UserConversation) -> Result<(), L::Error> {
+        self.exported.insert(entry.conversation);
+        self.add(&Line::Conversation(&raw(&describe(entry))));
+        if matches!(entry.with, Counterpart::Group { .. }) {
+            self.members(entry.conversation).await?;
         }
-        self.messages(known.conversation).await?;
+        self.messages(entry.conversation).await?;
         self.output.progress(self.tally.counts)
     }
 
@@ -205,24 +205,26 @@ fn kind(id: ConversationId) -> &'static str {
     if id.kind() == cell_types::ConversationKind::Group { "group" } else { "direct" }
 }
 
-fn describe(known: &PersonsConversation) -> Value {
-    let mut shown = json!({"conv": known.conversation.to_string(), "head": known.head, "read": known.read});
-    match &known.with {
-        PersonsCompany::User(with) => (shown["kind"], shown["with"]) = ("direct".into(), with.as_str().into()),
-        PersonsCompany::Group { name, members } => {
-            (shown["kind"], shown["name"], shown["members"]) =
+fn describe(entry: &UserConversation) -> Value {
+    let mut description = json!({"conv": entry.conversation.to_string(), "head": entry.head, "read": entry.read});
+    match &entry.with {
+        Counterpart::User(with) => (description["kind"], description["with"]) = ("direct".into(), with.as_str().into()),
+        Counterpart::Group { name, members } => {
+            (description["kind"], description["name"], description["members"]) =
                 ("group".into(), name.as_str().into(), (*members).into());
         }
-        PersonsCompany::Left => (shown["kind"], shown["left"]) = (kind(known.conversation).into(), true.into()),
+        Counterpart::Left => {
+            (description["kind"], description["left"]) = (kind(entry.conversation).into(), true.into())
+        }
     }
-    if known.blocked {
-        shown["blocked"] = true.into();
+    if entry.blocked {
+        description["blocked"] = true.into();
     }
-    if known.mute_until > Timestamp::default() {
-        shown["mute_until"] = known.mute_until.as_millis().into();
+    if entry.mute_until > Timestamp::default() {
+        description["mute_until"] = entry.mute_until.as_millis().into();
     }
-    if known.archived {
-        shown["archived"] = true.into();
+    if entry.archived {
+        description["archived"] = true.into();
     }
-    shown
+    description
 }

@@ -4,7 +4,7 @@ use std::future::Future;
 
 use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 
-use super::{ErasedConversation, ErasedPart, Page, Person, Undelivered};
+use super::{ErasedConversation, ErasedPart, Page, Undelivered, UserDetails};
 
 /// Makes the [`super::Users`] call of the same name at the leader that owns its user, conversation or key, and repeats it through
 /// failovers and range moves. The command-line tools use the admin port, and replicas their peer connections.
@@ -21,7 +21,7 @@ pub trait Leaders {
         &mut self,
         user: &UserId,
         after: Option<ConversationId>,
-    ) -> impl Future<Output = Result<Person, Self::Error>>;
+    ) -> impl Future<Output = Result<UserDetails, Self::Error>>;
 
     fn list_undelivered(
         &mut self,
@@ -32,14 +32,14 @@ pub trait Leaders {
     fn list_messages(
         &mut self,
         user: &UserId,
-        of: ConversationId,
+        conversation: ConversationId,
         after: Option<u64>,
     ) -> impl Future<Output = Result<Page, Self::Error>>;
 
     fn list_members(
         &mut self,
         user: &UserId,
-        of: ConversationId,
+        conversation: ConversationId,
         after: Option<u64>,
     ) -> impl Future<Output = Result<Page, Self::Error>>;
 

@@ -10,7 +10,7 @@ use crate::wire;
 
 /// What the home cell stores about a user: the devices, and a page of the conversations.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Person {
+pub struct UserDetails {
     /// Each device with the time at which it was last seen.
     pub devices: Vec<(DeviceId, Timestamp)>,
     /// Who may see when the user is online.
@@ -19,16 +19,16 @@ pub struct Person {
     pub profile: Option<String>,
     /// [`Timestamp::MAX`] for a ban without an end.
     pub banned_until: Option<Timestamp>,
-    pub conversations: Vec<PersonsConversation>,
+    pub conversations: Vec<UserConversation>,
     /// The next page begins after this one.
     pub next: Option<ConversationId>,
 }
 
 /// A current or former conversation of a user.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PersonsConversation {
+pub struct UserConversation {
     pub conversation: ConversationId,
-    pub with: PersonsCompany,
+    pub with: Counterpart,
     pub head: Cseq,
     pub read: Cseq,
     /// This field and the next two are the user's settings for the conversation. `mute_until` is zero if it is not
@@ -40,7 +40,7 @@ pub struct PersonsConversation {
 
 /// The other side of a conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PersonsCompany {
+pub enum Counterpart {
     User(UserId),
     Group {
         name: String,
@@ -61,8 +61,8 @@ pub struct Undelivered {
 /// A user's conversations in part of one range, whether or not the home cell knows them. It includes groups from which
 /// the user was erased.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
-    pub conversations: Vec<PersonsConversation>,
+pub struct SearchResults {
+    pub conversations: Vec<UserConversation>,
     /// Where the next page starts. `None` at the end of the key space.
     pub next: Option<ConversationId>,
 }
@@ -81,12 +81,12 @@ pub struct Page {
 pub struct ErasedPart {
     pub messages: u32,
     pub reactions: u32,
-    pub rest: Rest,
+    pub rest: Remainder,
 }
 
 /// What remains to be erased from a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Rest {
+pub enum Remainder {
     /// The next part begins after this message.
     After(Cseq),
     Nothing(ErasedConversation),
@@ -126,8 +126,8 @@ impl TryFrom<wire::ListUndeliveredResponse> for Undelivered {
     }
 }
 
-impl From<Found> for wire::SearchConversationsResponse {
-    fn from(Found { conversations, next }: Found) -> Self {
+impl From<SearchResults> for wire::SearchConversationsResponse {
+    fn from(SearchResults { conversations, next }: SearchResults) -> Self {
         Self {
             conversations: conversations.into_iter().map(Into::into).collect(),
             next: next.map(|next| next.to_string()),
@@ -135,72 +135,72 @@ impl From<Found> for wire::SearchConversationsResponse {
     }
 }
 
-impl TryFrom<wire::SearchConversationsResponse> for Found {
+impl TryFrom<wire::SearchConversationsResponse> for SearchResults {
     type Error = Error;
 
-    fn try_from(found: wire::SearchConversationsResponse) -> Result<Self, Error> {
+    fn try_from(response: wire::SearchConversationsResponse) -> Result<Self, Error> {
         Ok(Self {
-            conversations: found.conversations.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            next: found.next.map(|next| parse("next", &next)).transpose()?,
+            conversations: response.conversations.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
+            next: response.next.map(|next| parse("next", &next)).transpose()?,
         })
     }
 }
 
-impl From<Person> for wire::DescribeUserResponse {
-    fn from(person: Person) -> Self {
+impl From<UserDetails> for wire::DescribeUserResponse {
+    fn from(details: UserDetails) -> Self {
         let device =
             |(device, seen): (DeviceId, Timestamp)| wire::Device { device: device.to_string(), seen: seen.as_millis() };
         Self {
-            devices: person.devices.into_iter().map(device).collect(),
-            conversations: person.conversations.into_iter().map(Into::into).collect(),
-            next: person.next.map(|next| next.to_string()),
-            presence: person.shown_to.to_string(),
-            profile: person.profile,
-            banned_until: person.banned_until.map(Timestamp::as_millis),
+            devices: details.devices.into_iter().map(device).collect(),
+            conversations: details.conversations.into_iter().map(Into::into).collect(),
+            next: details.next.map(|next| next.to_string()),
+            presence: details.shown_to.to_string(),
+            profile: details.profile,
+            banned_until: details.banned_until.map(Timestamp::as_millis),
         }
     }
 }
 
-impl TryFrom<wire::DescribeUserResponse> for Person {
+impl TryFrom<wire::DescribeUserResponse> for UserDetails {
     type Error = Error;
 
-    fn try_from(person: wire::DescribeUserResponse) -> Result<Self, Error> {
+    fn try_from(details: wire::DescribeUserResponse) -> Result<Self, Error> {
         let device =
             |wire::Device { device, seen }: wire::Device| Ok((parse("device", &device)?, Timestamp::from_millis(seen)));
         Ok(Self {
-            devices: person.devices.into_iter().map(device).collect::<Result<_, _>>()?,
-            conversations: person.conversations.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
-            next: person.next.map(|next| parse("next", &next)).transpose()?,
-            shown_to: parse("presence", &person.presence)?,
-            profile: person.profile,
-            banned_until: person.banned_until.map(Timestamp::from_millis),
+            devices: details.devices.into_iter().map(device).collect::<Result<_, _>>()?,
+            conversations: details.conversations.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
+            next: details.next.map(|next| parse("next", &next)).transpose()?,
+            shown_to: parse("presence", &details.presence)?,
+            profile: details.profile,
+            banned_until: details.banned_until.map(Timestamp::from_millis),
         })
     }
 }
 
-impl From<PersonsConversation> for wire::Conversation {
-    fn from(known: PersonsConversation) -> Self {
-        let (with, name, members) = match known.with {
-            PersonsCompany::User(user) => (Some(user.to_string()), None, None),
-            PersonsCompany::Group { name, members } => (None, Some(name), Some(members)),
-            PersonsCompany::Left => (None, None, None),
+impl From<UserConversation> for wire::Conversation {
+    fn from(entry: UserConversation) -> Self {
+        let (with, name, members) = match entry.with {
+            Counterpart::User(user) => (Some(user.to_string()), None, None),
+            Counterpart::Group { name, members } => (None, Some(name), Some(members)),
+            Counterpart::Left => (None, None, None),
         };
-        let conversation = known.conversation.to_string();
-        let (head, read, mute_until) = (known.head.get(), known.read.get(), known.mute_until.as_millis());
-        let PersonsConversation { blocked, archived, .. } = known;
+        let conversation = entry.conversation.to_string();
+        let (head, read, mute_until) = (entry.head.get(), entry.read.get(), entry.mute_until.as_millis());
+        let UserConversation { blocked, archived, .. } = entry;
         Self { conversation, with, name, members, head, read, blocked, mute_until, archived }
     }
 }
 
-impl TryFrom<wire::Conversation> for PersonsConversation {
+impl TryFrom<wire::Conversation> for UserConversation {
     type Error = Error;
 
-    fn try_from(known: wire::Conversation) -> Result<Self, Error> {
-        let wire::Conversation { conversation, with, name, members, head, read, blocked, mute_until, archived } = known;
+    fn try_from(entry: wire::Conversation) -> Result<Self, Error> {
+        let wire::Conversation { conversation, with, name, members, head, read, blocked, mute_until, archived } = entry;
         let with = match (with, name) {
-            (Some(user), _) => PersonsCompany::User(parse("with", &user)?),
-            (None, Some(name)) => PersonsCompany::Group { name, members: members.unwrap_or_default() },
-            (None, None) => PersonsCompany::Left,
+            (Some(user), _) => Counterpart::User(parse("with", &user)?),
+            (None, Some(name)) => Counterpart::Group { name, members: members.unwrap_or_default() },
+            (None, None) => Counterpart::Left,
         };
         Ok(Self {
             conversation: parse("conversation", &conversation)?,
@@ -217,8 +217,8 @@ impl TryFrom<wire::Conversation> for PersonsConversation {
 impl From<ErasedPart> for wire::EraseConversationResponse {
     fn from(ErasedPart { messages, reactions, rest }: ErasedPart) -> Self {
         let (next, erased) = match rest {
-            Rest::After(next) => (Some(next.get()), None),
-            Rest::Nothing(erased) => (None, Some((&erased).into())),
+            Remainder::After(next) => (Some(next.get()), None),
+            Remainder::Nothing(erased) => (None, Some((&erased).into())),
         };
         Self { next, messages, reactions, erased }
     }
@@ -230,8 +230,8 @@ impl TryFrom<wire::EraseConversationResponse> for ErasedPart {
     fn try_from(part: wire::EraseConversationResponse) -> Result<Self, Error> {
         let wire::EraseConversationResponse { next, messages, reactions, erased } = part;
         let rest = match next {
-            Some(next) => Rest::After(Cseq::new(next)),
-            None => Rest::Nothing(erased.ok_or(Error::Missing("erased"))?.try_into()?),
+            Some(next) => Remainder::After(Cseq::new(next)),
+            None => Remainder::Nothing(erased.ok_or(Error::Missing("erased"))?.try_into()?),
         };
         Ok(Self { messages, reactions, rest })
     }
