@@ -64,7 +64,7 @@ impl Audit {
     }
 
     /// If a line is due, returns how many were suppressed since the last one.
-    fn anonymous_turn(&self) -> Option<u64> {
+    fn admit_anonymous(&self) -> Option<u64> {
         let mut throttle = self.anonymous.lock().unwrap_or_else(PoisonError::into_inner);
         if throttle.written_at.is_some_and(|at| at.elapsed() < ANONYMOUS_PERIOD) {
             throttle.suppressed += 1;
@@ -143,7 +143,7 @@ impl Record<'_> {
             Some(_) => entry!(debug,),
             None if route.scope.is_none() => {}
             None => {
-                if let Some(suppressed) = self.audit.anonymous_turn() {
+                if let Some(suppressed) = self.audit.admit_anonymous() {
                     entry!(info, suppressed,);
                 }
             }

@@ -60,7 +60,7 @@ impl Input<'_> {
 
     fn query(&self, name: &str) -> Result<Option<String>, Failure> {
         let pairs = form_urlencoded::parse(self.head.uri.query().unwrap_or_default().as_bytes());
-        once(name, pairs.filter(|(key, _)| key == name).map(|(_, value)| value.into_owned()))
+        at_most_one(name, pairs.filter(|(key, _)| key == name).map(|(_, value)| value.into_owned()))
     }
 
     /// Unlike a cursor or a number, text would be accepted with replacement characters, so its encoding is checked.
@@ -92,7 +92,7 @@ impl Input<'_> {
     /// The `mid` that the header `Idempotency-Key` stands for, or a random one.
     pub(crate) fn mid(&self) -> Result<MessageId, Failure> {
         const NAME: &str = "Idempotency-Key";
-        let Some(key) = once(NAME, self.head.headers.get_all("idempotency-key").iter())? else {
+        let Some(key) = at_most_one(NAME, self.head.headers.get_all("idempotency-key").iter())? else {
             return Ok(self.random_mid());
         };
         let is_valid = |key: &&str| {
@@ -113,12 +113,12 @@ impl Input<'_> {
     /// Parses the body as a JSON object, regardless of `Content-Type`. An empty body is `{}`.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Failure> {
         let malformed =
-            |why: &dyn Display| Failure::of(ErrorCode::BadRequest, format!("invalid request: {}", cut(why)));
+            |why: &dyn Display| Failure::of(ErrorCode::BadRequest, format!("invalid request: {}", truncate(why)));
         let text = str::from_utf8(&self.body).map_err(|error| malformed(&error))?;
         let mut parser = serde_json::Deserializer::from_str(if text.is_empty() { "{}" } else { text });
         let Object(value) = serde_path_to_error::deserialize(&mut parser).map_err(|error| {
             if error.inner().is_data() && error.path().iter().next().is_some() {
-                invalid(&cut(error.path()), format_args!("is not valid: {}", cut(error.inner())))
+                invalid(&truncate(error.path()), format_args!("is not valid: {}", truncate(error.inner())))
             } else {
                 malformed(&error)
             }
@@ -170,11 +170,11 @@ pub(crate) fn conversation(field: &str, text: &str) -> Result<ConversationId, Fa
 
 /// Too many items are 413, and too few 400.
 pub(crate) fn items<T>(field: &str, items: Vec<T>, count: RangeInclusive<usize>) -> Result<Vec<T>, Failure> {
-    let (min, max, found) = (*count.start(), *count.end(), items.len());
-    if found > max {
-        Err(too_large(field, format_args!("has {found} items, and the maximum is {max}")))
-    } else if found < min {
-        Err(invalid(field, format_args!("has {found} items, and the minimum is {min}")))
+    let (min, max, len) = (*count.start(), *count.end(), items.len());
+    if len > max {
+        Err(too_large(field, format_args!("has {len} items, and the maximum is {max}")))
+    } else if len < min {
+        Err(invalid(field, format_args!("has {len} items, and the minimum is {min}")))
     } else {
         Ok(items)
     }
@@ -218,11 +218,11 @@ fn number(field: &str, text: &str) -> Result<u64, Failure> {
     number.ok_or_else(|| invalid(field, "must be an integer from 0 to 2^64 - 1"))
 }
 
-fn once<T>(field: &str, mut values: impl Iterator<Item = T>) -> Result<Option<T>, Failure> {
+fn at_most_one<T>(field: &str, mut values: impl Iterator<Item = T>) -> Result<Option<T>, Failure> {
     let first = values.next();
     if values.next().is_some() { Err(invalid(field, "appears twice")) } else { Ok(first) }
 }
 
-fn cut(text: impl Display) -> String {
+fn truncate(text: impl Display) -> String {
     text.to_string().chars().take(QUOTE_CHARS_MAX).collect()
 }

@@ -50,7 +50,7 @@ pub struct Api {
     rate: Option<NonZeroU32>,
     random: Box<Random>,
     audit: Audit,
-    slots: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     is_stopping: watch::Sender<bool>,
 }
 
@@ -71,8 +71,8 @@ impl Peer {
 
 impl Api {
     pub fn new(Parts { backend, keys, rate, random, observe }: Parts) -> Arc<Self> {
-        let (audit, slots) = (Audit::new(observe), Arc::new(Semaphore::new(CONCURRENT_MAX)));
-        Arc::new(Self { backend, keys, rate, random, audit, slots, is_stopping: watch::Sender::new(false) })
+        let (audit, permits) = (Audit::new(observe), Arc::new(Semaphore::new(CONCURRENT_MAX)));
+        Arc::new(Self { backend, keys, rate, random, audit, permits, is_stopping: watch::Sender::new(false) })
     }
 
     pub fn router(self: &Arc<Self>) -> Router {
@@ -87,7 +87,7 @@ impl Api {
 
     /// The number of admitted requests that have not ended.
     pub fn in_flight(&self) -> usize {
-        CONCURRENT_MAX - self.slots.available_permits()
+        CONCURRENT_MAX - self.permits.available_permits()
     }
 
     /// Ends the wait of all present and future pulls, so that a shutdown need not cut them off.
@@ -113,12 +113,12 @@ impl Api {
     async fn serve_route(&self, route: &Route, head: &Head, body: Body, record: &mut Record<'_>) -> Response {
         let mut input = Input { template: &route.path, head, body: Vec::new(), random: &*self.random };
         record.note_path(&input);
-        let slot = match self.admit(route, head, record) {
-            Ok(slot) => slot,
+        let permit = match self.admit(route, head, record) {
+            Ok(permit) => permit,
             Err(failure) => return refuse(failure.into_response(), body).await,
         };
         // A route without a key holds no permit, so its body must not occupy memory.
-        let keep = |data: &[u8]| input.body.extend_from_slice(if slot.is_some() { data } else { &[] });
+        let keep = |data: &[u8]| input.body.extend_from_slice(if permit.is_some() { data } else { &[] });
         if let Err(failure) = transfer::receive(body, keep).await {
             return closing(failure.into_response());
         }
@@ -126,7 +126,7 @@ impl Api {
         drop(input);
         match action.inspect(|action| record.note_action(action)) {
             Ok(Action::Call(request)) => self.call(request).await.map(|Json(body)| json(route.status, body)),
-            Ok(Action::Export(user)) => transfer::export(self.backend.export(user), slot).await,
+            Ok(Action::Export(user)) => transfer::export(self.backend.export(user), permit).await,
             Ok(Action::Describe) => Ok(json(route.status, openapi())),
             Err(failure) => Err(failure),
         }
@@ -147,9 +147,9 @@ impl Api {
         key.authorize(scope)?;
         let busy =
             |_| Failure::of(ErrorCode::SlowDown, format!("the replica has {CONCURRENT_MAX} concurrent requests"));
-        let slot = self.slots.clone().try_acquire_owned().map_err(busy)?;
+        let permit = self.permits.clone().try_acquire_owned().map_err(busy)?;
         self.rate.map_or(Ok(()), |rate| key.spend(rate))?;
-        Ok(Some(slot))
+        Ok(Some(permit))
     }
 
     async fn call(&self, request: Request) -> Outcome {
@@ -157,11 +157,12 @@ impl Api {
             Request::Events(EventsOp::Pull { wait_ms, .. }) => Duration::from_millis(wait_ms.into()),
             _ => Duration::ZERO,
         };
-        let late = |_| Err(Failure::of(ErrorCode::Unavailable, "the cluster did not answer; the outcome is unknown"));
+        let timed_out =
+            |_| Err(Failure::of(ErrorCode::Unavailable, "the cluster did not answer; the outcome is unknown"));
         let mut is_stopping = self.is_stopping.subscribe();
         tokio::select! {
             biased;
-            outcome = timeout(BACKEND_TIMEOUT + wait, self.backend.call(request)) => outcome.unwrap_or_else(late),
+            outcome = timeout(BACKEND_TIMEOUT + wait, self.backend.call(request)) => outcome.unwrap_or_else(timed_out),
             _ = is_stopping.wait_for(|is_stopping| *is_stopping), if !wait.is_zero() => {
                 Ok(Json::of(&Pulled { events: Vec::new(), ack: None }))
             }

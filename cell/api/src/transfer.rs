@@ -29,17 +29,17 @@ pub(crate) async fn receive(mut body: Body, mut consume: impl FnMut(&[u8])) -> R
         return Err(too_large());
     }
     let frames = async {
-        let mut room = REQUEST_LEN_MAX;
+        let mut remaining = REQUEST_LEN_MAX;
         while let Some(frame) = body.frame().await {
             if let Some(data) = frame.map_err(|error| broken(error.to_string()))?.data_ref() {
-                room = room.checked_sub(data.len()).ok_or_else(too_large)?;
+                remaining = remaining.checked_sub(data.len()).ok_or_else(too_large)?;
                 consume(data);
             }
         }
         Ok(())
     };
-    let late = |_| Err(broken(format!("it did not arrive within {} s", REQUEST_TIMEOUT.as_secs())));
-    timeout(REQUEST_TIMEOUT, frames).await.unwrap_or_else(late)
+    let timed_out = |_| Err(broken(format!("it did not arrive within {} s", REQUEST_TIMEOUT.as_secs())));
+    timeout(REQUEST_TIMEOUT, frames).await.unwrap_or_else(timed_out)
 }
 
 /// Waits for the first chunk, so that an early failure has a status. The response holds `guard` until it ends.

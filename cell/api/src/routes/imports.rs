@@ -58,7 +58,7 @@ pub(super) fn import_messages(input: &Input<'_>) -> Parsed {
     let ImportBatch { conv, users, after, msgs } = input.json()?;
     let numbered = input::items("msgs", msgs, 1..=MESSAGES_MAX)?.into_iter().enumerate();
     let (messages, files): (Vec<_>, Vec<_>) =
-        numbered.map(|(index, Object(found))| message(index, found)).collect::<Result<_, _>>()?;
+        numbered.map(|(index, Object(imported))| message(index, imported)).collect::<Result<_, _>>()?;
     let users = users.map(input::pair).transpose()?;
     let conversation = match (conv, &users) {
         (Some(conv), None) => input::conversation("conv", &conv)?,

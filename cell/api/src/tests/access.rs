@@ -143,7 +143,7 @@ async fn a_body_is_limited_in_size_and_time_however_it_is_sent() {
 }
 
 #[tokio::test]
-async fn an_export_fails_with_a_status_or_holds_its_slot_until_it_ends() {
+async fn an_export_fails_with_a_status_or_holds_its_permit_until_it_ends() {
     const EXPORT: &str = "GET /v1/users/a/export";
     let exporting = |export| TestApi::with(Recorder { export, ..Recorder::default() }, 0);
     assert_eq!(exporting(vec![Err(Failure::elsewhere("down"))]).call(EXPORT, "").await.problem(), (503, "unavailable"));
