@@ -73,8 +73,8 @@ impl Catalog {
     /// The highest era of any object of the cell.
     pub fn highest_era(&self, cell: &CellName) -> Option<u64> {
         let objects = self.cells.get(cell)?;
-        let of_bases = objects.bases.last().map(|base| base.name.writer.era);
-        of_bases.max(objects.logs.last().map(|log| log.name.writer.era))
+        let base_era = objects.bases.last().map(|base| base.name.writer.era);
+        base_era.max(objects.logs.last().map(|log| log.name.writer.era))
     }
 
     /// The `done` or log object with the highest index in an era, whether or not a chain reaches it. A new leader

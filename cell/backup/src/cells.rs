@@ -118,7 +118,7 @@ impl Store for CellsStore {
         Call::Get.check(name)?;
         let all = self.holders.holders();
         let down = all.iter().filter(|holder| holder.state == HolderState::Down && may_hold(holder, name));
-        let mut silent: Vec<_> = down.map(|holder| holder.replica.to_string()).collect();
+        let mut unresponsive: Vec<_> = down.map(|holder| holder.replica.to_string()).collect();
         let (mut sources, mut pieces) = (Vec::new(), Vec::new());
         let mut failure = None;
         for wave in self.readable(&all).chunks(PIECES_MAX) {
@@ -131,7 +131,7 @@ impl Store for CellsStore {
                     }
                     Err(Cause::NotFound) => {}
                     Err(_) if !may_hold(holder, name) => {}
-                    Err(cause) => silent.push(format!("{} ({cause})", holder.replica)),
+                    Err(cause) => unresponsive.push(format!("{} ({cause})", holder.replica)),
                 }
             }
             match decode(name, &pieces) {
@@ -140,18 +140,18 @@ impl Store for CellsStore {
             }
         }
         let mut details: Vec<_> = failure.iter().filter(|_| !pieces.is_empty()).map(ToString::to_string).collect();
-        let mut lacking = 1;
+        let mut missing = 1;
         if let Some(code::Error::TooFew { found, needed, rejected }) = &failure {
-            lacking = needed - found;
+            missing = needed - found;
             details.extend(
                 rejected.iter().map(|piece| format!("the piece on {}: {}", sources[piece.position], piece.defect)),
             );
         }
-        if !silent.is_empty() {
-            details.push(format!("no response from {}", silent.join(", ")));
+        if !unresponsive.is_empty() {
+            details.push(format!("no response from {}", unresponsive.join(", ")));
         }
         let cause = match details.join("; ") {
-            detail if silent.len() >= lacking => Cause::Unreachable(detail),
+            detail if unresponsive.len() >= missing => Cause::Unreachable(detail),
             _ if pieces.is_empty() => Cause::NotFound,
             detail => Cause::Damaged(detail),
         };

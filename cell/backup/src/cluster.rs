@@ -59,8 +59,8 @@ impl ClusterFile {
 
     /// Succeeds if the store belongs to this cluster. Writes nothing.
     pub async fn check(&self, store: &dyn Store) -> Result<(), Error> {
-        let found = Self::read(store).await?;
-        if found.uid == self.uid { Ok(()) } else { Err(Error::StoreInUse(found)) }
+        let owner = Self::read(store).await?;
+        if owner.uid == self.uid { Ok(()) } else { Err(Error::StoreInUse(owner)) }
     }
 
     /// Like `check`, but takes an unclaimed store. All cells of a cluster write the same bytes. There is no conditional

@@ -90,8 +90,9 @@ impl Merger {
     /// they change is therefore not merged.
     pub fn push(&mut self, name: LogName, log: Log) -> Option<Merged> {
         let bytes = log.entries.iter().map(|entry| entry.len()).sum();
-        let is_alike = |State { level, ranges, .. }: &State| (level, ranges) == (&log.state.level, &log.state.ranges);
-        let has_changed = self.open.as_ref().is_some_and(|open| !is_alike(&open.log.state));
+        let is_same_state =
+            |State { level, ranges, .. }: &State| (level, ranges) == (&log.state.level, &log.state.ranges);
+        let has_changed = self.open.as_ref().is_some_and(|open| !is_same_state(&open.log.state));
         if let Some(open) = self.open.as_mut().filter(|_| !has_changed && self.bytes + bytes <= ENTRY_BYTES_MAX) {
             open.log.entries.extend(log.entries);
             open.log.state = log.state;

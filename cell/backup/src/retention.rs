@@ -46,9 +46,9 @@ impl Catalog {
     /// The objects that the lowest-numbered cell deletes: the expired objects of decommissioned cells, and the notes
     /// that no stored base precedes. The catalog must list the whole store, and `active` must include lost cells that
     /// await a restore.
-    pub fn expired_shared(&self, living: &BTreeSet<CellName>, retention: Retention) -> Vec<String> {
+    pub fn expired_shared(&self, active: &BTreeSet<CellName>, retention: Retention) -> Vec<String> {
         let mut expired = Vec::new();
-        for (_, objects) in self.cells.iter().filter(|(cell, _)| !living.contains(cell)) {
+        for (_, objects) in self.cells.iter().filter(|(cell, _)| !active.contains(cell)) {
             if objects.times().all(|time| time < retention.horizon()) {
                 expired.extend(objects.bases.iter().flat_map(Base::names));
                 expired.extend(objects.logs.iter().map(|log| log.name.to_string()));

@@ -76,15 +76,15 @@ impl Report {
                 }
             }
         }
-        if let Some((encoding, found)) = &best {
+        if let Some((encoding, intact)) = &best {
             let code = encoding.code;
             self.code = Some(self.code.map_or(code, |weakest| weakest.min(code)));
-            let count = code.pieces().saturating_sub(found.len() + damaged);
+            let count = code.pieces().saturating_sub(intact.len() + damaged);
             if count > 0 {
                 self.problems.push(Problem::Missing { object: object.to_owned(), code, count });
             }
         }
-        if best.is_none_or(|(encoding, found)| found.len() < encoding.code.k.into()) {
+        if best.is_none_or(|(encoding, intact)| intact.len() < encoding.code.k.into()) {
             self.problems.push(Problem::Unreadable { object: object.to_owned() });
         }
     }

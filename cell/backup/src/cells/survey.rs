@@ -13,7 +13,7 @@ use crate::store::{Call, Cause, Error, Listed};
 pub(super) struct Survey {
     pub(super) objects: BTreeMap<String, Pieces>,
     /// The holders that are down or did not respond.
-    silent: Vec<Holder>,
+    unresponsive: Vec<Holder>,
 }
 
 /// The pieces of one object, by holder.
@@ -24,12 +24,12 @@ impl CellsStore {
     pub(super) async fn survey(&self, prefix: &str) -> Result<Survey, Error> {
         Call::List.check(prefix)?;
         let all = self.holders.holders();
-        let asked = self.readable(&all);
-        let results = join_all(asked.iter().map(|holder| self.holders.list(&holder.replica, prefix))).await;
-        let silent = all.iter().filter(|holder| holder.state == HolderState::Down).cloned().collect();
-        let mut survey = Survey { objects: BTreeMap::new(), silent };
+        let queried = self.readable(&all);
+        let results = join_all(queried.iter().map(|holder| self.holders.list(&holder.replica, prefix))).await;
+        let unresponsive = all.iter().filter(|holder| holder.state == HolderState::Down).cloned().collect();
+        let mut survey = Survey { objects: BTreeMap::new(), unresponsive };
         let mut another_cell_responded = false;
-        for (holder, result) in asked.into_iter().zip(results) {
+        for (holder, result) in queried.into_iter().zip(results) {
             match result {
                 Ok(pieces) => {
                     another_cell_responded |= holder.cell != self.owner;
@@ -39,7 +39,7 @@ impl CellsStore {
                 }
                 Err(error) => {
                     tracing::debug!(holder = %holder.replica, %error, "failed to list pieces");
-                    survey.silent.push(holder.clone());
+                    survey.unresponsive.push(holder.clone());
                 }
             }
         }
@@ -55,8 +55,8 @@ impl CellsStore {
     pub async fn remnants(&self, prefix: &str) -> Result<Vec<String>, Error> {
         let survey = self.survey(prefix).await?;
         let is_remnant = |name: &str, pieces: &Pieces| {
-            let is_lost = |(encoding, found): (Encoding, BTreeSet<u8>)| {
-                found.len() + survey.unknown(name, pieces) < encoding.code.k.into()
+            let is_lost = |(encoding, intact): (Encoding, BTreeSet<u8>)| {
+                intact.len() + survey.unknown(name, pieces) < encoding.code.k.into()
             };
             pieces.best().is_some_and(is_lost)
         };
@@ -74,9 +74,9 @@ impl Survey {
     /// restore fails on it instead of silently ending before it.
     pub(super) fn listing(&self) -> Vec<Listed> {
         let listed = self.objects.iter().filter_map(|(name, pieces)| {
-            let Some((encoding, found)) = pieces.best() else { return Some(Listed { name: name.clone(), len: 0 }) };
-            let exists = found.len() >= encoding.code.k.into()
-                || found.len() + self.unknown(name, pieces) >= encoding.code.pieces();
+            let Some((encoding, intact)) = pieces.best() else { return Some(Listed { name: name.clone(), len: 0 }) };
+            let exists = intact.len() >= encoding.code.k.into()
+                || intact.len() + self.unknown(name, pieces) >= encoding.code.pieces();
             exists.then(|| Listed { name: name.clone(), len: encoding.object_len.into() })
         });
         listed.collect()
@@ -85,7 +85,7 @@ impl Survey {
     /// How many more pieces may have been written.
     fn unknown(&self, name: &str, pieces: &Pieces) -> usize {
         let damaged = pieces.0.values().filter(|header| header.is_err()).count();
-        damaged + self.silent.iter().filter(|holder| may_hold(holder, name)).count()
+        damaged + self.unresponsive.iter().filter(|holder| may_hold(holder, name)).count()
     }
 }
 
@@ -96,6 +96,6 @@ impl Pieces {
         for header in self.0.values().flatten() {
             encodings.entry(header.encoding).or_default().insert(header.index);
         }
-        encodings.into_iter().max_by_key(|(encoding, found)| rank(encoding.code, found.len()))
+        encodings.into_iter().max_by_key(|(encoding, intact)| rank(encoding.code, intact.len()))
     }
 }

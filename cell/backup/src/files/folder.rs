@@ -73,13 +73,13 @@ impl FileStore for FolderFiles {
             Ok(file)
         };
         let file = self.call(Call::Get, object.to_string(), open).await?;
-        let next = move |(store, file, left): (Self, File, u64)| async move {
-            if left == 0 {
+        let next = move |(store, file, remaining): (Self, File, u64)| async move {
+            if remaining == 0 {
                 return Ok(None);
             }
-            let len = left.min(READ_LEN);
+            let len = remaining.min(READ_LEN);
             let (chunk, file) = store.call(Call::Get, object.to_string(), move |_| read(file, len)).await?;
-            Ok(Some((chunk, (store, file, left - len))))
+            Ok(Some((chunk, (store, file, remaining - len))))
         };
         Ok(stream::try_unfold((self.clone(), file, range.end - range.start), next).boxed())
     }
@@ -108,9 +108,9 @@ impl FileStore for FolderFiles {
 
 /// The usage of the file system that contains the folder, or would contain it once created.
 pub fn space(folder: &Path) -> Option<Space> {
-    let found = folder.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok())?;
-    let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-    Some(Space { used_bytes: bytes(found.f_blocks.saturating_sub(found.f_bavail)), size_bytes: bytes(found.f_blocks) })
+    let stats = folder.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok())?;
+    let bytes = |blocks: u64| blocks.saturating_mul(stats.f_frsize);
+    Some(Space { used_bytes: bytes(stats.f_blocks.saturating_sub(stats.f_bavail)), size_bytes: bytes(stats.f_blocks) })
 }
 
 fn directory_of(object: &Path) -> &Path {

@@ -54,7 +54,7 @@ impl S3Store {
         let request = request.header(CONTENT_LENGTH, len).header(CONTENT_TYPE, "application/octet-stream");
         let request = request.body(Some(chunks));
         let request = request.map_err(|error| Call::Put.failed(name, Cause::Invalid(error.to_string())))?;
-        self.accepted(Call::Put, name, self.http.stream(request).await).await.map(drop)
+        self.check_response(Call::Put, name, self.http.stream(request).await).await.map(drop)
     }
 
     async fn put_in_parts(&self, name: &str, len: u64, mut chunks: BoxStream<'static, Bytes>) -> Result<(), Error> {
@@ -101,7 +101,7 @@ impl S3Store {
     }
 
     /// Turns every response but a success into an error.
-    async fn accepted(
+    async fn check_response(
         &self,
         call: Call,
         name: &str,
@@ -126,7 +126,7 @@ impl S3Store {
         let request = self.request(Call::Get, Method::GET, name).await?;
         let request = request.header(RANGE, format!("bytes={}-{}", range.start, range.end - 1)).body(None);
         let request = request.map_err(|error| Call::Get.failed(name, Cause::Invalid(error.to_string())))?;
-        let response = self.accepted(Call::Get, name, self.http.stream(request).await).await?;
+        let response = self.check_response(Call::Get, name, self.http.stream(request).await).await?;
         let len = response.headers().get(CONTENT_LENGTH).and_then(|len| len.to_str().ok()?.parse::<u64>().ok());
         let is_range = response.status() == StatusCode::PARTIAL_CONTENT || range.start == 0;
         if !is_range || len.is_some_and(|len| len != range.end - range.start) {
@@ -187,11 +187,15 @@ impl FileStore for S3Store {
         let mut objects = self.stream_after("", after.map(|object| object.to_string()).as_deref());
         let mut page = Vec::new();
         while page.len() < limit
-            && let Some(found) = objects.try_next().await.map_err(|error| self.error(Call::List, "", &error))?
+            && let Some(metadata) = objects.try_next().await.map_err(|error| self.error(Call::List, "", &error))?
         {
-            let Some(Ok(object)) = self.name_of(&found.location).map(str::parse) else { continue };
-            let modified = u64::try_from(found.last_modified.timestamp_millis()).unwrap_or_default();
-            page.push(ListedFile { object, len: found.size, modified: cell_types::Timestamp::from_millis(modified) });
+            let Some(Ok(object)) = self.name_of(&metadata.location).map(str::parse) else { continue };
+            let modified = u64::try_from(metadata.last_modified.timestamp_millis()).unwrap_or_default();
+            page.push(ListedFile {
+                object,
+                len: metadata.size,
+                modified: cell_types::Timestamp::from_millis(modified),
+            });
         }
         Ok(page)
     }

@@ -71,7 +71,7 @@ impl Credentials {
     /// Prefers a key that can be replaced. A store then opens without credentials, and its calls fail until there are
     /// some.
     #[must_use]
-    pub fn following(self, key: SharedAccessKey) -> Self {
+    pub fn with_shared_key(self, key: SharedAccessKey) -> Self {
         Self(self.0, Some(key))
     }
 

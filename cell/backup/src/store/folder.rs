@@ -136,7 +136,7 @@ impl Folder {
 
     fn list(&self, prefix: &str) -> io::Result<Vec<Listed>> {
         fs::metadata(&self.root)?;
-        let mut found = Vec::new();
+        let mut objects = Vec::new();
         let mut folders = vec![folder_of(prefix).to_owned()];
         while let Some(folder) = folders.pop() {
             for entry in unless_missing(fs::read_dir(self.root.join(&folder)))?.into_iter().flatten() {
@@ -148,25 +148,25 @@ impl Folder {
                 }
                 match unless_missing(fs::metadata(entry.path()))? {
                     Some(metadata) if metadata.is_dir() => folders.push(name),
-                    Some(metadata) => found.push(Listed { name, len: metadata.len() }),
+                    Some(metadata) => objects.push(Listed { name, len: metadata.len() }),
                     None => {}
                 }
             }
         }
-        found.sort();
-        Ok(found)
+        objects.sort();
+        Ok(objects)
     }
 
     fn folders(&self, folder: &str) -> io::Result<Vec<String>> {
         fs::metadata(&self.root)?;
-        let mut found = Vec::new();
+        let mut names = Vec::new();
         for entry in unless_missing(fs::read_dir(self.root.join(folder)))?.into_iter().flatten() {
             let entry = entry?;
             let name = format!("{folder}{}", entry.file_name().to_string_lossy());
-            found.extend((is_valid_name(&name) && entry.path().is_dir()).then(|| name + "/"));
+            names.extend((is_valid_name(&name) && entry.path().is_dir()).then(|| name + "/"));
         }
-        found.sort();
-        Ok(found)
+        names.sort();
+        Ok(names)
     }
 
     fn delete(&self, name: &str) -> io::Result<()> {

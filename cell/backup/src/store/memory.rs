@@ -100,8 +100,8 @@ impl Store for MemoryStore {
     }
 
     async fn get(&self, name: &str) -> Result<Bytes, Error> {
-        let found = self.call(Call::Get, name, |objects| objects.get(name).cloned()).await?;
-        found.ok_or_else(|| Call::Get.failed(name, Cause::NotFound))
+        let object = self.call(Call::Get, name, |objects| objects.get(name).cloned()).await?;
+        object.ok_or_else(|| Call::Get.failed(name, Cause::NotFound))
     }
 
     async fn list(&self, prefix: &str) -> Result<Vec<Listed>, Error> {

@@ -99,14 +99,14 @@ impl S3Store {
         // SeaweedFS repeats the offset itself in a versioned bucket.
         self.client
             .list_with_offset(Some(&folder), &offset)
-            .try_filter(move |found| ready(found.location != offset))
+            .try_filter(move |object| ready(object.location != offset))
             .boxed()
     }
 
     async fn collect(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<Listed>, Error> {
         Call::List.check(prefix)?;
-        let (mut objects, mut found) = (self.stream_after(folder_of(prefix), after).enumerate(), Vec::new());
-        while found.len() < limit
+        let (mut objects, mut listed) = (self.stream_after(folder_of(prefix), after).enumerate(), Vec::new());
+        while listed.len() < limit
             && let Some((position, object)) = objects.next().await
         {
             if position >= LISTING_LEN_MAX {
@@ -116,10 +116,10 @@ impl S3Store {
             let object = object.map_err(|error| self.error(Call::List, prefix, &error))?;
             let name = self.name_of(&object.location);
             let name = name.filter(|name| name.starts_with(prefix) && is_valid_name(name));
-            found.extend(name.map(|name| Listed { name: name.to_owned(), len: object.size }));
+            listed.extend(name.map(|name| Listed { name: name.to_owned(), len: object.size }));
         }
-        found.sort();
-        Ok(found)
+        listed.sort();
+        Ok(listed)
     }
 
     pub(crate) fn error(&self, call: Call, name: &str, error: &object_store::Error) -> Error {

@@ -142,7 +142,7 @@ async fn any_cell_reads_the_objects_of_another() {
 }
 
 #[tokio::test]
-async fn with_four_silent_holders_an_object_is_listed_but_unreachable() {
+async fn with_four_unresponsive_holders_an_object_is_listed_but_unreachable() {
     let (cluster, store, [name]) = with_object().await;
     cluster.set_fault(&OTHERS[..4], Some(Fault::Unreachable));
 

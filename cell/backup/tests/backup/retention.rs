@@ -69,9 +69,9 @@ fn a_note_stays_as_long_as_any_base_precedes_it() {
     let early = history.note(DAY);
     let base = history.base(1, 2 * DAY);
     let late = history.note(3 * DAY);
-    let shared = |history: &History, living: &[&str], now| {
-        let living = living.iter().map(|name| cell(name)).collect();
-        history.catalog().expired_shared(&living, retention(now, Keep::EveryMoment))
+    let shared = |history: &History, active: &[&str], now| {
+        let active = active.iter().map(|name| cell(name)).collect();
+        history.catalog().expired_shared(&active, retention(now, Keep::EveryMoment))
     };
 
     assert_eq!(
