@@ -23,13 +23,13 @@ pub struct Builder {
     tokens: TokenProvider,
     store: StoreChoice,
     seed: Option<u64>,
-    authorities: Option<Vec<u8>>,
+    ca_bundle: Option<Vec<u8>>,
 }
 
 enum StoreChoice {
     Memory,
     File(PathBuf),
-    Given(Box<dyn Store>),
+    Custom(Box<dyn Store>),
 }
 
 impl Builder {
@@ -39,7 +39,7 @@ impl Builder {
             tokens: Arc::new(|| Box::pin(async { Err("no token or token provider is configured".into()) })),
             store: StoreChoice::Memory,
             seed: None,
-            authorities: None,
+            ca_bundle: None,
         }
     }
 
@@ -58,7 +58,7 @@ impl Builder {
 
     /// For `wss://`: trusts this PEM CA bundle instead of the system's root certificates.
     pub fn trust(mut self, pem: impl Into<Vec<u8>>) -> Self {
-        self.authorities = Some(pem.into());
+        self.ca_bundle = Some(pem.into());
         self
     }
 
@@ -96,7 +96,7 @@ impl Builder {
 
     /// Persists unacknowledged sends in a custom store.
     pub fn store(mut self, store: impl Store + 'static) -> Self {
-        self.store = StoreChoice::Given(Box::new(store));
+        self.store = StoreChoice::Custom(Box::new(store));
         self
     }
 
@@ -122,15 +122,15 @@ impl Builder {
     /// # Errors
     /// [`Error::NoUrl`], [`Error::Authorities`], or [`Error::Store`] if the outbox file cannot be opened.
     pub async fn start(self) -> Result<(Client, Updates), Error> {
-        let Self { config, tokens, store, seed, authorities } = self;
+        let Self { config, tokens, store, seed, ca_bundle } = self;
         if config.urls.is_empty() {
             return Err(Error::NoUrl);
         }
-        let trust = authorities.map_or(Ok(Trust::Machine), |pem| Trust::from_pem(&pem));
+        let trust = ca_bundle.map_or(Ok(Trust::System), |pem| Trust::from_pem(&pem));
         let trust = trust.map_err(|why| Error::Authorities { why })?;
         let store: Box<dyn Store> = match store {
             StoreChoice::Memory => Box::new(MemoryStore::default()),
-            StoreChoice::Given(store) => store,
+            StoreChoice::Custom(store) => store,
             StoreChoice::File(path) => {
                 let open = tokio::task::spawn_blocking(move || FileStore::open(path));
                 Box::new(

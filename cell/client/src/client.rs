@@ -68,10 +68,10 @@ impl Client {
 
     pub(crate) async fn enqueue(&self, to: SendTarget, body: Body, re: Option<Cseq>) -> Result<SendHandle, Error> {
         let (accepted, in_outbox) = oneshot::channel();
-        let (answered, answer) = oneshot::channel();
-        self.request(Request::Send { to, body, re, accepted, answered }).await?;
+        let (reply, response) = oneshot::channel();
+        self.request(Request::Send { to, body, re, accepted, reply }).await?;
         let mid = in_outbox.await.map_err(|_| closed())??;
-        Ok(SendHandle { mid, answer })
+        Ok(SendHandle { mid, response })
     }
 
     /// Returns a page of a conversation's messages. `limit` is 50 by default, and at most 100.
@@ -155,8 +155,8 @@ impl Client {
     pub async fn features(&self) -> Result<Vec<String>, Error> {
         // The welcome precedes every response.
         self.ping().await?;
-        let (answered, features) = oneshot::channel();
-        self.request(Request::Features { answered }).await?;
+        let (reply, features) = oneshot::channel();
+        self.request(Request::Features { reply }).await?;
         features.await.map_err(|_| closed())
     }
 
@@ -179,9 +179,9 @@ impl Client {
     }
 
     pub(crate) async fn query(&self, command: Command) -> Result<Answer, Error> {
-        let (answered, answer) = oneshot::channel();
-        self.request(Request::Query { command, answered }).await?;
-        answer.await.map_err(|_| closed())?
+        let (reply, response) = oneshot::channel();
+        self.request(Request::Query { command, reply }).await?;
+        response.await.map_err(|_| closed())?
     }
 
     pub(crate) async fn request(&self, request: Request) -> Result<(), Error> {
@@ -198,7 +198,7 @@ pub(crate) fn closed() -> Error {
 #[must_use = "await the handle for the result, or drop it explicitly; the message is sent either way"]
 pub struct SendHandle {
     mid: MessageId,
-    answer: oneshot::Receiver<Result<Sent, Error>>,
+    response: oneshot::Receiver<Result<Sent, Error>>,
 }
 
 impl SendHandle {
@@ -212,6 +212,6 @@ impl Future for SendHandle {
     type Output = Result<Sent, Error>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.answer).poll(cx).map(|answer| answer.unwrap_or_else(|_| Err(closed())))
+        Pin::new(&mut self.response).poll(cx).map(|response| response.unwrap_or_else(|_| Err(closed())))
     }
 }

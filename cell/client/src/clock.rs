@@ -20,7 +20,7 @@ impl Clock {
     }
 
     pub(crate) fn now(&self) -> Now {
-        Now { elapsed: self.start.elapsed(), unix: calendar() }
+        Now { elapsed: self.start.elapsed(), unix: wall_clock() }
     }
 
     /// The tokio time of a session's deadline.
@@ -30,7 +30,7 @@ impl Clock {
 }
 
 #[expect(clippy::disallowed_methods, reason = "the one place that reads the calendar; sessions get it as an argument")]
-fn calendar() -> Timestamp {
+fn wall_clock() -> Timestamp {
     // A time before 1970 is treated as 1970; both are wrong anyway.
     Timestamp::from_millis(0).plus(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }

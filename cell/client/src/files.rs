@@ -192,8 +192,8 @@ impl Client {
     }
 
     async fn gateway(&self) -> Result<Gateway, Error> {
-        let (answered, gateway) = oneshot::channel();
-        self.request(Request::Gateway { answered }).await?;
+        let (reply, gateway) = oneshot::channel();
+        self.request(Request::Gateway { reply }).await?;
         gateway.await.map_err(|_| closed())
     }
 }

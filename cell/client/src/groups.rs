@@ -36,8 +36,8 @@ impl Client {
     /// # Errors
     /// [`Error::Stopped`].
     pub async fn new_mid(&self) -> Result<MessageId, Error> {
-        let (made, mid) = oneshot::channel();
-        self.request(Request::NewMid { made }).await?;
+        let (reply, mid) = oneshot::channel();
+        self.request(Request::NewMid { reply }).await?;
         mid.await.map_err(|_| closed())
     }
 

@@ -48,7 +48,6 @@ mod files;
 mod groups;
 
 mod mid;
-mod personal;
 mod pins;
 mod profiles;
 mod refusal;
@@ -62,6 +61,7 @@ mod token;
 mod transfer_error;
 mod update;
 mod updates;
+mod user_settings;
 mod view;
 
 pub use body::to_body;

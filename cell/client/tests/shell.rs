@@ -13,7 +13,7 @@ use cell_client::{Client, Cseq, Error, ErrorCode, GroupHistory, StopReason, Upda
 use fake::{Fake, Faults, user};
 use tokio::time::timeout;
 
-const NO_FAULTS: Faults = Faults { drops: 0, refuse_one_in: 0, repeat_one_in: 0, bob_answers_one_in: 0 };
+const NO_FAULTS: Faults = Faults { drops: 0, refuse_one_in: 0, repeat_one_in: 0, bob_replies_one_in: 0 };
 
 /// The timeout of every wait in these tests.
 const TIME_MAX: Duration = Duration::from_secs(60);
@@ -43,7 +43,7 @@ async fn messages(events: &mut Updates, count: usize) -> Vec<String> {
 async fn run_through_faults(seed: u64) {
     const SENDS: usize = 200;
     const FROM_BOB: usize = 100;
-    let faults = Faults { drops: 15, refuse_one_in: 15, repeat_one_in: 7, bob_answers_one_in: 2 };
+    let faults = Faults { drops: 15, refuse_one_in: 15, repeat_one_in: 7, bob_replies_one_in: 2 };
     let fake = Fake::start(seed, faults).await;
     let (client, mut events) = connect(&fake).await;
     let sending = tokio::spawn(async move {
@@ -57,25 +57,25 @@ async fn run_through_faults(seed: u64) {
         }
         (client, answers)
     });
-    let seen = timeout(TIME_MAX, messages(&mut events, SENDS + FROM_BOB)).await;
-    let seen = seen.unwrap_or_else(|_| panic!("seed {seed}: all messages come: {:?}", fake.world()));
+    let received = timeout(TIME_MAX, messages(&mut events, SENDS + FROM_BOB)).await;
+    let received = received.unwrap_or_else(|_| panic!("seed {seed}: all messages come: {:?}", fake.state()));
     let (client, answers) = timeout(TIME_MAX, sending).await.unwrap().unwrap();
 
-    let world = fake.world();
-    let stored: Vec<String> = world.messages.iter().map(|message| message.body_as().unwrap()).collect();
-    assert_eq!(seen, stored, "seed {seed}: every event once, in the mailbox's order");
-    let of_alice: Vec<_> = stored.iter().filter(|body| body.starts_with("alice")).cloned().collect();
+    let state = fake.state();
+    let stored: Vec<String> = state.messages.iter().map(|message| message.body_as().unwrap()).collect();
+    assert_eq!(received, stored, "seed {seed}: every event once, in the mailbox's order");
+    let from_alice: Vec<_> = stored.iter().filter(|body| body.starts_with("alice")).cloned().collect();
     let expected: Vec<_> = (0..SENDS).map(|n| format!("alice {n}")).collect();
-    assert_eq!(of_alice, expected, "seed {seed}: every send once, in the order of the sends");
+    assert_eq!(from_alice, expected, "seed {seed}: every send once, in the order of the sends");
     let answered: Vec<_> = answers.iter().map(|cseq| stored[usize::try_from(*cseq).unwrap() - 1].clone()).collect();
     assert_eq!(answered, expected, "seed {seed}: every answer names its message");
-    assert_eq!(world.broken, Vec::<String>::new(), "seed {seed}");
-    assert!(world.hellos > 5, "seed {seed}: the faults happened");
+    assert_eq!(state.violations, Vec::<String>::new(), "seed {seed}");
+    assert!(state.hellos > 5, "seed {seed}: the faults happened");
     drop(client);
 }
 
 #[tokio::test]
-async fn nothing_is_lost_doubled_or_reordered_while_connections_drop_at_any_frame() {
+async fn nothing_is_lost_duplicated_or_reordered_while_connections_drop_at_any_frame() {
     let runs: Vec<_> = (0..8).map(|seed| tokio::spawn(run_through_faults(seed))).collect();
     for run in runs {
         run.await.unwrap();
@@ -83,7 +83,7 @@ async fn nothing_is_lost_doubled_or_reordered_while_connections_drop_at_any_fram
 }
 
 #[tokio::test]
-async fn what_was_sent_without_a_server_arrives_after_a_restart_in_its_order() {
+async fn offline_sends_arrive_in_order_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let outbox = folder.path().join("outbox");
     let builder = || Client::builder("phone".parse().unwrap()).token("jwt").outbox(&outbox).keep_cursor();
@@ -99,16 +99,16 @@ async fn what_was_sent_without_a_server_arrives_after_a_restart_in_its_order() {
     let (client, mut events) = builder().url(&fake.url).start().await.unwrap();
     assert_eq!(messages(&mut events, 3).await, ["alice 0", "alice 1", "alice 2"]);
     client.close().await;
-    fake.until(|world| world.acked.get() == 3).await;
+    fake.until(|state| state.acked.get() == 3).await;
 
-    fake.bob_says("while you were away");
+    fake.send_from_bob("while you were away");
     let (_client, mut events) = builder().url(&fake.url).start().await.unwrap();
     assert_eq!(messages(&mut events, 1).await, ["while you were away"], "the cursor was kept");
-    assert_eq!(fake.world().messages.len(), 4);
+    assert_eq!(fake.state().messages.len(), 4);
 }
 
 #[tokio::test]
-async fn a_group_is_made_once_though_connections_drop() {
+async fn a_group_is_created_once_although_connections_drop() {
     const GROUPS: usize = 40;
     let fake = Fake::start(1, Faults { drops: 8, ..NO_FAULTS }).await;
     let (client, _events) = connect(&fake).await;
@@ -117,13 +117,13 @@ async fn a_group_is_made_once_though_connections_drop() {
         let make = || client.make_group(mid, format!("team {n}"), vec![user("bob")], GroupHistory::Join);
         assert_eq!(make().await.unwrap(), make().await.unwrap());
     }
-    let world = fake.world();
-    assert_eq!(world.groups.0.len(), GROUPS);
-    assert!(world.hellos > 2, "the faults happened");
+    let state = fake.state();
+    assert_eq!(state.groups.0.len(), GROUPS);
+    assert!(state.hellos > 2, "the faults happened");
 }
 
 #[tokio::test]
-async fn a_groups_members_come_and_go() {
+async fn group_members_can_be_added_and_removed() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let (client, _events) = connect(&fake).await;
     let mid = async || client.new_mid().await.unwrap();
@@ -143,28 +143,28 @@ async fn a_groups_members_come_and_go() {
 }
 
 #[tokio::test]
-async fn who_takes_no_events_gets_no_more_and_can_still_send() {
+async fn a_client_that_takes_no_events_acks_none_and_can_still_send() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let (client, mut events) = connect(&fake).await;
     while next(&mut events).await != Update::Live {}
     for n in 0..300 {
-        fake.bob_says(&format!("bob {n}"));
+        fake.send_from_bob(&format!("bob {n}"));
     }
     let sent = client.send(user("bob"), "hello").await.unwrap();
     timeout(TIME_MAX, sent).await.unwrap().unwrap();
-    assert_eq!(fake.world().acked.get(), 0, "nothing was taken, so nothing is acked");
+    assert_eq!(fake.state().acked.get(), 0, "nothing was taken, so nothing is acked");
     assert_eq!(messages(&mut events, 301).await.len(), 301);
-    fake.until(|world| world.acked.get() == 301).await;
+    fake.until(|state| state.acked.get() == 301).await;
 }
 
 #[tokio::test]
-async fn who_dropped_the_stream_can_send_for_ever_and_misses_nothing_after_a_restart() {
+async fn a_client_without_a_stream_keeps_sending_and_misses_nothing_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let fake = Fake::start(1, NO_FAULTS).await;
     let builder = || Client::builder("phone".parse().unwrap()).url(&fake.url).token("jwt");
     let builder = || builder().outbox(folder.path().join("outbox")).keep_cursor();
     let (client, mut events) = builder().start().await.unwrap();
-    fake.bob_says("taken");
+    fake.send_from_bob("taken");
     messages(&mut events, 1).await;
     drop(events);
     for n in 0..200 {
@@ -177,16 +177,16 @@ async fn who_dropped_the_stream_can_send_for_ever_and_misses_nothing_after_a_res
 }
 
 #[tokio::test]
-async fn a_replaced_client_says_so_ends_its_stream_and_sends_no_more() {
+async fn a_replaced_client_reports_it_and_stops() {
     let fake = Fake::start(1, NO_FAULTS).await;
-    fake.world().close_live_with = Some(4105);
+    fake.state().close_live_with = Some(4105);
     let (client, mut events) = connect(&fake).await;
     while next(&mut events).await != Update::Replaced {}
     assert_eq!(timeout(TIME_MAX, events.next()).await.unwrap(), None);
     let refused = client.send(user("bob"), "hello").await;
     assert!(matches!(refused, Err(Error::Stopped(StopReason::Replaced))));
     assert!(matches!(client.ping().await, Err(Error::Stopped(StopReason::Replaced))));
-    assert_eq!(fake.world().hellos, 1);
+    assert_eq!(fake.state().hellos, 1);
 }
 
 #[tokio::test]
@@ -196,17 +196,17 @@ async fn queries_are_answered_through_reconnections() {
     for _ in 0..150 {
         timeout(TIME_MAX, client.ping()).await.unwrap().unwrap();
     }
-    assert!(fake.world().hellos >= 3);
+    assert!(fake.state().hellos >= 3);
 }
 
 #[tokio::test]
 async fn a_client_that_is_closed_acks_what_was_taken_and_answers_waiting_sends() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let (client, mut events) = connect(&fake).await;
-    fake.bob_says("hello");
+    fake.send_from_bob("hello");
     messages(&mut events, 1).await;
     client.close().await;
-    fake.until(|world| world.acked.get() == 1).await;
+    fake.until(|state| state.acked.get() == 1).await;
     assert!(matches!(client.ping().await, Err(Error::Stopped(StopReason::Closed))));
 }
 
@@ -228,7 +228,7 @@ impl Store for FullDisk {
 }
 
 #[tokio::test]
-async fn what_cannot_be_kept_is_never_sent() {
+async fn a_send_that_cannot_be_persisted_is_never_transmitted() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let store = FullDisk(|record| matches!(record, Record::User(_)));
     let builder = Client::builder("phone".parse().unwrap()).url(&fake.url).token("jwt").store(store);
@@ -237,11 +237,11 @@ async fn what_cannot_be_kept_is_never_sent() {
     let refused = client.send(user("bob"), "hello").await;
     assert!(matches!(refused, Err(Error::Stopped(StopReason::Store { .. }))), "{refused:?}");
     assert!(matches!(next(&mut events).await, Update::Stopped { why: StopReason::Store { .. }, .. }));
-    assert_eq!(fake.world().messages.len(), 0);
+    assert_eq!(fake.state().messages.len(), 0);
 }
 
 #[tokio::test]
-async fn a_send_is_answered_also_when_the_answer_cannot_be_kept() {
+async fn a_send_completes_even_if_its_completion_cannot_be_persisted() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let store = FullDisk(|record| !matches!(record, Record::Done(_)));
     let builder = Client::builder("phone".parse().unwrap()).url(&fake.url).token("jwt").store(store);
@@ -251,7 +251,7 @@ async fn a_send_is_answered_also_when_the_answer_cannot_be_kept() {
 }
 
 #[tokio::test]
-async fn a_client_without_a_server_says_that_it_tries_again() {
+async fn a_client_without_a_server_reports_its_reconnection_attempts() {
     let builder = Client::builder("phone".parse().unwrap()).urls(["ws://127.0.0.1:1/v1/ws", "no url"]).token("jwt");
     let (_client, mut events) = builder.start().await.unwrap();
     for _ in 0..4 {

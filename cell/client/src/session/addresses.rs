@@ -8,35 +8,35 @@ const DOUBLINGS_PER_ROUND: usize = 3;
 
 /// The maximum number of servers that are tried per backoff step, because the whole cluster may be down with very many
 /// clients.
-const AT_ONE_PACE_MAX: usize = 4;
+const SERVERS_PER_STEP_MAX: usize = 4;
 
 /// The configured servers in rotation, and at most one hint from a `goaway`.
 #[derive(Debug)]
 pub(super) struct Addresses {
     urls: Vec<String>,
-    at: usize,
+    index: usize,
     hint: Option<String>,
 }
 
 impl Addresses {
     /// Starts at a random server, so that clients with the same list spread across it.
     pub(super) fn new(urls: Vec<String>, rng: &mut impl Rng) -> Self {
-        let at = if urls.is_empty() { 0 } else { rng.random_range(0..urls.len()) };
-        Self { urls, at, hint: None }
+        let index = if urls.is_empty() { 0 } else { rng.random_range(0..urls.len()) };
+        Self { urls, index, hint: None }
     }
 
     /// Accepts a hint, unless it would downgrade from the TLS that all configured servers use.
     pub(super) fn hint(&mut self, url: String) {
-        let is_ours = |scheme: &str| self.urls.iter().any(|ours| ours.starts_with(scheme));
-        if url.starts_with("wss://") || (url.starts_with("ws://") && is_ours("ws://")) {
+        let is_configured = |scheme: &str| self.urls.iter().any(|configured| configured.starts_with(scheme));
+        if url.starts_with("wss://") || (url.starts_with("ws://") && is_configured("ws://")) {
             self.hint = Some(url);
         }
     }
 
     /// Whether the backoff doubles if the last server tried is unreachable. After a scale-down, a long list has many
     /// consecutive dead entries. Doubling for each would keep a client away from the live servers for a minute.
-    pub(super) fn ends_a_pace(&self) -> bool {
-        self.at.is_multiple_of(self.urls.len().div_ceil(DOUBLINGS_PER_ROUND).min(AT_ONE_PACE_MAX))
+    pub(super) fn ends_backoff_step(&self) -> bool {
+        self.index.is_multiple_of(self.urls.len().div_ceil(DOUBLINGS_PER_ROUND).min(SERVERS_PER_STEP_MAX))
     }
 
     /// The next URL to connect to. A hint is used for one attempt, and then the rotation continues.
@@ -44,8 +44,8 @@ impl Addresses {
         if let Some(hint) = self.hint.take() {
             return hint;
         }
-        let url = self.urls[self.at].clone();
-        self.at = (self.at + 1) % self.urls.len();
+        let url = self.urls[self.index].clone();
+        self.index = (self.index + 1) % self.urls.len();
         url
     }
 }

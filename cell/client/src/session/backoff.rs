@@ -25,7 +25,7 @@ impl Backoff {
     }
 
     /// Like [`Self::next`], but does not count a failure.
-    pub(super) fn again(&self, rng: &mut impl Rng) -> Duration {
+    pub(super) fn peek(&self, rng: &mut impl Rng) -> Duration {
         self.clone().next(rng)
     }
 

@@ -22,7 +22,7 @@ pub(super) struct Changes<'a> {
 }
 
 impl<'a> Changes<'a> {
-    pub(super) fn among(queries: &'a Queries, user: &'a UserId) -> Self {
+    pub(super) fn pending_in(queries: &'a Queries, user: &'a UserId) -> Self {
         let change = |(request, command)| Some((request, changed_by(command)?, command));
         Self { user, unanswered: queries.unanswered().filter_map(change).collect() }
     }
@@ -40,9 +40,9 @@ impl<'a> Changes<'a> {
             (Command::Leave { conversation: Ok(group), .. }, _) => (*group, Some(RequestId::MAX)),
             // A removal does not wait for a backlog of sends, only for a pending addition of the same users.
             (Command::RemoveMembers { users, .. }, Some(group)) => {
-                let going: BTreeSet<&UserId> = users.iter().collect();
+                let removed: BTreeSet<&UserId> = users.iter().collect();
                 return self.before(request, &group.into()).any(|change| {
-                    matches!(change, Command::AddMembers { users, .. } if users.iter().any(|user| going.contains(user)))
+                    matches!(change, Command::AddMembers { users, .. } if users.iter().any(|user| removed.contains(user)))
                 });
             }
             (Command::ChangeRole { .. }, Some(group)) => (group, None),
@@ -54,7 +54,10 @@ impl<'a> Changes<'a> {
     }
 
     fn before(&self, request: RequestId, to: &SendTarget) -> impl Iterator<Item = &'a Command> {
-        let earlier = self.unanswered.iter().filter(move |(change, of, _)| *change < request && to.is(*of, self.user));
+        let earlier = self
+            .unanswered
+            .iter()
+            .filter(move |(change, conversation, _)| *change < request && to.is(*conversation, self.user));
         earlier.map(|(_, _, command)| *command)
     }
 }

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use cell_protocol::{ClientFrame, ClientMessage, Hello, limits};
 
-use super::feed::Mark;
+use super::close_action::CloseAction;
+use super::feed::MailboxOffset;
 use super::io::{Now, Output};
 use super::link::{Link, Phase};
 use super::tokens::Freshness;
-use super::verdict::Verdict;
 use super::{Session, State};
 use crate::error::{Error, SendFailure, StopReason};
 use crate::update::Update;
@@ -42,19 +42,21 @@ impl Session {
         match &mut self.state {
             State::Waiting { until } if *until <= now.elapsed => self.attempt(now),
             State::FetchingToken { until } if *until <= now.elapsed => {
-                self.lost(now, Wait::Backoff, "the token provider timed out");
+                self.schedule_reconnect(now, Wait::Backoff, "the token provider timed out");
             }
-            State::Connecting { until } if *until <= now.elapsed => self.leave(now, "the connection attempt timed out"),
+            State::Connecting { until } if *until <= now.elapsed => {
+                self.disconnect(now, "the connection attempt timed out")
+            }
             State::Open(link) => {
                 if !is_reading {
                     // While the client does not read, silence is no evidence of a dead server.
-                    link.hears(now.elapsed);
+                    link.record_received(now.elapsed);
                 }
-                if link.leave_at.is_some_and(|at| at <= now.elapsed) {
+                if link.reconnect_at.is_some_and(|at| at <= now.elapsed) {
                     self.outputs.push(Output::Disconnect);
-                    self.lost(now, Wait::Planned, "the server asked the client to reconnect");
+                    self.schedule_reconnect(now, Wait::Planned, "the server asked the client to reconnect");
                 } else if link.dead_at() <= now.elapsed {
-                    self.leave(now, "the server stopped responding");
+                    self.disconnect(now, "the server stopped responding");
                 }
             }
             _ => {}
@@ -63,7 +65,7 @@ impl Session {
 
     /// Starts connecting, or first fetches a token if there is none.
     fn attempt(&mut self, now: Now) {
-        self.give_up_old(now);
+        self.expire_old_sends(now);
         if self.tokens.is_empty() {
             self.state = State::FetchingToken { until: now.elapsed + TOKEN_TIME_MAX };
             self.outputs.push(Output::FetchToken);
@@ -82,7 +84,7 @@ impl Session {
                 self.tokens.set_jwt(jwt, now.unix);
                 self.attempt(now);
             }
-            Err(why) => self.lost(now, Wait::Backoff, &format!("the token provider failed: {why}")),
+            Err(why) => self.schedule_reconnect(now, Wait::Backoff, &format!("the token provider failed: {why}")),
         }
     }
 
@@ -91,7 +93,7 @@ impl Session {
             return;
         }
         // An attempt starts only with a token.
-        let (token, freshness) = self.tokens.show(now.unix).unwrap_or((String::new(), Freshness::Kept));
+        let (token, freshness) = self.tokens.present(now.unix).unwrap_or((String::new(), Freshness::Cached));
         let resume = self.position.resume().cloned();
         let hello =
             Hello { version: limits::VERSION, device: self.config.device.clone(), token, resume: resume.clone() };
@@ -106,34 +108,35 @@ impl Session {
             State::Connecting { .. } => (None, false),
             // If a server sends `goaway` before `live`, the client must back off instead of reconnecting in a tight
             // loop.
-            State::Open(link) => {
-                (link.token_refused.clone().zip(Some(link.token)), link.leave_at.is_some() && link.phase == Phase::Live)
-            }
+            State::Open(link) => (
+                link.token_refused.clone().zip(Some(link.token)),
+                link.reconnect_at.is_some() && link.phase == Phase::Live,
+            ),
             State::Waiting { .. } | State::FetchingToken { .. } | State::Stopped(_) => return,
         };
         if refused.is_some() {
             self.tokens.clear();
         }
         let why = code.map_or(why, |code| format!("closed with {code}"));
-        match Verdict::of(code) {
-            Verdict::Resume if is_planned => self.lost(now, Wait::Planned, &why),
-            Verdict::Resume => self.lost(now, Wait::Backoff, &why),
-            Verdict::Later => self.lost(now, Wait::Later, &why),
-            Verdict::Refresh => match refused {
+        match CloseAction::of(code) {
+            CloseAction::Resume if is_planned => self.schedule_reconnect(now, Wait::Planned, &why),
+            CloseAction::Resume => self.schedule_reconnect(now, Wait::Backoff, &why),
+            CloseAction::Later => self.schedule_reconnect(now, Wait::Later, &why),
+            CloseAction::Refresh => match refused {
                 Some((reason, Freshness::Fresh)) if self.config.has_one_token => self.stop(reason),
                 _ => {
                     self.tokens.clear();
-                    self.lost(now, Wait::Backoff, &why);
+                    self.schedule_reconnect(now, Wait::Backoff, &why);
                 }
             },
-            Verdict::Resync => {
+            CloseAction::Resync => {
                 self.position.drop_cursor();
-                self.lost(now, Wait::Backoff, &why);
+                self.schedule_reconnect(now, Wait::Backoff, &why);
             }
-            Verdict::Replaced => self.stop(StopReason::Replaced),
-            Verdict::Terminal => match (refused, code) {
+            CloseAction::Replaced => self.stop(StopReason::Replaced),
+            CloseAction::Terminal => match (refused, code) {
                 // The provider may have a newer token.
-                (Some((_, Freshness::Kept)), _) => self.lost(now, Wait::Backoff, &why),
+                (Some((_, Freshness::Cached)), _) => self.schedule_reconnect(now, Wait::Backoff, &why),
                 (Some((reason, Freshness::Fresh)), _) => self.stop(reason),
                 (None, code) => self.stop(StopReason::Refused { code: code.unwrap_or_default() }),
             },
@@ -141,16 +144,16 @@ impl Session {
     }
 
     /// Closes a faulty connection and reconnects after a backoff.
-    pub(super) fn leave(&mut self, now: Now, why: &str) {
+    pub(super) fn disconnect(&mut self, now: Now, why: &str) {
         self.outputs.push(Output::Disconnect);
-        self.lost(now, Wait::Backoff, why);
+        self.schedule_reconnect(now, Wait::Backoff, why);
     }
 
-    fn lost(&mut self, now: Now, wait: Wait, why: &str) {
+    fn schedule_reconnect(&mut self, now: Now, wait: Wait, why: &str) {
         let was_live = matches!(&self.state, State::Open(link) if link.phase == Phase::Live);
-        let is_unreached = matches!(self.state, State::Connecting { .. });
+        let is_unreachable = matches!(self.state, State::Connecting { .. });
         let after = match wait {
-            Wait::Backoff if is_unreached && !self.addresses.ends_a_pace() => self.backoff.again(&mut self.rng),
+            Wait::Backoff if is_unreachable && !self.addresses.ends_backoff_step() => self.backoff.peek(&mut self.rng),
             Wait::Planned if was_live => Duration::ZERO,
             Wait::Planned | Wait::Backoff => self.backoff.next(&mut self.rng),
             Wait::Later => LATER_WAIT_MIN + self.backoff.next(&mut self.rng),
@@ -159,7 +162,7 @@ impl Session {
         self.queries.connection_lost();
         self.pulls.connection_lost();
         self.state = State::Waiting { until: now.elapsed + after };
-        self.feed.push_news(Update::Reconnecting { after, why: why.to_owned() });
+        self.feed.push_status(Update::Reconnecting { after, why: why.to_owned() });
     }
 
     /// Stops the session. Sends stay in the store.
@@ -181,7 +184,7 @@ impl Session {
         for request in self.sends.drain_requests() {
             self.outputs.push(Output::Sent { request, result: Err(stopped()) });
         }
-        self.feed.push_news(match &why {
+        self.feed.push_status(match &why {
             StopReason::Replaced => Update::Replaced,
             _ => Update::Stopped { why: why.clone() },
         });
@@ -196,15 +199,15 @@ impl Session {
     }
 
     /// Fails the sends that are too old to be retried.
-    pub(super) fn give_up_old(&mut self, now: Now) {
+    pub(super) fn expire_old_sends(&mut self, now: Now) {
         for entry in self.sends.expire(now.unix) {
             self.fail(entry, SendFailure::Unknown);
         }
     }
 
     /// Replaces all mailbox events that the application has not received yet with a snapshot.
-    pub(super) fn reset(&mut self, event: Update, mark: Mark) {
-        self.feed.push_reset(event, mark);
-        self.note_taken();
+    pub(super) fn reset(&mut self, event: Update, offset: MailboxOffset) {
+        self.feed.push_reset(event, offset);
+        self.advance_cursor();
     }
 }

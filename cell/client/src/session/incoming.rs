@@ -6,10 +6,10 @@ use cell_protocol::{
 };
 use cell_types::{ConversationId, ConversationKind, Eseq, MessageId, Timestamp, Useq};
 
-use super::feed::Mark;
+use super::feed::MailboxOffset;
+use super::group_positions::Until;
 use super::io::{Now, Output, RequestId, Sent};
-use super::link::{Asked, Link, Phase};
-use super::places::Until;
+use super::link::{Link, PendingCommand, Phase};
 use super::position::Arrival;
 use super::sends::Entry;
 use super::{Session, State};
@@ -26,12 +26,12 @@ impl Session {
         for line in split_lines(text) {
             // A frame may close the connection. The frames after it are then ignored.
             let State::Open(link) = &mut self.state else { return };
-            link.hears(now.elapsed);
+            link.record_received(now.elapsed);
             match parse_server(line) {
                 Ok(frame) => self.frame(now, frame),
                 Err(error) => {
                     tracing::warn!(%error, "the server sent an invalid frame");
-                    self.leave(now, "the server sent an invalid frame");
+                    self.disconnect(now, "the server sent an invalid frame");
                 }
             }
         }
@@ -47,12 +47,12 @@ impl Session {
             ServerFrame::Answer { id, answer } => self.answer(now, id, answer),
             ServerFrame::Error(error) => self.error(now, error),
             ServerFrame::Typing { conversation, from } => {
-                self.feed.push_news(Update::Typing { conversation, from });
+                self.feed.push_status(Update::Typing { conversation, from });
             }
-            ServerFrame::Presence { users } => self.feed.push_news(Update::Presence { users }),
+            ServerFrame::Presence { users } => self.feed.push_status(Update::Presence { users }),
             ServerFrame::GoAway { after_ms, url, why: _ } => {
                 if let Some(link) = self.link() {
-                    link.leave_at = Some(now.elapsed.saturating_add(std::time::Duration::from_millis(after_ms)));
+                    link.reconnect_at = Some(now.elapsed.saturating_add(std::time::Duration::from_millis(after_ms)));
                 }
                 if let Some(url) = url {
                     self.addresses.hint(url);
@@ -72,8 +72,8 @@ impl Session {
         let Some(link) = self.link() else { return };
         let is_resumed = welcome.fresh.is_none();
         let is_same = link.resume.as_ref().is_some_and(|resume| resume.ep == welcome.ep);
-        if link.is_welcome() || (is_resumed && !is_same) {
-            return self.leave(now, "the server's welcome does not match the hello");
+        if link.is_welcomed() || (is_resumed && !is_same) {
+            return self.disconnect(now, "the server's welcome does not match the hello");
         }
         link.welcome(&welcome);
         let expected = self.config.user.as_ref().or(self.user.as_ref());
@@ -86,85 +86,85 @@ impl Session {
         }
         self.features = welcome.features.unwrap_or_default();
         self.tokens.set_resume(welcome.resume_token);
-        self.feed.push_news(Update::Connected { user: welcome.user });
+        self.feed.push_status(Update::Connected { user: welcome.user });
     }
 
     fn snapshot(&mut self, now: Now, snapshot: Snapshot) {
         let Some(link) = self.link() else { return };
         let Phase::Resetting { ep, why, at } = std::mem::replace(&mut link.phase, Phase::Replaying) else {
-            return self.leave(now, "the server sent an unexpected snapshot");
+            return self.disconnect(now, "the server sent an unexpected snapshot");
         };
         (link.received, link.acked, link.ack_due) = (snapshot.at, snapshot.at, None);
-        let (mark, why) = self.position.start_from(ep, snapshot.at, why);
+        let (offset, why) = self.position.start_from(ep, snapshot.at, why);
         if why == WhyFresh::Epoch {
             // History was rewritten, so sequence numbers may have been reused.
             self.pulls.forget_groups();
-            self.places.forget();
-            self.note_groups([Record::NoGroups]);
+            self.group_positions.forget();
+            self.persist_groups([Record::NoGroups]);
         }
         let since = at.as_millis().saturating_sub(SNAPSHOT_AGE_MAX_MS);
         let records = self.pulls.reset(snapshot.next.as_ref().map(|_| Timestamp::from_millis(since)));
-        self.note_groups(records);
-        self.places.reset();
-        snapshot.conversations.iter().for_each(|view| self.introduce(view, mark));
+        self.persist_groups(records);
+        self.group_positions.reset();
+        snapshot.conversations.iter().for_each(|view| self.register_conversation(view, offset));
         let conversations = snapshot.conversations;
         for message in conversations.iter().flat_map(|conversation| &conversation.last) {
-            self.note_own(message);
+            self.complete_own_send(message);
         }
         let (at, next, shown_to) = (snapshot.at, snapshot.next, snapshot.shown_to);
-        self.reset(Update::Reset { why, at, conversations, next, shown_to }, mark);
+        self.reset(Update::Reset { why, at, conversations, next, shown_to }, offset);
     }
 
     fn event(&mut self, now: Now, event: Event) {
         let Some(link) = self.link() else { return };
         if !matches!(link.phase, Phase::Replaying | Phase::Live) {
-            return self.leave(now, "the server sent an event before the snapshot");
+            return self.disconnect(now, "the server sent an event before the snapshot");
         }
         link.received = link.received.max(event.useq);
         match self.position.arrive(&event) {
-            Arrival::Again => {}
-            Arrival::Gap => self.leave(now, "an event is missing"),
-            Arrival::Next(mark) => self.deliver(event.kind, mark),
+            Arrival::Duplicate => {}
+            Arrival::Gap => self.disconnect(now, "an event is missing"),
+            Arrival::Next(offset) => self.deliver(event.kind, offset),
         }
     }
 
-    fn deliver(&mut self, kind: EventKind, mark: Mark) {
+    fn deliver(&mut self, kind: EventKind, offset: MailboxOffset) {
         let event = match kind {
             EventKind::Message(message) => {
-                let is_shown = self.pulls.may_show(&message, mark);
+                let is_emitted = self.pulls.may_emit(&message, offset);
 
-                self.note_own(&message);
-                if is_shown && message.conversation.kind() == ConversationKind::Group {
-                    let place = self.pulls.shown(message.conversation);
-                    self.places.comes(message.conversation, place, Until::Mail(mark));
-                } else if !is_shown {
-                    self.owe(message.conversation);
+                self.complete_own_send(&message);
+                if is_emitted && message.conversation.kind() == ConversationKind::Group {
+                    let position = self.pulls.emitted(message.conversation);
+                    self.group_positions.push(message.conversation, position, Until::Mailbox(offset));
+                } else if !is_emitted {
+                    self.record_owed(message.conversation);
                 }
-                is_shown.then_some(Update::Message(message))
+                is_emitted.then_some(Update::Message(message))
             }
             EventKind::Read { conversation, user, upto } => Some(Update::Read { conversation, user, upto }),
             EventKind::Delivered { conversation, user, upto } => Some(Update::Delivered { conversation, user, upto }),
             EventKind::Conversation(conversation) => {
-                self.introduce(&conversation, mark);
+                self.register_conversation(&conversation, offset);
                 Some(Update::Conversation(conversation))
             }
             EventKind::Member { conversation, user, change, role, by, ts } => {
                 Some(Update::Member { conversation, user, change, role, by, ts })
             }
             EventKind::InlineHead { conversation, cseq, eseq, since, mut messages } => {
-                self.deliver(EventKind::Head { conversation, cseq, eseq }, mark);
-                if self.feed.wants_pages() && self.pulls.accepts_inline(conversation, since, mark) {
+                self.deliver(EventKind::Head { conversation, cseq, eseq }, offset);
+                if self.feed.wants_pages() && self.pulls.accepts_inline(conversation, since, offset) {
                     // A page may already have delivered the first ones.
-                    let shown = self.pulls.shown(conversation).cseq;
-                    messages.retain(|message| message.cseq > shown);
-                    self.show_page(conversation, messages, eseq, false);
+                    let emitted = self.pulls.emitted(conversation).cseq;
+                    messages.retain(|message| message.cseq > emitted);
+                    self.emit_page(conversation, messages, eseq, false);
                 }
                 return;
             }
             EventKind::Head { conversation, cseq, eseq } => {
-                if !self.feed.is_unheard() {
-                    self.pulls.head(conversation, (cseq, eseq), mark);
-                    self.owe(conversation);
+                if !self.feed.is_stream_dropped() {
+                    self.pulls.head(conversation, (cseq, eseq), offset);
+                    self.record_owed(conversation);
                 }
                 Some(Update::Head { conversation, cseq })
             }
@@ -185,19 +185,19 @@ impl Session {
             EventKind::Shown { to } => Some(Update::Shown { to }),
             EventKind::Notice(notice) => Some(Update::Notice(notice)),
         };
-        self.feed.push_mail(event, mark);
-        self.note_taken();
+        self.feed.push_mailbox(event, offset);
+        self.advance_cursor();
     }
 
     /// Registers a conversation of the user. For a group, only messages after its current head count as new.
-    fn introduce(&mut self, conversation: &Conversation, mark: Mark) {
-        if let Some(place) = self.pulls.introduced(conversation) {
-            self.places.comes(conversation.id, place, Until::Mail(mark));
+    fn register_conversation(&mut self, conversation: &Conversation, offset: MailboxOffset) {
+        if let Some(position) = self.pulls.register(conversation) {
+            self.group_positions.push(conversation.id, position, Until::Mailbox(offset));
         }
     }
 
     /// The user's own message in the mailbox completes its send, even if the `ok` was lost.
-    fn note_own(&mut self, message: &Message) {
+    fn complete_own_send(&mut self, message: &Message) {
         if self.user.as_ref() != Some(&message.from) {
             return;
         }
@@ -207,82 +207,82 @@ impl Session {
     }
 
     fn live(&mut self, now: Now, head: Useq) {
-        let seen = self.position.seen();
+        let seen = self.position.received();
         let Some(link) = self.link() else { return };
         match link.phase {
             Phase::Replaying if seen >= head => {}
             Phase::Live => return,
-            _ => return self.leave(now, "the server reported the session as live before sending all events"),
+            _ => return self.disconnect(now, "the server reported the session as live before sending all events"),
         }
         link.phase = Phase::Live;
         self.backoff.reset();
-        self.feed.push_news(Update::Live);
+        self.feed.push_status(Update::Live);
     }
 
     fn answer(&mut self, now: Now, id: u32, answer: Answer) {
-        match self.link().and_then(|link| link.answered(id)) {
-            Some(Asked::Send(mid)) => match answer {
+        match self.link().and_then(|link| link.complete(id)) {
+            Some(PendingCommand::Send(mid)) => match answer {
                 Answer::Sent { conversation, cseq, ts, again: _ } => self.sent(Sent { mid, conversation, cseq, ts }),
                 _ => tracing::warn!(%mid, "the server sent an unexpected response to a send"),
             },
 
-            Some(Asked::Query(request)) => self.answer_query(request, Ok(answer)),
-            Some(Asked::Pull(conversation)) => self.pulled(now, conversation, answer),
-            Some(Asked::Presence | Asked::Inline) => {}
+            Some(PendingCommand::Query(request)) => self.answer_query(request, Ok(answer)),
+            Some(PendingCommand::Pull(conversation)) => self.handle_page(now, conversation, answer),
+            Some(PendingCommand::Ping | PendingCommand::Inline) => {}
             // The query has timed out.
             None => {}
         }
     }
 
     /// Handles a page that was pulled after a large group's `head`.
-    fn pulled(&mut self, now: Now, conversation: ConversationId, answer: Answer) {
+    fn handle_page(&mut self, now: Now, conversation: ConversationId, answer: Answer) {
         let Answer::Page { messages, more: PageMore::Since { more, eseq }, .. } = answer else {
             tracing::warn!(%conversation, "the server sent an unexpected response to a pull");
-            return self.not_pulled(now, conversation, None);
+            return self.handle_failed_pull(now, conversation, None);
         };
-        if self.pulls.goes_back(conversation, &messages) {
+        if self.pulls.rewinds(conversation, &messages) {
             return;
         }
-        self.show_page(conversation, messages, eseq, more);
-        if more && !self.pulls.go_on(conversation) {
+        self.emit_page(conversation, messages, eseq, more);
+        if more && !self.pulls.continue_paging(conversation) {
             tracing::warn!(%conversation, "the server reported more events but returned none");
-            self.not_pulled(now, conversation, None);
+            self.handle_failed_pull(now, conversation, None);
         }
     }
 
     /// Passes a large group's messages to the application. They cover the events up to `eseq`.
-    fn show_page(&mut self, conversation: ConversationId, messages: Vec<Message>, eseq: Eseq, more: bool) {
+    fn emit_page(&mut self, conversation: ConversationId, messages: Vec<Message>, eseq: Eseq, more: bool) {
         for event in self.pulls.page(conversation, messages, eseq) {
             if let Update::Message(message) = &event {
-                self.note_own(message);
+                self.complete_own_send(message);
             }
             self.feed.push_pulled(event);
         }
         if !(more && self.pulls.is_in_history(conversation)) {
             let until = self.pulls.until(conversation, self.feed.pulled());
-            self.places.comes(conversation, self.pulls.shown(conversation), until);
+            self.group_positions.push(conversation, self.pulls.emitted(conversation), until);
         }
         if !more {
             self.pulls.finish(conversation, self.feed.pulled());
-            self.note_taken();
+            self.advance_cursor();
         }
     }
 
-    fn not_pulled(&mut self, now: Now, conversation: ConversationId, error: Option<&ErrorFrame>) {
+    fn handle_failed_pull(&mut self, now: Now, conversation: ConversationId, error: Option<&ErrorFrame>) {
         let owed = self.pulls.refused(conversation, error, now.elapsed, &mut self.rng);
-        self.note_groups(owed);
-        self.note_taken();
+        self.persist_groups(owed);
+        self.advance_cursor();
     }
 
     /// Records that a group in backoff still has messages to pull, so that no ack waits for it.
-    fn owe(&mut self, group: ConversationId) {
-        let owed = self.pulls.owe(group);
-        self.note_groups(owed);
+    fn record_owed(&mut self, group: ConversationId) {
+        let owed = self.pulls.record_owed(group);
+        self.persist_groups(owed);
     }
 
     /// Persists group records only with a cursor. Without one, the next run starts from a snapshot and does not need
     /// them.
-    fn note_groups(&mut self, records: impl IntoIterator<Item = Record>) {
+    fn persist_groups(&mut self, records: impl IntoIterator<Item = Record>) {
         if self.config.keep_cursor {
             self.records.extend(records);
         }
@@ -304,20 +304,20 @@ impl Session {
             }
             return;
         };
-        match self.link().and_then(|link| link.answered(id)) {
-            Some(Asked::Send(mid)) if error.code.is_temporary() => {
-                self.sends.refused_for_now(mid, &error, now, &mut self.rng);
-                self.give_up_old(now);
+        match self.link().and_then(|link| link.complete(id)) {
+            Some(PendingCommand::Send(mid)) if error.code.is_temporary() => {
+                self.sends.refused_temporarily(mid, &error, now, &mut self.rng);
+                self.expire_old_sends(now);
             }
-            Some(Asked::Send(mid)) => self.refused(mid, error),
-            Some(Asked::Query(request)) => self.answer_query(request, Err(Error::Refused(error))),
-            Some(Asked::Pull(conversation)) => self.not_pulled(now, conversation, Some(&error)),
-            Some(Asked::Presence | Asked::Inline) | None => {}
+            Some(PendingCommand::Send(mid)) => self.refused(mid, error),
+            Some(PendingCommand::Query(request)) => self.answer_query(request, Err(Error::Refused(error))),
+            Some(PendingCommand::Pull(conversation)) => self.handle_failed_pull(now, conversation, Some(&error)),
+            Some(PendingCommand::Ping | PendingCommand::Inline) | None => {}
         }
     }
 
     fn answer_query(&mut self, request: RequestId, result: Result<Answer, Error>) {
-        if self.queries.answered(request) {
+        if self.queries.complete(request) {
             self.outputs.push(Output::Answer { request, result });
         }
     }

@@ -14,7 +14,7 @@ pub(super) const WELCOME_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// If a send or a pull gets no response for this long on an otherwise live connection, the client reconnects and
 /// retries.
-pub(super) const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
+pub(super) const RESPONSE_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// If a server is silent for this long after a request, the client pings it, because a machine that loses power does
 /// not close its connections.
@@ -46,12 +46,12 @@ pub(super) struct Link {
     /// The server's reason for refusing the token.
     pub(super) token_refused: Option<crate::StopReason>,
     /// When a frame was last received. The next field is when one was last sent.
-    pub(super) heard: Duration,
-    pub(super) said: Duration,
+    pub(super) last_received_at: Duration,
+    pub(super) last_sent_at: Duration,
     pub(super) heartbeat: Duration,
     pub(super) limits: Limits,
     /// When to reconnect, because the server has announced that it will close the connection.
-    pub(super) leave_at: Option<Duration>,
+    pub(super) reconnect_at: Option<Duration>,
     /// The last entry received on this connection. The server would refuse an ack above it.
     pub(super) received: Useq,
     pub(super) acked: Useq,
@@ -59,8 +59,8 @@ pub(super) struct Link {
     in_flight: BTreeMap<u32, InFlight>,
     next_id: u32,
     /// When the pending ping was sent. Any frame from the server clears it.
-    pinged: Option<Duration>,
-    pub(super) has_asked_inline: bool,
+    pinged_at: Option<Duration>,
+    pub(super) has_requested_inline: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,20 +80,20 @@ pub(super) enum Phase {
 
 /// The kind of a command that awaits its response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Asked {
+pub(super) enum PendingCommand {
     Send(MessageId),
     Query(RequestId),
     /// A request for a page of a large group.
     Pull(ConversationId),
     /// A liveness check.
-    Presence,
+    Ping,
     /// The request that a large group's `head` carry its messages. If it is refused, pages still work.
     Inline,
 }
 
 #[derive(Debug)]
 struct InFlight {
-    asked: Asked,
+    kind: PendingCommand,
     since: Duration,
 }
 
@@ -103,19 +103,19 @@ impl Link {
             phase: Phase::Opening,
             token,
             token_refused: None,
-            heard: now,
-            said: now,
+            last_received_at: now,
+            last_sent_at: now,
             heartbeat: HEARTBEAT_MAX,
             limits: Limits { frame: 0, body: 0, inflight: 0, window: 0 },
-            leave_at: None,
+            reconnect_at: None,
             received: resume.as_ref().map_or(Useq::ZERO, |cursor| cursor.useq),
             acked: resume.as_ref().map_or(Useq::ZERO, |cursor| cursor.useq),
             ack_due: None,
             resume,
             in_flight: BTreeMap::new(),
             next_id: 1,
-            pinged: None,
-            has_asked_inline: false,
+            pinged_at: None,
+            has_requested_inline: false,
         }
     }
 
@@ -128,79 +128,86 @@ impl Link {
         };
     }
 
-    pub(super) fn is_welcome(&self) -> bool {
+    pub(super) fn is_welcomed(&self) -> bool {
         self.phase != Phase::Opening
     }
 
     /// Registers a command that is about to be sent, and returns its ID.
-    pub(super) fn ask(&mut self, asked: Asked, now: Duration) -> u32 {
+    pub(super) fn register(&mut self, kind: PendingCommand, now: Duration) -> u32 {
         let id = self.next_id;
         self.next_id = self.next_id.wrapping_add(1);
-        self.in_flight.insert(id, InFlight { asked, since: now });
+        self.in_flight.insert(id, InFlight { kind, since: now });
         id
     }
 
-    pub(super) fn answered(&mut self, id: u32) -> Option<Asked> {
-        self.in_flight.remove(&id).map(|in_flight| in_flight.asked)
+    pub(super) fn complete(&mut self, id: u32) -> Option<PendingCommand> {
+        self.in_flight.remove(&id).map(|in_flight| in_flight.kind)
     }
 
     /// Records that the server has sent a frame.
-    pub(super) fn hears(&mut self, now: Duration) {
-        (self.heard, self.pinged) = (now, None);
+    pub(super) fn record_received(&mut self, now: Duration) {
+        (self.last_received_at, self.pinged_at) = (now, None);
     }
 
     /// When to ping the server.
     pub(super) fn ping_at(&self) -> Option<Duration> {
-        if self.pinged.is_some() || !self.is_welcome() || self.room() == 0 {
+        if self.pinged_at.is_some() || !self.is_welcomed() || self.capacity() == 0 {
             return None;
         }
         let oldest = self.in_flight.values().map(|in_flight| in_flight.since).min()?;
-        Some(self.heard.max(oldest) + QUIET_TIME_MAX)
+        Some(self.last_received_at.max(oldest) + QUIET_TIME_MAX)
     }
 
     /// Registers a ping that is about to be sent, and returns its ID.
     pub(super) fn ping(&mut self, now: Duration) -> u32 {
-        self.pinged = Some(now);
-        self.ask(Asked::Presence, now)
+        self.pinged_at = Some(now);
+        self.register(PendingCommand::Ping, now)
     }
 
     /// How many more commands may be in flight.
-    pub(super) fn room(&self) -> usize {
+    pub(super) fn capacity(&self) -> usize {
         let limit = usize::try_from(self.limits.inflight).unwrap_or(usize::MAX).max(1);
         limit.saturating_sub(self.in_flight.len())
     }
 
     /// How many more sends may be in flight.
-    pub(super) fn room_for_sends(&self) -> usize {
-        let sends = self.in_flight.values().filter(|in_flight| matches!(in_flight.asked, Asked::Send(_))).count();
-        self.room().min(SENDS_IN_FLIGHT_MAX.saturating_sub(sends))
+    pub(super) fn send_capacity(&self) -> usize {
+        let sends =
+            self.in_flight.values().filter(|in_flight| matches!(in_flight.kind, PendingCommand::Send(_))).count();
+        self.capacity().min(SENDS_IN_FLIGHT_MAX.saturating_sub(sends))
     }
 
     /// When the connection counts as dead, unless the server responds before then.
     pub(super) fn dead_at(&self) -> Duration {
-        let silent = match self.phase {
-            Phase::Opening => self.heard + WELCOME_TIME_MAX,
+        let idle_deadline = match self.phase {
+            Phase::Opening => self.last_received_at + WELCOME_TIME_MAX,
             // The server sends a frame in every heartbeat interval, and one may be late.
-            _ => self.heard + self.heartbeat * 2,
+            _ => self.last_received_at + self.heartbeat * 2,
         };
-        let gone = self.pinged.map(|pinged| pinged + PONG_TIME_MAX);
-        [Some(silent), gone, self.unanswered_at()].into_iter().flatten().min().unwrap_or(silent)
+        let pong_deadline = self.pinged_at.map(|pinged| pinged + PONG_TIME_MAX);
+        [Some(idle_deadline), pong_deadline, self.response_deadline()]
+            .into_iter()
+            .flatten()
+            .min()
+            .unwrap_or(idle_deadline)
     }
 
-    fn unanswered_at(&self) -> Option<Duration> {
+    fn response_deadline(&self) -> Option<Duration> {
         // Queries have their own timeout.
-        let ours =
-            self.in_flight.values().filter(|in_flight| matches!(in_flight.asked, Asked::Send(_) | Asked::Pull(_)));
-        ours.map(|in_flight| in_flight.since + ANSWER_TIME_MAX).min()
+        let timed = self
+            .in_flight
+            .values()
+            .filter(|in_flight| matches!(in_flight.kind, PendingCommand::Send(_) | PendingCommand::Pull(_)));
+        timed.map(|in_flight| in_flight.since + RESPONSE_TIME_MAX).min()
     }
 
     /// When the client must send a frame. The server closes the connection after two silent heartbeat intervals.
     pub(super) fn keepalive_at(&self) -> Duration {
-        self.said + self.heartbeat
+        self.last_sent_at + self.heartbeat
     }
 
     /// Forgets a query that has timed out, so that it does not count against the in-flight limit.
     pub(super) fn forget_query(&mut self, request: RequestId) {
-        self.in_flight.retain(|_, in_flight| in_flight.asked != Asked::Query(request));
+        self.in_flight.retain(|_, in_flight| in_flight.kind != PendingCommand::Query(request));
     }
 }

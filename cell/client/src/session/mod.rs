@@ -13,13 +13,14 @@ mod addresses;
 mod attached;
 mod backoff;
 mod changes;
+mod close_action;
 mod connection;
 mod feed;
+mod group_positions;
 mod incoming;
 mod io;
 mod link;
 mod outgoing;
-mod places;
 mod position;
 mod pulls;
 mod queries;
@@ -27,7 +28,6 @@ mod sends;
 #[cfg(test)]
 mod tests;
 mod tokens;
-mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -45,8 +45,8 @@ pub use self::sends::{OUTBOX_LEN_MAX, RESEND_AGE_MAX};
 use self::addresses::Addresses;
 use self::backoff::Backoff;
 use self::feed::Feed;
+use self::group_positions::GroupPositions;
 use self::link::Link;
-use self::places::Places;
 use self::position::Position;
 use self::pulls::Pulls;
 use self::queries::Queries;
@@ -73,7 +73,7 @@ pub struct Session {
     sends: Sends,
     queries: Queries,
     pulls: Pulls,
-    places: Places,
+    group_positions: GroupPositions,
     /// The conversations with a typing notification to send.
     typing: BTreeSet<ConversationId>,
     records: Vec<Record>,
@@ -118,7 +118,7 @@ impl Session {
             sends: Sends::new(sends),
             queries: Queries::default(),
             pulls: Pulls::new(groups, owed, left_out_since),
-            places: Places::default(),
+            group_positions: GroupPositions::default(),
             typing: BTreeSet::new(),
             records: Vec::new(),
             outputs: Vec::new(),
@@ -146,10 +146,10 @@ impl Session {
             Input::Closed { code, why } => self.closed(now, code, why),
             Input::Taken { count } => self.taken(count),
             Input::Unheard => {
-                self.feed.unheard();
+                self.feed.drop_stream();
                 self.pulls.clear();
-                self.places.unheard();
-                self.note_taken();
+                self.group_positions.drop_stream();
+                self.advance_cursor();
             }
             Input::Send { request, to, body, re } => {
                 let send = SavedSend { mid: self.new_mid(now), to, body, re, tried: None };
@@ -201,7 +201,7 @@ impl Session {
     /// The number of large groups with announced messages that have not been pulled yet. A refused pull is retried
     /// within 30 s.
     pub fn groups_behind(&self) -> usize {
-        self.pulls.behind()
+        self.pulls.lagging()
     }
 
     /// False while the application is so far behind that the driver should stop reading from the connection.
@@ -215,8 +215,8 @@ impl Session {
             State::Stopped(_) => return None,
             State::Waiting { until } | State::FetchingToken { until } | State::Connecting { until } => Some(*until),
             State::Open(link) => {
-                let keepalive = link.is_welcome().then(|| link.keepalive_at());
-                [Some(link.dead_at()), keepalive, link.leave_at, link.ack_due, link.ping_at()]
+                let keepalive = link.is_welcomed().then(|| link.keepalive_at());
+                [Some(link.dead_at()), keepalive, link.reconnect_at, link.ack_due, link.ping_at()]
                     .into_iter()
                     .flatten()
                     .min()
@@ -257,16 +257,16 @@ impl Session {
 
     fn taken(&mut self, count: u64) {
         self.feed.take(count);
-        self.note_taken();
+        self.advance_cursor();
     }
 
     /// Advances the cursor to the last event that the application has taken.
-    fn note_taken(&mut self) {
+    fn advance_cursor(&mut self) {
         self.pulls.taken(self.feed.pulled_taken());
-        self.places.taken(self.feed.taken(), self.feed.pulled_taken());
+        self.group_positions.taken(self.feed.taken(), self.feed.pulled_taken());
         match self.feed.taken() {
-            Some(mark) if self.feed.is_unheard() => self.position.skip(mark),
-            Some(mark) => self.position.take(self.pulls.limit(mark)),
+            Some(offset) if self.feed.is_stream_dropped() => self.position.skip(offset),
+            Some(offset) => self.position.take(self.pulls.limit(offset)),
             None => {}
         }
     }

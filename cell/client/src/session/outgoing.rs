@@ -6,7 +6,7 @@ use cell_types::Useq;
 
 use super::changes::Changes;
 use super::io::{Now, Output};
-use super::link::{ACK_BATCH_LEN, ACK_DELAY_MAX, Asked, Link, Phase};
+use super::link::{ACK_BATCH_LEN, ACK_DELAY_MAX, Link, PendingCommand, Phase};
 use super::{Session, State, attached};
 use crate::error::{Error, SendFailure};
 use crate::store::Record;
@@ -34,7 +34,7 @@ impl Session {
         self.save_cursor(is_acked || (self.position.is_unsaved() && !follows_ack));
         match &mut self.state {
             State::Open(link) if !frames.is_empty() => {
-                link.said = now.elapsed;
+                link.last_sent_at = now.elapsed;
                 Self::join(&frames, MESSAGE_LEN.min(frame_limit(link)))
             }
             _ => Vec::new(),
@@ -43,15 +43,16 @@ impl Session {
 
     fn flush_queries(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let (State::Open(link), Some(user)) = (&mut self.state, &self.user) else { return };
-        while link.is_welcome() && link.room() > 0 {
-            let changes = Changes::among(&self.queries, user);
+        while link.is_welcomed() && link.capacity() > 0 {
+            let changes = Changes::pending_in(&self.queries, user);
             let waits = |request, command: &Command| changes.hold_query(request, command, &self.sends);
-            let Some((request, command)) = self.queries.next(waits).and_then(|place| self.queries.ask(place)) else {
+            let Some((request, command)) = self.queries.next(waits).and_then(|index| self.queries.dispatch(index))
+            else {
                 return;
             };
-            match frame_for(link, Asked::Query(request), command, now) {
+            match frame_for(link, PendingCommand::Query(request), command, now) {
                 Some(frame) => frames.push(frame),
-                None if self.queries.answered(request) => {
+                None if self.queries.complete(request) => {
                     self.outputs.push(Output::Answer { request, result: Err(Error::TooLarge) });
                 }
                 None => {}
@@ -64,16 +65,16 @@ impl Session {
         let State::Open(link) = &mut self.state else { return };
         // Before the snapshot, the client does not know what is missing.
         let is_open = matches!(link.phase, Phase::Replaying | Phase::Live);
-        while is_open && link.room() > 0 && self.feed.wants_pages() {
+        while is_open && link.capacity() > 0 && self.feed.wants_pages() {
             let Some((conversation, since)) = self.pulls.next(now.elapsed) else { return };
-            let id = link.ask(Asked::Pull(conversation), now.elapsed);
+            let id = link.register(PendingCommand::Pull(conversation), now.elapsed);
             let (page, limit) = (Page::Since(since), Some(HISTORY_LIMIT_MAX));
             let command = Command::History { conversation: Ok(conversation), page, limit };
             frames.push(ClientFrame { ack: None, message: ClientMessage::Command { id, command } });
             // Release 0.1.0 announces no features, and does not know `inline`.
-            if !link.has_asked_inline && link.room() > 0 && !self.features.is_empty() {
-                link.has_asked_inline = true;
-                let id = link.ask(Asked::Inline, now.elapsed);
+            if !link.has_requested_inline && link.capacity() > 0 && !self.features.is_empty() {
+                link.has_requested_inline = true;
+                let id = link.register(PendingCommand::Inline, now.elapsed);
                 frames
                     .push(ClientFrame { ack: None, message: ClientMessage::Command { id, command: Command::Inline } });
             }
@@ -85,12 +86,12 @@ impl Session {
         match (&mut self.state, &self.user) {
             // Sends wait for `live`, so that unacknowledged ones are sent first.
             (State::Open(link), Some(user)) if link.phase == Phase::Live => {
-                let changes = Changes::among(&self.queries, user);
+                let changes = Changes::pending_in(&self.queries, user);
                 let waits = |request, to: &_| changes.hold_send(request, to);
-                for outgoing in self.sends.next_batch(now, link.room_for_sends(), waits, &mut self.records) {
+                for outgoing in self.sends.next_batch(now, link.send_capacity(), waits, &mut self.records) {
                     let mid = outgoing.send.mid;
                     let command = attached::command(outgoing.send, outgoing.after);
-                    match frame_for(link, Asked::Send(mid), command, now) {
+                    match frame_for(link, PendingCommand::Send(mid), command, now) {
                         Some(frame) => frames.push(frame),
                         None => too_large.push(mid),
                     }
@@ -109,7 +110,7 @@ impl Session {
     /// they would be stale.
     fn flush_typing(&mut self, frames: &mut Vec<ClientFrame>) {
         let typing = std::mem::take(&mut self.typing).into_iter();
-        if matches!(&self.state, State::Open(link) if link.is_welcome()) {
+        if matches!(&self.state, State::Open(link) if link.is_welcomed()) {
             let frame = |id| ClientFrame { ack: None, message: ClientMessage::Typing { conversation: Ok(id) } };
             frames.extend(typing.map(frame));
         }
@@ -140,7 +141,7 @@ impl Session {
     fn flush_ack(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
         let cursor = self.position.resume().map(|cursor| cursor.useq);
         let State::Open(link) = &mut self.state else { return };
-        if !link.is_welcome() {
+        if !link.is_welcomed() {
             return;
         }
         let ack = due_ack(link, cursor);
@@ -168,17 +169,17 @@ impl Session {
         self.save_cursor(true);
         let cursor = self.position.resume().map(|cursor| cursor.useq);
         let State::Open(link) = &mut self.state else { return None };
-        let ack = due_ack(link, cursor).filter(|_| link.is_welcome())?;
-        (link.acked, link.said) = (ack, now.elapsed);
+        let ack = due_ack(link, cursor).filter(|_| link.is_welcomed())?;
+        (link.acked, link.last_sent_at) = (ack, now.elapsed);
         Some(Self::write(&ClientFrame { ack: Some(ack), message: ClientMessage::Ack }))
     }
 
     /// Persists the cursor before the ack lets the server trim the entries below it.
     fn save_cursor(&mut self, is_acked: bool) {
-        if !self.config.keep_cursor || !(is_acked || self.places.is_due()) {
+        if !self.config.keep_cursor || !(is_acked || self.group_positions.is_due()) {
             return;
         }
-        let groups = self.places.unsaved();
+        let groups = self.group_positions.unsaved();
         if !groups.is_empty() {
             // Group positions come first: one that is ahead of the cursor is harmless, but one that is behind it causes
             // duplicates.
@@ -219,11 +220,11 @@ fn due_ack(link: &Link, cursor: Option<Useq>) -> Option<Useq> {
 
 /// Registers a command and returns its frame. Returns `None`, and registers nothing, if the frame is so large that the
 /// server would close the connection permanently.
-fn frame_for(link: &mut Link, asked: Asked, command: Command, now: Now) -> Option<ClientFrame> {
-    let id = link.ask(asked, now.elapsed);
+fn frame_for(link: &mut Link, kind: PendingCommand, command: Command, now: Now) -> Option<ClientFrame> {
+    let id = link.register(kind, now.elapsed);
     let frame = ClientFrame { ack: None, message: ClientMessage::Command { id, command } };
     if Session::write(&frame).len() + ACK_FIELD_LEN > frame_limit(link) {
-        link.answered(id);
+        link.complete(id);
         return None;
     }
     Some(frame)

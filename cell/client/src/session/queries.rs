@@ -17,7 +17,7 @@ pub const QUERY_TIME_MAX: Duration = Duration::from_secs(30);
 #[derive(Debug, Default)]
 pub(super) struct Queries {
     waiting: VecDeque<(RequestId, Query)>,
-    asked: BTreeMap<RequestId, Query>,
+    in_flight: BTreeMap<RequestId, Query>,
 }
 
 #[derive(Debug, Clone)]
@@ -30,7 +30,7 @@ impl Queries {
     /// Queues a query. Returns false if there are too many.
     #[must_use]
     pub(super) fn push(&mut self, request: RequestId, command: Command, now: Duration) -> bool {
-        if self.waiting.len() + self.asked.len() >= QUERIES_MAX {
+        if self.waiting.len() + self.in_flight.len() >= QUERIES_MAX {
             return false;
         }
         self.waiting.push_back((request, Query { command, until: now + QUERY_TIME_MAX }));
@@ -39,7 +39,7 @@ impl Queries {
 
     pub(super) fn unanswered(&self) -> impl Iterator<Item = (RequestId, &Command)> {
         let waiting = self.waiting.iter().map(|(request, query)| (request, query));
-        self.asked.iter().chain(waiting).map(|(request, query)| (*request, &query.command))
+        self.in_flight.iter().chain(waiting).map(|(request, query)| (*request, &query.command))
     }
 
     /// The index of the oldest query that is not in flight and need not wait.
@@ -48,28 +48,29 @@ impl Queries {
     }
 
     /// Marks a query as in flight, and returns its command.
-    pub(super) fn ask(&mut self, place: usize) -> Option<(RequestId, Command)> {
-        let (request, query) = self.waiting.remove(place)?;
+    pub(super) fn dispatch(&mut self, index: usize) -> Option<(RequestId, Command)> {
+        let (request, query) = self.waiting.remove(index)?;
         let command = query.command.clone();
-        self.asked.insert(request, query);
+        self.in_flight.insert(request, query);
         Some((request, command))
     }
 
     /// Completes a query. Returns false if it is not pending any more.
     #[must_use]
-    pub(super) fn answered(&mut self, request: RequestId) -> bool {
-        self.asked.remove(&request).is_some()
+    pub(super) fn complete(&mut self, request: RequestId) -> bool {
+        self.in_flight.remove(&request).is_some()
     }
 
     pub(super) fn connection_lost(&mut self) {
-        for (request, query) in std::mem::take(&mut self.asked).into_iter().rev() {
+        for (request, query) in std::mem::take(&mut self.in_flight).into_iter().rev() {
             self.waiting.push_front((request, query));
         }
     }
 
     /// Removes the queries that have timed out.
     pub(super) fn expire(&mut self, now: Duration) -> Vec<RequestId> {
-        let mut expired: Vec<_> = self.asked.extract_if(.., |_, query| query.until <= now).map(|(id, _)| id).collect();
+        let mut expired: Vec<_> =
+            self.in_flight.extract_if(.., |_, query| query.until <= now).map(|(id, _)| id).collect();
         let waiting = self.waiting.iter().filter(|(_, query)| query.until <= now);
         expired.extend(waiting.map(|(request, _)| *request));
         self.waiting.retain(|(_, query)| query.until > now);
@@ -84,6 +85,6 @@ impl Queries {
 
     pub(super) fn deadline(&self) -> Option<Duration> {
         let waiting = self.waiting.iter().map(|(_, query)| query.until);
-        self.asked.values().map(|query| query.until).chain(waiting).min()
+        self.in_flight.values().map(|query| query.until).chain(waiting).min()
     }
 }

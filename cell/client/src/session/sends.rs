@@ -28,9 +28,9 @@ pub(super) struct Sends {
     /// Targets that are backing off after a temporary refusal.
     holds: BTreeMap<SendTarget, Hold>,
     /// The backoff of all targets, after the server has asked the client to slow down.
-    slow: Hold,
+    global_hold: Hold,
     /// The target of the last `slow_down`. It waits out its delay, even if other sends are accepted meanwhile.
-    slowed: Option<SendTarget>,
+    throttled_target: Option<SendTarget>,
     /// The in-flight limit of each target that got a `slow_down`. It starts at one and grows by one per accepted send
     /// (slow start, RFC 5681). Without it, a whole backlog would be refused repeatedly and exhaust the user's rate
     /// limit.
@@ -119,7 +119,7 @@ impl Sends {
         // A new connection starts without backoff. Targets that still fail are refused and held again.
         self.holds.clear();
         self.windows.clear();
-        (self.slow, self.slowed) = (Hold::default(), None);
+        (self.global_hold, self.throttled_target) = (Hold::default(), None);
     }
 
     /// Removes the sends that are too old to be retried.
@@ -139,27 +139,27 @@ impl Sends {
     pub(super) fn next_batch(
         &mut self,
         now: Now,
-        room: usize,
+        capacity: usize,
         waits: impl Fn(RequestId, &SendTarget) -> bool,
         records: &mut Vec<Record>,
     ) -> Vec<Outgoing> {
         let mut batch = Vec::new();
-        let mut last: BTreeMap<&SendTarget, Before> = BTreeMap::new();
+        let mut last: BTreeMap<&SendTarget, Predecessor> = BTreeMap::new();
         let mut blocked: BTreeSet<&SendTarget> = BTreeSet::new();
-        let is_slow = !self.slow.is_over(now.elapsed);
+        let is_all_held = !self.global_hold.is_over(now.elapsed);
         for entry in &mut self.entries {
-            if batch.len() >= room || is_slow {
+            if batch.len() >= capacity || is_all_held {
                 break;
             }
             let Entry { send, request, is_saved, is_in_flight, after, is_refused } = entry;
-            let before = last.get(&send.to).copied();
-            let in_flight = before.map_or(0, |before| before.in_flight) + 1;
+            let predecessor = last.get(&send.to).copied();
+            let in_flight = predecessor.map_or(0, |predecessor| predecessor.in_flight) + 1;
             if *is_in_flight {
-                last.insert(&send.to, Before { mid: send.mid, goes_now: false, in_flight });
+                last.insert(&send.to, Predecessor { mid: send.mid, is_in_batch: false, in_flight });
                 continue;
             }
             let is_held = self.holds.get(&send.to).is_some_and(|hold| !hold.is_over(now.elapsed));
-            let is_alone = *is_refused && before.is_some_and(|before| !before.goes_now);
+            let is_alone = *is_refused && predecessor.is_some_and(|predecessor| !predecessor.is_in_batch);
             let is_beyond = self.windows.get(&send.to).is_some_and(|window| in_flight > *window);
             let is_overtaking = || request.is_some_and(|request| waits(request, &send.to));
             if is_held || is_alone || is_beyond || blocked.contains(&send.to) || is_overtaking() {
@@ -173,9 +173,9 @@ impl Sends {
                 }
             }
             (*is_in_flight, *is_refused) = (true, false);
-            *after = before.map(|before| before.mid);
+            *after = predecessor.map(|predecessor| predecessor.mid);
             batch.push(Outgoing { send: send.clone(), after: *after });
-            last.insert(&send.to, Before { mid: send.mid, goes_now: true, in_flight });
+            last.insert(&send.to, Predecessor { mid: send.mid, is_in_batch: true, in_flight });
         }
         batch
     }
@@ -196,11 +196,11 @@ impl Sends {
     /// Removes an accepted send, and relaxes its target's backoff and window.
     pub(super) fn accepted(&mut self, mid: MessageId) -> Option<Entry> {
         let entry = self.remove(mid)?;
-        match self.holds.get_mut(&entry.send.to).filter(|_| self.slowed.as_ref() == Some(&entry.send.to)) {
+        match self.holds.get_mut(&entry.send.to).filter(|_| self.throttled_target.as_ref() == Some(&entry.send.to)) {
             Some(hold) => hold.backoff.reset(),
             None => drop(self.holds.remove(&entry.send.to)),
         }
-        self.slow.backoff.reset();
+        self.global_hold.backoff.reset();
         match self.windows.get_mut(&entry.send.to) {
             Some(window) if *window < self.entries.len() => *window += 1,
             _ => drop(self.windows.remove(&entry.send.to)),
@@ -220,7 +220,7 @@ impl Sends {
     }
 
     /// Handles a temporary refusal. The send keeps its position in the order, and is retried later.
-    pub(super) fn refused_for_now(&mut self, mid: MessageId, error: &ErrorFrame, now: Now, rng: &mut impl Rng) {
+    pub(super) fn refused_temporarily(&mut self, mid: MessageId, error: &ErrorFrame, now: Now, rng: &mut impl Rng) {
         let Some(at) = self.position(mid) else { return };
         let to = self.entries[at].send.to.clone();
         let is_behind = self.entries.iter().take(at).any(|entry| entry.send.to == to);
@@ -228,18 +228,19 @@ impl Sends {
         entry.is_in_flight = false;
         entry.is_refused = true;
         let at_least = Duration::from_millis(error.retry_ms.unwrap_or(0));
-        let is_slow = !self.slow.is_over(now.elapsed);
-        let slowed = if error.code == ErrorCode::SlowDown { self.slowed.replace(to.clone()) } else { None };
+        let is_all_held = !self.global_hold.is_over(now.elapsed);
+        let throttled =
+            if error.code == ErrorCode::SlowDown { self.throttled_target.replace(to.clone()) } else { None };
         if error.code == ErrorCode::SlowDown {
             self.windows.insert(to.clone(), 1);
         }
-        let other = slowed.filter(|slowed| *slowed != to).and_then(|other| self.holds.get(&other));
+        let other = throttled.filter(|throttled| *throttled != to).and_then(|other| self.holds.get(&other));
         let is_second = other.is_some_and(|hold| !hold.is_over(now.elapsed));
         match error.code {
             // The limit may concern only one conversation or cell, so all targets wait only once a second target hits
             // it.
-            ErrorCode::SlowDown if is_second || is_slow => {
-                self.slow.extend(now.elapsed, at_least, Round::of(is_slow), rng);
+            ErrorCode::SlowDown if is_second || is_all_held => {
+                self.global_hold.extend(now.elapsed, at_least, Round::of(is_all_held), rng);
             }
             // Its retry depends on its predecessor's outcome. A predecessor that has left the outbox is not named
             // again.
@@ -250,7 +251,7 @@ impl Sends {
 
     /// The next time after `held_at` at which a backoff ends.
     pub(super) fn deadline(&self, held_at: Duration) -> Option<Duration> {
-        let holds = self.holds.values().chain([&self.slow]);
+        let holds = self.holds.values().chain([&self.global_hold]);
         holds.map(|hold| hold.until).filter(|until| *until > held_at).min()
     }
 
@@ -261,9 +262,9 @@ impl Sends {
 
 /// The unacknowledged previous send to the same target.
 #[derive(Debug, Clone, Copy)]
-struct Before {
+struct Predecessor {
     mid: MessageId,
-    goes_now: bool,
+    is_in_batch: bool,
     /// The number of sends in flight up to and including this one.
     in_flight: usize,
 }

@@ -29,13 +29,13 @@ impl Tokens {
 
     /// The token for a `hello`, and whether it is fresh from the provider. If the server permanently refuses a fresh
     /// token, asking the provider again would not help.
-    pub(super) fn show(&mut self, now: Timestamp) -> Option<(String, Freshness)> {
+    pub(super) fn present(&mut self, now: Timestamp) -> Option<(String, Freshness)> {
         if let Some(token) = &self.resume {
-            return Some((token.clone(), Freshness::Kept));
+            return Some((token.clone(), Freshness::Cached));
         }
         let token = self.jwt.clone()?;
         let is_fresh = self.fresh_until.take().is_some_and(|until| now <= until);
-        let freshness = if is_fresh { Freshness::Fresh } else { Freshness::Kept };
+        let freshness = if is_fresh { Freshness::Fresh } else { Freshness::Cached };
         Some((token, freshness))
     }
 
@@ -54,7 +54,7 @@ impl Tokens {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Freshness {
     Fresh,
-    Kept,
+    Cached,
 }
 
 #[cfg(test)]
@@ -65,11 +65,11 @@ mod tests {
     fn the_resume_token_is_preferred_and_a_jwt_is_fresh_once() {
         let (mut tokens, now) = (Tokens::default(), Timestamp::default());
         tokens.set_jwt("jwt".into(), now);
-        assert_eq!(tokens.show(now), Some(("jwt".into(), Freshness::Fresh)));
-        assert_eq!(tokens.show(now), Some(("jwt".into(), Freshness::Kept)));
+        assert_eq!(tokens.present(now), Some(("jwt".into(), Freshness::Fresh)));
+        assert_eq!(tokens.present(now), Some(("jwt".into(), Freshness::Cached)));
         tokens.set_resume("rt".into());
-        assert_eq!(tokens.show(now), Some(("rt".into(), Freshness::Kept)));
+        assert_eq!(tokens.present(now), Some(("rt".into(), Freshness::Cached)));
         tokens.clear();
-        assert!(tokens.is_empty() && tokens.show(now).is_none());
+        assert!(tokens.is_empty() && tokens.present(now).is_none());
     }
 }

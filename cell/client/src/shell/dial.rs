@@ -15,10 +15,10 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(100);
 
 /// The delay is at least the time since the first attempt divided by this, so 12 attempts start within 2 s and 19
 /// within 10 s. If one machine of three is down, one client in 729 is routed to it six times in a row.
-const WAITED_PER_DELAY: u32 = 4;
+const DELAY_DIVISOR: u32 = 4;
 
 /// Up to this many attempts follow a refusal without delay.
-const HASTY_ATTEMPTS: usize = 6;
+const IMMEDIATE_ATTEMPTS: usize = 6;
 
 /// Sent data may stay unacknowledged by TCP for this long plus [`ROUND_TRIPS_MAX`] round trips, in which it is
 /// transmitted at least three times. A server that is only busy still acknowledges, because its kernel does that.
@@ -34,30 +34,30 @@ const ROUND_TRIPS_MAX: u32 = 16;
 pub async fn dial(address: impl ToSocketAddrs) -> io::Result<TcpStream> {
     let addresses: Vec<SocketAddr> = lookup_host(address).await?.collect();
     let attempt = |address| async move {
-        let began = Instant::now();
-        Ok((TcpStream::connect(address).await?, began.elapsed()))
+        let start = Instant::now();
+        Ok((TcpStream::connect(address).await?, start.elapsed()))
     };
-    let (stream, round_trip) = first_to_answer(&addresses, attempt).await?;
+    let (stream, round_trip) = race_attempts(&addresses, attempt).await?;
     // Frames are batched before they are written, so Nagle's algorithm would only add latency.
     stream.set_nodelay(true)?;
-    give_up_after(&stream, UNACKNOWLEDGED_MAX + round_trip * ROUND_TRIPS_MAX)?;
+    set_user_timeout(&stream, UNACKNOWLEDGED_MAX + round_trip * ROUND_TRIPS_MAX)?;
     Ok(stream)
 }
 
 /// Overlaps attempts, as in Happy Eyeballs (RFC 8305), even to a single address, because each may reach a different
 /// machine. A refusal is not final either: a load balancer routes to a dead process until several probes have failed.
-async fn first_to_answer<T, F>(addresses: &[SocketAddr], attempt: impl Fn(SocketAddr) -> F) -> io::Result<T>
+async fn race_attempts<T, F>(addresses: &[SocketAddr], attempt: impl Fn(SocketAddr) -> F) -> io::Result<T>
 where
     F: Future<Output = io::Result<T>>,
 {
-    let (mut under_way, began) = (FuturesUnordered::new(), Instant::now());
-    for (made, address) in (1..).zip(addresses.iter().cycle()) {
-        under_way.push(attempt(*address));
-        let next_at = Instant::now() + ATTEMPT_DELAY.max(began.elapsed() / WAITED_PER_DELAY);
-        while let Ok(Some(outcome)) = timeout_at(next_at, under_way.next()).await {
+    let (mut in_flight, start) = (FuturesUnordered::new(), Instant::now());
+    for (count, address) in (1..).zip(addresses.iter().cycle()) {
+        in_flight.push(attempt(*address));
+        let next_at = Instant::now() + ATTEMPT_DELAY.max(start.elapsed() / DELAY_DIVISOR);
+        while let Ok(Some(outcome)) = timeout_at(next_at, in_flight.next()).await {
             match outcome {
-                Err(_) if made < HASTY_ATTEMPTS.max(addresses.len()) => break,
-                Err(_) if !under_way.is_empty() => {}
+                Err(_) if count < IMMEDIATE_ATTEMPTS.max(addresses.len()) => break,
+                Err(_) if !in_flight.is_empty() => {}
                 outcome => return outcome,
             }
         }
@@ -66,12 +66,12 @@ where
 }
 
 #[cfg(any(target_os = "linux", target_os = "android"))]
-fn give_up_after(stream: &TcpStream, limit: Duration) -> io::Result<()> {
+fn set_user_timeout(stream: &TcpStream, limit: Duration) -> io::Result<()> {
     socket2::SockRef::from(stream).set_tcp_user_timeout(Some(limit))
 }
 
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
-fn give_up_after(_: &TcpStream, _: Duration) -> io::Result<()> {
+fn set_user_timeout(_: &TcpStream, _: Duration) -> io::Result<()> {
     Ok(())
 }
 
@@ -89,16 +89,16 @@ mod tests {
     /// Each attempt succeeds or fails after the given milliseconds. Returns the outcome, the elapsed time and the
     /// number of attempts.
     async fn race(addresses: usize, attempts: &[(u64, bool)]) -> (bool, u128, usize) {
-        let (made, began) = (Cell::new(0), Instant::now());
+        let (count, start) = (Cell::new(0), Instant::now());
         let attempt = |_| {
-            let (ms, is_taken) = attempts[made.replace(made.get() + 1)];
+            let (ms, is_accepted) = attempts[count.replace(count.get() + 1)];
             async move {
                 sleep(Duration::from_millis(ms)).await;
-                if is_taken { Ok(()) } else { Err(io::ErrorKind::ConnectionRefused.into()) }
+                if is_accepted { Ok(()) } else { Err(io::ErrorKind::ConnectionRefused.into()) }
             }
         };
-        let outcome = first_to_answer(&vec![SocketAddr::from(([127, 0, 0, 1], 1)); addresses], attempt).await;
-        (outcome.is_ok(), began.elapsed().as_millis(), made.get())
+        let outcome = race_attempts(&vec![SocketAddr::from(([127, 0, 0, 1], 1)); addresses], attempt).await;
+        (outcome.is_ok(), start.elapsed().as_millis(), count.get())
     }
 
     #[tokio::test(start_paused = true)]
@@ -109,17 +109,17 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_is_led_to_a_silent_machine_again_and_again_goes_on_trying() {
+    async fn attempts_continue_while_they_are_routed_to_a_silent_machine() {
         let after = |unlucky: &[(u64, bool)]| [unlucky, &[(5, true)]].concat();
         assert_eq!(race(1, &after(&[SILENT; 6])).await, (true, 630, 7));
-        let (is_taken, ms, _) = race(1, &after(&[SILENT; 11])).await;
-        assert!(is_taken && ms < 2_000, "{ms}");
+        let (is_accepted, ms, _) = race(1, &after(&[SILENT; 11])).await;
+        assert!(is_accepted && ms < 2_000, "{ms}");
         // Refusals do not fail the dial while an attempt is pending, and only the first few skip the delay.
         assert_eq!(race(1, &after(&[&[SILENT][..], &[REFUSES; 7]].concat())).await, (true, 409, 9));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_an_address_that_refuses_again_and_again_is_left_to_the_back_off() {
+    async fn only_repeated_refusals_fail_the_dial() {
         assert_eq!(race(1, &[REFUSES, REFUSES, (5, true)]).await, (true, 7, 3));
         assert_eq!(race(1, &[REFUSES; 6]).await, (false, 6, 6));
         assert_eq!(race(2, &[REFUSES, (5, true)]).await, (true, 6, 2));

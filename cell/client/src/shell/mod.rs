@@ -38,26 +38,26 @@ pub(crate) enum Request {
         /// Resolves when the message is in the outbox.
         accepted: oneshot::Sender<Result<MessageId, Error>>,
         /// Resolves when the server has responded.
-        answered: oneshot::Sender<Result<Sent, Error>>,
+        reply: oneshot::Sender<Result<Sent, Error>>,
     },
     Query {
         command: Command,
-        answered: oneshot::Sender<Result<Answer, Error>>,
+        reply: oneshot::Sender<Result<Answer, Error>>,
     },
     Typing {
         conversation: ConversationId,
     },
     /// Creates an ID for a change.
     NewMid {
-        made: oneshot::Sender<MessageId>,
+        reply: oneshot::Sender<MessageId>,
     },
     /// The features of the latest connection.
     Features {
-        answered: oneshot::Sender<Vec<String>>,
+        reply: oneshot::Sender<Vec<String>>,
     },
     /// The gateway for file transfers.
     Gateway {
-        answered: oneshot::Sender<Gateway>,
+        reply: oneshot::Sender<Gateway>,
     },
     Close {
         done: oneshot::Sender<()>,

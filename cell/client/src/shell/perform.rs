@@ -15,7 +15,7 @@ use crate::store::{Durability, Record};
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Performed {
+enum Outcome {
     Done,
     /// The remaining outputs must be skipped, except for results.
     StoreFailed,
@@ -27,12 +27,12 @@ impl Task {
         for output in self.session.take_outputs(self.clock.now()) {
             // The session emits each result only once, so a skipped one would leave its caller waiting.
             if !has_failed || matches!(output, Output::Sent { .. } | Output::Answer { .. }) {
-                has_failed |= self.perform(output).await == Performed::StoreFailed;
+                has_failed |= self.perform(output).await == Outcome::StoreFailed;
             }
         }
     }
 
-    async fn perform(&mut self, output: Output) -> Performed {
+    async fn perform(&mut self, output: Output) -> Outcome {
         match output {
             Output::Persist { records, synced } => return self.persist(records, synced).await,
             Output::FetchToken => self.fetching = Some((self.tokens)()),
@@ -47,7 +47,7 @@ impl Task {
             }
             Output::Disconnect => {
                 if let Link::Open(socket) = std::mem::replace(&mut self.link, Link::None) {
-                    goodbye(*socket).await;
+                    close_gracefully(*socket).await;
                 }
             }
             Output::InOutbox { request, mid } => {
@@ -57,40 +57,40 @@ impl Task {
                 }
             }
             Output::Sent { request, result } => {
-                let answered = self.sent.remove(&request);
+                let result_sender = self.sent.remove(&request);
                 match (self.accepted.remove(&request), result) {
                     // It never entered the outbox.
                     (Some(accepted), Err(error)) => reply(Some(accepted), Err(error)),
-                    (_, result) => reply(answered, result),
+                    (_, result) => reply(result_sender, result),
                 }
             }
             Output::Answer { request, result } => reply(self.answers.remove(&request), result),
         }
-        Performed::Done
+        Outcome::Done
     }
 
     /// Waits for the write, because no later output may be performed before it.
-    async fn persist(&mut self, records: Vec<Record>, synced: bool) -> Performed {
+    async fn persist(&mut self, records: Vec<Record>, synced: bool) -> Outcome {
         let durability = if synced { Durability::Synced } else { Durability::Lazy };
         // After a failure the session has stopped, and its remaining outputs need no store.
-        let Some(mut store) = self.store.take() else { return Performed::Done };
+        let Some(mut store) = self.store.take() else { return Outcome::Done };
         let write = move || store.append(&records, durability).map(|()| store);
         let written = if self.store_may_block { tokio::task::spawn_blocking(write).await } else { Ok(write()) };
         let message = match written {
             Ok(Ok(store)) => {
                 self.store = Some(store);
-                return Performed::Done;
+                return Outcome::Done;
             }
             Ok(Err(error)) => causes(&error),
             Err(error) => causes(&error),
         };
         self.session.handle(self.clock.now(), Input::StoreFailed { message });
-        Performed::StoreFailed
+        Outcome::StoreFailed
     }
 }
 
 /// Closes the connection gracefully. The server may be unreachable.
-async fn goodbye(socket: Socket) {
+async fn close_gracefully(socket: Socket) {
     match timeout(CLOSE_TIME_MAX, socket.close()).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::debug!(%error, "the connection was lost while closing"),

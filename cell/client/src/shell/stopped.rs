@@ -8,19 +8,19 @@ use super::task::Task;
 impl Task {
     /// Runs until all handles are dropped and the application has received the last events.
     pub(super) async fn run_stopped(mut self) {
-        self.answer_closed();
+        self.notify_closed();
         let mut has_clients = true;
-        while has_clients || (self.is_heard && self.session.has_event()) {
-            if self.is_heard && !self.session.has_event() {
+        while has_clients || (self.has_stream && self.session.has_event()) {
+            if self.has_stream && !self.session.has_event() {
                 // Replacing the sender with a closed one ends the application's stream.
                 (self.events, _) = mpsc::channel(1);
-                self.is_heard = false;
+                self.has_stream = false;
             }
             match self.next_request(&mut has_clients).await {
                 Some(request) => {
                     self.request(request);
                     self.perform_all().await;
-                    self.answer_closed();
+                    self.notify_closed();
                 }
                 None => tracing::trace!("the stopped client delivered an event, or a handle was dropped"),
             }
@@ -29,7 +29,7 @@ impl Task {
 
     /// Emits one event, or returns the next request.
     async fn next_request(&mut self, has_clients: &mut bool) -> Option<Request> {
-        let has_event = self.is_heard && self.session.has_event();
+        let has_event = self.has_stream && self.session.has_event();
         tokio::select! {
             request = self.requests.recv(), if *has_clients => {
                 *has_clients = request.is_some();
@@ -38,14 +38,14 @@ impl Task {
             permit = self.events.reserve(), if has_event => {
                 match permit {
                     Ok(permit) => if let Some(event) = self.session.next_update() { permit.send(event) },
-                    Err(_) => self.is_heard = false,
+                    Err(_) => self.has_stream = false,
                 }
                 None
             }
         }
     }
 
-    fn answer_closed(&mut self) {
+    fn notify_closed(&mut self) {
         for done in std::mem::take(&mut self.closed) {
             // The caller may have stopped waiting.
             done.send(()).unwrap_or_default();

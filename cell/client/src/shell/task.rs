@@ -21,7 +21,7 @@ use crate::token::{TokenFuture, TokenProvider};
 use crate::update::Update;
 
 /// The maximum number of requests that share one write to the store.
-const REQUESTS_AT_ONCE: usize = 256;
+const REQUEST_BATCH_MAX: usize = 256;
 
 /// The sole owner of the session, its store and its socket.
 pub(super) struct Task {
@@ -34,9 +34,9 @@ pub(super) struct Task {
     pub(super) clock: Clock,
     pub(super) requests: mpsc::Receiver<Request>,
     pub(super) events: mpsc::Sender<Update>,
-    pub(super) is_heard: bool,
+    pub(super) has_stream: bool,
     taken: watch::Receiver<u64>,
-    taken_seen: u64,
+    taken_reported: u64,
     next_request: RequestId,
     pub(super) accepted: HashMap<RequestId, oneshot::Sender<Result<MessageId, Error>>>,
     pub(super) sent: HashMap<RequestId, oneshot::Sender<Result<Sent, Error>>>,
@@ -61,9 +61,9 @@ enum Wake {
     Taken,
     Deadline,
     /// An event was passed to the application's stream.
-    Handed,
+    Emitted,
     /// The application dropped its stream of events.
-    Unheard,
+    StreamDropped,
 }
 
 impl Task {
@@ -85,9 +85,9 @@ impl Task {
             clock: Clock::start(),
             requests,
             events,
-            is_heard: true,
+            has_stream: true,
             taken,
-            taken_seen: 0,
+            taken_reported: 0,
             next_request: 0,
             accepted: HashMap::new(),
             sent: HashMap::new(),
@@ -104,7 +104,7 @@ impl Task {
             self.perform_all().await;
             if !self.session.is_stopped() {
                 let wake = self.wait().await;
-                self.take_in(wake);
+                self.handle_wake(wake);
             }
         }
         self.perform_all().await;
@@ -116,7 +116,7 @@ impl Task {
     async fn wait(&mut self) -> Wake {
         let deadline = self.session.deadline().map(|elapsed| self.clock.instant(elapsed));
         let reads = self.session.wants_text();
-        let Self { session, requests, events, is_heard, taken, link, fetching, .. } = self;
+        let Self { session, requests, events, has_stream, taken, link, fetching, .. } = self;
         let has_event = session.has_event();
         tokio::select! {
             request = requests.recv() => Wake::Request(request),
@@ -131,24 +131,24 @@ impl Task {
                 Wake::Token(token.map_err(|error| error.to_string()))
             }
             Ok(()) = taken.changed() => Wake::Taken,
-            () = events.closed(), if *is_heard => Wake::Unheard,
+            () = events.closed(), if *has_stream => Wake::StreamDropped,
             Ok(permit) = events.reserve(), if has_event => {
                 if let Some(event) = session.next_update() {
                     permit.send(event);
                 }
-                Wake::Handed
+                Wake::Emitted
             }
             () = async { match deadline { Some(at) => sleep_until(at).await, None => pending().await } } => Wake::Deadline,
         }
     }
 
-    fn take_in(&mut self, wake: Wake) {
+    fn handle_wake(&mut self, wake: Wake) {
         let now = self.clock.now();
         match wake {
             Wake::Request(None) => self.close(),
             Wake::Request(Some(request)) => {
                 self.request(request);
-                for _ in 1..REQUESTS_AT_ONCE {
+                for _ in 1..REQUEST_BATCH_MAX {
                     let Ok(request) = self.requests.try_recv() else { break };
                     self.request(request);
                 }
@@ -170,12 +170,12 @@ impl Task {
                 self.fetching = None;
                 self.session.handle(now, Input::Token(token));
             }
-            Wake::Taken => self.note_taken(),
+            Wake::Taken => self.report_taken(),
             Wake::Deadline => self.session.handle(now, Input::Tick),
-            Wake::Handed => {}
-            Wake::Unheard => {
-                self.is_heard = false;
-                self.note_taken();
+            Wake::Emitted => {}
+            Wake::StreamDropped => {
+                self.has_stream = false;
+                self.report_taken();
                 self.session.handle(now, Input::Unheard);
             }
         }
@@ -183,14 +183,14 @@ impl Task {
 
     /// Closes the session, after reporting the events taken so far so that they are acked.
     fn close(&mut self) {
-        self.note_taken();
+        self.report_taken();
         self.session.handle(self.clock.now(), Input::Close);
     }
 
-    fn note_taken(&mut self) {
+    fn report_taken(&mut self) {
         let count = *self.taken.borrow_and_update();
-        let more = count - self.taken_seen;
-        self.taken_seen = count;
+        let more = count - self.taken_reported;
+        self.taken_reported = count;
         self.session.handle(self.clock.now(), Input::Taken { count: more });
     }
 
@@ -199,28 +199,28 @@ impl Task {
         let id = self.next_request;
         self.next_request += 1;
         match request {
-            Request::Send { to, body, re, accepted, answered } => {
+            Request::Send { to, body, re, accepted, reply } => {
                 self.accepted.insert(id, accepted);
-                self.sent.insert(id, answered);
+                self.sent.insert(id, reply);
                 self.session.handle(now, Input::Send { request: id, to, body, re });
             }
-            Request::Query { command, answered } => {
-                self.answers.insert(id, answered);
+            Request::Query { command, reply } => {
+                self.answers.insert(id, reply);
                 self.session.handle(now, Input::Query { request: id, command });
             }
             Request::Typing { conversation } => self.session.handle(now, Input::Typing { conversation }),
-            Request::NewMid { made } => {
-                if made.send(self.session.new_mid(now)).is_err() {
+            Request::NewMid { reply: sender } => {
+                if sender.send(self.session.new_mid(now)).is_err() {
                     tracing::trace!("the caller stopped waiting for a new message id");
                 }
             }
-            Request::Features { answered } => {
-                if answered.send(self.session.features().to_vec()).is_err() {
+            Request::Features { reply } => {
+                if reply.send(self.session.features().to_vec()).is_err() {
                     tracing::trace!("the caller stopped waiting for the features");
                 }
             }
-            Request::Gateway { answered } => {
-                if answered.send(self.gateway.clone()).is_err() {
+            Request::Gateway { reply } => {
+                if reply.send(self.gateway.clone()).is_err() {
                     tracing::trace!("the caller stopped waiting for the gateway's address");
                 }
             }

@@ -16,8 +16,8 @@ use tokio_rustls::client::TlsStream;
 #[derive(Debug, Clone)]
 pub(crate) enum Trust {
     /// The system's root certificates.
-    Machine,
-    Given(Arc<ClientConfig>),
+    System,
+    Custom(Arc<ClientConfig>),
 }
 
 impl Trust {
@@ -27,28 +27,32 @@ impl Trust {
         for certificate in CertificateDer::pem_slice_iter(pem) {
             roots.add(certificate.map_err(|error| error.to_string())?).map_err(|error| error.to_string())?;
         }
-        if roots.is_empty() { Err("no `BEGIN CERTIFICATE` block found".into()) } else { Ok(Self::Given(config(roots))) }
+        if roots.is_empty() {
+            Err("no `BEGIN CERTIFICATE` block found".into())
+        } else {
+            Ok(Self::Custom(config(roots)))
+        }
     }
 
     /// Performs the handshake. `host` is in URL form, so an IPv6 address has brackets.
     pub(super) async fn secure(self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
         /// Loading reads a few hundred files, so all clients of a process share the result.
-        static MACHINE: OnceCell<Arc<ClientConfig>> = OnceCell::const_new();
+        static SYSTEM: OnceCell<Arc<ClientConfig>> = OnceCell::const_new();
         let config = match self {
-            Self::Machine => MACHINE.get_or_try_init(|| spawn_blocking(|| config(machine_roots()))).await?.clone(),
-            Self::Given(config) => config,
+            Self::System => SYSTEM.get_or_try_init(|| spawn_blocking(|| config(system_roots()))).await?.clone(),
+            Self::Custom(config) => config,
         };
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;
         TlsConnector::from(config).connect(name, stream).await
     }
 }
 
-fn machine_roots() -> RootCertStore {
-    let (found, mut roots) = (rustls_native_certs::load_native_certs(), RootCertStore::empty());
-    for error in found.errors {
+fn system_roots() -> RootCertStore {
+    let (loaded, mut roots) = (rustls_native_certs::load_native_certs(), RootCertStore::empty());
+    for error in loaded.errors {
         tracing::warn!(%error, "failed to load the system CA certificates; TLS verification of the server may fail");
     }
-    roots.add_parsable_certificates(found.certs);
+    roots.add_parsable_certificates(loaded.certs);
     roots
 }
 

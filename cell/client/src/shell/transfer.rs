@@ -78,7 +78,7 @@ impl Gateway {
             exchange = &mut exchange => exchange?,
             pumped = pump(source, size, chunks, progress) => {
                 pumped?;
-                in_time(exchange).await??
+                with_stall_timeout(exchange).await??
             }
         };
         exchange.successful().await?.document().await
@@ -91,13 +91,13 @@ impl Gateway {
         mut destination: impl AsyncWrite + Unpin,
         mut progress: impl FnMut(Progress),
     ) -> Result<(), TransferError> {
-        let mut exchange = in_time(self.exchange(url, Request::builder(), Empty::new())).await??;
+        let mut exchange = with_stall_timeout(self.exchange(url, Request::builder(), Empty::new())).await??;
         if let Some(location) = exchange.redirect(url)? {
-            exchange = in_time(self.exchange(&location, Request::builder(), Empty::new())).await??;
+            exchange = with_stall_timeout(self.exchange(&location, Request::builder(), Empty::new())).await??;
         }
         let mut exchange = exchange.successful().await?;
         let mut transferred = 0;
-        while let Some(frame) = in_time(exchange.response.frame()).await? {
+        while let Some(frame) = with_stall_timeout(exchange.response.frame()).await? {
             let Ok(chunk) = frame.map_err(|error| interrupted(&error))?.into_data() else { continue };
             transferred += chunk.len() as u64;
             if transferred > size {
@@ -177,7 +177,7 @@ impl Exchange {
     }
 
     async fn document(mut self) -> Result<Bytes, TransferError> {
-        let body = in_time(Limited::new(self.response.body_mut(), DOCUMENT_LEN_MAX).collect()).await?;
+        let body = with_stall_timeout(Limited::new(self.response.body_mut(), DOCUMENT_LEN_MAX).collect()).await?;
         Ok(body.map_err(|error| interrupted(&*error))?.to_bytes())
     }
 }
@@ -198,7 +198,7 @@ async fn pump(
         if len == 0 || transferred > size || has_more {
             return Err(TransferError::WrongSize { size });
         }
-        if in_time(chunks.send(chunk.into())).await?.is_err() {
+        if with_stall_timeout(chunks.send(chunk.into())).await?.is_err() {
             // The request has ended, and its result has the cause.
             break;
         }
@@ -207,7 +207,7 @@ async fn pump(
     Ok(())
 }
 
-async fn in_time<T>(step: impl Future<Output = T>) -> Result<T, TransferError> {
+async fn with_stall_timeout<T>(step: impl Future<Output = T>) -> Result<T, TransferError> {
     let stalled = |_| TransferError::Interrupted { why: format!("no progress for {} s", STALL_TIME_MAX.as_secs()) };
     timeout(STALL_TIME_MAX, step).await.map_err(stalled)
 }
@@ -226,7 +226,7 @@ mod tests {
 
     #[test]
     fn a_file_is_on_the_sessions_host_below_its_path_prefix() {
-        let url = |endpoint: &str, path| Gateway { endpoint: endpoint.into(), trust: Trust::Machine }.url(path).ok();
+        let url = |endpoint: &str, path| Gateway { endpoint: endpoint.into(), trust: Trust::System }.url(path).ok();
         assert_eq!(url("wss://a.example/chat/v1/ws", "/v1/files/x?y").unwrap(), "https://a.example/chat/v1/files/x?y");
         assert_eq!(url("ws://[::1]:8080/v1/ws", "/v1/files/x").unwrap(), "http://[::1]:8080/v1/files/x");
         assert_eq!(url("wss://a.example/v1/ws", "@b.example/"), None);

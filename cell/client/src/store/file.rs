@@ -12,7 +12,7 @@ use super::record::RecordWire;
 use super::{Durability, Error, Record, Saved, Store};
 
 /// This many obsolete bytes are always tolerated, so that a small outbox is not rewritten after every response.
-const HISTORY_LEN_MIN: usize = 64 * 1024;
+const OBSOLETE_LEN_MIN: usize = 64 * 1024;
 
 /// The file may grow to this multiple of its compacted size, so that a rewrite costs a fraction of the appends.
 const GROWTH_MAX: usize = 4;
@@ -42,7 +42,7 @@ impl FileStore {
     pub fn open(path: impl Into<PathBuf>) -> Result<Self, Error> {
         let path = path.into();
         let at = |source| Error::Io { path: path.display().to_string(), source };
-        let lock = File::create(beside(&path, "lock")).map_err(at)?;
+        let lock = File::create(with_suffix(&path, "lock")).map_err(at)?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Err(Error::InUse { path: path.display().to_string() }),
@@ -57,7 +57,7 @@ impl FileStore {
     fn try_append(&mut self, records: &[Record], durability: Durability) -> io::Result<()> {
         // Compact first. If it failed after the append, a send would be reported as failed but still be sent by the
         // next run.
-        if self.len > self.compact_len * GROWTH_MAX + HISTORY_LEN_MIN {
+        if self.len > self.compact_len * GROWTH_MAX + OBSOLETE_LEN_MIN {
             (self.file, self.len) = rewrite(&self.path, &self.saved)?;
             self.compact_len = self.len;
         }
@@ -118,7 +118,7 @@ fn read(path: &Path) -> io::Result<Saved> {
 /// Replaces the file atomically: a crash leaves the old one or the new one.
 fn rewrite(path: &Path, saved: &Saved) -> io::Result<(File, usize)> {
     let lines = to_lines(&saved.to_records())?;
-    let new_path = beside(path, "new");
+    let new_path = with_suffix(path, "new");
     let mut new = File::create(&new_path)?;
     new.write_all(&lines)?;
     new.sync_all()?;
@@ -128,7 +128,7 @@ fn rewrite(path: &Path, saved: &Saved) -> io::Result<(File, usize)> {
     Ok((OpenOptions::new().append(true).open(path)?, lines.len()))
 }
 
-fn beside(path: &Path, suffix: &str) -> PathBuf {
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".");
     name.push(suffix);
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_free_at_once_though_a_child_is_being_started() {
+    fn the_lock_is_released_even_while_a_child_process_is_spawned() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("outbox");
         let first = FileStore::open(&path).unwrap();
@@ -190,19 +190,19 @@ mod tests {
     }
 
     #[test]
-    fn a_send_that_is_refused_for_want_of_a_rewrite_is_not_kept() {
+    fn a_send_is_not_stored_if_the_rewrite_fails() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("outbox");
         let mut store = FileStore::open(&path).unwrap();
-        std::fs::create_dir(beside(&path, "new")).unwrap();
+        std::fs::create_dir(with_suffix(&path, "new")).unwrap();
         let kept: Vec<_> = (0..100_000).take_while(|n| store.append(&[send(*n)], Durability::Lazy).is_ok()).collect();
         drop(store);
-        std::fs::remove_dir(beside(&path, "new")).unwrap();
+        std::fs::remove_dir(with_suffix(&path, "new")).unwrap();
         assert!(kept.len() < 100_000 && mids(&FileStore::open(&path).unwrap()) == kept);
     }
 
     #[test]
-    fn what_was_appended_is_there_after_a_restart_in_its_order() {
+    fn appended_records_survive_a_restart_in_order() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("outbox");
         let mut store = FileStore::open(&path).unwrap();
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_torn_at_any_byte_gives_the_whole_records_before_the_tear_and_takes_new_ones() {
+    fn a_file_torn_at_any_byte_keeps_its_intact_records_and_accepts_new_ones() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("outbox");
         let lines = to_lines(&[send(1), send(2)]).unwrap();

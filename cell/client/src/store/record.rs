@@ -113,7 +113,7 @@ impl Saved {
             Record::Cursor(cursor) => self.cursor = Some(cursor.clone()),
             Record::Groups(groups) => {
                 self.groups.extend(groups.iter().copied());
-                self.settle();
+                self.prune_owed();
             }
             Record::LeftOut(since) => self.left_out_since = *since,
             Record::NoGroups => {
@@ -122,13 +122,13 @@ impl Saved {
             }
             Record::Owed(group, cseq) => {
                 self.owed.insert(*group, *cseq);
-                self.settle();
+                self.prune_owed();
             }
         }
     }
 
     /// Removes the groups from `owed` whose announced messages have all been taken.
-    fn settle(&mut self) {
+    fn prune_owed(&mut self) {
         let groups = &self.groups;
         self.owed.retain(|group, cseq| groups.get(group).copied().unwrap_or_default().cseq < *cseq);
     }

@@ -44,7 +44,7 @@ async fn dropping_an_upload_closes_its_connection() {
         result = client.upload(user("bob"), "a.png", 1000, source, |_| {}) => panic!("{result:?}"),
         written = writer.write_all(&[0; 500]) => written.unwrap(),
     }
-    timeout(TIME_MAX, fake.until(|world| world.files.incomplete == 1)).await.unwrap();
+    timeout(TIME_MAX, fake.until(|state| state.files.incomplete == 1)).await.unwrap();
 }
 
 #[tokio::test]
@@ -58,7 +58,7 @@ async fn a_source_of_another_size_or_an_invalid_name_stores_nothing() {
     }
     let result = client.reserve_file(user("bob"), "../a.png", 1).await;
     assert!(matches!(result, Err(TransferError::InvalidName { .. })), "{result:?}");
-    assert_eq!(fake.world().files.requests, Vec::<String>::new());
+    assert_eq!(fake.state().files.requests, Vec::<String>::new());
 }
 
 #[tokio::test]
@@ -66,14 +66,14 @@ async fn a_refused_upload_names_the_cause_and_can_be_repeated() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let (client, _updates) = connect(&fake).await;
     let problem = r#"{"name":"unavailable","detail":"the store is down"}"#;
-    fake.world().files.responses = vec![format!("HTTP/1.1 503 Unavailable\r\nretry-after: 2\r\n\r\n{problem}")];
+    fake.state().files.responses = vec![format!("HTTP/1.1 503 Unavailable\r\nretry-after: 2\r\n\r\n{problem}")];
     let reservation = client.reserve_file(user("bob"), "a.png", 1).await.unwrap();
     let error = client.upload_reserved(&reservation, &b"x"[..], |_| {}).await.unwrap_err();
     let refusal = error.refusal().unwrap();
     assert!(error.is_temporary());
     assert_eq!((&*refusal.message, refusal.retry_after.unwrap().as_secs()), ("the store is down", 2));
     client.upload_reserved(&reservation, &b"x"[..], |_| {}).await.unwrap();
-    assert_eq!(fake.world().files.bytes, b"x");
+    assert_eq!(fake.state().files.bytes, b"x");
 }
 
 #[tokio::test]
@@ -81,14 +81,14 @@ async fn a_download_follows_a_redirect_and_notices_a_wrong_length() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let (client, _updates) = connect(&fake).await;
     let store = fake.url.replace("ws://", "http://").replace("/v1/ws", "/bucket/object");
-    fake.world().files.bytes = b"photo".to_vec();
+    fake.state().files.bytes = b"photo".to_vec();
     let download = async |response: String| {
-        fake.world().files.responses = vec![response];
+        fake.state().files.responses = vec![response];
         let mut copy = Vec::new();
         client.download(conversation(), FileId::LAST, &mut copy, |_| {}).await.map(|_| copy)
     };
     assert_eq!(download(format!("HTTP/1.1 307 Moved\r\nlocation: {store}\r\n\r\n")).await.unwrap(), b"photo");
-    assert_eq!(fake.world().files.requests, ["GET /v1/files/one?sig=abc HTTP/1.1", "GET /bucket/object HTTP/1.1"]);
+    assert_eq!(fake.state().files.requests, ["GET /v1/files/one?sig=abc HTTP/1.1", "GET /bucket/object HTTP/1.1"]);
     let short = download("HTTP/1.1 200 OK\r\n\r\npho".into()).await;
     assert!(matches!(short, Err(TransferError::Interrupted { .. })), "{short:?}");
     let long = download("HTTP/1.1 200 OK\r\n\r\nphotograph".into()).await;
@@ -113,7 +113,7 @@ async fn a_message_keeps_its_files_in_the_outbox_file() {
     let (_client, mut updates) = start(&fake.url).await;
     while !matches!(next(&mut updates).await, Update::Sent(_)) {}
     let expected = (to_body("photos").unwrap(), re, files.to_vec());
-    let sent = fake.world().commands.iter().find_map(|command| match command.clone() {
+    let sent = fake.state().commands.iter().find_map(|command| match command.clone() {
         Command::Send { body, re, files, .. } => Some((body, re, files)),
         _ => None,
     });
@@ -123,7 +123,7 @@ async fn a_message_keeps_its_files_in_the_outbox_file() {
 #[tokio::test]
 async fn a_search_skips_empty_pages_and_a_thread_collects_all_pages() {
     let fake = Fake::start(1, NO_FAULTS).await;
-    (0..8).for_each(|_| fake.bob_says("hello"));
+    (0..8).for_each(|_| fake.send_from_bob("hello"));
     let (client, _updates) = connect(&fake).await;
     let search = Search::everywhere().text("hello").sent_by(user("bob")).mentioning(user("alice")).limit(7);
     let first = client.search(&search, None).await.unwrap();
@@ -134,15 +134,15 @@ async fn a_search_skips_empty_pages_and_a_thread_collects_all_pages() {
     let filter =
         SearchFilter { q: Some("hello".into()), from: Some(user("bob")), mentions: Some(user("alice")), re: None };
     let command = Command::Search { conversation: None, filter, cursor: None, limit: Some(7) };
-    assert!(fake.world().commands.contains(&command));
+    assert!(fake.state().commands.contains(&command));
     assert_eq!(numbers(&client.thread(conversation(), Cseq::new(1)).await.unwrap()), [3, 6]);
 }
 
 #[tokio::test]
 async fn text_mentions_and_files_are_read_from_a_body_of_any_shape() {
     let fake = Fake::start(1, NO_FAULTS).await;
-    fake.bob_says("plain");
-    let mut message = Message::from(fake.world().messages[0].clone());
+    fake.send_from_bob("plain");
+    let mut message = Message::from(fake.state().messages[0].clone());
     let mut read = |body: serde_json::Value| {
         message.body = Some(to_body(&body).unwrap());
         (message.text(), message.mentions().len(), message.files().into_iter().map(|file| file.id).collect::<Vec<_>>())

@@ -15,7 +15,7 @@ use tokio_tungstenite::tungstenite::handshake::server::{ErrorResponse, Request, 
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::{WebSocketStream, accept_hdr_async};
 
-use super::{Fake, World, user};
+use super::{Fake, ServerState, user};
 
 /// The flow-control window for unacked events, as in a real server.
 const WINDOW: u64 = 64;
@@ -40,10 +40,10 @@ pub(super) async fn serve(fake: Fake, stream: TcpStream) {
     };
     let Ok(mut socket) = accept_hdr_async(stream, subprotocol).await else { return };
     let frames_left = {
-        let mut world = fake.world();
-        let drops = world.drops_left > 0;
-        world.drops_left = world.drops_left.saturating_sub(1);
-        drops.then(|| world.rng.random_range(1..60))
+        let mut state = fake.state();
+        let drops = state.drops_left > 0;
+        state.drops_left = state.drops_left.saturating_sub(1);
+        drops.then(|| state.rng.random_range(1..60))
     };
     let mut connection =
         Connection { fake, pushed: None, acked: Useq::ZERO, is_live: false, frames_left, out: VecDeque::new() };
@@ -52,7 +52,7 @@ pub(super) async fn serve(fake: Fake, stream: TcpStream) {
         if !connection.write(&mut socket).await {
             return;
         }
-        let close_code = connection.fake.world().close_live_with.filter(|_| connection.is_live);
+        let close_code = connection.fake.state().close_live_with.filter(|_| connection.is_live);
         if let Some(code) = close_code {
             let frame = CloseFrame { code: code.into(), reason: "scripted".into() };
             socket.close(Some(frame)).await.unwrap_or_default();
@@ -91,33 +91,33 @@ impl Connection {
 
     async fn write(&mut self, socket: &mut WebSocketStream<TcpStream>) -> bool {
         let mut text = Vec::new();
-        let mut lives = true;
+        let mut is_alive = true;
         while let Some(frame) = self.out.pop_front() {
-            lives = self.count();
-            if !lives {
+            is_alive = self.count();
+            if !is_alive {
                 break;
             }
             write_server(&frame, &mut text);
             text.push(b'\n');
         }
         if !text.is_empty() {
-            lives &= socket.send(Message::text(String::from_utf8(text).unwrap())).await.is_ok();
+            is_alive &= socket.send(Message::text(String::from_utf8(text).unwrap())).await.is_ok();
         }
-        lives
+        is_alive
     }
 
     fn push_events(&mut self) {
         let Some(pushed) = &mut self.pushed else { return };
-        let mut world = self.fake.world();
-        while pushed.get() < world.mailbox.len() as u64 && pushed.get() - self.acked.get() < WINDOW {
-            let event = world.mailbox[usize::try_from(pushed.get()).unwrap()].clone();
+        let mut state = self.fake.state();
+        while pushed.get() < state.mailbox.len() as u64 && pushed.get() - self.acked.get() < WINDOW {
+            let event = state.mailbox[usize::try_from(pushed.get()).unwrap()].clone();
             *pushed = event.useq;
-            if world.one_in(self.fake.faults.repeat_one_in) {
+            if state.one_in(self.fake.faults.repeat_one_in) {
                 self.out.push_back(ServerFrame::Event(event.clone()));
             }
             self.out.push_back(ServerFrame::Event(event));
         }
-        if !self.is_live && pushed.get() == world.mailbox.len() as u64 {
+        if !self.is_live && pushed.get() == state.mailbox.len() as u64 {
             self.is_live = true;
             self.out.push_back(ServerFrame::Live { head: *pushed });
         }
@@ -129,26 +129,26 @@ impl Connection {
             return false;
         }
         let fake = self.fake.clone();
-        let mut world = fake.world();
+        let mut state = fake.state();
         let frame = parse_client(line).unwrap();
         if let Some(ack) = frame.ack {
             if Some(ack) > self.pushed || ack < self.acked {
-                world.broken.push(format!("ack {ack} of {:?} after {}", self.pushed, self.acked));
+                state.violations.push(format!("ack {ack} of {:?} after {}", self.pushed, self.acked));
             }
             self.acked = self.acked.max(ack);
-            world.acked = world.acked.max(ack);
+            state.acked = state.acked.max(ack);
         }
         match frame.message {
             ClientMessage::Hello(hello) => {
-                world.hellos += 1;
+                state.hellos += 1;
                 let resume = hello.resume.map(|cursor| cursor.useq);
-                if resume < Some(world.acked) && world.acked > Useq::ZERO {
-                    let broken = format!("resume {resume:?} below the ack {}", world.acked);
-                    world.broken.push(broken);
+                if resume < Some(state.acked) && state.acked > Useq::ZERO {
+                    let violation = format!("resume {resume:?} below the ack {}", state.acked);
+                    state.violations.push(violation);
                 }
                 self.pushed = Some(resume.unwrap_or_default());
                 self.acked = resume.unwrap_or_default();
-                self.out.push_back(welcome(&world, resume.is_none()));
+                self.out.push_back(welcome(&state, resume.is_none()));
                 if resume.is_none() {
                     let snapshot = Snapshot {
                         at: Useq::ZERO,
@@ -160,35 +160,35 @@ impl Connection {
                     self.out.push_back(ServerFrame::Snapshot(snapshot));
                 }
             }
-            ClientMessage::Command { id, command } => self.out.extend(self.command(&mut world, id, command)),
+            ClientMessage::Command { id, command } => self.out.extend(self.command(&mut state, id, command)),
             ClientMessage::KeepAlive | ClientMessage::Ack | ClientMessage::Typing { .. } => {}
         }
         true
     }
 
-    fn command(&self, world: &mut World, id: u32, command: Command) -> Option<ServerFrame> {
+    fn command(&self, state: &mut ServerState, id: u32, command: Command) -> Option<ServerFrame> {
         if !matches!(&command, Command::Send { files, .. } if files.is_empty()) {
-            world.commands.push(command.clone());
+            state.commands.push(command.clone());
         }
         let Command::Send { mid, body, after, .. } = command else {
-            return Some(match world.answer_content(&command).map_or_else(|| world.groups.answer(command), Ok) {
+            return Some(match state.answer_content(&command).map_or_else(|| state.groups.answer(command), Ok) {
                 Ok(answer) => ServerFrame::Answer { id, answer },
                 Err(code) => ServerFrame::Error(ErrorFrame::new(Some(id), code, None, "scripted".into())),
             });
         };
         if !self.is_live {
-            world.broken.push(format!("{mid} was sent before live"));
+            state.violations.push(format!("{mid} was sent before live"));
         }
         let refused = |code| Some(ServerFrame::Error(ErrorFrame::new(Some(id), code, Some(5), "scripted".into())));
-        let (cseq, again) = match world.by_mid.get(&mid).copied() {
+        let (cseq, again) = match state.by_mid.get(&mid).copied() {
             Some(cseq) => (cseq, true),
-            None if world.one_in(self.fake.faults.refuse_one_in) => return refused(ErrorCode::Unavailable),
-            None if after.is_some_and(|after| !world.by_mid.contains_key(&after)) => {
+            None if state.one_in(self.fake.faults.refuse_one_in) => return refused(ErrorCode::Unavailable),
+            None if after.is_some_and(|after| !state.by_mid.contains_key(&after)) => {
                 return refused(ErrorCode::OutOfOrder);
             }
             None => {
-                let cseq = world.store("alice", mid, body);
-                world.bob_answers(self.fake.faults.bob_answers_one_in);
+                let cseq = state.store("alice", mid, body);
+                state.reply_from_bob(self.fake.faults.bob_replies_one_in);
                 (cseq, false)
             }
         };
@@ -197,13 +197,13 @@ impl Connection {
     }
 }
 
-fn welcome(world: &World, is_fresh: bool) -> ServerFrame {
+fn welcome(state: &ServerState, is_fresh: bool) -> ServerFrame {
     ServerFrame::Welcome(Welcome {
         user: user("alice"),
         session: "s".into(),
         resume_token: "rt".into(),
         ep: "k1".into(),
-        head: Useq::new(world.mailbox.len() as u64),
+        head: Useq::new(state.mailbox.len() as u64),
         fresh: is_fresh.then_some(WhyFresh::New),
         heartbeat_ms: 25_000,
         limits: Limits { frame: 131_072, body: 65_536, inflight: 64, window: WINDOW },

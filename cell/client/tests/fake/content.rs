@@ -3,9 +3,9 @@
 use cell_client::{FileId, Timestamp};
 use cell_protocol::{Answer, Command};
 
-use super::{World, conversation, files};
+use super::{ServerState, conversation, files};
 
-impl World {
+impl ServerState {
     /// A search examines one message per request, newest first, and matches every third one.
     pub(super) fn answer_content(&self, command: &Command) -> Option<Answer> {
         let (file, url, exp) = (FileId::LAST, files::PATH.to_owned(), Timestamp::from_millis(9));

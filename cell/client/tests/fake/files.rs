@@ -36,11 +36,11 @@ pub(super) async fn serve(fake: Fake, stream: TcpStream) {
     let len = head.lines().find_map(|line| line.strip_prefix("content-length: ")).map_or(0, |len| len.parse().unwrap());
     let mut body = vec![0; len];
     if stream.read_exact(&mut body).await.is_err() {
-        fake.world().files.incomplete += 1;
+        fake.state().files.incomplete += 1;
         fake.changed.send_replace(());
         return;
     }
-    let response = fake.world().files.respond(head.lines().next().unwrap(), body);
+    let response = fake.state().files.respond(head.lines().next().unwrap(), body);
     stream.write_all(&response).await.unwrap();
 }
 

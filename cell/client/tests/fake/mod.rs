@@ -26,12 +26,12 @@ pub(crate) struct Faults {
     /// One in this many events is sent twice. 0 disables it.
     pub repeat_one_in: u32,
     /// Bob replies to one in this many of Alice's messages. 0 disables it.
-    pub bob_answers_one_in: u64,
+    pub bob_replies_one_in: u64,
 }
 
 /// The state of the fake server.
 #[derive(Debug)]
-pub(crate) struct World {
+pub(crate) struct ServerState {
     pub mailbox: Vec<Event>,
     /// The messages of the only conversation.
     pub messages: Vec<Message>,
@@ -45,7 +45,7 @@ pub(crate) struct World {
     /// Close code for each connection once it is live.
     pub close_live_with: Option<u16>,
     /// The client's violations of the protocol.
-    pub broken: Vec<String>,
+    pub violations: Vec<String>,
     drops_left: u32,
     from_alice: u64,
     rng: StdRng,
@@ -55,7 +55,7 @@ pub(crate) struct World {
 #[derive(Clone)]
 pub(crate) struct Fake {
     pub url: String,
-    world: Arc<Mutex<World>>,
+    state: Arc<Mutex<ServerState>>,
     faults: Faults,
     changed: watch::Sender<()>,
 }
@@ -64,7 +64,7 @@ impl Fake {
     pub(crate) async fn start(seed: u64, faults: Faults) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("ws://{}/v1/ws", listener.local_addr().unwrap());
-        let world = World {
+        let state = ServerState {
             mailbox: Vec::new(),
             messages: Vec::new(),
             groups: groups::Groups::default(),
@@ -74,12 +74,12 @@ impl Fake {
             hellos: 0,
             acked: Useq::ZERO,
             close_live_with: None,
-            broken: Vec::new(),
+            violations: Vec::new(),
             drops_left: faults.drops,
             from_alice: 0,
             rng: StdRng::seed_from_u64(seed),
         };
-        let fake = Self { url, world: Arc::new(Mutex::new(world)), faults, changed: watch::Sender::new(()) };
+        let fake = Self { url, state: Arc::new(Mutex::new(state)), faults, changed: watch::Sender::new(()) };
         let server = fake.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
@@ -96,32 +96,32 @@ impl Fake {
         fake
     }
 
-    pub(crate) fn world(&self) -> MutexGuard<'_, World> {
-        self.world.lock().unwrap()
+    pub(crate) fn state(&self) -> MutexGuard<'_, ServerState> {
+        self.state.lock().unwrap()
     }
 
     /// Stores a message from Bob.
-    pub(crate) fn bob_says(&self, text: &str) {
-        self.world().store("bob", MessageId::from_u128(rand::random()), cell_client::to_body(text).unwrap());
+    pub(crate) fn send_from_bob(&self, text: &str) {
+        self.state().store("bob", MessageId::from_u128(rand::random()), cell_client::to_body(text).unwrap());
         self.changed.send_replace(());
     }
 
     /// Appends a notice to the mailbox.
     pub(crate) fn notify(&self, notice: Notice) {
-        self.world().append(EventKind::Notice(notice));
+        self.state().append(EventKind::Notice(notice));
         self.changed.send_replace(());
     }
 
     /// Waits until the server's state satisfies `condition`.
-    pub(crate) async fn until(&self, is_so: impl Fn(&World) -> bool) {
+    pub(crate) async fn until(&self, condition: impl Fn(&ServerState) -> bool) {
         let mut changed = self.changed.subscribe();
-        while !is_so(&self.world()) {
+        while !condition(&self.state()) {
             changed.changed().await.unwrap();
         }
     }
 }
 
-impl World {
+impl ServerState {
     fn store(&mut self, from: &str, mid: MessageId, body: Body) -> Cseq {
         let cseq = Cseq::new(self.messages.len() as u64 + 1);
         let message = Message::new(conversation(), cseq, user(from), Timestamp::from_millis(cseq.get()), Some(body))
@@ -137,7 +137,7 @@ impl World {
         self.mailbox.push(Event { useq, covers: 1, kind });
     }
 
-    fn bob_answers(&mut self, one_in: u64) {
+    fn reply_from_bob(&mut self, one_in: u64) {
         self.from_alice += 1;
         if one_in > 0 && self.from_alice.is_multiple_of(one_in) {
             let answer = cell_client::to_body(&format!("bob {}", self.from_alice)).unwrap();

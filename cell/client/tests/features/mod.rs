@@ -39,7 +39,7 @@ async fn each_method_sends_its_command() {
         Command::Clear { conversation, upto: cseq },
         Command::ChangeRole { mid: Some(mid), conversation, user: user("bob"), role: MemberRole::Owner },
     ];
-    let mut commands = fake.world().commands.clone();
+    let mut commands = fake.state().commands.clone();
     // The client pings a slow server.
     commands.retain(|command| *command != Command::Ping);
     assert_eq!(commands, expected);
@@ -50,9 +50,9 @@ async fn a_notice_arrives_in_mailbox_order_and_is_acked() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let (_client, mut updates) = connect(&fake).await;
     while next(&mut updates).await != Update::Live {}
-    fake.bob_says("hello");
+    fake.send_from_bob("hello");
     fake.notify(pinned(1));
     assert_eq!(messages(&mut updates, 1).await, ["hello"]);
     assert_eq!(next(&mut updates).await, Update::Notice(pinned(1)));
-    timeout(TIME_MAX, fake.until(|world| world.acked.get() == 2)).await.unwrap();
+    timeout(TIME_MAX, fake.until(|state| state.acked.get() == 2)).await.unwrap();
 }

@@ -8,12 +8,12 @@ fn team() -> ConversationId {
     ConversationId::group(&user("alice"), MessageId::from_u128(1))
 }
 
-fn say(rig: &mut Rig, request: RequestId) {
+fn send_to_team(rig: &mut Rig, request: RequestId) {
     rig.input(Input::Send { request, to: team().into(), body: to_body("among us").unwrap(), re: None });
 }
 
-fn add(rig: &mut Rig, request: RequestId, who: &str) {
-    let (mid, users) = (MessageId::from_u128(request.into()), vec![user(who)]);
+fn add(rig: &mut Rig, request: RequestId, member: &str) {
+    let (mid, users) = (MessageId::from_u128(request.into()), vec![user(member)]);
     rig.input(Input::Query { request, command: Command::AddMembers { mid, conversation: Ok(team()), users } });
 }
 
@@ -43,11 +43,11 @@ fn rounds(rig: &mut Rig) -> Vec<String> {
 }
 
 #[test]
-fn who_is_added_gets_what_was_written_afterwards_and_nothing_from_before() {
+fn an_added_member_gets_only_later_messages() {
     let mut rig = Rig::live(9);
-    say(&mut rig, 1);
+    send_to_team(&mut rig, 1);
     add(&mut rig, 2, "eve");
-    say(&mut rig, 3);
+    send_to_team(&mut rig, 3);
     rig.send(4, "bob");
     remove(&mut rig, 5);
     assert_eq!(rounds(&mut rig), ["Send Send", "AddMembers", "RemoveMembers Send"]);
@@ -56,11 +56,11 @@ fn who_is_added_gets_what_was_written_afterwards_and_nothing_from_before() {
 #[test]
 fn a_removal_waits_for_no_message_and_later_ones_wait_for_it_on_every_connection() {
     let mut rig = Rig::live(9);
-    say(&mut rig, 1);
+    send_to_team(&mut rig, 1);
     remove(&mut rig, 2);
-    say(&mut rig, 3);
+    send_to_team(&mut rig, 3);
     rig.close(None);
-    rig.forget();
+    rig.clear();
     rig.connect();
     rig.server([welcome("k1", None), live(9)]);
     assert_eq!(rounds(&mut rig), ["RemoveMembers Send", "Send"]);
@@ -69,7 +69,7 @@ fn a_removal_waits_for_no_message_and_later_ones_wait_for_it_on_every_connection
 #[test]
 fn a_removal_does_not_wait_for_others_to_be_added() {
     let mut rig = Rig::live(9);
-    say(&mut rig, 1);
+    send_to_team(&mut rig, 1);
     add(&mut rig, 2, "carol");
     remove(&mut rig, 3);
     assert_eq!(rounds(&mut rig), ["Send RemoveMembers", "AddMembers"]);
@@ -90,12 +90,12 @@ fn a_timer_counts_for_the_messages_after_it_however_they_name_their_conversation
 }
 
 #[test]
-fn messages_go_when_a_change_before_them_is_refused_and_nothing_waits_for_a_leave() {
+fn messages_are_sent_after_a_refused_change_and_nothing_waits_for_a_leave() {
     let mut rig = Rig::live(9);
     add(&mut rig, 1, "eve");
     rig.input(Input::Query { request: 2, command: Command::Leave { mid: None, conversation: Ok(team()) } });
-    say(&mut rig, 3);
-    rig.forget();
+    send_to_team(&mut rig, 3);
+    rig.clear();
     rig.refuse(1, ErrorCode::NotFound, None);
     assert_eq!(rounds(&mut rig), ["Send", "Leave"]);
 }
@@ -104,7 +104,7 @@ fn messages_go_when_a_change_before_them_is_refused_and_nothing_waits_for_a_leav
 fn leaving_waits_for_what_was_sent_to_the_group() {
     let mut rig = Rig::live(9);
     rig.close(None);
-    say(&mut rig, 1);
+    send_to_team(&mut rig, 1);
     rig.input(Input::Query { request: 2, command: Command::Leave { mid: None, conversation: Ok(team()) } });
     rig.connect();
     rig.server([welcome("k1", None)]);
@@ -121,9 +121,9 @@ fn pins_renames_and_clears_keep_their_place_among_sends() {
         (Command::Clear { conversation, upto: cseq }, "Clear"),
     ] {
         let mut rig = Rig::live(9);
-        say(&mut rig, 1);
+        send_to_team(&mut rig, 1);
         rig.input(Input::Query { request: 2, command });
-        say(&mut rig, 3);
+        send_to_team(&mut rig, 3);
         assert_eq!(rounds(&mut rig), ["Send", name, "Send"]);
     }
 }
@@ -131,10 +131,10 @@ fn pins_renames_and_clears_keep_their_place_among_sends() {
 #[test]
 fn a_deletion_and_a_query_neither_wait_for_sends_nor_delay_them() {
     let (mut rig, conversation) = (Rig::live(9), Ok(team()));
-    say(&mut rig, 1);
+    send_to_team(&mut rig, 1);
     rig.input(Input::Query { request: 2, command: Command::Delete { conversation, cseq: Cseq::new(1) } });
     rig.input(Input::Query { request: 3, command: Command::Pins { conversation } });
-    say(&mut rig, 4);
+    send_to_team(&mut rig, 4);
     assert_eq!(rounds(&mut rig), ["Send Delete Pins Send"]);
 }
 
@@ -153,8 +153,8 @@ fn a_change_above_the_feature_level_fails_with_the_reason_and_is_not_retried() {
     let mut rig = Rig::live(9);
     let command = Command::Pin { conversation: Ok(team()), cseq: Cseq::new(1), on: true };
     rig.input(Input::Query { request: 1, command });
-    say(&mut rig, 2);
-    rig.forget();
+    send_to_team(&mut rig, 2);
+    rig.clear();
     let message = "pin needs feature level 2";
     let frame = ErrorFrame::new(Some(1), ErrorCode::Unavailable, None, message.into());
     rig.server([ServerFrame::Error(frame)]);

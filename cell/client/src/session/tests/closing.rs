@@ -15,7 +15,7 @@ fn wait_after(rig: &mut Rig, code: Option<u16>) -> Duration {
 }
 
 #[test]
-fn ends_of_no_class_and_4000_to_4099_reconnect_and_resume() {
+fn unclassified_closes_and_4000_to_4099_reconnect_and_resume() {
     for code in [None, Some(1006), Some(4000), Some(4001), Some(4099), Some(4500), Some(3000)] {
         let mut rig = Rig::live(9);
         assert!(wait_after(&mut rig, code) <= BACKOFF_FIRST, "{code:?}");
@@ -26,7 +26,7 @@ fn ends_of_no_class_and_4000_to_4099_reconnect_and_resume() {
 }
 
 #[test]
-fn class_41_reconnects_elsewhere_and_not_at_once() {
+fn class_41_reconnects_elsewhere_after_a_delay() {
     let urls = |config: &mut Config| config.urls = vec!["ws://a".into(), "ws://b".into()];
     let mut rig = Rig::with(Saved::default(), urls);
     rig.connect();
@@ -37,14 +37,14 @@ fn class_41_reconnects_elsewhere_and_not_at_once() {
 }
 
 #[test]
-fn nine_servers_of_twelve_that_are_gone_are_passed_in_seconds_and_an_outage_is_still_waited_out() {
+fn nine_dead_servers_of_twelve_are_skipped_in_seconds_but_an_outage_still_backs_off() {
     let urls = |config: &mut Config| config.urls = (0..12).map(|number| format!("ws://{number}")).collect();
     let mut rig = Rig::with(Saved::default(), urls);
     rig.connect();
     rig.go_live_from_snapshot(0);
     let mut waits = vec![wait_after(&mut rig, None)];
     for _ in 0..60 {
-        rig.pass_to_deadline();
+        rig.advance_to_deadline();
         waits.push(wait_after(&mut rig, None));
     }
     assert_eq!(rig.connects.len(), 61);
@@ -53,11 +53,11 @@ fn nine_servers_of_twelve_that_are_gone_are_passed_in_seconds_and_an_outage_is_s
 }
 
 #[test]
-fn code_4105_stops_the_session_and_says_so() {
+fn code_4105_stops_the_session_and_reports_it() {
     let mut rig = Rig::live(9);
     rig.close(4105);
     assert_eq!(rig.take_all(), [Update::Replaced]);
-    rig.pass(DAY);
+    rig.advance(DAY);
     assert_eq!(rig.connects.len(), 1);
 }
 
@@ -65,7 +65,7 @@ fn code_4105_stops_the_session_and_says_so() {
 fn class_42_asks_the_provider_for_a_fresh_token_and_resumes() {
     let mut rig = Rig::live(9);
     rig.close(4201);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(rig.token_fetches, 2);
     rig.input(Input::Token(Ok("jwt 2".into())));
     rig.input(Input::Connected);
@@ -84,7 +84,7 @@ fn class_43_drops_the_cursor_and_starts_from_a_snapshot() {
 }
 
 #[test]
-fn class_44_is_terminal_and_answers_everybody() {
+fn class_44_is_terminal_and_fails_all_pending_requests() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
     rig.input(Input::Query { request: 2, command: Command::Ping });
@@ -96,7 +96,7 @@ fn class_44_is_terminal_and_answers_everybody() {
     assert!(!rig.records.iter().any(|record| matches!(record, Record::Done(_))), "the send stays in the outbox");
     rig.send(3, "bob");
     assert!(matches!(rig.sent[1..], [(3, Err(Error::Stopped(_)))]));
-    rig.pass(DAY);
+    rig.advance(DAY);
     assert_eq!(rig.connects.len(), 1);
 }
 
@@ -107,7 +107,7 @@ fn refuse_token(rig: &mut Rig, code: u16) {
 }
 
 #[test]
-fn a_refused_resume_token_is_replaced_by_a_fresh_jwt_and_a_refused_fresh_jwt_is_the_end() {
+fn a_refused_resume_token_is_replaced_by_a_fresh_jwt_and_a_refused_fresh_jwt_is_terminal() {
     let mut rig = Rig::live(9);
     rig.close(None);
     rig.connect();
@@ -121,7 +121,7 @@ fn a_refused_resume_token_is_replaced_by_a_fresh_jwt_and_a_refused_fresh_jwt_is_
 }
 
 #[test]
-fn an_expired_token_is_the_end_if_there_is_no_other() {
+fn an_expired_token_is_terminal_if_there_is_no_other() {
     for has_one_token in [false, true] {
         let mut rig = Rig::with(Saved::default(), |config| config.has_one_token = has_one_token);
         rig.connect();
@@ -134,11 +134,11 @@ fn an_expired_token_is_the_end_if_there_is_no_other() {
 fn a_jwt_that_has_waited_long_for_a_connection_is_replaced_when_it_is_refused() {
     let mut rig = Rig::new();
     while rig.token_fetches == 0 {
-        rig.pass_to_deadline();
+        rig.advance_to_deadline();
     }
     rig.input(Input::Token(Ok("old".into())));
     while rig.connects.len() < 100 {
-        rig.pass_to_deadline();
+        rig.advance_to_deadline();
     }
     rig.connect();
     assert_eq!(rig.hello().token, "old");
@@ -148,7 +148,7 @@ fn a_jwt_that_has_waited_long_for_a_connection_is_replaced_when_it_is_refused() 
 }
 
 #[test]
-fn a_refused_token_is_not_shown_again_whatever_ends_the_connection() {
+fn a_refused_token_is_not_reused_however_the_connection_closes() {
     let mut rig = Rig::live(9);
     rig.close(None);
     rig.connect();
@@ -160,7 +160,7 @@ fn a_refused_token_is_not_shown_again_whatever_ends_the_connection() {
 }
 
 #[test]
-fn failures_in_a_row_double_the_bound_of_the_wait_up_to_30_s_and_live_resets_it() {
+fn consecutive_failures_double_the_backoff_up_to_30_s_and_live_resets_it() {
     let mut rig = Rig::live(9);
     let mut longest = Duration::ZERO;
     for failures in 0..30_u32 {
@@ -179,23 +179,23 @@ fn failures_in_a_row_double_the_bound_of_the_wait_up_to_30_s_and_live_resets_it(
 fn a_goaway_moves_the_session_at_its_time_to_the_hint_which_is_used_once() {
     let mut rig = Rig::live(9);
     rig.server([ServerFrame::GoAway { after_ms: 700, url: Some("ws://hint".into()), why: Some("drain".into()) }]);
-    rig.pass(Duration::from_millis(699));
+    rig.advance(Duration::from_millis(699));
     assert_eq!(rig.disconnects, 0);
-    rig.pass(Duration::from_millis(1));
+    rig.advance(Duration::from_millis(1));
     assert_eq!((rig.disconnects, rig.connects.last().unwrap().as_str()), (1, "ws://hint"));
     rig.close(None);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(rig.connects.last().unwrap(), "ws://a");
 }
 
 #[test]
-fn servers_that_send_everybody_away_at_once_are_not_called_in_a_loop() {
+fn an_immediate_goaway_does_not_cause_a_tight_reconnect_loop() {
     let mut rig = Rig::live(9);
-    let away = || ServerFrame::GoAway { after_ms: 0, url: None, why: None };
+    let goaway = || ServerFrame::GoAway { after_ms: 0, url: None, why: None };
     let start = rig.now.elapsed;
     for _ in 0..20 {
-        rig.server([away()]);
-        rig.pass(Duration::ZERO);
+        rig.server([goaway()]);
+        rig.advance(Duration::ZERO);
         rig.connect();
         rig.server([welcome("k1", None)]);
     }

@@ -4,14 +4,14 @@ use super::*;
 use crate::session::feed::FEED_LEN_MAX;
 
 #[test]
-fn events_are_handed_over_in_order_and_repeats_are_dropped() {
+fn events_are_emitted_in_order_and_duplicates_are_dropped() {
     let mut rig = Rig::live(9);
     rig.server([event(10), event(11), event(10), event(11), event(12)]);
     assert_eq!(messages(&rig.take_all()), [10, 11, 12]);
 }
 
 #[test]
-fn nothing_is_shown_over_a_gap_and_the_session_resumes_before_it() {
+fn nothing_is_emitted_across_a_gap_and_the_session_resumes_before_it() {
     let mut rig = Rig::live(9);
     rig.server([event(10), event(12), event(13)]);
     assert_eq!(messages(&rig.take_all()), [10]);
@@ -23,7 +23,7 @@ fn nothing_is_shown_over_a_gap_and_the_session_resumes_before_it() {
 }
 
 #[test]
-fn an_event_with_n_fills_the_numbers_that_became_void() {
+fn an_event_with_n_covers_the_superseded_numbers() {
     let mut rig = Rig::live(9);
     let read = EventKind::Read { conversation: conversation("bob"), user: user("bob"), upto: Cseq::new(4) };
     rig.server([event_of(14, 5, read.clone()), event_of(20, 5, read)]);
@@ -32,25 +32,25 @@ fn an_event_with_n_fills_the_numbers_that_became_void() {
 }
 
 #[test]
-fn what_was_handed_over_but_not_taken_is_asked_for_again_and_not_handed_over_again() {
+fn emitted_but_untaken_events_are_replayed_but_not_emitted_twice() {
     let mut rig = Rig::live(9);
     rig.server([event(10), event(11), event(12)]);
-    assert_eq!(messages(&rig.hand_over()), [10, 11, 12]);
+    assert_eq!(messages(&rig.emit_all()), [10, 11, 12]);
     rig.take(1);
     rig.close(None);
-    rig.forget();
+    rig.clear();
     rig.connect();
     assert_eq!(rig.hello().resume, Some(cursor("k1", 10)), "a resume acks, so it names only what was taken");
     rig.server([welcome("k1", None), event(11), event(12), event(13), live(13)]);
-    assert_eq!(messages(&rig.hand_over()), [13]);
+    assert_eq!(messages(&rig.emit_all()), [13]);
 }
 
 #[test]
-fn a_snapshots_place_counts_as_acked_and_what_comes_after_it_only_when_taken() {
+fn a_snapshot_counts_as_acked_and_later_events_only_when_taken() {
     let mut rig = Rig::new();
     rig.connect();
     rig.server([welcome("k1", Some(WhyFresh::New)), snapshot(9), event(10), live(10)]);
-    rig.hand_over();
+    rig.emit_all();
     rig.close(None);
     rig.connect();
     assert_eq!(rig.hello().resume, Some(cursor("k1", 9)));
@@ -58,7 +58,7 @@ fn a_snapshots_place_counts_as_acked_and_what_comes_after_it_only_when_taken() {
 }
 
 #[test]
-fn the_session_is_not_live_before_everything_has_come() {
+fn the_session_is_not_live_before_all_events_have_arrived() {
     let mut rig = Rig::live(9);
     rig.close(None);
     rig.connect();
@@ -68,7 +68,7 @@ fn the_session_is_not_live_before_everything_has_come() {
 }
 
 #[test]
-fn events_before_the_snapshot_are_not_believed() {
+fn events_before_the_snapshot_are_rejected() {
     let mut rig = Rig::new();
     rig.connect();
     rig.server([welcome("k1", Some(WhyFresh::New)), event(1), snapshot(1)]);
@@ -81,23 +81,23 @@ fn unknown_kinds_are_skipped_and_acked() {
     let mut rig = Rig::live(9);
     rig.server([event(10), event_of(11, 1, EventKind::Unknown)]);
     assert_eq!(messages(&rig.take_all()), [10]);
-    rig.pass(Duration::from_millis(200));
+    rig.advance(Duration::from_millis(200));
     assert_eq!(rig.acks(), [11]);
 }
 
 #[test]
-fn an_application_far_behind_makes_the_session_stop_reading_and_not_break() {
+fn a_slow_application_pauses_reading_without_a_disconnect() {
     let mut rig = Rig::live(0);
     rig.server((1..=FEED_LEN_MAX as u64).map(event));
     assert!(!rig.session.wants_text());
-    rig.pass(Duration::from_secs(300));
+    rig.advance(Duration::from_secs(300));
     assert_eq!(rig.disconnects, 0, "what is not read says nothing about the server");
     rig.take_all();
     assert!(rig.session.wants_text());
 }
 
 #[test]
-fn typing_and_presence_push_out_neither_live_nor_each_users_last_state() {
+fn typing_and_presence_displace_neither_live_nor_each_users_last_state() {
     let mut rig = Rig::new();
     rig.connect();
     rig.go_live_from_snapshot(9);

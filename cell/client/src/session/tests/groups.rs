@@ -16,7 +16,7 @@ fn head(useq: u64, group: ConversationId, cseq: u64, eseq: u64) -> ServerFrame {
     event_of(useq, 1, EventKind::Head { conversation: group, cseq: Cseq::new(cseq), eseq: Eseq::new(eseq) })
 }
 
-fn said(group: ConversationId, cseq: u64) -> Message {
+fn group_message(group: ConversationId, cseq: u64) -> Message {
     message("bob", cseq, cseq.into()).with(|it| it.conversation = group)
 }
 
@@ -30,7 +30,7 @@ fn team(head: u64) -> Conversation {
 }
 
 fn page(id: u32, group: ConversationId, cseqs: std::ops::RangeInclusive<u64>, more: bool, eseq: u64) -> ServerFrame {
-    let messages = cseqs.map(|cseq| said(group, cseq)).collect();
+    let messages = cseqs.map(|cseq| group_message(group, cseq)).collect();
     let more = PageMore::Since { more, eseq: Eseq::new(eseq) };
     ServerFrame::Answer { id, answer: Answer::Page { conversation: group, messages, more } }
 }
@@ -57,7 +57,7 @@ fn reader() -> Rig {
     assert_eq!(pulls(&mut rig), [(1, group(1), 5)]);
     rig.server([page(1, group(1), 4..=4, false, 6)]);
     assert_eq!(messages(&rig.take_all()), [4]);
-    rig.pass(Duration::from_millis(200));
+    rig.advance(Duration::from_millis(200));
     assert_eq!(rig.acks(), [10]);
     rig
 }
@@ -81,13 +81,13 @@ fn saved(rig: &Rig, mut before: Saved) -> Saved {
 fn restart(saved: &Saved) -> Rig {
     let mut next = Rig::with(saved.clone(), |_| {});
     next.connect();
-    next.forget();
+    next.clear();
     next.server([welcome("k1", None), live(11)]);
     next
 }
 
 #[test]
-fn what_a_head_tells_of_is_asked_for_from_where_the_group_was_shown() {
+fn a_head_triggers_a_pull_from_the_last_emitted_event() {
     let mut rig = reader();
     rig.server([head(11, group(1), 7, 10)]);
     assert_eq!(pulls(&mut rig), [(2, group(1), 6)]);
@@ -101,7 +101,7 @@ fn what_a_head_tells_of_is_asked_for_from_where_the_group_was_shown() {
 }
 
 #[test]
-fn a_group_is_asked_one_page_at_a_time_until_there_is_no_more() {
+fn a_group_is_pulled_one_page_at_a_time_until_the_last() {
     let mut rig = reader();
     rig.server([head(11, group(1), 300, 310), head(12, group(1), 301, 311)]);
     assert_eq!(pulls(&mut rig), [(2, group(1), 6)]);
@@ -122,34 +122,34 @@ fn a_head_is_acked_when_its_messages_were_taken_and_other_events_do_not_wait_for
     let mut rig = reader();
     rig.server([head(11, group(1), 6, 8), event(12)]);
     assert_eq!(messages(&rig.take_all()), [12]);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(rig.acks(), Vec::<u64>::new());
 
     rig.server([page(2, group(1), 5..=6, false, 8)]);
-    assert_eq!(messages(&rig.hand_over()), [5, 6]);
+    assert_eq!(messages(&rig.emit_all()), [5, 6]);
     rig.take(1);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(rig.acks(), Vec::<u64>::new());
     rig.take(1);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(rig.acks(), [12]);
 }
 
 #[test]
-fn a_group_that_cannot_answer_now_holds_no_ack_up_and_is_asked_again() {
+fn a_failed_pull_delays_no_ack_and_is_retried() {
     let mut rig = refused(ErrorCode::Unavailable, Some(500));
-    rig.pass(Duration::from_millis(499));
+    rig.advance(Duration::from_millis(499));
     assert_eq!(rig.acks(), [11]);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(pulls(&mut rig), [(3, group(1), 6)]);
     rig.server([page(3, group(1), 5..=6, false, 8)]);
     assert_eq!(messages(&rig.take_all()), [5, 6]);
 }
 
 #[test]
-fn a_group_that_could_not_answer_is_asked_by_the_next_start() {
+fn a_failed_pull_is_retried_after_a_restart() {
     let mut rig = refused(ErrorCode::Unavailable, None);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     let first = saved(&rig, Saved::default());
     assert_eq!(first.cursor, Some(cursor("k1", 11)), "its head counts as taken");
 
@@ -157,39 +157,39 @@ fn a_group_that_could_not_answer_is_asked_by_the_next_start() {
     assert_eq!(pulls(&mut next), [(1, group(1), 6)]);
     next.server([page(1, group(1), 5..=6, false, 8)]);
     assert_eq!(messages(&next.take_all()), [5, 6]);
-    next.pass(Duration::from_secs(1));
+    next.advance(Duration::from_secs(1));
     assert_eq!(pulls(&mut restart(&saved(&next, first))), [], "it owes nothing any more");
 }
 
 #[test]
-fn what_comes_during_a_back_off_holds_no_ack_up_and_is_owed() {
-    for news in [head(12, group(1), 7, 9), event_of(12, 1, EventKind::Message(said(group(1), 7)))] {
+fn entries_during_a_backoff_delay_no_ack_and_are_recorded_as_owed() {
+    for frame in [head(12, group(1), 7, 9), event_of(12, 1, EventKind::Message(group_message(group(1), 7)))] {
         let mut rig = refused(ErrorCode::Unavailable, Some(20_000));
-        rig.server([news]);
+        rig.server([frame]);
         assert_eq!(messages(&rig.take_all()), Vec::<u64>::new());
-        rig.pass(Duration::from_secs(1));
+        rig.advance(Duration::from_secs(1));
         assert_eq!(rig.acks(), [12]);
         assert_eq!(saved(&rig, Saved::default()).owed, [(group(1), Cseq::new(7))].into());
     }
 }
 
 #[test]
-fn a_head_that_comes_while_a_group_is_asked_again_gets_a_page_of_its_own() {
+fn a_head_during_a_retry_triggers_another_pull() {
     let mut rig = refused(ErrorCode::Unavailable, Some(500));
     pulls(&mut rig);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(pulls(&mut rig), [(3, group(1), 6)]);
     rig.server([head(12, group(1), 7, 9), page(3, group(1), 5..=6, false, 8)]);
     assert_eq!(pulls(&mut rig), [(4, group(1), 8)]);
 }
 
 #[test]
-fn a_change_that_a_group_could_not_give_is_asked_for_by_the_next_start() {
+fn a_failed_pull_of_a_change_is_retried_after_a_restart() {
     let mut rig = reader();
     rig.server([head(11, group(1), 4, 7)]);
     rig.take_all();
     rig.refuse(2, ErrorCode::Unavailable, None);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(pulls(&mut restart(&saved(&rig, Saved::default()))), [(1, group(1), 6)]);
 }
 
@@ -200,46 +200,46 @@ fn a_group_that_owes_its_first_message_does_not_begin_with_all_its_history() {
 }
 
 #[test]
-fn a_group_that_one_has_left_since_owes_nothing() {
+fn a_group_that_the_user_has_left_since_owes_nothing() {
     let mut rig = refused(ErrorCode::Unavailable, None);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     let first = saved(&rig, Saved::default());
     let mut next = restart(&first);
     assert_eq!(pulls(&mut next), [(1, group(1), 6)]);
     next.refuse(1, ErrorCode::NotFound, None);
-    next.pass(Duration::from_secs(1));
+    next.advance(Duration::from_secs(1));
     assert_eq!(saved(&next, first).owed, [].into());
 }
 
 #[test]
-fn a_group_that_one_has_left_is_not_asked_again() {
+fn a_group_that_the_user_has_left_is_not_pulled_again() {
     let mut rig = refused(ErrorCode::NotFound, None);
-    rig.forget();
-    rig.pass(Duration::from_secs(20));
+    rig.clear();
+    rig.advance(Duration::from_secs(20));
     assert_eq!(pulls(&mut rig), []);
     assert_eq!(rig.session.position.resume(), Some(&cursor("k1", 11)));
 }
 
 #[test]
-fn a_page_that_leads_nowhere_is_not_asked_for_again_at_once() {
+fn a_page_without_progress_is_retried_after_a_backoff() {
     let mut rig = reader();
     rig.server([head(11, group(1), 6, 8)]);
     pulls(&mut rig);
     rig.server([page(2, group(1), 1..=4, true, 6)]);
     assert_eq!(pulls(&mut rig), []);
-    rig.pass(Duration::from_millis(200));
+    rig.advance(Duration::from_millis(200));
     assert_eq!(pulls(&mut rig), [(3, group(1), 6)]);
 }
 
 #[test]
-fn what_was_asked_for_on_a_lost_connection_is_asked_for_on_the_next() {
+fn a_pull_on_a_lost_connection_is_retried_on_the_next() {
     let mut rig = reader();
     rig.server([head(11, group(1), 6, 8)]);
     rig.take_all();
     rig.close(None);
     rig.connect();
     assert_eq!(rig.hello().resume, Some(cursor("k1", 10)), "its messages were not taken");
-    rig.forget();
+    rig.clear();
     rig.server([welcome("k1", None), head(11, group(1), 6, 8), live(11)]);
     assert_eq!(pulls(&mut rig), [(1, group(1), 6)]);
     rig.server([page(1, group(1), 5..=6, false, 8)]);
@@ -247,10 +247,10 @@ fn what_was_asked_for_on_a_lost_connection_is_asked_for_on_the_next() {
 }
 
 #[test]
-fn a_snapshot_says_from_where_its_groups_go_on() {
+fn a_snapshot_sets_the_positions_of_its_groups() {
     let mut rig = Rig::new();
     rig.connect();
-    let view = team(40).with(|it| it.last = vec![said(group(1), 40)]);
+    let view = team(40).with(|it| it.last = vec![group_message(group(1), 40)]);
     let snapshot = Snapshot {
         at: Useq::new(9),
         conversations: vec![view],
@@ -270,15 +270,15 @@ fn a_snapshot_says_from_where_its_groups_go_on() {
 }
 
 #[test]
-fn a_group_that_the_snapshot_left_out_begins_with_what_was_said_since() {
+fn a_group_that_the_snapshot_left_out_starts_with_the_messages_since_then() {
     let mut rig = left_out();
     let mut next = restart(&Saved { cursor: Some(cursor("k1", 11)), ..saved(&rig, Saved::default()) });
     next.server([head(12, group(2), 300, 310)]);
     assert_eq!(pulls(&mut next), [(1, group(2), 110)], "also for the next start");
 
-    let said_at = |cseq, ms| said(group(1), cseq).with(|it| it.ts = Timestamp::from_millis(ms));
+    let message_at = |cseq, ms| group_message(group(1), cseq).with(|it| it.ts = Timestamp::from_millis(ms));
     let messages_of = [(296, 3_000), (297, 7_000), (298, 10_100), (299, 10_200), (300, 1_000)];
-    let messages_of = messages_of.map(|(cseq, ms)| said_at(cseq, ms)).to_vec();
+    let messages_of = messages_of.map(|(cseq, ms)| message_at(cseq, ms)).to_vec();
     let more = PageMore::Since { more: false, eseq: Eseq::new(310) };
     rig.server([ServerFrame::Answer {
         id: 1,
@@ -291,32 +291,32 @@ fn a_group_that_the_snapshot_left_out_begins_with_what_was_said_since() {
 }
 
 #[test]
-fn the_next_start_goes_on_in_a_group_where_the_application_was() {
+fn a_restart_resumes_a_group_from_the_last_taken_position() {
     let mut rig = reader();
     rig.server([head(11, group(1), 6, 8)]);
     rig.server([page(2, group(1), 5..=6, false, 8)]);
-    rig.hand_over();
+    rig.emit_all();
     rig.take(1);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     let saved = saved(&rig, Saved::default());
     assert_eq!(saved.groups[&group(1)], GroupPlace { cseq: Cseq::new(4), eseq: Eseq::new(6) }, "6 was not taken");
 
     let mut next = Rig::with(saved, |_| {});
     next.connect();
-    next.forget();
+    next.clear();
     let newest = EventKind::Head { conversation: group(1), cseq: Cseq::new(9), eseq: Eseq::new(12) };
     next.server([welcome("k1", None), event_of(15, 5, newest), live(15)]);
     assert_eq!(pulls(&mut next), [(1, group(1), 6)], "a head replaces those before it");
 }
 
 #[test]
-fn places_in_groups_are_void_when_history_was_rewritten() {
+fn group_positions_are_dropped_when_history_was_rewritten() {
     let mut rig = reader();
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     let before = saved(&rig, Saved::default());
     let mut next = Rig::with(before.clone(), |_| {});
     next.connect();
-    next.forget();
+    next.clear();
     let snapshot = Snapshot {
         at: Useq::new(9),
         conversations: Vec::new(),
@@ -331,7 +331,7 @@ fn places_in_groups_are_void_when_history_was_rewritten() {
 }
 
 #[test]
-fn a_client_that_is_sent_away_when_history_is_rewritten_knows_that_by_the_epoch() {
+fn a_client_that_is_closed_with_4301_detects_rewritten_history_by_the_epoch() {
     let mut rig = reader();
     rig.close(Some(4301));
     rig.connect();
@@ -354,7 +354,7 @@ fn a_head_without_a_new_message_brings_what_has_changed() {
     let mut rig = reader();
     rig.server([head(11, group(1), 4, 7)]);
     assert_eq!(pulls(&mut rig), [(2, group(1), 6)]);
-    let deleted = said(group(1), 4).with(|it| {
+    let deleted = group_message(group(1), 4).with(|it| {
         it.body = None;
         it.rev = 1;
         it.deleted = true;
@@ -377,16 +377,16 @@ fn pages_leave_room_for_a_whole_window_while_the_application_takes_nothing() {
 }
 
 #[test]
-fn groups_that_do_not_answer_keep_no_other_one_waiting() {
+fn overdue_pulls_do_not_block_other_groups() {
     let mut rig = Rig::live(0);
     rig.server((1..=3).map(|n| head(n, group(n.into()), 5, 5)));
     assert_eq!(pulls(&mut rig).len(), 2);
-    rig.pass(Duration::from_millis(250));
+    rig.advance(Duration::from_millis(250));
     assert_eq!(pulls(&mut rig), [(3, group(3), 4)]);
 }
 
 #[test]
-fn whoever_comes_into_a_group_gets_what_is_said_from_then_on() {
+fn a_new_member_gets_the_messages_since_joining() {
     let mut rig = Rig::live(9);
     rig.server([event_of(10, 1, EventKind::Conversation(team(40))), head(11, group(1), 43, 50)]);
     assert_eq!(pulls(&mut rig), [(1, group(1), 40)]);
@@ -395,20 +395,20 @@ fn whoever_comes_into_a_group_gets_what_is_said_from_then_on() {
 }
 
 #[test]
-fn a_message_that_comes_by_itself_waits_for_those_before_it() {
+fn a_mailbox_message_waits_for_earlier_pulled_ones() {
     let mut rig = reader();
     rig.server([head(11, group(1), 5, 7)]);
-    rig.server([event_of(12, 1, EventKind::Message(said(group(1), 6)))]);
+    rig.server([event_of(12, 1, EventKind::Message(group_message(group(1), 6)))]);
     assert_eq!(messages(&rig.take_all()), Vec::<u64>::new());
     pulls(&mut rig);
     rig.server([page(2, group(1), 5..=5, false, 7)]);
     assert_eq!(pulls(&mut rig), [(3, group(1), 7)]);
-    rig.server([page(3, group(1), 6..=6, false, 8), event_of(13, 1, EventKind::Message(said(group(1), 7)))]);
+    rig.server([page(3, group(1), 6..=6, false, 8), event_of(13, 1, EventKind::Message(group_message(group(1), 7)))]);
     assert_eq!(messages(&rig.take_all()), [5, 6, 7]);
 }
 
 #[test]
-fn two_groups_are_asked_at_a_time_each_in_its_turn() {
+fn two_groups_are_pulled_at_a_time_in_round_robin_order() {
     let mut rig = Rig::live(0);
     rig.server((1..=3).map(|n| head(n, group(n.into()), 5, 5)));
     assert_eq!(pulls(&mut rig), [(1, group(1), 4), (2, group(2), 4)]);
@@ -419,12 +419,12 @@ fn two_groups_are_asked_at_a_time_each_in_its_turn() {
 }
 
 #[test]
-fn ones_own_message_behind_a_head_answers_its_send() {
+fn a_pulled_own_message_completes_its_send() {
     let mut rig = reader();
     rig.input(Input::Send { request: 1, to: group(1).into(), body: to_body("hi").unwrap(), re: None });
     let mid = rig.mid(1);
     rig.server([head(11, group(1), 5, 7)]);
-    let own = said(group(1), 5).with(|it| {
+    let own = group_message(group(1), 5).with(|it| {
         it.from = user("alice");
         it.mid = Some(mid);
     });
@@ -435,25 +435,25 @@ fn ones_own_message_behind_a_head_answers_its_send() {
 }
 
 #[test]
-fn nothing_is_asked_for_that_nobody_hears() {
+fn nothing_is_pulled_after_the_stream_is_dropped() {
     let mut rig = reader();
     rig.server([head(11, group(1), 6, 8)]);
     pulls(&mut rig);
     rig.input(Input::Unheard);
     rig.server([page(2, group(1), 5..=6, true, 8), head(12, group(1), 9, 11)]);
-    rig.pass(Duration::from_millis(200));
+    rig.advance(Duration::from_millis(200));
     assert_eq!(rig.frames, [ClientFrame { ack: Some(Useq::new(12)), message: ClientMessage::Ack }]);
 }
 
 #[test]
-fn changes_of_membership_are_told() {
+fn membership_changes_are_reported() {
     let mut rig = Rig::live(9);
     let (by, ts) = (user("carol"), Timestamp::from_millis(5));
     let (change, role) = (MemberChange::Role, Some(MemberRole::Admin));
     let change = |conversation| EventKind::Member { conversation, user: user("bob"), change, role, by: by.clone(), ts };
     rig.server([event_of(10, 1, change(group(1)))]);
-    let [Update::Member { conversation, user: of, role, .. }] = &rig.take_all()[..] else { panic!("one event") };
-    assert_eq!((*conversation, of, *role), (group(1), &user("bob"), Some(MemberRole::Admin)));
+    let [Update::Member { conversation, user: member, role, .. }] = &rig.take_all()[..] else { panic!("one event") };
+    assert_eq!((*conversation, member, *role), (group(1), &user("bob"), Some(MemberRole::Admin)));
 }
 
 /// The snapshot, made at 10 s, left the first group out. A head then announces 300 messages, and the session pulls the
@@ -475,13 +475,13 @@ fn left_out() -> Rig {
 /// A page of the first group, whose messages after the seventh were sent since that snapshot.
 fn page_around_snapshot(id: u32, cseqs: impl Iterator<Item = u64>, eseq: u64) -> ServerFrame {
     let ts = |cseq| Timestamp::from_millis(if cseq > 7 { 11_000 } else { 1_000 });
-    let messages = cseqs.map(|cseq| said(group(1), cseq).with(|it| it.ts = ts(cseq))).collect();
+    let messages = cseqs.map(|cseq| group_message(group(1), cseq).with(|it| it.ts = ts(cseq))).collect();
     let more = PageMore::Since { more: true, eseq: Eseq::new(eseq) };
     ServerFrame::Answer { id, answer: Answer::Page { conversation: group(1), messages, more } }
 }
 
 #[test]
-fn a_group_that_the_snapshot_left_out_is_looked_through_back_to_the_snapshot() {
+fn a_group_that_the_snapshot_left_out_is_searched_back_to_the_snapshot() {
     let mut rig = left_out();
     rig.server([page_around_snapshot(1, [3].into_iter().chain(101..200), 210)]);
     assert_eq!(pulls(&mut rig), [(2, group(1), 0)], "the third is there for a reaction that was taken back");
@@ -490,36 +490,36 @@ fn a_group_that_the_snapshot_left_out_is_looked_through_back_to_the_snapshot() {
 }
 
 #[test]
-fn a_deletion_is_told_in_the_history_of_a_group_that_was_left_out() {
+fn a_deletion_in_the_history_of_a_left_out_group_is_reported() {
     let (mut rig, deleted) = (
         left_out(),
-        said(group(1), 299).with(|it| {
+        group_message(group(1), 299).with(|it| {
             it.rev = 1;
             it.deleted = true;
             it.body = None;
         }),
     );
     let more = PageMore::Since { more: false, eseq: Eseq::new(310) };
-    let messages = vec![said(group(1), 298), deleted.clone()];
+    let messages = vec![group_message(group(1), 298), deleted.clone()];
     rig.server([ServerFrame::Answer { id: 1, answer: Answer::Page { conversation: group(1), messages, more } }]);
     assert_eq!(rig.take_all().pop(), Some(Update::Changed(deleted)));
 }
 
 #[test]
-fn a_next_start_does_not_go_on_in_the_history_of_a_group_that_was_left_out() {
+fn a_position_in_the_history_of_a_left_out_group_is_not_persisted() {
     let mut rig = left_out();
     rig.server([page_around_snapshot(1, 1..=5, 210)]);
     assert!(messages(&rig.take_all()).is_empty());
     rig.refuse(2, ErrorCode::Unavailable, None);
-    rig.pass(Duration::from_millis(200));
+    rig.advance(Duration::from_millis(200));
     assert_eq!((rig.acks(), saved(&rig, Saved::default()).groups.get(&group(1))), (vec![10], None));
 }
 
 #[test]
-fn a_reaction_that_was_taken_back_is_told_also_after_a_restart() {
+fn a_removed_reaction_is_reported_even_after_a_restart() {
     let mut next = restart(&Saved { cursor: Some(cursor("k1", 11)), ..saved(&reader(), Saved::default()) });
     next.server([head(12, group(1), 4, 7)]);
     assert_eq!(pulls(&mut next), [(1, group(1), 6)]);
     next.server([page(1, group(1), 4..=4, false, 7)]);
-    assert!(next.take_all().contains(&Update::Changed(said(group(1), 4))));
+    assert!(next.take_all().contains(&Update::Changed(group_message(group(1), 4))));
 }

@@ -79,7 +79,7 @@ impl Rig {
         rig.connect();
         rig.go_live_from_snapshot(at);
         rig.take_all();
-        rig.forget();
+        rig.clear();
         rig
     }
 
@@ -116,15 +116,15 @@ impl Rig {
     }
 
     /// Advances the clock, and ticks the session at each deadline on the way.
-    fn pass(&mut self, time: Duration) {
+    fn advance(&mut self, time: Duration) {
         let end = self.now.elapsed + time;
         while self.session.deadline().is_some_and(|deadline| deadline <= end) {
-            self.pass_to_deadline();
+            self.advance_to_deadline();
         }
         self.set(end);
     }
 
-    fn pass_to_deadline(&mut self) {
+    fn advance_to_deadline(&mut self) {
         let deadline = self.session.deadline().expect("something is due");
         self.set(deadline);
         self.input(Input::Tick);
@@ -139,7 +139,7 @@ impl Rig {
     fn connect(&mut self) {
         let (connects, fetches) = (self.connects.len(), self.token_fetches);
         while (self.connects.len(), self.token_fetches) == (connects, fetches) {
-            self.pass_to_deadline();
+            self.advance_to_deadline();
         }
         if self.token_fetches > fetches {
             self.input(Input::Token(Ok("jwt".into())));
@@ -156,7 +156,7 @@ impl Rig {
     fn reconnect(&mut self, at: u64) {
         self.connect();
         self.server([welcome("k1", None), live(at)]);
-        self.forget();
+        self.clear();
     }
 
     fn close(&mut self, code: impl Into<Option<u16>>) {
@@ -165,7 +165,7 @@ impl Rig {
 
     /// Emits all events without taking them.
 
-    fn hand_over(&mut self) -> Vec<Update> {
+    fn emit_all(&mut self) -> Vec<Update> {
         std::iter::from_fn(|| self.session.next_update()).collect()
     }
 
@@ -174,7 +174,7 @@ impl Rig {
     }
 
     fn take_all(&mut self) -> Vec<Update> {
-        let events = self.hand_over();
+        let events = self.emit_all();
         self.take(events.len());
         events
     }
@@ -224,7 +224,7 @@ impl Rig {
         std::mem::take(&mut self.frames).iter().filter_map(|frame| frame.ack.map(Useq::get)).collect()
     }
 
-    fn forget(&mut self) {
+    fn clear(&mut self) {
         self.frames.clear();
         self.records.clear();
         self.sent.clear();

@@ -17,7 +17,7 @@ fn notice(useq: u64) -> ServerFrame {
 
 fn acks_after_delay(rig: &mut Rig) -> Vec<u64> {
     rig.perform();
-    rig.pass(ACK_DELAY_MAX);
+    rig.advance(ACK_DELAY_MAX);
     rig.acks()
 }
 

@@ -15,7 +15,7 @@ fn the_first_hello_carries_the_providers_token_and_no_cursor() {
 }
 
 #[test]
-fn a_fresh_session_tells_the_application_to_start_over_and_then_that_it_is_live() {
+fn a_fresh_session_emits_a_reset_and_then_live() {
     let mut rig = Rig::new();
     rig.connect();
     rig.go_live_from_snapshot(9);
@@ -31,12 +31,12 @@ fn a_fresh_session_tells_the_application_to_start_over_and_then_that_it_is_live(
 }
 
 #[test]
-fn a_reconnection_shows_the_resume_token_and_the_cursor_and_asks_no_provider() {
+fn a_reconnection_uses_the_resume_token_and_the_cursor_without_the_provider() {
     let mut rig = Rig::live(9);
     rig.server([event(10), event(11)]);
     rig.take_all();
     rig.close(4000);
-    rig.forget();
+    rig.clear();
     rig.connect();
     assert_eq!((rig.hello().token.as_str(), rig.hello().resume.clone()), ("rt", Some(cursor("k1", 11))));
     assert_eq!(rig.token_fetches, 1);
@@ -72,7 +72,7 @@ fn a_cursor_that_is_not_honoured_is_replaced_by_the_snapshot_and_never_mixed_wit
 }
 
 #[test]
-fn a_welcome_that_does_not_fit_the_hello_is_not_believed() {
+fn a_welcome_that_does_not_match_the_hello_is_rejected() {
     for (ep, has_cursor) in [("k2", true), ("k1", false)] {
         let mut rig = if has_cursor { Rig::live(9) } else { Rig::new() };
         if has_cursor {
@@ -85,29 +85,29 @@ fn a_welcome_that_does_not_fit_the_hello_is_not_believed() {
 }
 
 #[test]
-fn an_attempt_that_hangs_at_any_step_is_given_up_for_the_next_server() {
+fn an_attempt_that_hangs_at_any_step_times_out_and_tries_the_next_server() {
     let urls = |config: &mut Config| config.urls = vec!["ws://a".into(), "ws://b".into()];
     let mut rig = Rig::with(Saved::default(), urls);
     rig.input(Input::Tick);
-    rig.pass(Duration::from_secs(31));
+    rig.advance(Duration::from_secs(31));
     assert!(rig.token_fetches >= 2, "the provider hung");
     rig.input(Input::Token(Ok("jwt".into())));
-    rig.pass(Duration::from_secs(11));
+    rig.advance(Duration::from_secs(11));
     assert_eq!((rig.connects.len(), rig.disconnects), (2, 1), "the connection hung");
     assert_ne!(rig.connects[0], rig.connects[1]);
     rig.input(Input::Connected);
-    rig.pass(Duration::from_secs(12));
+    rig.advance(Duration::from_secs(12));
     assert_eq!((rig.connects.len(), rig.disconnects), (3, 2), "the welcome did not come");
 }
 
 #[test]
-fn a_provider_that_fails_is_asked_again_after_a_while() {
+fn a_failed_provider_is_retried_after_a_backoff() {
     let mut rig = Rig::new();
     rig.input(Input::Tick);
     rig.input(Input::Token(Err("no network".into())));
     let events = rig.take_all();
     assert!(matches!(&events[..], [Update::Reconnecting { why, .. }] if why.contains("no network")));
-    rig.pass(Duration::from_millis(200));
+    rig.advance(Duration::from_millis(200));
     assert_eq!(rig.token_fetches, 2);
 }
 
@@ -121,7 +121,7 @@ fn a_session_of_another_user_is_not_used() {
 
     let saved = Saved { user: Some(user("alice")), sends: [saved_send(1, None)].into(), ..Saved::default() };
     let mut rig = Rig::with(saved, |config| config.user = Some(user("bob")));
-    rig.pass(DAY);
+    rig.advance(DAY);
     assert!(rig.connects.is_empty(), "somebody else's messages stay where they are");
     assert_eq!(rig.take_all(), [Update::Stopped { why: expected }]);
 }

@@ -12,43 +12,43 @@ fn a_pipelined_send_names_the_unanswered_one_before_it_to_the_same_target() {
 }
 
 #[test]
-fn a_send_behind_answered_ones_only_names_nothing() {
+fn a_send_without_a_pending_predecessor_names_none() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
     rig.ok(1, 1);
-    rig.forget();
+    rig.clear();
     rig.send(2, "bob");
     assert_eq!(rig.sends(), [(2, 2, None)]);
 }
 
 #[test]
-fn a_temporary_refusal_holds_its_target_and_all_go_again_in_order() {
+fn a_temporary_refusal_holds_its_target_and_all_sends_are_retried_in_order() {
     let mut rig = Rig::live(9);
     for (request, to) in [(1, "bob"), (2, "bob"), (3, "bob"), (4, "carol")] {
         rig.send(request, to);
     }
-    rig.forget();
+    rig.clear();
     rig.refuse(1, ErrorCode::Unavailable, Some(500));
     rig.refuse(2, ErrorCode::OutOfOrder, None);
     rig.refuse(3, ErrorCode::OutOfOrder, None);
     rig.send(5, "bob");
     rig.send(6, "carol");
     assert_eq!(rig.sends(), [(5, 6, Some(4))], "the other target goes on");
-    rig.pass(Duration::from_millis(499));
+    rig.advance(Duration::from_millis(499));
     assert_eq!(rig.sends(), []);
-    rig.pass(Duration::from_millis(1));
+    rig.advance(Duration::from_millis(1));
     assert_eq!(rig.sends(), [(6, 1, None), (7, 2, Some(1)), (8, 3, Some(2)), (9, 5, Some(3))]);
     assert!(rig.sent.is_empty(), "nobody hears of it");
 }
 
 #[test]
-fn behind_a_final_refusal_the_next_ones_go_again_without_it() {
+fn after_a_final_refusal_later_sends_are_retried_without_it() {
     let mut rig = Rig::live(9);
     for request in 1..=4 {
         rig.send(request, "bob");
     }
     rig.ok(1, 1);
-    rig.forget();
+    rig.clear();
     rig.refuse(2, ErrorCode::Denied, None);
     rig.refuse(3, ErrorCode::OutOfOrder, None);
     assert_eq!(rig.sends(), [(5, 3, None)], "what came before is answered");
@@ -64,12 +64,12 @@ fn refusals_in_any_order_of_their_answers_keep_the_order_of_the_sends() {
     for request in 1..=3 {
         rig.send(request, "bob");
     }
-    rig.forget();
+    rig.clear();
     rig.refuse(3, ErrorCode::OutOfOrder, None);
     rig.refuse(2, ErrorCode::OutOfOrder, None);
     assert_eq!(rig.sends(), []);
     rig.refuse(1, ErrorCode::Unavailable, None);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(rig.sends(), [(4, 1, None), (5, 2, Some(1)), (6, 3, Some(2))]);
 }
 
@@ -80,25 +80,25 @@ fn a_pipeline_that_is_refused_as_a_whole_counts_as_one_failure() {
         for request in 1..=20 {
             rig.send(request, "bob");
         }
-        rig.forget();
+        rig.clear();
         for id in 1..=20 {
             rig.refuse(id, code, None);
         }
-        rig.pass(Duration::from_millis(200));
+        rig.advance(Duration::from_millis(200));
         assert_eq!(rig.sends().len(), again, "{code:?}");
     }
 }
 
 #[test]
-fn after_slow_down_a_backlog_goes_in_rounds_that_double() {
+fn after_slow_down_a_backlog_is_sent_in_rounds_that_double() {
     let mut rig = Rig::live(9);
     (1..=20).for_each(|request| rig.send(request, "bob"));
-    rig.forget();
+    rig.clear();
     (1..=20).for_each(|id| rig.refuse(id, ErrorCode::SlowDown, Some(500)));
-    rig.pass(Duration::from_millis(500));
+    rig.advance(Duration::from_millis(500));
     let mut rounds = Vec::new();
     while let sends @ [_, ..] = &rig.sends()[..] {
-        rig.forget();
+        rig.clear();
         sends.iter().for_each(|(id, request, _)| rig.ok(*id, *request));
         rounds.push(sends.iter().map(|(_, request, _)| *request).collect::<Vec<_>>());
     }
@@ -110,30 +110,30 @@ fn after_slow_down_a_backlog_goes_in_rounds_that_double() {
 fn slow_down_holds_its_target_and_all_sends_once_another_gets_it_too() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
-    rig.forget();
+    rig.clear();
     rig.refuse(1, ErrorCode::SlowDown, Some(900));
     rig.send(2, "carol");
     assert_eq!(rig.sends(), [(2, 2, None)]);
-    rig.forget();
+    rig.clear();
     rig.refuse(2, ErrorCode::SlowDown, Some(900));
     rig.send(3, "dave");
-    rig.pass(Duration::from_millis(899));
+    rig.advance(Duration::from_millis(899));
     assert_eq!(rig.sends(), []);
-    rig.pass(Duration::from_millis(1));
+    rig.advance(Duration::from_millis(1));
     assert_eq!(rig.sends(), [(3, 1, None), (4, 2, None), (5, 3, None)]);
 }
 
 #[test]
-fn refusals_in_a_row_wait_longer_and_longer_but_never_longer_than_30_s() {
+fn consecutive_refusals_increase_the_backoff_up_to_30_s() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
     let mut longest = Duration::ZERO;
     for id in 1..40 {
-        rig.forget();
+        rig.clear();
         rig.refuse(id, ErrorCode::Unavailable, None);
         let since = rig.now.elapsed;
         while rig.sends().is_empty() {
-            rig.pass(Duration::from_millis(100));
+            rig.advance(Duration::from_millis(100));
             rig.server([ServerFrame::KeepAlive]);
         }
         longest = longest.max(rig.now.elapsed - since);
@@ -145,7 +145,7 @@ fn refusals_in_a_row_wait_longer_and_longer_but_never_longer_than_30_s() {
 fn the_end_of_a_hold_is_not_missed_by_a_driver_that_asks_for_it_late() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
-    rig.forget();
+    rig.clear();
     rig.refuse(1, ErrorCode::Unavailable, Some(500));
     let held_until = rig.now.elapsed + Duration::from_millis(500);
     rig.set(held_until + Duration::from_millis(1));
@@ -160,7 +160,7 @@ fn a_new_connection_keeps_the_order_of_what_was_held() {
     rig.refuse(1, ErrorCode::Unavailable, Some(60_000));
     rig.close(None);
     rig.connect();
-    rig.forget();
+    rig.clear();
     rig.server([welcome("k1", None), live(9)]);
     assert_eq!(rig.sends(), [(1, 1, None), (2, 2, Some(1))]);
 }

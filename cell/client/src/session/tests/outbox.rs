@@ -5,7 +5,7 @@ use crate::error::SendFailure;
 use crate::session::{OUTBOX_LEN_MAX, SENDS_IN_FLIGHT_MAX};
 
 #[test]
-fn a_send_is_kept_before_it_goes_out() {
+fn a_send_is_persisted_before_it_is_transmitted() {
     let mut rig = Rig::live(9);
     rig.session
         .handle(rig.now, Input::Send { request: 1, to: user("bob").into(), body: to_body("hi").unwrap(), re: None });
@@ -21,7 +21,7 @@ fn a_send_is_kept_before_it_goes_out() {
 }
 
 #[test]
-fn one_write_keeps_all_sends_that_came_together() {
+fn sends_that_arrive_together_share_one_write() {
     let mut rig = Rig::live(9);
     for request in 1..=10 {
         rig.session
@@ -38,7 +38,7 @@ fn an_answered_send_leaves_the_outbox() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
     let id = rig.sends()[0].0;
-    rig.forget();
+    rig.clear();
     rig.ok(id, 5);
     let mid = rig.mid(1);
     assert_eq!(rig.records, [Record::Done(mid)]);
@@ -58,14 +58,14 @@ fn sends_wait_for_live() {
     rig.connect();
     rig.server([welcome("k1", Some(WhyFresh::New)), snapshot(0)]);
     assert_eq!(rig.sends(), []);
-    rig.forget();
+    rig.clear();
     rig.server([live(0)]);
     assert_eq!(rig.sends(), [(1, 1, None)]);
     assert_eq!(rig.records, [Record::Tried { mid: rig.mid(1), at: rig.now.unix }], "kept before it goes out");
 }
 
 #[test]
-fn unanswered_sends_go_out_again_with_the_same_mid_after_live() {
+fn unacknowledged_sends_are_retried_with_the_same_mid_after_live() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
     rig.send(2, "bob");
@@ -80,7 +80,7 @@ fn unanswered_sends_go_out_again_with_the_same_mid_after_live() {
 }
 
 #[test]
-fn what_a_crashed_process_left_in_the_store_goes_out_in_its_order() {
+fn sends_from_a_crashed_process_are_transmitted_in_order() {
     let tried = Some(Timestamp::from_millis(1_790_000_000_000 - 5));
     let saved = Saved { sends: [saved_send(2, tried), saved_send(1, None)].into(), ..Saved::default() };
     let mut rig = Rig::with(saved, |_| {});
@@ -91,20 +91,20 @@ fn what_a_crashed_process_left_in_the_store_goes_out_in_its_order() {
 }
 
 #[test]
-fn ones_own_message_in_the_mailbox_answers_its_send_even_if_the_ok_was_lost() {
+fn an_own_message_in_the_mailbox_completes_its_send_even_if_the_ok_was_lost() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
     rig.close(None);
     rig.connect();
     let own = message("alice", 5, rig.mid(1).as_u128());
-    rig.forget();
+    rig.clear();
     rig.server([welcome("k1", None), event_of(10, 1, EventKind::Message(own)), live(10)]);
     assert!(matches!(rig.sent[..], [(1, Ok(Sent { cseq, .. }))] if cseq.get() == 5));
     assert_eq!(rig.sends(), []);
 }
 
 #[test]
-fn another_users_message_with_the_same_mid_answers_nothing() {
+fn another_users_message_with_the_same_mid_completes_no_send() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
     let theirs = message("bob", 5, rig.mid(1).as_u128());
@@ -125,7 +125,7 @@ fn final_refusals_leave_the_outbox_and_are_reported_with_their_code() {
     for code in codes {
         let mut rig = Rig::live(9);
         rig.send(1, "bob");
-        rig.forget();
+        rig.clear();
         rig.refuse(1, code, None);
         let why = SendFailure::Refused { code, message: "no".into(), name: code.name().into() };
         assert!(matches!(&rig.sent[..], [(1, Err(Error::Send(failure)))] if *failure == why));
@@ -153,7 +153,7 @@ fn a_send_first_tried_more_than_30_days_ago_is_reported_as_unknown_and_never_sen
 }
 
 #[test]
-fn at_most_a_window_of_sends_is_on_its_way_and_never_more_than_the_server_allows() {
+fn sends_in_flight_are_limited_by_the_client_and_by_the_server() {
     for (inflight, expected) in [(64, SENDS_IN_FLIGHT_MAX), (10, 10), (0, 1)] {
         let mut rig = Rig::new();
         rig.connect();
@@ -180,7 +180,7 @@ fn a_message_too_large_for_this_server_fails_instead_of_closing_the_connection()
 }
 
 #[test]
-fn a_full_outbox_takes_no_more_and_failures_that_nobody_took_count() {
+fn a_full_outbox_refuses_further_sends() {
     let mut rig = Rig::with(
         Saved { sends: (2..=OUTBOX_LEN_MAX as u128).map(|n| saved_send(n, None)).collect(), ..Saved::default() },
         |_| {},
@@ -192,18 +192,18 @@ fn a_full_outbox_takes_no_more_and_failures_that_nobody_took_count() {
 }
 
 #[test]
-fn a_send_that_is_never_answered_makes_the_session_connect_anew() {
+fn a_send_without_a_response_makes_the_session_reconnect() {
     let mut rig = Rig::live(9);
     rig.send(1, "bob");
     for _ in 0..30 {
-        rig.pass(Duration::from_secs(1));
+        rig.advance(Duration::from_secs(1));
         rig.server([ServerFrame::KeepAlive]);
     }
     assert_eq!(rig.disconnects, 1);
 }
 
 #[test]
-fn a_send_just_before_the_end_is_known_to_be_in_the_outbox() {
+fn a_send_just_before_closing_is_reported_as_in_the_outbox() {
     let mut rig = Rig::live(9);
     let send = Input::Send { request: 1, to: user("bob").into(), body: to_body("bye").unwrap(), re: None };
     rig.session.handle(rig.now, send);
@@ -212,7 +212,7 @@ fn a_send_just_before_the_end_is_known_to_be_in_the_outbox() {
 }
 
 #[test]
-fn that_a_send_of_an_earlier_run_has_arrived_is_an_event() {
+fn a_completed_send_from_an_earlier_run_is_reported_as_an_event() {
     let mut rig = Rig::with(Saved { sends: vec![saved_send(5, None)].into(), ..Saved::default() }, |_| {});
     rig.connect();
     rig.go_live_from_snapshot(9);

@@ -21,7 +21,7 @@ fn pong(id: u32) -> ServerFrame {
 }
 
 #[test]
-fn answers_find_their_queries_in_any_order() {
+fn responses_are_matched_to_queries_in_any_order() {
     let mut rig = Rig::live(9);
     ping(&mut rig, 10);
     ping(&mut rig, 11);
@@ -33,7 +33,7 @@ fn answers_find_their_queries_in_any_order() {
 }
 
 #[test]
-fn queries_may_go_out_before_live_and_are_asked_again_on_the_next_connection() {
+fn queries_are_sent_before_live_and_retried_on_the_next_connection() {
     let mut rig = Rig::live(9);
     ping(&mut rig, 10);
     ping(&mut rig, 11);
@@ -41,7 +41,7 @@ fn queries_may_go_out_before_live_and_are_asked_again_on_the_next_connection() {
     rig.close(None);
     ping(&mut rig, 12);
     rig.connect();
-    rig.forget();
+    rig.clear();
     rig.server([welcome("k1", None)]);
     assert_eq!(ids(&mut rig), [1, 2]);
     rig.server([pong(1), pong(2)]);
@@ -58,22 +58,22 @@ fn a_refused_query_is_answered_with_the_refusal() {
 }
 
 #[test]
-fn a_query_without_an_answer_ends_after_its_time_connected_or_not() {
+fn a_query_times_out_whether_connected_or_not() {
     let mut rig = Rig::new();
     ping(&mut rig, 10);
-    rig.pass(Duration::from_secs(30));
+    rig.advance(Duration::from_secs(30));
     assert!(matches!(rig.answers[..], [(10, Err(Error::TimedOut))]));
 
     let mut rig = Rig::live(9);
     ping(&mut rig, 10);
-    rig.pass(Duration::from_secs(30));
+    rig.advance(Duration::from_secs(30));
     assert!(matches!(rig.answers[..], [(10, Err(Error::TimedOut))]));
     rig.server([pong(1)]);
     assert_eq!(rig.answers.len(), 1, "a late answer is nobody's");
 }
 
 #[test]
-fn more_queries_than_the_limit_are_refused_at_once_and_sends_keep_their_room() {
+fn queries_beyond_the_limit_are_refused_immediately() {
     let mut rig = Rig::new();
     for request in 0..=QUERIES_MAX as u64 {
         ping(&mut rig, request);
@@ -95,7 +95,7 @@ fn a_query_too_large_for_this_server_fails_instead_of_closing_the_connection() {
 }
 
 #[test]
-fn typing_is_told_at_once_or_never() {
+fn typing_is_sent_immediately_or_never() {
     let (mut rig, typing) = (Rig::live(9), Input::Typing { conversation: conversation("bob") });
     rig.input(typing.clone());
     rig.close(None);

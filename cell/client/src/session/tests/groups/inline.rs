@@ -6,7 +6,7 @@ use super::*;
 fn inline_head(useq: u64, cseqs: std::ops::RangeInclusive<u64>) -> ServerFrame {
     let (conversation, first, last) = (group(1), *cseqs.start(), *cseqs.end());
     let (cseq, eseq, since) = (Cseq::new(last), Eseq::new(last + 2), Eseq::new(first + 1));
-    let messages = cseqs.map(|cseq| said(conversation, cseq)).collect();
+    let messages = cseqs.map(|cseq| group_message(conversation, cseq)).collect();
     event_of(useq, 1, EventKind::InlineHead { conversation, cseq, eseq, since, messages })
 }
 
@@ -25,7 +25,7 @@ fn inline_is_requested_once_per_connection_with_the_first_page() {
     for (useq, features, expected) in [(10, None, vec![]), (12, Some(vec!["pins".to_owned()]), vec![2])] {
         rig.close(None);
         rig.connect();
-        rig.forget();
+        rig.clear();
         rig.server([ServerFrame::Welcome(Welcome { features, ..plain.clone() }), live(useq - 1)]);
         assert!(inline_commands(&rig).is_empty());
         rig.server([head(useq, group(1), useq, useq)]);
@@ -43,19 +43,19 @@ fn inline_messages_need_no_page_and_their_head_is_acknowledged_after_them() {
     let mut rig = reader();
     rig.server([inline_head(11, 5..=6)]);
     assert_eq!(pulls(&mut rig), []);
-    let events = rig.hand_over();
+    let events = rig.emit_all();
     assert_eq!(events[0], Update::Head { conversation: group(1), cseq: Cseq::new(6) });
     assert_eq!(messages(&events), [5, 6]);
     rig.take(2);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(rig.acks(), Vec::<u64>::new());
     rig.take(1);
-    rig.pass(Duration::from_secs(1));
+    rig.advance(Duration::from_secs(1));
     assert_eq!(rig.acks(), [11]);
 }
 
 #[test]
-fn inline_messages_that_a_page_has_brought_are_not_shown_again() {
+fn inline_messages_that_a_page_has_delivered_are_not_emitted_again() {
     let mut rig = reader();
     rig.server([head(11, group(1), 5, 7)]);
     rig.server([page(2, group(1), 5..=6, false, 8)]);

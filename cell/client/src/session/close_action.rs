@@ -2,7 +2,7 @@
 
 /// The classes of close codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum CloseAction {
     /// Reconnect and resume.
     Resume,
     /// Reconnect to another server, after a delay.
@@ -17,7 +17,7 @@ pub(super) enum Verdict {
     Terminal,
 }
 
-impl Verdict {
+impl CloseAction {
     /// A missing close frame, or a code of an unknown class, is treated like 4000.
     pub(super) fn of(code: Option<u16>) -> Self {
         match code {
@@ -38,25 +38,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_class_of_a_code_is_its_verdict_and_unknown_ones_are_like_4000() {
+    fn the_class_of_a_code_selects_the_action_and_unknown_ones_are_like_4000() {
         let cases = [
-            (Some(4000), Verdict::Resume),
-            (Some(4099), Verdict::Resume),
-            (Some(4100), Verdict::Later),
-            (Some(4105), Verdict::Replaced),
-            (Some(4199), Verdict::Later),
-            (Some(4201), Verdict::Refresh),
-            (Some(4301), Verdict::Resync),
-            (Some(4400), Verdict::Terminal),
-            (Some(4401), Verdict::Resume),
-            (Some(4499), Verdict::Terminal),
-            (Some(4500), Verdict::Resume),
-            (Some(1006), Verdict::Resume),
-            (Some(1000), Verdict::Resume),
-            (None, Verdict::Resume),
+            (Some(4000), CloseAction::Resume),
+            (Some(4099), CloseAction::Resume),
+            (Some(4100), CloseAction::Later),
+            (Some(4105), CloseAction::Replaced),
+            (Some(4199), CloseAction::Later),
+            (Some(4201), CloseAction::Refresh),
+            (Some(4301), CloseAction::Resync),
+            (Some(4400), CloseAction::Terminal),
+            (Some(4401), CloseAction::Resume),
+            (Some(4499), CloseAction::Terminal),
+            (Some(4500), CloseAction::Resume),
+            (Some(1006), CloseAction::Resume),
+            (Some(1000), CloseAction::Resume),
+            (None, CloseAction::Resume),
         ];
-        for (code, verdict) in cases {
-            assert_eq!(Verdict::of(code), verdict, "{code:?}");
+        for (code, action) in cases {
+            assert_eq!(CloseAction::of(code), action, "{code:?}");
         }
     }
 }
