@@ -85,7 +85,7 @@ impl Cell {
     }
 
     /// A user's `ep` as devices see it. It changes with the era of the user's range, and with the counter in the user's row.
-    pub(crate) fn shown_ep(&self, key: PlacementKey, counter: HistoryEpoch) -> HistoryEpoch {
+    pub(crate) fn visible_ep(&self, key: PlacementKey, counter: HistoryEpoch) -> HistoryEpoch {
         HistoryEpoch::new(counter.get().wrapping_add(u64::from(self.era(key).get()) << EP_COUNTER_BITS))
     }
 

@@ -11,16 +11,16 @@ mod restore;
 mod subscription;
 mod user;
 
+pub(crate) use group::broadcast_head::{commands_per_turn, round_begins_with};
 pub use group::change_members::ACCEPTED_FOR_MS;
-pub(crate) use group::change_members::shown as shown_change;
+pub(crate) use group::change_members::mailbox_kind as shown_change;
 pub(crate) use group::recall::last_in_full;
-pub(crate) use group::tell_head::{commands_per_turn, round_begins_with};
 pub(crate) use mailbox::delivery::introduced_after;
 pub use mailbox::fan_out::INLINE_MEMBERS_MAX;
 pub(crate) use mailbox::fan_out::{blank_for, introduction, introduction_now};
-pub(crate) use mailbox::withdrawn::{WITHDRAWN_MAX, end_body, withhold};
+pub(crate) use mailbox::withdrawn::{WITHDRAWN_MAX, remove_body, withhold};
+pub(crate) use range::finish_move::end as end_move;
 pub(crate) use range::forget_rows::forget_rows;
-pub(crate) use range::take_back::end as end_move;
 pub(crate) use removal::sweep::next_entity;
 
 use crate::digest::Recent;
@@ -34,12 +34,12 @@ pub(crate) fn run(
     command: &Command,
     effects: &mut Vec<Effect>,
 ) -> Result<Reply, Error> {
-    if tables.cell.identity.is_none() && !matches!(command, Command::Found(_)) {
-        return Ok(Reply::Rejected(Rejection::NotFounded));
+    if tables.cell.identity.is_none() && !matches!(command, Command::Bootstrap(_)) {
+        return Ok(Reply::Rejected(Rejection::NotBootstrapped));
     }
     restore::fork::fork_before(tables, command)?;
     match command {
-        Command::Found(found) => Ok(cell::found::found(tables, effects, found)),
+        Command::Bootstrap(request) => Ok(cell::bootstrap::bootstrap(tables, effects, request)),
         Command::Send(send) => conversation::send::send(tables, effects, send),
         Command::Post(post) => conversation::post::post(tables, effects, post),
         Command::MarkRead(mark) => conversation::mark_read::mark_read(tables, effects, mark),
@@ -58,19 +58,19 @@ pub(crate) fn run(
         Command::StartMove(start) => Ok(range::start_move::start_move(tables, effects, start)),
         Command::NoteCopied(note) => Ok(range::start_move::note_copied(tables, note)),
         Command::FreezeRange(freeze) => Ok(range::start_move::freeze_range(tables, effects, freeze)),
-        Command::TakeBack(back) => Ok(range::take_back::take_back(tables, effects, back)),
-        Command::ReleaseRange(release) => Ok(range::take_back::release_range(tables, effects, release)),
+        Command::AbortMove(abort) => Ok(range::finish_move::abort_move(tables, effects, abort)),
+        Command::ReleaseRange(release) => Ok(range::finish_move::release_range(tables, effects, release)),
         Command::ForgetRows(forget) => forget_rows(tables, effects, forget),
         Command::OfferRange(offer) => Ok(range::offer_range::offer_range(tables, effects, offer)),
         Command::StageRows(stage) => range::offer_range::stage_rows(tables, stage),
         Command::InstallRange(install) => Ok(range::offer_range::install_range(tables, effects, install)),
         Command::RefuseRange(refuse) => Ok(range::offer_range::refuse_range(tables, effects, refuse)),
-        Command::RetireCell => Ok(cell::retire_cell::retire_cell(tables, effects)),
-        Command::TakeParcels(take) => mailbox::take_parcels::take_parcels(tables, effects, take),
-        Command::SettleParcels(settle) => mailbox::settle_parcels::settle_parcels(tables, settle),
+        Command::Decommission => Ok(cell::decommission::decommission(tables, effects)),
+        Command::ApplyDeliveries(batch) => mailbox::apply_deliveries::apply_deliveries(tables, effects, batch),
+        Command::AckDeliveries(settle) => mailbox::ack_deliveries::ack_deliveries(tables, settle),
         Command::MakeGroup(make) => group::make_group::make_group(tables, effects, make, &[]),
         Command::ChangeMembers(change) => group::change_members::change_members(tables, effects, change, &[]),
-        Command::TellHead(tell) => group::tell_head::tell_head(tables, effects, tell),
+        Command::BroadcastHead(broadcast) => group::broadcast_head::broadcast_head(tables, effects, broadcast),
         Command::Amend(amend) => conversation::amend::amend(tables, effects, amend),
         Command::RegisterPush(register) => user::push::register(tables, register),
         Command::SettlePushes(settle) => user::push::settle(tables, settle),
@@ -85,7 +85,7 @@ pub(crate) fn run(
         Command::ForgetConversation(forget) => removal::erase_user::forget_conversation(tables, forget),
         Command::EraseUser(erase) => removal::erase_user::erase_user(tables, effects, erase, None),
         Command::SetTimer(set) => conversation::set_timer::set_timer(tables, effects, set),
-        Command::RemoveEnded => removal::remove_ended::remove_ended(tables),
+        Command::RemoveExpired => removal::remove_expired::remove_expired(tables),
         Command::ShowPresence(show) => user::show_presence::show_presence(tables, effects, show),
         Command::Pin(pin) => conversation::pin::pin(tables, effects, pin),
         Command::Rename(rename) => group::rename::rename(tables, effects, rename),

@@ -51,13 +51,13 @@ impl<'de> Visitor<'de> for Field<'_> {
     }
 
     fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<Self::Value, M::Error> {
-        let mut found = None;
+        let mut last = None;
         while let Some((Text(name), value)) = map.next_entry::<Text<'de>, &'de RawValue>()? {
             if name == self.0 {
-                found = Some(value.get());
+                last = Some(value.get());
             }
         }
-        Ok(found)
+        Ok(last)
     }
 }
 

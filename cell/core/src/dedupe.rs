@@ -9,7 +9,7 @@ use cell_types::{ConversationId, Cseq, Level, MessageId, UserId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::Error;
-use crate::row::{Bucket, BucketKey, Conversation, Glimpse, MessageBlockKey, Sent};
+use crate::row::{Bucket, BucketEntry, BucketKey, Conversation, MessageBlockKey, MessageRef};
 use crate::store::Table;
 use crate::tables::{Tables, expect_row};
 
@@ -18,7 +18,7 @@ const BUCKET_ENTRIES: u64 = 192;
 
 /// An attacker who knows the hash can choose colliding IDs, each of which would make every later lookup read a message
 /// block. Among ten million random IDs, a new one reaches this many collisions once in 10^12 times.
-const SAME_PRINT_MAX: usize = 4;
+const COLLISIONS_MAX: usize = 4;
 
 /// The same limit for the IDs of one bucket, which is searched and written whole: 200 KB. No bucket reaches a tenth of
 /// it by chance.
@@ -50,18 +50,18 @@ pub(crate) fn find(
     (sender, user): (usize, &UserId),
     mid: MessageId,
 ) -> Result<Lookup, Error> {
-    let print = print(id, sender, mid);
-    let Some(bucket) = tables.dedupe.get(&bucket_key(id, conversation.buckets, print))? else { return Ok(Lookup::New) };
-    let (sender, mut alike) = (&conversation.participants[sender], 0);
-    for cseq in bucket.find(print) {
+    let hash = fingerprint(id, sender, mid);
+    let Some(bucket) = tables.dedupe.get(&bucket_key(id, conversation.buckets, hash))? else { return Ok(Lookup::New) };
+    let (sender, mut collisions) = (&conversation.participants[sender], 0);
+    for cseq in bucket.find(hash) {
         let block = expect_row(tables.messages.peek(&MessageBlockKey::of(id, cseq))?, "message")?;
         if is_sent_as(expect_row(block.message(cseq), "message")?, user, mid) {
             return Ok(Lookup::Known(cseq));
         }
-        alike += 1;
+        collisions += 1;
     }
     let len_max = if sender.entries < SENDER_ENTRIES_FEW { BUCKET_ENTRIES_OF_ALL_MAX } else { BUCKET_ENTRIES_MAX };
-    Ok(if alike >= SAME_PRINT_MAX || bucket.len() >= len_max { Lookup::Crowded } else { Lookup::New })
+    Ok(if collisions >= COLLISIONS_MAX || bucket.len() >= len_max { Lookup::Crowded } else { Lookup::New })
 }
 
 /// Whether [`find`] would know this message because it is the conversation's newest. A send usually names that one as its predecessor,
@@ -82,7 +82,7 @@ pub(crate) fn is_newest(
     Ok(message.is_some_and(|message| is_sent_as(message, user, mid)))
 }
 
-fn is_sent_as(message: Glimpse<'_>, sender: &UserId, mid: MessageId) -> bool {
+fn is_sent_as(message: MessageRef<'_>, sender: &UserId, mid: MessageId) -> bool {
     message.mid == Some(mid) && message.sender == sender.as_str()
 }
 
@@ -94,8 +94,10 @@ pub(crate) fn insert(
     sender: usize,
     (mid, cseq): (MessageId, Cseq),
 ) -> Result<(), Error> {
-    let print = print(id, sender, mid);
-    dedupe.get_mut_or(&bucket_key(id, conversation.buckets, print), Bucket::default)?.push(Sent { print, cseq });
+    let hash = fingerprint(id, sender, mid);
+    dedupe
+        .get_mut_or(&bucket_key(id, conversation.buckets, hash), Bucket::default)?
+        .push(BucketEntry { fingerprint: hash, cseq });
     conversation.entries += 1;
     conversation.participants[sender].entries += 1;
     if conversation.entries > u64::from(conversation.buckets) * BUCKET_ENTRIES && conversation.buckets < u32::MAX {
@@ -112,10 +114,10 @@ pub(crate) fn forget(
     sender: usize,
     (mid, cseq): (MessageId, Cseq),
 ) -> Result<(), Error> {
-    let print = print(id, sender, mid);
-    let key = bucket_key(id, conversation.buckets, print);
+    let hash = fingerprint(id, sender, mid);
+    let key = bucket_key(id, conversation.buckets, hash);
     let Some(bucket) = dedupe.get_mut(&key)? else { return Ok(()) };
-    if bucket.remove(Sent { print, cseq }) {
+    if bucket.remove(BucketEntry { fingerprint: hash, cseq }) {
         conversation.entries -= 1;
         conversation.participants[sender].entries -= 1;
     }
@@ -132,7 +134,7 @@ fn split(dedupe: &mut Dedupe, id: ConversationId, conversation: &mut Conversatio
     conversation.buckets += 1;
     let key = BucketKey { conversation: id, bucket: old };
     let Some(bucket) = dedupe.get_mut(&key)? else { return Ok(()) };
-    let moved = bucket.split_off(|print| bucket_key(id, new + 1, print).bucket == new);
+    let moved = bucket.split_off(|fingerprint| bucket_key(id, new + 1, fingerprint).bucket == new);
     if bucket.is_empty() {
         dedupe.remove(&key);
     }
@@ -144,8 +146,8 @@ fn split(dedupe: &mut Dedupe, id: ConversationId, conversation: &mut Conversatio
 
 /// The bucket of an entry at this table size. It is chosen by as many low bits of the fingerprint as the size needs, or
 /// by one bit fewer if that bucket does not exist yet.
-fn bucket_key(conversation: ConversationId, buckets: u32, print: u32) -> BucketKey {
-    let bits = u64::from(print);
+fn bucket_key(conversation: ConversationId, buckets: u32, fingerprint: u32) -> BucketKey {
+    let bits = u64::from(fingerprint);
     let level = buckets.ilog2();
     let (long, short) = (bits & ((2 << level) - 1), bits & ((1 << level) - 1));
     let bucket = if long < u64::from(buckets) { long } else { short };
@@ -153,7 +155,7 @@ fn bucket_key(conversation: ConversationId, buckets: u32, print: u32) -> BucketK
 }
 
 /// Depends on the conversation, so that IDs that collide in one conversation do not collide in another.
-fn print(conversation: ConversationId, sender: usize, mid: MessageId) -> u32 {
+fn fingerprint(conversation: ConversationId, sender: usize, mid: MessageId) -> u32 {
     let seed = u64::from_be_bytes(crate::store::key::take(&conversation.to_bytes()[17..]));
     let mut key = [0; 24];
     key[..16].copy_from_slice(&mid.as_u128().to_be_bytes());
@@ -248,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_that_were_chosen_to_have_one_print_are_refused_and_their_repeats_are_not() {
+    fn deliberately_colliding_ids_are_refused_but_their_retries_are_not() {
         let mut cell = TestCell::new();
         let seed = u64::from_be_bytes(crate::store::key::take(&direct("alice", "bob").to_bytes()[17..]));
         // It cancels the second word of XXH3's secret, and with that a product that has the upper half in it.
@@ -267,11 +269,11 @@ mod tests {
     }
 
     #[test]
-    fn who_fills_one_bucket_is_stopped_and_nobody_else() {
+    fn only_the_sender_who_fills_a_bucket_is_refused() {
         let mut known = Known::new();
         let id = known.id;
         let of_first_bucket =
-            |sender| (0..).filter(move |mid| print(id, sender, MessageId::from_u128(*mid)).is_multiple_of(128));
+            |sender| (0..).filter(move |mid| fingerprint(id, sender, MessageId::from_u128(*mid)).is_multiple_of(128));
         let mut mids = of_first_bucket(0);
         for mid in mids.by_ref().take(BUCKET_ENTRIES_MAX) {
             known.insert(0, mid);
@@ -285,7 +287,8 @@ mod tests {
         let mut known = Known::new();
         let key = BucketKey { conversation: known.id, bucket: 0 };
         let bucket = known.tables.dedupe.get_mut_or(&key, Bucket::default).unwrap();
-        (1..=131_072).for_each(|number| bucket.push(Sent { print: number, cseq: Cseq::new(number.into()) }));
+        (1..=131_072)
+            .for_each(|number| bucket.push(BucketEntry { fingerprint: number, cseq: Cseq::new(number.into()) }));
         assert!(matches!(known.look_up(0, 1), Lookup::Crowded));
     }
 

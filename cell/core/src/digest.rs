@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use cell_types::Ttl;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use crate::record::Receipt;
+use crate::record::DeliveryAck;
 use crate::reply::{Erased, Reply};
 use crate::stored::{Amendment, MailboxEntry, MailboxKind};
 use crate::transfer::CopyProgress;
@@ -31,8 +31,8 @@ impl Recent {
 
     /// The digest after an entry, if it is remembered.
     pub(crate) fn get(&self, index: u64) -> Option<u64> {
-        let place = self.0.binary_search_by_key(&index, |(index, _)| *index).ok()?;
-        Some(self.0[place].1)
+        let slot = self.0.binary_search_by_key(&index, |(index, _)| *index).ok()?;
+        Some(self.0[slot].1)
     }
 }
 
@@ -40,27 +40,27 @@ impl Recent {
 ///
 /// The encoding is written out field by field, because it must be the same in every version of this program.
 pub(crate) fn chain(
-    decided: &mut Decided,
+    input: &mut Input,
     before: u64,
     at: LogPosition,
     (replies, effects, decisions): (&[Reply], &[Effect], &[u64]),
 ) -> u64 {
-    decided.0.clear();
-    decided.0.shrink_to(BUFFER_KEPT_MAX);
-    decided.number(at.term).number(at.node.get()).number(at.index);
-    replies.iter().for_each(|reply| decided.reply(reply));
-    effects.iter().for_each(|effect| decided.effect(effect));
+    input.0.clear();
+    input.0.shrink_to(BUFFER_KEPT_MAX);
+    input.number(at.term).number(at.node.get()).number(at.index);
+    replies.iter().for_each(|reply| input.reply(reply));
+    effects.iter().for_each(|effect| input.effect(effect));
     for decision in decisions {
-        decided.number(*decision);
+        input.number(*decision);
     }
-    xxh3_64_with_seed(&decided.0, before)
+    xxh3_64_with_seed(&input.0, before)
 }
 
 /// The bytes that are hashed. The buffer is reused: allocating one for each entry caused page faults that took 1% of a busy replica's CPU.
 #[derive(Default)]
-pub(crate) struct Decided(Vec<u8>);
+pub(crate) struct Input(Vec<u8>);
 
-impl Decided {
+impl Input {
     fn number(&mut self, number: u64) -> &mut Self {
         self.0.extend_from_slice(&number.to_le_bytes());
         self
@@ -89,7 +89,7 @@ impl Decided {
             Reply::Swept { next } => {
                 self.number(4).bytes(next);
             }
-            Reply::Made { conversation } => {
+            Reply::Created { conversation } => {
                 self.number(16).bytes(&conversation.to_bytes());
             }
             Reply::Moving { attempt } => {
@@ -104,12 +104,12 @@ impl Decided {
             Reply::Refused => {
                 self.number(14);
             }
-            Reply::Taken(receipts) => {
+            Reply::Delivered(acks) => {
                 self.number(15);
-                for receipt in receipts {
-                    match receipt {
-                        Receipt::Upto(upto) => self.number(1).number(*upto),
-                        Receipt::Elsewhere => self.number(2),
+                for ack in acks {
+                    match ack {
+                        DeliveryAck::Upto(upto) => self.number(1).number(*upto),
+                        DeliveryAck::NotOwner => self.number(2),
                     };
                 }
             }
@@ -137,7 +137,7 @@ impl Decided {
             Reply::Reserved { again } => {
                 self.number(60).number((*again).into());
             }
-            Reply::GoesOn => {
+            Reply::InProgress => {
                 self.number(21);
             }
             Reply::Rejected(rejection) => {
@@ -164,14 +164,14 @@ impl Decided {
                 self.number(8);
             }
             // This effect follows from the command, and its load is a measurement, not an outcome.
-            Effect::RangeCame { .. } => {}
+            Effect::RangeArrived { .. } => {}
             Effect::KeyringChanged => {
                 self.number(9);
             }
-            Effect::Due(key) => {
+            Effect::DeliveryPending(key) => {
                 self.number(10).bytes(&key.0);
             }
-            Effect::PushDue { user } => {
+            Effect::PushPending { user } => {
                 self.number(12).number(user.placement.get()).number(user.tag as u64);
             }
             // The time is part of the reply.
@@ -251,7 +251,7 @@ impl Decided {
                 self.number(12).bytes(&conversation.to_bytes()).number(ttl.map_or(0, Ttl::as_millis));
                 self.bytes(by.as_str().as_bytes()).number(ts.as_millis());
             }
-            MailboxKind::Shown { to } => {
+            MailboxKind::AudienceChanged { to } => {
                 self.number(13).number(*to as u64);
             }
             MailboxKind::WithData { .. } | MailboxKind::GroupDeleted { .. } => {

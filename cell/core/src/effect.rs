@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cell_types::{DeviceId, KeyRange, Timestamp, Useq, UserKey};
 
-use crate::due::DueKey;
+use crate::backlog::BacklogKey;
 use crate::stored::MailboxEntry;
 
 /// A result of `apply` that the server must act on. Followers drop most effects.
@@ -20,14 +20,14 @@ pub enum Effect {
     /// The cell was bootstrapped, or its ranges, voters, registry or settings changed.
     CellChanged,
     /// A range arrived from another cell. `load` is its load there, in thousandths of a mailbox entry per second.
-    RangeCame { range: KeyRange, load: u64 },
+    RangeArrived { range: KeyRange, load: u64 },
     /// The signing keys changed.
     KeyringChanged,
     /// The backlog has a delivery for another cell ([`crate::State::pending_delivery`]), or a head broadcast of a large
     /// group ([`BacklogKey::group`]).
-    Due(DueKey),
+    DeliveryPending(BacklogKey),
     /// A user's abandoned push notifications are to be retried.
-    PushDue { user: UserKey },
+    PushPending { user: UserKey },
     /// The user's sessions with a token from before this time must be closed. If a device is named, only its sessions
     /// are affected.
     Revoked { user: UserKey, device: Option<DeviceId>, before: Timestamp },

@@ -32,7 +32,7 @@ impl Tables {
         // Retention removes the block, or at least its bodies.
         let block = self.messages.get(&MessageBlockKey::of(id, cseq))?;
         let message = block.as_ref().and_then(|block| block.get(cseq));
-        Ok(message.is_some_and(|message| message.body.is_some() && !message.has_ended(now)))
+        Ok(message.is_some_and(|message| message.body.is_some() && !message.has_expired(now)))
     }
 
     /// Whether each of these files is uploaded, unattached, reserved by this sender, and named once.
@@ -54,7 +54,7 @@ impl Tables {
             let row = expect_row(self.files.get_mut(&FileKey(id, *file))?, "file")?;
             row.message = Some(cseq);
             let uploader = HolderKey::uploader(id, &row.uploader);
-            self.unhold(uploader, &[*file])?;
+            self.release(uploader, &[*file])?;
             self.held_files.get_mut_or(&MessageBlockKey::of(id, cseq).into(), Held::default)?.files.push(*file);
         }
         Ok(())
@@ -89,10 +89,10 @@ impl Tables {
             self.discarded_files.get_mut_or(&DiscardedKey(holder.0, *file), || Discarded)?;
         }
         self.decisions.push(files.len() as u64);
-        self.unhold(holder, files)
+        self.release(holder, files)
     }
 
-    fn unhold(&mut self, holder: HolderKey, files: &[FileId]) -> Result<(), Error> {
+    fn release(&mut self, holder: HolderKey, files: &[FileId]) -> Result<(), Error> {
         let held = expect_row(self.held_files.get_mut(&holder)?, "held files")?;
         held.files.retain(|file| !files.contains(file));
         if held.files.is_empty() {

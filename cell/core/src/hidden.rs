@@ -87,22 +87,22 @@ impl HiddenMessages {
 
     /// The messages after the cleared prefix that `known` lacks, ascending. It skips whole runs, which may have
     /// thousands of messages.
-    pub(crate) fn beyond<'a>(&'a self, known: &'a Self) -> impl Iterator<Item = Cseq> + 'a {
+    pub(crate) fn difference<'a>(&'a self, known: &'a Self) -> impl Iterator<Item = Cseq> + 'a {
         self.runs.iter().filter(|(first, _)| *first > Cseq::ZERO).flat_map(move |(first, last)| {
             let mut next = *first;
             std::iter::from_fn(move || {
                 while let Some((_, end)) = known.run_of(next) {
                     next = end.next();
                 }
-                let found = Some(next).filter(|found| found <= last);
+                let candidate = Some(next).filter(|candidate| candidate <= last);
                 next = next.next();
-                found
+                candidate
             })
         })
     }
 
     /// Replaces the part of the set up to `last` with that of `newer`.
-    pub(crate) fn follow(&mut self, newer: &Self, last: Cseq) {
+    pub(crate) fn copy_prefix(&mut self, newer: &Self, last: Cseq) {
         let mut runs = std::mem::take(&mut self.runs);
         self.runs.clone_from(&newer.runs);
         self.truncate(last);
@@ -168,8 +168,8 @@ mod tests {
     }
 
     #[test]
-    fn the_difference_of_two_sets_is_what_is_news() {
+    fn the_difference_has_the_newly_hidden_messages() {
         let (old, new) = (set(&[2, 3]), set(&[1, 2, 3, 4, 9]));
-        assert_eq!(new.beyond(&old).map(Cseq::get).collect::<Vec<_>>(), [1, 4, 9]);
+        assert_eq!(new.difference(&old).map(Cseq::get).collect::<Vec<_>>(), [1, 4, 9]);
     }
 }

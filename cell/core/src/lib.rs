@@ -4,14 +4,14 @@
 //! the same `apply` and drop the effects. A rejection is an outcome that every replica reaches; an `Err` means that
 //! this replica is broken.
 
+mod backlog;
 mod cell;
 mod command;
 pub mod content;
 mod dedupe;
 mod digest;
-mod due;
 pub mod effect;
-mod ends;
+mod expiry_index;
 mod fences;
 mod files;
 #[doc(hidden)]
@@ -35,15 +35,16 @@ pub mod transfer;
 pub mod view;
 mod work;
 
+pub use backlog::BacklogKey;
 pub use command::{ACCEPTED_FOR_MS, INLINE_MEMBERS_MAX};
-pub use due::DueKey;
 pub use effect::Effect;
 pub use fences::FENCE_LIFETIME;
 pub use hidden::HiddenMessages;
 pub use query::scan;
 pub use query::{
-    Admission, Attachment, AttachmentPage, BatchLimits, Due, DueKind, DueLook, ErasureState, EventRun, NumberedEvent,
-    PENDING_PAGE_LEN, Page, PendingPage, Person, PersonsConversation, ReadUpto, Said, Searched,
+    Admission, Attachment, AttachmentPage, BacklogReader, BatchLimits, ConversationOverview, ConversationScan,
+    ErasureState, EventRun, NumberedEvent, PENDING_PAGE_LEN, Page, PendingDelivery, PendingKind, PendingPage, ReadUpto,
+    SentMessages, UserOverview,
 };
 pub use record::{Batch, Command};
 pub use reply::{Erased, Rejection, Reply};

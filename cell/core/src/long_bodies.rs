@@ -19,7 +19,12 @@ const INLINE_LEN_MAX: usize = if cfg!(test) { 6 } else { 2 << 10 };
 
 impl Tables {
     /// Moves a new entry's long body to its own row. Returns the entry for the block.
-    pub(crate) fn set_apart(&mut self, user: UserKey, useq: Useq, entry: &Arc<MailboxEntry>) -> Arc<MailboxEntry> {
+    pub(crate) fn store_long_body(
+        &mut self,
+        user: UserKey,
+        useq: Useq,
+        entry: &Arc<MailboxEntry>,
+    ) -> Arc<MailboxEntry> {
         let mut entry = Arc::clone(entry);
         if let Some(body) = take_long(&mut entry) {
             self.long_bodies.insert_new(LongBodyKey { user, useq }, body);
@@ -28,14 +33,14 @@ impl Tables {
     }
 
     /// Returns a block's entry with its long body loaded.
-    pub(crate) fn whole(
+    pub(crate) fn with_long_body(
         &self,
         user: UserKey,
         useq: Useq,
         entry: &Arc<MailboxEntry>,
     ) -> Result<Arc<MailboxEntry>, Error> {
         let mut entry = Arc::clone(entry);
-        if is_apart(&entry) {
+        if is_external(&entry) {
             let row = expect_row(self.long_bodies.get(&LongBodyKey { user, useq })?, "long body")?;
             replace_body(&mut entry, row.0.clone());
         }
@@ -50,11 +55,11 @@ impl Tables {
         change: impl FnOnce(&mut MailboxBlock) -> T,
     ) -> Result<Option<T>, Error> {
         let Some(block) = self.mailboxes.get_mut(&at)? else { return Ok(None) };
-        let were_apart: Vec<_> = block.entries.iter().map(|entry| is_apart(entry)).collect();
+        let were_external: Vec<_> = block.entries.iter().map(|entry| is_external(entry)).collect();
         let result = change(block);
-        for ((number, entry), was_apart) in (at.first().get()..).zip(&mut block.entries).zip(were_apart) {
+        for ((number, entry), was_external) in (at.first().get()..).zip(&mut block.entries).zip(were_external) {
             let key = LongBodyKey { user: at.user, useq: Useq::new(number) };
-            if was_apart && !is_apart(entry) {
+            if was_external && !is_external(entry) {
                 self.long_bodies.remove(&key);
             }
             if let Some(body) = take_long(entry) {
@@ -70,7 +75,7 @@ impl Tables {
         &mut self,
         user: UserKey,
         (first, end): (u64, u64),
-        mut goes_on: impl FnMut(usize) -> bool,
+        mut proceed: impl FnMut(usize) -> bool,
     ) -> Result<u64, Error> {
         if first >= end {
             return Ok(first);
@@ -79,7 +84,7 @@ impl Tables {
         let (mut upto, mut keys, mut bytes) = (first, Vec::new(), 0);
         // The blocks are not read, because most have no long body.
         let mut bodies = self.long_bodies.range(key(first), key(end))?.peekable();
-        while upto < end && goes_on(std::mem::take(&mut bytes)) {
+        while upto < end && proceed(std::mem::take(&mut bytes)) {
             upto += 1;
             while let Some(row) = bodies.next_if(|row| !matches!(row, Ok((at, _)) if *at >= key(upto))) {
                 let (at, body) = row?;
@@ -95,7 +100,7 @@ impl Tables {
 }
 
 /// Whether the body of a block's entry has a row of its own.
-pub(crate) fn is_apart(entry: &MailboxEntry) -> bool {
+pub(crate) fn is_external(entry: &MailboxEntry) -> bool {
     entry.kind.body_len() == Some(0)
 }
 
@@ -123,7 +128,7 @@ mod tests {
     use crate::tests::test_cell::*;
 
     /// The numbers of Bob's entries whose bodies have their own row.
-    fn apart(cell: &TestCell) -> Vec<u64> {
+    fn external(cell: &TestCell) -> Vec<u64> {
         let (first, last) = LongBodyKey::bounds(Entity::user(user("bob").key())).unwrap();
         cell.state.tables.long_bodies.range(first, last).unwrap().map(|row| row.unwrap().0.useq.get()).collect()
     }
@@ -135,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_is_there_as_long_as_its_entry_has_a_long_body() {
+    fn a_row_exists_as_long_as_its_entry_has_a_long_body() {
         for has_checkpoints in [false, true] {
             let mut cell = TestCell::new();
             cell.send("alice", "bob", "the first");
@@ -146,26 +151,26 @@ mod tests {
                     cell.checkpoint();
                 }
                 amend(&mut cell, text);
-                assert_eq!(apart(&cell), rows, "{text:?}");
+                assert_eq!(external(&cell), rows, "{text:?}");
                 assert!(cell.mailbox("bob")[1].contains(text.unwrap_or("message 1")), "{:?}", cell.mailbox("bob"));
             }
             cell.sweep();
             cell.checkpoint();
             cell.crash_and_replay();
-            assert_eq!(apart(&cell), [0; 0]);
+            assert_eq!(external(&cell), [0; 0]);
         }
     }
 
     #[test]
-    fn rows_go_with_their_blocks_and_blocks_stay_small() {
+    fn rows_are_removed_with_their_blocks_and_blocks_stay_small() {
         let (mut cell, text) = (TestCell::new(), "x".repeat(65_000));
         (0..600).for_each(|_| drop(cell.send("alice", "bob", &text)));
         let block = MailboxBlockKey::of(user("bob").key(), Useq::new(20));
         assert!(cell.state.tables.mailboxes.get(&block).unwrap().unwrap().content_len() <= 16 * 128);
-        assert_eq!(cell.apply(EraseUser { user: user("bob") }), crate::Reply::GoesOn, "39 MB are too much at once");
-        let left = apart(&cell);
+        assert_eq!(cell.apply(EraseUser { user: user("bob") }), crate::Reply::InProgress, "39 MB are too much at once");
+        let left = external(&cell);
         assert!(left[0] % 16 == 1 && left.ends_with(&[601]), "{left:?}");
         cell.sweep();
-        assert_eq!(apart(&cell), [0; 0]);
+        assert_eq!(external(&cell), [0; 0]);
     }
 }

@@ -4,40 +4,40 @@
 
 mod account;
 mod backend;
+mod backlog;
 mod conversations;
-mod due;
 mod events;
 mod files;
+mod find_conversations;
 mod former;
 mod history;
 mod imported;
 mod mailbox;
 mod members;
-mod person;
 mod pins;
 mod presence;
 mod push;
-mod said;
 pub mod scan;
-mod search;
+mod sent;
 mod session;
 mod subscriptions;
 mod tail;
 mod tokens;
 mod unread;
+mod user_overview;
 
 use cell_types::{Reaction, UserId};
 
 use crate::stored::{Amendment, MailboxKind, Message};
 pub use account::ErasureState;
-pub use due::{Due, DueKind, DueLook};
+pub use backlog::{BacklogReader, PendingDelivery, PendingKind};
 pub use files::{Attachment, AttachmentPage};
+pub use find_conversations::ConversationScan;
 pub use members::{Page, ReadUpto};
-pub use person::{Person, PersonsConversation};
-pub use said::Said;
-pub use search::Searched;
+pub use sent::SentMessages;
 pub use subscriptions::{BatchLimits, EventRun, NumberedEvent, PENDING_PAGE_LEN, PendingPage};
 pub use tokens::Admission;
+pub use user_overview::{ConversationOverview, UserOverview};
 
 /// The bytes around a body in a frame: field names, IDs and numbers.
 const MESSAGE_OVERHEAD: usize = 256;
@@ -70,7 +70,7 @@ fn entry_bytes(kind: &MailboxKind) -> usize {
         | MailboxKind::Head { .. }
         | MailboxKind::Hidden { .. }
         | MailboxKind::Arranged { .. }
-        | MailboxKind::Shown { .. } => 0,
+        | MailboxKind::AudienceChanged { .. } => 0,
         MailboxKind::Timer { by, .. } => by.as_str().len(),
         MailboxKind::Notice(notice) => notice.text_len(),
     };

@@ -4,13 +4,12 @@ mod account;
 mod amend;
 mod backend;
 mod conversation;
+mod delivery;
 mod erasure;
 mod file;
 mod group;
 mod import;
 mod moderation;
-mod parcel;
-mod personal;
 mod post;
 mod profile;
 mod push;
@@ -18,6 +17,7 @@ mod subscription;
 mod timer;
 mod transfer;
 mod user;
+mod user_settings;
 
 use std::num::NonZeroU32;
 
@@ -36,22 +36,24 @@ pub use account::{Account, AccountChange};
 pub use amend::{Amend, AmendKind};
 pub use backend::{BackendCommand, ConversationCommand, CreateGroup, DataChange, UpdateGroup};
 pub use conversation::{Pin, Rename};
+pub use delivery::{
+    AckDeliveries, ApplyDeliveries, DeliveryAck, DeliveryKind, DeliveryRecord, ForkInfo, ImportedPrefix,
+};
 pub use erasure::ErasureCommand;
 pub use file::{FileCommand, Requester, ReserveFile};
-pub use group::{ChangeMembers, MakeGroup, TellHead};
+pub use group::{BroadcastHead, ChangeMembers, MakeGroup};
 pub use import::{Import, ImportOutcome, ImportedMessage, Violation};
 pub use moderation::{Moderated, Report, Screened, Screening, Verdict};
-pub use parcel::{ImportedPrefix, Parcel, ParcelKind, Receipt, Restored, SettleParcels, TakeParcels};
-pub use personal::{Arrange, Block, Clear, Decided, FindBlockers, Hide, ShowPresence};
 pub use post::{Author, Post};
 pub use push::{RegisterPush, ReplayPushes, SettlePushes, SettledPush};
 pub use subscription::{EventPosition, EventTypes, Subscribed, SubscriptionCommand, SubscriptionKey};
 pub use timer::SetTimer;
 pub use transfer::{
-    ForgetRows, FreezeRange, InstallRange, MergeRanges, NoteCopied, OfferRange, RefuseRange, ReleaseRange, SplitRange,
-    StageRows, StartMove, TakeBack,
+    AbortMove, ForgetRows, FreezeRange, InstallRange, MergeRanges, NoteCopied, OfferRange, RefuseRange, ReleaseRange,
+    SplitRange, StageRows, StartMove,
 };
 pub use user::{EraseConversation, EraseUser, ErasedUpto, ForgetConversation, RevokeTokens};
+pub use user_settings::{Arrange, Block, Clear, FindBlockers, Hide, SettingsUpdate, ShowPresence};
 
 /// One log entry: many clients' commands, one fsync.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,7 +100,7 @@ impl Command {
     /// Whether the command changes many rows of a range or of a large group's members, which takes longer than a batch
     /// of messages.
     pub fn is_bulk(&self) -> bool {
-        matches!(self, Self::StageRows(_) | Self::ForgetRows(_) | Self::TellHead(_))
+        matches!(self, Self::StageRows(_) | Self::ForgetRows(_) | Self::BroadcastHead(_))
     }
 
     /// Whether delaying the command prolongs the time during which a range is not served.
@@ -109,13 +111,13 @@ impl Command {
     /// Whether the command bypasses the interval between log entries. It directly follows the entry of a send, and
     /// fills an entry by itself.
     pub fn skips_pacing(&self) -> bool {
-        matches!(self, Self::TellHead(_))
+        matches!(self, Self::BroadcastHead(_))
     }
 
     /// Whether the command carries already acknowledged events between cells. It may overtake other commands, which at
     /// worst causes a redelivery.
     pub fn is_delivery(&self) -> bool {
-        matches!(self, Self::TakeParcels(_) | Self::SettleParcels(_))
+        matches!(self, Self::ApplyDeliveries(_) | Self::AckDeliveries(_))
     }
 
     /// Whether the command is a step of a started move, including its cleanup. These steps depend only on their order
@@ -125,7 +127,7 @@ impl Command {
             self,
             Self::NoteCopied(_)
                 | Self::FreezeRange(_)
-                | Self::TakeBack(_)
+                | Self::AbortMove(_)
                 | Self::ReleaseRange(_)
                 | Self::OfferRange(_)
                 | Self::StageRows(_)
@@ -143,7 +145,7 @@ pub(crate) fn content_len(content: &MailboxKind) -> usize {
 /// A change to a cell's state. Each has its own file under `command/`. Variants are only appended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    Found(Found),
+    Bootstrap(Bootstrap),
     Send(SendMessage),
     MarkRead(MarkRead),
     Acknowledge(Acknowledge),
@@ -161,7 +163,7 @@ pub enum Command {
     StartMove(StartMove),
     NoteCopied(NoteCopied),
     FreezeRange(FreezeRange),
-    TakeBack(TakeBack),
+    AbortMove(AbortMove),
     ReleaseRange(ReleaseRange),
     ForgetRows(ForgetRows),
     OfferRange(OfferRange),
@@ -169,12 +171,12 @@ pub enum Command {
     InstallRange(InstallRange),
     RefuseRange(RefuseRange),
     /// Permanently decommissions the cell. Refused while the cell owns, sends, receives or deletes a range.
-    RetireCell,
-    TakeParcels(TakeParcels),
-    SettleParcels(SettleParcels),
+    Decommission,
+    ApplyDeliveries(ApplyDeliveries),
+    AckDeliveries(AckDeliveries),
     MakeGroup(MakeGroup),
     ChangeMembers(ChangeMembers),
-    TellHead(TellHead),
+    BroadcastHead(BroadcastHead),
     Amend(Amend),
     RegisterPush(RegisterPush),
     SettlePushes(SettlePushes),
@@ -188,7 +190,7 @@ pub enum Command {
     EraseUser(EraseUser),
     SetTimer(SetTimer),
     /// Removes expired bodies, up to the limit of one log entry.
-    RemoveEnded,
+    RemoveExpired,
     ShowPresence(ShowPresence),
     Pin(Pin),
     Rename(Rename),
@@ -220,14 +222,14 @@ pub enum Command {
 
 /// Bootstraps a cell with its identity and ranges. It is the cell's first command, and a repeat changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Found {
+pub struct Bootstrap {
     pub cluster: ClusterId,
     pub cell: CellName,
     pub incarnation: Incarnation,
     /// The first cell owns all keys at epoch 1. Every later cell starts empty.
     pub ranges: Vec<(KeyRange, Epoch)>,
     /// The slot, volume and node ID of each initial member.
-    pub founders: Vec<(ReplicaName, VolumeId, NodeId)>,
+    pub initial_members: Vec<(ReplicaName, VolumeId, NodeId)>,
     /// The desired number of voters: 1, 3 or 5.
     pub voters: u32,
 }

@@ -2,7 +2,7 @@
 
 use cell_types::{Attempt, ConversationId, Cseq, Level, NodeId, Timestamp, UserId};
 
-use crate::record::{ErasedUpto, ImportOutcome, Receipt};
+use crate::record::{DeliveryAck, ErasedUpto, ImportOutcome};
 use crate::transfer::CopyProgress;
 
 /// The answer to one command.
@@ -29,7 +29,7 @@ pub enum Reply {
         next: Vec<u8>,
     },
     /// The conversation was created, or already existed.
-    Made {
+    Created {
         conversation: ConversationId,
     },
     /// The message has this revision.
@@ -47,7 +47,7 @@ pub enum Reply {
     /// The target will never own the range through this attempt.
     Refused,
     /// One acknowledgement for each delivery record, in order.
-    Taken(Vec<Receipt>),
+    Delivered(Vec<DeliveryAck>),
     /// Tokens that were issued before this are refused.
     Revoked {
         before: Timestamp,
@@ -55,7 +55,7 @@ pub enum Reply {
     /// Some or all of a user's data was erased from a conversation.
     Erased(Erased),
     /// A part of the work is done, and the command must be repeated.
-    GoesOn,
+    InProgress,
     /// These users block the user in the request.
     Blockers(Vec<UserId>),
     Import(ImportOutcome),
@@ -81,7 +81,7 @@ pub struct Erased {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Rejection {
     #[error("the cell is not bootstrapped yet")]
-    NotFounded,
+    NotBootstrapped,
     #[error("this cell does not own that key")]
     NotOwner,
     /// Also returned if the requester is not a member.
@@ -118,7 +118,7 @@ pub enum Rejection {
     #[error("the cell is not empty: it still owns a range, or is transferring or deleting one")]
     CellInUse,
     #[error("the cell has been decommissioned")]
-    CellRetired,
+    CellDecommissioned,
     #[error("the backlog of deliveries to other cells is too large")]
     Backlog,
     #[error("limit reached: {0}")]
@@ -161,7 +161,7 @@ impl Rejection {
     /// A stable name: goes into the digest, and serves as a metric label.
     pub const fn code(self) -> &'static str {
         match self {
-            Self::NotFounded => "not_founded",
+            Self::NotBootstrapped => "not_founded",
             Self::NotOwner => "not_owner",
             Self::NoSuchConversation => "no_such_conversation",
             Self::NoSuchMessage => "no_such_message",
@@ -179,7 +179,7 @@ impl Rejection {
             Self::OldOffer => "old_offer",
             Self::RangeDiffers => "range_differs",
             Self::CellInUse => "cell_in_use",
-            Self::CellRetired => "cell_retired",
+            Self::CellDecommissioned => "cell_retired",
             Self::Backlog => "backlog",
             Self::LimitReached(_) => "limit_reached",
             Self::Blocked => "blocked",

@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::{end_move, forget_rows};
 use crate::record::ForgetRows;
-use crate::row::{DeliveredMarkKey, OutboxKey, SigningKeyId};
+use crate::row::{DeliveredReceiptKey, OutboxKey, SigningKeyId};
 use crate::store::RowKey;
 use crate::stored::{Identity, OwnedRange, Registered};
 use crate::tables::Tables;
-use crate::{DueKey, Error, State};
+use crate::{BacklogKey, Error, State};
 
 /// Removal batches, of a few thousand rows each, between two checkpoints.
 const REMOVALS_AT_ONCE: usize = 100;
@@ -66,7 +66,7 @@ pub struct NewEra<'a> {
 
 /// A row of the backlog at one moment. See [`State::is_delivered`].
 #[derive(Debug, Clone)]
-pub struct BacklogMark(DueKey, Eseq);
+pub struct BacklogMark(BacklogKey, Eseq);
 
 impl State {
     /// Prepares this state, which may be empty, for its cell to continue from. Returns the node ID of the only member.
@@ -81,12 +81,12 @@ impl State {
         tables.cell.identity = Some(new.identity.clone());
         tables.cell.settings.level = tables.level().max(Level::ERAS);
         tables.cell.restore = Some(Restore::begin(era, tables.cell.restore.take()));
-        tables.transfers.is_retired = false;
+        tables.transfers.is_decommissioned = false;
         while !tables.transfers.incoming.is_empty() {
             tables.transfers.drop_incoming(0);
         }
         let epochs = tables.cell.ranges.clone();
-        epochs.iter().for_each(|owned| set_aside(tables, *owned));
+        epochs.iter().for_each(|owned| disown(tables, *owned));
         for range in new.ranges {
             let era = if is_planted(Planted::EraNotRaised) { Era::ZERO } else { era };
             let epoch = epochs.iter().map(|(_, epoch)| *epoch).fold(era.epoch(), Epoch::max);
@@ -150,7 +150,7 @@ impl State {
     }
 
     /// Marks a row of the backlog as it is now.
-    pub fn backlog_mark(&self, key: DueKey) -> Result<BacklogMark, Error> {
+    pub fn backlog_mark(&self, key: BacklogKey) -> Result<BacklogMark, Error> {
         let conversation = OutboxKey::from_bytes(&key.0).map(|key| self.tables.conversations.get(&key.conversation));
         let newest = conversation.transpose()?.flatten().map_or(Eseq::ZERO, |conversation| conversation.eseq);
         Ok(BacklogMark(key, newest))
@@ -159,12 +159,12 @@ impl State {
     /// Whether everything that was pending at the mark is acknowledged, or is not this cell's to deliver. Delivery
     /// receipts are ignored, because one for a lost conversation is never accepted, and only the sweep removes it.
     pub fn is_delivered(&self, BacklogMark(key, newest): &BacklogMark) -> Result<bool, Error> {
-        let is_irrelevant = key.group().is_some() || DeliveredMarkKey::from_bytes(&key.0).is_some();
-        if is_irrelevant || !self.tables.due.rows().has(key) || !self.tables.owns_due(key) {
+        let is_irrelevant = key.group().is_some() || DeliveredReceiptKey::from_bytes(&key.0).is_some();
+        if is_irrelevant || !self.tables.backlog.rows().has(key) || !self.tables.owns_backlog_row(key) {
             return Ok(true);
         }
         let outbox = OutboxKey::from_bytes(&key.0).map(|key| self.tables.outboxes.get(&key)).transpose()?.flatten();
-        Ok(outbox.is_some_and(|outbox| outbox.taken >= *newest))
+        Ok(outbox.is_some_and(|outbox| outbox.acked >= *newest))
     }
 
     /// Removes the rows of incomplete copies, which are inconsistent.
@@ -180,7 +180,7 @@ impl State {
                 effects,
                 &ForgetRows { range: left.range, epoch: left.epoch, rows_max: u32::MAX },
             )?;
-            self.tables.settle(effects)?;
+            self.tables.finish_entry(effects)?;
             self.tables.decisions.clear();
             if removals % REMOVALS_AT_ONCE == 0 {
                 self.write_checkpoint()?;
@@ -204,7 +204,7 @@ impl State {
 }
 
 /// Stops owning a range, and keeps it as a complete copy.
-pub(crate) fn set_aside(tables: &mut Tables, (range, epoch): OwnedRange) {
+pub(crate) fn disown(tables: &mut Tables, (range, epoch): OwnedRange) {
     if let Some(attempt) = tables.transfers.outgoing.iter().find(|of| of.range == range).map(|of| of.attempt) {
         end_move(tables, attempt);
     }

@@ -60,7 +60,7 @@ pub enum Error {
 pub struct State {
     pub(crate) tables: Tables,
     digests: Recent,
-    decided: digest::Decided,
+    digest_input: digest::Input,
     durable: Position,
     is_checkpointing: bool,
     /// See [`Self::request_conversion`].
@@ -87,7 +87,7 @@ impl State {
         Ok(Self {
             tables,
             digests: Recent::default(),
-            decided: digest::Decided::default(),
+            digest_input: digest::Input::default(),
             durable,
             is_checkpointing: false,
             is_conversion_requested: false,
@@ -100,7 +100,7 @@ impl State {
     ///
     /// After an error the state is half-way through the entry: the process must stop.
     pub fn apply(&mut self, at: LogPosition, batch: &Batch, effects: &mut Vec<Effect>) -> Result<Vec<Reply>, Error> {
-        self.check_turn(at)?;
+        self.check_order(at)?;
         self.tables.index = at.index;
         let log_time = &mut self.tables.position.log_time;
         *log_time = batch.stamp.max(*log_time);
@@ -112,7 +112,7 @@ impl State {
             let (commands, bytes) = work::of(command, &effects[before..], &mut self.tables, rows);
             self.changed = (self.changed.0 + commands, self.changed.1 + bytes);
         }
-        self.tables.settle(effects)?;
+        self.tables.finish_entry(effects)?;
         self.advance(at, &replies, &effects[first_effect..]);
         Ok(replies)
     }
@@ -336,7 +336,7 @@ impl State {
         Stats { rows_changed, rows_clean, bytes_changed: self.changed.1, bytes_clean: self.clean.1 }
     }
 
-    fn check_turn(&self, at: LogPosition) -> Result<(), Error> {
+    fn check_order(&self, at: LogPosition) -> Result<(), Error> {
         match self.tables.position.applied {
             Some(last) if at.index <= last.index => Err(Error::OutOfTurn { last: last.index, got: at.index }),
             _ => Ok(()),
@@ -347,7 +347,7 @@ impl State {
         let position = &mut self.tables.position;
         position.applied = Some(at);
         let outcome = (replies, effects, self.tables.decisions.as_slice());
-        position.digest = digest::chain(&mut self.decided, position.digest, at, outcome);
+        position.digest = digest::chain(&mut self.digest_input, position.digest, at, outcome);
         self.tables.decisions.clear();
         self.digests.push(at.index, position.digest);
     }
@@ -366,7 +366,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_checkpointed_is_there_when_the_file_is_opened_again() {
+    fn checkpointed_changes_survive_reopening() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "durable");
         cell.state.note(position(3), Some(Bytes::from_static(b"members")));
@@ -382,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_checkpointed_is_gone_until_the_log_is_replayed() {
+    fn later_changes_are_missing_until_the_log_is_replayed() {
         let mut cell = TestCell::new();
         cell.checkpoint();
         cell.send("alice", "bob", "not durable");
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_and_commands_go_on_while_a_checkpoint_is_written() {
+    fn reads_and_commands_continue_while_a_checkpoint_is_written() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "before");
         let checkpoint = cell.state.begin_checkpoint().unwrap();

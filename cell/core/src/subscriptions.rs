@@ -19,8 +19,8 @@ pub(crate) use index::{IndexKey as PendingIndexKey, PendingIndex};
 impl Tables {
     /// Called for every new event. It writes only where a subscription was not behind already.
     pub(crate) fn note_event(&mut self, conversation: ConversationId, eseq: Eseq, event: &Event) -> Result<(), Error> {
-        for place in 0..self.cell.subscriptions.len() {
-            let subscribed = &self.cell.subscriptions[place];
+        for index in 0..self.cell.subscriptions.len() {
+            let subscribed = &self.cell.subscriptions[index];
             let key = PendingKey { conversation, subscription: SubscriptionKey::of(&subscribed.name) };
             if type_of(event).is_some_and(|of| subscribed.types.contains(of)) && self.pending_row(key)?.is_none() {
                 let row = Pending { acknowledged: Eseq::new(eseq.get() - 1), since: self.position.log_time };
@@ -80,7 +80,7 @@ fn type_of(event: &Event) -> Option<EventType> {
         Event::Revised(..) => EventType::MessageUpdated,
         Event::Reported { .. } => EventType::MessageReported,
         Event::Reacted { .. } => EventType::ReactionChanged,
-        Event::Made => EventType::GroupCreated,
+        Event::Created => EventType::GroupCreated,
         Event::Updated => EventType::GroupUpdated,
         Event::Deleted { .. } => EventType::GroupDeleted,
         Event::Change => EventType::MemberChanged,

@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, ConversationKind, Level, PlacementKey, Timestamp, UserId, UserKey};
 
+use crate::backlog::{BacklogIndex, BacklogKey};
 use crate::cell::{Cell, Position};
-use crate::due::{DueIndex, DueKey};
-use crate::ends::EndIndex;
+use crate::expiry_index::ExpiryIndex;
 use crate::fences::Fence;
 use crate::row::{
-    ActivityKey, Ban, BanKey, Bucket, BucketKey, Change, ChangeKey, Conversation, DeliveredMarkKey, Discarded,
-    DiscardedKey, End, EndKey, Erasure, ErasureKey, EventBlock, EventBlockKey, File, FileKey, Group, GroupDetails,
-    GroupDetailsKey, GroupKey, GroupUpdate, GroupUpdateKey, GroupView, GroupViewKey, HeadsDue, HeadsDueKey, Held,
-    Holder, HolderKey, LongBody, LongBodyKey, MailboxBlock, MailboxBlockKey, Mark, Member, MemberKey, MessageBlock,
-    MessageBlockKey, Outbox, OutboxKey, Pending, PendingKey, Personal, PersonalDue, PersonalDueKey, PersonalKey,
-    PersonalView, PersonalViewKey, ProfileKey, PushKey, Pushes, ReadMarkKey, Restrictions, RestrictionsKey,
-    SigningKeyId, Uploading, User, Withdrawal, WithdrawalKey,
+    ActivityKey, Ban, BanKey, Bucket, BucketKey, Change, ChangeKey, Conversation, DeliveredReceiptKey, Discarded,
+    DiscardedKey, Erasure, ErasureKey, EventBlock, EventBlockKey, Expiry, ExpiryKey, File, FileKey, Group,
+    GroupDetails, GroupDetailsKey, GroupKey, GroupUpdate, GroupUpdateKey, GroupView, GroupViewKey, HeadBroadcast,
+    HeadBroadcastKey, Held, Holder, HolderKey, LongBody, LongBodyKey, MailboxBlock, MailboxBlockKey, Member, MemberKey,
+    MemberSettings, MemberSettingsKey, MessageBlock, MessageBlockKey, Outbox, OutboxKey, Pending, PendingKey,
+    PendingReceipt, PendingSettings, PendingSettingsKey, ProfileKey, PushKey, Pushes, ReadReceiptKey, Restrictions,
+    RestrictionsKey, SettingsView, SettingsViewKey, SigningKeyId, Uploading, User, Withdrawal, WithdrawalKey,
 };
 use crate::row::{Outsider, OutsiderIn, OutsiderKey, PushOwner, PushOwnerKey};
 use crate::store::LargeIndex;
@@ -33,7 +33,7 @@ pub(crate) struct Tables {
     pub(crate) transfers: Transfers,
     /// The entry that is being applied.
     pub(crate) index: u64,
-    pub(crate) due: DueIndex,
+    pub(crate) backlog: BacklogIndex,
     /// Users with a push registration.
     pub(crate) push_users: Index<PushKey>,
     /// Users whose erasure job is running.
@@ -44,7 +44,7 @@ pub(crate) struct Tables {
     pub(crate) discarded_index: Index<DiscardedKey>,
     pub(crate) fences: Index<Fence>,
     pub(crate) outsider_index: LargeIndex<OutsiderIn>,
-    pub(crate) end_index: EndIndex,
+    pub(crate) expiry_index: ExpiryIndex,
     pub(crate) pending_index: PendingIndex,
     /// One for each move out of this cell.
     pub(crate) changes: Vec<Changes>,
@@ -62,19 +62,19 @@ pub(crate) struct Tables {
     pub(crate) events: Table<EventBlockKey, EventBlock>,
     pub(crate) dedupe: Table<BucketKey, Bucket>,
     pub(crate) outboxes: Table<OutboxKey, Outbox>,
-    pub(crate) read_marks: Table<ReadMarkKey, Mark>,
-    pub(crate) delivered_marks: Table<DeliveredMarkKey, Mark>,
+    pub(crate) read_receipts: Table<ReadReceiptKey, PendingReceipt>,
+    pub(crate) delivered_receipts: Table<DeliveredReceiptKey, PendingReceipt>,
     pub(crate) groups: Table<GroupKey, Group>,
-    pub(crate) changes_of_members: Table<ChangeKey, Change>,
+    pub(crate) member_changes: Table<ChangeKey, Change>,
     pub(crate) group_views: Table<GroupViewKey, GroupView>,
-    pub(crate) heads_due: Table<HeadsDueKey, HeadsDue>,
+    pub(crate) head_broadcasts: Table<HeadBroadcastKey, HeadBroadcast>,
     pub(crate) signing_keys: Table<SigningKeyId, SigningKey>,
     pub(crate) pushes: Table<PushKey, Pushes>,
-    pub(crate) personal: Table<PersonalKey, Personal>,
-    pub(crate) personal_due: Table<PersonalDueKey, PersonalDue>,
-    pub(crate) personal_views: Table<PersonalViewKey, PersonalView>,
+    pub(crate) member_settings: Table<MemberSettingsKey, MemberSettings>,
+    pub(crate) pending_settings: Table<PendingSettingsKey, PendingSettings>,
+    pub(crate) settings_views: Table<SettingsViewKey, SettingsView>,
     pub(crate) withdrawals: Table<WithdrawalKey, Withdrawal>,
-    pub(crate) ends: Table<EndKey, End>,
+    pub(crate) expiries: Table<ExpiryKey, Expiry>,
     pub(crate) pending: Table<PendingKey, Pending>,
     pub(crate) profiles: Table<ProfileKey, Profile>,
     pub(crate) bans: Table<BanKey, Ban>,
@@ -105,19 +105,19 @@ macro_rules! each_table {
             events,
             dedupe,
             outboxes,
-            read_marks,
-            delivered_marks,
+            read_receipts,
+            delivered_receipts,
             groups,
-            changes_of_members,
+            member_changes,
             group_views,
-            heads_due,
+            head_broadcasts,
             signing_keys,
             pushes,
-            personal,
-            personal_due,
-            personal_views,
+            member_settings,
+            pending_settings,
+            settings_views,
             withdrawals,
-            ends,
+            expiries,
             pending,
             profiles,
             bans,
@@ -132,21 +132,21 @@ macro_rules! each_table {
             position: _,
             transfers: _,
             index: _,
-            due: _,
+            backlog: _,
             push_users: _,
             running_erasures: _,
             uploading: _,
             discarded_index: _,
-            end_index: _,
+            expiry_index: _,
             pending_index: _,
             changes: _,
             rows_forgotten: _,
             decisions: _,
             disk: _,
         } = $tables;
-        each_table!(@ $table => $do; mailboxes members activity messages events dedupe outboxes read_marks delivered_marks
-            groups changes_of_members group_views heads_due signing_keys pushes personal personal_due personal_views
-            withdrawals ends pending profiles bans erasures group_details group_updates restrictions files held_files discarded_files outsiders push_owners long_bodies users conversations);
+        each_table!(@ $table => $do; mailboxes members activity messages events dedupe outboxes read_receipts delivered_receipts
+            groups member_changes group_views head_broadcasts signing_keys pushes member_settings pending_settings settings_views
+            withdrawals expiries pending profiles bans erasures group_details group_updates restrictions files held_files discarded_files outsiders push_owners long_bodies users conversations);
     }};
     (@ $table:ident => $do:expr; $($name:ident)*) => { $({ let $table = $name; $do; })* };
 }
@@ -162,14 +162,14 @@ impl Tables {
             position,
             transfers,
             index,
-            due: DueIndex::open(&disk)?,
+            backlog: BacklogIndex::open(&disk)?,
             push_users: Index::open(&disk)?,
             running_erasures: Index::open(&disk)?,
             uploading: Index::open(&disk)?,
             discarded_index: Index::open(&disk)?,
             fences: Index::open(&disk)?,
             outsider_index: LargeIndex::new(),
-            end_index: EndIndex::open(&disk)?,
+            expiry_index: ExpiryIndex::open(&disk)?,
             pending_index: PendingIndex::default(),
             changes,
             rows_forgotten: 0,
@@ -184,19 +184,19 @@ impl Tables {
             events: Table::new(Arc::clone(&disk)),
             dedupe: Table::new(Arc::clone(&disk)),
             outboxes: Table::new(Arc::clone(&disk)),
-            read_marks: Table::new(Arc::clone(&disk)),
-            delivered_marks: Table::new(Arc::clone(&disk)),
+            read_receipts: Table::new(Arc::clone(&disk)),
+            delivered_receipts: Table::new(Arc::clone(&disk)),
             groups: Table::new(Arc::clone(&disk)),
-            changes_of_members: Table::new(Arc::clone(&disk)),
+            member_changes: Table::new(Arc::clone(&disk)),
             group_views: Table::new(Arc::clone(&disk)),
-            heads_due: Table::new(Arc::clone(&disk)),
+            head_broadcasts: Table::new(Arc::clone(&disk)),
             signing_keys: Table::new(Arc::clone(&disk)),
             pushes: Table::new(Arc::clone(&disk)),
-            personal: Table::new(Arc::clone(&disk)),
-            personal_due: Table::new(Arc::clone(&disk)),
-            personal_views: Table::new(Arc::clone(&disk)),
+            member_settings: Table::new(Arc::clone(&disk)),
+            pending_settings: Table::new(Arc::clone(&disk)),
+            settings_views: Table::new(Arc::clone(&disk)),
             withdrawals: Table::new(Arc::clone(&disk)),
-            ends: Table::new(Arc::clone(&disk)),
+            expiries: Table::new(Arc::clone(&disk)),
             pending: Table::new(Arc::clone(&disk)),
             profiles: Table::new(Arc::clone(&disk)),
             bans: Table::new(Arc::clone(&disk)),
@@ -211,8 +211,8 @@ impl Tables {
             push_owners: Table::new(Arc::clone(&disk)),
             disk,
         };
-        tables.due.set_limit(tables.cell.backlog_max);
-        tables.follow_changes();
+        tables.backlog.set_limit(tables.cell.backlog_max);
+        tables.track_changes();
         Ok(tables)
     }
 
@@ -227,24 +227,24 @@ impl Tables {
     }
 
     /// The same for the row with this backlog key.
-    pub(crate) fn owns_due(&self, name: &DueKey) -> bool {
+    pub(crate) fn owns_backlog_row(&self, name: &BacklogKey) -> bool {
         name.placement().is_some_and(|key| self.owns(key))
     }
 
     /// False if this member certainly has no outbox row, which spares a lookup on disk.
     pub(crate) fn may_have_outbox(&self, member: UserKey) -> bool {
         // The index learns of an entry's changes only at its end.
-        self.due.has_rows_near(member.placement) || self.outboxes.touched().next().is_some()
+        self.backlog.has_rows_near(member.placement) || self.outboxes.touched().next().is_some()
     }
 
     /// Makes every table track its changes while a range is moving out. Indexed tables always do.
-    pub(crate) fn follow_changes(&mut self) {
+    pub(crate) fn track_changes(&mut self) {
         let is_moving = !self.changes.is_empty();
-        each_table!(&mut *self, table => table.follow(is_moving));
+        each_table!(&mut *self, table => table.track(is_moving));
     }
 
     /// Runs after each log entry. Updates the indexes, and records the changes in outgoing ranges.
-    pub(crate) fn settle(&mut self, effects: &mut Vec<Effect>) -> Result<(), Error> {
+    pub(crate) fn finish_entry(&mut self, effects: &mut Vec<Effect>) -> Result<(), Error> {
         let (mut changes, index, mut indexed) = (std::mem::take(&mut self.changes), self.index, Vec::new());
         each_table!(&mut *self, table => for (key, touch) in table.take_touched() {
             let key = RowKey::to_bytes(&key);
@@ -252,7 +252,7 @@ impl Tables {
             indexed.extend(table.is_indexed().then_some(key));
         });
         self.changes = changes;
-        let (mut due, mut ending) = (BTreeSet::new(), BTreeMap::new());
+        let (mut pending, mut expiring) = (BTreeSet::new(), BTreeMap::new());
         for key in indexed {
             if let Some(user) = PushKey::from_bytes(key.as_slice()) {
                 self.push_users.set(&user, self.pushes.get(&user)?.is_some());
@@ -263,35 +263,35 @@ impl Tables {
                 self.running_erasures.set(&user, is_running);
                 continue;
             }
-            if let Some(end) = EndKey::from_bytes(key.as_slice()) {
-                ending.entry(end.entity).and_modify(|at| *at = end.at.min(*at)).or_insert(end.at);
+            if let Some(expiry) = ExpiryKey::from_bytes(key.as_slice()) {
+                expiring.entry(expiry.entity).and_modify(|at| *at = expiry.at.min(*at)).or_insert(expiry.at);
                 continue;
             }
-            let is_due = [
+            let is_pending = [
                 self.outboxes.has(key.as_slice())?,
-                self.read_marks.has(key.as_slice())?,
-                self.delivered_marks.has(key.as_slice())?,
-                self.heads_due.has(key.as_slice())?,
-                self.personal_due.has(key.as_slice())?,
+                self.read_receipts.has(key.as_slice())?,
+                self.delivered_receipts.has(key.as_slice())?,
+                self.head_broadcasts.has(key.as_slice())?,
+                self.pending_settings.has(key.as_slice())?,
                 self.withdrawals.has(key.as_slice())?,
             ];
-            let Some(is_due) = is_due.into_iter().flatten().next() else {
+            let Some(is_pending) = is_pending.into_iter().flatten().next() else {
                 self.index_other_row(key.as_slice())?;
                 continue;
             };
-            let key = DueKey(key.as_slice().into());
-            self.due.set(&key, is_due);
-            if is_due {
-                due.insert(key);
+            let key = BacklogKey(key.as_slice().into());
+            self.backlog.set(&key, is_pending);
+            if is_pending {
+                pending.insert(key);
             }
         }
-        for (entity, touched) in ending {
-            let from = self.end_index.get(entity).map_or(touched, |known| known.min(touched));
-            let (first, last) = EndKey::between(entity, from, Timestamp::MAX);
-            let next = self.ends.range(first, last)?.next().transpose()?;
-            self.end_index.set(entity, next.map(|(key, _)| key.at));
+        for (entity, touched) in expiring {
+            let from = self.expiry_index.get(entity).map_or(touched, |known| known.min(touched));
+            let (first, last) = ExpiryKey::between(entity, from, Timestamp::MAX);
+            let next = self.expiries.range(first, last)?.next().transpose()?;
+            self.expiry_index.set(entity, next.map(|(key, _)| key.at));
         }
-        effects.extend(due.into_iter().map(Effect::Due));
+        effects.extend(pending.into_iter().map(Effect::DeliveryPending));
         Ok(())
     }
 
@@ -314,8 +314,8 @@ impl Tables {
     }
 
     /// See [`Table::loaded_bytes`]. It covers the same tables.
-    pub(crate) fn taken_up(&self) -> u64 {
-        self.messages.taken_up() + self.mailboxes.taken_up() + self.groups.taken_up()
+    pub(crate) fn loaded_bytes(&self) -> u64 {
+        self.messages.loaded_bytes() + self.mailboxes.loaded_bytes() + self.groups.loaded_bytes()
     }
 
     /// A row's stored bytes. `None` if there is no such row, or if only a newer program knows its kind.
@@ -348,7 +348,7 @@ impl Tables {
     /// Rejects the request if the cell is not bootstrapped, or does not serve the key.
     pub(crate) fn check_owner(&self, key: PlacementKey) -> Result<(), Rejection> {
         if self.cell.identity.is_none() {
-            Err(Rejection::NotFounded)
+            Err(Rejection::NotBootstrapped)
         } else if self.owns(key) {
             Ok(())
         } else {
@@ -378,11 +378,11 @@ impl Tables {
     /// Freezes every table.
     pub(crate) fn freeze(&mut self) -> Checkpoint {
         let own = (self.cell.clone(), self.position.clone(), self.transfers.clone());
-        let keys = self.due.freeze().chain(self.push_users.freeze()).chain(self.end_index.freeze());
+        let keys = self.backlog.freeze().chain(self.push_users.freeze()).chain(self.expiry_index.freeze());
         let keys = keys.chain(self.uploading.freeze()).chain(self.discarded_index.freeze());
         let keys = keys.chain(self.fences.freeze()).chain(self.outsider_index.freeze());
         let empty_rows =
-            keys.chain(self.running_erasures.freeze()).map(|(key, is_there)| (key, is_there.then(Vec::new)));
+            keys.chain(self.running_erasures.freeze()).map(|(key, is_present)| (key, is_present.then(Vec::new)));
         let indexes = Box::new(empty_rows.chain(self.pending_index.freeze()));
         let mut checkpoint = Checkpoint::new(Arc::clone(&self.disk), own, indexes);
         each_table!(self, table => checkpoint.add(table.freeze()));

@@ -89,7 +89,7 @@ pub struct Transfers {
     /// The outcomes of the moves that this cell took part in, as claims. An offer with a lower epoch is rejected.
     pub(crate) concluded: Vec<Claim>,
     /// The cell is decommissioned. It owns nothing, and never accepts a range again.
-    pub is_retired: bool,
+    pub is_decommissioned: bool,
     /// The leftovers that are still complete, from feature level 4 on. A restore can serve them again.
     #[serde(skip)]
     pub kept: Vec<(KeyRange, Epoch)>,
@@ -106,7 +106,7 @@ impl Transfers {
     }
 
     /// Whether an outgoing move overlaps the range.
-    pub(crate) fn leaves(&self, range: KeyRange) -> bool {
+    pub(crate) fn is_moving_out(&self, range: KeyRange) -> bool {
         self.outgoing.iter().any(|move_| move_.range.overlaps(range))
     }
 
@@ -115,17 +115,17 @@ impl Transfers {
     }
 
     pub(crate) fn take_outgoing(&mut self, attempt: Attempt) -> Option<Outgoing> {
-        let place = self.outgoing.iter().position(|move_| move_.attempt == attempt)?;
-        Some(self.outgoing.remove(place))
+        let index = self.outgoing.iter().position(|move_| move_.attempt == attempt)?;
+        Some(self.outgoing.remove(index))
     }
 
-    pub(crate) fn incoming_place(&self, source: &CellName, attempt: Attempt) -> Option<usize> {
+    pub(crate) fn incoming_index(&self, source: &CellName, attempt: Attempt) -> Option<usize> {
         self.incoming.iter().position(|move_| move_.source == *source && move_.attempt == attempt)
     }
 
     /// Abandons an incoming range, and turns its rows into a leftover.
-    pub(crate) fn drop_incoming(&mut self, place: usize) {
-        let Incoming { range, epoch, .. } = self.incoming.remove(place);
+    pub(crate) fn drop_incoming(&mut self, index: usize) {
+        let Incoming { range, epoch, .. } = self.incoming.remove(index);
         self.leftovers.push(Leftover { range, epoch: epoch.next(), after: Vec::new() });
     }
 

@@ -6,14 +6,14 @@ mod push;
 use cell_types::{Audience, Body, ConversationId, Cseq, DeviceId, Eseq, HistoryEpoch, Timestamp, Ttl, Useq, UserId};
 
 use crate::stored::{MailboxEntry, Message};
-pub use backend::{Description, Logged};
-pub use push::{Badges, MutedGroup, PushNews, PushesDue};
+pub use backend::{Description, LoggedEvent};
+pub use push::{Badges, MutedGroup, PendingPushes, PushItem};
 
 /// A conversation as its member sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConversationSummary {
     pub id: ConversationId,
-    pub with: With,
+    pub with: Counterpart,
     pub head: Cseq,
     pub read: Cseq,
     /// Messages after `read` that are neither deleted, expired nor hidden.
@@ -41,7 +41,7 @@ pub struct OwnSettings {
 
 /// The other side of a conversation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum With {
+pub enum Counterpart {
     /// The other user, or oneself in a chat with oneself.
     User(UserId),
     Group {
@@ -52,14 +52,14 @@ pub enum With {
 
 /// How a session of a device starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Opening {
+pub enum SessionStart {
     /// The cursor is valid, and the session continues after it.
     Resumed { ep: HistoryEpoch, head: Useq },
     /// The session starts from a snapshot, and continues after `at`.
     Fresh {
         ep: HistoryEpoch,
         head: Useq,
-        why: Why,
+        reason: FreshReason,
         snapshot: ConversationPage,
         at: Useq,
         /// Who may see when the user is online.
@@ -69,7 +69,7 @@ pub enum Opening {
 
 /// Why a cursor was not honoured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Why {
+pub enum FreshReason {
     New,
     Trimmed,
     Epoch,

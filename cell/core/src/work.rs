@@ -20,7 +20,7 @@ const NEIGHBOURS: u64 = 15;
 
 /// The measured memory of a small changed row, and the extra memory of its key if it is in the backlog.
 const ROW_MEMORY: u64 = 450;
-const DUE_MEMORY: u64 = 600;
+const BACKLOG_KEY_MEMORY: u64 = 600;
 
 /// The memory of a block of short messages, as a multiple of the length of its contents.
 const DECODED_MULTIPLE: u64 = 2;
@@ -72,8 +72,8 @@ fn imported(command: &Command) -> usize {
 /// Rows of large conversations are not counted: every message changes one, so checkpoints would run back to back.
 pub(crate) fn memory(tables: &Tables) -> u64 {
     let rows = tables.rows_in_memory().0 as u64 * ROW_MEMORY;
-    let due = tables.due.rows().changed_len() as u64 * DUE_MEMORY;
-    rows + due + tables.taken_up() * DECODED_MULTIPLE
+    let backlog = tables.backlog.rows().changed_len() as u64 * BACKLOG_KEY_MEMORY;
+    rows + backlog + tables.loaded_bytes() * DECODED_MULTIPLE
 }
 
 #[cfg(test)]
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sweep_counts_for_the_rows_that_it_changes_and_not_for_those_that_it_looks_at() {
+    fn a_sweep_counts_for_the_rows_that_it_changes_and_not_for_those_that_it_reads() {
         let mut cell = TestCell::new();
         (0..50).for_each(|number| drop(cell.send("alice", &format!("u{number}"), "hello")));
         let sweep = || Command::Sweep(Sweep { from: Vec::new(), entities_max: 256 });
@@ -149,7 +149,7 @@ mod tests {
     fn a_reaction_counts_for_those_that_every_mailbox_has_already() {
         let mut cell = TestCell::new();
         let conversation = cell.group_of(100);
-        cell.say(conversation, "alice", "hello");
+        cell.send_to_group(conversation, "alice", "hello");
         let react = |number: u32| {
             let change = AmendKind::React { reaction: "+".parse().unwrap(), on: true };
             Amend { by: user(&format!("u{number}")), conversation, cseq: Cseq::new(1), change }
@@ -163,13 +163,13 @@ mod tests {
     fn a_message_holds_the_earlier_entries_of_the_blocks_that_it_brings_into_memory() {
         let mut cell = TestCell::new();
         let group = cell.group_of(240);
-        (0..12).for_each(|_| drop(cell.say(group, "alice", "hi")));
+        (0..12).for_each(|_| drop(cell.send_to_group(group, "alice", "hi")));
         cell.checkpoint();
         assert_eq!(cell.state.memory_changed(), 0);
-        cell.say(group, "alice", "hi");
+        cell.send_to_group(group, "alice", "hi");
         let first = cell.state.memory_changed();
         assert!(first > 240 * (4 << 10), "{first}");
-        cell.say(group, "alice", "hi");
+        cell.send_to_group(group, "alice", "hi");
         assert!(cell.state.memory_changed() < first + first / 4, "they are there now");
     }
 

@@ -30,8 +30,8 @@ fn reserve(tables: &mut Tables, request: &ReserveFile) -> Result<Reply, Error> {
     let ReserveFile { uploader, to, name, size, .. } = request;
     let (id, file, now) = (request.conversation(), request.file(), tables.position.log_time);
     if let Some(first) = tables.existing_file(FileKey(id, file), now)? {
-        let is_same = (&first.info.name, first.info.size) == (name, *size);
-        return Ok(if is_same { Reply::Reserved { again: true } } else { Reply::Rejected(Rejection::MidReuse) });
+        let is_repeat = (&first.info.name, first.info.size) == (name, *size);
+        return Ok(if is_repeat { Reply::Reserved { again: true } } else { Reply::Rejected(Rejection::MidReuse) });
     }
     if let Some(rejection) = refuse_reservation(tables, request)? {
         return Ok(Reply::Rejected(rejection));
@@ -54,10 +54,10 @@ fn reserve(tables: &mut Tables, request: &ReserveFile) -> Result<Reply, Error> {
 fn refuse_reservation(tables: &Tables, request: &ReserveFile) -> Result<Option<Rejection>, Error> {
     let (id, file) = (request.conversation(), request.file());
     let conversation = tables.conversations.get(&id)?;
-    let place = conversation.as_deref().and_then(|conversation| conversation.place_of(&request.uploader));
+    let index = conversation.as_deref().and_then(|conversation| conversation.index_of(&request.uploader));
     let author = if request.by == Requester::Backend { Author::Backend } else { Author::Client };
     let intent = Intent { sender: &request.uploader, to: &request.to, re: None, author };
-    if let Some(rejection) = refusal(tables, id, intent, conversation.as_deref(), place)? {
+    if let Some(rejection) = refusal(tables, id, intent, conversation.as_deref(), index)? {
         return Ok(Some(rejection));
     }
     if request.by == (Requester::Client { may_start_direct: false }) && conversation.is_none_or(|it| !it.exists()) {

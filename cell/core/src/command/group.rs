@@ -1,9 +1,9 @@
 //! Groups and their members.
 
+pub(super) mod broadcast_head;
 pub(super) mod change_members;
 pub(super) mod delete;
 pub(super) mod make_group;
 pub(super) mod recall;
 pub(super) mod rename;
-pub(super) mod tell_head;
 pub(super) mod update;

@@ -1,14 +1,14 @@
 //! Delivery into users' mailboxes, within the cell and from other cells, and acknowledgements.
 
+pub(super) mod ack_deliveries;
 pub(super) mod acknowledge;
 pub(super) mod append;
+pub(super) mod apply_deliveries;
 pub(super) mod deliver;
 pub(super) mod delivery;
 pub(super) mod fan_out;
 mod imported;
 pub(super) mod receipts;
 pub(super) mod rewind;
-pub(super) mod settle_parcels;
-pub(super) mod take_parcels;
 pub(super) mod watermark;
 pub(super) mod withdrawn;

@@ -3,11 +3,11 @@
 pub(super) mod budget;
 pub(super) mod erase_conversation;
 pub(super) mod erase_user;
-pub(super) mod remove_ended;
+pub(super) mod remove_expired;
 pub(super) mod sweep;
 pub(super) mod sweep_conversation;
 pub(super) mod sweep_mids;
-pub(super) mod sweep_old;
+pub(super) mod sweep_retention;
 pub(super) mod sweep_user;
 
 use crate::effect::Effect;

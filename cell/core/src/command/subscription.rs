@@ -15,11 +15,11 @@ pub(super) fn apply(tables: &mut Tables, command: &SubscriptionCommand) -> Resul
         }
         SubscriptionCommand::Acknowledge(subscription, positions) => {
             let mut again = Vec::new();
-            for (place, position) in positions.iter().enumerate() {
+            for (index, position) in positions.iter().enumerate() {
                 if tables.owns(position.conversation.home()) {
                     acknowledge(tables, *subscription, position)?;
                 } else {
-                    again.push(place);
+                    again.push(index);
                 }
             }
             Ok(Reply::Acknowledged { again })

@@ -5,7 +5,7 @@ pub(super) mod arrange;
 pub(super) mod block;
 pub(super) mod clear;
 pub(super) mod hide;
-pub(super) mod personal;
+pub(super) mod member_settings;
 pub(super) mod push;
 pub(super) mod revoke_tokens;
 pub(super) mod show_presence;

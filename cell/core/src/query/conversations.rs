@@ -8,12 +8,12 @@ use cell_types::{ConversationId, ConversationKind, Timestamp, Useq, UserId, User
 use super::frame_bytes;
 use crate::command::withhold;
 use crate::row::{
-    ActivityKey, GroupView, GroupViewKey, MailboxBlock, MailboxBlockKey, Member, MemberKey, PersonalViewKey, User,
+    ActivityKey, GroupView, GroupViewKey, MailboxBlock, MailboxBlockKey, Member, MemberKey, SettingsViewKey, User,
 };
 use crate::store::Blocks;
 use crate::stored::{MailboxKind, Message};
 use crate::tables::expect_row;
-use crate::view::{ConversationPage, ConversationSummary, OwnSettings, With};
+use crate::view::{ConversationPage, ConversationSummary, Counterpart, OwnSettings};
 use crate::{Error, Rejection, State};
 
 impl State {
@@ -51,7 +51,7 @@ impl State {
 
     /// Whether the user has muted push notifications for a conversation. Runs at the user's home.
     pub fn is_muted(&self, user: UserKey, conversation: ConversationId, at: Timestamp) -> Result<bool, Error> {
-        let view = self.tables.personal_views.get(&PersonalViewKey { user, conversation })?;
+        let view = self.tables.settings_views.get(&SettingsViewKey { user, conversation })?;
         Ok(view.is_some_and(|view| view.mute_until > at))
     }
 
@@ -78,8 +78,8 @@ impl State {
         let blocks = Blocks::of(&self.tables.mailboxes);
         let mut reader = Recents { state: self, user, row, bytes_left, blocks };
         let mut conversations = Vec::with_capacity(shown.len());
-        for (place, ((_, conversation), group)) in shown.iter().zip(groups).enumerate() {
-            let share = reader.bytes_left / (shown.len() - place);
+        for (index, ((_, conversation), group)) in shown.iter().zip(groups).enumerate() {
+            let share = reader.bytes_left / (shown.len() - index);
             conversations.push(reader.summary(**conversation, group, share)?);
         }
         Ok(ConversationPage { conversations, next, unread: self.unread_total(user)? })
@@ -116,13 +116,13 @@ impl Recents<'_> {
         let Member { with, head, read, peer_read, peer_delivered, ttl, .. } = &*member;
         let is_direct = id.kind() == ConversationKind::Direct && with.key() != self.user;
         let peer = is_direct.then(|| (*peer_read, (*peer_delivered).max(*peer_read)));
-        let at = PersonalViewKey { user: self.user, conversation: id };
-        let own = if member.has_personal_view { self.state.tables.personal_views.get(&at)? } else { None };
+        let at = SettingsViewKey { user: self.user, conversation: id };
+        let own = if member.has_settings_view { self.state.tables.settings_views.get(&at)? } else { None };
         let unread = self.state.unread(&member, own.as_deref());
         let own = own.map_or_else(OwnSettings::default, |view| view.settings());
         let with = match group {
-            Some(group) => With::Group { name: group.name.clone(), members: group.members },
-            None => With::User(with.clone()),
+            Some(group) => Counterpart::Group { name: group.name.clone(), members: group.members },
+            None => Counterpart::User(with.clone()),
         };
         // The user's own message is marked as read at once, but the head that covers it arrives only with the next
         // round.
@@ -153,7 +153,7 @@ impl Recents<'_> {
     /// `None` if the entry is not a message.
     fn message(&mut self, useq: Useq) -> Result<Option<Message>, Error> {
         let block = expect_row(self.blocks.get(MailboxBlockKey::of(self.user, useq))?, "mailbox")?;
-        let mut entry = self.state.tables.whole(self.user, useq, expect_row(block.get(useq), "mailbox")?)?;
+        let mut entry = self.state.tables.with_long_body(self.user, useq, expect_row(block.get(useq), "mailbox")?)?;
         // A group that has just become large withdraws a body before its first head arrives.
         if let Some(withdrawn) = self.row.as_ref().and_then(|row| row.withdrawn(&entry.kind))
             && !is_planted(Planted::SnapshotShowsHidden)
@@ -174,16 +174,16 @@ mod tests {
     use super::*;
     use crate::tests::test_cell::*;
 
-    fn with_words(with: &With) -> String {
+    fn describe(with: &Counterpart) -> String {
         match with {
-            With::User(user) => user.to_string(),
-            With::Group { name, members } => format!("{name} of {members}"),
+            Counterpart::User(user) => user.to_string(),
+            Counterpart::Group { name, members } => format!("{name} of {members}"),
         }
     }
 
     fn list(cell: &TestCell, after: Option<Useq>, limit: usize) -> (Vec<String>, Option<Useq>) {
         let page = cell.state.conversations(&user("bob"), after, limit, usize::MAX).unwrap().unwrap();
-        (page.conversations.iter().map(|summary| with_words(&summary.with)).collect(), page.next)
+        (page.conversations.iter().map(|summary| describe(&summary.with)).collect(), page.next)
     }
 
     #[test]

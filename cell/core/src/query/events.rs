@@ -11,7 +11,7 @@ use crate::row::{
 use crate::store::{Blocks, Row};
 use crate::stored::{Amendment, MailboxKind, Message};
 use crate::tables::{Tables, expect_row};
-use crate::view::Logged;
+use crate::view::LoggedEvent;
 
 /// A reader of one conversation's events. It is fastest for consecutive events.
 pub(super) struct Events<'a> {
@@ -40,7 +40,7 @@ impl<'a> Events<'a> {
         let Self { tables, id, conversation, group, .. } = *self;
         let Some(block) = self.events.get(EventBlockKey::of(id, eseq))? else { return self.remnant(eseq) };
         // A change to a message that retention has removed is shown as a deletion.
-        let gone = |cseq| {
+        let deletion = |cseq| {
             let (ts, amendment) = (tables.position.log_time, Amendment::Deleted);
             MailboxKind::Amended { conversation: id, cseq, revision: 0, ts, amendment, exp: None }
         };
@@ -51,19 +51,19 @@ impl<'a> Events<'a> {
             },
             Event::Revised(cseq, ts) => {
                 // Uses the current state, because an edited message may have been deleted since.
-                let Some(Message { revision, body, exp, .. }) = self.message(cseq)? else { return Ok(gone(cseq)) };
+                let Some(Message { revision, body, exp, .. }) = self.message(cseq)? else { return Ok(deletion(cseq)) };
                 let amendment = body.map_or(Amendment::Deleted, Amendment::Edited);
                 MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp }
             }
             Event::Reacted { cseq, by, reaction, on } => {
                 let user = self.participant(by)?;
-                let Some(Message { revision, ts, exp, .. }) = self.message(cseq)? else { return Ok(gone(cseq)) };
+                let Some(Message { revision, ts, exp, .. }) = self.message(cseq)? else { return Ok(deletion(cseq)) };
                 let amendment = Amendment::Reacted { user, reaction, on };
                 MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp }
             }
-            Event::Made => introduction(id, expect_row(group, "group")?, eseq, conversation.ttl),
+            Event::Created => introduction(id, expect_row(group, "group")?, eseq, conversation.ttl),
             Event::Change => {
-                let change = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })?;
+                let change = tables.member_changes.get(&ChangeKey { conversation: id, eseq })?;
                 shown_change(id, &*expect_row(change, "change")?)
             }
             Event::Timer { ttl, by, ts } => MailboxKind::Timer { conversation: id, ttl, by: self.participant(by)?, ts },
@@ -74,7 +74,7 @@ impl<'a> Events<'a> {
     }
 
     /// The event as subscriptions get it. `None` if retention has removed it, or the message that it shows.
-    pub(super) fn logged(&mut self, eseq: Eseq) -> Result<Option<Logged>, Error> {
+    pub(super) fn logged(&mut self, eseq: Eseq) -> Result<Option<LoggedEvent>, Error> {
         let Self { tables, id, conversation, .. } = *self;
         if eseq <= conversation.floor.eseq {
             return Ok(None);
@@ -82,43 +82,43 @@ impl<'a> Events<'a> {
         let block = expect_row(self.events.get(EventBlockKey::of(id, eseq))?, "event")?;
         let update = || tables.group_updates.get(&GroupUpdateKey { conversation: id, eseq });
         Ok(Some(match expect_row(block.get(eseq), "event")?.clone() {
-            Event::Message(cseq) if cseq <= conversation.imported => Logged::Imported,
-            Event::Message(cseq) => return Ok(self.message(cseq)?.map(Logged::MessageCreated)),
-            Event::Revised(cseq, _) => return Ok(self.message(cseq)?.map(Logged::MessageUpdated)),
+            Event::Message(cseq) if cseq <= conversation.imported => LoggedEvent::Imported,
+            Event::Message(cseq) => return Ok(self.message(cseq)?.map(LoggedEvent::MessageCreated)),
+            Event::Revised(cseq, _) => return Ok(self.message(cseq)?.map(LoggedEvent::MessageUpdated)),
             Event::Reacted { cseq, by, reaction, on } => {
-                Logged::Reacted { cseq, user: self.participant(by)?, reaction, on }
+                LoggedEvent::Reacted { cseq, user: self.participant(by)?, reaction, on }
             }
-            Event::Reported { cseq, by, reason } => Logged::Reported { cseq, by: self.participant(by)?, reason },
-            Event::Timer { ttl, by, ts } => Logged::TimerChanged { ttl, by: self.participant(by)?, ts },
-            Event::Made => self.creation(eseq)?,
+            Event::Reported { cseq, by, reason } => LoggedEvent::Reported { cseq, by: self.participant(by)?, reason },
+            Event::Timer { ttl, by, ts } => LoggedEvent::TimerChanged { ttl, by: self.participant(by)?, ts },
+            Event::Created => self.creation(eseq)?,
             Event::Change => {
-                let change = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })?;
+                let change = tables.member_changes.get(&ChangeKey { conversation: id, eseq })?;
                 let Change { user, change, role, by, ts } = Change::clone(&*expect_row(change, "change")?);
-                Logged::MemberChanged { user, change, role, by, ts }
+                LoggedEvent::MemberChanged { user, change, role, by, ts }
             }
             Event::Notice(notice) => match *notice {
-                Notice::Pin { cseq, on, by, .. } => Logged::Pinned { cseq, on, by },
+                Notice::Pin { cseq, on, by, .. } => LoggedEvent::Pinned { cseq, on, by },
                 Notice::Rename { name, .. } => {
-                    Logged::GroupUpdated { name, data: update()?.and_then(|update| update.data.clone()) }
+                    LoggedEvent::GroupUpdated { name, data: update()?.and_then(|update| update.data.clone()) }
                 }
                 _ => return Err(Error::Unknown(format!("event {eseq} of conversation {id}"))),
             },
             Event::Updated => {
                 let GroupUpdate { name, data } = GroupUpdate::clone(&*expect_row(update()?, "group update")?);
-                Logged::GroupUpdated { name, data }
+                LoggedEvent::GroupUpdated { name, data }
             }
-            Event::Deleted { .. } => Logged::GroupDeleted,
+            Event::Deleted { .. } => LoggedEvent::GroupDeleted,
         }))
     }
 
-    fn creation(&self, eseq: Eseq) -> Result<Logged, Error> {
+    fn creation(&self, eseq: Eseq) -> Result<LoggedEvent, Error> {
         let group = expect_row(self.group, "group")?;
         let details = self.tables.group_details.get(&GroupDetailsKey(self.id))?.unwrap_or_default();
-        let first = group.members.iter().filter(|member| member.stay_at(eseq).is_some());
+        let first = group.members.iter().filter(|member| member.period_at(eseq).is_some());
         let mut users: Vec<UserId> = first.map(|member| member.user.clone()).collect();
         users.sort_unstable();
         let name = details.first_name.as_ref().unwrap_or(&group.name).clone();
-        Ok(Logged::GroupCreated { name, users, key: details.key.clone() })
+        Ok(LoggedEvent::GroupCreated { name, users, key: details.key.clone() })
     }
 
     /// The first event after `after` and up to `upto` that edits or deletes the message.
@@ -153,7 +153,7 @@ impl<'a> Events<'a> {
     /// The substitute for an event that retention has removed.
     fn remnant(&self, eseq: Eseq) -> Result<MailboxKind, Error> {
         let Self { tables, id, conversation, .. } = *self;
-        if let Some(change) = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })? {
+        if let Some(change) = tables.member_changes.get(&ChangeKey { conversation: id, eseq })? {
             return Ok(shown_change(id, &change));
         }
         expect_row((eseq <= conversation.floor.eseq).then_some(()), "event")?;
@@ -174,8 +174,8 @@ impl<'a> Events<'a> {
         Ok(Some(message.shown(self.tables.position.log_time)))
     }
 
-    fn participant(&self, place: u32) -> Result<UserId, Error> {
-        Ok(expect_row(self.conversation.participants.get(place as usize), "participant")?.user.clone())
+    fn participant(&self, index: u32) -> Result<UserId, Error> {
+        Ok(expect_row(self.conversation.participants.get(index as usize), "participant")?.user.clone())
     }
 }
 
@@ -207,7 +207,7 @@ mod tests {
         cell.apply(update(2, DataChange::Set(body("1"))));
         cell.apply(Rename { by: user("alice"), conversation, mid: mid(3), name: "second".into() });
         cell.apply(update(4, DataChange::Remove));
-        cell.say(conversation, "alice", "secret");
+        cell.send_to_group(conversation, "alice", "secret");
         cell.apply(Report { by: user("bob"), conversation, cseq, reason: ReportReason::Abuse });
         let message = Message { body: None, ..cell.state.retained_message(conversation, cseq).unwrap().unwrap() };
         cell.apply(BackendCommand::DeleteGroup { conversation, mid: mid(5) });
@@ -218,15 +218,16 @@ mod tests {
         let mut events = Events::of(tables, conversation, &row, group.as_deref());
         let logged: Vec<_> =
             (1..=row.eseq.get()).map(|eseq| events.logged(Eseq::new(eseq)).unwrap().unwrap()).collect();
-        let updated = |name: &str, data: Option<&str>| Logged::GroupUpdated { name: name.into(), data: data.map(body) };
+        let updated =
+            |name: &str, data: Option<&str>| LoggedEvent::GroupUpdated { name: name.into(), data: data.map(body) };
         let expected = [
-            Logged::GroupCreated { name: "first".into(), users, key },
+            LoggedEvent::GroupCreated { name: "first".into(), users, key },
             updated("first", Some("1")),
             updated("second", Some("1")),
             updated("second", None),
-            Logged::MessageCreated(message),
-            Logged::Reported { cseq, by: user("bob"), reason: ReportReason::Abuse },
-            Logged::GroupDeleted,
+            LoggedEvent::MessageCreated(message),
+            LoggedEvent::Reported { cseq, by: user("bob"), reason: ReportReason::Abuse },
+            LoggedEvent::GroupDeleted,
         ];
         assert_eq!(logged, expected);
     }

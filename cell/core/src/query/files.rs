@@ -5,12 +5,12 @@ use std::sync::Arc;
 use cell_types::{ConversationId, Cseq, FileId, FileInfo, KeyRange, PlacementKey, Timestamp, UserId};
 
 use crate::command::next_entity;
-use crate::row::{DiscardedKey, File, FileKey, HolderKey, MessageBlockKey, PersonalKey};
+use crate::row::{DiscardedKey, File, FileKey, HolderKey, MemberSettingsKey, MessageBlockKey};
 use crate::store::Entity;
 use crate::{Error, Rejection, State};
 
 /// Users, conversations and files that one page scans. No log entry is applied meanwhile.
-const LOOKED_AT_MAX: usize = if cfg!(test) { 3 } else { 500 };
+const SCANNED_MAX: usize = if cfg!(test) { 3 } else { 500 };
 
 /// A file that exists.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,9 +52,10 @@ impl State {
         let is_visible = match file.message {
             None => file.uploader == *user,
             Some(cseq) => {
-                let personal = self.tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
+                let settings =
+                    self.tables.member_settings.get(&MemberSettingsKey { conversation: id, member: user.key() })?;
                 self.tables.visible(user, id)?.is_some_and(|(_, floor)| cseq > floor)
-                    && personal.is_none_or(|personal| !personal.hidden.contains(cseq))
+                    && settings.is_none_or(|settings| !settings.hidden.contains(cseq))
             }
         };
         Ok(is_visible.then(|| file.info.clone()).ok_or(Rejection::NoSuchFile))
@@ -106,28 +107,28 @@ impl State {
         (from, mut first): (ConversationId, FileId),
         now: Timestamp,
     ) -> Result<AttachmentPage, Error> {
-        let (mut files, mut looked_at, mut next) = (Vec::new(), 0, Some(Entity::conversation(from)));
+        let (mut files, mut scanned, mut next) = (Vec::new(), 0, Some(Entity::conversation(from)));
         while let Some(entity) = next {
-            if looked_at >= LOOKED_AT_MAX {
+            if scanned >= SCANNED_MAX {
                 return Ok(AttachmentPage { files, next: Some((entity.conversation_at_most(), FileId::FIRST)) });
             }
             if let Some(id) = entity.as_conversation() {
                 for row in self.tables.files.range(FileKey(id, first), FileKey(id, FileId::LAST))? {
                     let (key, file) = row?;
-                    if looked_at >= LOOKED_AT_MAX {
+                    if scanned >= SCANNED_MAX {
                         return Ok(AttachmentPage { files, next: Some((id, key.1)) });
                     }
-                    looked_at += 1;
+                    scanned += 1;
                     if self.tables.file_exists(id, &file, now.max(self.log_time()))? {
                         files.push(attachment(key, &file));
                     }
                 }
             }
-            (looked_at, first) = (looked_at + 1, FileId::FIRST);
+            (scanned, first) = (scanned + 1, FileId::FIRST);
             next = next_entity(&self.tables, entity, range)?;
         }
-        let behind = u64::try_from(range.end()).ok().map(PlacementKey::new);
-        let next = behind.map(|key| (Entity::before(key).conversation_at_most(), FileId::FIRST));
+        let end_key = u64::try_from(range.end()).ok().map(PlacementKey::new);
+        let next = end_key.map(|key| (Entity::before(key).conversation_at_most(), FileId::FIRST));
         Ok(AttachmentPage { files, next })
     }
 

@@ -13,37 +13,38 @@ use crate::stored::Message;
 use crate::tables::{Tables, expect_row};
 
 /// A former member's last membership period.
-pub(super) struct EndedStay {
+pub(super) struct PastMembership {
     pub(super) conversation: Arc<Conversation>,
     /// Messages up to this one precede the period, or were removed.
     pub(super) floor: Cseq,
     /// The events with which the member joined and left.
-    pub(super) came: Eseq,
-    pub(super) went: Eseq,
+    pub(super) joined: Eseq,
+    pub(super) left: Eseq,
 }
 
-impl EndedStay {
+impl PastMembership {
     /// `None` once a mailbox would have expired the period's messages.
     pub(super) fn of(tables: &Tables, user: &UserId, id: ConversationId) -> Result<Option<Self>, Error> {
         let Some(conversation) = tables.conversations.get(&id)?.filter(|known| known.exists()) else {
             return Ok(None);
         };
-        let Some(group) = tables.group(id)?.filter(|group| group.is_big) else { return Ok(None) };
+        let Some(group) = tables.group(id)?.filter(|group| group.is_large) else { return Ok(None) };
         let Some(member) = group.known(user.key()) else { return Ok(None) };
-        let Some(&(came, Some(went))) = member.stays.last() else { return Ok(None) };
-        let Some(going) = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq: went })? else {
+        let Some(&(joined, Some(left))) = member.periods.last() else { return Ok(None) };
+        let Some(departure) = tables.member_changes.get(&ChangeKey { conversation: id, eseq: left })? else {
             return Ok(None);
         };
-        if tables.position.log_time.since(going.ts).as_millis() > tables.cell.settings.mailbox_expire_millis.into() {
+        if tables.position.log_time.since(departure.ts).as_millis() > tables.cell.settings.mailbox_expire_millis.into()
+        {
             return Ok(None);
         }
-        Ok(Some(Self { floor: member.since.max(conversation.floor.cseq), conversation, came, went }))
+        Ok(Some(Self { floor: member.since.max(conversation.floor.cseq), conversation, joined, left }))
     }
 
     /// Only the current state of a message is stored. This therefore omits messages that were edited after the period,
     /// and the reactions of messages whose reactions changed after it. With more than `events_max` events since, it
     /// assumes that all of them changed.
-    pub(super) fn leave_out_later(
+    pub(super) fn omit_later_changes(
         &self,
         tables: &Tables,
         id: ConversationId,
@@ -54,10 +55,10 @@ impl EndedStay {
         if !messages.iter().any(|message| is_edited(message) || !message.reactions.is_empty()) {
             return Ok(());
         }
-        let is_too_far = self.conversation.eseq.get() - self.went.get() > events_max;
-        let last = if is_too_far { self.went } else { self.conversation.eseq };
+        let is_too_far = self.conversation.eseq.get() - self.left.get() > events_max;
+        let last = if is_too_far { self.left } else { self.conversation.eseq };
         let (mut revised, mut reacted, mut blocks) = (BTreeSet::new(), BTreeSet::new(), Blocks::of(&tables.events));
-        for eseq in (self.went.get() + 1..=last.get()).map(Eseq::new) {
+        for eseq in (self.left.get() + 1..=last.get()).map(Eseq::new) {
             let block = expect_row(blocks.get(EventBlockKey::of(id, eseq))?, "event")?;
             match *expect_row(block.get(eseq), "event")? {
                 Event::Revised(cseq, _) => revised.insert(cseq),

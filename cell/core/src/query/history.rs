@@ -6,9 +6,11 @@ use std::sync::Arc;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, Timestamp, UserId};
 
-use super::former::EndedStay;
+use super::former::PastMembership;
 use super::{DECODED_BYTES_MAX, frame_bytes};
-use crate::row::{Conversation, Event, EventBlockKey, GroupMember, MessageBlockKey, Messages, Personal, PersonalKey};
+use crate::row::{
+    Conversation, Event, EventBlockKey, GroupMember, MemberSettings, MemberSettingsKey, MessageBlockKey, Messages,
+};
 use crate::store::{Blocks, Row};
 use crate::stored::Message;
 use crate::tables::{Tables, expect_row};
@@ -17,7 +19,7 @@ use crate::{Error, Rejection, State};
 
 /// The scan limit of one page, during which no log entry is applied: a thousand rows. Most events may be about messages
 /// that the reader cannot see.
-const EVENTS_LOOKED_AT_MAX: u64 = if cfg!(test) { 1_024 } else { 65_536 };
+const EVENTS_SCANNED_MAX: u64 = if cfg!(test) { 1_024 } else { 65_536 };
 
 impl State {
     /// The number of mailboxes that would store a body that this user sends, according to the applied state. It is zero
@@ -26,7 +28,7 @@ impl State {
         if !self.tables.owns(id.home()) || self.tables.visible(user, id)?.is_none() {
             return Ok(None);
         }
-        Ok(Some(self.tables.group(id)?.map_or(2, |group| if group.is_big { 0 } else { group.present_count() })))
+        Ok(Some(self.tables.group(id)?.map_or(2, |group| if group.is_large { 0 } else { group.present_count() })))
     }
 
     /// At most `limit` messages and about `bytes_max` bytes, but at least one message if there is any.
@@ -43,12 +45,13 @@ impl State {
         }
         let Some((conversation, floor)) = self.tables.visible(user, id)? else {
             let HistoryPage::Since(since) = page else { return Ok(Err(Rejection::NoSuchConversation)) };
-            let Some(stay) = EndedStay::of(&self.tables, user, id)? else {
+            let Some(membership) = PastMembership::of(&self.tables, user, id)? else {
                 return Ok(Err(Rejection::NoSuchConversation));
             };
-            let mut pager = Pager::new(self, (Some(user), id), stay.floor, limit, bytes_max)?;
-            let mut history = pager.since(since.max(stay.came).max(stay.conversation.floor.eseq), stay.went)?;
-            stay.leave_out_later(&self.tables, id, &mut history.messages, EVENTS_LOOKED_AT_MAX)?;
+            let mut pager = Pager::new(self, (Some(user), id), membership.floor, limit, bytes_max)?;
+            let mut history =
+                pager.since(since.max(membership.joined).max(membership.conversation.floor.eseq), membership.left)?;
+            membership.omit_later_changes(&self.tables, id, &mut history.messages, EVENTS_SCANNED_MAX)?;
             return Ok(Ok(history));
         };
         Pager::new(self, (Some(user), id), floor, limit, bytes_max)?.page(&conversation, page).map(Ok)
@@ -97,7 +100,7 @@ impl Tables {
         let known = self.conversations.get(&id)?;
         let Some(conversation) = known.filter(|known| known.exists()) else { return Ok(None) };
         let Some(group) = self.group(id)? else {
-            let since = conversation.place_of(user).map(|place| conversation.participants[place].since);
+            let since = conversation.index_of(user).map(|index| conversation.participants[index].since);
             let floor = since.map(|since| since.max(conversation.floor.cseq));
             return Ok(floor.map(|floor| (conversation, floor)));
         };
@@ -111,21 +114,22 @@ impl Tables {
 }
 
 /// How the messages above a reader's floor appear to that reader. Pages of history and searches share it.
-pub(super) struct Sight {
+pub(super) struct Visibility {
     /// The reader's hidden messages.
-    personal: Option<Arc<Personal>>,
+    settings: Option<Arc<MemberSettings>>,
     now: Timestamp,
 }
 
-impl Sight {
+impl Visibility {
     /// Without a user, this is the backend's view.
     pub(super) fn new(tables: &Tables, user: Option<&UserId>, id: ConversationId) -> Result<Self, Error> {
-        let personal = |user: &UserId| tables.personal.get(&PersonalKey { conversation: id, member: user.key() });
-        Ok(Self { personal: user.map(personal).transpose()?.flatten(), now: tables.position.log_time })
+        let settings =
+            |user: &UserId| tables.member_settings.get(&MemberSettingsKey { conversation: id, member: user.key() });
+        Ok(Self { settings: user.map(settings).transpose()?.flatten(), now: tables.position.log_time })
     }
 
     pub(super) fn show(&self, mut message: Message) -> Message {
-        if self.personal.as_ref().is_some_and(|personal| personal.hidden.contains(message.cseq)) {
+        if self.settings.as_ref().is_some_and(|settings| settings.hidden.contains(message.cseq)) {
             message.hide();
         }
         message.shown(self.now)
@@ -133,7 +137,7 @@ impl Sight {
 
     /// No message up to this one is shown with a body.
     pub(super) fn cleared(&self) -> Cseq {
-        self.personal.as_ref().and_then(|personal| personal.hidden.cleared()).unwrap_or(Cseq::ZERO)
+        self.settings.as_ref().and_then(|settings| settings.hidden.cleared()).unwrap_or(Cseq::ZERO)
     }
 }
 
@@ -143,7 +147,7 @@ struct Pager<'a> {
     id: ConversationId,
     /// Nothing up to here is shown.
     floor: Cseq,
-    sight: Sight,
+    visibility: Visibility,
     /// The remaining messages of the block that was read last.
     block: Option<(MessageBlockKey, Messages)>,
     taken: usize,
@@ -161,8 +165,18 @@ impl<'a> Pager<'a> {
         limit: usize,
         bytes_left: usize,
     ) -> Result<Self, Error> {
-        let sight = Sight::new(&state.tables, user, id)?;
-        Ok(Self { state, id, floor, sight, block: None, taken: 0, limit: limit.max(1), bytes_left, decoded_bytes: 0 })
+        let visibility = Visibility::new(&state.tables, user, id)?;
+        Ok(Self {
+            state,
+            id,
+            floor,
+            visibility,
+            block: None,
+            taken: 0,
+            limit: limit.max(1),
+            bytes_left,
+            decoded_bytes: 0,
+        })
     }
 
     fn page(mut self, conversation: &Conversation, page: HistoryPage) -> Result<History, Error> {
@@ -228,13 +242,13 @@ impl<'a> Pager<'a> {
         let mut blocks = Blocks::of(&self.state.tables.events);
         let mut messages = Vec::new();
         let mut eseq = since.min(newest);
-        let last = newest.min(Eseq::new(eseq.get() + EVENTS_LOOKED_AT_MAX));
+        let last = newest.min(Eseq::new(eseq.get() + EVENTS_SCANNED_MAX));
         // Each of these messages may be a short one in a block of long ones.
         while eseq < last && self.decoded_bytes <= DECODED_BYTES_MAX {
             let events = expect_row(blocks.get(EventBlockKey::of(self.id, eseq.next()))?, "event")?;
             let changed_now = match expect_row(events.get(eseq.next()), "event")? {
                 Event::Message(cseq) | Event::Revised(cseq, _) | Event::Reacted { cseq, .. } => Some(*cseq),
-                Event::Made
+                Event::Created
                 | Event::Change
                 | Event::Timer { .. }
                 | Event::Notice(_)
@@ -278,7 +292,7 @@ impl<'a> Pager<'a> {
             return Ok(None);
         }
         let message = self.read(cseq)?;
-        let message = self.sight.show(message);
+        let message = self.visibility.show(message);
         let bytes = frame_bytes(&message);
         if bytes > self.bytes_left && self.taken > 0 {
             return Ok(None);
@@ -312,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_go_in_both_directions_without_their_number() {
+    fn history_is_paged_in_both_directions() {
         let cell = hundred();
         let page = |page, limit| bounds(&cell.page("alice", "bob", page, limit));
         assert_eq!(page(HistoryPage::Newest, 50), (51, 100, true, false));
@@ -382,9 +396,9 @@ mod tests {
     }
 
     #[test]
-    fn who_is_no_member_sees_no_conversation() {
+    fn a_non_member_sees_no_conversation() {
         let cell = hundred();
-        let ask = |asker: &str, id| cell.state.history(&user(asker), id, HistoryPage::Newest, 9, 9).unwrap();
+        let ask = |requester: &str, id| cell.state.history(&user(requester), id, HistoryPage::Newest, 9, 9).unwrap();
         assert_eq!(ask("carol", direct("alice", "bob")), Err(Rejection::NoSuchConversation));
         assert_eq!(ask("carol", direct("carol", "bob")), Err(Rejection::NoSuchConversation));
     }

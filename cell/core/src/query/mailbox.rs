@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_types::{ConversationKind, DeviceId, Useq, UserId, UserKey};
 
 use super::entry_bytes;
-use crate::command::{end_body, withhold};
+use crate::command::{remove_body, withhold};
 use crate::row::{GroupViewKey, MailboxBlockKey};
 use crate::stored::{Amendment, MailboxEntry, MailboxKind};
 use crate::tables::expect_row;
@@ -64,15 +64,15 @@ impl State {
             let block = expect_row(self.tables.mailboxes.get(&MailboxBlockKey::of(key, next))?, "mailbox")?;
             expect_row(block.get(next), "mailbox")?;
             for (useq, entry) in block.from(next) {
-                let mut entry = self.tables.whole(key, useq, entry)?;
+                let mut entry = self.tables.with_long_body(key, useq, entry)?;
                 bytes += entry_bytes(&entry.kind);
                 if entries.len() == entries_max || (bytes > bytes_max && !entries.is_empty()) {
                     return Ok(MailboxPage::Entries(entries));
                 }
                 if let Some(withdrawn) = user.withdrawn(&entry.kind) {
                     withhold(&mut Arc::make_mut(&mut entry).kind, withdrawn);
-                } else if entry.kind.has_ended(self.tables.position.log_time) {
-                    end_body(&mut Arc::make_mut(&mut entry).kind);
+                } else if entry.kind.has_expired(self.tables.position.log_time) {
+                    remove_body(&mut Arc::make_mut(&mut entry).kind);
                 }
                 if let Some(kind) = self.head_instead(key, useq, &entry.kind)? {
                     entry = Arc::new(MailboxEntry { at: entry.at, kind });
@@ -97,7 +97,7 @@ impl State {
             return Ok(None);
         }
         let view = self.tables.group_views.get(&GroupViewKey { user, conversation })?;
-        let head = view.filter(|view| useq > view.back_after).and_then(|view| view.first_head);
+        let head = view.filter(|view| useq > view.rejoined_after).and_then(|view| view.first_head);
         Ok(head.map(|(cseq, eseq)| MailboxKind::Head { conversation, cseq, eseq }))
     }
 }
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_goes_on_after_the_cursor_and_ends_by_count_or_bytes() {
+    fn a_page_starts_after_the_cursor_and_is_limited_by_count_or_bytes() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 40);
         let page = |after, entries, bytes| {

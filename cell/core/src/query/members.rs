@@ -12,7 +12,7 @@ use crate::{Error, Rejection, State};
 const PAGE_LEN: usize = 200;
 
 /// The largest conversation in which typing indicators are sent.
-const COMPANY_MAX: usize = 64;
+const SIGNAL_RECIPIENTS_MAX: usize = 64;
 
 /// A page of a list, and the position from which to continue.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,11 +32,11 @@ impl State {
     /// The members after a position, or from the start if there is none.
     pub fn members(
         &self,
-        asker: &UserId,
+        requester: &UserId,
         id: ConversationId,
         after: Option<u64>,
     ) -> Result<Result<Page<(UserId, MemberRole)>, Rejection>, Error> {
-        Ok(self.group(asker, id)?.map(|group| roles(&group, after, PAGE_LEN)))
+        Ok(self.group(requester, id)?.map(|group| roles(&group, after, PAGE_LEN)))
     }
 
     /// The same for an export. Of a large group, it lists only the user.
@@ -46,7 +46,7 @@ impl State {
         id: ConversationId,
         after: Option<u64>,
     ) -> Result<Result<Page<(UserId, MemberRole)>, Rejection>, Error> {
-        Ok(self.group(user, id)?.map(|group| match group.member(user.key()).filter(|_| group.is_big) {
+        Ok(self.group(user, id)?.map(|group| match group.member(user.key()).filter(|_| group.is_large) {
             Some(own) => Page { items: vec![(own.user.clone(), own.role)], next: None },
             None => roles(&group, after, PAGE_LEN),
         }))
@@ -63,7 +63,7 @@ impl State {
             let group = self.tables.group(id)?.unwrap_or_else(|| {
                 let mut both = Group::new(String::new(), GroupHistory::All, 0);
                 for participant in &conversation.participants {
-                    both.enter(&participant.user, MemberRole::Member, (Eseq::ZERO, Cseq::ZERO));
+                    both.add(&participant.user, MemberRole::Member, (Eseq::ZERO, Cseq::ZERO));
                 }
                 both.into()
             });
@@ -74,12 +74,12 @@ impl State {
     /// The members who have read a message, with their read positions.
     pub fn receipts(
         &self,
-        asker: &UserId,
+        requester: &UserId,
         id: ConversationId,
         cseq: Cseq,
         after: Option<u64>,
     ) -> Result<Result<Page<ReadUpto>, Rejection>, Error> {
-        let group = match self.group(asker, id)? {
+        let group = match self.group(requester, id)? {
             Ok(group) => group,
             Err(rejection) => return Ok(Err(rejection)),
         };
@@ -96,12 +96,12 @@ impl State {
 
     /// The other members of a conversation, who receive ephemeral signals such as typing. Empty if there are too many,
     /// or if the user is not a member.
-    pub fn company(&self, user: &UserId, id: ConversationId) -> Result<Vec<UserId>, Error> {
+    pub fn signal_recipients(&self, user: &UserId, id: ConversationId) -> Result<Vec<UserId>, Error> {
         if self.tables.check_owner(id.home()).is_err() || self.tables.visible(user, id)?.is_none() {
             return Ok(Vec::new());
         }
         let others: Vec<UserId> = match self.tables.group(id)? {
-            Some(group) => group.present().take(COMPANY_MAX + 1).map(|member| member.user.clone()).collect(),
+            Some(group) => group.present().take(SIGNAL_RECIPIENTS_MAX + 1).map(|member| member.user.clone()).collect(),
             None => {
                 let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
                 // A block stops signals in both directions.
@@ -110,16 +110,16 @@ impl State {
                 others.map(|participant| participant.user.clone()).collect()
             }
         };
-        let others = if others.len() > COMPANY_MAX { Vec::new() } else { others };
+        let others = if others.len() > SIGNAL_RECIPIENTS_MAX { Vec::new() } else { others };
         Ok(others.into_iter().filter(|other| other != user).collect())
     }
 
-    fn group(&self, asker: &UserId, id: ConversationId) -> Result<Result<std::sync::Arc<Group>, Rejection>, Error> {
+    fn group(&self, requester: &UserId, id: ConversationId) -> Result<Result<std::sync::Arc<Group>, Rejection>, Error> {
         if let Err(rejection) = self.tables.check_owner(id.home()) {
             return Ok(Err(rejection));
         }
         let group = self.tables.groups.get(&GroupKey(id))?;
-        Ok(group.filter(|group| group.member(asker.key()).is_some()).ok_or(Rejection::NoSuchConversation))
+        Ok(group.filter(|group| group.member(requester.key()).is_some()).ok_or(Rejection::NoSuchConversation))
     }
 }
 
@@ -138,12 +138,12 @@ fn page<T>(
     let from = group.members.partition_point(|member| Some(member.key.placement.get()) <= after);
     let (mut items, mut last) = (Vec::new(), None);
     for member in &group.members[from..] {
-        let place = Some(member.key.placement.get());
-        if items.len() >= len && place != last {
+        let position = Some(member.key.placement.get());
+        if items.len() >= len && position != last {
             return Page { items, next: last };
         }
-        items.extend(Some(member).filter(|member| member.is_in()).and_then(&show));
-        last = place;
+        items.extend(Some(member).filter(|member| member.is_present()).and_then(&show));
+        last = position;
     }
     Page { items, next: None }
 }
@@ -157,10 +157,10 @@ mod tests {
     use crate::tests::test_cell::*;
 
     #[test]
-    fn those_who_have_read_come_in_pages_and_each_once() {
+    fn readers_are_paged_and_each_appears_once() {
         let mut cell = TestCell::new();
         let (id, upto) = (cell.group_of(PAGE_LEN + 50), Cseq::new(1));
-        cell.say(id, "alice", "hello");
+        cell.send_to_group(id, "alice", "hello");
         let readers: BTreeSet<_> = (1..=PAGE_LEN + 20).map(|number| user(&format!("u{number}"))).collect();
         for reader in &readers {
             cell.apply(MarkRead { reader: reader.clone(), conversation: id, upto });

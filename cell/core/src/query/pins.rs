@@ -2,7 +2,7 @@
 
 use cell_types::{ConversationId, Cseq, UserId};
 
-use crate::row::PersonalKey;
+use crate::row::MemberSettingsKey;
 use crate::{Error, Rejection, State};
 
 impl State {
@@ -14,8 +14,8 @@ impl State {
         let Some((conversation, floor)) = self.tables.visible(user, id)? else {
             return Ok(Err(Rejection::NoSuchConversation));
         };
-        let personal = self.tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
-        let is_hidden = |cseq: Cseq| personal.as_ref().is_some_and(|personal| personal.hidden.contains(cseq));
+        let settings = self.tables.member_settings.get(&MemberSettingsKey { conversation: id, member: user.key() })?;
+        let is_hidden = |cseq: Cseq| settings.as_ref().is_some_and(|settings| settings.hidden.contains(cseq));
         let pins = conversation.current_pins(self.log_time()).map(|pinned| pinned.cseq);
         Ok(Ok(pins.filter(|cseq| *cseq > floor && !is_hidden(*cseq)).collect()))
     }

@@ -2,7 +2,7 @@
 
 use cell_types::{Audience, ConversationId, Timestamp, UserId};
 
-use crate::row::{MemberKey, PersonalViewKey};
+use crate::row::{MemberKey, SettingsViewKey};
 use crate::{Error, State};
 
 impl State {
@@ -20,7 +20,7 @@ impl State {
         }
         let (user, conversation) = (of.key(), ConversationId::direct(of, by));
         let audience = self.tables.users.get(&user)?.map_or_else(Audience::default, |user| user.shown_to);
-        let view = self.tables.personal_views.get(&PersonalViewKey { user, conversation })?;
+        let view = self.tables.settings_views.get(&SettingsViewKey { user, conversation })?;
         Ok(match audience {
             _ if view.is_some_and(|view| view.blocked.is_some()) => false,
             Audience::Everybody => true,

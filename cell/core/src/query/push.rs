@@ -9,17 +9,17 @@ use crate::store::Blocks;
 use crate::stored::MailboxKind;
 use crate::stored::{DeadPush, PushDevice};
 use crate::tables::expect_row;
-use crate::view::{Badges, MailboxPage, MutedGroup, PushNews, PushesDue, With};
+use crate::view::{Badges, Counterpart, MailboxPage, MutedGroup, PendingPushes, PushItem};
 use crate::{Error, Rejection, State};
 
 /// The number of conversations that a device is notified of at once. The newest are chosen.
-const NEWS_MAX: usize = 5;
+const ITEMS_MAX: usize = 5;
 
 /// Muted groups that are checked for mentions at one time; the newest count.
 const MUTED_MAX: usize = 32;
 
 /// The number of conversations that are scanned for those, including muted ones.
-const LOOKED_AT_MAX: usize = 256;
+const SCANNED_MAX: usize = 256;
 
 impl State {
     /// The users with a push registration, in key order, after `after`.
@@ -47,7 +47,7 @@ impl State {
     }
 
     /// The pending notifications of the user's devices. `None` if there are none, and during a ban.
-    pub fn pushes_due(&self, user: UserKey) -> Result<Option<PushesDue>, Error> {
+    pub fn pending_pushes(&self, user: UserKey) -> Result<Option<PendingPushes>, Error> {
         // Most users have no registration, which the index shows without reading the disk.
         if !self.tables.owns(user.placement) || !self.is_push_user(user) {
             return Ok(None);
@@ -58,23 +58,25 @@ impl State {
         let Some(row) = self.tables.pushes.get(&PushKey(user))? else { return Ok(None) };
         let known = expect_row(self.tables.users.get(&user)?, "user")?;
         let informed = |device: &PushDevice| PushDevice {
-            told: device.told.max(known.acked_by(&device.device)),
+            notified: device.notified.max(known.acked_by(&device.device)),
             ..device.clone()
         };
         let devices: Vec<_> = row.devices.iter().map(informed).collect();
-        let Some(told) = devices.iter().map(|device| device.told).min().filter(|told| *told < known.head) else {
+        let Some(notified) =
+            devices.iter().map(|device| device.notified).min().filter(|notified| *notified < known.head)
+        else {
             return Ok(None);
         };
-        let (news, muted) = self.news(user, told.max(known.floor))?;
-        if news.is_empty() && muted.is_empty() {
+        let (items, muted) = self.push_items(user, notified.max(known.floor))?;
+        if items.is_empty() && muted.is_empty() {
             return Ok(None);
         }
-        let first = told.max(known.acked).next();
+        let first = notified.max(known.acked).next();
         let block =
             if first <= known.floor { None } else { self.tables.mailboxes.get(&MailboxBlockKey::of(user, first))? };
         let since = block.and_then(|block| Some(block.get(first)?.at));
         let (id, unread) = (known.id.clone(), self.unread_total(user)?);
-        Ok(Some(PushesDue { user: id, devices, head: known.head, acked: known.acked, since, unread, news, muted }))
+        Ok(Some(PendingPushes { user: id, devices, head: known.head, acked: known.acked, since, unread, items, muted }))
     }
 
     /// The devices of a user that may show a count from an earlier push; `None` if there are none.
@@ -85,7 +87,7 @@ impl State {
         let Some(row) = self.tables.pushes.get(&PushKey(user))? else { return Ok(None) };
         let known = expect_row(self.tables.users.get(&user)?, "user")?;
         // A device that has connected since its last push keeps its own count.
-        let is_away = |device: &&PushDevice| known.acked_by(&device.device) < device.told;
+        let is_away = |device: &&PushDevice| known.acked_by(&device.device) < device.notified;
         let devices: Vec<_> = row.devices.iter().filter(is_away).cloned().collect();
         if devices.is_empty() {
             return Ok(None);
@@ -102,26 +104,26 @@ impl State {
     /// The newest message of each conversation with activity after this entry, oldest first. It reads the conversation
     /// list, because the mailbox also has receipts, all messages of muted groups, and a large group's head for every
     /// reaction.
-    fn news(&self, user: UserKey, after: Useq) -> Result<(Vec<PushNews>, Vec<MutedGroup>), Error> {
+    fn push_items(&self, user: UserKey, after: Useq) -> Result<(Vec<PushItem>, Vec<MutedGroup>), Error> {
         let (first, last) = (ActivityKey::new(user, Useq::new(u64::MAX)), ActivityKey::new(user, after.next()));
-        let (mut news, mut muted) = (Vec::new(), Vec::new());
-        for row in self.tables.activity.range(first, last)?.take(LOOKED_AT_MAX) {
+        let (mut items, mut muted) = (Vec::new(), Vec::new());
+        for row in self.tables.activity.range(first, last)?.take(SCANNED_MAX) {
             let at = MemberKey { user, conversation: *row?.1 };
-            match self.news_in(at, after)? {
-                Some(found) => news.push(found),
+            match self.push_item(at, after)? {
+                Some(item) => items.push(item),
                 None if muted.len() < MUTED_MAX => muted.extend(self.muted_group(at, after)?),
                 None => {}
             }
-            if news.len() == NEWS_MAX {
+            if items.len() == ITEMS_MAX {
                 break;
             }
         }
-        news.sort_by_key(|news| news.useq);
-        Ok((news, muted))
+        items.sort_by_key(|items| items.useq);
+        Ok((items, muted))
     }
 
     /// The newest message after this entry that is unread and has its body.
-    fn news_in(&self, at: MemberKey, after: Useq) -> Result<Option<PushNews>, Error> {
+    fn push_item(&self, at: MemberKey, after: Useq) -> Result<Option<PushItem>, Error> {
         let MemberKey { user, conversation } = at;
         let member = expect_row(self.tables.members.get(&at)?, "member")?;
         if member.read >= member.head || self.is_muted(user, conversation, self.tables.position.log_time)? {
@@ -141,9 +143,17 @@ impl State {
             if cseq <= member.read || self.is_muted(user, conversation, entry.at)? {
                 break;
             }
-            let with = self.with(user, conversation)?;
+            let counterpart = self.counterpart(user, conversation)?;
             let unread_since = self.unread_since(user, &member, after)?.unwrap_or(entry.at);
-            return Ok(Some(PushNews { conversation, with, useq, cseq, at: entry.at, unread_since, message }));
+            return Ok(Some(PushItem {
+                conversation,
+                with: counterpart,
+                useq,
+                cseq,
+                at: entry.at,
+                unread_since,
+                message,
+            }));
         }
         Ok(None)
     }
@@ -152,7 +162,7 @@ impl State {
     /// before them, at any time.
     fn unread_since(&self, user: UserKey, member: &Member, after: Useq) -> Result<Option<Timestamp>, Error> {
         let mut blocks = Blocks::of(&self.tables.mailboxes);
-        for (place, &useq) in member.recents.iter().enumerate().filter(|(_, useq)| **useq > after) {
+        for (index, &useq) in member.recents.iter().enumerate().filter(|(_, useq)| **useq > after) {
             let Some(entry) = blocks.get(MailboxBlockKey::of(user, useq))?.and_then(|block| block.get(useq)) else {
                 continue;
             };
@@ -162,18 +172,18 @@ impl State {
                 _ => continue,
             };
             if cseq > member.read {
-                let may_have_older = place == 0 && member.recents.len() == RECENTS_MAX;
+                let may_have_older = index == 0 && member.recents.len() == RECENTS_MAX;
                 return Ok(Some(if may_have_older { Timestamp::default() } else { entry.at }));
             }
         }
         Ok(None)
     }
 
-    fn with(&self, user: UserKey, conversation: ConversationId) -> Result<With, Error> {
+    fn counterpart(&self, user: UserKey, conversation: ConversationId) -> Result<Counterpart, Error> {
         if let Some(group) = self.tables.group_views.get(&GroupViewKey { user, conversation })? {
-            return Ok(With::Group { name: group.name.clone(), members: group.members });
+            return Ok(Counterpart::Group { name: group.name.clone(), members: group.members });
         }
         let member = expect_row(self.tables.members.get(&MemberKey { user, conversation })?, "member")?;
-        Ok(With::User(member.with.clone()))
+        Ok(Counterpart::User(member.with.clone()))
     }
 }

@@ -15,8 +15,8 @@ use cell_types::{ConversationId, Cseq, Timestamp, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
 use super::frame_bytes;
-use super::history::Sight;
-use crate::row::Glimpse;
+use super::history::Visibility;
+use crate::row::MessageRef;
 use crate::row::{Group, MessageBlock, MessageBlockKey};
 use crate::store::table::Detached;
 use crate::store::{RowKey, codec};
@@ -41,14 +41,14 @@ pub struct Span {
 
 /// The limits of a page. It has room for one message at least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Room {
+pub struct PageLimits {
     pub count: u32,
     pub bytes: u32,
 }
 
 /// The result of a scan. It is sent between replicas, so it must not gain fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Found {
+pub struct ScanResult {
     /// Newest first, each with a body.
     pub messages: Vec<Message>,
     /// The `newest` of the scan that continues this one; `None` if no message is left.
@@ -77,7 +77,7 @@ pub struct Mention {
 pub struct Scan {
     id: ConversationId,
     span: Span,
-    sight: Sight,
+    visibility: Visibility,
     group: Option<Arc<Group>>,
     blocks: Detached<MessageBlockKey, MessageBlock>,
 }
@@ -97,34 +97,34 @@ impl State {
                 None => Some(conversation.floor.cseq),
             };
             let Some(floor) = floor else { return Ok(Err(Rejection::NoSuchConversation)) };
-            let sight = Sight::new(tables, reader, id)?;
+            let visibility = Visibility::new(tables, reader, id)?;
             let (newest, work) = (span.newest.min(conversation.head), span.work.max(1));
-            let span = Span { newest, after: span.after.max(floor).max(sight.cleared()), work };
+            let span = Span { newest, after: span.after.max(floor).max(visibility.cleared()), work };
             let oldest = Cseq::new(newest.get().saturating_sub(work.into()));
             let blocks = tables.messages.detach(MessageBlockKey::of(id, oldest)..=MessageBlockKey::of(id, newest));
-            Ok(Ok(Scan { id, span, sight, group: tables.group(id)?, blocks }))
+            Ok(Ok(Scan { id, span, visibility, group: tables.group(id)?, blocks }))
         })
     }
 }
 
 impl Scan {
-    pub fn find(self, matcher: &Matcher, room: Room) -> Result<Found, Error> {
+    pub fn find(self, matcher: &Matcher, limits: PageLimits) -> Result<ScanResult, Error> {
         let (mut messages, mut bytes, mut scratch) = (Vec::new(), 0, Vec::new());
-        let is_wanted = |glimpse: Glimpse<'_>| matcher.matches(glimpse, &mut scratch);
+        let is_wanted = |message_ref: MessageRef<'_>| matcher.matches(message_ref, &mut scratch);
         let (next, work) = self.walk(is_wanted, |stored| {
-            let message = self.sight.show(Message::clone(stored));
+            let message = self.visibility.show(Message::clone(stored));
             if message.body.is_none() {
                 return ControlFlow::Continue(());
             }
             let with_it = bytes + u32::try_from(frame_bytes(&message)).expect("a message is smaller than 4 GiB");
-            if !messages.is_empty() && (messages.len() >= room.count as usize || with_it > room.bytes) {
+            if !messages.is_empty() && (messages.len() >= limits.count as usize || with_it > limits.bytes) {
                 return ControlFlow::Break(());
             }
             bytes = with_it;
             messages.push(message);
             ControlFlow::Continue(())
         })?;
-        Ok(Found { messages, next, bytes, work })
+        Ok(ScanResult { messages, next, bytes, work })
     }
 
     /// Ends at the first message from before `since`, or when its work is used up.
@@ -149,7 +149,7 @@ impl Scan {
     /// work done.
     fn walk(
         &self,
-        mut is_wanted: impl FnMut(Glimpse<'_>) -> bool,
+        mut is_wanted: impl FnMut(MessageRef<'_>) -> bool,
         mut visit: impl FnMut(&Message) -> ControlFlow<()>,
     ) -> Result<(Option<Cseq>, u32), Error> {
         let (mut cseq, mut work) = (self.span.newest, 0);
@@ -164,7 +164,7 @@ impl Scan {
                         if is_wanted(message.into()) && visit(message).is_break() {
                             return Ok((Some(cseq), work));
                         }
-                        Glimpse::from(message).body_len()
+                        MessageRef::from(message).body_len()
                     }
                 };
                 work = work.saturating_add(u32::try_from(1 + len / BYTES_PER_WORK).unwrap_or(u32::MAX));
@@ -174,12 +174,12 @@ impl Scan {
         Ok(((cseq > self.span.after).then_some(cseq), work))
     }
 
-    fn read(&self, key: MessageBlockKey, is_wanted: impl FnMut(Glimpse<'_>) -> bool) -> Result<Block, Error> {
+    fn read(&self, key: MessageBlockKey, is_wanted: impl FnMut(MessageRef<'_>) -> bool) -> Result<Block, Error> {
         let Some(bytes) = self.blocks.undecoded(&key)? else {
             return expect_row(self.blocks.get(&key)?, "message").map(Block::Decoded);
         };
         let key = key.to_bytes();
-        if let Some(all) = Glimpse::all_in(codec::check::<MessageBlock>(key.as_slice(), &bytes)?)
+        if let Some(all) = MessageRef::all_in(codec::check::<MessageBlock>(key.as_slice(), &bytes)?)
             && !all.iter().copied().any(is_wanted)
         {
             return Ok(Block::Unwanted(all.iter().map(|one| (one.cseq, one.body_len())).collect()));

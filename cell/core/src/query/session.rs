@@ -3,7 +3,7 @@
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Audience, Cursor, Useq, UserId};
 
-use crate::view::{Opening, Why};
+use crate::view::{FreshReason, SessionStart};
 use crate::{Error, Rejection, State};
 
 /// Conversations per snapshot: enough for the first screen. The client requests the rest.
@@ -14,7 +14,11 @@ const SNAPSHOT_BYTES_MAX: usize = 900 * 1024;
 
 impl State {
     /// Decides whether a session resumes after the cursor. If not, returns the reason and a snapshot.
-    pub fn open_session(&self, user: &UserId, cursor: Option<Cursor>) -> Result<Result<Opening, Rejection>, Error> {
+    pub fn open_session(
+        &self,
+        user: &UserId,
+        cursor: Option<Cursor>,
+    ) -> Result<Result<SessionStart, Rejection>, Error> {
         let key = user.key();
         if let Err(rejection) = self.tables.check_owner(key.placement) {
             return Ok(Err(rejection));
@@ -24,17 +28,17 @@ impl State {
         let shown_to = row.as_ref().map_or(Audience::default(), |row| row.shown_to);
         let first = || (self.tables.cell.first_ep(key.placement), Useq::ZERO, Useq::ZERO);
         let (ep, head, floor) = row.map_or_else(first, |row| (row.ep, row.head, row.floor));
-        let ep = self.tables.cell.shown_ep(key.placement, ep);
-        let why = match cursor {
-            None => Why::New,
-            Some(cursor) if cursor.ep != ep => Why::Epoch,
-            Some(cursor) if cursor.useq > head => Why::Ahead,
-            Some(cursor) if cursor.useq < floor => Why::Trimmed,
-            Some(_) => return Ok(Ok(Opening::Resumed { ep, head })),
+        let ep = self.tables.cell.visible_ep(key.placement, ep);
+        let reason = match cursor {
+            None => FreshReason::New,
+            Some(cursor) if cursor.ep != ep => FreshReason::Epoch,
+            Some(cursor) if cursor.useq > head => FreshReason::Ahead,
+            Some(cursor) if cursor.useq < floor => FreshReason::Trimmed,
+            Some(_) => return Ok(Ok(SessionStart::Resumed { ep, head })),
         };
         let after = is_planted(Planted::SnapshotPassesOver).then_some(head);
         let snapshot = self.conversation_page(key, after, SNAPSHOT_CONVERSATIONS, SNAPSHOT_BYTES_MAX)?;
-        Ok(Ok(Opening::Fresh { ep, head, why, snapshot, at: head, shown_to }))
+        Ok(Ok(SessionStart::Fresh { ep, head, reason, snapshot, at: head, shown_to }))
     }
 }
 
@@ -45,12 +49,13 @@ mod tests {
     use super::*;
     use crate::tests::test_cell::*;
 
-    const RESUMED: fn(u64) -> Opening = |head| Opening::Resumed { ep: HistoryEpoch::new(1), head: Useq::new(head) };
+    const RESUMED: fn(u64) -> SessionStart =
+        |head| SessionStart::Resumed { ep: HistoryEpoch::new(1), head: Useq::new(head) };
 
-    fn why(opening: Opening) -> (Why, u64) {
-        let Opening::Fresh { why, at, head, .. } = opening else { panic!("resumed") };
+    fn reason(opening: SessionStart) -> (FreshReason, u64) {
+        let SessionStart::Fresh { reason, at, head, .. } = opening else { panic!("resumed") };
         assert_eq!(at, head);
-        (why, at.get())
+        (reason, at.get())
     }
 
     #[test]
@@ -65,20 +70,20 @@ mod tests {
     fn a_user_never_seen_before_exists_with_an_empty_mailbox() {
         let cell = TestCell::new();
         assert_eq!(cell.open("carol", Some((1, 0))), RESUMED(0));
-        assert_eq!(why(cell.open("carol", None)), (Why::New, 0));
-        assert_eq!(why(cell.open("carol", Some((1, 1)))), (Why::Ahead, 0));
+        assert_eq!(reason(cell.open("carol", None)), (FreshReason::New, 0));
+        assert_eq!(reason(cell.open("carol", Some((1, 1)))), (FreshReason::Ahead, 0));
     }
 
     #[test]
-    fn a_cursor_that_cannot_be_honoured_says_why_and_gets_a_snapshot() {
+    fn an_unusable_cursor_gets_a_reason_and_a_snapshot() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 5);
-        assert_eq!(why(cell.open("bob", None)), (Why::New, 6));
-        assert_eq!(why(cell.open("bob", Some((2, 3)))), (Why::Epoch, 6));
-        assert_eq!(why(cell.open("bob", Some((1, 7)))), (Why::Ahead, 6));
+        assert_eq!(reason(cell.open("bob", None)), (FreshReason::New, 6));
+        assert_eq!(reason(cell.open("bob", Some((2, 3)))), (FreshReason::Epoch, 6));
+        assert_eq!(reason(cell.open("bob", Some((1, 7)))), (FreshReason::Ahead, 6));
         cell.wait(DAY * 31);
         cell.sweep();
-        assert_eq!(why(cell.open("bob", Some((1, 5)))), (Why::Trimmed, 6));
+        assert_eq!(reason(cell.open("bob", Some((1, 5)))), (FreshReason::Trimmed, 6));
         assert_eq!(cell.open("bob", Some((1, 6))), RESUMED(6));
     }
 
@@ -86,7 +91,7 @@ mod tests {
     fn a_cell_that_does_not_own_the_user_refuses() {
         let cell = TestCell::owning(&["alice"]);
         assert_eq!(cell.state.open_session(&user("bob"), None).unwrap(), Err(Rejection::NotOwner));
-        assert_eq!(TestCell::unfounded().state.open_session(&user("bob"), None).unwrap(), Err(Rejection::NotFounded));
+        assert_eq!(TestCell::empty().state.open_session(&user("bob"), None).unwrap(), Err(Rejection::NotBootstrapped));
     }
 
     #[test]
@@ -97,7 +102,7 @@ mod tests {
             cell.send(&format!("peer{n}"), "bob", "short");
             cell.send(&format!("peer{n}"), "bob", &long);
         }
-        let Opening::Fresh { snapshot, .. } = cell.open("bob", None) else { panic!("resumed") };
+        let SessionStart::Fresh { snapshot, .. } = cell.open("bob", None) else { panic!("resumed") };
         assert_eq!(snapshot.conversations.len(), 20);
         assert_eq!(snapshot.conversations[0].id, ConversationId::direct(&user("bob"), &user("peer21")));
         assert!(snapshot.next.is_some());

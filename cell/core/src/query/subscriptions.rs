@@ -12,7 +12,7 @@ use crate::row::{Conversation, Pending, PendingKey};
 use crate::store::Entity;
 use crate::subscriptions::PendingIndexKey;
 use crate::tables::{Tables, expect_row};
-use crate::view::Logged;
+use crate::view::LoggedEvent;
 use crate::{Error, Rejection, State};
 
 /// Entries of the index that one page reads: about 0.1 ms under the state's lock.
@@ -64,7 +64,7 @@ pub struct NumberedEvent {
     /// Together with the conversation and `eseq`, it identifies the event across restores.
     pub incarnation: u32,
     /// `None`: retention has removed the events up to `eseq`.
-    pub logged: Option<Logged>,
+    pub logged: Option<LoggedEvent>,
 }
 
 impl State {
@@ -77,12 +77,12 @@ impl State {
     pub fn subscriptions_with_rows(&self) -> Result<BTreeSet<SubscriptionKey>, Error> {
         let key = |number, conversation| PendingIndexKey { subscription: SubscriptionKey(number), conversation };
         let (mut after, last) = (key(0, ConversationId::FIRST), key(u64::MAX, ConversationId::LAST));
-        let mut found = BTreeSet::new();
+        let mut keys = BTreeSet::new();
         while let Some(next) = self.tables.pending_index.page(self.tables.disk(), after, last, 1)?.next {
-            found.insert(next.subscription);
+            keys.insert(next.subscription);
             after = key(next.subscription.0, ConversationId::LAST);
         }
-        Ok(found)
+        Ok(keys)
     }
 
     /// A page of a subscription's backlog in the ranges that this cell owns. The first page is after [`ConversationId::FIRST`].
@@ -123,7 +123,7 @@ impl State {
         if let Err(rejection) = self.tables.check_owner(id.home()) {
             return Ok(Err(rejection));
         }
-        let Some(conversation) = self.tables.conversations.get(&id)?.filter(|found| found.exists()) else {
+        let Some(conversation) = self.tables.conversations.get(&id)?.filter(|row| row.exists()) else {
             return Ok(Err(Rejection::NoSuchConversation));
         };
         let from = Pending { acknowledged: since.min(conversation.eseq), since: Timestamp::default() };
@@ -156,17 +156,17 @@ impl NumberedEvent {
     pub const fn event_type(&self) -> Option<EventType> {
         Some(match &self.logged {
             None => EventType::ConversationTrimmed,
-            Some(Logged::Imported) => return None,
-            Some(Logged::MessageCreated(_)) => EventType::MessageCreated,
-            Some(Logged::MessageUpdated(_)) => EventType::MessageUpdated,
-            Some(Logged::Reported { .. }) => EventType::MessageReported,
-            Some(Logged::Reacted { .. }) => EventType::ReactionChanged,
-            Some(Logged::Pinned { .. }) => EventType::PinChanged,
-            Some(Logged::GroupCreated { .. }) => EventType::GroupCreated,
-            Some(Logged::GroupUpdated { .. }) => EventType::GroupUpdated,
-            Some(Logged::GroupDeleted) => EventType::GroupDeleted,
-            Some(Logged::MemberChanged { .. }) => EventType::MemberChanged,
-            Some(Logged::TimerChanged { .. }) => EventType::TimerChanged,
+            Some(LoggedEvent::Imported) => return None,
+            Some(LoggedEvent::MessageCreated(_)) => EventType::MessageCreated,
+            Some(LoggedEvent::MessageUpdated(_)) => EventType::MessageUpdated,
+            Some(LoggedEvent::Reported { .. }) => EventType::MessageReported,
+            Some(LoggedEvent::Reacted { .. }) => EventType::ReactionChanged,
+            Some(LoggedEvent::Pinned { .. }) => EventType::PinChanged,
+            Some(LoggedEvent::GroupCreated { .. }) => EventType::GroupCreated,
+            Some(LoggedEvent::GroupUpdated { .. }) => EventType::GroupUpdated,
+            Some(LoggedEvent::GroupDeleted) => EventType::GroupDeleted,
+            Some(LoggedEvent::MemberChanged { .. }) => EventType::MemberChanged,
+            Some(LoggedEvent::TimerChanged { .. }) => EventType::TimerChanged,
         })
     }
 }
@@ -189,11 +189,11 @@ fn read(
         limits.steps -= 1;
         limits.decoded_bytes = limits.decoded_bytes.saturating_sub(std::mem::take(&mut log.decoded_bytes));
         let sent_at = match &logged {
-            Some(Logged::Imported) => {
+            Some(LoggedEvent::Imported) => {
                 reached = tables.imported_run(id, conversation, eseq)?.map_or(eseq, |(_, last)| last);
                 continue;
             }
-            Some(Logged::MessageCreated(message)) => message.ts,
+            Some(LoggedEvent::MessageCreated(message)) => message.ts,
             _ => at,
         };
         // Otherwise it is the edit of a message that retention has removed.
@@ -215,22 +215,22 @@ fn read(
 }
 
 /// An upper bound for what the event adds to [`ENVELOPE_LEN`].
-fn text_len(logged: &Logged) -> usize {
+fn text_len(logged: &LoggedEvent) -> usize {
     match logged {
-        Logged::MessageCreated(message) | Logged::MessageUpdated(message) => frame_bytes(message),
-        Logged::GroupCreated { name, users, .. } => {
+        LoggedEvent::MessageCreated(message) | LoggedEvent::MessageUpdated(message) => frame_bytes(message),
+        LoggedEvent::GroupCreated { name, users, .. } => {
             ESCAPED_LEN_MAX * name.len() + users.iter().map(|user| 2 * user.as_str().len() + 3).sum::<usize>()
         }
-        Logged::GroupUpdated { name, data } => {
+        LoggedEvent::GroupUpdated { name, data } => {
             ESCAPED_LEN_MAX * name.len() + data.as_ref().map_or(0, |data| data.as_bytes().len())
         }
-        Logged::Imported
-        | Logged::Reported { .. }
-        | Logged::Reacted { .. }
-        | Logged::Pinned { .. }
-        | Logged::GroupDeleted
-        | Logged::MemberChanged { .. }
-        | Logged::TimerChanged { .. } => 0,
+        LoggedEvent::Imported
+        | LoggedEvent::Reported { .. }
+        | LoggedEvent::Reacted { .. }
+        | LoggedEvent::Pinned { .. }
+        | LoggedEvent::GroupDeleted
+        | LoggedEvent::MemberChanged { .. }
+        | LoggedEvent::TimerChanged { .. } => 0,
     }
 }
 

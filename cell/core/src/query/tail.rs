@@ -6,7 +6,7 @@ use super::events::Events;
 use super::frame_bytes;
 use crate::row::GroupMember;
 use crate::stored::Message;
-use crate::view::Logged;
+use crate::view::LoggedEvent;
 use crate::{Error, Rejection, State};
 
 /// Every online member gets a copy. Members fetch what is larger, as a page.
@@ -28,16 +28,16 @@ impl State {
         let (Some(conversation), Some(group)) = (self.tables.conversations.get(&id)?, self.tables.group(id)?) else {
             return Ok(Err(Rejection::NoSuchConversation));
         };
-        let joined = |reader: &UserKey| group.member(*reader).and_then(GroupMember::came);
+        let joined = |reader: &UserKey| group.member(*reader).and_then(GroupMember::joined_at);
         let after = readers.iter().try_fold(after, |after, reader| Some(after.max(joined(reader)?)));
         let Some(after) = after.filter(|_| upto <= conversation.eseq) else { return Ok(Ok(Vec::new())) };
         let mut events = Events::of(&self.tables, id, &conversation, Some(&group));
         let (mut messages, mut bytes) = (Vec::new(), 0);
         for eseq in (after.get()..upto.get()).rev() {
-            let Some(Logged::MessageCreated(message)) = events.logged(Eseq::new(eseq + 1))? else { break };
+            let Some(LoggedEvent::MessageCreated(message)) = events.logged(Eseq::new(eseq + 1))? else { break };
             bytes += frame_bytes(&message);
             let is_unchanged = message.revision == 0 && message.reactions.is_empty() && message.body.is_some();
-            if bytes > BYTES_MAX || !is_unchanged || message.has_ended(self.log_time()) {
+            if bytes > BYTES_MAX || !is_unchanged || message.has_expired(self.log_time()) {
                 break;
             }
             messages.push(message);

@@ -26,14 +26,14 @@ impl State {
         issued_at: Timestamp,
         now: Timestamp,
     ) -> Result<Result<Admission, Rejection>, Error> {
-        let is_good = match self.admits(user, device, issued_at)? {
-            Ok(is_good) => is_good,
+        let is_valid = match self.admits(user, device, issued_at)? {
+            Ok(is_valid) => is_valid,
             Err(rejection) => return Ok(Err(rejection)),
         };
         let key = user.key();
         Ok(Ok(if self.banned_until(key, now)?.is_some() {
             Admission::Banned
-        } else if !is_good {
+        } else if !is_valid {
             Admission::Revoked
         } else if self.tables.running_erasures.has(&ErasureKey(key)) {
             Admission::Erasing

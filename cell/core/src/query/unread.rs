@@ -4,7 +4,7 @@
 
 use cell_types::{Useq, UserKey};
 
-use crate::row::{ActivityKey, Member, MemberKey, PersonalView, PersonalViewKey};
+use crate::row::{ActivityKey, Member, MemberKey, SettingsView, SettingsViewKey};
 use crate::tables::expect_row;
 use crate::{Error, State};
 
@@ -22,8 +22,8 @@ impl State {
             if member.read >= member.head {
                 continue;
             }
-            let at = PersonalViewKey { user, conversation };
-            let view = if member.has_personal_view { self.tables.personal_views.get(&at)? } else { None };
+            let at = SettingsViewKey { user, conversation };
+            let view = if member.has_settings_view { self.tables.settings_views.get(&at)? } else { None };
             if view.as_ref().is_none_or(|view| view.mute_until <= self.log_time()) {
                 total += self.unread(&member, view.as_deref());
             }
@@ -32,7 +32,7 @@ impl State {
     }
 
     /// The count of one conversation, whether it is muted or not.
-    pub(crate) fn unread(&self, member: &Member, view: Option<&PersonalView>) -> u64 {
+    pub(crate) fn unread(&self, member: &Member, view: Option<&SettingsView>) -> u64 {
         member.uncounted.unread(member.read, member.head, view.map(|view| &view.hidden), self.log_time())
     }
 }

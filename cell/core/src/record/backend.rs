@@ -122,7 +122,7 @@ impl ConversationCommand {
     pub(super) fn events(&self) -> usize {
         match self {
             Self::Moderated(Moderated { command: super::Screened::Add(change, _), .. })
-            | Self::Backend(BackendCommand::ChangeMembers(change, _)) => change.of_part().len().max(1),
+            | Self::Backend(BackendCommand::ChangeMembers(change, _)) => change.part_users().len().max(1),
             // It notifies as many members as one head broadcast command does.
             Self::Backend(BackendCommand::DeleteGroup { .. }) => 4,
             Self::Moderated(_) | Self::Report(_) | Self::Backend(_) => 1,

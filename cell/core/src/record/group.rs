@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// Creates the group that this user and `mid` identify. A repeat with the same arguments changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MakeGroup {
-    pub maker: UserId,
+    pub creator: UserId,
     pub mid: MessageId,
     pub name: String,
     pub history: GroupHistory,
@@ -35,7 +35,7 @@ const PART_LEN: usize = 16;
 
 impl ChangeMembers {
     /// The users whom this part is about.
-    pub fn of_part(&self) -> &[UserId] {
+    pub fn part_users(&self) -> &[UserId] {
         self.users.chunks(PART_LEN).nth(self.part as usize).unwrap_or_default()
     }
 
@@ -47,12 +47,12 @@ impl ChangeMembers {
     /// The command for the next part, if there is one.
     pub fn next_part(self) -> Option<Self> {
         let next = Self { part: self.part + 1, ..self };
-        (!next.of_part().is_empty()).then_some(next)
+        (!next.part_users().is_empty()).then_some(next)
     }
 }
 
 /// Broadcasts a large group's head to the next part of its members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TellHead {
+pub struct BroadcastHead {
     pub conversation: ConversationId,
 }

@@ -64,7 +64,7 @@ impl Screened {
         match self {
             Self::Send(send) | Self::SendFiles(send, _) => send.conversation(),
             Self::Edit(edit) => edit.conversation,
-            Self::MakeGroup(make, _) => ConversationId::group(&make.maker, make.mid),
+            Self::MakeGroup(make, _) => ConversationId::group(&make.creator, make.mid),
             Self::Add(add, _) => add.conversation,
         }
     }

@@ -3,7 +3,7 @@
 use cell_types::{ConversationId, ConversationKind, Level, MemberRole, UserId};
 
 use super::ErasureCommand;
-use super::{Command, FileCommand, Parcel, ParcelKind, Recipient, TakeParcels, content_len};
+use super::{ApplyDeliveries, Command, DeliveryKind, DeliveryRecord, FileCommand, Recipient, content_len};
 use crate::stored::MailboxKind;
 use crate::transfer::weigh;
 
@@ -80,7 +80,7 @@ impl Command {
             Self::MakeGroup(make) => Profile { bytes: listing(&make.users), effort: GROUP_EFFORT, ..SMALL },
             Self::ChangeMembers(change) => Profile {
                 bytes: listing(&change.users),
-                effort: GROUP_EFFORT * change.of_part().len().max(1),
+                effort: GROUP_EFFORT * change.part_users().len().max(1),
                 level: if change.role == Some(MemberRole::Owner) { Level::PINS } else { Level::INITIAL },
             },
             Self::MakeGroupWithout(make, left_out) => Profile {
@@ -90,7 +90,7 @@ impl Command {
             },
             Self::AddWithout(add, left_out) => Profile {
                 bytes: listing(&add.users) + listing(left_out),
-                effort: GROUP_EFFORT * add.of_part().len().max(1),
+                effort: GROUP_EFFORT * add.part_users().len().max(1),
                 level: Level::EXACT_COUNTS,
             },
             Self::FindBlockers(find) => {
@@ -116,21 +116,23 @@ impl Command {
                 let each = in_conversation(command.conversation(), command.bytes());
                 Profile { effort: each.effort * command.events(), level: command.level(), ..each }
             }
-            Self::File(command) => of_file(command),
-            Self::Erasure(command) => of_erasure(command),
+            Self::File(command) => file_profile(command),
+            Self::Erasure(command) => erasure_profile(command),
             Self::EraseConversation(_) => Profile { effort: GROUP_EFFORT, ..SMALL },
-            Self::TellHead(_) => Profile { effort: 4 * GROUP_EFFORT, ..SMALL },
+            Self::BroadcastHead(_) => Profile { effort: 4 * GROUP_EFFORT, ..SMALL },
             Self::Acknowledge(acks) => sized(48 * acks.devices.len()),
             // The receiver of a move compares its level with the source's, so rows need no level of their own.
             Self::StageRows(stage) => sized(stage.rows.iter().map(weigh).sum()),
-            Self::TakeParcels(take) => Profile { bytes: delivery_bytes(take), effort: 1, level: delivery_level(take) },
-            Self::SettleParcels(settle) => sized(80 * settle.taken.len()),
+            Self::ApplyDeliveries(batch) => {
+                Profile { bytes: delivery_bytes(batch), effort: 1, level: delivery_level(batch) }
+            }
+            Self::AckDeliveries(settle) => sized(80 * settle.acked.len()),
             Self::RegisterPush(register) => Profile {
                 level: register.level(),
                 ..sized(64 + register.registration.as_ref().map_or(0, |new| new.token.len()))
             },
             Self::SettlePushes(settle) => sized(96 * settle.pushes.len()),
-            Self::Found(_)
+            Self::Bootstrap(_)
             | Self::MarkRead(_)
             | Self::Sweep(_)
             | Self::ChangeSetting(_)
@@ -146,13 +148,13 @@ impl Command {
             | Self::StartMove(_)
             | Self::NoteCopied(_)
             | Self::FreezeRange(_)
-            | Self::TakeBack(_)
+            | Self::AbortMove(_)
             | Self::ReleaseRange(_)
             | Self::ForgetRows(_)
             | Self::OfferRange(_)
             | Self::InstallRange(_)
             | Self::RefuseRange(_)
-            | Self::RetireCell
+            | Self::Decommission
             | Self::ReplayPushes(_)
             | Self::Block(_)
             | Self::Hide(_)
@@ -160,13 +162,13 @@ impl Command {
             | Self::RevokeTokens(_)
             | Self::ForgetConversation(_)
             | Self::EraseUser(_)
-            | Self::RemoveEnded
+            | Self::RemoveExpired
             | Self::ShowPresence(_) => SMALL,
         }
     }
 }
 
-fn of_file(command: &FileCommand) -> Profile {
+fn file_profile(command: &FileCommand) -> Profile {
     let (bytes, effort) = match command {
         FileCommand::Reserve(reserve) => (2 * SMALL.bytes + reserve.name.as_str().len(), 2),
         FileCommand::Complete { .. } => (2 * SMALL.bytes, 1),
@@ -179,7 +181,7 @@ fn of_file(command: &FileCommand) -> Profile {
     Profile { bytes, effort, level: Level::ATTACHMENTS }
 }
 
-fn of_erasure(command: &ErasureCommand) -> Profile {
+fn erasure_profile(command: &ErasureCommand) -> Profile {
     let (bytes, effort) = match command {
         ErasureCommand::Import(import, files, _) => {
             let files: usize = files.iter().map(Vec::len).sum();
@@ -191,26 +193,26 @@ fn of_erasure(command: &ErasureCommand) -> Profile {
     Profile { bytes, effort, level: Level::ACCOUNT_RECORDS }
 }
 
-fn delivery_bytes(take: &TakeParcels) -> usize {
-    let parcels = take.parcels.iter().map(Parcel::weight).sum::<usize>();
+fn delivery_bytes(batch: &ApplyDeliveries) -> usize {
+    let records = batch.records.iter().map(DeliveryRecord::weight).sum::<usize>();
     // A message is delivered in its current state, with its reactions.
-    let reactions = take.contents.iter().flat_map(MailboxKind::reactions);
+    let reactions = batch.contents.iter().flat_map(MailboxKind::reactions);
     let reactions = reactions.map(|(user, reaction)| 2 + user.as_str().len() + reaction.as_str().len());
-    parcels + take.contents.iter().map(content_len).chain(reactions).sum::<usize>()
+    records + batch.contents.iter().map(content_len).chain(reactions).sum::<usize>()
 }
 
-fn delivery_level(take: &TakeParcels) -> Level {
-    let introductions = take.parcels.iter().flat_map(Parcel::introductions);
-    let of_contents = take.contents.iter().chain(introductions).map(MailboxKind::level);
-    let of_decisions = take.parcels.iter().map(|parcel| match &parcel.what {
-        ParcelKind::Decided(decided) if decided.hidden.cleared().is_some() => Level::PINS,
-        ParcelKind::Forked { .. } => Level::ERAS,
-        ParcelKind::Imported { .. } => Level::SERVER_API,
-        ParcelKind::Decided(_)
-        | ParcelKind::Events { .. }
-        | ParcelKind::Read { .. }
-        | ParcelKind::Delivered { .. }
-        | ParcelKind::Withdrawn { .. } => Level::INITIAL,
+fn delivery_level(batch: &ApplyDeliveries) -> Level {
+    let introductions = batch.records.iter().flat_map(DeliveryRecord::introductions);
+    let of_contents = batch.contents.iter().chain(introductions).map(MailboxKind::level);
+    let of_records = batch.records.iter().map(|record| match &record.kind {
+        DeliveryKind::Settings(update) if update.hidden.cleared().is_some() => Level::PINS,
+        DeliveryKind::Forked { .. } => Level::ERAS,
+        DeliveryKind::Imported { .. } => Level::SERVER_API,
+        DeliveryKind::Settings(_)
+        | DeliveryKind::Events { .. }
+        | DeliveryKind::Read { .. }
+        | DeliveryKind::Delivered { .. }
+        | DeliveryKind::Withdrawn { .. } => Level::INITIAL,
     });
-    of_contents.chain(of_decisions).max().unwrap_or(Level::INITIAL)
+    of_contents.chain(of_records).max().unwrap_or(Level::INITIAL)
 }

@@ -37,7 +37,7 @@ pub struct SettledPush {
     /// The mailbox entries up to this one need no further notification.
     pub upto: Useq,
     /// The token that the provider reported as invalid. A registration with this token is removed.
-    pub gone: Option<Box<str>>,
+    pub invalid_token: Option<Box<str>>,
     /// The notifications that were abandoned.
     pub dead: Vec<DeadPush>,
 }

@@ -41,7 +41,7 @@ pub struct FreezeRange {
 /// At the source: aborts the move, and keeps the range at the next epoch. A frozen range requires that the target has
 /// refused it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TakeBack {
+pub struct AbortMove {
     pub attempt: Attempt,
     /// Whether the target has refused the range.
     pub is_refused: bool,

@@ -11,9 +11,9 @@ const ENTRY_LEN: usize = 12;
 
 /// Points to a message that may have a given ID. Only the message itself confirms the match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Sent {
+pub(crate) struct BucketEntry {
     /// Hash of sender and message id, whose low bits also choose the bucket.
-    pub(crate) print: u32,
+    pub(crate) fingerprint: u32,
     pub(crate) cseq: Cseq,
 }
 
@@ -23,41 +23,41 @@ pub(crate) struct Bucket(Vec<u8>);
 
 impl Bucket {
     pub(crate) const ENTRY_LEN: usize = ENTRY_LEN;
-    pub(crate) const PRINT_LEN: usize = size_of::<u32>();
+    pub(crate) const FINGERPRINT_LEN: usize = size_of::<u32>();
 
     /// The messages with this fingerprint, nearly always at most one. The newest come first, because a send usually
     /// names its predecessor.
-    pub(crate) fn find(&self, print: u32) -> impl Iterator<Item = Cseq> {
-        let print = print.to_be_bytes();
+    pub(crate) fn find(&self, fingerprint: u32) -> impl Iterator<Item = Cseq> {
+        let fingerprint = fingerprint.to_be_bytes();
         let entries = self.0.as_chunks::<ENTRY_LEN>().0.iter().rev();
-        entries.filter(move |entry| entry[..4] == print).map(|entry| Sent::read(entry).cseq)
+        entries.filter(move |entry| entry[..4] == fingerprint).map(|entry| BucketEntry::read(entry).cseq)
     }
 
-    pub(crate) fn push(&mut self, sent: Sent) {
+    pub(crate) fn push(&mut self, item: BucketEntry) {
         // Doubling would waste memory: the first insertion after a checkpoint copies the bucket, and few more follow.
         if self.0.len() == self.0.capacity() {
             self.0.reserve_exact(self.0.len() / 4 + 2 * ENTRY_LEN);
         }
-        self.0.extend_from_slice(&sent.to_bytes());
+        self.0.extend_from_slice(&item.to_bytes());
     }
 
     /// Removes one entry. False if it was not there.
-    pub(crate) fn remove(&mut self, sent: Sent) -> bool {
-        let bytes = sent.to_bytes();
-        let Some(place) = self.0.chunks_exact(ENTRY_LEN).position(|entry| entry == bytes) else { return false };
-        self.0.drain(place * ENTRY_LEN..(place + 1) * ENTRY_LEN);
+    pub(crate) fn remove(&mut self, item: BucketEntry) -> bool {
+        let bytes = item.to_bytes();
+        let Some(index) = self.0.chunks_exact(ENTRY_LEN).position(|entry| entry == bytes) else { return false };
+        self.0.drain(index * ENTRY_LEN..(index + 1) * ENTRY_LEN);
         true
     }
 
     /// Removes and returns the entries that belong in another bucket.
     pub(crate) fn split_off(&mut self, belongs_elsewhere: impl Fn(u32) -> bool) -> Self {
-        let (mut stay, mut go) = (Vec::with_capacity(self.0.len()), Vec::new());
+        let (mut kept, mut moved) = (Vec::with_capacity(self.0.len()), Vec::new());
         for entry in self.0.chunks_exact(ENTRY_LEN) {
-            let to = if belongs_elsewhere(Sent::read(entry).print) { &mut go } else { &mut stay };
+            let to = if belongs_elsewhere(BucketEntry::read(entry).fingerprint) { &mut moved } else { &mut kept };
             to.extend_from_slice(entry);
         }
-        self.0 = stay;
-        Self(go)
+        self.0 = kept;
+        Self(moved)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -69,15 +69,15 @@ impl Bucket {
     }
 }
 
-impl Sent {
+impl BucketEntry {
     fn read(entry: &[u8]) -> Self {
-        let print = u32::from_be_bytes(take(&entry[..4]));
-        Self { print, cseq: Cseq::new(u64::from_be_bytes(take(&entry[4..]))) }
+        let fingerprint = u32::from_be_bytes(take(&entry[..4]));
+        Self { fingerprint, cseq: Cseq::new(u64::from_be_bytes(take(&entry[4..]))) }
     }
 
     fn to_bytes(self) -> [u8; ENTRY_LEN] {
         let mut bytes = [0; ENTRY_LEN];
-        bytes[..4].copy_from_slice(&self.print.to_be_bytes());
+        bytes[..4].copy_from_slice(&self.fingerprint.to_be_bytes());
         bytes[4..].copy_from_slice(&self.cseq.get().to_be_bytes());
         bytes
     }

@@ -98,7 +98,7 @@ pub(crate) struct Participant {
 impl Conversation {
     /// A direct conversation's participants are its members. Deduplication counts system messages from other IDs under
     /// this participant.
-    pub(crate) const PLACE_OF_OUTSIDERS: usize = 0;
+    pub(crate) const OUTSIDER_INDEX: usize = 0;
 
     /// The conversation of two users, or of one with oneself.
     pub(crate) fn direct(one: &UserId, other: &UserId, lineage: Lineage) -> Self {
@@ -164,8 +164,8 @@ impl Conversation {
     }
 
     /// A member's participant index. Adds a participant if there is none.
-    pub(crate) fn place_or_new(&mut self, user: &UserId) -> usize {
-        self.place_of(user).unwrap_or_else(|| {
+    pub(crate) fn index_or_insert(&mut self, user: &UserId) -> usize {
+        self.index_of(user).unwrap_or_else(|| {
             // None of the earlier messages is from this user.
             self.participants.push(Participant { forgotten: self.head, read: self.imported, ..Participant::new(user) });
             self.participants.len() - 1
@@ -173,25 +173,25 @@ impl Conversation {
     }
 
     /// A member's participant index.
-    pub(crate) fn place_of(&self, user: &UserId) -> Option<usize> {
+    pub(crate) fn index_of(&self, user: &UserId) -> Option<usize> {
         self.participants.iter().position(|participant| participant.user == *user)
     }
 
     /// Whether the other member has blocked this one.
-    pub(crate) fn is_blocked(&self, place: usize) -> bool {
+    pub(crate) fn is_blocked(&self, index: usize) -> bool {
         // Only the two members of a direct conversation can block.
-        self.participants.iter().take(2).enumerate().any(|(other, participant)| other != place && participant.blocks)
+        self.participants.iter().take(2).enumerate().any(|(other, participant)| other != index && participant.blocks)
     }
 
     /// The same by user ID. False if the user is not a participant.
     pub(crate) fn is_user_blocked(&self, user: &UserId) -> bool {
-        self.place_of(user).is_some_and(|place| self.is_blocked(place))
+        self.index_of(user).is_some_and(|index| self.is_blocked(index))
     }
 
     /// The other member of a direct conversation.
-    pub(crate) fn peer_of(&self, place: usize) -> &UserId {
-        let others = self.participants.iter().enumerate().find(|(other, _)| *other != place);
-        &others.map_or(&self.participants[place], |(_, participant)| participant).user
+    pub(crate) fn peer_of(&self, index: usize) -> &UserId {
+        let others = self.participants.iter().enumerate().find(|(other, _)| *other != index);
+        &others.map_or(&self.participants[index], |(_, participant)| participant).user
     }
 }
 

@@ -14,7 +14,7 @@ const EVENTS: u64 = 64;
 pub(crate) enum Event {
     Message(Cseq),
     /// The group was created. The details are in the group's row.
-    Made,
+    Created,
     /// The group's members changed. The details are in the change row with the same number.
     Change,
     /// A message was edited or deleted at this time. The result is in the message's row.
@@ -58,7 +58,7 @@ postcard_row!(EventBlock, "event");
 
 impl EventBlock {
     pub(crate) fn get(&self, eseq: Eseq) -> Option<&Event> {
-        self.events.get(place(eseq))
+        self.events.get(index(eseq))
     }
 }
 
@@ -76,7 +76,7 @@ impl EventBlockKey {
 
     /// Whether this event is the first of its block.
     pub(crate) fn begins_with(eseq: Eseq) -> bool {
-        place(eseq) == 0
+        index(eseq) == 0
     }
 }
 
@@ -101,7 +101,7 @@ impl RowKey for EventBlockKey {
     }
 }
 
-fn place(eseq: Eseq) -> usize {
+fn index(eseq: Eseq) -> usize {
     // Below EVENTS, so that it fits any usize.
     (eseq.get().saturating_sub(1) % EVENTS) as usize
 }

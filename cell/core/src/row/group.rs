@@ -21,13 +21,13 @@ pub(crate) struct Group {
     pub(crate) name: String,
     pub(crate) history: GroupHistory,
     /// The hash of the arguments with which the group was created.
-    pub(crate) made_of: u64,
+    pub(crate) creation_hash: u64,
     /// Set permanently once the group exceeds the inline limit. Its members then receive heads instead of events.
-    pub(crate) is_big: bool,
+    pub(crate) is_large: bool,
     /// All past and present members, sorted by key.
     pub(crate) members: Vec<GroupMember>,
     /// The recent requests by `mid`, oldest first.
-    changes: Vec<(MessageId, Remembered)>,
+    changes: Vec<(MessageId, RequestRecord)>,
     /// Derived from `members` when it is first needed, and then kept up to date.
     #[serde(skip)]
     present_count: Derived<usize>,
@@ -37,14 +37,14 @@ postcard_row!(Group, "group", items: members);
 /// A group's record of a request. It is stored as one number, whose highest bit selects the variant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u64", into = "u64")]
-pub(crate) enum Remembered {
+pub(crate) enum RequestRecord {
     /// A part with this 63-bit hash of its arguments was applied.
     Done(u64),
     /// The change was accepted at this time, and has outstanding parts.
     Accepted(Timestamp),
 }
 
-impl Remembered {
+impl RequestRecord {
     const DONE: u64 = 1 << 63;
 
     pub(crate) fn done(hash: u64) -> Self {
@@ -52,17 +52,17 @@ impl Remembered {
     }
 }
 
-impl From<u64> for Remembered {
+impl From<u64> for RequestRecord {
     fn from(stored: u64) -> Self {
         if stored & Self::DONE == 0 { Self::Accepted(Timestamp::from_millis(stored)) } else { Self::done(stored) }
     }
 }
 
-impl From<Remembered> for u64 {
-    fn from(remembered: Remembered) -> Self {
+impl From<RequestRecord> for u64 {
+    fn from(remembered: RequestRecord) -> Self {
         match remembered {
-            Remembered::Done(hash) => hash | Remembered::DONE,
-            Remembered::Accepted(at) => at.as_millis(),
+            RequestRecord::Done(hash) => hash | RequestRecord::DONE,
+            RequestRecord::Accepted(at) => at.as_millis(),
         }
     }
 }
@@ -77,52 +77,52 @@ pub(crate) struct GroupMember {
     pub(crate) since: Cseq,
     /// The membership periods, each from the event of joining to that of leaving, both included. The last one is open
     /// while the user is a member.
-    pub(crate) stays: Vec<(Eseq, Option<Eseq>)>,
+    pub(crate) periods: Vec<(Eseq, Option<Eseq>)>,
 }
 
 impl Group {
-    pub(crate) fn new(name: String, history: GroupHistory, made_of: u64) -> Self {
+    pub(crate) fn new(name: String, history: GroupHistory, creation_hash: u64) -> Self {
         Self {
             name,
             history,
-            made_of,
-            is_big: false,
+            creation_hash,
+            is_large: false,
             members: Vec::new(),
             changes: Vec::new(),
             present_count: Derived::default(),
         }
     }
 
-    fn place(&self, key: UserKey) -> Result<usize, usize> {
+    fn position(&self, key: UserKey) -> Result<usize, usize> {
         self.members.binary_search_by_key(&key, |member| member.key)
     }
 
     /// Finds a past or present member.
     pub(crate) fn known(&self, key: UserKey) -> Option<&GroupMember> {
-        self.place(key).ok().map(|place| &self.members[place])
+        self.position(key).ok().map(|index| &self.members[index])
     }
 
     pub(crate) fn member(&self, key: UserKey) -> Option<&GroupMember> {
-        self.known(key).filter(|member| member.is_in())
+        self.known(key).filter(|member| member.is_present())
     }
 
     pub(crate) fn member_mut(&mut self, key: UserKey) -> Option<&mut GroupMember> {
-        self.known_mut(key).filter(|member| member.is_in())
+        self.known_mut(key).filter(|member| member.is_present())
     }
 
     pub(crate) fn known_mut(&mut self, key: UserKey) -> Option<&mut GroupMember> {
-        let place = self.place(key).ok()?;
-        Some(&mut self.members[place])
+        let index = self.position(key).ok()?;
+        Some(&mut self.members[index])
     }
 
     /// The number of members at this event.
     pub(crate) fn count_at(&self, eseq: Eseq) -> u32 {
-        let was_in = |member: &&GroupMember| member.stay_at(eseq).is_some();
+        let was_in = |member: &&GroupMember| member.period_at(eseq).is_some();
         u32::try_from(self.members.iter().filter(was_in).count()).unwrap_or(u32::MAX)
     }
 
     pub(crate) fn present(&self) -> impl Iterator<Item = &GroupMember> {
-        self.members.iter().filter(|member| member.is_in())
+        self.members.iter().filter(|member| member.is_present())
     }
 
     pub(crate) fn present_count(&self) -> usize {
@@ -137,9 +137,9 @@ impl Group {
     /// mailboxes too.
     pub(crate) fn dissolve(&mut self, eseq: Eseq) {
         for member in &mut self.members {
-            match member.stays.last_mut() {
+            match member.periods.last_mut() {
                 Some((_, left @ None)) => *left = Some(eseq),
-                _ => member.stays.push((eseq, Some(eseq))),
+                _ => member.periods.push((eseq, Some(eseq))),
             }
         }
         // The later parts of an accepted change would add members again.
@@ -149,25 +149,25 @@ impl Group {
 
     /// Ends a membership with an event.
     pub(crate) fn leave(&mut self, key: UserKey, eseq: Eseq) {
-        if let Some((_, left)) = self.member_mut(key).and_then(|member| member.stays.last_mut()) {
+        if let Some((_, left)) = self.member_mut(key).and_then(|member| member.periods.last_mut()) {
             *left = Some(eseq);
             self.present_count.update(|count| *count -= 1);
         }
     }
 
     /// Adds a member with an event. Returns false if the user is already a member.
-    pub(crate) fn enter(&mut self, user: &UserId, role: MemberRole, (eseq, since): (Eseq, Cseq)) -> bool {
+    pub(crate) fn add(&mut self, user: &UserId, role: MemberRole, (eseq, since): (Eseq, Cseq)) -> bool {
         let key = user.key();
-        match self.place(key) {
-            Ok(place) if self.members[place].is_in() => return false,
-            Ok(place) => {
-                let member = &mut self.members[place];
+        match self.position(key) {
+            Ok(index) if self.members[index].is_present() => return false,
+            Ok(index) => {
+                let member = &mut self.members[index];
                 (member.role, member.since) = (role, since);
-                member.stays.push((eseq, None));
+                member.periods.push((eseq, None));
             }
-            Err(place) => {
-                let stays = vec![(eseq, None)];
-                self.members.insert(place, GroupMember { key, user: user.clone(), role, since, stays });
+            Err(index) => {
+                let periods = vec![(eseq, None)];
+                self.members.insert(index, GroupMember { key, user: user.clone(), role, since, periods });
             }
         }
         self.present_count.update(|count| *count += 1);
@@ -175,39 +175,39 @@ impl Group {
     }
 
     /// The earlier request with this `mid`.
-    pub(crate) fn change(&self, mid: MessageId) -> Option<Remembered> {
-        self.changes.iter().find(|(known, _)| *known == mid).map(|(_, asked)| *asked)
+    pub(crate) fn change(&self, mid: MessageId) -> Option<RequestRecord> {
+        self.changes.iter().find(|(known, _)| *known == mid).map(|(_, request)| *request)
     }
 
-    pub(crate) fn remembered(&self) -> impl Iterator<Item = Remembered> {
-        self.changes.iter().map(|(_, asked)| *asked)
+    pub(crate) fn remembered(&self) -> impl Iterator<Item = RequestRecord> {
+        self.changes.iter().map(|(_, request)| *request)
     }
 
     pub(crate) fn forget(&mut self, mid: MessageId) {
         self.changes.retain(|(known, _)| *known != mid);
     }
 
-    pub(crate) fn remember(&mut self, mid: MessageId, asked: Remembered) {
+    pub(crate) fn remember(&mut self, mid: MessageId, request: RequestRecord) {
         if self.changes.len() == CHANGES_KEPT {
             self.changes.remove(0);
         }
-        self.changes.push((mid, asked));
+        self.changes.push((mid, request));
     }
 }
 
 impl GroupMember {
-    pub(crate) fn is_in(&self) -> bool {
-        self.stays.last().is_some_and(|(_, left)| left.is_none())
+    pub(crate) fn is_present(&self) -> bool {
+        self.periods.last().is_some_and(|(_, left)| left.is_none())
     }
 
     /// The event that began the current membership period. `None` for a former member.
-    pub(crate) fn came(&self) -> Option<Eseq> {
-        self.stays.last().filter(|(_, left)| left.is_none()).map(|(came, _)| *came)
+    pub(crate) fn joined_at(&self) -> Option<Eseq> {
+        self.periods.last().filter(|(_, left)| left.is_none()).map(|(joined, _)| *joined)
     }
 
     /// The index of the membership period that includes an event.
-    pub(crate) fn stay_at(&self, eseq: Eseq) -> Option<usize> {
-        self.stays.iter().position(|(from, upto)| *from <= eseq && upto.is_none_or(|upto| eseq <= upto))
+    pub(crate) fn period_at(&self, eseq: Eseq) -> Option<usize> {
+        self.periods.iter().position(|(from, upto)| *from <= eseq && upto.is_none_or(|upto| eseq <= upto))
     }
 
     /// This member's next event after `after`, if there is one up to `newest`.
@@ -216,7 +216,7 @@ impl GroupMember {
             let next = after.next().max(*from);
             (next <= upto.unwrap_or(newest)).then_some(next)
         };
-        self.stays.iter().find_map(next)
+        self.periods.iter().find_map(next)
     }
 
     /// This member's event before `event`, which is the last one that the mailbox has accepted.
@@ -225,7 +225,7 @@ impl GroupMember {
             let last = upto.unwrap_or(Eseq::new(u64::MAX)).min(Eseq::new(event.get().saturating_sub(1)));
             (last >= *from).then_some(last)
         };
-        self.stays.iter().rev().find_map(before).unwrap_or(Eseq::ZERO)
+        self.periods.iter().rev().find_map(before).unwrap_or(Eseq::ZERO)
     }
 }
 
@@ -280,7 +280,7 @@ pub(crate) struct GroupView {
     pub(crate) name: String,
     pub(crate) members: u32,
     /// Mailbox entries up to this one belong to earlier membership periods. Zero during the first period.
-    pub(crate) back_after: Useq,
+    pub(crate) rejoined_after: Useq,
     /// The first head that replaced events, if no event has arrived since. The mailbox then receives no changes to its
     /// messages.
     pub(crate) first_head: Option<(Cseq, Eseq)>,
@@ -289,7 +289,7 @@ pub(crate) struct GroupView {
 
 impl GroupView {
     pub(crate) fn new(name: String, members: u32) -> Self {
-        Self { name, members, back_after: Useq::ZERO, first_head: None, data: None }
+        Self { name, members, rejoined_after: Useq::ZERO, first_head: None, data: None }
     }
 }
 
@@ -305,8 +305,8 @@ impl Row for GroupView {
 
     fn write(&self, out: &mut Vec<u8>) {
         write_postcard(&(&self.name, self.members), out);
-        if self.back_after != Useq::ZERO || self.first_head.is_some() || self.data.is_some() {
-            write_postcard(&(self.back_after, self.first_head), out);
+        if self.rejoined_after != Useq::ZERO || self.first_head.is_some() || self.data.is_some() {
+            write_postcard(&(self.rejoined_after, self.first_head), out);
         }
         if let Some(data) = &self.data {
             write_postcard(data, out);
@@ -315,12 +315,12 @@ impl Row for GroupView {
 
     fn read(format: u8, payload: &[u8]) -> Option<Self> {
         let ((name, members), rest) = postcard::take_from_bytes(payload).ok()?;
-        let ((back_after, first_head), data) = match format {
+        let ((rejoined_after, first_head), data) = match format {
             FIRST_FORMAT if rest.is_empty() => ((Useq::ZERO, None), None),
             FIRST_FORMAT => (read_postcard(rest)?, None),
             _ => read_postcard(rest).map(|(middle, data)| (middle, Some(data)))?,
         };
-        Some(Self { name, members, back_after, first_head, data })
+        Some(Self { name, members, rejoined_after, first_head, data })
     }
 }
 
@@ -338,11 +338,11 @@ mod tests {
 
     #[test]
     fn a_hash_is_never_read_back_as_a_time() {
-        let accepted = Remembered::Accepted(Timestamp::from_millis(9));
+        let accepted = RequestRecord::Accepted(Timestamp::from_millis(9));
         for (remembered, stored) in
-            [(Remembered::done(9), 1 << 63 | 9), (Remembered::done(u64::MAX), u64::MAX), (accepted, 9)]
+            [(RequestRecord::done(9), 1 << 63 | 9), (RequestRecord::done(u64::MAX), u64::MAX), (accepted, 9)]
         {
-            assert_eq!((u64::from(remembered), Remembered::from(stored)), (stored, remembered));
+            assert_eq!((u64::from(remembered), RequestRecord::from(stored)), (stored, remembered));
         }
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Timestamp, Useq, UserKey};
 
-use super::{Expiring, Glimpse};
+use super::{Expiring, MessageRef};
 use crate::record::content_len;
 use crate::store::codec::{Row, read_postcard, write_postcard};
 use crate::store::{Entity, Item, KeyBytes, Peek, RowKey};
@@ -27,23 +27,23 @@ impl MailboxBlock {
     }
 
     pub(crate) fn get(&self, useq: Useq) -> Option<&Arc<MailboxEntry>> {
-        self.entries.get(place(useq))
+        self.entries.get(index(useq))
     }
 
     pub(crate) fn get_mut(&mut self, useq: Useq) -> Option<&mut Arc<MailboxEntry>> {
-        self.entries.get_mut(place(useq))
+        self.entries.get_mut(index(useq))
     }
 
     /// Entries from `useq` on, with their numbers.
     pub(crate) fn from(&self, useq: Useq) -> impl Iterator<Item = (Useq, &Arc<MailboxEntry>)> {
-        let entries = self.entries.iter().skip(place(useq));
+        let entries = self.entries.iter().skip(index(useq));
         entries.enumerate().map(move |(n, entry)| (Useq::new(useq.get() + n as u64), entry))
     }
 }
 
 impl Expiring for MailboxBlock {
-    fn next_end(&self) -> Option<Timestamp> {
-        self.entries.iter().filter_map(|entry| entry.kind.end()).min()
+    fn next_expiry(&self) -> Option<Timestamp> {
+        self.entries.iter().filter_map(|entry| entry.kind.expiry()).min()
     }
 }
 
@@ -100,7 +100,7 @@ impl Peek<'_, MailboxBlock> {
 
     /// The message of an entry. The outer `None` means that the block lacks the entry, and the inner one that it is not
     /// a message.
-    pub(crate) fn message(&self, useq: Useq) -> Option<Option<(ConversationId, Glimpse<'_>)>> {
+    pub(crate) fn message(&self, useq: Useq) -> Option<Option<(ConversationId, MessageRef<'_>)>> {
         const OWN: &str = "this process has encoded the entry";
         Some(match self {
             Self::Decoded(block) => match &block.get(useq)?.kind {
@@ -109,7 +109,7 @@ impl Peek<'_, MailboxBlock> {
             },
             Self::Growing(block) => {
                 let ((_, tag), rest): ((Timestamp, u8), _) =
-                    postcard::take_from_bytes(block.item(place(useq))?).expect(OWN);
+                    postcard::take_from_bytes(block.item(index(useq))?).expect(OWN);
                 (tag == MailboxKind::MESSAGE_TAG).then(|| read_postcard(rest).expect(OWN))
             }
         })
@@ -140,7 +140,7 @@ impl MailboxBlockKey {
 
     /// Whether this entry is the first of its block.
     pub(crate) fn begins_with(useq: Useq) -> bool {
-        place(useq) == 0
+        index(useq) == 0
     }
 }
 
@@ -164,7 +164,7 @@ impl RowKey for MailboxBlockKey {
     }
 }
 
-fn place(useq: Useq) -> usize {
+fn index(useq: Useq) -> usize {
     // Below ENTRIES, so that it fits any usize.
     (useq.get().saturating_sub(1) % ENTRIES) as usize
 }

@@ -31,7 +31,7 @@ pub(crate) struct Member {
     /// Mailbox entries of the newest messages, oldest first, at most [`RECENTS_MAX`].
     pub(crate) recents: Vec<Useq>,
     /// Whether the user has a [`super::SettingsView`] row for this conversation.
-    pub(crate) has_personal_view: bool,
+    pub(crate) has_settings_view: bool,
     /// The conversation's head at the time of the user's erasure.
     pub(crate) since: Option<Cseq>,
     /// The time to live of the conversation's messages.
@@ -59,7 +59,7 @@ impl Member {
             recents: Vec::new(),
             ttl: None,
             has_written: false,
-            has_personal_view: false,
+            has_settings_view: false,
             since: Some(cseq),
             uncounted: Uncounted::default(),
         }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Cseq, MessageId, Timestamp};
 
-use super::{Expiring, Glimpse};
+use super::{Expiring, MessageRef};
 use crate::store::codec::{Row, read_postcard, write_postcard};
 use crate::store::{Entity, Item, KeyBytes, Peek, RowKey};
 use crate::stored::{Amendment, Message};
@@ -36,7 +36,7 @@ pub(crate) struct Messages(Vec<Option<Arc<Message>>>);
 
 impl Messages {
     pub(crate) fn take(&mut self, cseq: Cseq) -> Option<Message> {
-        self.0.get_mut(place(cseq))?.take().map(Arc::unwrap_or_clone)
+        self.0.get_mut(index(cseq))?.take().map(Arc::unwrap_or_clone)
     }
 }
 
@@ -61,32 +61,32 @@ impl MessageBlock {
     }
 
     pub(crate) fn get(&self, cseq: Cseq) -> Option<&Arc<Message>> {
-        self.messages.get(place(cseq))
+        self.messages.get(index(cseq))
     }
 
     pub(crate) fn get_mut(&mut self, cseq: Cseq) -> Option<&mut Message> {
-        self.messages.get_mut(place(cseq)).map(Arc::make_mut)
+        self.messages.get_mut(index(cseq)).map(Arc::make_mut)
     }
 
     /// The revision that an edit of this message made, if it is known.
     pub(crate) fn edit(&self, cseq: Cseq, mid: MessageId) -> Option<u32> {
-        self.edits.iter().find(|(known, _)| *known == edit_name(cseq, mid)).map(|(_, revision)| *revision)
+        self.edits.iter().find(|(known, _)| *known == edit_id(cseq, mid)).map(|(_, revision)| *revision)
     }
 
     pub(crate) fn remember_edit(&mut self, cseq: Cseq, mid: MessageId, revision: u32) {
         if self.edits.len() == EDITS_MAX {
             self.edits.remove(0);
         }
-        self.edits.push((edit_name(cseq, mid), revision));
+        self.edits.push((edit_id(cseq, mid), revision));
     }
 
     pub(crate) fn hash(&self, cseq: Cseq) -> Option<&BodyHash> {
-        self.hashes.get(place(cseq))
+        self.hashes.get(index(cseq))
     }
 
     /// Erases the hash, so that no guess of the body can be confirmed.
     pub(crate) fn erase_hash(&mut self, cseq: Cseq) {
-        if let Some(hash) = self.hashes.get_mut(place(cseq)) {
+        if let Some(hash) = self.hashes.get_mut(index(cseq)) {
             *hash = ERASED;
         }
     }
@@ -111,7 +111,7 @@ impl MessageBlock {
 
     /// Messages from `cseq` on.
     pub(crate) fn from(&self, cseq: Cseq) -> &[Arc<Message>] {
-        self.messages.get(place(cseq)..).unwrap_or_default()
+        self.messages.get(index(cseq)..).unwrap_or_default()
     }
 
     pub(crate) fn push(&mut self, message: Arc<Message>, hash: BodyHash) {
@@ -120,8 +120,8 @@ impl MessageBlock {
     }
 
     /// Removes the bodies that have expired.
-    pub(crate) fn remove_ended(&mut self, now: Timestamp) {
-        self.remove_where(|message| message.has_ended(now));
+    pub(crate) fn remove_expired(&mut self, now: Timestamp) {
+        self.remove_where(|message| message.has_expired(now));
     }
 
     /// Removes every body and its hash. No retry is compared with them any more.
@@ -130,8 +130,8 @@ impl MessageBlock {
         self.remove_where(|message| message.body.is_some());
     }
 
-    fn remove_where(&mut self, has_to_go: impl Fn(&Message) -> bool) {
-        for message in self.messages.iter_mut().filter(|message| has_to_go(message)) {
+    fn remove_where(&mut self, should_remove: impl Fn(&Message) -> bool) {
+        for message in self.messages.iter_mut().filter(|message| should_remove(message)) {
             let message = Arc::make_mut(message);
             message.amend(message.revision, &Amendment::Deleted);
         }
@@ -139,8 +139,8 @@ impl MessageBlock {
 }
 
 impl Expiring for MessageBlock {
-    fn next_end(&self) -> Option<Timestamp> {
-        self.messages.iter().filter_map(|message| message.end()).min()
+    fn next_expiry(&self) -> Option<Timestamp> {
+        self.messages.iter().filter_map(|message| message.expiry()).min()
     }
 }
 
@@ -188,7 +188,7 @@ impl Item<MessageBlock> for NewMessage<'_> {
     }
 
     fn content_len(&self) -> usize {
-        Glimpse::from(self.0).body_len()
+        MessageRef::from(self.0).body_len()
     }
 
     fn push_to(self, block: &mut MessageBlock) {
@@ -197,11 +197,11 @@ impl Item<MessageBlock> for NewMessage<'_> {
 }
 
 impl Peek<'_, MessageBlock> {
-    pub(crate) fn message(&self, cseq: Cseq) -> Option<Glimpse<'_>> {
+    pub(crate) fn message(&self, cseq: Cseq) -> Option<MessageRef<'_>> {
         match self {
-            Self::Decoded(block) => block.get(cseq).map(|message| Glimpse::from(&**message)),
+            Self::Decoded(block) => block.get(cseq).map(|message| MessageRef::from(&**message)),
             Self::Growing(block) => {
-                block.item(place(cseq)).map(|bytes| read_postcard(bytes).expect("this process has encoded it"))
+                block.item(index(cseq)).map(|bytes| read_postcard(bytes).expect("this process has encoded it"))
             }
         }
     }
@@ -226,7 +226,7 @@ impl MessageBlockKey {
 
     /// Whether this message is the first of its block.
     pub(crate) fn begins_with(cseq: Cseq) -> bool {
-        place(cseq) == 0
+        index(cseq) == 0
     }
 }
 
@@ -253,12 +253,12 @@ impl RowKey for MessageBlockKey {
 
 /// Derives an edit's ID, so that one `mid` is a different edit for each message. The factor is odd and irregular, so
 /// that sequential IDs do not collide.
-fn edit_name(cseq: Cseq, mid: MessageId) -> MessageId {
+fn edit_id(cseq: Cseq, mid: MessageId) -> MessageId {
     const FACTOR: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
-    MessageId::from_u128(mid.as_u128() ^ FACTOR.wrapping_mul(place(cseq) as u128))
+    MessageId::from_u128(mid.as_u128() ^ FACTOR.wrapping_mul(index(cseq) as u128))
 }
 
-fn place(cseq: Cseq) -> usize {
+fn index(cseq: Cseq) -> usize {
     // Below MESSAGES, so that it fits any usize.
     (cseq.get().saturating_sub(1) % MESSAGES) as usize
 }

@@ -10,7 +10,7 @@ use crate::store::key::per_member_key;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Outbox {
     /// That member's mailbox has every event up to this one.
-    pub(crate) taken: Eseq,
+    pub(crate) acked: Eseq,
 }
 postcard_row!(Outbox, "outbox");
 

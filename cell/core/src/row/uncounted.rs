@@ -50,10 +50,10 @@ impl Uncounted {
                 .abs_diff(pair[1].at.as_millis())
                 .saturating_mul(pair[1].first.get() - pair[0].first.get())
         };
-        match pairs.min_by_key(|(_, pair)| added(pair)).map(|(place, _)| place) {
-            Some(place) => {
-                let earlier = self.expiring.remove(place);
-                let later = &mut self.expiring[place];
+        match pairs.min_by_key(|(_, pair)| added(pair)).map(|(index, _)| index) {
+            Some(index) => {
+                let earlier = self.expiring.remove(index);
+                let later = &mut self.expiring[index];
                 (later.first, later.at) = (earlier.first, later.at.max(earlier.at));
             }
             None => drop(self.expiring.remove(0)),
@@ -95,13 +95,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_count_is_that_of_the_messages_that_are_left(
-            fates in prop::collection::vec((any::<bool>(), any::<bool>(), prop::option::of(1..100_u64)), 0..60),
+        fn only_the_remaining_messages_are_counted(
+            messages in prop::collection::vec((any::<bool>(), any::<bool>(), prop::option::of(1..100_u64)), 0..60),
             read in 0..60_u64,
             now in 0..120_u64,
         ) {
             let (mut uncounted, mut hidden, mut expected) = (Uncounted::default(), HiddenMessages::default(), 0);
-            for (number, (is_deleted, is_hidden, exp)) in (1..).zip(&fates) {
+            for (number, (is_deleted, is_hidden, exp)) in (1..).zip(&messages) {
                 let cseq = Cseq::new(number);
                 if let Some(exp) = exp {
                     uncounted.note_expiring(cseq, Timestamp::from_millis(*exp), Timestamp::from_millis(number.min(now)));
@@ -115,7 +115,7 @@ mod tests {
                 expected += u64::from(number > read && !is_deleted && !is_hidden && exp.is_none_or(|exp| exp > now));
             }
             uncounted.forget_upto(Cseq::new(read));
-            let (read, head) = (Cseq::new(read), Cseq::new(fates.len() as u64));
+            let (read, head) = (Cseq::new(read), Cseq::new(messages.len() as u64));
             prop_assert_eq!(uncounted.unread(read, head, Some(&hidden), Timestamp::from_millis(now)), expected);
         }
     }

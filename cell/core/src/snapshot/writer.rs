@@ -124,7 +124,7 @@ mod tests {
     use crate::State;
     use crate::tests::test_cell::*;
 
-    fn talkative() -> TestCell {
+    fn with_messages() -> TestCell {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 100);
         cell.send_many("carol", "bob", 30);
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn a_received_snapshot_is_the_same_state() {
-        let mut cell = talkative();
+        let mut cell = with_messages();
         let reader = cell.state.snapshot().unwrap();
         cell.send("alice", "bob", "too late for the snapshot");
         cell.checkpoint();
@@ -155,8 +155,8 @@ mod tests {
     }
 
     #[test]
-    fn receiving_goes_on_after_a_crash_and_an_unfinished_file_is_no_state() {
-        let cell = talkative();
+    fn receiving_resumes_after_a_crash_and_an_unfinished_file_cannot_be_opened() {
+        let cell = with_messages();
         let reader = cell.state.snapshot().unwrap();
         let memory = Memory::default();
         let mut writer = SnapshotWriter::create(memory.database(), reader.header().clone()).unwrap();
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn a_chunk_that_is_damaged_missing_or_of_another_snapshot_is_refused() {
-        let mut cell = talkative();
+        let mut cell = with_messages();
         let reader = cell.state.snapshot().unwrap();
         let mut writer = SnapshotWriter::create(Memory::default().database(), reader.header().clone()).unwrap();
         let (first, last) = (reader.chunk(None, 2_000).unwrap(), reader.chunk(None, 9_000).unwrap());
@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn a_database_that_is_not_empty_takes_no_snapshot() {
-        let cell = talkative();
+        let cell = with_messages();
         let header = cell.state.snapshot().unwrap().header().clone();
         let memory = Memory::default();
         drop(State::open(memory.database()).unwrap());

@@ -96,7 +96,7 @@ pub(crate) fn decode<R: Row>(key: &[u8], bytes: &[u8]) -> Result<R, Error> {
 pub(crate) fn check<'a, R: Row>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], Error> {
     let corrupt = |why| corrupt::<R>(key, why);
     let (format, _) = bytes.split_first().ok_or_else(|| corrupt("empty"))?;
-    let body = summed(key, bytes).ok_or_else(|| corrupt("checksum mismatch"))?;
+    let body = verified(key, bytes).ok_or_else(|| corrupt("checksum mismatch"))?;
     if *format > R::FORMAT_MAX {
         return Err(Error::NewerFormat { found: u32::from(*format), known: u32::from(R::FORMAT_MAX) });
     }
@@ -113,11 +113,11 @@ pub(crate) fn check<'a, R: Row>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8],
 
 /// Verifies the checksum of a row of any kind.
 pub(crate) fn check_sum(key: &[u8], bytes: &[u8]) -> Result<(), Error> {
-    summed(key, bytes).map(drop).ok_or_else(|| Error::Corrupt(format!("row {}: checksum mismatch", hex(key))))
+    verified(key, bytes).map(drop).ok_or_else(|| Error::Corrupt(format!("row {}: checksum mismatch", hex(key))))
 }
 
 /// Returns the bytes before the checksum, if it is correct.
-fn summed<'a>(key: &[u8], bytes: &'a [u8]) -> Option<&'a [u8]> {
+fn verified<'a>(key: &[u8], bytes: &'a [u8]) -> Option<&'a [u8]> {
     let (body, sum) = bytes.split_last_chunk::<CHECKSUM_LEN>()?;
     (checksum(key, body) == *sum).then_some(body)
 }
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn every_flipped_bit_and_every_truncation_is_found() {
+    fn every_flipped_bit_and_every_truncation_is_detected() {
         let bytes = encoded(b"a");
         for bit in 0..bytes.len() * 8 {
             let mut flipped = bytes.clone();

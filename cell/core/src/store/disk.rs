@@ -20,7 +20,7 @@ use self::rewrite::Journal;
 pub use self::rewrite::{Rewrite, RewrittenFile};
 pub(crate) use self::writer::{RowChange, Writer};
 use super::codec::{self, Row};
-use super::guarded::{Found, Guarded, storage};
+use super::guarded::{Guarded, Slice, storage};
 use super::heap::Heap;
 use super::key::{RowKey, hex};
 use super::sizes::Sizes;
@@ -104,14 +104,14 @@ impl Part {
 
 /// A row as it is stored in the file.
 pub(crate) struct StoredRow<'d> {
-    key: Found<'d>,
-    value: Found<'d>,
+    key: Slice<'d>,
+    value: Slice<'d>,
     disk: &'d Disk,
 }
 
 impl StoredRow<'_> {
     pub(crate) fn decode<R: Row>(&self) -> Result<R, Error> {
-        codec::decode(self.key.value(), &self.disk.whole(self.key.value(), self.value.value())?)
+        codec::decode(self.key.value(), &self.disk.canonical(self.key.value(), self.value.value())?)
     }
 }
 
@@ -167,13 +167,13 @@ impl Disk {
 
     fn view(file: Arc<File>) -> Result<Arc<Self>, Error> {
         let read = file.database.begin_read().map_err(storage)?;
-        let rows = Guarded::with_sums(read.open_table(ROWS).map_err(storage)?);
+        let rows = Guarded::with_checksums(read.open_table(ROWS).map_err(storage)?);
         let cell = read.open_table(CELL).map_err(storage)?;
-        let (format, cell) = (format_of(&cell)?.unwrap_or_default(), Guarded::without_sums(cell));
-        let open = |table| open_if_there(&read, table).map(|table| table.map(Guarded::without_sums));
+        let (format, cell) = (format_of(&cell)?.unwrap_or_default(), Guarded::without_checksums(cell));
+        let open = |table| open_if_exists(&read, table).map(|table| table.map(Guarded::without_checksums));
         let [mailboxes, recent, history] = Heap::ALL.map(|heap| open(heap.table()));
         let (parts, heaps) = (open(PARTS)?, [mailboxes?, recent?, history?]);
-        let local = open_if_there(&read, LOCAL)?;
+        let local = open_if_exists(&read, LOCAL)?;
         let local = |key| local.as_ref().map_or(Ok(None), |local| local_value(local, key));
         let peak_bytes = u64::from_be_bytes(number(local(PEAK_KEY)?));
         let (saved_bytes, converted_upto) = (i64::from_be_bytes(number(local(SAVED_KEY)?)), local(CONVERTED_KEY)?);
@@ -210,7 +210,7 @@ impl Disk {
     }
 
     /// Reconstructs the canonical row from its value in [`ROWS`].
-    fn whole<'a>(&self, key: &[u8], stored: &'a [u8]) -> Result<Cow<'a, [u8]>, Error> {
+    fn canonical<'a>(&self, key: &[u8], stored: &'a [u8]) -> Result<Cow<'a, [u8]>, Error> {
         let Some((stub, payload)) = Stub::read(key, stored)? else { return Ok(Cow::Borrowed(stored)) };
         let row = match stub {
             Stub::Parts { .. } => parts::join(self.parts.as_ref(), key, stub.row_len()),
@@ -232,7 +232,7 @@ impl Disk {
     pub(crate) fn get<K: RowKey, R: Row>(&self, key: &K) -> Result<Option<R>, Error> {
         let key = key.to_bytes();
         let found = self.rows.get(key.as_slice())?;
-        found.map(|bytes| codec::decode(key.as_slice(), &self.whole(key.as_slice(), bytes.value())?)).transpose()
+        found.map(|bytes| codec::decode(key.as_slice(), &self.canonical(key.as_slice(), bytes.value())?)).transpose()
     }
 
     pub(crate) fn get_cell<R: Row>(&self, key: &[u8]) -> Result<Option<R>, Error> {
@@ -252,7 +252,7 @@ impl Disk {
 
     /// The canonical bytes of a row in [`ROWS`].
     pub(crate) fn raw(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        self.rows.get(key)?.map(|value| Ok(self.whole(key, value.value())?.into_owned())).transpose()
+        self.rows.get(key)?.map(|value| Ok(self.canonical(key, value.value())?.into_owned())).transpose()
     }
 
     /// Rows from `first` to `last`, both included, in key order. None is decoded yet.
@@ -295,7 +295,7 @@ impl Disk {
         for row in table.from(Excluded(after))? {
             let (key, value) = row?;
             let (key, value) = (key.value(), value.value());
-            let value = if part == Part::Rows { self.whole(key, value)? } else { Cow::Borrowed(value) };
+            let value = if part == Part::Rows { self.canonical(key, value)? } else { Cow::Borrowed(value) };
             if !take(key, &value) {
                 return Ok(false);
             }
@@ -350,7 +350,7 @@ fn filled(
     write.set_durability(Durability::Immediate).map_err(storage)?;
     let mut writer = Writer::open(&write)?;
     if !writer.is_counted()? {
-        writer.count_anew()?;
+        writer.recount()?;
     }
     fill(&mut writer)?;
     writer.finish()?;
@@ -360,11 +360,11 @@ fn filled(
 /// The progress of the snapshot that the file is receiving, if any.
 pub(crate) fn progress(database: &Database) -> Result<Option<Vec<u8>>, Error> {
     let read = database.begin_read().map_err(storage)?;
-    let Some(cell) = open_if_there(&read, CELL)? else { return Ok(None) };
+    let Some(cell) = open_if_exists(&read, CELL)? else { return Ok(None) };
     Ok(cell.get(PROGRESS_KEY).map_err(storage)?.map(|value| value.value().to_vec()))
 }
 
-fn open_if_there(
+fn open_if_exists(
     read: &redb::ReadTransaction,
     table: TableDefinition<'_, Bytes, Bytes>,
 ) -> Result<Option<redb::ReadOnlyTable<Bytes, Bytes>>, Error> {

@@ -42,9 +42,9 @@ impl<K: RowKey, V> Generation<K, V> {
     ) -> Result<Option<&mut Slot<V>>, Error> {
         match self.slots.entry(key) {
             Entry::Occupied(slot) => Ok(Some(slot.into_mut())),
-            Entry::Vacant(place) => Ok(make()?.map(|slot| {
+            Entry::Vacant(index) => Ok(make()?.map(|slot| {
                 note_new(&mut self.order, key);
-                place.insert(slot)
+                index.insert(slot)
             })),
         }
     }

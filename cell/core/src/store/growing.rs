@@ -75,8 +75,8 @@ impl Growing {
     }
 
     /// The bytes of one item.
-    pub(crate) fn item(&self, place: usize) -> Option<&[u8]> {
-        (place < self.len()).then(|| &self.items[self.bounds[place].into()..self.bounds[place + 1].into()])
+    pub(crate) fn item(&self, index: usize) -> Option<&[u8]> {
+        (index < self.len()).then(|| &self.items[self.bounds[index].into()..self.bounds[index + 1].into()])
     }
 
     /// See [`Row::content_len`].
@@ -109,18 +109,18 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::row::{Glimpse, MailboxBlock, MessageBlock, NewMessage, PushKey};
+    use crate::row::{MailboxBlock, MessageBlock, MessageRef, NewMessage, PushKey};
     use crate::store::RowKey;
     use crate::store::slot::{Peek, Value};
     use crate::stored::{MailboxEntry, MailboxKind, Message, MessageFlags};
     use crate::tests::test_cell::*;
 
-    fn message((place, len): (usize, &usize)) -> Message {
+    fn message((index, len): (usize, &usize)) -> Message {
         Message {
-            cseq: Cseq::new(place as u64 + 1),
+            cseq: Cseq::new(index as u64 + 1),
             eseq: Eseq::new(300),
             sender: user("alice"),
-            mid: Some(MessageId::from_u128(place as u128)),
+            mid: Some(MessageId::from_u128(index as u128)),
             ts: START,
             body: Some(body(&"7".repeat(*len))),
             flags: MessageFlags::default(),
@@ -165,7 +165,7 @@ mod tests {
             let items = messages.iter().map(|message| [(); 2].map(|()| NewMessage(message, [message.cseq.get() as u8; 16])));
             grow::<MessageBlock, _>(items, |growing, decoded| {
                 let all = |block| (1..=16).map(|cseq| Peek::<MessageBlock>::message(block, Cseq::new(cseq))).collect();
-                let [growing, decoded]: [Vec<Option<Glimpse<'_>>>; 2] = [&growing, &decoded].map(all);
+                let [growing, decoded]: [Vec<Option<MessageRef<'_>>>; 2] = [&growing, &decoded].map(all);
                 assert_eq!(growing, decoded);
             });
 

@@ -25,10 +25,10 @@ const GAPS_MAX: usize = 1_024;
 type Bytes = &'static [u8];
 
 /// A key or a value in its page, which can be accessed without a panic.
-pub(super) type Found<'t> = AccessGuard<'t, Bytes>;
+pub(super) type Slice<'t> = AccessGuard<'t, Bytes>;
 
 /// A key and its value.
-type Row<'t> = (Found<'t>, Found<'t>);
+type Row<'t> = (Slice<'t>, Slice<'t>);
 
 /// A table in which no row can go missing undetected.
 ///
@@ -37,18 +37,18 @@ type Row<'t> = (Found<'t>, Found<'t>);
 pub(super) struct Guarded {
     table: ReadOnlyTable<Bytes, Bytes>,
     /// Whether all rows have checksums. Otherwise only their order is checked.
-    has_sums: bool,
+    has_checksums: bool,
     /// Pairs of keys with no row between them, beside long rows. The table never changes.
     gaps: Mutex<BTreeMap<Vec<u8>, Option<Vec<u8>>>>,
 }
 
 impl Guarded {
-    pub(super) fn with_sums(table: ReadOnlyTable<Bytes, Bytes>) -> Self {
-        Self { table, has_sums: true, gaps: Mutex::default() }
+    pub(super) fn with_checksums(table: ReadOnlyTable<Bytes, Bytes>) -> Self {
+        Self { table, has_checksums: true, gaps: Mutex::default() }
     }
 
-    pub(super) fn without_sums(table: ReadOnlyTable<Bytes, Bytes>) -> Self {
-        Self { has_sums: false, ..Self::with_sums(table) }
+    pub(super) fn without_checksums(table: ReadOnlyTable<Bytes, Bytes>) -> Self {
+        Self { has_checksums: false, ..Self::with_checksums(table) }
     }
 
     pub(super) fn len(&self) -> Result<u64, Error> {
@@ -56,12 +56,12 @@ impl Guarded {
     }
 
     /// The checksum of the returned row is not verified yet.
-    pub(super) fn get(&self, key: &[u8]) -> Result<Option<Found<'_>>, Error> {
+    pub(super) fn get(&self, key: &[u8]) -> Result<Option<Slice<'_>>, Error> {
         if self.is_in_known_gap(key) {
             return Ok(None);
         }
         let mut cursor = guarded(|| self.table.lower_bound(Bound::Included(key)))?;
-        let next = match looked_at(|| cursor.peek_next())? {
+        let next = match checked(|| cursor.peek_next())? {
             Some((found, value)) if found.value() == key => return Ok(Some(value)),
             next => next,
         };
@@ -84,7 +84,7 @@ impl Guarded {
         cursor: &mut Cursor<'t, Bytes, Bytes>,
         first: Bound<&[u8]>,
     ) -> Result<Option<Row<'t>>, Error> {
-        let before = looked_at(|| cursor.peek_prev())?;
+        let before = checked(|| cursor.peek_prev())?;
         before.iter().try_for_each(|row| self.check(row, !admits(first, row.0.value())))?;
         Ok(before)
     }
@@ -93,7 +93,7 @@ impl Guarded {
         if !is_in_order {
             return Err(Error::Corrupt(format!("row {} is out of order", hex(key.value()))));
         }
-        if self.has_sums { check_sum(key.value(), value.value()) } else { Ok(()) }
+        if self.has_checksums { check_sum(key.value(), value.value()) } else { Ok(()) }
     }
 
     fn gaps(&self) -> MutexGuard<'_, BTreeMap<Vec<u8>, Option<Vec<u8>>>> {
@@ -129,7 +129,7 @@ impl<'t> Iterator for Rows<'t> {
     type Item = Result<Row<'t>, Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let row = looked_at(|| self.cursor.next()).transpose()?;
+        let row = checked(|| self.cursor.next()).transpose()?;
         Some(row.and_then(|row| {
             let key = row.0.value();
             self.of.check(&row, admits(self.first.as_ref().map(Vec::as_slice), key))?;
@@ -147,12 +147,12 @@ fn admits(first: Bound<&[u8]>, key: &[u8]) -> bool {
 }
 
 /// Accesses the row under the guard, because redb checks a row's offsets in its page only on access.
-fn looked_at<'t>(read: impl FnOnce() -> Result<Option<Row<'t>>, StorageError>) -> Result<Option<Row<'t>>, Error> {
-    let look = |(key, value): &Row<'_>| {
+fn checked<'t>(read: impl FnOnce() -> Result<Option<Row<'t>>, StorageError>) -> Result<Option<Row<'t>>, Error> {
+    let access = |(key, value): &Row<'_>| {
         key.value();
         value.value();
     };
-    guarded(|| Ok(read()?.inspect(look)))
+    guarded(|| Ok(read()?.inspect(access)))
 }
 
 fn guarded<T>(read: impl FnOnce() -> Result<T, StorageError>) -> Result<T, Error> {

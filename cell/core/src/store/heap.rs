@@ -213,7 +213,7 @@ mod tests {
             let bytes: usize = blocks.iter().map(|(_, block)| block.len()).sum();
             let percent = bytes as u64 * 100 / (table.stats().unwrap().leaf_pages() * 4_096);
             assert!(percent >= 95, "{percent} % with {per_commit} blocks of {len} bytes per commit");
-            let table = Guarded::without_sums(table);
+            let table = Guarded::without_checksums(table);
             for (extent, block) in blocks {
                 let mut read = Vec::new();
                 extent.read(Some(&table), &mut read).unwrap();

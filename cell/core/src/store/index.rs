@@ -56,10 +56,10 @@ impl<K: IndexKey> Index<K> {
         Ok(Self { all, changed: BTreeMap::new() })
     }
 
-    pub(crate) fn set(&mut self, key: &K, is_there: bool) {
-        let has_changed = if is_there { self.all.insert(key.clone()) } else { self.all.remove(key) };
+    pub(crate) fn set(&mut self, key: &K, is_present: bool) {
+        let has_changed = if is_present { self.all.insert(key.clone()) } else { self.all.remove(key) };
         if has_changed {
-            self.changed.insert(key.clone(), is_there);
+            self.changed.insert(key.clone(), is_present);
         }
     }
 
@@ -93,7 +93,7 @@ impl<K: IndexKey> Index<K> {
     /// The changes that a checkpoint must write: keys in the cell's own table, and whether each exists.
     pub(crate) fn freeze(&mut self) -> impl Iterator<Item = (Vec<u8>, bool)> + use<K> {
         let changed = std::mem::take(&mut self.changed).into_iter();
-        changed.map(|(key, is_there)| ([K::PREFIX, &key.write()].concat(), is_there))
+        changed.map(|(key, is_present)| ([K::PREFIX, &key.write()].concat(), is_present))
     }
 }
 
@@ -110,8 +110,8 @@ impl<K: IndexKey> LargeIndex<K> {
         Self { changed: BTreeMap::new(), frozen: BTreeMap::new() }
     }
 
-    pub(crate) fn set(&mut self, key: K, is_there: bool) {
-        self.changed.insert(key, is_there);
+    pub(crate) fn set(&mut self, key: K, is_present: bool) {
+        self.changed.insert(key, is_present);
     }
 
     /// The first keys from `first` to `last`, at most `count_max`.
@@ -135,7 +135,7 @@ impl<K: IndexKey> LargeIndex<K> {
     /// See [`Index::freeze`].
     pub(crate) fn freeze(&mut self) -> impl Iterator<Item = (Vec<u8>, bool)> + use<K> {
         self.frozen = std::mem::take(&mut self.changed);
-        self.frozen.clone().into_iter().map(|(key, is_there)| ([K::PREFIX, &key.write()].concat(), is_there))
+        self.frozen.clone().into_iter().map(|(key, is_present)| ([K::PREFIX, &key.write()].concat(), is_present))
     }
 
     pub(crate) fn drop_frozen(&mut self) {

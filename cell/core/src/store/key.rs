@@ -297,9 +297,9 @@ mod tests {
     fn an_entity_names_the_user_or_the_conversation_it_was_made_of() {
         let alice: UserId = "alice".parse().unwrap();
         let conversation = ConversationId::direct(&alice, &"bob".parse().unwrap());
-        let (user, talk) = (Entity::user(alice.key()), Entity::conversation(conversation));
+        let (user, conversation_entity) = (Entity::user(alice.key()), Entity::conversation(conversation));
         assert_eq!((user.as_user(), user.as_conversation()), (Some(alice.key()), None));
-        assert_eq!((talk.as_user(), talk.as_conversation()), (None, Some(conversation)));
+        assert_eq!((conversation_entity.as_user(), conversation_entity.as_conversation()), (None, Some(conversation)));
         assert!(Entity::CLUSTER.is_cluster() && Entity::CLUSTER.as_conversation().is_none());
     }
 }

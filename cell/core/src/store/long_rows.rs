@@ -17,16 +17,16 @@ const ITEMS_MIN: usize = 8;
 const ITEMS_MAX: usize = 100_000;
 
 /// A cached row is always current.
-pub(super) struct LongRows<K, V>(Mutex<Kept<K, V>>);
+pub(super) struct LongRows<K, V>(Mutex<Cache<K, V>>);
 
-struct Kept<K, V> {
+struct Cache<K, V> {
     rows: BTreeMap<K, Arc<V>>,
     items: usize,
 }
 
 impl<K: Ord + Copy, V: Row> LongRows<K, V> {
     pub(super) fn new() -> Self {
-        Self(Mutex::new(Kept { rows: BTreeMap::new(), items: 0 }))
+        Self(Mutex::new(Cache { rows: BTreeMap::new(), items: 0 }))
     }
 
     /// Returns the cached row, or else calls `read`.
@@ -38,14 +38,14 @@ impl<K: Ord + Copy, V: Row> LongRows<K, V> {
         if !V::HAS_ITEMS {
             return read();
         }
-        if let Some(row) = self.kept().rows.get(key) {
+        if let Some(row) = self.cache().rows.get(key) {
             return Ok(Some(Arc::clone(row)));
         }
-        let found = read()?;
-        if let Some(row) = found.as_ref().filter(|row| row.items() >= ITEMS_MIN) {
-            self.kept().insert(*key, Arc::clone(row));
+        let loaded = read()?;
+        if let Some(row) = loaded.as_ref().filter(|row| row.items() >= ITEMS_MIN) {
+            self.cache().insert(*key, Arc::clone(row));
         }
-        Ok(found)
+        Ok(loaded)
     }
 
     /// Invalidates a row that is about to change.
@@ -53,12 +53,12 @@ impl<K: Ord + Copy, V: Row> LongRows<K, V> {
         self.0.get_mut().unwrap_or_else(PoisonError::into_inner).remove(key);
     }
 
-    fn kept(&self) -> MutexGuard<'_, Kept<K, V>> {
+    fn cache(&self) -> MutexGuard<'_, Cache<K, V>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<K: Ord + Copy, V: Row> Kept<K, V> {
+impl<K: Ord + Copy, V: Row> Cache<K, V> {
     /// Random replacement: keys begin with a hash, so the next one is as good as any.
     fn insert(&mut self, key: K, row: Arc<V>) {
         while self.items + row.items() > ITEMS_MAX
@@ -87,15 +87,15 @@ mod tests {
     postcard_row!(List, "list", items: 0);
 
     #[test]
-    fn only_long_rows_are_kept_and_only_so_many() {
+    fn only_long_rows_are_cached_up_to_a_limit() {
         let long = LongRows::new();
-        let was_kept = |(key, items): (u8, usize)| {
+        let was_cached = |(key, items): (u8, usize)| {
             let row = Arc::new(List(vec![(); items]));
             !Arc::ptr_eq(&long.get_or(&key, || Ok(Some(row.clone()))).unwrap().unwrap(), &row)
         };
         let (short, half) = (ITEMS_MIN - 1, ITEMS_MAX / 2);
-        assert_eq!([(1, short), (1, short)].map(was_kept), [false, false]);
-        assert_eq!([(2, half), (4, half), (2, half), (4, half)].map(was_kept), [false, false, true, true]);
-        assert_eq!([(3, half), (3, half), (2, half), (4, half)].map(was_kept), [false, true, true, false]);
+        assert_eq!([(1, short), (1, short)].map(was_cached), [false, false]);
+        assert_eq!([(2, half), (4, half), (2, half), (4, half)].map(was_cached), [false, false, true, true]);
+        assert_eq!([(3, half), (3, half), (2, half), (4, half)].map(was_cached), [false, true, true, false]);
     }
 }

@@ -10,12 +10,12 @@ use super::slot::{Slot, Value};
 use crate::Error;
 
 /// A row in the uppermost layer that has it. It is decoded only when it is read.
-pub(crate) enum Found<'a, V> {
+pub(crate) enum RowRef<'a, V> {
     InMemory(&'a Value<V>),
     OnDisk(StoredRow<'a>),
 }
 
-impl<V: Row> Found<'_, V> {
+impl<V: Row> RowRef<'_, V> {
     pub(crate) fn read(self, key: &impl RowKey) -> Result<Arc<V>, Error> {
         match self {
             Self::InMemory(value) => value.read(key),
@@ -42,7 +42,7 @@ where
     M: Iterator<Item = (K, &'a Slot<V>)>,
     D: Iterator<Item = Result<(K, StoredRow<'a>), Error>>,
 {
-    type Item = Result<(K, Found<'a, V>), Error>;
+    type Item = Result<(K, RowRef<'a, V>), Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
@@ -57,12 +57,12 @@ where
             let active = self.active.next_if(|(at, _)| *at == key);
             let base = self.base.next_if(|(at, _)| *at == key);
             let disk = if on_disk == Some(key) { self.disk.next().and_then(Result::ok) } else { None };
-            let found = match active.or(base) {
-                Some((_, slot)) => slot.value.as_ref().map(Found::InMemory),
-                None => disk.map(|(_, row)| Found::OnDisk(row)),
+            let row_ref = match active.or(base) {
+                Some((_, slot)) => slot.value.as_ref().map(RowRef::InMemory),
+                None => disk.map(|(_, row)| RowRef::OnDisk(row)),
             };
-            if let Some(found) = found {
-                return Some(Ok((key, found)));
+            if let Some(row_ref) = row_ref {
+                return Some(Ok((key, row_ref)));
             }
         }
     }

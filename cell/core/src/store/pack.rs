@@ -128,8 +128,8 @@ impl Packer {
         self.packed.push(row[0]);
         let mut before = 0;
         for entry in entries {
-            let cseq = u64::from_be_bytes(take(&entry[Bucket::PRINT_LEN..]));
-            self.packed.extend_from_slice(&entry[..Bucket::PRINT_LEN]);
+            let cseq = u64::from_be_bytes(take(&entry[Bucket::FINGERPRINT_LEN..]));
+            self.packed.extend_from_slice(&entry[..Bucket::FINGERPRINT_LEN]);
             varint::push(cseq.wrapping_sub(before), &mut self.packed);
             before = cseq;
         }
@@ -159,7 +159,7 @@ pub(super) fn unpack_bucket(key: &[u8], packed: &[u8], len: usize) -> Result<Vec
         row.push(*format);
         let mut cseq = 0_u64;
         for _ in 0..len.checked_sub(1)? / Bucket::ENTRY_LEN {
-            row.extend_from_slice(rest.split_off(..Bucket::PRINT_LEN)?);
+            row.extend_from_slice(rest.split_off(..Bucket::FINGERPRINT_LEN)?);
             cseq = cseq.wrapping_add(varint::take(&mut rest)?);
             row.extend_from_slice(&cseq.to_be_bytes());
         }
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn the_bytes_of_a_packed_bucket_never_change() {
-        let entry = |print: u32, cseq: u64| [&print.to_be_bytes()[..], &cseq.to_be_bytes()].concat();
+        let entry = |fingerprint: u32, cseq: u64| [&fingerprint.to_be_bytes()[..], &cseq.to_be_bytes()].concat();
         let row = [vec![1], entry(0xaabb_ccdd, 300), entry(0x1122_3344, 305), vec![9; CHECKSUM_LEN]].concat();
         assert_eq!(hex(Packer::default().pack_bucket(&row)), "01aabbccddac02112233440509090909");
     }

@@ -28,8 +28,8 @@ impl Growth {
     pub(super) fn note(&mut self, key: &[u8], before: Option<usize>, now: Option<usize>) {
         let Some(entity) = Entity::of_key(key).filter(|entity| !entity.is_cluster()) else { return };
         let bytes = |value: Option<usize>| value.map_or(0, |len| (key.len() + len) as i64);
-        let [row, place] = entity.placement().slice().to_be_bytes();
-        self.0.entry(row).or_insert_with(|| Box::new([0; 256]))[usize::from(place)] += bytes(now) - bytes(before);
+        let [row, index] = entity.placement().slice().to_be_bytes();
+        self.0.entry(row).or_insert_with(|| Box::new([0; 256]))[usize::from(index)] += bytes(now) - bytes(before);
     }
 
     /// The growth of all slices together.
@@ -44,8 +44,8 @@ impl Growth {
 
     /// The row under one of [`Self::keys`], as it is after the transaction.
     pub(super) fn grown(&self, key: u8, SizesRow(mut slices): SizesRow) -> SizesRow {
-        for (place, growth) in (0..=u8::MAX).zip(*self.0[&key]).filter(|(_, growth)| *growth != 0) {
-            let bytes = slices.entry(Slice::from_be_bytes([key, place])).or_default();
+        for (index, growth) in (0..=u8::MAX).zip(*self.0[&key]).filter(|(_, growth)| *growth != 0) {
+            let bytes = slices.entry(Slice::from_be_bytes([key, index])).or_default();
             *bytes = bytes.saturating_add_signed(growth);
         }
         slices.retain(|_, bytes| *bytes > 0);

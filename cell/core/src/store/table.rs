@@ -10,7 +10,7 @@ use super::generation::Generation;
 use super::growing::{Growing, Item};
 use super::key::RowKey;
 use super::long_rows::LongRows;
-use super::merge::{Found, Merged};
+use super::merge::{Merged, RowRef};
 use super::slot::{Origin, Peek, Slot, Value};
 use super::{Disk, Entity};
 use crate::Error;
@@ -76,8 +76,8 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 
     /// Starts or stops tracking changed rows. Tracked changes are kept, because this may be called in the middle of a
     /// log entry.
-    pub(crate) fn follow(&mut self, is_followed: bool) {
-        self.touched = (is_followed || K::IS_INDEXED).then(|| self.take_touched());
+    pub(crate) fn track(&mut self, is_tracked: bool) {
+        self.touched = (is_tracked || K::IS_INDEXED).then(|| self.take_touched());
     }
 
     /// The rows that may have changed since the last call, in order, some of them several times.
@@ -97,7 +97,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     }
 
     /// All bytes of such rows, since the last [`Self::freeze`].
-    pub(crate) fn taken_up(&self) -> u64 {
+    pub(crate) fn loaded_bytes(&self) -> u64 {
         self.carried.all
     }
 
@@ -208,10 +208,10 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 
     /// Rows from `first` to `last`, both included, in key order.
     pub(crate) fn range(&self, first: K, last: K) -> Result<impl Iterator<Item = Result<(K, Arc<V>), Error>>, Error> {
-        Ok(self.merged(first, last)?.map(|row| row.and_then(|(key, found)| Ok((key, found.read(&key)?)))))
+        Ok(self.merged(first, last)?.map(|row| row.and_then(|(key, row_ref)| Ok((key, row_ref.read(&key)?)))))
     }
 
-    fn merged(&self, first: K, last: K) -> Result<impl Iterator<Item = Result<(K, Found<'_, V>), Error>>, Error> {
+    fn merged(&self, first: K, last: K) -> Result<impl Iterator<Item = Result<(K, RowRef<'_, V>), Error>>, Error> {
         let disk = self.disk.range(&first, &last)?;
         Ok(Merged::new(self.active.range(first..=last), self.base.range(first..=last), disk))
     }
@@ -260,8 +260,8 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         let Some((first, last)) = K::bounds(entity) else { return Ok(true) };
         let from =
             self.cleared.take().filter(|cleared| *cleared.start() == first).map_or(first, |cleared| *cleared.end());
-        let found = self.merged(from, last)?.take(*rows_left as usize + 1).map(|row| row.map(|(key, _)| key));
-        let keys = found.collect::<Result<Vec<_>, _>>()?;
+        let rows = self.merged(from, last)?.take(*rows_left as usize + 1).map(|row| row.map(|(key, _)| key));
+        let keys = rows.collect::<Result<Vec<_>, _>>()?;
         for key in keys.iter().take(*rows_left as usize) {
             self.remove(key);
         }

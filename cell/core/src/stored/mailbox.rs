@@ -72,7 +72,7 @@ impl Message {
     }
 
     /// The expiry time, if the message has a body that expires.
-    pub(crate) fn end(&self) -> Option<Timestamp> {
+    pub(crate) fn expiry(&self) -> Option<Timestamp> {
         self.exp.filter(|_| self.body.is_some())
     }
 
@@ -82,13 +82,13 @@ impl Message {
     }
 
     /// Whether the message still has a body that has expired.
-    pub(crate) fn has_ended(&self, now: Timestamp) -> bool {
-        self.end().is_some_and(|end| end <= now)
+    pub(crate) fn has_expired(&self, now: Timestamp) -> bool {
+        self.expiry().is_some_and(|expiry| expiry <= now)
     }
 
     /// The message as it is shown at this log time.
     pub(crate) fn shown(mut self, now: Timestamp) -> Self {
-        if self.has_ended(now) {
+        if self.has_expired(now) {
             self.amend(self.revision, &Amendment::Deleted);
         }
         self
@@ -149,12 +149,12 @@ impl Lineage {
     /// The same for a conversation with these earlier lineages. The shared history ends at the lowest fork after the
     /// known incarnation, and is empty if that is not among them.
     pub(crate) fn shared_with(self, known: u32, forks: &[Self]) -> Self {
-        let Some(place) = forks.iter().position(|fork| fork.incarnation == known) else {
+        let Some(index) = forks.iter().position(|fork| fork.incarnation == known) else {
             return Self { incarnation: self.incarnation, ..Self::FIRST };
         };
         let lower =
             |all: Self, fork: &Self| Self { eseq: all.eseq.min(fork.eseq), cseq: all.cseq.min(fork.cseq), ..all };
-        forks[place + 1..].iter().fold(self, lower)
+        forks[index + 1..].iter().fold(self, lower)
     }
 }
 
@@ -248,7 +248,7 @@ pub enum MailboxKind {
         ts: Timestamp,
     },
     /// The mailbox's owner has changed who may see their presence.
-    Shown {
+    AudienceChanged {
         to: Audience,
     },
     /// Every later kind of event.
@@ -343,16 +343,16 @@ impl MailboxKind {
     }
 
     /// The expiry time, if it contains a body that expires.
-    pub(crate) fn end(&self) -> Option<Timestamp> {
+    pub(crate) fn expiry(&self) -> Option<Timestamp> {
         match self {
-            Self::Message { message, .. } => message.end(),
+            Self::Message { message, .. } => message.expiry(),
             Self::Amended { amendment: Amendment::Edited(_), exp, .. } => *exp,
             _ => None,
         }
     }
 
     /// Whether it still contains a body that has expired.
-    pub(crate) fn has_ended(&self, now: Timestamp) -> bool {
-        self.end().is_some_and(|end| end <= now)
+    pub(crate) fn has_expired(&self, now: Timestamp) -> bool {
+        self.expiry().is_some_and(|expiry| expiry <= now)
     }
 }

@@ -9,7 +9,7 @@ pub struct PushDevice {
     pub device: DeviceId,
     pub registration: PushRegistration,
     /// The device was notified of the mailbox entries up to this one.
-    pub told: Useq,
+    pub notified: Useq,
 }
 
 /// An abandoned notification.
@@ -20,5 +20,5 @@ pub struct DeadPush {
     pub useq: Useq,
     pub at: Timestamp,
     /// The provider's last error.
-    pub why: Box<str>,
+    pub reason: Box<str>,
 }

@@ -62,7 +62,7 @@ impl PendingIndex {
             Entry::Occupied(change) if row.is_none() && change.get().is_new => drop(change.remove()),
             Entry::Occupied(mut change) => change.get_mut().row = row,
             Entry::Vacant(_) if row == before => {}
-            Entry::Vacant(place) => drop(place.insert(Change { row, is_new: before.is_none() })),
+            Entry::Vacant(index) => drop(index.insert(Change { row, is_new: before.is_none() })),
         }
     }
 

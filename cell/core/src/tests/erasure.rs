@@ -75,18 +75,18 @@ fn a_repeated_erasure_keeps_what_the_next_owner_of_the_id_has_done() {
     let mut cell = TestCell::at_newest_level();
     let (mid, history) = (cell_types::MessageId::from_u128(2), cell_types::GroupHistory::All);
     let (owner, left) = ("alice", cell.group_of(3));
-    let make = crate::record::MakeGroup { maker: user(owner), mid, name: "g".into(), history, users: Vec::new() };
-    let Reply::Made { conversation: rejoined } = cell.apply(make) else { panic!("not made") };
+    let make = crate::record::MakeGroup { creator: user(owner), mid, name: "g".into(), history, users: Vec::new() };
+    let Reply::Created { conversation: rejoined } = cell.apply(make) else { panic!("not made") };
     for id in [left, rejoined] {
         cell.apply(members(owner, id, MemberChange::Add, &["erin"]));
-        cell.say(id, "erin", "old");
+        cell.send_to_group(id, "erin", "old");
     }
     cell.apply(members("erin", rejoined, MemberChange::Leave, &["erin"]));
     cell.send("erin", "bob", "old");
     cell.ack("erin", "old-phone", 1);
     let ended = cell.pause();
     cell.apply(members(owner, rejoined, MemberChange::Add, &["erin"]));
-    cell.say(rejoined, "erin", "new");
+    cell.send_to_group(rejoined, "erin", "new");
     cell.send("erin", "bob", "new");
     cell.ack("erin", "new-phone", 1);
 
@@ -99,7 +99,7 @@ fn a_repeated_erasure_keeps_what_the_next_owner_of_the_id_has_done() {
     assert_eq!((is_member(left), is_member(rejoined)), (false, true));
     let seen = cell.messages("erin", "bob");
     assert!(seen.len() == 1 && seen[0].contains("new"), "{seen:?}");
-    let devices = cell.state.person(&user("erin"), None).unwrap().unwrap().devices;
+    let devices = cell.state.user_overview(&user("erin"), None).unwrap().unwrap().devices;
     assert_eq!(devices.iter().map(|(id, _)| id.to_string()).collect::<Vec<_>>(), ["new-phone"]);
     assert_eq!(cell.state.erased_before(&user("erin")).unwrap(), Ok(ended));
 }

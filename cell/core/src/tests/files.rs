@@ -103,7 +103,7 @@ fn a_member_sees_the_files_of_the_messages_that_history_shows() {
     let mut cell = TestCell::at_newest_level();
     let (maker, mid, users) = (user("alice"), MessageId::from_u128(1), vec![user("bob")]);
     let id = ConversationId::group(&maker, mid);
-    cell.apply(MakeGroup { maker, mid, name: "town".into(), history: GroupHistory::Join, users });
+    cell.apply(MakeGroup { creator: maker, mid, name: "town".into(), history: GroupHistory::Join, users });
     let early = cell.share("alice", Recipient::Conversation(id));
     cell.apply(members("alice", id, MemberChange::Add, &["carol"]));
     let late = cell.share("alice", Recipient::Conversation(id));
@@ -113,7 +113,7 @@ fn a_member_sees_the_files_of_the_messages_that_history_shows() {
 }
 
 #[test]
-fn a_reservation_needs_the_right_to_send() {
+fn a_reservation_needs_the_permission_to_send() {
     let (mut cell, id) = chat();
     let mut reserve = |from, to, by| cell.apply(FileCommand::Reserve(ReserveFile { by, ..reservation(from, to, 1) }));
     let restricted = Requester::Client { may_start_direct: false };
@@ -231,7 +231,7 @@ fn a_file_expires_with_its_message_by_the_readers_clock() {
     assert_eq!(cell.state.file(id, file, START.plus(ttl)).unwrap(), Err(Rejection::NoSuchFile));
     assert!(cell.has_file(id, file));
     cell.wait(ttl);
-    cell.apply(Command::RemoveEnded);
+    cell.apply(Command::RemoveExpired);
     cell.expect_discarded(id, &[file]);
     assert!(cell.has_file(id, kept));
 }
@@ -252,7 +252,7 @@ fn retention_discards_the_files_of_full_and_of_partial_blocks() {
 }
 
 #[test]
-fn an_unattached_file_goes_after_a_day() {
+fn an_unattached_file_expires_after_a_day() {
     let (mut cell, id) = chat();
     let old = cell.upload("alice", to("bob"));
     cell.wait(Duration::from_secs(1));
@@ -265,7 +265,7 @@ fn an_unattached_file_goes_after_a_day() {
 }
 
 #[test]
-fn an_erasure_finds_unattached_files_where_nothing_was_said() {
+fn an_erasure_finds_unattached_files_in_conversations_without_messages() {
     let (mut cell, id) = chat();
     let (attached, unattached) = (cell.share("alice", to("bob")), cell.upload("alice", to("bob")));
     let (bobs, unknown) = (cell.share("bob", to("alice")), cell.upload("alice", to("carol")));
@@ -291,7 +291,7 @@ fn deleting_a_group_removes_more_files_than_one_step_discards() {
     cell.apply(BackendCommand::DeleteGroup { conversation: id, mid: MessageId::from_u128(1) });
     assert!(files.iter().all(|file| !cell.has_file(id, *file)));
     assert!(cell.discarded().len() < files.len());
-    cell.apply(TellHead { conversation: id });
+    cell.apply(BroadcastHead { conversation: id });
     cell.expect_discarded(id, &files);
 }
 

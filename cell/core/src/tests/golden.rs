@@ -65,8 +65,8 @@ fn stored_formats_match_their_golden_vectors() {
     commands().into_iter().for_each(|command| lines.command(command, Level::INITIAL));
     rows_of_many_cells(&mut lines);
     lines.value(&[0x12], SizesRow([(0x1234, 300), (0x12ff, 1)].into()));
-    let (back_after, first_head) = (Useq::new(7), Some((Cseq::new(5), Eseq::new(6))));
-    lines.value(&[6], GroupView { back_after, first_head, ..GroupView::new("trip".to_owned(), 300) });
+    let (rejoined_after, first_head) = (Useq::new(7), Some((Cseq::new(5), Eseq::new(6))));
+    lines.value(&[6], GroupView { rejoined_after, first_head, ..GroupView::new("trip".to_owned(), 300) });
     withdrawals(&mut lines);
     let scrub = Some(Scrub { covers: 70, next_block: 300 });
     lines.row(user("bob").key(), User { scrub, ..User::new(user("bob"), HistoryEpoch::new(1)) });
@@ -97,14 +97,14 @@ fn second_level(lines: &mut Lines) {
     ];
     let mut hidden = HiddenMessages::default();
     hidden.clear(cseq);
-    let what = ParcelKind::Decided(Decided { changed: START, with: user("bob"), blocks: false, hidden });
-    let parcel = Parcel { conversation: conv, lineage: Lineage::FIRST, to: by.clone(), what };
+    let kind = DeliveryKind::Settings(SettingsUpdate { changed: START, with: user("bob"), blocks: false, hidden });
+    let record = DeliveryRecord { conversation: conv, lineage: Lineage::FIRST, to: by.clone(), kind };
     for command in [
         Pin { by: by.clone(), conversation: conv, cseq, on: true }.into(),
         Rename { by: by.clone(), conversation: conv, mid, name }.into(),
         Clear { by: by.clone(), conversation: conv, upto: cseq }.into(),
-        TakeParcels { contents: notices.clone().map(MailboxKind::Notice).into(), parcels: Vec::new() }.into(),
-        TakeParcels { contents: Vec::new(), parcels: vec![parcel] }.into(),
+        ApplyDeliveries { contents: notices.clone().map(MailboxKind::Notice).into(), records: Vec::new() }.into(),
+        ApplyDeliveries { contents: Vec::new(), records: vec![record] }.into(),
     ] {
         lines.command(command, Level::PINS);
     }
@@ -118,7 +118,7 @@ fn second_level(lines: &mut Lines) {
 fn third_level(lines: &mut Lines) {
     let (alice, users, mid) = (user("alice"), vec![user("bob"), user("carl")], MessageId::from_u128(1));
     let make = MakeGroup {
-        maker: alice.clone(),
+        creator: alice.clone(),
         mid,
         name: "trip".to_owned(),
         history: GroupHistory::All,
@@ -199,7 +199,7 @@ fn user_rows(lines: &mut Lines) {
         peer_read: Cseq::new(3),
         peer_delivered: Cseq::new(5),
         recents: vec![Useq::new(200), Useq::new(301)],
-        has_personal_view: true,
+        has_settings_view: true,
         since: Some(Cseq::new(2)),
         ttl: None,
         has_written: true,
@@ -226,9 +226,9 @@ fn conversation_rows(lines: &mut Lines) {
     let events = vec![Event::Message(cseq), Event::Revised(cseq, START), reacted, timer];
     lines.row(EventBlockKey { conversation: id, block: 2 }, EventBlock { events });
     let mut bucket = Bucket::default();
-    bucket.push(Sent { print: 0x0102_0304, cseq: Cseq::new(5) });
+    bucket.push(BucketEntry { fingerprint: 0x0102_0304, cseq: Cseq::new(5) });
     lines.row(BucketKey { conversation: id, bucket: 3 }, bucket);
-    lines.row(OutboxKey { conversation: id, member: user("bob").key() }, Outbox { taken: Eseq::new(6) });
+    lines.row(OutboxKey { conversation: id, member: user("bob").key() }, Outbox { acked: Eseq::new(6) });
 }
 
 fn cell_rows(lines: &mut Lines) {
@@ -260,12 +260,12 @@ fn cell_rows(lines: &mut Lines) {
 
 fn rows_of_many_cells(lines: &mut Lines) {
     let (conversation, alice, bob) = (direct("alice", "bob"), user("alice"), user("bob"));
-    let mark = Mark { of: alice.clone(), to: bob.clone(), upto: Cseq::new(300) };
-    lines.row(ReadMarkKey { conversation, to: bob.key(), own: true }, mark.clone());
-    lines.row(DeliveredMarkKey { user: alice.key(), conversation }, mark);
+    let receipt = PendingReceipt { of: alice.clone(), to: bob.clone(), upto: Cseq::new(300) };
+    lines.row(ReadReceiptKey { conversation, to: bob.key(), own: true }, receipt.clone());
+    lines.row(DeliveredReceiptKey { user: alice.key(), conversation }, receipt);
     let mut group = Group::new("trip".to_owned(), GroupHistory::All, 7);
-    group.enter(&alice, MemberRole::Owner, (Eseq::new(1), Cseq::ZERO));
-    group.remember(MessageId::from_u128(8), Remembered::Accepted(Timestamp::from_millis(9)));
+    group.add(&alice, MemberRole::Owner, (Eseq::new(1), Cseq::ZERO));
+    group.remember(MessageId::from_u128(8), RequestRecord::Accepted(Timestamp::from_millis(9)));
     lines.row(GroupKey(conversation), group);
     let (change, role) = (MemberChange::Role, Some(MemberRole::Admin));
     let change = Change { user: bob, change, role, by: alice.clone(), ts: START };
@@ -281,23 +281,24 @@ fn rows_of_many_cells(lines: &mut Lines) {
     let leftover = Leftover { range: KeyRange::ALL, epoch: Epoch::new(1), after: vec![1] };
     let transfers = Transfers { outgoing: vec![outgoing], leftovers: vec![leftover], ..Transfers::default() };
     lines.value(Transfers::KEY, transfers);
-    let device = PushDevice { device: "phone".parse().unwrap(), registration: registration(), told: Useq::new(300) };
+    let device =
+        PushDevice { device: "phone".parse().unwrap(), registration: registration(), notified: Useq::new(300) };
     lines.row(PushKey(alice.key()), Pushes { devices: vec![device], dead: vec![dead_push()], confirmed: Vec::new() });
-    lines.row(HeadsDueKey(conversation), HeadsDue { told: Eseq::new(300), next: alice.key() });
-    personal_rows(lines);
+    lines.row(HeadBroadcastKey(conversation), HeadBroadcast { notified: Eseq::new(300), next: alice.key() });
+    settings_rows(lines);
 }
 
 /// The rows of a member's own settings.
-fn personal_rows(lines: &mut Lines) {
+fn settings_rows(lines: &mut Lines) {
     let (conversation, alice) = (direct("alice", "bob"), user("alice"));
     let mut hidden = HiddenMessages::default();
     for cseq in [3, 4, 300] {
         hidden.insert(Cseq::new(cseq)).unwrap();
     }
-    let key = PersonalKey { conversation, member: alice.key() };
-    lines.row(key, Personal { of: alice.clone(), changed: START, hidden: hidden.clone() });
-    lines.row(key.due(), PersonalDue);
-    let view = PersonalView {
+    let key = MemberSettingsKey { conversation, member: alice.key() };
+    lines.row(key, MemberSettings { of: alice.clone(), changed: START, hidden: hidden.clone() });
+    lines.row(key.pending_key(), PendingSettings);
+    let view = SettingsView {
         incarnation: 2,
         changed: START,
         blocked: Some(user("bob")),
@@ -305,25 +306,25 @@ fn personal_rows(lines: &mut Lines) {
         mute_until: START,
         archived: true,
     };
-    lines.row(PersonalViewKey { user: alice.key(), conversation }, view);
+    lines.row(SettingsViewKey { user: alice.key(), conversation }, view);
     let kinds = [
         MailboxKind::Blocked { user: user("bob"), on: true },
         MailboxKind::Hidden { conversation, cseq: Cseq::new(5) },
         MailboxKind::Arranged { conversation, mute_until: START, archived: true },
-        MailboxKind::Shown { to: Audience::Contacts },
+        MailboxKind::AudienceChanged { to: Audience::Contacts },
     ];
     let entries = kinds.map(|kind| Arc::new(MailboxEntry { at: START, kind })).to_vec();
     lines.row(MailboxBlockKey { user: alice.key(), block: 3 }, MailboxBlock { entries });
-    lines.row(EndKey { entity: Entity::conversation(conversation), at: START, block: 2 }, End);
+    lines.row(ExpiryKey { entity: Entity::conversation(conversation), at: START, block: 2 }, Expiry);
 }
 
 fn withdrawals(lines: &mut Lines) {
     let (conversation, after, upto) = (direct("alice", "bob"), Eseq::new(5), Eseq::new(300));
     lines.row(WithdrawalKey { conversation, member: user("bob").key() }, Withdrawal { after, upto });
-    let what = ParcelKind::Withdrawn { messages: vec![Cseq::new(4)], upto };
-    let parcels = vec![Parcel { conversation, lineage: Lineage::FIRST, to: user("bob"), what }];
-    let batch = Batch { stamp: START, commands: vec![TakeParcels { contents: Vec::new(), parcels }.into()] };
-    lines.line("record TakeParcels", &batch.encode());
+    let kind = DeliveryKind::Withdrawn { messages: vec![Cseq::new(4)], upto };
+    let records = vec![DeliveryRecord { conversation, lineage: Lineage::FIRST, to: user("bob"), kind }];
+    let batch = Batch { stamp: START, commands: vec![ApplyDeliveries { contents: Vec::new(), records }.into()] };
+    lines.line("record ApplyDeliveries", &batch.encode());
 }
 
 fn commands() -> Vec<Command> {
@@ -342,15 +343,15 @@ fn commands() -> Vec<Command> {
     let conversation = direct("alice", "bob");
     let content = MailboxKind::Head { conversation, cseq: Cseq::new(5), eseq: Eseq::new(6) };
     let events = vec![(Eseq::new(6), 0)];
-    let what = ParcelKind::Events { introduction: content.clone(), prev: Eseq::new(5), events };
-    let parcel = Parcel { conversation, lineage: Lineage::FIRST, to: user("bob"), what };
+    let kind = DeliveryKind::Events { introduction: content.clone(), prev: Eseq::new(5), events };
+    let record = DeliveryRecord { conversation, lineage: Lineage::FIRST, to: user("bob"), kind };
     let ack = DeviceAck { user: user("bob"), device: "phone".parse().unwrap(), acked: Useq::new(300) };
-    let decided = Decided { changed: START, with: user("bob"), blocks: true, hidden: HiddenMessages::default() };
-    let what = ParcelKind::Decided(decided);
-    let decided = Parcel { conversation, lineage: Lineage::FIRST, to: user("alice"), what };
+    let update = SettingsUpdate { changed: START, with: user("bob"), blocks: true, hidden: HiddenMessages::default() };
+    let kind = DeliveryKind::Settings(update);
+    let update = DeliveryRecord { conversation, lineage: Lineage::FIRST, to: user("alice"), kind };
     let upto = ErasedUpto { incarnation: 1, eseq: Eseq::new(300), cseq: Cseq::new(299) };
     vec![
-        crate::tests::test_cell::founding(vec![(KeyRange::ALL, Epoch::new(1))]),
+        crate::tests::test_cell::bootstrap_command(vec![(KeyRange::ALL, Epoch::new(1))]),
         Command::Send(send.clone()),
         Command::Send(SendMessage { to: Recipient::Conversation(direct("alice", "bob")), after: None, ..send }),
         MarkRead { reader: user("bob"), conversation: direct("alice", "bob"), upto: Cseq::new(300) }.into(),
@@ -369,7 +370,7 @@ fn commands() -> Vec<Command> {
         StartMove { range: KeyRange::ALL, to: c1.clone() }.into(),
         NoteCopied { attempt, as_of: 301 }.into(),
         FreezeRange { attempt }.into(),
-        TakeBack { attempt, is_refused: true }.into(),
+        AbortMove { attempt, is_refused: true }.into(),
         ReleaseRange { attempt }.into(),
         ForgetRows { range: KeyRange::ALL, epoch, rows_max: 300 }.into(),
         OfferRange { source: c1.clone(), attempt, range: KeyRange::ALL, epoch, term: 2 }.into(),
@@ -386,11 +387,11 @@ fn commands() -> Vec<Command> {
         }
         .into(),
         RefuseRange { source: c1, attempt, range: KeyRange::ALL, epoch }.into(),
-        Command::RetireCell,
-        TakeParcels { contents: vec![content.clone()], parcels: vec![parcel] }.into(),
-        SettleParcels { taken: vec![(crate::DueKey([1, 2].into()), 300)] }.into(),
+        Command::Decommission,
+        ApplyDeliveries { contents: vec![content.clone()], records: vec![record] }.into(),
+        AckDeliveries { acked: vec![(crate::BacklogKey([1, 2].into()), 300)] }.into(),
         MakeGroup {
-            maker: user("alice"),
+            creator: user("alice"),
             mid: MessageId::from_u128(7),
             name: "trip".to_owned(),
             history: GroupHistory::Join,
@@ -407,7 +408,7 @@ fn commands() -> Vec<Command> {
             role: None,
         }
         .into(),
-        TellHead { conversation }.into(),
+        BroadcastHead { conversation }.into(),
         Amend { by: user("alice"), conversation, cseq: Cseq::new(5), change: AmendKind::Delete }.into(),
         RegisterPush { user: user("bob"), device: "phone".parse().unwrap(), registration: Some(registration()) }.into(),
         SettlePushes {
@@ -415,7 +416,7 @@ fn commands() -> Vec<Command> {
                 user: user("bob"),
                 device: "phone".parse().unwrap(),
                 upto: Useq::new(300),
-                gone: Some("token".into()),
+                invalid_token: Some("token".into()),
                 dead: vec![dead_push()],
             }],
         }
@@ -424,13 +425,13 @@ fn commands() -> Vec<Command> {
         Block { by: user("alice"), user: user("bob"), on: true }.into(),
         Hide { by: user("alice"), conversation, cseq: Cseq::new(5) }.into(),
         Arrange { user: user("alice"), conversation, mute_until: Some(START), archived: None }.into(),
-        TakeParcels { contents: Vec::new(), parcels: vec![decided] }.into(),
+        ApplyDeliveries { contents: Vec::new(), records: vec![update] }.into(),
         RevokeTokens { user: user("alice"), device: Some("phone".parse().unwrap()), skew_millis: 5_000 }.into(),
         EraseConversation { user: user("alice"), conversation, after: Cseq::new(300) }.into(),
         ForgetConversation { user: user("alice"), conversation, upto }.into(),
         EraseUser { user: user("alice") }.into(),
         SetTimer { by: user("alice"), conversation, ttl: Ttl::try_from(60_000).ok() }.into(),
-        Command::RemoveEnded,
+        Command::RemoveExpired,
         ShowPresence { user: user("alice"), to: Audience::Nobody }.into(),
     ]
 }
@@ -442,5 +443,5 @@ fn registration() -> PushRegistration {
 
 fn dead_push() -> DeadPush {
     let (device, conversation) = ("phone".parse().unwrap(), direct("alice", "bob"));
-    DeadPush { device, conversation, useq: Useq::new(300), at: START, why: "gone".into() }
+    DeadPush { device, conversation, useq: Useq::new(300), at: START, reason: "gone".into() }
 }

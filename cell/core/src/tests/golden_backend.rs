@@ -27,7 +27,7 @@ fn commands(conversation: ConversationId) -> Vec<Command> {
     let to = Recipient::Conversation(conversation);
     let send = SendMessage { sender: alice.clone(), to, mid: MID, body: body("1"), after: None, re: None };
     let (add, change) = (members("alice", conversation, MemberChange::Add, &["bob"]), AmendKind::Delete);
-    let make = MakeGroup { maker: alice.clone(), mid: MID, name: name.clone(), history, users: users.clone() };
+    let make = MakeGroup { creator: alice.clone(), mid: MID, name: name.clone(), history, users: users.clone() };
     let edit = AmendKind::Edit { mid: MID, body: body("2") };
     let moderated = [
         (Screened::Send(send.clone()), Verdict::Allow),
@@ -83,9 +83,9 @@ fn deliveries(conversation: ConversationId) -> [Command; 3] {
         (with_data, MailboxKind::blank(conversation)),
     ]
     .map(|(introduction, content)| {
-        let what = ParcelKind::Events { introduction, prev: Eseq::new(5), events: vec![(ESEQ, 0)] };
-        let parcel = Parcel { conversation, lineage: Lineage::FIRST, to: user("bob"), what };
-        TakeParcels { contents: vec![content], parcels: vec![parcel] }.into()
+        let kind = DeliveryKind::Events { introduction, prev: Eseq::new(5), events: vec![(ESEQ, 0)] };
+        let record = DeliveryRecord { conversation, lineage: Lineage::FIRST, to: user("bob"), kind };
+        ApplyDeliveries { contents: vec![content], records: vec![record] }.into()
     })
 }
 

@@ -33,17 +33,21 @@ fn row<R: Row + PartialEq + Debug>(key: &[u8], row: &R) -> String {
     format!("{} row: {}", R::NAME, hex(&value))
 }
 
-fn forked_parcel() -> Command {
+fn forked_delivery() -> Command {
     let conversation = ConversationId::group(&user("alice"), MessageId::from_u128(1));
     let (cseq, eseq, ttl) = (Cseq::new(5), Eseq::new(6), Ttl::try_from(60_000).ok());
     let introduction = MailboxKind::Group { conversation, name: "trip".to_owned(), members: 3, head: Cseq::ZERO, ttl };
     let restored =
-        Restored { forks: vec![Lineage::FIRST], newest: eseq, ttl, group: Some(Box::new(introduction.clone())) };
-    let what =
-        ParcelKind::Forked { restored: Box::new(restored), introduction, prev: Eseq::new(5), events: vec![(eseq, 0)] };
-    let parcel =
-        Parcel { conversation, lineage: Lineage { incarnation: ERA.get(), eseq, cseq }, to: user("bob"), what };
-    TakeParcels { contents: vec![MailboxKind::Head { conversation, cseq, eseq }], parcels: vec![parcel] }.into()
+        ForkInfo { forks: vec![Lineage::FIRST], newest: eseq, ttl, group: Some(Box::new(introduction.clone())) };
+    let kind = DeliveryKind::Forked {
+        restored: Box::new(restored),
+        introduction,
+        prev: Eseq::new(5),
+        events: vec![(eseq, 0)],
+    };
+    let record =
+        DeliveryRecord { conversation, lineage: Lineage { incarnation: ERA.get(), eseq, cseq }, to: user("bob"), kind };
+    ApplyDeliveries { contents: vec![MailboxKind::Head { conversation, cseq, eseq }], records: vec![record] }.into()
 }
 
 #[test]
@@ -57,7 +61,7 @@ fn stored_formats_of_restores_match_their_golden_vectors() {
         RestoreStep::Sweep,
         RestoreStep::Finish,
     ];
-    let others = [Command::WalkRestored(ERA), Command::EndResync(ERA), forked_parcel()];
+    let others = [Command::WalkRestored(ERA), Command::EndResync(ERA), forked_delivery()];
     let mut lines: Vec<_> =
         steps.map(|step| Command::Restore(ERA, step)).into_iter().chain(others).map(record).collect();
 

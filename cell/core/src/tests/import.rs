@@ -40,10 +40,10 @@ fn the_commands_of_imports_match_their_golden_vectors() {
     let (conversation, cseq, eseq) = (import.conversation, Cseq::new(2), Eseq::new(3));
     let introduction = MailboxKind::Conversation { conversation, with: user("alice") };
     let imported = Some(ImportedPrefix { upto: cseq, is_ordered: true });
-    let what = ParcelKind::events(introduction, Eseq::new(1), vec![(eseq, 0)], None, imported);
-    let parcels = vec![Parcel { conversation, lineage: Lineage::FIRST, to: user("bob"), what }];
-    let take = TakeParcels { contents: vec![MailboxKind::Head { conversation, cseq, eseq }], parcels };
-    let lines = [Command::Import(import), Command::TakeParcels(take)].map(|command| {
+    let kind = DeliveryKind::events(introduction, Eseq::new(1), vec![(eseq, 0)], None, imported);
+    let records = vec![DeliveryRecord { conversation, lineage: Lineage::FIRST, to: user("bob"), kind }];
+    let deliveries = ApplyDeliveries { contents: vec![MailboxKind::Head { conversation, cseq, eseq }], records };
+    let lines = [Command::Import(import), Command::ApplyDeliveries(deliveries)].map(|command| {
         assert_eq!(command.level(), Level::SERVER_API);
         let batch = Batch { stamp: START, commands: vec![command] };
         assert_eq!(Batch::decode(&batch.encode()).unwrap(), batch);

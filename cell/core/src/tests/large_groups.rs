@@ -6,31 +6,31 @@ use cell_types::{ConversationId, Cseq, Eseq, MemberChange};
 use redb::Database;
 
 use super::test_cell::*;
-use crate::record::{Amend, AmendKind, TellHead};
+use crate::record::{Amend, AmendKind, BroadcastHead};
 use crate::{Reply, State};
 
-fn tell_all(cell: &mut TestCell, conversation: ConversationId) {
-    while cell.state.due_len() > 0 {
-        assert_eq!(cell.apply(TellHead { conversation }), Reply::Done);
+fn broadcast_to_all(cell: &mut TestCell, conversation: ConversationId) {
+    while cell.state.backlog_len() > 0 {
+        assert_eq!(cell.apply(BroadcastHead { conversation }), Reply::Done);
     }
 }
 
 /// The bytes read for a message, its deletion and a membership change, each until all members are notified.
 fn bytes_read(mut cell: TestCell, size: usize) -> usize {
     let group = cell.group_of(size);
-    tell_all(&mut cell, group);
+    broadcast_to_all(&mut cell, group);
     cell.checkpoint();
     cell.state = State::open(Memory::default().database()).unwrap();
     let database = Database::builder().set_cache_size(0).create_with_backend(cell.memory.clone()).unwrap();
     cell.state = State::open(database).unwrap();
     cell.memory.1.store(0, Ordering::Relaxed);
 
-    assert!(matches!(cell.say(group, "alice", "hello"), Reply::Sent { .. }));
-    tell_all(&mut cell, group);
+    assert!(matches!(cell.send_to_group(group, "alice", "hello"), Reply::Sent { .. }));
+    broadcast_to_all(&mut cell, group);
     let delete = Amend { by: user("alice"), conversation: group, cseq: Cseq::new(1), change: AmendKind::Delete };
     assert_eq!(cell.apply(delete), Reply::Amended { revision: 1 });
     assert_eq!(cell.apply(members("alice", group, MemberChange::Add, &["newcomer"])), Reply::Done);
-    tell_all(&mut cell, group);
+    broadcast_to_all(&mut cell, group);
     cell.memory.1.load(Ordering::Relaxed)
 }
 
@@ -54,16 +54,16 @@ fn tail(cell: &TestCell, group: ConversationId, readers: &[&str]) -> Vec<u64> {
 fn a_tail_has_only_the_newest_messages_and_only_for_members() {
     let mut cell = TestCell::at_newest_level();
     let group = cell.group_of(300);
-    cell.say(group, "alice", "one");
-    cell.say(group, "alice", "two");
+    cell.send_to_group(group, "alice", "one");
+    cell.send_to_group(group, "alice", "two");
     assert_eq!(tail(&cell, group, &["u1", "u2"]), [1, 2]);
     assert!(tail(&cell, group, &["u1", "stranger"]).is_empty());
 
     cell.apply(members("alice", group, MemberChange::Remove, &["u2"]));
-    cell.say(group, "alice", "three");
+    cell.send_to_group(group, "alice", "three");
     assert_eq!(tail(&cell, group, &["u1"]), [3], "it begins after the last event of another kind");
     assert!(tail(&cell, group, &["u2"]).is_empty());
 
-    cell.say(group, "alice", &"x".repeat(8 << 10));
+    cell.send_to_group(group, "alice", &"x".repeat(8 << 10));
     assert!(tail(&cell, group, &["u1"]).is_empty(), "a long message is fetched");
 }

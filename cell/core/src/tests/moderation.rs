@@ -7,7 +7,7 @@ use crate::tests::test_cell::*;
 use crate::view::HistoryPage;
 use crate::{Command, Rejection, Reply};
 
-fn judged(command: &Screened, verdict: Verdict) -> Moderated {
+fn with_verdict(command: &Screened, verdict: Verdict) -> Moderated {
     Moderated { command: command.clone(), verdict, may_start_direct: true }
 }
 
@@ -26,19 +26,19 @@ fn a_refused_message_is_not_stored_and_a_repeat_keeps_its_answer() {
     let send = Screened::Send(cell.message("bob", "alice", "darn"));
     let permitted = Screening::Permitted { users: Some(vec![user("alice"), user("bob")]) };
     assert_eq!(cell.state.screen(&send, true).unwrap(), permitted);
-    assert_eq!(cell.apply(judged(&send, Verdict::Refuse)), rejected(Rejection::Vetoed));
+    assert_eq!(cell.apply(with_verdict(&send, Verdict::Refuse)), rejected(Rejection::Vetoed));
     assert_eq!(cell.state.describe(send.conversation()).unwrap(), Err(Rejection::NoSuchConversation));
-    assert_eq!(sent(1), cell.apply(judged(&send, Verdict::Replace(body("d**n")))));
+    assert_eq!(sent(1), cell.apply(with_verdict(&send, Verdict::Replace(body("d**n")))));
     assert_eq!(cell.state.screen(&send, false).unwrap(), Screening::Repeat);
     for verdict in [Verdict::Refuse, Verdict::Allow, Verdict::Replace(body("other"))] {
-        assert_eq!(sent_again(1), cell.apply(judged(&send, verdict)));
+        assert_eq!(sent_again(1), cell.apply(with_verdict(&send, verdict)));
     }
     assert_eq!(cell.messages("alice", "bob"), ["1 d**n"]);
 
     let change = Screened::Edit(edit("bob", 9, "heck"));
-    assert_eq!(cell.apply(judged(&change, Verdict::Refuse)), rejected(Rejection::Vetoed));
+    assert_eq!(cell.apply(with_verdict(&change, Verdict::Refuse)), rejected(Rejection::Vetoed));
     for verdict in [Verdict::Replace(body("h**k")), Verdict::Refuse, Verdict::Allow] {
-        assert_eq!(cell.apply(judged(&change, verdict)), Reply::Amended { revision: 1 });
+        assert_eq!(cell.apply(with_verdict(&change, verdict)), Reply::Amended { revision: 1 });
     }
     assert_eq!(cell.messages("alice", "bob"), ["1 h**k"]);
     let foreign = Screened::Edit(edit("alice", 10, "mine"));
@@ -49,7 +49,7 @@ fn a_refused_message_is_not_stored_and_a_repeat_keeps_its_answer() {
 fn without_the_permission_only_an_existing_direct_conversation_takes_messages() {
     let mut cell = TestCell::at_newest_level();
     let send = Screened::Send(cell.message("alice", "bob", "hi"));
-    let send = Moderated { may_start_direct: false, ..judged(&send, Verdict::Allow) };
+    let send = Moderated { may_start_direct: false, ..with_verdict(&send, Verdict::Allow) };
     // A block makes the conversation's row, which must not count.
     cell.apply(Block { by: user("alice"), user: user("bob"), on: true });
     assert!(is_denied(&cell.apply(send.clone())));
@@ -61,19 +61,20 @@ fn without_the_permission_only_an_existing_direct_conversation_takes_messages() 
 fn an_accepted_group_and_addition_are_finished_whatever_the_later_verdict() {
     let mut cell = TestCell::at_newest_level();
     let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
-    let make = Screened::MakeGroup(MakeGroup { maker, mid, name: "a".into(), history, users: vec![] }, vec![]);
+    let make = Screened::MakeGroup(MakeGroup { creator: maker, mid, name: "a".into(), history, users: vec![] }, vec![]);
     let id = make.conversation();
-    let made = Reply::Made { conversation: id };
-    let replies = [Verdict::Refuse, Verdict::Allow, Verdict::Refuse].map(|verdict| cell.apply(judged(&make, verdict)));
+    let made = Reply::Created { conversation: id };
+    let replies =
+        [Verdict::Refuse, Verdict::Allow, Verdict::Refuse].map(|verdict| cell.apply(with_verdict(&make, verdict)));
     assert_eq!(replies, [rejected(Rejection::Vetoed), made.clone(), made]);
 
     let users = (0..20).map(|n| user(&format!("u{n}"))).collect();
     let first = ChangeMembers { mid: Some(mid), users, ..members("alice", id, MemberChange::Add, &[]) };
     let [first, second] = [first.clone(), first.next_part().unwrap()].map(|part| Screened::Add(part, Vec::new()));
-    assert_eq!(cell.apply(judged(&first, Verdict::Refuse)), rejected(Rejection::Vetoed));
-    assert_eq!(cell.apply(judged(&first, Verdict::Allow)), Reply::Done);
+    assert_eq!(cell.apply(with_verdict(&first, Verdict::Refuse)), rejected(Rejection::Vetoed));
+    assert_eq!(cell.apply(with_verdict(&first, Verdict::Allow)), Reply::Done);
     assert_eq!(cell.state.screen(&first, true).unwrap(), Screening::Repeat);
-    assert_eq!(cell.apply(judged(&second, Verdict::Refuse)), Reply::Done);
+    assert_eq!(cell.apply(with_verdict(&second, Verdict::Refuse)), Reply::Done);
     assert_eq!(cell.state.describe(id).unwrap().unwrap().members, Some(21));
 }
 

@@ -22,20 +22,20 @@ enum Step {
     Sweep { entities: u32 },
     Days(u64),
     Timer { by: usize, with: usize, days: u64 },
-    RemoveEnded,
+    RemoveExpired,
 }
 
 fn step() -> impl Strategy<Value = Step> {
-    let person = || 0..USERS.len();
+    let user_index = || 0..USERS.len();
     prop_oneof![
-        10 => (person(), person(), 0..60_u128, prop::option::weighted(0.3, 0..60_u128), 0..2_u8)
+        10 => (user_index(), user_index(), 0..60_u128, prop::option::weighted(0.3, 0..60_u128), 0..2_u8)
             .prop_map(|(from, to, mid, after, text)| Step::Send { from, to, mid, after, text }),
-        3 => (person(), person(), 0..12_u64).prop_map(|(reader, with, upto)| Step::Read { reader, with, upto }),
-        4 => (person(), 0..3_u8, 0..60_u64).prop_map(|(user, device, upto)| Step::Ack { user, device, upto }),
+        3 => (user_index(), user_index(), 0..12_u64).prop_map(|(reader, with, upto)| Step::Read { reader, with, upto }),
+        4 => (user_index(), 0..3_u8, 0..60_u64).prop_map(|(user, device, upto)| Step::Ack { user, device, upto }),
         2 => (1..9_u32).prop_map(|entities| Step::Sweep { entities }),
         1 => (0..20_u64).prop_map(Step::Days),
-        1 => (person(), person(), 0..9_u64).prop_map(|(by, with, days)| Step::Timer { by, with, days }),
-        1 => Just(Step::RemoveEnded),
+        1 => (user_index(), user_index(), 0..9_u64).prop_map(|(by, with, days)| Step::Timer { by, with, days }),
+        1 => Just(Step::RemoveExpired),
     ]
 }
 
@@ -55,9 +55,10 @@ fn small_windows() -> Vec<Command> {
 /// The log that these steps produce, with several steps per entry.
 fn log(steps: &[Step]) -> Vec<(LogPosition, Batch)> {
     let mut stamp = START;
-    let founding =
-        [vec![founding(vec![(cell_types::KeyRange::ALL, cell_types::Epoch::new(1))])], small_windows()].concat();
-    let mut log = vec![(position(1), Batch { stamp, commands: founding })];
+    let first_commands =
+        [vec![bootstrap_command(vec![(cell_types::KeyRange::ALL, cell_types::Epoch::new(1))])], small_windows()]
+            .concat();
+    let mut log = vec![(position(1), Batch { stamp, commands: first_commands })];
     let mut from = Vec::new();
     for steps in steps.chunks(3) {
         let mut commands = Vec::new();
@@ -89,7 +90,7 @@ fn log(steps: &[Step]) -> Vec<(LogPosition, Batch)> {
                     let ttl = Ttl::try_from(days * u64::try_from(DAY.as_millis()).unwrap()).ok();
                     SetTimer { by: user(USERS[*by]), conversation: direct(USERS[*by], USERS[*with]), ttl }.into()
                 }
-                Step::RemoveEnded => Command::RemoveEnded,
+                Step::RemoveExpired => Command::RemoveExpired,
             });
         }
         log.push((position(log.len() as u64 + 1), Batch { stamp, commands }));
@@ -146,7 +147,7 @@ proptest! {
         let mut next: BTreeMap<_, u64> = BTreeMap::new();
         let mut seen: BTreeMap<_, Vec<u64>> = BTreeMap::new();
         let mut known = BTreeSet::new();
-        let mut marks: BTreeMap<_, u64> = BTreeMap::new();
+        let mut watermarks: BTreeMap<_, u64> = BTreeMap::new();
         for effect in &effects {
             let crate::Effect::Appended { user, useq, entry } = effect else { continue };
             let expected = next.entry(*user).or_default();
@@ -159,14 +160,14 @@ proptest! {
                     seen.entry((*user, *conversation)).or_default().push(message.cseq.get());
                 }
                 MailboxKind::Read { conversation, user: of, upto } => {
-                    let mark = marks.entry((*user, *conversation, of.clone(), "read")).or_default();
-                    prop_assert!(upto.get() > *mark);
-                    *mark = upto.get();
+                    let watermark = watermarks.entry((*user, *conversation, of.clone(), "read")).or_default();
+                    prop_assert!(upto.get() > *watermark);
+                    *watermark = upto.get();
                 }
                 MailboxKind::Delivered { conversation, user: of, upto } => {
-                    let mark = marks.entry((*user, *conversation, of.clone(), "delivered")).or_default();
-                    prop_assert!(upto.get() > *mark);
-                    *mark = upto.get();
+                    let watermark = watermarks.entry((*user, *conversation, of.clone(), "delivered")).or_default();
+                    prop_assert!(upto.get() > *watermark);
+                    *watermark = upto.get();
                 }
                 MailboxKind::Timer { .. } => {}
                 other => prop_assert!(false, "nobody made a group: {:?}", other),
@@ -186,22 +187,22 @@ proptest! {
         let (mut straight, mut other) = (fresh(), fresh());
         let expected = apply(&mut straight, &log);
         let mut got = (Vec::new(), Vec::new());
-        let mut under_way = None;
+        let mut in_progress = None;
         for (n, entry) in log.iter().enumerate() {
             let (replies, effects) = apply(&mut other, std::slice::from_ref(entry));
             got.0.extend(replies);
             got.1.extend(effects);
             // A checkpoint begins at one cut and ends at the next, so that entries fall in between.
             for _ in cuts.iter().filter(|cut| **cut == n) {
-                match under_way.take() {
-                    None => under_way = other.begin_checkpoint(),
+                match in_progress.take() {
+                    None => in_progress = other.begin_checkpoint(),
                     Some(begun) => {
                         other.end_checkpoint(begun.write().unwrap());
                     }
                 }
             }
         }
-        if let Some(begun) = under_way {
+        if let Some(begun) = in_progress {
             other.end_checkpoint(begun.write().unwrap());
         }
         prop_assert_eq!(got, expected);
@@ -210,7 +211,7 @@ proptest! {
     }
 
     #[test]
-    fn a_crash_after_any_checkpoint_and_a_replay_equal_a_life_without(
+    fn a_crash_and_a_replay_after_any_checkpoint_equal_an_uninterrupted_run(
         steps in prop::collection::vec(step(), 1..120),
         cut in 0..40_usize,
     ) {

@@ -65,8 +65,8 @@ pub(crate) struct TestCell {
 impl TestCell {
     /// A bootstrapped cell that owns the whole key space.
     pub(crate) fn new() -> Self {
-        let mut cell = Self::unfounded();
-        assert_eq!(cell.apply(founding(vec![(KeyRange::ALL, Epoch::new(1))])), Reply::Done);
+        let mut cell = Self::empty();
+        assert_eq!(cell.apply(bootstrap_command(vec![(KeyRange::ALL, Epoch::new(1))])), Reply::Done);
         cell.effects.clear();
         cell
     }
@@ -80,34 +80,34 @@ impl TestCell {
 
     /// A bootstrapped cell that owns only these users' keys.
     pub(crate) fn owning(users: &[&str]) -> Self {
-        let mut cell = Self::unfounded();
+        let mut cell = Self::empty();
         let ranges = users.iter().map(|id| {
             let key = user(id).placement();
             (KeyRange::new(key, u128::from(key.get()) + 1).unwrap(), Epoch::new(1))
         });
-        assert_eq!(cell.apply(founding(ranges.collect())), Reply::Done);
+        assert_eq!(cell.apply(bootstrap_command(ranges.collect())), Reply::Done);
         cell.effects.clear();
         cell
     }
 
     /// A cell with this name that owns these ranges at epoch 1.
     pub(crate) fn named(name: &str, ranges: &[&str]) -> Self {
-        let mut cell = Self::unfounded();
+        let mut cell = Self::empty();
         let ranges = ranges.iter().map(|range| (range.parse().unwrap(), Epoch::new(1))).collect();
-        assert_eq!(cell.apply(founding_of(name, ranges)), Reply::Done);
+        assert_eq!(cell.apply(bootstrap_command_for(name, ranges)), Reply::Done);
         cell.effects.clear();
         cell
     }
 
-    pub(crate) fn unfounded() -> Self {
+    pub(crate) fn empty() -> Self {
         let memory = Memory::default();
         let state = State::open(memory.database()).unwrap();
         Self { state, memory, log: Vec::new(), effects: Vec::new(), now: START, mids: 0 }
     }
 
     /// Rolls the cell back to this many log entries.
-    pub(crate) fn go_back_to(&mut self, entries: usize) {
-        let earlier = Self::unfounded();
+    pub(crate) fn roll_back_to(&mut self, entries: usize) {
+        let earlier = Self::empty();
         (self.state, self.memory) = (earlier.state, earlier.memory);
         self.log.truncate(entries);
         for (at, batch) in &self.log {
@@ -150,7 +150,7 @@ impl TestCell {
     }
 
     /// Sends a message to a group.
-    pub(crate) fn say(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
+    pub(crate) fn send_to_group(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
         let send = SendMessage { to: Recipient::Conversation(id), ..self.message(from, from, text) };
         self.apply(Command::Send(send))
     }
@@ -164,8 +164,9 @@ impl TestCell {
     pub(crate) fn group_of(&mut self, members: usize) -> ConversationId {
         let users = (1..members).map(|n| user(&format!("u{n}"))).collect();
         let (maker, mid) = (user("alice"), MessageId::from_u128(1));
-        match self.apply(MakeGroup { maker, mid, name: "town".to_owned(), history: GroupHistory::All, users }) {
-            Reply::Made { conversation } => conversation,
+        match self.apply(MakeGroup { creator: maker, mid, name: "town".to_owned(), history: GroupHistory::All, users })
+        {
+            Reply::Created { conversation } => conversation,
             other => panic!("{other:?}"),
         }
     }
@@ -215,15 +216,15 @@ impl TestCell {
         std::mem::take(&mut self.effects)
             .iter()
             .map(|effect| match effect {
-                Effect::Appended { user, useq, entry } => format!("{} {useq}: {}", name(user), words(entry)),
+                Effect::Appended { user, useq, entry } => format!("{} {useq}: {}", name(user), describe(entry)),
                 Effect::Trimmed { user, floor } => format!("{} trimmed to {floor}", name(user)),
                 Effect::Rewound { user } => format!("{} starts over", name(user)),
                 Effect::CellChanged => "cell changed".to_owned(),
-                Effect::RangeCame { range, load } => format!("{range} came with {load}"),
+                Effect::RangeArrived { range, load } => format!("{range} came with {load}"),
                 Effect::KeyringChanged => "keyring changed".to_owned(),
-                Effect::Due(key) if key.group().is_some() => "a big group grew".to_owned(),
-                Effect::Due(_) => "something is due".to_owned(),
-                Effect::PushDue { user } => format!("{} is to be pushed to", name(user)),
+                Effect::DeliveryPending(key) if key.group().is_some() => "a big group grew".to_owned(),
+                Effect::DeliveryPending(_) => "something is due".to_owned(),
+                Effect::PushPending { user } => format!("{} is to be pushed to", name(user)),
                 Effect::Revoked { user, .. } => format!("{}'s tokens revoked", name(user)),
                 Effect::Banned { user } => format!("{} banned", name(user)),
                 Effect::AudienceChanged { user } => format!("others see {} anew", name(user)),
@@ -241,23 +242,23 @@ impl TestCell {
     pub(crate) fn mailbox_after(&self, id: &str, after: u64) -> Option<Vec<String>> {
         match self.state.mailbox(&user(id), Useq::new(after), usize::MAX, usize::MAX).unwrap() {
             MailboxPage::Entries(entries) => {
-                Some(entries.iter().map(|(useq, entry)| format!("{useq}: {}", words(entry))).collect())
+                Some(entries.iter().map(|(useq, entry)| format!("{useq}: {}", describe(entry))).collect())
             }
             MailboxPage::Trimmed => None,
         }
     }
 
     /// A page of a direct conversation's history.
-    pub(crate) fn page(&self, asker: &str, with: &str, page: HistoryPage, limit: usize) -> History {
-        self.state.history(&user(asker), direct(asker, with), page, limit, usize::MAX).unwrap().unwrap()
+    pub(crate) fn page(&self, requester: &str, with: &str, page: HistoryPage, limit: usize) -> History {
+        self.state.history(&user(requester), direct(requester, with), page, limit, usize::MAX).unwrap().unwrap()
     }
 
     pub(crate) fn messages(&self, one: &str, other: &str) -> Vec<String> {
         let page = self.page(one, other, HistoryPage::After(Cseq::ZERO), usize::MAX);
-        page.messages.iter().map(message_words).collect()
+        page.messages.iter().map(describe_message).collect()
     }
 
-    pub(crate) fn open(&self, id: &str, cursor: Option<(u64, u64)>) -> Opening {
+    pub(crate) fn open(&self, id: &str, cursor: Option<(u64, u64)>) -> SessionStart {
         let cursor = cursor.map(|(ep, useq)| Cursor { ep: HistoryEpoch::new(ep), useq: Useq::new(useq) });
         self.state.open_session(&user(id), cursor).unwrap().unwrap()
     }
@@ -334,19 +335,20 @@ pub(crate) fn position(index: u64) -> LogPosition {
     LogPosition { term: 1, node: NodeId::new(1), index }
 }
 
-pub(crate) fn founding(ranges: Vec<(KeyRange, Epoch)>) -> Command {
-    founding_of("c0", ranges)
+pub(crate) fn bootstrap_command(ranges: Vec<(KeyRange, Epoch)>) -> Command {
+    bootstrap_command_for("c0", ranges)
 }
 
-fn founding_of(cell: &str, ranges: Vec<(KeyRange, Epoch)>) -> Command {
+fn bootstrap_command_for(cell: &str, ranges: Vec<(KeyRange, Epoch)>) -> Command {
     let cell: CellName = cell.parse().unwrap();
-    let founder = |n: u32| (ReplicaName::in_cell(&cell, n), VolumeId::new(n.into()), NodeId::new(u64::from(n) + 1));
-    Command::Found(Found {
+    let initial_member =
+        |n: u32| (ReplicaName::in_cell(&cell, n), VolumeId::new(n.into()), NodeId::new(u64::from(n) + 1));
+    Command::Bootstrap(Bootstrap {
         cluster: "test".parse().unwrap(),
         cell: cell.clone(),
         incarnation: Incarnation::new(1),
         ranges,
-        founders: (0..3).map(founder).collect(),
+        initial_members: (0..3).map(initial_member).collect(),
         voters: 3,
     })
 }
@@ -382,10 +384,10 @@ impl PartialEq<Reply> for ExpectedSent {
     }
 }
 
-fn words(entry: &MailboxEntry) -> String {
+fn describe(entry: &MailboxEntry) -> String {
     match &entry.kind {
         MailboxKind::Conversation { with, .. } => format!("conversation with {with}"),
-        MailboxKind::Message { message, .. } => format!("message {}", message_words(message)),
+        MailboxKind::Message { message, .. } => format!("message {}", describe_message(message)),
         MailboxKind::Read { user, upto, .. } => format!("{user} read {upto}"),
         MailboxKind::Delivered { user, upto, .. } => format!("{user} got {upto}"),
         MailboxKind::Group { name, members, head: Cseq::ZERO, .. } => format!("group {name} of {members}"),
@@ -405,9 +407,9 @@ fn words(entry: &MailboxEntry) -> String {
         }
         MailboxKind::Timer { ttl: Some(ttl), by, .. } => format!("messages stay for {} ms, by {by}", ttl.as_millis()),
         MailboxKind::Timer { ttl: None, by, .. } => format!("messages stay, by {by}"),
-        MailboxKind::Shown { to } => format!("shown to {to:?}"),
+        MailboxKind::AudienceChanged { to } => format!("shown to {to:?}"),
         MailboxKind::WithData { group, data } => {
-            format!("{} with {data:?}", words(&MailboxEntry { at: entry.at, kind: MailboxKind::clone(group) }))
+            format!("{} with {data:?}", describe(&MailboxEntry { at: entry.at, kind: MailboxKind::clone(group) }))
         }
         MailboxKind::GroupDeleted { .. } => panic!("a mailbox does not store {entry:?}"),
         MailboxKind::Notice(notice) => match notice {
@@ -420,7 +422,7 @@ fn words(entry: &MailboxEntry) -> String {
     }
 }
 
-fn message_words(message: &Message) -> String {
+fn describe_message(message: &Message) -> String {
     match &message.body {
         Some(body) => format!("{} {body:?}", message.cseq),
         None if message.flags.hidden => format!("{} (hidden)", message.cseq),
@@ -439,7 +441,7 @@ macro_rules! into_command {
 }
 into_command!(
     Import,
-    Found,
+    Bootstrap,
     MarkRead,
     Acknowledge,
     Sweep,
@@ -453,18 +455,18 @@ into_command!(
     StartMove,
     NoteCopied,
     FreezeRange,
-    TakeBack,
+    AbortMove,
     ReleaseRange,
     ForgetRows,
     OfferRange,
     StageRows,
     InstallRange,
     RefuseRange,
-    TakeParcels,
-    SettleParcels,
+    ApplyDeliveries,
+    AckDeliveries,
     MakeGroup,
     ChangeMembers,
-    TellHead,
+    BroadcastHead,
     Amend,
     RegisterPush,
     SettlePushes,

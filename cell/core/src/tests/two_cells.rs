@@ -4,16 +4,16 @@ mod accounts;
 mod backend;
 mod backlog;
 mod copies;
-mod ends;
 mod erasing;
+mod expiry;
 mod fences;
 mod files;
 mod groups;
 mod import;
 mod lost_moves;
+mod member_settings;
 mod notices;
 mod patches;
-mod personal;
 mod recovery;
 mod restore;
 mod retention;
@@ -29,8 +29,8 @@ use cell_types::*;
 use crate::record::*;
 use crate::tests::test_cell::*;
 use crate::transfer::{CopyProgress, RangeDigest, RunningDigest};
-use crate::view::{Opening, Why};
-use crate::{Command, Due, DueKey, DueKind, DueLook, Rejection, Reply, State};
+use crate::view::{FreshReason, SessionStart};
+use crate::{BacklogKey, BacklogReader, Command, PendingDelivery, PendingKind, Rejection, Reply, State};
 
 /// The key space in two parts, with two of the four users in each.
 fn halves() -> [String; 2] {
@@ -39,45 +39,46 @@ fn halves() -> [String; 2] {
     [format!("{}-{}", key(0), keys[2]), format!("{}-10000000000000000", keys[2])]
 }
 
-struct Two {
+struct TwoCells {
     cells: [TestCell; 2],
-    orders: restore::Orders,
+    restores: restore::Restores,
 }
 
 /// The whole backlog, as one command for the other cell.
-fn pack(state: &State) -> (Vec<DueKey>, TakeParcels) {
-    let (mut keys, mut take) = (Vec::new(), TakeParcels { contents: Vec::new(), parcels: Vec::new() });
-    for key in state.due_keys(None, usize::MAX) {
-        let Some(Due { conversation, lineage, to, what }) = state.due(&key, 1_000, &mut DueLook::default()).unwrap()
+fn pending_batch(state: &State) -> (Vec<BacklogKey>, ApplyDeliveries) {
+    let (mut keys, mut batch) = (Vec::new(), ApplyDeliveries { contents: Vec::new(), records: Vec::new() });
+    for key in state.backlog_keys(None, usize::MAX) {
+        let Some(PendingDelivery { conversation, lineage, to, kind }) =
+            state.pending_delivery(&key, 1_000, &mut BacklogReader::default()).unwrap()
         else {
             continue;
         };
-        let what = match what {
-            DueKind::Read { of, upto } => ParcelKind::Read { of, upto },
-            DueKind::Delivered { of, upto } => ParcelKind::Delivered { of, upto },
-            DueKind::Decided(decided) => ParcelKind::Decided(decided),
-            DueKind::Withdrawn { messages, upto } => ParcelKind::Withdrawn { messages, upto },
-            DueKind::Events { introduction, prev, events, restored, imported } => {
-                let mut content = |(eseq, kind)| {
-                    take.contents.push(kind);
-                    (eseq, u32::try_from(take.contents.len() - 1).unwrap())
+        let kind = match kind {
+            PendingKind::Read { of, upto } => DeliveryKind::Read { of, upto },
+            PendingKind::Delivered { of, upto } => DeliveryKind::Delivered { of, upto },
+            PendingKind::Settings(update) => DeliveryKind::Settings(update),
+            PendingKind::Withdrawn { messages, upto } => DeliveryKind::Withdrawn { messages, upto },
+            PendingKind::Events { introduction, prev, events, restored, imported } => {
+                let mut content = |(eseq, entry)| {
+                    batch.contents.push(entry);
+                    (eseq, u32::try_from(batch.contents.len() - 1).unwrap())
                 };
                 let events = events.into_iter().map(&mut content).collect();
-                ParcelKind::events(introduction, prev, events, restored, imported)
+                DeliveryKind::events(introduction, prev, events, restored, imported)
             }
         };
         keys.push(key);
-        take.parcels.push(Parcel { conversation, lineage, to, what });
+        batch.records.push(DeliveryRecord { conversation, lineage, to, kind });
     }
-    (keys, take)
+    (keys, batch)
 }
 
-impl Two {
+impl TwoCells {
     fn new() -> Self {
         let [lower, upper] = halves();
         Self {
             cells: [TestCell::named("c0", &[&lower]), TestCell::named("c1", &[&upper])],
-            orders: restore::Orders::default(),
+            restores: restore::Restores::default(),
         }
     }
 
@@ -91,42 +92,43 @@ impl Two {
     }
 
     /// Sends a message to a group.
-    fn say(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
-        self.home(id.home()).say(id, from, text)
+    fn send_to_group(&mut self, id: ConversationId, from: &str, text: &str) -> Reply {
+        self.home(id.home()).send_to_group(id, from, text)
     }
 
     /// Delivers until the backlog is empty. The first `lost_acks` acknowledgements are dropped.
-    fn deliver(&mut self, mut loses: usize) {
+    fn deliver(&mut self, mut lost_acks: usize) {
         for _ in 0..1_000 {
             for from in 0..2 {
-                for group in self.cells[from].state.due_keys(None, usize::MAX).iter().filter_map(DueKey::group) {
-                    self.cells[from].apply(TellHead { conversation: group });
+                for group in self.cells[from].state.backlog_keys(None, usize::MAX).iter().filter_map(BacklogKey::group)
+                {
+                    self.cells[from].apply(BroadcastHead { conversation: group });
                 }
-                let (keys, take) = pack(&self.cells[from].state);
+                let (keys, batch) = pending_batch(&self.cells[from].state);
                 if keys.is_empty() {
                     continue;
                 }
-                let mut taken = BTreeMap::new();
+                let mut acked = BTreeMap::new();
                 for cell in &mut self.cells {
-                    let Reply::Taken(receipts) = cell.apply(take.clone()) else { panic!("not taken") };
-                    for (key, receipt) in keys.iter().zip(receipts) {
-                        if let Receipt::Upto(upto) = receipt {
-                            taken.insert(key.clone(), upto);
+                    let Reply::Delivered(acks) = cell.apply(batch.clone()) else { panic!("not taken") };
+                    for (key, ack) in keys.iter().zip(acks) {
+                        if let DeliveryAck::Upto(upto) = ack {
+                            acked.insert(key.clone(), upto);
                         }
                     }
                 }
-                if loses > 0 {
-                    loses -= 1;
+                if lost_acks > 0 {
+                    lost_acks -= 1;
                     continue;
                 }
-                self.cells[from].apply(SettleParcels { taken: taken.into_iter().collect() });
+                self.cells[from].apply(AckDeliveries { acked: acked.into_iter().collect() });
             }
         }
-        assert!(self.cells.iter().all(|cell| cell.state.due_len() == 0), "something is due for ever");
+        assert!(self.cells.iter().all(|cell| cell.state.backlog_len() == 0), "something is due for ever");
     }
 
     /// Moves a range while `meanwhile` happens between the copy and the freeze.
-    fn hand_over(&mut self, range: &str, from: usize, meanwhile: impl FnOnce(&mut Self)) -> Reply {
+    fn move_range(&mut self, range: &str, from: usize, meanwhile: impl FnOnce(&mut Self)) -> Reply {
         let to = 1 - from;
         let attempt = self.cells[from].start_move(range, &format!("c{to}"));
         let (range, epoch) = {
@@ -186,7 +188,7 @@ impl Two {
 
 #[test]
 fn a_message_crosses_once_whatever_answers_are_lost() {
-    let mut two = Two::new();
+    let mut two = TwoCells::new();
     for text in ["one", "two", "three"] {
         two.send("alice", "bob", text);
         two.send("bob", "alice", text);
@@ -200,21 +202,21 @@ fn a_message_crosses_once_whatever_answers_are_lost() {
 }
 
 #[test]
-fn what_is_due_is_noted_though_a_move_begins_and_ends_in_the_same_entry() {
-    let mut two = Two::new();
+fn the_backlog_is_indexed_although_a_move_begins_and_ends_in_the_same_entry() {
+    let mut two = TwoCells::new();
     let home = two.home(direct("alice", "bob").home());
     let (first, second) = (home.message("alice", "bob", "one"), home.message("alice", "bob", "two"));
     let start = StartMove { range: home.state.ranges()[0].0, to: "c9".parse().unwrap() };
     let attempt = Attempt::new(home.log.last().unwrap().0.index + 1);
-    let end = TakeBack { attempt, is_refused: false };
+    let end = AbortMove { attempt, is_refused: false };
     home.try_apply(vec![Command::Send(first), start.into(), Command::Send(second), end.into()]).unwrap();
-    assert_eq!(home.state.due_len(), 1);
+    assert_eq!(home.state.backlog_len(), 1);
     two.deliver(0);
 }
 
 #[test]
-fn marks_travel_back() {
-    let mut two = Two::new();
+fn receipts_reach_the_other_cell() {
+    let mut two = TwoCells::new();
     two.send("alice", "bob", "hello");
     two.deliver(0);
     two.home(user("bob").placement()).ack("bob", "phone", 2);
@@ -230,15 +232,15 @@ fn marks_travel_back() {
 }
 
 #[test]
-fn a_range_moves_with_everything_while_people_chat() {
-    let mut two = Two::new();
+fn a_range_moves_completely_under_traffic() {
+    let mut two = TwoCells::new();
     let first = two.home(direct("alice", "bob").home()).message("alice", "bob", "before");
     two.home(direct("alice", "bob").home()).apply(Command::Send(first.clone()));
     for n in 0..40 {
         two.send("carol", "alice", &n.to_string());
     }
     two.deliver(0);
-    let moved = two.hand_over(&halves()[0], 0, |two| {
+    let moved = two.move_range(&halves()[0], 0, |two| {
         two.send("alice", "carol", "while it is copied");
         two.send("alice", "bob", "this one too");
     });
@@ -259,11 +261,11 @@ fn a_range_moves_with_everything_while_people_chat() {
 }
 
 #[test]
-fn replicas_agree_on_what_is_left_whenever_each_wrote_its_checkpoint() {
-    let mut two = Two::new();
+fn replicas_agree_on_leftovers_regardless_of_checkpoints() {
+    let mut two = TwoCells::new();
     two.send("alice", "carol", "one");
     two.deliver(0);
-    two.hand_over(&halves()[0], 0, |_| {});
+    two.move_range(&halves()[0], 0, |_| {});
     let home = &mut two.cells[0];
     while let Some(left) = home.state.transfers().leftovers.first().cloned() {
         home.apply(ForgetRows { range: left.range, epoch: left.epoch, rows_max: 2 });
@@ -279,9 +281,9 @@ fn replicas_agree_on_what_is_left_whenever_each_wrote_its_checkpoint() {
 
 #[test]
 fn a_range_moves_away_and_back() {
-    let mut two = Two::new();
+    let mut two = TwoCells::new();
     two.send("alice", "carol", "one");
-    assert_eq!(two.hand_over(&halves()[0], 0, |_| {}), Reply::Installed);
+    assert_eq!(two.move_range(&halves()[0], 0, |_| {}), Reply::Installed);
     let busy = OfferRange {
         source: "c1".parse().unwrap(),
         attempt: Attempt::new(9),
@@ -292,7 +294,7 @@ fn a_range_moves_away_and_back() {
     assert_eq!(two.cells[0].apply(busy), rejected(Rejection::RangeBusy), "while its rows are being removed");
     two.forget_all(0);
     assert_eq!(sent(2), two.send("alice", "carol", "two"));
-    assert_eq!(two.hand_over(&halves()[0], 1, |_| {}), Reply::Installed);
+    assert_eq!(two.move_range(&halves()[0], 1, |_| {}), Reply::Installed);
     assert_eq!(two.cells[0].ranges(), [halves()[0].clone() + " 3"]);
     assert_eq!(two.home(direct("alice", "carol").home()).messages("alice", "carol"), ["1 one", "2 two"]);
 }
@@ -325,13 +327,13 @@ fn an_install_that_differs_from_its_source_is_rejected() {
 }
 
 #[test]
-fn only_an_empty_cell_ends_and_then_takes_nothing_more() {
-    let mut two = Two::new();
-    assert_eq!(two.cells[0].apply(Command::RetireCell), rejected(Rejection::CellInUse));
-    two.hand_over(&halves()[0], 0, |_| {});
-    assert_eq!(two.cells[0].apply(Command::RetireCell), rejected(Rejection::CellInUse), "rows are left");
+fn only_an_empty_cell_is_decommissioned_and_then_refuses_offers() {
+    let mut two = TwoCells::new();
+    assert_eq!(two.cells[0].apply(Command::Decommission), rejected(Rejection::CellInUse));
+    two.move_range(&halves()[0], 0, |_| {});
+    assert_eq!(two.cells[0].apply(Command::Decommission), rejected(Rejection::CellInUse), "rows are left");
     two.forget_all(0);
-    assert_eq!(two.cells[0].apply(Command::RetireCell), Reply::Done);
+    assert_eq!(two.cells[0].apply(Command::Decommission), Reply::Done);
     let offer = OfferRange {
         source: "c1".parse().unwrap(),
         attempt: Attempt::new(9),
@@ -339,12 +341,12 @@ fn only_an_empty_cell_ends_and_then_takes_nothing_more() {
         epoch: Epoch::new(2),
         term: 1,
     };
-    assert_eq!(two.cells[0].apply(offer), rejected(Rejection::CellRetired));
+    assert_eq!(two.cells[0].apply(offer), rejected(Rejection::CellDecommissioned));
 }
 
 #[test]
-fn a_new_leader_knows_what_changed_and_a_restarted_replica_says_that_it_does_not() {
-    let mut two = Two::new();
+fn changed_rows_are_known_to_a_new_leader_but_not_after_a_restart() {
+    let mut two = TwoCells::new();
     let attempt = two.cells[0].start_move(&halves()[0], "c1");
     let start = attempt.get();
     for (from, to) in [("alice", "bob"), ("alice", "carol"), ("carol", "dave"), ("bob", "dave")] {
@@ -361,15 +363,15 @@ fn a_new_leader_knows_what_changed_and_a_restarted_replica_says_that_it_does_not
 }
 
 #[test]
-fn a_group_over_two_cells_has_one_order_for_everybody() {
-    let mut two = Two::new();
+fn a_group_over_two_cells_has_one_order_for_all_members() {
+    let mut two = TwoCells::new();
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let users = ["bob", "carol", "dave"].map(user).to_vec();
-    let make = MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::Join, users };
+    let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history: GroupHistory::Join, users };
     let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
-    assert_eq!(two.home(id.home()).apply(make), Reply::Made { conversation: id });
+    assert_eq!(two.home(id.home()).apply(make), Reply::Created { conversation: id });
     for (n, from) in ["alice", "bob", "carol", "dave"].iter().enumerate() {
-        two.say(id, from, &n.to_string());
+        two.send_to_group(id, from, &n.to_string());
     }
     two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &["bob"]));
     two.deliver(2);
@@ -383,22 +385,22 @@ fn a_group_over_two_cells_has_one_order_for_everybody() {
 }
 
 #[test]
-fn whoever_has_left_a_group_hears_of_that_and_of_nothing_later() {
+fn a_removed_member_gets_the_removal_and_no_later_event() {
     // With 300 others the group is large, and its members do not receive every event.
     for others in [0, 300] {
-        let mut two = Two::new();
+        let mut two = TwoCells::new();
         let (maker, mid) = (user("alice"), MessageId::from_u128(1));
-        let gone = ["bob", "carol", "dave"];
+        let removed = ["bob", "carol", "dave"];
         let others = (0..others).map(|number| user(&format!("m{number}")));
-        let users: Vec<_> = gone.map(user).into_iter().chain(others).collect();
-        let make = MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::Join, users };
+        let users: Vec<_> = removed.map(user).into_iter().chain(others).collect();
+        let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history: GroupHistory::Join, users };
         let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
-        assert_eq!(two.home(id.home()).apply(make), Reply::Made { conversation: id });
+        assert_eq!(two.home(id.home()).apply(make), Reply::Created { conversation: id });
         two.deliver(0);
-        two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &gone));
-        two.say(id, "alice", "later");
+        two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &removed));
+        two.send_to_group(id, "alice", "later");
         two.deliver(2);
-        for name in gone {
+        for name in removed {
             let mailbox = two.home(user(name).placement()).mailbox(name);
             let last = mailbox.last().unwrap();
             assert!(last.ends_with(&format!("Remove {name} by alice")), "{name}: {mailbox:?}");
@@ -407,19 +409,19 @@ fn whoever_has_left_a_group_hears_of_that_and_of_nothing_later() {
 }
 
 #[test]
-fn whom_a_change_in_a_big_group_concerns_hears_of_it_wherever_they_are_at_home() {
-    let mut two = Two::new();
+fn a_change_in_a_large_group_reaches_the_affected_member_in_any_cell() {
+    let mut two = TwoCells::new();
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let others = (0..300).map(|number| user(&format!("m{number}")));
     let users: Vec<_> = ["bob", "carol", "dave"].map(user).into_iter().chain(others).collect();
-    let make = MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::Join, users };
+    let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history: GroupHistory::Join, users };
     let id = ConversationId::group(&user("alice"), MessageId::from_u128(1));
-    assert_eq!(two.home(id.home()).apply(make), Reply::Made { conversation: id });
+    assert_eq!(two.home(id.home()).apply(make), Reply::Created { conversation: id });
     two.deliver(0);
     for name in ["bob", "carol", "dave"] {
-        two.say(id, "alice", "before");
+        two.send_to_group(id, "alice", "before");
         two.home(id.home()).apply(members("alice", id, MemberChange::Role, &[name]));
-        two.say(id, "alice", "after");
+        two.send_to_group(id, "alice", "after");
     }
     two.deliver(2);
     for name in ["bob", "carol", "dave"] {
@@ -432,7 +434,7 @@ fn whom_a_change_in_a_big_group_concerns_hears_of_it_wherever_they_are_at_home()
 }
 
 /// Two users in different cells. The first one's cell is the home of their conversation.
-fn apart(two: &Two) -> (&'static str, &'static str) {
+fn users_in_different_cells(two: &TwoCells) -> (&'static str, &'static str) {
     let names = ["alice", "bob", "carol", "dave"];
     let cell = |key| two.cells.iter().position(|cell| cell.state.owns(key)).expect("somebody owns it");
     let is_apart = |(near, far): &(&str, &str)| {

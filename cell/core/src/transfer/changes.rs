@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use cell_types::small_world::Limit;
+use cell_types::sim_limits::Limit;
 use cell_types::{Attempt, KeyRange};
 
 use crate::store::Touch;
@@ -78,17 +78,17 @@ impl Changes {
         if !moves_with(self.range, key.as_slice()) {
             return;
         }
-        let followed = self.sealed.iter().map(|sealed| sealed.len()).sum::<usize>() + self.open.len();
-        if followed >= Limit::ChangedRows.or(ROWS_MAX) {
+        let tracked = self.sealed.iter().map(|sealed| sealed.len()).sum::<usize>() + self.open.len();
+        if tracked >= Limit::ChangedRows.or(ROWS_MAX) {
             self.has_overflowed = true;
             self.forget(index);
         }
         self.forgotten.pop_if(|rows| rows.nth(FREED_AT_ONCE - 1).is_none());
         self.forgotten_transient.pop_if(|rows| rows.nth(FREED_AT_ONCE - 1).is_none());
         if touch == Touch::Transient
-            && let Some(came) = self.open.rows.remove(&key)
+            && let Some(created) = self.open.rows.remove(&key)
         {
-            self.open.transient.insert((came, key), index);
+            self.open.transient.insert((created, key), index);
         } else {
             self.open.rows.insert(key, index);
         }
@@ -133,11 +133,11 @@ impl ChangedRows {
 
     /// The same, but none after `end`.
     pub fn keys_upto<'a>(&'a self, end: Option<&'a [u8]>) -> Box<dyn Iterator<Item = Bytes> + Send + 'a> {
-        Box::new(self.generations.iter().enumerate().flat_map(move |(place, generation)| {
-            let comes_later = move |key| self.generations[place + 1..].iter().any(|later| later.rows.contains_key(key));
+        Box::new(self.generations.iter().enumerate().flat_map(move |(index, generation)| {
+            let comes_later = move |key| self.generations[index + 1..].iter().any(|later| later.rows.contains_key(key));
             let is_within = move |(key, _): &(&KeyBytes, _)| end.is_none_or(|end| key.as_slice() <= end);
-            let transient = generation.transient.iter().take_while(|((came, _), _)| *came <= self.horizon);
-            let transient = transient.map(|((_, key), went)| (key, went)).filter(is_within);
+            let transient = generation.transient.iter().take_while(|((created, _), _)| *created <= self.horizon);
+            let transient = transient.map(|((_, key), removed)| (key, removed)).filter(is_within);
             let rows = generation.rows.iter().take_while(is_within).chain(transient);
             let rows = rows.filter(move |(key, last)| **last > self.after && !comes_later(*key));
             rows.map(|(key, _)| Bytes::copy_from_slice(key.as_slice()))
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn sealed_keys_are_shared_with_their_reader_and_go_when_they_are_copied() {
+    fn sealed_keys_are_shared_with_their_reader_and_dropped_once_copied() {
         let mut changes = changes();
         changes.note(key(1), Touch::Changed, 2);
         changes.forget(1);

@@ -44,14 +44,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_a_row_that_has_grown_goes_its_head_and_what_is_new() {
+    fn a_grown_row_is_sent_as_its_header_and_its_new_bytes() {
         let before = [&b"\x01counts1"[..], &[7; 300], b"sum1"].concat();
         let row = [&b"\x01counts2"[..], &[7; 300], b"new", b"sum2"].concat().into();
         assert_eq!(shorten(&before, &row), b"\0\x01counts2\0\0\x01\x2cnewsum2"[..]);
     }
 
     #[test]
-    fn a_patch_for_more_than_there_is_or_a_part_of_one_gives_no_row() {
+    fn a_truncated_or_mismatched_patch_yields_no_row() {
         let before = [1; 100];
         let patch = shorten(&before, &Bytes::copy_from_slice(&before));
         assert_eq!([restore(&before[..99], &patch), restore(&[], &patch)], [None, None]);
@@ -60,7 +60,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_row_comes_back(
+        fn any_row_survives_a_round_trip(
             heads in [vec(1..4_u8, 1..12), vec(1..4_u8, 1..12)],
             middle in 0..200_usize,
             ends in [vec(0..3_u8, 0..20), vec(0..3_u8, 0..20)],

@@ -53,7 +53,7 @@ impl RangeReader {
 
     /// Skips at least `bytes_min` bytes of the range's rows after a key (empty: from the beginning). Returns the number
     /// of rows and the last key, or `None` if the range ends first. Blocks.
-    pub fn pass(&self, range: KeyRange, after: &[u8], bytes_min: usize) -> Result<Option<(u64, Vec<u8>)>, Error> {
+    pub fn skip(&self, range: KeyRange, after: &[u8], bytes_min: usize) -> Result<Option<(u64, Vec<u8>)>, Error> {
         let (mut rows, mut bytes, mut passed) = (0, 0, None);
         self.scan(range, after, |key, value| {
             (rows, bytes) = (rows + 1, bytes + key.len() + value.len());

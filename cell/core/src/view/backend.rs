@@ -23,7 +23,7 @@ pub struct Description {
 
 /// An event of a conversation's log. Messages are as they are now.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Logged {
+pub enum LoggedEvent {
     MessageCreated(Message),
     MessageUpdated(Message),
     /// An imported message, which subscriptions do not receive.

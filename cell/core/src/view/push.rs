@@ -2,12 +2,12 @@
 
 use cell_types::{ConversationId, Cseq, Timestamp, Useq, UserId};
 
-use super::With;
+use super::Counterpart;
 use crate::stored::{Message, PushDevice};
 
 /// The pending notifications of a user's devices.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PushesDue {
+pub struct PendingPushes {
     pub user: UserId,
     /// Entries that a device has acked count as notified.
     pub devices: Vec<PushDevice>,
@@ -20,7 +20,7 @@ pub struct PushesDue {
     /// Unread messages in all conversations that are not muted.
     pub unread: u64,
     /// Oldest first. Each device gets the items after its `notified` position.
-    pub news: Vec<PushNews>,
+    pub items: Vec<PushItem>,
     /// Newest first. A mention in one of them is also pushed, but only the group's home cell can find it.
     pub muted: Vec<MutedGroup>,
 }
@@ -35,14 +35,14 @@ pub struct MutedGroup {
     /// The newest message that the user's mailbox knows of.
     pub head: Cseq,
     /// Every device has the mailbox up to this entry.
-    pub told: Useq,
+    pub notified: Useq,
 }
 
 /// The newest message of a conversation that is unread, and that some device does not have yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PushNews {
+pub struct PushItem {
     pub conversation: ConversationId,
-    pub with: With,
+    pub with: Counterpart,
     pub useq: Useq,
     pub cseq: Cseq,
     /// When the mailbox got it.

@@ -91,15 +91,15 @@ impl Replica {
     fn bootstrap(path: PathBuf, level: Level) -> Self {
         let state = State::open(database(&path)).expect("an empty state");
         let mut replica = Self { state, path, now: Timestamp::from_millis(1_790_000_000_000) };
-        let found = Command::Found(Found {
+        let command = Command::Bootstrap(Bootstrap {
             cluster: "bench".parse().expect("a name"),
             cell: "c0".parse().expect("a name"),
             incarnation: Incarnation::new(1),
             ranges: vec![(KeyRange::ALL, Epoch::new(1))],
-            founders: vec![("c0-0".parse().expect("a name"), VolumeId::new(1), NodeId::new(1))],
+            initial_members: vec![("c0-0".parse().expect("a name"), VolumeId::new(1), NodeId::new(1))],
             voters: 1,
         });
-        assert_eq!(replica.apply(vec![found, Command::Activate(Activate { level })]), [Reply::Done, Reply::Done]);
+        assert_eq!(replica.apply(vec![command, Command::Activate(Activate { level })]), [Reply::Done, Reply::Done]);
         replica
     }
 

@@ -42,6 +42,8 @@ mod tests {
     fn a_level_that_this_program_does_not_support_stops_it() {
         let level = Level::new(Level::NEWEST.get() + 1);
         let outcome = TestCell::new().try_apply(vec![Activate { level }.into()]);
-        assert!(matches!(outcome, Err(Error::NewerLevel { level: found, supported: Level::NEWEST }) if found == level));
+        assert!(
+            matches!(outcome, Err(Error::NewerLevel { level: actual, supported: Level::NEWEST }) if actual == level)
+        );
     }
 }

@@ -25,7 +25,7 @@ const HISTORY_MILLIS: RangeInclusive<u64> = 40 * 24 * 60 * MINUTE_MILLIS..=u64::
 pub(in crate::command) fn change_setting(tables: &mut Tables, effects: &mut Vec<Effect>, setting: Setting) -> Reply {
     let settings = &mut tables.cell.settings;
     let before = *settings;
-    let (value, place, bounds) = match setting {
+    let (value, field, bounds) = match setting {
         Setting::Voters(voters) => {
             if !is_voter_count(voters) {
                 return Reply::Rejected(Rejection::BadSetting);
@@ -46,14 +46,14 @@ pub(in crate::command) fn change_setting(tables: &mut Tables, effects: &mut Vec<
     if !bounds.contains(&value) {
         return Reply::Rejected(Rejection::BadSetting);
     }
-    *place = value;
+    *field = value;
     changed(before != *settings, effects)
 }
 
 /// Existing backlog rows are kept, even if they exceed the new limit.
 pub(in crate::command) fn limit_backlog(tables: &mut Tables, rows: NonZeroU32) -> Reply {
     tables.cell.backlog_max = Some(rows);
-    tables.due.set_limit(Some(rows));
+    tables.backlog.set_limit(Some(rows));
     Reply::Done
 }
 
@@ -75,7 +75,7 @@ mod tests {
     use crate::tests::test_cell::*;
 
     #[test]
-    fn a_setting_within_its_bounds_is_taken_and_said_once() {
+    fn a_valid_setting_is_applied_and_reported_once() {
         let mut cell = TestCell::new();
         assert_eq!(cell.set(Setting::MailboxKeepEntries(500)), Reply::Done);
         assert_eq!(cell.set(Setting::MailboxKeepEntries(500)), Reply::Done);

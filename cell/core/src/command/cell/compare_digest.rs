@@ -18,7 +18,7 @@ mod tests {
     use crate::tests::test_cell::*;
 
     #[test]
-    fn a_replica_whose_digest_differs_stops_and_says_so() {
+    fn a_replica_whose_digest_differs_stops_with_an_error() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "hello");
         let (index, digest) = (cell.log.last().unwrap().0.index, cell.state.digest());
@@ -29,7 +29,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_that_is_not_remembered_says_nothing() {
+    fn an_entry_without_a_cached_digest_is_not_compared() {
         let mut cell = TestCell::new();
         assert_eq!(cell.apply(CompareDigest { index: 900, digest: 7 }), Reply::Done);
         for _ in 0..1_100 {

@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_volume_is_told_so_and_ids_are_never_used_again() {
+    fn a_replaced_volume_is_rejected_and_ids_are_never_reused() {
         let mut cell = TestCell::new();
         cell.apply(register("c0-1", 77));
         assert_eq!(cell.apply(RetireNode { node: NodeId::new(4) }), Reply::Done);
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_beyond_the_voters_is_refused_until_there_are_to_be_more() {
+    fn an_extra_slot_is_refused_until_the_voter_count_is_raised() {
         let mut cell = TestCell::new();
         assert_eq!(cell.apply(register("c0-3", 9)), rejected(Rejection::TooManyReplicas));
         assert_eq!(cell.set(Setting::Voters(5)), Reply::Done);
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn only_so_many_retired_volumes_are_remembered() {
+    fn the_number_of_retired_volumes_is_bounded() {
         let mut cell = TestCell::new();
         for n in 0..RETIRED_MAX as u64 + 10 {
             assert_eq!(cell.apply(register("c0-1", 1_000 + u128::from(n))), node(4 + n));

@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_and_a_replaced_replica_are_told_so() {
+    fn unknown_and_replaced_replicas_are_rejected() {
         let mut cell = TestCell::new();
         assert_eq!(cell.apply(report(9, 1)), rejected(Rejection::NoSuchNode));
         assert_eq!(cell.apply(RetireNode { node: NodeId::new(9) }), rejected(Rejection::NoSuchNode));

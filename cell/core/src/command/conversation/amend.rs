@@ -10,7 +10,7 @@ use super::backend::Actor;
 use super::log::push_event;
 use super::restrict::restriction;
 use crate::command::group::recall::recall;
-use crate::command::mailbox::fan_out::{Happened, give_all};
+use crate::command::mailbox::fan_out::{NewEvent, deliver_to_all};
 use crate::record::{Amend, AmendKind};
 use crate::row::{Event, MessageBlock, MessageBlockKey};
 use crate::stored::{Amendment, MailboxEntry, MailboxKind, Message};
@@ -78,9 +78,9 @@ pub(super) fn decide(tables: &Tables, amend: &Amend, actor: Actor) -> Result<Res
     if is_system && actor == Actor::Client && matches!(amend.change, AmendKind::Edit { .. }) {
         return refuse(Rejection::Denied("a system message cannot be edited"));
     }
-    let amendment = match judge(&block, amend, role, tables.position.log_time, tables.level())? {
+    let amendment = match check_message(&block, amend, role, tables.position.log_time, tables.level())? {
         // A blocked or restricted user may still delete their own message.
-        decided @ (Ok(Amendment::Deleted) | Err(_)) => return Ok(decided),
+        outcome @ (Ok(Amendment::Deleted) | Err(_)) => return Ok(outcome),
         Ok(amendment) => amendment,
     };
     if conversation.is_user_blocked(&amend.by) {
@@ -103,7 +103,7 @@ fn role_of(tables: &Tables, id: ConversationId, user: &UserId) -> Result<MemberR
 }
 
 /// The part of [`decide`] that depends only on the message.
-fn judge(
+fn check_message(
     block: &MessageBlock,
     amend: &Amend,
     role: MemberRole,
@@ -111,7 +111,7 @@ fn judge(
     level: Level,
 ) -> Result<Result<Amendment, Reply>, Error> {
     let message = expect_row(block.get(amend.cseq), "message")?;
-    let (is_own, is_deleted) = (message.sender == amend.by, message.body.is_none() || message.has_ended(now));
+    let (is_own, is_deleted) = (message.sender == amend.by, message.body.is_none() || message.has_expired(now));
     let unchanged = Reply::Amended { revision: message.revision };
     Ok(match &amend.change {
         AmendKind::Edit { .. } if !is_own => Err(Reply::Rejected(Rejection::NotTheSender)),
@@ -129,9 +129,9 @@ fn judge(
             let reaction =
                 if level >= Level::EXACT_COUNTS { spelling_in(message, &amend.by, reaction) } else { reaction };
             let (user, reaction, on) = (amend.by.clone(), reaction.clone(), *on);
-            let is_there = message.reactions.iter().any(|(by, known)| (by, known) == (&user, &reaction));
+            let is_present = message.reactions.iter().any(|(by, known)| (by, known) == (&user, &reaction));
             let own = message.reactions.iter().filter(|(by, _)| *by == user).count();
-            if is_there == on {
+            if is_present == on {
                 Err(unchanged)
             } else if on && message.reactions.len() == REACTIONS_MAX {
                 Err(Reply::Rejected(Rejection::LimitReached("reactions per message")))
@@ -169,7 +169,7 @@ pub(in crate::command) fn record(
         conversation.pins.retain(|pinned| pinned.cseq != cseq);
     }
     let event = if let Amendment::Reacted { reaction, on, .. } = &amendment {
-        let by = u32::try_from(conversation.place_or_new(&amend.by)).expect("a conversation has fewer members");
+        let by = u32::try_from(conversation.index_or_insert(&amend.by)).expect("a conversation has fewer members");
         Event::Reacted { cseq, by, reaction: reaction.clone(), on: *on }
     } else {
         Event::Revised(cseq, ts)
@@ -178,7 +178,7 @@ pub(in crate::command) fn record(
     push_event(tables, id, eseq, event)?;
     let kind = MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp };
     let entry = &Arc::new(MailboxEntry { at: ts, kind });
-    give_all(tables, effects, &Happened { conversation: id, lineage, eseq, entry }, prev)?;
+    deliver_to_all(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, prev)?;
     if is_deleted {
         recall(tables, (id, lineage), cseq, eseq)?;
         tables.review_files(MessageBlockKey::of(id, cseq))?;
@@ -228,7 +228,7 @@ mod tests {
     }
 
     /// A cell in which Alice has sent Bob one message.
-    fn said() -> TestCell {
+    fn with_message() -> TestCell {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "helo");
         cell.take_effects();
@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn an_edit_reaches_both_and_the_history_shows_it() {
-        let mut cell = said();
+        let mut cell = with_message();
         assert_eq!(amend(&mut cell, "alice", 1, edit(9, "hello")), revised(1));
         assert_eq!(cell.take_effects(), ["alice 3: 1 is hello now", "bob 3: 1 is hello now"]);
         assert_eq!(cell.messages("alice", "bob"), ["1 hello"]);
@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     fn a_repeated_edit_does_not_undo_a_later_one() {
-        let mut cell = said();
+        let mut cell = with_message();
         amend(&mut cell, "alice", 1, edit(9, "hello"));
         assert_eq!(amend(&mut cell, "alice", 1, edit(10, "hullo")), revised(2));
         assert_eq!(amend(&mut cell, "alice", 1, edit(9, "hello")), revised(1));
@@ -265,7 +265,7 @@ mod tests {
 
     #[test]
     fn the_id_of_one_edit_does_not_swallow_that_of_another_message() {
-        let mut cell = said();
+        let mut cell = with_message();
         cell.send("alice", "bob", "wrld");
         assert_eq!(amend(&mut cell, "alice", 1, edit(9, "hello")), revised(1));
         assert_eq!(amend(&mut cell, "alice", 2, edit(9, "world")), revised(1));
@@ -273,16 +273,16 @@ mod tests {
     }
 
     #[test]
-    fn a_page_of_changes_ends_after_many_events_though_it_is_not_full() {
-        let mut cell = said();
+    fn a_page_of_changes_ends_after_many_events_even_if_not_full() {
+        let mut cell = with_message();
         (0..1_100).for_each(|n| drop(amend(&mut cell, "bob", 1, react(n % 2 == 0))));
         let page = cell.page("bob", "alice", HistoryPage::Since(cell_types::Eseq::ZERO), 9);
         assert_eq!((page.messages.len(), page.more_after, page.eseq.get()), (1, true, 1_024));
     }
 
     #[test]
-    fn only_the_sender_edits_and_deletes_and_only_what_is_there() {
-        let mut cell = said();
+    fn only_the_sender_edits_and_deletes_and_only_existing_messages() {
+        let mut cell = with_message();
         assert_eq!(amend(&mut cell, "bob", 1, edit(9, "ha")), rejected(Rejection::NotTheSender));
         assert_eq!(amend(&mut cell, "bob", 1, AmendKind::Delete), rejected(Rejection::NotTheSender));
         assert_eq!(amend(&mut cell, "alice", 2, edit(9, "ha")), rejected(Rejection::NoSuchMessage));
@@ -293,7 +293,7 @@ mod tests {
 
     #[test]
     fn a_deleted_message_keeps_its_number_and_is_never_shown_again() {
-        let mut cell = said();
+        let mut cell = with_message();
         amend(&mut cell, "alice", 1, edit(9, "hello"));
         amend(&mut cell, "bob", 1, react(true));
         cell.take_effects();
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_send_is_known_whatever_became_of_the_message() {
+    fn a_retried_send_is_deduplicated_after_an_edit_or_deletion() {
         let mut cell = TestCell::new();
         let send = cell.message("alice", "bob", "helo");
         cell.apply(crate::Command::Send(send.clone()));
@@ -320,8 +320,8 @@ mod tests {
     }
 
     #[test]
-    fn a_reaction_is_there_once_until_it_is_taken_back() {
-        let mut cell = said();
+    fn a_reaction_is_stored_once_until_it_is_removed() {
+        let mut cell = with_message();
         assert_eq!(amend(&mut cell, "bob", 1, react(true)), revised(0));
         assert_eq!(cell.take_effects(), ["alice 3: bob put 👍 on 1", "bob 3: bob put 👍 on 1"]);
         assert_eq!(amend(&mut cell, "bob", 1, react(true)), revised(0));
@@ -333,22 +333,22 @@ mod tests {
     }
 
     #[test]
-    fn a_message_bears_so_many_reactions_and_one_user_has_only_a_share_of_them() {
+    fn reactions_are_limited_per_message_and_per_user() {
         let mut cell = TestCell::new();
         let conversation = cell.group_of(10);
-        cell.say(conversation, "alice", "hello");
+        cell.send_to_group(conversation, "alice", "hello");
         let mut react = |by: u32, key: u32, on| {
             let change = AmendKind::React { reaction: key.to_string().parse().unwrap(), on };
             cell.apply(Amend { by: user(&format!("u{by}")), conversation, cseq: Cseq::new(1), change }) == revised(0)
         };
-        let taken = (1..10).map(|by| (0..40).filter(|key| react(by, *key, true)).count());
-        assert_eq!(taken.collect::<Vec<_>>(), [32, 32, 32, 32, 32, 32, 32, 32, 0]);
+        let accepted = (1..10).map(|by| (0..40).filter(|key| react(by, *key, true)).count());
+        assert_eq!(accepted.collect::<Vec<_>>(), [32, 32, 32, 32, 32, 32, 32, 32, 0]);
         assert!(react(1, 0, true) && react(1, 0, false) && react(9, 0, true));
     }
 
     #[test]
     fn a_snapshot_shows_messages_as_they_are_now() {
-        let mut cell = said();
+        let mut cell = with_message();
         cell.send("alice", "bob", "two");
         amend(&mut cell, "alice", 1, edit(9, "hello"));
         amend(&mut cell, "bob", 2, react(true));
@@ -360,7 +360,7 @@ mod tests {
 
     #[test]
     fn changes_since_an_event_show_a_message_once_and_as_it_is_now() {
-        let mut cell = said();
+        let mut cell = with_message();
         cell.send("alice", "bob", "two");
         amend(&mut cell, "alice", 1, edit(9, "hullo"));
         amend(&mut cell, "alice", 1, edit(10, "hello"));
@@ -370,8 +370,8 @@ mod tests {
     }
 
     #[test]
-    fn a_sweep_takes_deleted_bodies_out_of_mailboxes() {
-        let mut cell = said();
+    fn a_sweep_removes_deleted_bodies_from_mailboxes() {
+        let mut cell = with_message();
         cell.send_many("alice", "bob", 40);
         amend(&mut cell, "alice", 1, AmendKind::Delete);
         let has_body = |cell: &mut TestCell| cell.dump().iter().any(|(_, row)| row.windows(4).any(|w| w == b"helo"));

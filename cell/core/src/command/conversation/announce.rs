@@ -28,7 +28,7 @@ pub(in crate::command) fn managed_by(
 }
 
 /// Why this user cannot add an event to the conversation now, if so.
-pub(in crate::command) fn obstacle(
+pub(in crate::command) fn write_rejection(
     tables: &Tables,
     user: &UserId,
     id: ConversationId,
@@ -41,7 +41,7 @@ pub(in crate::command) fn obstacle(
 
 /// Returns a rejection if an event of this conversation would exceed the backlog limit.
 pub(in crate::command) fn full_backlog(tables: &Tables, id: ConversationId) -> Result<Option<Rejection>, Error> {
-    Ok((tables.due.is_full() && adds_to_backlog(tables, id)?).then_some(Rejection::Backlog))
+    Ok((tables.backlog.is_full() && adds_to_backlog(tables, id)?).then_some(Rejection::Backlog))
 }
 
 /// Appends the notice to its conversation's events, and delivers it to the members.

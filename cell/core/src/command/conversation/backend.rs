@@ -86,5 +86,5 @@ fn open_direct(tables: &mut Tables, id: ConversationId, one: &UserId, other: &Us
         let new = || Conversation::direct(one, other, tables.cell.first_lineage(id));
         tables.conversations.get_mut_or(&id, new)?.is_opened = true;
     }
-    Ok(Reply::Made { conversation: id })
+    Ok(Reply::Created { conversation: id })
 }

@@ -14,7 +14,7 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq, Eseq, FileId, Reaction, UserId};
 use sha2::{Digest, Sha256};
 
-use crate::command::mailbox::fan_out::{Happened, adds_to_backlog, give_all, head, lacks_room};
+use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_all, head, lacks_room};
 use crate::record::{Import, ImportOutcome, ImportedMessage};
 use crate::row::{BodyHash, Conversation, Event, EventBlock, EventBlockKey, MessageBlock, MessageBlockKey};
 use crate::store::Blocks;
@@ -59,7 +59,7 @@ pub(in crate::command) fn import_with(
     if !can_attach(tables, import, files)? {
         return Ok(Reply::Rejected(Rejection::NoSuchFile));
     }
-    if tables.due.is_full() && is_backlogged(tables, import)? {
+    if tables.backlog.is_full() && is_backlogged(tables, import)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let (prev, lineage) = (before.eseq, before.lineage);
@@ -73,7 +73,7 @@ pub(in crate::command) fn import_with(
         tables.attach(id, Cseq::new(cseq), files)?;
     }
     let entry = &head(tables, id, eseq)?;
-    give_all(tables, effects, &Happened { conversation: id, lineage, eseq, entry }, prev)?;
+    deliver_to_all(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, prev)?;
     Ok(Reply::Import(ImportOutcome::Appended { head: cseq }))
 }
 
@@ -146,7 +146,7 @@ fn append(
         let (cseq, eseq) = (conversation.head.next(), conversation.eseq.next());
         (conversation.head, conversation.eseq) = (cseq, eseq);
         // The sweep expects a participant entry for every sender.
-        conversation.place_or_new(&message.sender);
+        conversation.index_or_insert(&message.sender);
         let key = MessageBlockKey::of(id, cseq);
         if MessageBlockKey::begins_with(cseq) {
             tables.messages.insert_new(key, MessageBlock::default());

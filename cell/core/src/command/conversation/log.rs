@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Eseq};
 
-use crate::command::mailbox::fan_out::{Happened, give_all};
+use crate::command::mailbox::fan_out::{NewEvent, deliver_to_all};
 use crate::row::{Event, EventBlock, EventBlockKey};
 use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
@@ -47,5 +47,5 @@ pub(in crate::command) fn deliver_newest(
     let (eseq, lineage) = (conversation.eseq, conversation.lineage);
     drop(conversation);
     let entry = &Arc::new(MailboxEntry { at: tables.position.log_time, kind });
-    give_all(tables, effects, &Happened { conversation: id, lineage, eseq, entry }, Eseq::new(eseq.get() - 1))
+    deliver_to_all(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, Eseq::new(eseq.get() - 1))
 }

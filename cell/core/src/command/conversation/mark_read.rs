@@ -5,7 +5,7 @@ use cell_types::{ConversationId, ConversationKind, Cseq, UserId};
 
 use crate::command::mailbox::watermark::{Watermark, deliver_watermark};
 use crate::record::MarkRead;
-use crate::row::{GroupKey, Mark, ReadMarkKey};
+use crate::row::{GroupKey, PendingReceipt, ReadReceiptKey};
 use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
@@ -20,31 +20,31 @@ pub(in crate::command) fn mark_read(
     if let Err(rejection) = tables.check_owner(id.home()) {
         return Ok(Reply::Rejected(rejection));
     }
-    let Some(place) = place_of_reader(tables, *id, reader)? else {
+    let Some(index) = reader_index(tables, *id, reader)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     };
     let conversation = expect_row(tables.conversations.get(id)?, "conversation")?;
-    let (upto, read) = ((*upto).min(conversation.head), conversation.participants[place].read);
+    let (upto, read) = ((*upto).min(conversation.head), conversation.participants[index].read);
     drop(conversation);
     if upto == read || (upto < read && !is_planted(Planted::WatermarkOverwritten)) {
         return Ok(Reply::Done);
     }
     let conversation = expect_row(tables.conversations.get_mut(id)?, "conversation")?;
-    conversation.participants[place].read = upto;
+    conversation.participants[index].read = upto;
     // In a group, only the reader's own devices get a receipt. The other members query it.
-    let hear: Vec<UserId> = match id.kind() {
+    let recipients: Vec<UserId> = match id.kind() {
         ConversationKind::Direct => conversation.participants.iter().map(|one| one.user.clone()).collect(),
         ConversationKind::Group => vec![reader.clone()],
     };
     let lineage = conversation.lineage;
-    for to in &hear {
-        tell_read(tables, effects, (*id, lineage), (reader, upto), to)?;
+    for to in &recipients {
+        send_read_receipt(tables, effects, (*id, lineage), (reader, upto), to)?;
     }
     Ok(Reply::Done)
 }
 
 /// Sends a read receipt to a user.
-pub(in crate::command) fn tell_read(
+pub(in crate::command) fn send_read_receipt(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     (id, lineage): (ConversationId, Lineage),
@@ -52,18 +52,18 @@ pub(in crate::command) fn tell_read(
     to: &UserId,
 ) -> Result<(), Error> {
     let key = to.key();
-    let is_told = tables.owns(key.placement)
+    let is_notified = tables.owns(key.placement)
         && deliver_watermark(tables, effects, (to, key), (id, lineage), (reader, Watermark::Read(upto)))?;
-    if !is_told {
-        let key = ReadMarkKey { conversation: id, to: key, own: reader == to };
-        let mark = || Mark { of: reader.clone(), to: to.clone(), upto };
-        tables.read_marks.get_mut_or(&key, mark)?.upto = upto;
+    if !is_notified {
+        let key = ReadReceiptKey { conversation: id, to: key, own: reader == to };
+        let receipt = || PendingReceipt { of: reader.clone(), to: to.clone(), upto };
+        tables.read_receipts.get_mut_or(&key, receipt)?.upto = upto;
     }
     Ok(())
 }
 
 /// Returns the reader's participant index. A group member gets a participant entry on first use.
-fn place_of_reader(tables: &mut Tables, id: ConversationId, reader: &UserId) -> Result<Option<usize>, Error> {
+fn reader_index(tables: &mut Tables, id: ConversationId, reader: &UserId) -> Result<Option<usize>, Error> {
     let is_in = match id.kind() {
         ConversationKind::Direct => true,
         ConversationKind::Group => {
@@ -72,13 +72,13 @@ fn place_of_reader(tables: &mut Tables, id: ConversationId, reader: &UserId) -> 
     };
     let known = tables.conversations.get(&id)?;
     let Some(conversation) = known.filter(|known| is_in && known.exists()) else { return Ok(None) };
-    let place = conversation.place_of(reader);
+    let index = conversation.index_of(reader);
     // A row that is still referenced is copied when it changes, and this one may be large.
     drop(conversation);
-    if place.is_some() || id.kind() == ConversationKind::Direct {
-        return Ok(place);
+    if index.is_some() || id.kind() == ConversationKind::Direct {
+        return Ok(index);
     }
-    Ok(Some(expect_row(tables.conversations.get_mut(&id)?, "conversation")?.place_or_new(reader)))
+    Ok(Some(expect_row(tables.conversations.get_mut(&id)?, "conversation")?.index_or_insert(reader)))
 }
 
 #[cfg(test)]
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
     use crate::tests::test_cell::*;
 
-    fn talked() -> TestCell {
+    fn with_messages() -> TestCell {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 3);
         cell.take_effects();
@@ -94,8 +94,8 @@ mod tests {
     }
 
     #[test]
-    fn reading_tells_the_other_and_ones_own_devices_once() {
-        let mut cell = talked();
+    fn reading_notifies_the_peer_and_the_readers_devices_once() {
+        let mut cell = with_messages();
         assert_eq!(cell.read("bob", "alice", 2), Reply::Done);
         assert_eq!(cell.take_effects(), ["alice 5: bob read 2", "bob 5: bob read 2"]);
         cell.read("bob", "alice", 2);
@@ -104,8 +104,8 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_above_the_head_means_the_head() {
-        let mut cell = talked();
+    fn a_read_position_is_clamped_to_the_head() {
+        let mut cell = with_messages();
         cell.read("bob", "alice", u64::MAX);
         assert_eq!(cell.take_effects(), ["alice 5: bob read 3", "bob 5: bob read 3"]);
     }
@@ -120,11 +120,11 @@ mod tests {
     }
 
     #[test]
-    fn who_is_no_member_cannot_read() {
-        let mut cell = talked();
+    fn a_non_member_cannot_mark_as_read() {
+        let mut cell = with_messages();
         let mark = |conversation| MarkRead { reader: user("carol"), conversation, upto: cell_types::Cseq::new(1) };
-        let (theirs, nobodys) = (mark(direct("alice", "bob")), mark(direct("carol", "dave")));
+        let (theirs, missing) = (mark(direct("alice", "bob")), mark(direct("carol", "dave")));
         assert_eq!(cell.apply(theirs), rejected(Rejection::NoSuchConversation));
-        assert_eq!(cell.apply(nobodys), rejected(Rejection::NoSuchConversation));
+        assert_eq!(cell.apply(missing), rejected(Rejection::NoSuchConversation));
     }
 }

@@ -5,7 +5,7 @@ use cell_types::{Body, ConversationKind};
 
 use super::amend::{self, amend};
 use super::backend::Actor;
-use super::send::{self, Author, Sending, send_as};
+use super::send::{self, Author, SendRequest, send_as};
 use crate::command::group::change_members::{self, Decision, change_members};
 use crate::command::group::make_group::{earlier_answer, make_group};
 use crate::record::{Amend, AmendKind, Moderated, Recipient, Screened, Screening, SendMessage, Verdict};
@@ -49,9 +49,9 @@ fn run(
     replacement: Option<&Body>,
 ) -> Result<Reply, Error> {
     match command {
-        Screened::Send(send) => send_as(tables, effects, Sending::of(send, Author::Client), replacement),
+        Screened::Send(send) => send_as(tables, effects, SendRequest::of(send, Author::Client), replacement),
         Screened::SendFiles(send, files) => {
-            send_as(tables, effects, Sending { send, author: Author::Client, files }, replacement)
+            send_as(tables, effects, SendRequest { send, author: Author::Client, files }, replacement)
         }
         Screened::Edit(edit) => match (&edit.change, replacement) {
             (AmendKind::Edit { mid, .. }, Some(body)) => {
@@ -94,7 +94,7 @@ fn screen(tables: &Tables, command: &Screened, may_start_direct: bool) -> Result
         Screened::Edit(edit) => amend::decide(tables, edit, Actor::Client)?.err(),
         Screened::MakeGroup(make, _) => earlier_answer(tables, id, make)?,
         Screened::Add(add, _) => match change_members::decide(tables, add, Actor::Client)? {
-            Decision::Answer(reply) => Some(reply),
+            Decision::Reply(reply) => Some(reply),
             Decision::Accepted => Some(Reply::Done),
             Decision::New => None,
         },

@@ -2,7 +2,7 @@
 
 use cell_types::{ConversationId, Cseq, Notice, UserId};
 
-use super::announce::{announce, full_backlog, managed_by, obstacle};
+use super::announce::{announce, full_backlog, managed_by, write_rejection};
 use crate::record::Pin;
 use crate::row::{MessageBlockKey, Pinned};
 use crate::tables::{Tables, expect_row};
@@ -37,20 +37,20 @@ pub(super) fn set_pin(
     drop(conversation);
     match (pins.binary_search_by_key(&cseq, |pinned| pinned.cseq), on) {
         (Ok(_), true) | (Err(_), false) => return Ok(Reply::Done),
-        (Ok(place), false) => drop(pins.remove(place)),
-        (Err(place), true) => {
+        (Ok(index), false) => drop(pins.remove(index)),
+        (Err(index), true) => {
             let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, cseq))?, "message")?;
             let message = expect_row(block.get(cseq), "message")?;
-            if message.body.is_none() || message.has_ended(now) {
+            if message.body.is_none() || message.has_expired(now) {
                 return Ok(Reply::Rejected(Rejection::NoSuchMessage));
             }
             if pins.len() >= PINS_MAX {
                 return Ok(Reply::Rejected(Rejection::LimitReached("pinned messages per conversation")));
             }
-            pins.insert(place, Pinned { cseq, exp: message.exp });
+            pins.insert(index, Pinned { cseq, exp: message.exp });
         }
     }
-    if let Some(rejection) = by.map_or_else(|| full_backlog(tables, id), |by| obstacle(tables, by, id))? {
+    if let Some(rejection) = by.map_or_else(|| full_backlog(tables, id), |by| write_rejection(tables, by, id))? {
         return Ok(Reply::Rejected(rejection));
     }
     expect_row(tables.conversations.get_mut(&id)?, "conversation")?.pins = pins;
@@ -89,8 +89,9 @@ mod tests {
         for pin in [set("bob", id, 3, true), set("alice", id, 1, true), set("alice", id, 3, true)] {
             assert_eq!(cell.apply(pin), Reply::Done);
         }
-        let told = ["alice 5: bob pinned 3", "bob 5: bob pinned 3", "alice 6: alice pinned 1", "bob 6: alice pinned 1"];
-        assert_eq!(cell.take_effects(), told);
+        let effects =
+            ["alice 5: bob pinned 3", "bob 5: bob pinned 3", "alice 6: alice pinned 1", "bob 6: alice pinned 1"];
+        assert_eq!(cell.take_effects(), effects);
         cell.checkpoint();
         cell.crash_and_replay();
         assert_eq!(pins(&cell, "bob", id), [1, 3]);
@@ -99,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_blocked_users_and_missing_messages_are_refused() {
+    fn non_members_blocked_users_and_missing_messages_are_refused() {
         let (mut cell, id) = with_messages(1);
         assert_eq!(cell.apply(set("carol", id, 1, true)), rejected(Rejection::NoSuchConversation));
         assert_eq!(cell.state.pins(&user("carol"), id).unwrap(), Err(Rejection::NoSuchConversation));
@@ -135,16 +136,16 @@ mod tests {
     fn in_a_group_admins_pin_and_only_members_who_see_the_message_are_notified() {
         let mut cell = TestCell::at_newest_level();
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
-        let make = MakeGroup { maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
-        let Reply::Made { conversation: id } = cell.apply(make) else { panic!() };
-        cell.say(id, "bob", "before carol");
+        let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
+        let Reply::Created { conversation: id } = cell.apply(make) else { panic!() };
+        cell.send_to_group(id, "bob", "before carol");
         cell.apply(members("alice", id, MemberChange::Add, &["carol"]));
         cell.take_effects();
         assert_eq!(cell.apply(set("bob", id, 1, true)), rejected(Rejection::RoleForbids));
         assert_eq!(cell.apply(set("alice", id, 1, true)), Reply::Done);
-        let mut told = cell.take_effects();
-        told.sort();
-        assert_eq!(told, ["alice 4: alice pinned 1", "bob 4: alice pinned 1"]);
+        let mut effects = cell.take_effects();
+        effects.sort();
+        assert_eq!(effects, ["alice 4: alice pinned 1", "bob 4: alice pinned 1"]);
         assert_eq!((pins(&cell, "bob", id), pins(&cell, "carol", id)), (vec![1], vec![]));
     }
 }

@@ -3,7 +3,7 @@
 use cell_types::{ConversationKind, FileId};
 
 use super::moderate::veto;
-use super::send::{Sending, send_as};
+use super::send::{SendRequest, send_as};
 use crate::record::{Author, Post, Recipient, SendMessage, Verdict};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
@@ -21,7 +21,7 @@ pub(in crate::command) fn post(tables: &mut Tables, effects: &mut Vec<Effect>, p
         return Ok(Reply::Rejected(rejection));
     }
     let replacement = if let Verdict::Replace(body) = verdict { Some(body) } else { None };
-    send_as(tables, effects, Sending { send: message, author: *author, files }, replacement)
+    send_as(tables, effects, SendRequest { send: message, author: *author, files }, replacement)
 }
 
 /// A send from a log entry below [`cell_types::Level::TAGGED_RECORDS`].

@@ -27,12 +27,12 @@ pub(super) fn report(tables: &mut Tables, effects: &mut Vec<Effect>, report: &Re
     if cseq <= floor || cseq > conversation.head {
         return Ok(Reply::Rejected(Rejection::NoSuchMessage));
     }
-    let event = |place: usize| Event::Reported {
+    let event = |index: usize| Event::Reported {
         cseq,
-        by: u32::try_from(place).expect("a conversation has fewer members"),
+        by: u32::try_from(index).expect("a conversation has fewer members"),
         reason,
     };
-    if let Some(earlier) = conversation.place_of(by).map(event) {
+    if let Some(earlier) = conversation.index_of(by).map(event) {
         let (newest, mut blocks) = (conversation.eseq.get(), Blocks::of(&tables.events));
         for eseq in (newest.saturating_sub(REPEAT_WITHIN_EVENTS) + 1..=newest).map(Eseq::new) {
             if blocks.get(EventBlockKey::of(id, eseq))?.and_then(|block| block.get(eseq)) == Some(&earlier) {
@@ -44,10 +44,10 @@ pub(super) fn report(tables: &mut Tables, effects: &mut Vec<Effect>, report: &Re
     if let Some(rejection) = full_backlog(tables, id)? {
         return Ok(Reply::Rejected(rejection));
     }
-    let place = expect_row(tables.conversations.get_mut(&id)?, "conversation")?.place_or_new(by);
-    append_event(tables, id, event(place))?;
+    let index = expect_row(tables.conversations.get_mut(&id)?, "conversation")?.index_or_insert(by);
+    append_event(tables, id, event(index))?;
     // A large group would broadcast heads. Its members' mailboxes need not receive every event number.
-    if tables.group(id)?.is_none_or(|group| !group.is_big) {
+    if tables.group(id)?.is_none_or(|group| !group.is_large) {
         deliver_newest(tables, effects, id, MailboxKind::blank(id))?;
     }
     Ok(Reply::Done)

@@ -18,7 +18,7 @@ pub(super) fn restrict(
     if users.len() > SILENCED_MAX {
         return Ok(Reply::Rejected(Rejection::LimitReached("silenced users per conversation")));
     }
-    let first_mentions = users.iter().enumerate().filter(|(place, user)| !users[..*place].contains(user));
+    let first_mentions = users.iter().enumerate().filter(|(index, user)| !users[..*index].contains(user));
     let restrictions = Restrictions { frozen, silenced: first_mentions.map(|(_, user)| user.clone()).collect() };
     let is_restricted = restrictions != Restrictions::default();
     expect_row(tables.conversations.get_mut(&id)?, "conversation")?.is_restricted = is_restricted;

@@ -8,10 +8,10 @@ use cell_types::{Body, ConversationId, ConversationKind, Cseq, Eseq, FileId, Mes
 use sha2::{Digest, Sha256};
 
 use super::log::push_event;
-use super::mark_read::tell_read;
+use super::mark_read::send_read_receipt;
 use super::restrict::restriction;
-use crate::command::mailbox::fan_out::{Happened, adds_to_backlog, give_all, lacks_room};
-use crate::command::removal::remove_ended::append_expiring;
+use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_all, lacks_room};
+use crate::command::removal::remove_expired::append_expiring;
 use crate::dedupe::{self, Lookup};
 use crate::record::{Recipient, SendMessage};
 use crate::row::{BodyHash, Conversation, ERASED, Event, GroupKey, MessageBlockKey, NewMessage};
@@ -22,19 +22,19 @@ use crate::{Effect, Error, Rejection, Reply};
 
 /// The number of participants beyond which a system message cannot come from a new ID: the limit of past and present
 /// members, plus 256.
-const PLACES_MAX: usize = 20_256;
+const PARTICIPANTS_MAX: usize = 20_256;
 
 pub(in crate::command) use crate::record::Author;
 
 /// A message with all of its sender's options.
 #[derive(Clone, Copy)]
-pub(super) struct Sending<'a> {
+pub(super) struct SendRequest<'a> {
     pub(super) send: &'a SendMessage,
     pub(super) author: Author,
     pub(super) files: &'a [FileId],
 }
 
-impl<'a> Sending<'a> {
+impl<'a> SendRequest<'a> {
     pub(super) fn of(send: &'a SendMessage, author: Author) -> Self {
         Self { send, author, files: &[] }
     }
@@ -55,26 +55,26 @@ pub(in crate::command) fn send(
     effects: &mut Vec<Effect>,
     send: &SendMessage,
 ) -> Result<Reply, Error> {
-    send_as(tables, effects, Sending::of(send, Author::Client), None)
+    send_as(tables, effects, SendRequest::of(send, Author::Client), None)
 }
 
 /// Stores the replacement if there is one. Repeats are compared with the original body.
 pub(super) fn send_as(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    sending: Sending<'_>,
+    request: SendRequest<'_>,
     replacement: Option<&Body>,
 ) -> Result<Reply, Error> {
-    let Sending { send, author, files } = sending;
+    let SendRequest { send, author, files } = request;
     let id = send.conversation();
     if let Err(rejection) = tables.check_owner(id.home()) {
         return Ok(Reply::Rejected(rejection));
     }
-    let hash = body_hash(sending);
-    if let Some(reply) = refuse_or_repeat(tables, id, sending, &hash, send.after)? {
+    let hash = body_hash(request);
+    if let Some(reply) = refuse_or_repeat(tables, id, request, &hash, send.after)? {
         return Ok(reply);
     }
-    if tables.due.is_full() && is_too_much(tables, id, send)? {
+    if tables.backlog.is_full() && exceeds_backlog(tables, id, send)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let stored = store(tables, id, (send, author), replacement.unwrap_or(&send.body), hash)?;
@@ -100,22 +100,22 @@ pub(super) fn earlier_answer_or_refusal(
     send: &SendMessage,
     files: &[FileId],
 ) -> Result<Option<Reply>, Error> {
-    let sending = Sending { send, author: Author::Client, files };
-    refuse_or_repeat(tables, id, sending, &body_hash(sending), None)
+    let request = SendRequest { send, author: Author::Client, files };
+    refuse_or_repeat(tables, id, request, &body_hash(request), None)
 }
 
 /// Returns the reply to a retry or a rejection, or `None` if the message can be stored.
 fn refuse_or_repeat(
     tables: &Tables,
     id: ConversationId,
-    Sending { send, author, files }: Sending<'_>,
+    SendRequest { send, author, files }: SendRequest<'_>,
     hash: &BodyHash,
     after: Option<MessageId>,
 ) -> Result<Option<Reply>, Error> {
     let conversation = tables.conversations.get(&id)?;
-    let place = conversation.as_deref().and_then(|conversation| conversation.place_of(&send.sender));
-    let look_up = |mid| match (conversation.as_deref(), place.or(outsiders_place(id, author))) {
-        (Some(conversation), Some(place)) => dedupe::find(tables, id, conversation, (place, &send.sender), mid),
+    let index = conversation.as_deref().and_then(|conversation| conversation.index_of(&send.sender));
+    let look_up = |mid| match (conversation.as_deref(), index.or(outsider_index(id, author))) {
+        (Some(conversation), Some(index)) => dedupe::find(tables, id, conversation, (index, &send.sender), mid),
         _ => Ok(Lookup::New),
     };
     let own = look_up(send.mid)?;
@@ -132,7 +132,7 @@ fn refuse_or_repeat(
         }));
     }
     let intent = Intent { sender: &send.sender, to: &send.to, re: send.re, author };
-    if let Some(rejection) = refusal(tables, id, intent, conversation.as_deref(), place)? {
+    if let Some(rejection) = refusal(tables, id, intent, conversation.as_deref(), index)? {
         return Ok(Some(Reply::Rejected(rejection)));
     }
     if !tables.can_attach(id, &send.sender, files)? {
@@ -143,13 +143,13 @@ fn refuse_or_repeat(
         return Ok(Some(Reply::Rejected(Rejection::LimitReached(what))));
     }
     let Some(after) = after.filter(|_| !is_planted(Planted::AfterIgnored)) else { return Ok(None) };
-    if let (Some(conversation), Some(place)) = (conversation.as_deref(), place)
-        && dedupe::is_newest(tables, id, conversation, (place, &send.sender), after)?
+    if let (Some(conversation), Some(index)) = (conversation.as_deref(), index)
+        && dedupe::is_newest(tables, id, conversation, (index, &send.sender), after)?
     {
         return Ok(None);
     }
-    let is_there = matches!(look_up(after)?, Lookup::Known(_));
-    Ok((!is_there).then_some(Reply::Rejected(Rejection::OutOfOrder)))
+    let is_present = matches!(look_up(after)?, Lookup::Known(_));
+    Ok((!is_present).then_some(Reply::Rejected(Rejection::OutOfOrder)))
 }
 
 /// Why the sender, who has this participant index, cannot send a new message, if so.
@@ -158,12 +158,12 @@ pub(in crate::command) fn refusal(
     id: ConversationId,
     Intent { sender, to, re, author }: Intent<'_>,
     conversation: Option<&Conversation>,
-    place: Option<usize>,
+    index: Option<usize>,
 ) -> Result<Option<Rejection>, Error> {
     let may_send = match (id.kind(), to) {
         _ if author == Author::System => conversation.is_some(),
-        (ConversationKind::Direct, Recipient::User(_)) => place.is_some() || conversation.is_none(),
-        (ConversationKind::Direct, Recipient::Conversation(_)) => place.is_some(),
+        (ConversationKind::Direct, Recipient::User(_)) => index.is_some() || conversation.is_none(),
+        (ConversationKind::Direct, Recipient::Conversation(_)) => index.is_some(),
         (ConversationKind::Group, _) => {
             tables.groups.get(&GroupKey(id))?.is_some_and(|group| group.member(sender.key()).is_some())
         }
@@ -172,7 +172,7 @@ pub(in crate::command) fn refusal(
         return Ok(Some(Rejection::NoSuchConversation));
     }
     let Some(conversation) = conversation else { return Ok(re.map(|_| Rejection::NoSuchMessage)) };
-    if place.is_some_and(|place| conversation.is_blocked(place)) {
+    if index.is_some_and(|index| conversation.is_blocked(index)) {
         return Ok(Some(Rejection::Blocked));
     }
     if re.is_some_and(|re| re == Cseq::ZERO || re > conversation.head) {
@@ -180,7 +180,7 @@ pub(in crate::command) fn refusal(
     }
     match author {
         Author::Client => restriction(tables, id, conversation, sender),
-        Author::System if place.is_none() && conversation.participants.len() >= PLACES_MAX => {
+        Author::System if index.is_none() && conversation.participants.len() >= PARTICIPANTS_MAX => {
             Ok(Some(Rejection::LimitReached("different senders per group")))
         }
         Author::System | Author::Backend => Ok(None),
@@ -188,13 +188,13 @@ pub(in crate::command) fn refusal(
 }
 
 /// The participant under which deduplication counts a message whose sender is not a participant and cannot become one.
-fn outsiders_place(id: ConversationId, author: Author) -> Option<usize> {
-    (author == Author::System && id.kind() == ConversationKind::Direct).then_some(Conversation::PLACE_OF_OUTSIDERS)
+fn outsider_index(id: ConversationId, author: Author) -> Option<usize> {
+    (author == Author::System && id.kind() == ConversationKind::Direct).then_some(Conversation::OUTSIDER_INDEX)
 }
 
 /// Whether the message would exceed the backlog limit. Before its first message, a direct conversation has no stored
 /// members.
-fn is_too_much(tables: &Tables, id: ConversationId, send: &SendMessage) -> Result<bool, Error> {
+fn exceeds_backlog(tables: &Tables, id: ConversationId, send: &SendMessage) -> Result<bool, Error> {
     match &send.to {
         Recipient::User(other) => lacks_room(tables, id, [send.sender.key(), other.key()]),
         Recipient::Conversation(_) => adds_to_backlog(tables, id),
@@ -223,16 +223,16 @@ fn store(
             .get_mut_or(&id, || Conversation::direct(&send.sender, other, tables.cell.first_lineage(id)))?,
         Recipient::Conversation(_) => expect_row(tables.conversations.get_mut(&id)?, "conversation")?,
     };
-    let outsider = outsiders_place(id, author).filter(|_| conversation.place_of(&send.sender).is_none());
-    let place = outsider.unwrap_or_else(|| conversation.place_or_new(&send.sender));
+    let outsider = outsider_index(id, author).filter(|_| conversation.index_of(&send.sender).is_none());
+    let index = outsider.unwrap_or_else(|| conversation.index_or_insert(&send.sender));
     let prev = conversation.eseq;
     let (cseq, eseq) = (conversation.head.next(), prev.next());
     (conversation.head, conversation.eseq) = (cseq, eseq);
     if outsider.is_none() {
         // Senders have read their own messages.
-        conversation.participants[place].read = cseq;
+        conversation.participants[index].read = cseq;
     }
-    dedupe::insert(&mut tables.dedupe, id, conversation, place, (send.mid, cseq))?;
+    dedupe::insert(&mut tables.dedupe, id, conversation, index, (send.mid, cseq))?;
     let flags = MessageFlags { hidden: false, system: author == Author::System };
     let exp = conversation.ttl.map(|ttl| ts.plus(ttl.as_duration()));
     let message = Message { exp, flags, ..message(send, body, cseq, eseq, ts) };
@@ -240,7 +240,7 @@ fn store(
 
     let key = MessageBlockKey::of(id, cseq);
     let to = (key, key.block, MessageBlockKey::begins_with(cseq));
-    append_expiring(&mut tables.messages, &mut tables.ends, to, NewMessage(&message, hash), message.end())?;
+    append_expiring(&mut tables.messages, &mut tables.expiries, to, NewMessage(&message, hash), message.expiry())?;
     push_event(tables, id, eseq, Event::Message(cseq))?;
     Ok(Stored { message, lineage, prev })
 }
@@ -266,16 +266,16 @@ fn fan_out(tables: &mut Tables, effects: &mut Vec<Effect>, id: ConversationId, s
     let (eseq, at) = (message.eseq, tables.position.log_time);
     let (sender, cseq) = (message.sender.clone(), message.cseq);
     let entry = &Arc::new(MailboxEntry { at, kind: MailboxKind::Message { conversation: id, message } });
-    give_all(tables, effects, &Happened { conversation: id, lineage, eseq, entry }, prev)?;
-    if tables.group(id)?.is_some_and(|group| group.is_big && group.member(sender.key()).is_some()) {
+    deliver_to_all(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, prev)?;
+    if tables.group(id)?.is_some_and(|group| group.is_large && group.member(sender.key()).is_some()) {
         // No mailbox gets the message, so the sender's mailbox needs a receipt to know that it is read.
-        tell_read(tables, effects, (id, lineage), (&sender, cseq), &sender)?;
+        send_read_receipt(tables, effects, (id, lineage), (&sender, cseq), &sender)?;
     }
     Ok(())
 }
 
 /// Hashes everything that the sender chose.
-fn body_hash(Sending { send, author, files }: Sending<'_>) -> BodyHash {
+fn body_hash(SendRequest { send, author, files }: SendRequest<'_>) -> BodyHash {
     let mut hasher = Sha256::new_with_prefix(send.body.as_bytes());
     if let Some(re) = send.re {
         hasher.update(re.get().to_be_bytes());
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn the_two_ways_to_name_a_conversation_are_one() {
+    fn addressing_by_user_or_by_conversation_is_equivalent() {
         let mut cell = TestCell::new();
         let mut send = cell.message("alice", "bob", "hello");
         assert_eq!(sent(1), cell.apply(Command::Send(send.clone())));
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_mid_with_another_body_is_refused_and_before_after_is_looked_at() {
+    fn deduplication_precedes_the_after_check_and_refuses_another_body() {
         let mut cell = TestCell::new();
         let mut send = cell.message("alice", "bob", "hello");
         cell.apply(Command::Send(send.clone()));
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mid_is_the_senders_own_in_one_conversation_only() {
+    fn a_mid_is_scoped_to_its_sender_and_conversation() {
         let mut cell = TestCell::new();
         let alices = cell.message("alice", "bob", "from alice");
         let bobs = SendMessage { mid: alices.mid, ..cell.message("bob", "alice", "from bob") };
@@ -374,7 +374,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_after_one_that_is_not_there_is_refused_creates_nothing_and_leaves_its_mid_free() {
+    fn a_message_with_a_missing_predecessor_is_refused_creates_nothing_and_leaves_its_mid_free() {
         let mut cell = TestCell::new();
         let (first, second) = (cell.message("alice", "bob", "one"), cell.message("alice", "bob", "two"));
         let second = SendMessage { after: Some(first.mid), ..second };
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_conversation_that_one_is_not_in_is_not_there() {
+    fn a_conversation_does_not_exist_for_non_members() {
         let mut cell = TestCell::new();
         let intruder = SendMessage {
             to: Recipient::Conversation(direct("alice", "bob")),
@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn the_outbox_keeps_from_where_a_remote_member_has_to_catch_up() {
+    fn the_outbox_records_a_remote_members_position() {
         let home = direct("alice", "bob").home();
         let (at_home, elsewhere) = if home == user("alice").placement() { ("alice", "bob") } else { ("bob", "alice") };
         let mut cell = TestCell::owning(&[at_home]);
@@ -445,12 +445,12 @@ mod tests {
         cell.send("bob", "alice", "two");
         let key = OutboxKey { conversation: direct("alice", "bob"), member: user(elsewhere).key() };
         let outbox = cell.state.tables.outboxes.get(&key).unwrap().unwrap();
-        assert_eq!(*outbox, Outbox { taken: Eseq::ZERO });
+        assert_eq!(*outbox, Outbox { acked: Eseq::ZERO });
     }
 
     #[test]
-    fn nothing_is_done_before_the_cell_is_founded() {
-        let mut cell = TestCell::unfounded();
-        assert_eq!(cell.send("alice", "bob", "hello"), rejected(Rejection::NotFounded));
+    fn commands_are_rejected_before_bootstrap() {
+        let mut cell = TestCell::empty();
+        assert_eq!(cell.send("alice", "bob", "hello"), rejected(Rejection::NotBootstrapped));
     }
 }

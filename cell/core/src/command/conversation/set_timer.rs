@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use super::announce::{managed_by, obstacle};
+use super::announce::{managed_by, write_rejection};
 use super::log::push_event;
-use crate::command::mailbox::fan_out::{Happened, give_all};
+use crate::command::mailbox::fan_out::{NewEvent, deliver_to_all};
 use crate::record::SetTimer;
 use crate::row::Event;
 use crate::stored::{MailboxEntry, MailboxKind};
@@ -26,7 +26,7 @@ pub(in crate::command) fn set_timer(
     if ttl == set.ttl {
         return Ok(Reply::Done);
     }
-    if let Some(rejection) = obstacle(tables, &set.by, id)? {
+    if let Some(rejection) = write_rejection(tables, &set.by, id)? {
         return Ok(Reply::Rejected(rejection));
     }
     record(tables, effects, set)?;
@@ -38,11 +38,11 @@ fn record(tables: &mut Tables, effects: &mut Vec<Effect>, set: &SetTimer) -> Res
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let (prev, eseq, lineage) = (conversation.eseq, conversation.eseq.next(), conversation.lineage);
     (conversation.eseq, conversation.ttl) = (eseq, ttl);
-    let by = u32::try_from(conversation.place_or_new(&set.by)).expect("a conversation has fewer members");
+    let by = u32::try_from(conversation.index_or_insert(&set.by)).expect("a conversation has fewer members");
     push_event(tables, id, eseq, Event::Timer { ttl, by, ts })?;
     let kind = MailboxKind::Timer { conversation: id, ttl, by: set.by.clone(), ts };
     let entry = &Arc::new(MailboxEntry { at: ts, kind });
-    give_all(tables, effects, &Happened { conversation: id, lineage, eseq, entry }, prev)
+    deliver_to_all(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, prev)
 }
 
 #[cfg(test)]
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn either_of_two_sets_the_timer_for_what_is_sent_from_then_on() {
+    fn either_member_sets_the_timer_for_later_messages() {
         let mut cell = TestCell::new();
         let id = direct("alice", "bob");
         assert_eq!(cell.apply(set("alice", id, 5_000)), rejected(Rejection::NoSuchConversation));
@@ -70,18 +70,18 @@ mod tests {
         cell.take_effects();
         assert_eq!(cell.apply(set("bob", id, 5_000)), Reply::Done);
         assert_eq!(cell.apply(set("alice", id, 5_000)), Reply::Done, "it is so already");
-        let told = ["alice 3: messages stay for 5000 ms, by bob", "bob 3: messages stay for 5000 ms, by bob"];
-        assert_eq!(cell.take_effects(), told);
+        let effects = ["alice 3: messages stay for 5000 ms, by bob", "bob 3: messages stay for 5000 ms, by bob"];
+        assert_eq!(cell.take_effects(), effects);
         cell.send("alice", "bob", "ends");
         cell.apply(set("alice", id, 0));
         cell.send("alice", "bob", "stays too");
         let page = cell.page("alice", "bob", crate::view::HistoryPage::Newest, 9);
-        let ends: Vec<_> = page.messages.iter().map(|message| message.exp).collect();
-        assert_eq!(ends, [None, Some(START.plus(Duration::from_secs(5))), None]);
+        let expiries: Vec<_> = page.messages.iter().map(|message| message.exp).collect();
+        assert_eq!(expiries, [None, Some(START.plus(Duration::from_secs(5))), None]);
     }
 
     #[test]
-    fn whoever_is_blocked_sets_none() {
+    fn a_blocked_user_cannot_set_the_timer() {
         let mut cell = TestCell::new();
         cell.send("bob", "alice", "hello");
         cell.apply(crate::record::Block { by: user("alice"), user: user("bob"), on: true });
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn conversations_say_how_long_their_messages_stay() {
+    fn the_conversation_list_shows_the_timer() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "hello");
         cell.apply(set("bob", direct("alice", "bob"), 60_000));
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn who_comes_back_after_an_erasure_sees_the_timer_that_still_counts() {
+    fn a_user_who_returns_after_an_erasure_sees_the_current_timer() {
         let mut cell = TestCell::new();
         let conversation = direct("alice", "bob");
         cell.send("alice", "bob", "hello");
@@ -111,11 +111,11 @@ mod tests {
     }
 
     #[test]
-    fn in_a_group_admins_set_it_and_whoever_comes_later_hears_of_it() {
+    fn in_a_group_admins_set_the_timer_and_later_members_see_it() {
         let mut cell = TestCell::new();
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
-        let make = MakeGroup { maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
-        let Reply::Made { conversation: id } = cell.apply(make) else { panic!() };
+        let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
+        let Reply::Created { conversation: id } = cell.apply(make) else { panic!() };
         assert_eq!(cell.apply(set("bob", id, 60_000)), rejected(Rejection::RoleForbids));
         assert_eq!(cell.apply(set("alice", id, 60_000)), Reply::Done);
         cell.apply(members("alice", id, MemberChange::Add, &["carol"]));

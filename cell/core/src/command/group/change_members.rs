@@ -7,12 +7,12 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Eseq, Level, MemberChange, MemberRole, MessageId, Timestamp, UserId, UserKey};
 use sha2::{Digest, Sha256};
 
-use super::recall::recall_waiting;
+use super::recall::recall_undelivered;
 use crate::command::conversation::backend::Actor;
 use crate::command::conversation::log::push_event;
-use crate::command::mailbox::fan_out::{Happened, adds_to_backlog, give_group, is_big, lacks_room};
+use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_group, is_large, lacks_room};
 use crate::record::ChangeMembers;
-use crate::row::{Change, ChangeKey, Event, Group, GroupKey, Remembered};
+use crate::row::{Change, ChangeKey, Event, Group, GroupKey, RequestRecord};
 use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
@@ -21,21 +21,21 @@ use crate::{Effect, Error, Rejection, Reply};
 const MEMBERS_MAX: usize = 10_000;
 
 /// The limit including former members, who stay in the row so that no event is delivered twice when they rejoin.
-const KNOWN_MAX: usize = 20_000;
+const PAST_AND_PRESENT_MAX: usize = 20_000;
 
 /// The limit of membership periods per user, each of which takes space in the row. Beyond it, the user cannot rejoin.
-const STAYS_MAX: usize = 1_000;
+const PERIODS_MAX: usize = 1_000;
 
 /// The limit of membership periods of all users together. With the longest IDs the row then has at most 4.5 MB, which a
 /// move can send in one entry.
-const STAYS_IN_ALL_MAX: usize = 100_000;
+const TOTAL_PERIODS_MAX: usize = 100_000;
 
 /// For this long, the later parts of a change rely on the permission check of its first part. An interrupted change is
 /// checked again afterwards.
 pub const ACCEPTED_FOR_MS: u64 = 60_000;
 
 /// The capacity that is reserved for each accepted change with outstanding parts. No change names more users.
-const PLACES_KEPT: usize = 256;
+const RESERVED_PER_CHANGE: usize = 256;
 
 /// A change that has no effect, such as adding a current member, creates no event.
 pub(in crate::command) fn change_members(
@@ -59,40 +59,43 @@ pub(in crate::command) fn change_members_as(
     if let Err(rejection) = tables.check_owner(id.home()) {
         return Ok(Reply::Rejected(rejection));
     }
-    let (asked, now) = (Asked::of(change), tables.position.log_time);
+    let (request, now) = (RequestHash::of(change), tables.position.log_time);
     let is_accepted = match decide(tables, change, actor)? {
-        Decision::Answer(reply) => {
+        Decision::Reply(reply) => {
             if change.part > 0 && reply == Reply::Rejected(Rejection::MidReuse) {
                 // Cancels the change. Otherwise its sender could hold back the remaining parts until after losing the
                 // permission.
-                expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?.forget(asked.whole());
+                expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?.forget(request.whole());
             }
             return Ok(reply);
         }
         Decision::Accepted => true,
         Decision::New => false,
     };
-    if !is_accepted && tables.due.is_full() && is_too_much(tables, &*expect_row(tables.group(id)?, "group")?, change)? {
+    if !is_accepted
+        && tables.backlog.is_full()
+        && exceeds_backlog(tables, &*expect_row(tables.group(id)?, "group")?, change)?
+    {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     if let Some(mid) = change.mid {
         let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
         let is_last = change.part + 1 == change.parts();
         if is_last || !is_accepted {
-            group.forget(asked.whole());
+            group.forget(request.whole());
         }
         if !is_last && !is_accepted {
-            group.remember(asked.whole(), Remembered::Accepted(now));
+            group.remember(request.whole(), RequestRecord::Accepted(now));
         }
         if change.part > 1 {
             group.forget(part_of(mid, change.part - 1));
         }
-        group.remember(part_of(mid, change.part), asked.part(change.part));
+        group.remember(part_of(mid, change.part), request.part(change.part));
     }
     // The requester was a member at the first part, and must not rejoin through a later one.
     let adds_itself =
         |user: &UserId| actor == Actor::Client && change.change == MemberChange::Add && *user == change.by;
-    for user in change.of_part().iter().filter(|user| !adds_itself(user) && !left_out.contains(user)) {
+    for user in change.part_users().iter().filter(|user| !adds_itself(user) && !left_out.contains(user)) {
         apply(tables, effects, change, user, actor)?;
     }
     Ok(Reply::Done)
@@ -101,7 +104,7 @@ pub(in crate::command) fn change_members_as(
 /// The outcome of checking one part of a change.
 pub(in crate::command) enum Decision {
     /// It is a repeat, or is refused.
-    Answer(Reply),
+    Reply(Reply),
     /// The first part was accepted on behalf of all parts. The requester may have left since.
     Accepted,
     /// It is allowed.
@@ -111,46 +114,46 @@ pub(in crate::command) enum Decision {
 pub(in crate::command) fn decide(tables: &Tables, change: &ChangeMembers, actor: Actor) -> Result<Decision, Error> {
     let id = change.conversation;
     let Some(group) = tables.groups.get(&GroupKey(id))? else {
-        return Ok(Decision::Answer(Reply::Rejected(Rejection::NoSuchConversation)));
+        return Ok(Decision::Reply(Reply::Rejected(Rejection::NoSuchConversation)));
     };
     // Checks that the recorded request is this exact part, because a client may use the derived ID of a later part as
     // its `mid`.
-    let asked = Asked::of(change);
+    let request = RequestHash::of(change);
     let known =
-        |part| change.mid.and_then(|mid| group.change(part_of(mid, part))).map(|before| before == asked.part(part));
+        |part| change.mid.and_then(|mid| group.change(part_of(mid, part))).map(|before| before == request.part(part));
     // A retry gets the same reply, whatever has changed since. A part counts as applied if a later one is.
     if let Some(is_same) = known(change.part).or_else(|| (change.part + 1..change.parts()).find_map(known)) {
-        return Ok(Decision::Answer(if is_same { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) }));
+        return Ok(Decision::Reply(if is_same { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) }));
     }
     if change.change == MemberChange::Leave && has_left(tables, id, &group, change.by.key())? {
         // The user has already left, so this is a retry.
-        return Ok(Decision::Answer(Reply::Done));
+        return Ok(Decision::Reply(Reply::Done));
     }
     let now = tables.position.log_time;
-    if change.part > 0 && group.change(asked.whole()).is_some_and(|whole| is_under_way(whole, now)) {
+    if change.part > 0 && group.change(request.whole()).is_some_and(|whole| is_in_progress(whole, now)) {
         return Ok(Decision::Accepted);
     }
     Ok(match check(&group, (change, actor), now, tables.level()) {
         Ok(()) => Decision::New,
-        Err(rejection) => Decision::Answer(Reply::Rejected(rejection)),
+        Err(rejection) => Decision::Reply(Reply::Rejected(rejection)),
     })
 }
 
 /// Whether later parts of a change may still rely on the permission check of its first part.
-fn is_under_way(change: Remembered, now: Timestamp) -> bool {
-    let Remembered::Accepted(at) = change else { return false };
+fn is_in_progress(change: RequestRecord, now: Timestamp) -> bool {
+    let RequestRecord::Accepted(at) = change else { return false };
     now.as_millis().checked_sub(at.as_millis()).is_some_and(|age| age <= ACCEPTED_FOR_MS)
 }
 
 /// Whether the user left the group voluntarily, as opposed to being removed.
 fn has_left(tables: &Tables, id: ConversationId, group: &Group, user: UserKey) -> Result<bool, Error> {
-    let Some(eseq) = group.known(user).and_then(|member| member.stays.last()?.1) else { return Ok(false) };
-    let went = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq })?;
-    Ok(went.is_some_and(|went| went.change == MemberChange::Leave))
+    let Some(eseq) = group.known(user).and_then(|member| member.periods.last()?.1) else { return Ok(false) };
+    let change = tables.member_changes.get(&ChangeKey { conversation: id, eseq })?;
+    Ok(change.is_some_and(|change| change.change == MemberChange::Leave))
 }
 
 /// Whether the change would add to a full backlog. Leaving and removal are never refused.
-fn is_too_much(tables: &Tables, group: &Group, change: &ChangeMembers) -> Result<bool, Error> {
+fn exceeds_backlog(tables: &Tables, group: &Group, change: &ChangeMembers) -> Result<bool, Error> {
     let (id, named) = (change.conversation, change.users.iter().map(UserId::key));
     let new: Vec<_> = named.filter(|key| group.member(*key).is_none()).collect();
     match change.change {
@@ -161,9 +164,9 @@ fn is_too_much(tables: &Tables, group: &Group, change: &ChangeMembers) -> Result
 }
 
 /// The hash of a change's arguments.
-struct Asked(Sha256);
+struct RequestHash(Sha256);
 
-impl Asked {
+impl RequestHash {
     fn of(change: &ChangeMembers) -> Self {
         let whole = (change.conversation, change.mid, &change.by, change.change, &change.users);
         // An absent role adds no bytes, because groups store hashes that were computed without the role field.
@@ -176,9 +179,9 @@ impl Asked {
         MessageId::from_u128(u128::from_be_bytes(*self.0.clone().finalize().first_chunk().expect("it has 32 bytes")))
     }
 
-    fn part(&self, part: u32) -> Remembered {
+    fn part(&self, part: u32) -> RequestRecord {
         let hash = self.0.clone().chain_update(part.to_be_bytes()).finalize();
-        Remembered::done(u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
+        RequestRecord::done(u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
     }
 }
 
@@ -194,34 +197,34 @@ fn check(
     now: Timestamp,
     level: Level,
 ) -> Result<(), Rejection> {
-    let rights = match actor {
+    let actor_role = match actor {
         Actor::Client => group.member(change.by.key()).ok_or(Rejection::NoSuchConversation)?.role,
         Actor::Backend => MemberRole::Owner,
     };
     let role_of = |user: &UserId| group.member(user.key()).map(|member| member.role);
     let named: BTreeSet<&UserId> = change.users.iter().collect();
-    let count = |is_meant: &dyn Fn(&UserId) -> bool| named.iter().filter(|user| is_meant(user)).count();
+    let count = |predicate: &dyn Fn(&UserId) -> bool| named.iter().filter(|user| predicate(user)).count();
     match change.change {
         MemberChange::Leave => Ok(()),
         MemberChange::Add => {
-            let comes_back_too_often = |user: &UserId| {
-                group.known(user.key()).is_some_and(|known| !known.is_in() && known.stays.len() >= STAYS_MAX)
+            let rejoins_too_often = |user: &UserId| {
+                group.known(user.key()).is_some_and(|known| !known.is_present() && known.periods.len() >= PERIODS_MAX)
             };
-            let coming = count(&|user| group.member(user.key()).is_none());
+            let joining = count(&|user| group.member(user.key()).is_none());
             let unknown = count(&|user| group.known(user.key()).is_none());
-            let stays: usize = group.members.iter().map(|member| member.stays.len()).sum();
+            let periods: usize = group.members.iter().map(|member| member.periods.len()).sum();
             let present = group.present_count();
-            let under_way = group.remembered().filter(|other| is_under_way(*other, now)).count();
+            let in_progress = group.remembered().filter(|other| is_in_progress(*other, now)).count();
             let fits_beside = |others: usize| {
-                present + coming + others <= MEMBERS_MAX
-                    && stays + coming + others <= STAYS_IN_ALL_MAX
-                    && group.members.len() + unknown + others <= KNOWN_MAX
+                present + joining + others <= MEMBERS_MAX
+                    && periods + joining + others <= TOTAL_PERIODS_MAX
+                    && group.members.len() + unknown + others <= PAST_AND_PRESENT_MAX
             };
-            if rights < MemberRole::Admin {
+            if actor_role < MemberRole::Admin {
                 Err(Rejection::RoleForbids)
-            } else if !fits_beside(0) || change.users.iter().any(comes_back_too_often) {
+            } else if !fits_beside(0) || change.users.iter().any(rejoins_too_often) {
                 Err(Rejection::LimitReached("members per group"))
-            } else if !fits_beside(under_way * PLACES_KEPT) {
+            } else if !fits_beside(in_progress * RESERVED_PER_CHANGE) {
                 Err(Rejection::GroupBusy)
             } else {
                 Ok(())
@@ -229,8 +232,8 @@ fn check(
         }
         // The owner cannot be removed, and admins can remove only ordinary members.
         MemberChange::Remove => {
-            let is_above = change.users.iter().any(|user| role_of(user) >= Some(rights));
-            if rights < MemberRole::Admin || is_above { Err(Rejection::RoleForbids) } else { Ok(()) }
+            let is_above = change.users.iter().any(|user| role_of(user) >= Some(actor_role));
+            if actor_role < MemberRole::Admin || is_above { Err(Rejection::RoleForbids) } else { Ok(()) }
         }
         MemberChange::Role => {
             let is_known = change.users.iter().all(|user| role_of(user).is_some());
@@ -246,7 +249,7 @@ fn check(
                         && group.owner().is_some_and(|owner| change.users.contains(owner))
                 }
             };
-            match (is_known, rights == MemberRole::Owner && gives_a_role && !is_own) {
+            match (is_known, actor_role == MemberRole::Owner && gives_a_role && !is_own) {
                 (false, _) => Err(Rejection::NoSuchMember),
                 (true, false) => Err(Rejection::RoleForbids),
                 (true, true) => Ok(()),
@@ -269,7 +272,7 @@ fn apply(
     };
     let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
     let key = user.key();
-    let asker = if actor == Actor::Client { Some(change.by.clone()) } else { group.owner().cloned() };
+    let requester = if actor == Actor::Client { Some(change.by.clone()) } else { group.owner().cloned() };
     // A second member whose role changes as a result.
     let mut consequence = None;
     let role = match change.change {
@@ -278,7 +281,7 @@ fn apply(
             // All members may have left since the first part.
             let inherits = actor == Actor::Client && group.present().next().is_none();
             let role = if inherits { MemberRole::Owner } else { MemberRole::Member };
-            if !group.enter(user, role, (eseq, head)) {
+            if !group.add(user, role, (eseq, head)) {
                 return Ok(());
             }
             Some(role)
@@ -289,7 +292,7 @@ fn apply(
             };
             member.role = change.role.unwrap_or(member.role);
             if member.role == MemberRole::Owner {
-                consequence = asker.clone().map(|owner| (owner.clone(), MemberRole::Admin, owner));
+                consequence = requester.clone().map(|owner| (owner.clone(), MemberRole::Admin, owner));
             }
             change.role
         }
@@ -302,16 +305,16 @@ fn apply(
             }
             group.leave(key, eseq);
             if was_owner {
-                consequence = heir_of(group).map(|heir| (heir, MemberRole::Owner, user.clone()));
+                consequence = next_owner(group).map(|successor| (successor, MemberRole::Owner, user.clone()));
             }
             None
         }
     };
-    if !group.is_big && is_big(group.present_count()) {
-        group.is_big = true;
-        recall_waiting(tables, id)?;
+    if !group.is_large && is_large(group.present_count()) {
+        group.is_large = true;
+        recall_undelivered(tables, id)?;
     }
-    let (kind, by, ts) = (change.change, asker.unwrap_or_else(|| user.clone()), tables.position.log_time);
+    let (kind, by, ts) = (change.change, requester.unwrap_or_else(|| user.clone()), tables.position.log_time);
     record(tables, effects, id, Change { user: user.clone(), change: kind, role, by, ts })?;
     if let Some((user, role, by)) = consequence {
         let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
@@ -324,8 +327,8 @@ fn apply(
 }
 
 /// Chooses the next owner: admins first, then the longest-standing member, then the lowest user ID.
-fn heir_of(group: &Group) -> Option<UserId> {
-    let since = |member: &crate::row::GroupMember| member.stays.last().map_or(Eseq::ZERO, |(from, _)| *from);
+fn next_owner(group: &Group) -> Option<UserId> {
+    let since = |member: &crate::row::GroupMember| member.periods.last().map_or(Eseq::ZERO, |(from, _)| *from);
     let next = group.present().min_by_key(|member| (std::cmp::Reverse(member.role), since(member), &member.user));
     next.map(|member| member.user.clone())
 }
@@ -337,14 +340,14 @@ fn record(tables: &mut Tables, effects: &mut Vec<Effect>, id: ConversationId, ch
     conversation.eseq = eseq;
     let lineage = conversation.lineage;
     push_event(tables, id, eseq, Event::Change)?;
-    let entry = &Arc::new(MailboxEntry { at: tables.position.log_time, kind: shown(id, &change) });
+    let entry = &Arc::new(MailboxEntry { at: tables.position.log_time, kind: mailbox_kind(id, &change) });
     let concerned = change.user.key();
-    tables.changes_of_members.insert_new(ChangeKey { conversation: id, eseq }, change);
+    tables.member_changes.insert_new(ChangeKey { conversation: id, eseq }, change);
     let group = expect_row(tables.groups.get(&GroupKey(id))?, "group")?;
-    give_group(tables, effects, &Happened { conversation: id, lineage, eseq, entry }, &group, Some(concerned))
+    deliver_to_group(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, &group, Some(concerned))
 }
 
-pub(crate) fn shown(conversation: ConversationId, change: &Change) -> MailboxKind {
+pub(crate) fn mailbox_kind(conversation: ConversationId, change: &Change) -> MailboxKind {
     let Change { user, change, role, by, ts } = change.clone();
     MailboxKind::Member { conversation, user, change, role, by, ts }
 }

@@ -9,17 +9,17 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Cseq, Eseq, MemberChange, MessageId, UserKey};
 
-use super::tell_head::{MEMBERS_MAX, untold};
+use super::broadcast_head::{MEMBERS_MAX, remaining};
 use crate::command::conversation::log::append_event;
 use crate::command::file::sweep_files;
 use crate::command::mailbox::append::append;
 use crate::command::mailbox::delivery::Addressee;
-use crate::command::mailbox::fan_out::{Happened, give, introduction_now};
+use crate::command::mailbox::fan_out::{NewEvent, deliver_to, introduction_now};
 use crate::command::mailbox::withdrawn;
 use crate::command::removal::budget::Budget;
 use crate::row::{
-    ActivityKey, Deletion, Event, EventBlockKey, GroupDetails, GroupDetailsKey, GroupKey, GroupViewKey, HeadsDue,
-    HeadsDueKey, MemberKey, MessageBlockKey, RestrictionsKey,
+    ActivityKey, Deletion, Event, EventBlockKey, GroupDetails, GroupDetailsKey, GroupKey, GroupViewKey, HeadBroadcast,
+    HeadBroadcastKey, MemberKey, MessageBlockKey, RestrictionsKey,
 };
 use crate::store::Row;
 use crate::stored::{MailboxEntry, MailboxKind};
@@ -46,7 +46,7 @@ pub(in crate::command) fn delete_group(
     let deletion = Deletion { mid, eseq, purged: Cseq::ZERO };
     let details = tables.group_details.get_mut_or(&GroupDetailsKey(id), GroupDetails::default)?;
     (details.data, details.deletion) = (None, Some(deletion));
-    *tables.heads_due.get_mut_or(&HeadsDueKey(id), || HeadsDue::NEW)? = HeadsDue::NEW;
+    *tables.head_broadcasts.get_mut_or(&HeadBroadcastKey(id), || HeadBroadcast::NEW)? = HeadBroadcast::NEW;
     continue_deletion(tables, effects, id)?;
     // The periodic sweep discards what exceeds the budget.
     sweep_files(tables, id, &mut Budget(BLOCKS_MAX))?;
@@ -67,14 +67,14 @@ pub(super) fn continue_deletion(
 ) -> Result<(), Error> {
     let details = expect_row(tables.group_details.get(&GroupDetailsKey(id))?, "group details")?;
     let deletion = expect_row(details.deletion, "deletion")?;
-    let mut due = *expect_row(tables.heads_due.get(&HeadsDueKey(id))?, "heads due")?;
-    if due.told < deletion.eseq {
-        due = notify(tables, effects, id, deletion.eseq, &due)?;
+    let mut broadcast = *expect_row(tables.head_broadcasts.get(&HeadBroadcastKey(id))?, "heads due")?;
+    if broadcast.notified < deletion.eseq {
+        broadcast = notify(tables, effects, id, deletion.eseq, &broadcast)?;
     }
-    if due.told >= deletion.eseq && purge(tables, id, deletion)? {
-        tables.heads_due.remove(&HeadsDueKey(id));
+    if broadcast.notified >= deletion.eseq && purge(tables, id, deletion)? {
+        tables.head_broadcasts.remove(&HeadBroadcastKey(id));
     } else {
-        *expect_row(tables.heads_due.get_mut(&HeadsDueKey(id))?, "heads due")? = due;
+        *expect_row(tables.head_broadcasts.get_mut(&HeadBroadcastKey(id))?, "heads due")? = broadcast;
     }
     Ok(())
 }
@@ -85,8 +85,8 @@ fn notify(
     effects: &mut Vec<Effect>,
     id: ConversationId,
     eseq: Eseq,
-    due: &HeadsDue,
-) -> Result<HeadsDue, Error> {
+    broadcast: &HeadBroadcast,
+) -> Result<HeadBroadcast, Error> {
     let block = expect_row(tables.events.get(&EventBlockKey::of(id, eseq))?, "event")?;
     let Some(Event::Deleted { by, ts }) = block.get(eseq).cloned() else {
         return Err(Error::Corrupt(format!("group {id} lacks the event of its deletion")));
@@ -95,16 +95,16 @@ fn notify(
         (expect_row(tables.group(id)?, "group")?, expect_row(tables.conversations.get(&id)?, "conversation")?.lineage);
     let kind = MailboxKind::GroupDeleted { conversation: id, by, ts };
     let entry = &Arc::new(MailboxEntry { at: tables.position.log_time, kind });
-    let (happened, introduction) =
-        (Happened { conversation: id, lineage, eseq, entry }, introduction_now(id, &group, None));
-    let untold = untold(&group, due);
-    let (part, rest) = untold.split_at(MEMBERS_MAX.min(untold.len()));
+    let (deletion, introduction) =
+        (NewEvent { conversation: id, lineage, eseq, entry }, introduction_now(id, &group, None));
+    let remaining = remaining(&group, broadcast);
+    let (part, rest) = remaining.split_at(MEMBERS_MAX.min(remaining.len()));
     for member in part {
-        give(tables, effects, &happened, member.into(), &introduction, member.previous_event(eseq))?;
+        deliver_to(tables, effects, &deletion, member.into(), &introduction, member.previous_event(eseq))?;
     }
     Ok(match rest.first() {
-        Some(next) => HeadsDue { next: next.key, ..*due },
-        None => HeadsDue { told: eseq, next: UserKey::LAST },
+        Some(next) => HeadBroadcast { next: next.key, ..*broadcast },
+        None => HeadBroadcast { notified: eseq, next: UserKey::LAST },
     })
 }
 
@@ -125,7 +125,7 @@ fn purge(tables: &mut Tables, id: ConversationId, deletion: Deletion) -> Result<
 }
 
 /// At a member's home: withdraws every body of the group. A user who still lists the group gets their own removal as an event.
-pub(in crate::command) fn follow_deletion(
+pub(in crate::command) fn apply_deletion(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     to: Addressee<'_>,

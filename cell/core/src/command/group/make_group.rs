@@ -8,7 +8,7 @@ use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::command::conversation::log::push_event;
-use crate::command::mailbox::fan_out::{Happened, give_group, introduction, is_big, lacks_room};
+use crate::command::mailbox::fan_out::{NewEvent, deliver_to_group, introduction, is_large, lacks_room};
 use crate::record::{CreateGroup, MakeGroup};
 use crate::row::{Conversation, Event, Group, GroupDetails, GroupDetailsKey, GroupKey};
 use crate::stored::MailboxEntry;
@@ -22,14 +22,14 @@ pub(in crate::command) fn make_group(
     make: &MakeGroup,
     left_out: &[UserId],
 ) -> Result<Reply, Error> {
-    let id = ConversationId::group(&make.maker, make.mid);
+    let id = ConversationId::group(&make.creator, make.mid);
     if let Err(rejection) = tables.check_owner(id.home()) {
         return Ok(Reply::Rejected(rejection));
     }
     if let Some(reply) = earlier_answer(tables, id, make)? {
         return Ok(reply);
     }
-    let MakeGroup { maker, mid, name, history, users } = make.clone();
+    let MakeGroup { creator: maker, mid, name, history, users } = make.clone();
     let (owner, left_out) = (Some(maker), left_out.to_vec());
     create(tables, effects, id, &CreateGroup { mid, name, history, users, owner, key: None, data: None, left_out })
 }
@@ -42,8 +42,8 @@ pub(in crate::command) fn earlier_answer(
 ) -> Result<Option<Reply>, Error> {
     let known = tables.groups.get(&GroupKey(id))?;
     Ok(known.map(|known| {
-        if known.made_of == hash(&(&make.name, make.history, &make.users)) {
-            Reply::Made { conversation: id }
+        if known.creation_hash == hash(&(&make.name, make.history, &make.users)) {
+            Reply::Created { conversation: id }
         } else {
             Reply::Rejected(Rejection::MidReuse)
         }
@@ -59,9 +59,9 @@ pub(in crate::command) fn create_group(
     let id = new.conversation();
     let Some(known) = tables.groups.get(&GroupKey(id))? else { return create(tables, effects, id, new) };
     let is_deleted = expect_row(tables.conversations.get(&id)?, "conversation")?.is_deleted;
-    Ok(match (&new.key, known.made_of == made_of(new)) {
+    Ok(match (&new.key, known.creation_hash == creation_hash(new)) {
         (Some(_), _) if is_deleted => Reply::Rejected(Rejection::Conflict("the group with this key was deleted")),
-        (_, true) => Reply::Made { conversation: id },
+        (_, true) => Reply::Created { conversation: id },
         (Some(_), false) => {
             Reply::Rejected(Rejection::Conflict("a group with this key was created with other arguments"))
         }
@@ -75,40 +75,40 @@ fn create(
     id: ConversationId,
     new: &CreateGroup,
 ) -> Result<Reply, Error> {
-    if tables.due.is_full() && lacks_room(tables, id, new.users.iter().chain(&new.owner).map(UserId::key))? {
+    if tables.backlog.is_full() && lacks_room(tables, id, new.users.iter().chain(&new.owner).map(UserId::key))? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let eseq = Eseq::new(1);
     let mut conversation = Conversation::of_group(tables.cell.first_lineage(id));
     conversation.eseq = eseq;
-    let mut group = Group::new(new.name.clone(), new.history, made_of(new));
+    let mut group = Group::new(new.name.clone(), new.history, creation_hash(new));
     if let Some(owner) = &new.owner {
-        group.enter(owner, MemberRole::Owner, (eseq, conversation.head));
+        group.add(owner, MemberRole::Owner, (eseq, conversation.head));
     }
     for user in new.users.iter().filter(|user| !new.left_out.contains(user)) {
-        group.enter(user, MemberRole::Member, (eseq, conversation.head));
+        group.add(user, MemberRole::Member, (eseq, conversation.head));
     }
-    group.is_big = is_big(group.members.len());
+    group.is_large = is_large(group.members.len());
     if new.data.is_some() {
         conversation.data_changed = eseq;
     }
     if new.key.is_some() || new.data.is_some() {
-        let (key, data, is_data_pending) = (new.key.clone(), new.data.clone(), group.is_big && new.data.is_some());
+        let (key, data, is_data_pending) = (new.key.clone(), new.data.clone(), group.is_large && new.data.is_some());
         let details = GroupDetails { key, data, is_data_pending, ..GroupDetails::default() };
         tables.group_details.insert_new(GroupDetailsKey(id), details);
     }
     let lineage = conversation.lineage;
     tables.conversations.insert_new(id, conversation);
-    push_event(tables, id, eseq, Event::Made)?;
+    push_event(tables, id, eseq, Event::Created)?;
     let entry = &Arc::new(MailboxEntry { at: tables.position.log_time, kind: introduction(id, &group, eseq, None) });
-    let happened = Happened { conversation: id, lineage, eseq, entry };
-    give_group(tables, effects, &happened, &group, None)?;
+    let event = NewEvent { conversation: id, lineage, eseq, entry };
+    deliver_to_group(tables, effects, &event, &group, None)?;
     tables.groups.insert_new(GroupKey(id), group);
-    Ok(Reply::Made { conversation: id })
+    Ok(Reply::Created { conversation: id })
 }
 
 /// Without a key and data, the result equals the hash of a client's command, which has the same scope.
-fn made_of(new: &CreateGroup) -> u64 {
+fn creation_hash(new: &CreateGroup) -> u64 {
     let common = (&new.name, new.history, &new.users);
     if new.key.is_none() && new.data.is_none() { hash(&common) } else { hash(&(common, &new.owner, &new.data)) }
 }
@@ -127,7 +127,7 @@ mod tests {
 
     pub(crate) fn make(name: &str, users: &[&str]) -> Command {
         Command::MakeGroup(MakeGroup {
-            maker: user("alice"),
+            creator: user("alice"),
             mid: MessageId::from_u128(1),
             name: name.to_owned(),
             history: GroupHistory::Join,
@@ -136,13 +136,13 @@ mod tests {
     }
 
     #[test]
-    fn everybody_in_a_group_hears_of_it_and_the_same_one_is_made_once() {
+    fn all_members_are_notified_and_a_retry_creates_no_second_group() {
         let mut cell = TestCell::new();
         let made = cell.apply(make("trip", &["bob", "carol"]));
-        assert!(matches!(made, Reply::Made { .. }));
-        let mut heard = cell.take_effects();
-        heard.sort();
-        assert_eq!(heard, ["alice 1: group trip of 3", "bob 1: group trip of 3", "carol 1: group trip of 3"]);
+        assert!(matches!(made, Reply::Created { .. }));
+        let mut effects = cell.take_effects();
+        effects.sort();
+        assert_eq!(effects, ["alice 1: group trip of 3", "bob 1: group trip of 3", "carol 1: group trip of 3"]);
         assert_eq!(cell.apply(make("trip", &["bob", "carol"])), made);
         assert!(cell.take_effects().is_empty());
         assert_eq!(cell.apply(make("another name", &["bob", "carol"])), rejected(Rejection::MidReuse));

@@ -6,7 +6,7 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, UserKey};
 
 use crate::Error;
-use crate::command::mailbox::fan_out::is_big;
+use crate::command::mailbox::fan_out::is_large;
 use crate::command::mailbox::withdrawn::withdraw;
 use crate::row::{Group, MemberKey, MessageBlockKey, OutboxKey, Withdrawal, WithdrawalKey, Withdrawn};
 use crate::stored::Lineage;
@@ -24,18 +24,18 @@ pub(in crate::command) fn recall(
     let message = expect_row(block.get(cseq), "message")?;
     // The deletion accounts for one revision. An edit also sent the body to members who joined later, if they may see
     // the history.
-    let is_spread = message.revision > 1 && group.history == GroupHistory::All;
-    let (first, last) = (message.eseq, if is_spread { deletion } else { message.eseq });
+    let reached_later_members = message.revision > 1 && group.history == GroupHistory::All;
+    let (first, last) = (message.eseq, if reached_later_members { deletion } else { message.eseq });
     let Some(last) = last_in_full(&group, first, last) else { return Ok(()) };
-    for member in group.members.iter().filter(|member| group.is_big || !member.is_in()) {
+    for member in group.members.iter().filter(|member| group.is_large || !member.is_present()) {
         if member.next_event(before(first), last).is_none_or(|got| got > last) {
             continue;
         }
-        let waiting = OutboxKey { conversation: id, member: member.key };
-        if tables.owns(member.key.placement) && tables.outboxes.get(&waiting)?.is_none() {
-            take(tables, MemberKey { user: member.key, conversation: id }, lineage, &[cseq])?;
+        let outbox = OutboxKey { conversation: id, member: member.key };
+        if tables.owns(member.key.placement) && tables.outboxes.get(&outbox)?.is_none() {
+            apply(tables, MemberKey { user: member.key, conversation: id }, lineage, &[cseq])?;
         } else {
-            note(tables, id, member.key, Withdrawal { after: before(deletion), upto: deletion })?;
+            queue_withdrawal(tables, id, member.key, Withdrawal { after: before(deletion), upto: deletion })?;
         }
     }
     Ok(())
@@ -43,24 +43,29 @@ pub(in crate::command) fn recall(
 
 /// Runs when a group becomes large. A leader of an older version would replace the undelivered deletions with a head,
 /// which names no message.
-pub(in crate::command) fn recall_waiting(tables: &mut Tables, id: ConversationId) -> Result<(), Error> {
+pub(in crate::command) fn recall_undelivered(tables: &mut Tables, id: ConversationId) -> Result<(), Error> {
     let upto = expect_row(tables.conversations.get(&id)?, "conversation")?.eseq;
     for member in &expect_row(tables.group(id)?, "group")?.members {
-        if let Some(waiting) = tables.outboxes.get(&OutboxKey { conversation: id, member: member.key })? {
-            note(tables, id, member.key, Withdrawal { after: waiting.taken, upto })?;
+        if let Some(outbox) = tables.outboxes.get(&OutboxKey { conversation: id, member: member.key })? {
+            queue_withdrawal(tables, id, member.key, Withdrawal { after: outbox.acked, upto })?;
         }
     }
     Ok(())
 }
 
-fn note(tables: &mut Tables, conversation: ConversationId, member: UserKey, new: Withdrawal) -> Result<(), Error> {
+fn queue_withdrawal(
+    tables: &mut Tables,
+    conversation: ConversationId,
+    member: UserKey,
+    new: Withdrawal,
+) -> Result<(), Error> {
     let row = tables.withdrawals.get_mut_or(&WithdrawalKey { conversation, member }, || new)?;
     *row = Withdrawal { after: row.after.min(new.after), upto: new.upto };
     Ok(())
 }
 
 /// Withdraws the bodies at the member's home.
-pub(in crate::command) fn take(
+pub(in crate::command) fn apply(
     tables: &mut Tables,
     at: MemberKey,
     lineage: Lineage,
@@ -76,20 +81,21 @@ pub(in crate::command) fn take(
 
 /// The last of these events that was delivered to mailboxes in full, and not as a head.
 pub(crate) fn last_in_full(group: &Group, first: Eseq, last: Eseq) -> Option<Eseq> {
-    if !group.is_big {
+    if !group.is_large {
         return Some(last);
     }
     // The common case, and cheaper than the computation below.
-    if is_big(group.count_at(first) as usize) {
+    if is_large(group.count_at(first) as usize) {
         return None;
     }
-    let stays = group.members.iter().flat_map(|member| &member.stays);
-    let mut changes: Vec<_> = stays.flat_map(|(from, upto)| [Some((*from, 1)), upto.zip(Some(-1))]).flatten().collect();
+    let periods = group.members.iter().flat_map(|member| &member.periods);
+    let mut changes: Vec<_> =
+        periods.flat_map(|(from, upto)| [Some((*from, 1)), upto.zip(Some(-1))]).flatten().collect();
     changes.sort_unstable();
     let mut present = 0_usize;
     let grown = changes.into_iter().find(|(_, change)| {
         present = present.saturating_add_signed(*change);
-        is_big(present)
+        is_large(present)
     });
     Some(grown.map_or(last, |(at, _)| before(at).min(last))).filter(|last| *last >= first)
 }

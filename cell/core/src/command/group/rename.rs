@@ -36,9 +36,9 @@ mod tests {
     use cell_types::{ConversationId, MessageId};
 
     use super::*;
-    use crate::record::TellHead;
+    use crate::record::BroadcastHead;
     use crate::tests::test_cell::*;
-    use crate::view::With;
+    use crate::view::Counterpart;
 
     fn named(by: &str, conversation: ConversationId, mid: u128, name: &str) -> Rename {
         Rename { by: user(by), conversation, mid: MessageId::from_u128(mid), name: name.to_owned() }
@@ -46,7 +46,7 @@ mod tests {
 
     fn listed_name(cell: &TestCell, of: &str) -> String {
         let page = cell.state.conversations(&user(of), None, 1, 9_999).unwrap().unwrap();
-        let With::Group { name, .. } = &page.conversations[0].with else { panic!("not a group") };
+        let Counterpart::Group { name, .. } = &page.conversations[0].with else { panic!("not a group") };
         name.clone()
     }
 
@@ -76,9 +76,9 @@ mod tests {
     fn members_of_a_large_group_get_the_name_with_its_next_head() {
         let mut cell = TestCell::at_newest_level();
         let id = cell.group_of(300);
-        cell.apply(TellHead { conversation: id });
+        cell.apply(BroadcastHead { conversation: id });
         cell.apply(named("alice", id, 7, "city"));
-        cell.apply(TellHead { conversation: id });
+        cell.apply(BroadcastHead { conversation: id });
         assert!(cell.mailbox("u1").iter().any(|entry| entry.ends_with("renamed to city")), "{:?}", cell.mailbox("u1"));
         assert_eq!(listed_name(&cell, "u1"), "city");
     }

@@ -11,7 +11,7 @@ use crate::command::conversation::log::{append_event, deliver_newest};
 use crate::record::{DataChange, UpdateGroup};
 use crate::row::{
     Conversation, Event, Group, GroupDetails, GroupDetailsKey, GroupKey, GroupMember, GroupUpdate, GroupUpdateKey,
-    GroupViewKey, Remembered,
+    GroupViewKey, RequestRecord,
 };
 use crate::stored::MailboxKind;
 use crate::tables::{Tables, expect_row};
@@ -36,13 +36,13 @@ pub(in crate::command) fn update_group(
 #[derive(Clone, Copy)]
 pub(super) struct Request {
     mid: MessageId,
-    hash: Remembered,
+    hash: RequestRecord,
 }
 
 impl Request {
     pub(super) fn of(mid: MessageId, command: &impl Serialize) -> Self {
         let bytes = postcard::to_stdvec(command).expect("writing to memory cannot fail");
-        Self { mid, hash: Remembered::done(xxh3_64(&bytes)) }
+        Self { mid, hash: RequestRecord::done(xxh3_64(&bytes)) }
     }
 
     pub(super) fn earlier_answer(self, group: &Group) -> Option<Reply> {
@@ -80,7 +80,7 @@ pub(super) fn record(
         return Ok(Reply::Done);
     }
     group.name.clone_from(&name);
-    let is_big = group.is_big;
+    let is_large = group.is_large;
     let (event, shown) = if is_renamed {
         let notice = Notice::Rename { conv: id, name: name.clone(), by, ts: tables.position.log_time };
         (Event::Notice(Box::new(notice.clone())), MailboxKind::Notice(notice))
@@ -92,7 +92,7 @@ pub(super) fn record(
         let details = tables.group_details.get_mut_or(&GroupDetailsKey(id), GroupDetails::default)?;
         details.first_name.get_or_insert(old_name);
         if has_new_data {
-            (details.data, details.is_data_pending) = (data.clone(), is_big);
+            (details.data, details.is_data_pending) = (data.clone(), is_large);
             expect_row(tables.conversations.get_mut(&id)?, "conversation")?.data_changed = eseq;
         }
     }
@@ -104,7 +104,7 @@ pub(super) fn record(
 }
 
 /// At a member's home: copies the data from the introduction of an event that the mailbox has accepted.
-pub(in crate::command) fn follow_data(
+pub(in crate::command) fn sync_data(
     tables: &mut Tables,
     user: UserKey,
     conversation: ConversationId,
@@ -140,11 +140,11 @@ impl Tables {
         &self,
         id: ConversationId,
         conversation: &Conversation,
-        (member, taken): (Option<&GroupMember>, Eseq),
+        (member, acked): (Option<&GroupMember>, Eseq),
         introduction: MailboxKind,
     ) -> Result<MailboxKind, Error> {
-        let lacks = |came: Eseq| taken < came.max(conversation.data_changed) || self.cell.open_restore().is_some();
-        if member.and_then(GroupMember::came).is_some_and(lacks) {
+        let lacks = |joined: Eseq| acked < joined.max(conversation.data_changed) || self.cell.open_restore().is_some();
+        if member.and_then(GroupMember::joined_at).is_some_and(lacks) {
             self.with_data(id, conversation, introduction)
         } else {
             Ok(introduction)

@@ -2,7 +2,7 @@
 
 use cell_types::Timestamp;
 
-use super::receipts::{Settled, settle};
+use super::receipts::{Progress, send_receipts};
 use crate::command::removal::budget::Budget;
 use crate::record::{Acknowledge, DeviceAck};
 use crate::row::{Device, User};
@@ -24,48 +24,48 @@ pub(in crate::command) fn acknowledge(
 ) -> Result<Reply, Error> {
     let now = tables.position.log_time;
     let (mut again, mut budget) = (Vec::new(), Budget(BLOCKS_MAX));
-    for (place, ack) in acks.devices.iter().enumerate() {
+    for (index, ack) in acks.devices.iter().enumerate() {
         let key = ack.user.key();
         if !tables.owns(key.placement) {
             // The range is frozen and may stay in this cell, so the ack is to be retried.
-            again.extend(tables.cell.owns(key.placement).then_some(place));
+            again.extend(tables.cell.owns(key.placement).then_some(index));
             continue;
         }
         let user = tables.user_mut(key, &ack.user)?;
-        let acked = take(user, ack, now);
+        let acked = raise_ack(user, ack, now);
         tables.decisions.push(acked);
-        if settle(tables, effects, key, &mut budget)? == Settled::InPart {
-            again.push(place);
+        if send_receipts(tables, effects, key, &mut budget)? == Progress::Partial {
+            again.push(index);
         }
     }
     Ok(Reply::Acknowledged { again })
 }
 
 /// Raises the device's ack, never above the mailbox's head; returns it.
-fn take(user: &mut User, ack: &DeviceAck, now: Timestamp) -> u64 {
+fn raise_ack(user: &mut User, ack: &DeviceAck, now: Timestamp) -> u64 {
     let upto = ack.acked.min(user.head);
-    let place = match user.devices.binary_search_by(|device| device.id.cmp(&ack.device)) {
-        Ok(place) => place,
+    let index = match user.devices.binary_search_by(|device| device.id.cmp(&ack.device)) {
+        Ok(index) => index,
         Err(_) => {
             if user.devices.len() >= DEVICES_MAX {
-                forget_longest_unseen(user);
+                evict_least_recent(user);
             }
-            let place = user.devices.partition_point(|device| device.id < ack.device);
-            user.devices.insert(place, Device { id: ack.device.clone(), acked: upto, seen: now });
-            place
+            let index = user.devices.partition_point(|device| device.id < ack.device);
+            user.devices.insert(index, Device { id: ack.device.clone(), acked: upto, seen: now });
+            index
         }
     };
-    let device = &mut user.devices[place];
+    let device = &mut user.devices[index];
     device.acked = device.acked.max(upto);
     device.seen = now;
     user.acked = user.acked.max(upto);
     device.acked.get()
 }
 
-fn forget_longest_unseen(user: &mut User) {
+fn evict_least_recent(user: &mut User) {
     let unseen = user.devices.iter().enumerate().min_by_key(|(_, device)| (device.seen, &device.id));
-    if let Some((place, _)) = unseen {
-        user.devices.remove(place);
+    if let Some((index, _)) = unseen {
+        user.devices.remove(index);
     }
 }
 
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ack_is_known_when_its_receipts_are_made_and_until_its_device_is_to_be_seen_again() {
+    fn an_ack_is_redundant_once_its_receipts_are_sent_and_while_its_device_is_recently_seen() {
         let mut cell = TestCell::new();
         let has = |cell: &TestCell, device: &str, upto| {
             cell.state.has_ack(&user("bob"), &device.parse().unwrap(), cell_types::Useq::new(upto), DAY).unwrap()
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ack_of_nothing_makes_user_and_device_known() {
+    fn an_empty_ack_registers_the_user_and_the_device() {
         let mut cell = TestCell::new();
         cell.ack("carol", "phone", 0);
         assert_eq!(devices(&cell, "carol"), [("phone".to_owned(), 0)]);
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_thirty_third_device_takes_the_place_of_the_one_unseen_for_longest() {
+    fn a_thirty_third_device_evicts_the_least_recently_seen() {
         let mut cell = TestCell::new();
         for n in 0..32 {
             cell.wait(Duration::from_secs(1));

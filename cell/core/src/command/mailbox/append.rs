@@ -5,8 +5,8 @@ use std::sync::Arc;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Useq, UserId, UserKey};
 
-use super::withdrawn::end_body;
-use crate::command::removal::remove_ended::append_expiring;
+use super::withdrawn::remove_body;
+use crate::command::removal::remove_expired::append_expiring;
 use crate::row::MailboxBlockKey;
 use crate::stored::MailboxEntry;
 use crate::tables::Tables;
@@ -20,9 +20,9 @@ pub(in crate::command) fn append(
     id: &UserId,
     mut entry: Arc<MailboxEntry>,
 ) -> Result<Useq, Error> {
-    if entry.kind.has_ended(tables.position.log_time) {
+    if entry.kind.has_expired(tables.position.log_time) {
         // The message expired in transit.
-        end_body(&mut Arc::make_mut(&mut entry).kind);
+        remove_body(&mut Arc::make_mut(&mut entry).kind);
     }
     let in_memory = tables.mailboxes.rows_in_memory().0;
     let user = tables.user_mut(key, id)?;
@@ -32,9 +32,9 @@ pub(in crate::command) fn append(
     }
     user.head = useq;
     let at = MailboxBlockKey::of(key, useq);
-    let stored = tables.set_apart(key, useq, &entry);
+    let stored = tables.store_long_body(key, useq, &entry);
     let to = (at, at.block, MailboxBlockKey::begins_with(useq));
-    append_expiring(&mut tables.mailboxes, &mut tables.ends, to, stored, entry.kind.end())?;
+    append_expiring(&mut tables.mailboxes, &mut tables.expiries, to, stored, entry.kind.expiry())?;
     effects.push(Effect::Appended { user: key, useq, entry });
     Ok(useq)
 }

@@ -9,22 +9,22 @@ use super::append::append;
 use super::delivery::{Addressee, Delivery, introduced_after};
 use super::rewind::rewind;
 use super::withdrawn;
-use crate::command::group::delete::follow_deletion;
-use crate::command::group::update::follow_data;
+use crate::command::group::delete::apply_deletion;
+use crate::command::group::update::sync_data;
 use crate::command::user::arrange;
-use crate::command::user::personal;
-use crate::record::Restored;
-use crate::row::{ActivityKey, GroupView, GroupViewKey, Member, MemberKey, PersonalViewKey, Uncounted};
+use crate::command::user::member_settings;
+use crate::record::ForkInfo;
+use crate::row::{ActivityKey, GroupView, GroupViewKey, Member, MemberKey, SettingsViewKey, Uncounted};
 use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 
 /// Whether the mailbox accepted a delivery.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::command) enum Taken {
-    Yes,
+pub(in crate::command) enum Outcome {
+    Accepted,
     /// The event is not the next one. The mailbox has everything up to this event, and the sender resumes from there.
-    Only(Eseq),
+    OutOfOrder(Eseq),
 }
 
 /// Accepts the event only if its predecessor is the last one accepted, so retries and failovers neither duplicate nor
@@ -33,13 +33,13 @@ pub(in crate::command) fn deliver(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     delivery: &Delivery<'_>,
-) -> Result<Taken, Error> {
+) -> Result<Outcome, Error> {
     let Delivery { conversation, lineage, to: Addressee { user: id, key, .. }, introduction, prev, eseq, entry } =
         *delivery;
     let at = MemberKey { user: key, conversation };
     let with = if let MailboxKind::Conversation { with, .. } = introduction { with } else { id };
     if is_planted(Planted::TakenTwiceAfterTrim) {
-        forget_taken(tables, at, delivery)?;
+        forget_position(tables, at, delivery)?;
     }
     let mut was_erased = false;
     let (is_new, has_view) = match tables.members.get_mut(&at)? {
@@ -50,45 +50,46 @@ pub(in crate::command) fn deliver(
             rewind(tables, effects, at, lineage, home.as_ref().map_or(&[], |home| &home.forks))?;
             return deliver(tables, effects, delivery);
         }
-        Some(member) if prev.is_none() && member.eseq >= eseq => return Ok(Taken::Only(member.eseq)),
+        Some(member) if prev.is_none() && member.eseq >= eseq => return Ok(Outcome::OutOfOrder(member.eseq)),
         Some(member) if prev.is_some_and(|prev| member.eseq != prev) || member.incarnation != lineage.incarnation => {
-            return Ok(Taken::Only(member.eseq));
+            return Ok(Outcome::OutOfOrder(member.eseq));
         }
         Some(member) => {
             member.eseq = eseq;
             if member.is_past(&entry.kind) || matches!(entry.kind, MailboxKind::Hidden { .. }) {
-                follow_data(tables, key, conversation, introduction)?;
-                return Ok(Taken::Yes);
+                sync_data(tables, key, conversation, introduction)?;
+                return Ok(Outcome::Accepted);
             }
             was_erased = member.is_erased();
             if was_erased {
                 member.with = with.clone();
             }
-            (false, member.has_personal_view)
+            (false, member.has_settings_view)
         }
-        None if prev.is_some_and(|prev| prev != Eseq::ZERO) => return Ok(Taken::Only(Eseq::ZERO)),
-        None => (true, tables.personal_views.get(&PersonalViewKey { user: key, conversation })?.is_some()),
+        None if prev.is_some_and(|prev| prev != Eseq::ZERO) => return Ok(Outcome::OutOfOrder(Eseq::ZERO)),
+        None => (true, tables.settings_views.get(&SettingsViewKey { user: key, conversation })?.is_some()),
     };
     if is_new {
         let member = new_member(lineage.incarnation, eseq, with);
-        tables.members.insert_new(at, Member { has_personal_view: has_view, ..member });
+        tables.members.insert_new(at, Member { has_settings_view: has_view, ..member });
     }
     if matches!(entry.kind, MailboxKind::GroupDeleted { .. }) {
-        return follow_deletion(tables, effects, delivery.to, &entry.kind).map(|()| Taken::Yes);
+        return apply_deletion(tables, effects, delivery.to, &entry.kind).map(|()| Outcome::Accepted);
     }
     let is_new = is_new || was_erased;
     introduce(tables, effects, delivery, is_new)?;
-    let entry = &if has_view { personal::shown(tables, effects, delivery, is_new)? } else { Arc::clone(entry) };
+    let entry =
+        &if has_view { member_settings::filter_event(tables, effects, delivery, is_new)? } else { Arc::clone(entry) };
     let useq = append(tables, effects, key, id, with_data_of(introduction, Arc::clone(entry)))?;
     note_activity(tables, effects, id, at, (useq, &entry.kind))?;
-    follow_group(tables, id, at, &entry.kind)?;
-    follow_name(tables, at, &entry.kind)?;
-    follow_heads(tables, at, &entry.kind)?;
-    follow_timer(tables, at, lineage, &entry.kind)?;
+    sync_group(tables, id, at, &entry.kind)?;
+    sync_name(tables, at, &entry.kind)?;
+    sync_heads(tables, at, &entry.kind)?;
+    sync_timer(tables, at, lineage, &entry.kind)?;
     if let MailboxKind::Amended { cseq, revision, amendment, .. } = &entry.kind {
-        withdrawn::follow(tables, at, (*cseq, *revision), amendment)?;
+        withdrawn::apply_amendment(tables, at, (*cseq, *revision), amendment)?;
     }
-    Ok(Taken::Yes)
+    Ok(Outcome::Accepted)
 }
 
 /// An entry that introduces a group shows the data that came in this introduction. Other entries stay as they are.
@@ -99,7 +100,7 @@ fn with_data_of(introduction: &MailboxKind, entry: Arc<MailboxEntry>) -> Arc<Mai
 }
 
 /// Implements a planted bug: a duplicate is detected only while the mailbox still has an entry of its conversation.
-fn forget_taken(tables: &mut Tables, at: MemberKey, delivery: &Delivery<'_>) -> Result<(), Error> {
+fn forget_position(tables: &mut Tables, at: MemberKey, delivery: &Delivery<'_>) -> Result<(), Error> {
     let floor = tables.users.get(&at.user)?.map(|user| user.floor);
     if let (Some(member), Some(prev)) = (tables.members.get_mut(&at)?, delivery.prev)
         && member.eseq >= delivery.eseq
@@ -164,7 +165,7 @@ pub(super) fn reintroduce(
     effects: &mut Vec<Effect>,
     to: Addressee<'_>,
     (conversation, lineage): (ConversationId, Lineage),
-    restored: &Restored,
+    restored: &ForkInfo,
 ) -> Result<(), Error> {
     let member = tables.members.get_mut(&MemberKey { user: to.key, conversation })?;
     let Some(member) = member.filter(|member| member.incarnation == lineage.incarnation) else { return Ok(()) };
@@ -192,21 +193,24 @@ fn introduce(
                 if view.members != *members {
                     expect_row(tables.group_views.get_mut(&at)?, "group view")?.members = *members;
                 }
-                follow_timer(tables, MemberKey { user: key, conversation }, lineage, introduction)?;
+                sync_timer(tables, MemberKey { user: key, conversation }, lineage, introduction)?;
                 if view.name != *name && tables.level() >= Level::PINS {
                     let ts = tables.position.log_time;
                     let kind =
                         MailboxKind::Notice(Notice::Rename { conv: conversation, name: name.clone(), by: None, ts });
-                    follow_name(tables, MemberKey { user: key, conversation }, &kind)?;
+                    sync_name(tables, MemberKey { user: key, conversation }, &kind)?;
                     append(tables, effects, key, id, Arc::new(MailboxEntry { at: ts, kind }))?;
                 }
             }
-            return follow_data(tables, key, conversation, delivery.introduction);
+            return sync_data(tables, key, conversation, delivery.introduction);
         }
-        let back_after = if is_new { None } else { tables.users.get(&key)?.map(|user| user.head) };
-        let view = GroupView { back_after: back_after.unwrap_or(Useq::ZERO), ..GroupView::new(name.clone(), *members) };
+        let rejoined_after = if is_new { None } else { tables.users.get(&key)?.map(|user| user.head) };
+        let view = GroupView {
+            rejoined_after: rejoined_after.unwrap_or(Useq::ZERO),
+            ..GroupView::new(name.clone(), *members)
+        };
         tables.group_views.insert_new(at, GroupView { data: delivery.introduction.data().cloned(), ..view });
-        follow_timer(tables, MemberKey { user: key, conversation }, lineage, introduction)?;
+        sync_timer(tables, MemberKey { user: key, conversation }, lineage, introduction)?;
     } else if !is_new {
         return Ok(());
     }
@@ -221,17 +225,17 @@ fn introduce(
         let entry = Arc::new(MailboxEntry { at: tables.position.log_time, kind });
         let useq = append(tables, effects, key, id, with_data_of(delivery.introduction, entry))?;
         note_activity(tables, effects, id, MemberKey { user: key, conversation }, (useq, introduction))?;
-        arrange::tell_again(tables, effects, (id, key), conversation)?;
+        arrange::resend(tables, effects, (id, key), conversation)?;
     }
     Ok(())
 }
 
 /// Updates the group's view at the member's home after a membership change.
-fn follow_group(tables: &mut Tables, id: &UserId, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
+fn sync_group(tables: &mut Tables, id: &UserId, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
     let MailboxKind::Member { user, change, .. } = event else { return Ok(()) };
     let view = GroupViewKey { user: at.user, conversation: at.conversation };
-    let goes = matches!(change, MemberChange::Remove | MemberChange::Leave);
-    if goes && user == id {
+    let is_leaving = matches!(change, MemberChange::Remove | MemberChange::Leave);
+    if is_leaving && user == id {
         tables.group_views.remove(&view);
         let newest = tables.members.get(&at)?.and_then(|member| member.newest());
         if let Some(newest) = newest {
@@ -241,7 +245,7 @@ fn follow_group(tables: &mut Tables, id: &UserId, at: MemberKey, event: &Mailbox
         match change {
             // The introduction already counts the user who joins.
             MemberChange::Add if user != id => view.members += 1,
-            _ if goes => view.members = view.members.saturating_sub(1),
+            _ if is_leaving => view.members = view.members.saturating_sub(1),
             _ => {}
         }
     }
@@ -249,7 +253,7 @@ fn follow_group(tables: &mut Tables, id: &UserId, at: MemberKey, event: &Mailbox
 }
 
 /// Keeps the name in the member's list of conversations up to date.
-fn follow_name(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
+fn sync_name(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
     if let MailboxKind::Notice(Notice::Rename { name, .. }) = event
         && let Some(view) =
             tables.group_views.get_mut(&GroupViewKey { user: at.user, conversation: at.conversation })?
@@ -261,7 +265,7 @@ fn follow_name(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Resul
 
 /// Records whether a group delivers events or heads. A small group also sends a head for events that retention has
 /// removed.
-fn follow_heads(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
+fn sync_heads(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
     let head = match event {
         _ if at.conversation.kind() == ConversationKind::Direct => return Ok(()),
         MailboxKind::Head { cseq, eseq, .. } => Some((*cseq, *eseq)),
@@ -276,7 +280,7 @@ fn follow_heads(tables: &mut Tables, at: MemberKey, event: &MailboxKind) -> Resu
 }
 
 /// Updates the conversation's timer at the member's home.
-fn follow_timer(tables: &mut Tables, at: MemberKey, lineage: Lineage, event: &MailboxKind) -> Result<(), Error> {
+fn sync_timer(tables: &mut Tables, at: MemberKey, lineage: Lineage, event: &MailboxKind) -> Result<(), Error> {
     let ttl = match event {
         MailboxKind::Timer { ttl, .. } | MailboxKind::Group { ttl, .. } => *ttl,
         // A recovery may have lost the last timer event. Each message carries the timer that is in effect.
@@ -299,7 +303,7 @@ fn new_member(incarnation: u32, eseq: Eseq, with: &UserId) -> Member {
         peer_read: Cseq::ZERO,
         peer_delivered: Cseq::ZERO,
         recents: Vec::new(),
-        has_personal_view: false,
+        has_settings_view: false,
         since: None,
         ttl: None,
         has_written: false,
@@ -320,7 +324,7 @@ mod tests {
         cell
     }
 
-    fn offer(cell: &mut TestCell, member: &str, incarnation: u32, prev: u64, eseq: u64) -> Taken {
+    fn offer(cell: &mut TestCell, member: &str, incarnation: u32, prev: u64, eseq: u64) -> Outcome {
         let conversation = direct("alice", "bob");
         let kind = MailboxKind::Read { conversation, user: user("alice"), upto: Cseq::new(eseq) };
         let entry = Arc::new(MailboxEntry { at: START, kind });
@@ -339,28 +343,28 @@ mod tests {
     }
 
     #[test]
-    fn the_next_event_is_taken_once() {
+    fn the_next_event_is_accepted_once() {
         let mut cell = delivered();
-        assert_eq!(offer(&mut cell, "bob", 0, 2, 3), Taken::Yes);
+        assert_eq!(offer(&mut cell, "bob", 0, 2, 3), Outcome::Accepted);
         assert_eq!(cell.take_effects(), ["bob 4: alice read 3"]);
-        assert_eq!(offer(&mut cell, "bob", 0, 2, 3), Taken::Only(Eseq::new(3)));
+        assert_eq!(offer(&mut cell, "bob", 0, 2, 3), Outcome::OutOfOrder(Eseq::new(3)));
         assert!(cell.take_effects().is_empty());
     }
 
     #[test]
-    fn an_event_that_is_not_next_is_answered_with_the_last_one_taken() {
+    fn an_out_of_order_event_is_answered_with_the_mailbox_position() {
         let mut cell = delivered();
-        assert_eq!(offer(&mut cell, "bob", 0, 5, 6), Taken::Only(Eseq::new(2)));
-        assert_eq!(offer(&mut cell, "bob", 0, 0, 1), Taken::Only(Eseq::new(2)));
+        assert_eq!(offer(&mut cell, "bob", 0, 5, 6), Outcome::OutOfOrder(Eseq::new(2)));
+        assert_eq!(offer(&mut cell, "bob", 0, 0, 1), Outcome::OutOfOrder(Eseq::new(2)));
         assert!(cell.take_effects().is_empty());
     }
 
     #[test]
-    fn a_mailbox_that_has_nothing_begins_with_the_first_event_and_the_conversation() {
+    fn an_empty_mailbox_starts_with_the_introduction_and_the_first_event() {
         let mut cell = delivered();
-        assert_eq!(offer(&mut cell, "carol", 0, 2, 3), Taken::Only(Eseq::ZERO));
+        assert_eq!(offer(&mut cell, "carol", 0, 2, 3), Outcome::OutOfOrder(Eseq::ZERO));
         assert!(cell.take_effects().is_empty());
-        assert_eq!(offer(&mut cell, "carol", 0, 0, 1), Taken::Yes);
+        assert_eq!(offer(&mut cell, "carol", 0, 0, 1), Outcome::Accepted);
         assert_eq!(cell.take_effects(), ["carol 1: conversation with alice", "carol 2: alice read 1"]);
     }
 }

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use cell_types::small_world::Limit;
+use cell_types::sim_limits::Limit;
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, Ttl, UserKey};
 
-use super::deliver::{Taken, deliver};
+use super::deliver::{Outcome, deliver};
 use super::delivery::{Addressee, Delivery};
 use super::imported::mark_imported_read;
 use crate::row::{
-    Group, GroupMember, GroupViewKey, HeadsDue, HeadsDueKey, MemberKey, MessageBlockKey, Outbox, OutboxKey,
+    Group, GroupMember, GroupViewKey, HeadBroadcast, HeadBroadcastKey, MemberKey, MessageBlockKey, Outbox, OutboxKey,
 };
 use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
@@ -20,12 +20,12 @@ use crate::{Effect, Error};
 pub const INLINE_MEMBERS_MAX: usize = 256;
 
 /// Whether a group with this many members is a large group.
-pub(in crate::command) fn is_big(members: usize) -> bool {
+pub(in crate::command) fn is_large(members: usize) -> bool {
     members > Limit::InlineMembers.or(INLINE_MEMBERS_MAX)
 }
 
 /// A conversation's event.
-pub(in crate::command) struct Happened<'a> {
+pub(in crate::command) struct NewEvent<'a> {
     pub(in crate::command) conversation: ConversationId,
     pub(in crate::command) lineage: Lineage,
     pub(in crate::command) eseq: Eseq,
@@ -34,21 +34,21 @@ pub(in crate::command) struct Happened<'a> {
 
 /// Delivers a conversation's newest event, which follows `prev`, to every member. The `head` of an import stands for
 /// all events after `prev`.
-pub(in crate::command) fn give_all(
+pub(in crate::command) fn deliver_to_all(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    happened: &Happened<'_>,
+    new: &NewEvent<'_>,
     prev: Eseq,
 ) -> Result<(), Error> {
-    let id = happened.conversation;
+    let id = new.conversation;
     if let Some(group) = tables.group(id)? {
-        return give_members(tables, effects, happened, prev.next(), &group, None);
+        return deliver_to_members(tables, effects, new, prev.next(), &group, None);
     }
     let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
-    for (place, participant) in conversation.participants.iter().enumerate() {
+    for (index, participant) in conversation.participants.iter().enumerate() {
         let to = Addressee { user: &participant.user, key: participant.key(), since: Cseq::ZERO };
-        let introduction = MailboxKind::Conversation { conversation: id, with: conversation.peer_of(place).clone() };
-        give(tables, effects, happened, to, &introduction, prev)?;
+        let introduction = MailboxKind::Conversation { conversation: id, with: conversation.peer_of(index).clone() };
+        deliver_to(tables, effects, new, to, &introduction, prev)?;
     }
     Ok(())
 }
@@ -57,7 +57,7 @@ pub(in crate::command) fn give_all(
 /// members are notified once there is room.
 pub(in crate::command) fn adds_to_backlog(tables: &Tables, id: ConversationId) -> Result<bool, Error> {
     let members: Vec<UserKey> = if let Some(group) = tables.group(id)? {
-        if group.is_big {
+        if group.is_large {
             return Ok(false);
         }
         group.present().map(|member| member.key).collect()
@@ -75,7 +75,7 @@ pub(in crate::command) fn lacks_room(
     members: impl IntoIterator<Item = UserKey>,
 ) -> Result<bool, Error> {
     for member in members.into_iter().filter(|member| !tables.owns(member.placement)) {
-        if !tables.due.has_room_for(member.placement)
+        if !tables.backlog.has_room_for(member.placement)
             && tables.outboxes.get(&OutboxKey { conversation: id, member })?.is_none()
         {
             return Ok(true);
@@ -85,27 +85,27 @@ pub(in crate::command) fn lacks_room(
 }
 
 /// Delivers to one member the event that follows `prev` in that member's sequence.
-pub(in crate::command) fn give(
+pub(in crate::command) fn deliver_to(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    happened: &Happened<'_>,
+    new: &NewEvent<'_>,
     to: Addressee<'_>,
     introduction: &MailboxKind,
     prev: Eseq,
 ) -> Result<(), Error> {
-    let Happened { conversation, lineage, eseq, entry } = *happened;
+    let NewEvent { conversation, lineage, eseq, entry } = *new;
     if !tables.owns(to.key.placement) {
-        return note_outbox(tables, conversation, to.key, prev);
+        return queue_in_outbox(tables, conversation, to.key, prev);
     }
     let delivery = Delivery { conversation, lineage, to, introduction, prev: Some(prev), eseq, entry };
     match deliver(tables, effects, &delivery)? {
-        Taken::Yes => follow_import(tables, effects, &delivery),
-        Taken::Only(taken) => note_outbox(tables, conversation, to.key, taken),
+        Outcome::Accepted => apply_import(tables, effects, &delivery),
+        Outcome::OutOfOrder(acked) => queue_in_outbox(tables, conversation, to.key, acked),
     }
 }
 
 /// Marks imported messages as read after a delivery to a mailbox in the conversation's own cell.
-fn follow_import(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: &Delivery<'_>) -> Result<(), Error> {
+fn apply_import(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: &Delivery<'_>) -> Result<(), Error> {
     let Delivery { conversation, lineage, to, entry, .. } = *delivery;
     if !matches!(entry.kind, MailboxKind::Head { .. }) {
         return Ok(());
@@ -116,56 +116,56 @@ fn follow_import(tables: &mut Tables, effects: &mut Vec<Effect>, delivery: &Deli
 
 /// Delivers the event to every member of a group. In a large group only `concerned` gets it at once, and the others get
 /// a head later.
-pub(in crate::command) fn give_group(
+pub(in crate::command) fn deliver_to_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    happened: &Happened<'_>,
+    new: &NewEvent<'_>,
     group: &Group,
     concerned: Option<UserKey>,
 ) -> Result<(), Error> {
-    give_members(tables, effects, happened, happened.eseq, group, concerned)
+    deliver_to_members(tables, effects, new, new.eseq, group, concerned)
 }
 
 /// The same for an entry that stands for the events from `first` on.
-fn give_members(
+fn deliver_to_members(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    happened: &Happened<'_>,
+    new: &NewEvent<'_>,
     first: Eseq,
     group: &Group,
     concerned: Option<UserKey>,
 ) -> Result<(), Error> {
-    let home = expect_row(tables.conversations.get(&happened.conversation)?, "conversation")?;
+    let home = expect_row(tables.conversations.get(&new.conversation)?, "conversation")?;
     let mut recipients = group.members.as_slice();
-    if group.is_big {
+    if group.is_large {
         recipients = concerned.and_then(|key| group.known(key)).map_or(&[], std::slice::from_ref);
-        let key = HeadsDueKey(happened.conversation);
-        if tables.heads_due.get(&key)?.is_none() {
-            tables.heads_due.insert_new(key, HeadsDue::NEW);
+        let key = HeadBroadcastKey(new.conversation);
+        if tables.head_broadcasts.get(&key)?.is_none() {
+            tables.head_broadcasts.insert_new(key, HeadBroadcast::NEW);
         }
     }
     // This is the group's newest event, and a member who leaves with it is still counted.
     let is_leaving = concerned.is_some_and(|key| group.member(key).is_none());
     let members = u32::try_from(group.present_count() + usize::from(is_leaving)).unwrap_or(u32::MAX);
-    let (conversation, name) = (happened.conversation, group.name.clone());
+    let (conversation, name) = (new.conversation, group.name.clone());
     let introduction = MailboxKind::Group { conversation, name, members, head: Cseq::ZERO, ttl: home.ttl };
     let introduction = tables.with_data(conversation, &home, introduction)?;
     for member in recipients {
         let is_concerned = concerned == Some(member.key);
         // A member who leaves with this event also receives it.
-        if is_concerned || (member.is_in() && !group.is_big) {
+        if is_concerned || (member.is_present() && !group.is_large) {
             let prev = member.previous_event(first);
-            if group.is_big && member.is_in() && prev.next() == happened.eseq {
+            if group.is_large && member.is_present() && prev.next() == new.eseq {
                 // Sends a head first. The member has not received all earlier events, so the mailbox would reject this
                 // one as out of order.
-                let head = &head(tables, happened.conversation, prev)?;
-                let before = Happened { eseq: prev, entry: head, ..*happened };
-                give_head(tables, effects, &before, member.into(), &introduction)?;
+                let head = &head(tables, new.conversation, prev)?;
+                let before = NewEvent { eseq: prev, entry: head, ..*new };
+                deliver_head(tables, effects, &before, member.into(), &introduction)?;
             }
-            let blank = blank_for(tables, (group, member), happened.eseq, &happened.entry.kind)?;
-            let blank = blank.map(|kind| Arc::new(MailboxEntry { at: happened.entry.at, kind }));
-            let happened = Happened { entry: blank.as_ref().unwrap_or(happened.entry), ..*happened };
-            give(tables, effects, &happened, member.into(), &introduction, prev)?;
+            let blank = blank_for(tables, (group, member), new.eseq, &new.entry.kind)?;
+            let blank = blank.map(|kind| Arc::new(MailboxEntry { at: new.entry.at, kind }));
+            let new = NewEvent { entry: blank.as_ref().unwrap_or(new.entry), ..*new };
+            deliver_to(tables, effects, &new, member.into(), &introduction, prev)?;
         }
     }
     Ok(())
@@ -185,10 +185,10 @@ pub(crate) fn blank_for(
     }
     // Retention has removed the message, so the event cannot reveal anything.
     let Some(block) = tables.messages.get(&MessageBlockKey::of(conversation, cseq))? else { return Ok(None) };
-    let stay = member.stay_at(expect_row(block.get(cseq), "message")?.eseq);
+    let period = member.period_at(expect_row(block.get(cseq), "message")?.eseq);
     // The mailbox may hold the body from an earlier membership period.
-    let is_told = if event.is_deletion() { stay.is_some() } else { stay == member.stay_at(eseq) };
-    Ok((!is_told).then_some(MailboxKind::Hidden { conversation, cseq }))
+    let is_visible = if event.is_deletion() { period.is_some() } else { period == member.period_at(eseq) };
+    Ok((!is_visible).then_some(MailboxKind::Hidden { conversation, cseq }))
 }
 
 /// Builds the head entry that stands for the conversation's events up to `eseq`.
@@ -199,22 +199,22 @@ pub(in crate::command) fn head(tables: &Tables, id: ConversationId, eseq: Eseq) 
 }
 
 /// Delivers a large group's head to one member. Does nothing if the member's home is another cell.
-pub(in crate::command) fn give_head(
+pub(in crate::command) fn deliver_head(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    happened: &Happened<'_>,
+    new: &NewEvent<'_>,
     to: Addressee<'_>,
     introduction: &MailboxKind,
 ) -> Result<(), Error> {
-    let Happened { conversation, lineage, eseq, entry } = *happened;
+    let NewEvent { conversation, lineage, eseq, entry } = *new;
     if !tables.owns(to.key.placement) {
         return Ok(());
     }
-    let waiting = OutboxKey { conversation, member: to.key };
-    if tables.may_have_outbox(to.key) && tables.outboxes.get(&waiting)?.is_some() {
+    let outbox = OutboxKey { conversation, member: to.key };
+    if tables.may_have_outbox(to.key) && tables.outboxes.get(&outbox)?.is_some() {
         // The outbox has an event about this member, perhaps from when their home was another cell. That event must be
         // delivered before the head.
-        tables.outboxes.touch(waiting);
+        tables.outboxes.touch(outbox);
         return Ok(());
     }
     // `deliver` would also refuse a duplicate, but only after marking the row as changed. A repeated round would then
@@ -225,8 +225,8 @@ pub(in crate::command) fn give_head(
         // next to the member's row.
         tables.group_views.get_mut(&GroupViewKey { user: to.key, conversation })?;
         let delivery = Delivery { conversation, lineage, to, introduction, prev: None, eseq, entry };
-        if deliver(tables, effects, &delivery)? == Taken::Yes {
-            follow_import(tables, effects, &delivery)?;
+        if deliver(tables, effects, &delivery)? == Outcome::Accepted {
+            apply_import(tables, effects, &delivery)?;
         }
     }
     Ok(())
@@ -246,15 +246,15 @@ pub(crate) fn introduction_now(conversation: ConversationId, group: &Group, ttl:
 }
 
 /// Creates the member's outbox row at the first event that cannot be delivered at once. Later events reuse the row.
-pub(in crate::command) fn note_outbox(
+pub(in crate::command) fn queue_in_outbox(
     tables: &mut Tables,
     conversation: ConversationId,
     member: UserKey,
-    taken: Eseq,
+    acked: Eseq,
 ) -> Result<(), Error> {
     let key = OutboxKey { conversation, member };
     if tables.outboxes.get(&key)?.is_none() {
-        tables.outboxes.insert_new(key, Outbox { taken });
+        tables.outboxes.insert_new(key, Outbox { acked });
     } else {
         tables.outboxes.touch(key);
     }

@@ -6,7 +6,7 @@ use cell_types::{ConversationId, ConversationKind, Cseq, Level, Useq, UserId, Us
 
 use super::watermark::{Watermark, deliver_watermark};
 use crate::command::removal::budget::Budget;
-use crate::row::{DeliveredMarkKey, MailboxBlockKey, Mark, MemberKey};
+use crate::row::{DeliveredReceiptKey, MailboxBlockKey, MemberKey, PendingReceipt};
 use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
@@ -17,26 +17,26 @@ const ENTRIES_MAX: u64 = 1_024;
 
 /// Whether receipts were sent for all acked entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::command) enum Settled {
-    All,
-    InPart,
+pub(in crate::command) enum Progress {
+    Complete,
+    Partial,
 }
 
 /// Sends delivery receipts to the senders of the acked messages. Receipts and the user's own messages cause none.
-pub(in crate::command) fn settle(
+pub(in crate::command) fn send_receipts(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     key: UserKey,
     budget: &mut Budget,
-) -> Result<Settled, Error> {
+) -> Result<Progress, Error> {
     let user = expect_row(tables.users.get(&key)?, "user")?;
     let from = user.receipted.max(user.floor);
     let upto = user.acked.min(Useq::new(from.get() + ENTRIES_MAX));
     if upto <= user.receipted {
-        return Ok(Settled::All);
+        return Ok(Progress::Complete);
     }
     if budget.is_spent() {
-        return Ok(Settled::InPart);
+        return Ok(Progress::Partial);
     }
     let (delivered, upto) = newest_from_others(tables, (key, &user.id), (from, upto), budget)?;
     expect_row(tables.users.get_mut(&key)?, "user")?.receipted = upto;
@@ -48,14 +48,15 @@ pub(in crate::command) fn settle(
         }
         let sender_key = sender.key();
         let watermark = (&user.id, Watermark::Delivered(upto));
-        let is_told = tables.owns(sender_key.placement)
+        let is_notified = tables.owns(sender_key.placement)
             && deliver_watermark(tables, effects, (&sender, sender_key), (conversation, Lineage::FIRST), watermark)?;
-        if !is_told {
-            let mark = || Mark { of: user.id.clone(), to: sender, upto };
-            tables.delivered_marks.get_mut_or(&DeliveredMarkKey { user: key, conversation }, mark)?.upto = upto;
+        if !is_notified {
+            let receipt = || PendingReceipt { of: user.id.clone(), to: sender, upto };
+            tables.delivered_receipts.get_mut_or(&DeliveredReceiptKey { user: key, conversation }, receipt)?.upto =
+                upto;
         }
     }
-    Ok(if upto < user.acked { Settled::InPart } else { Settled::All })
+    Ok(if upto < user.acked { Progress::Partial } else { Progress::Complete })
 }
 
 /// Per direct conversation: the other user, and their newest message.
@@ -111,9 +112,9 @@ mod tests {
         cell.send("carol", "bob", "hi");
         cell.take_effects();
         cell.ack("bob", "phone", 6);
-        let mut told = cell.take_effects();
-        told.sort();
-        assert_eq!(told, ["alice 5: bob got 3", "carol 3: bob got 1"]);
+        let mut effects = cell.take_effects();
+        effects.sort();
+        assert_eq!(effects, ["alice 5: bob got 3", "carol 3: bob got 1"]);
         cell.ack("bob", "laptop", 6);
         assert!(cell.take_effects().is_empty());
     }
@@ -130,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_read_is_not_reported_as_delivered() {
+    fn read_messages_get_no_delivery_receipt() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 3);
         cell.read("bob", "alice", 3);
@@ -154,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_span_is_settled_by_several_acks() {
+    fn a_long_span_takes_several_acks() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 1_500);
         cell.take_effects();

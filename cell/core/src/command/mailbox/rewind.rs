@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cell_types::{ConversationKind, Cseq, Eseq, Level, Useq};
 
 use super::append::append;
-use crate::row::{ActivityKey, DeliveredMarkKey, GroupViewKey, MailboxBlockKey, MemberKey, PersonalViewKey};
+use crate::row::{ActivityKey, DeliveredReceiptKey, GroupViewKey, MailboxBlockKey, MemberKey, SettingsViewKey};
 use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
@@ -25,15 +25,14 @@ pub(in crate::command) fn rewind(
     // Without forks, the conversation is either new, as its lineage shows, or was recovered by release 0.1.0.
     let to = if forks.is_empty() { to.seen_from(known.incarnation) } else { to.shared_with(known.incarnation, forks) };
     // A read receipt or a head can arrive before the message that it names.
-    let is_told_of_more =
-        known.eseq > to.eseq || (has_eras && known.head.max(known.read).max(known.peer_read) > to.cseq);
+    let is_ahead = known.eseq > to.eseq || (has_eras && known.head.max(known.read).max(known.peer_read) > to.cseq);
     let mut recents = Vec::with_capacity(known.recents.len());
     for useq in &known.recents {
-        match if is_told_of_more { fate(tables, at, *useq, to)? } else { Fate::Kept } {
-            Fate::Kept => recents.push(*useq),
+        match if is_ahead { validity(tables, at, *useq, to)? } else { Validity::Kept } {
+            Validity::Kept => recents.push(*useq),
             // The list shows the newest messages without a gap.
-            Fate::Doubtful if has_eras => recents.clear(),
-            Fate::Doubtful | Fate::Lost => {}
+            Validity::Doubtful if has_eras => recents.clear(),
+            Validity::Doubtful | Validity::Lost => {}
         }
     }
     let member = expect_row(tables.members.get_mut(&at)?, "member")?;
@@ -43,31 +42,31 @@ pub(in crate::command) fn rewind(
         member.peer_delivered = member.peer_delivered.min(to.cseq);
         forget_delivered(tables, at, to.cseq)?;
     }
-    if known.has_personal_view {
-        let key = PersonalViewKey { user: at.user, conversation: at.conversation };
-        let view = expect_row(tables.personal_views.get_mut(&key)?, "personal view")?;
-        if has_eras && view.incarnation == known.incarnation { view.go_back(to) } else { view.rewind(to) }
+    if known.has_settings_view {
+        let key = SettingsViewKey { user: at.user, conversation: at.conversation };
+        let view = expect_row(tables.settings_views.get_mut(&key)?, "personal view")?;
+        if has_eras && view.incarnation == known.incarnation { view.rewind_to_shared(to) } else { view.rewind(to) }
     }
     // A withdrawal may name messages that came after the member had left.
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.withdrawn.retain(|(conversation, cseq, _)| *conversation != at.conversation || *cseq <= to.cseq);
     // The scrub's progress refers to positions in that list.
     user.scrub = None;
-    if !is_told_of_more {
+    if !is_ahead {
         return Ok(());
     }
     let member = expect_row(tables.members.get_mut(&at)?, "member")?;
     member.eseq = member.eseq.min(to.eseq);
-    for mark in [&mut member.head, &mut member.read, &mut member.peer_read, &mut member.peer_delivered] {
-        *mark = to.cseq.min(*mark);
+    for watermark in [&mut member.head, &mut member.read, &mut member.peer_read, &mut member.peer_delivered] {
+        *watermark = to.cseq.min(*watermark);
     }
     member.since = member.since.map(|since| since.min(to.cseq));
     member.recents = recents;
     let newest = member.newest();
     if newest != known.newest() {
-        for (useq, is_there) in [(known.newest(), false), (newest, true)] {
+        for (useq, is_present) in [(known.newest(), false), (newest, true)] {
             let Some(key) = useq.map(|useq| ActivityKey::new(at.user, useq)) else { continue };
-            if is_there { tables.activity.insert_new(key, at.conversation) } else { tables.activity.remove(&key) }
+            if is_present { tables.activity.insert_new(key, at.conversation) } else { tables.activity.remove(&key) }
         }
     }
     // The next event introduces the group again, in its current state.
@@ -104,30 +103,30 @@ fn relist(tables: &mut Tables, effects: &mut Vec<Effect>, at: MemberKey) -> Resu
 
 /// Drops a pending delivery receipt for a lost message. The message's sender might never be able to accept it.
 fn forget_delivered(tables: &mut Tables, at: MemberKey, last_kept: Cseq) -> Result<(), Error> {
-    let key = DeliveredMarkKey { user: at.user, conversation: at.conversation };
-    if tables.delivered_marks.get(&key)?.is_some_and(|mark| mark.upto > last_kept) {
-        tables.delivered_marks.remove(&key);
+    let key = DeliveredReceiptKey { user: at.user, conversation: at.conversation };
+    if tables.delivered_receipts.get(&key)?.is_some_and(|receipt| receipt.upto > last_kept) {
+        tables.delivered_receipts.remove(&key);
     }
     Ok(())
 }
 
 /// What a rewind means for a mailbox entry that the user's list shows.
-enum Fate {
+enum Validity {
     Kept,
     /// Its message exists, but the entry may show a change that was lost.
     Doubtful,
     Lost,
 }
 
-fn fate(tables: &Tables, at: MemberKey, useq: Useq, to: Lineage) -> Result<Fate, Error> {
+fn validity(tables: &Tables, at: MemberKey, useq: Useq, to: Lineage) -> Result<Validity, Error> {
     // A trimmed entry is not shown in either case.
-    let Some(block) = tables.mailboxes.get(&MailboxBlockKey::of(at.user, useq))? else { return Ok(Fate::Kept) };
+    let Some(block) = tables.mailboxes.get(&MailboxBlockKey::of(at.user, useq))? else { return Ok(Validity::Kept) };
     Ok(match block.get(useq).map(|entry| &entry.kind) {
-        Some(MailboxKind::Message { message, .. }) if message.cseq > to.cseq => Fate::Lost,
+        Some(MailboxKind::Message { message, .. }) if message.cseq > to.cseq => Validity::Lost,
         Some(MailboxKind::Message { message, .. }) if message.revision > 0 || !message.reactions.is_empty() => {
-            Fate::Doubtful
+            Validity::Doubtful
         }
-        Some(MailboxKind::Head { cseq, .. }) if *cseq > to.cseq => Fate::Doubtful,
-        _ => Fate::Kept,
+        Some(MailboxKind::Head { cseq, .. }) if *cseq > to.cseq => Validity::Doubtful,
+        _ => Validity::Kept,
     })
 }

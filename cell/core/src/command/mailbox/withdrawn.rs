@@ -27,7 +27,7 @@ const BLOCKS_PER_WITHDRAWN: u64 = 4;
 const STEP_ROWS: u32 = 32;
 
 /// Updates the recent messages, from which snapshots are built. Any other copy of a deleted body is hidden.
-pub(in crate::command) fn follow(
+pub(in crate::command) fn apply_amendment(
     tables: &mut Tables,
     at: MemberKey,
     (cseq, revision): (Cseq, u32),
@@ -98,13 +98,13 @@ fn find_recent(tables: &Tables, at: MemberKey, cseq: Cseq) -> Result<Option<Useq
     let likely = member.recents.len().saturating_sub(1).saturating_sub(newer);
     let Some(&useq) = member.recents.get(likely) else { return Ok(None) };
     match message_at(useq)? {
-        Some(found) if found == cseq => return Ok(Some(useq)),
-        Some(found) if found > cseq && likely == 0 => return Ok(None),
+        Some(actual) if actual == cseq => return Ok(Some(useq)),
+        Some(actual) if actual > cseq && likely == 0 => return Ok(None),
         _ => {}
     }
     for &useq in member.recents.iter().rev() {
-        if let Some(found) = message_at(useq)?.filter(|found| *found <= cseq) {
-            return Ok((found == cseq).then_some(useq));
+        if let Some(actual) = message_at(useq)?.filter(|actual| *actual <= cseq) {
+            return Ok((actual == cseq).then_some(useq));
         }
     }
     Ok(None)
@@ -203,7 +203,7 @@ pub(crate) fn withhold(kind: &mut MailboxKind, withdrawn: Withdrawn) {
 }
 
 /// Removes a body that no user may see any more.
-pub(crate) fn end_body(kind: &mut MailboxKind) {
+pub(crate) fn remove_body(kind: &mut MailboxKind) {
     withhold(kind, Withdrawn::ForAll);
 }
 
@@ -239,12 +239,12 @@ mod tests {
     use crate::tests::test_cell::*;
 
     #[test]
-    fn deletions_in_a_group_have_few_mailboxes_searched_at_a_time() {
+    fn deletions_in_a_group_scrub_few_mailboxes_at_a_time() {
         let mut cell = TestCell::new();
         let conversation = cell.group_of(50);
         let mut searched = Vec::new();
         for cseq in (1..=200).map(Cseq::new) {
-            cell.say(conversation, "alice", "spam");
+            cell.send_to_group(conversation, "alice", "spam");
             cell.apply(Amend { by: user("alice"), conversation, cseq, change: AmendKind::Delete });
             let row = |n| cell.state.tables.users.get(&user(&format!("u{n}")).key()).unwrap().unwrap();
             searched.push((1..50).filter(|n| row(*n).withdrawn.is_empty()).count());
@@ -256,14 +256,14 @@ mod tests {
     fn a_recent_message_is_found_also_before_a_gap() {
         let mut cell = TestCell::new();
         let conversation = cell.group_of(2);
-        cell.say(conversation, "alice", "before");
+        cell.send_to_group(conversation, "alice", "before");
         cell.apply(members("alice", conversation, MemberChange::Remove, &["u1"]));
-        (0..20).for_each(|_| drop(cell.say(conversation, "alice", "meanwhile")));
+        (0..20).for_each(|_| drop(cell.send_to_group(conversation, "alice", "meanwhile")));
         cell.apply(members("alice", conversation, MemberChange::Add, &["u1"]));
-        cell.say(conversation, "alice", "after");
+        cell.send_to_group(conversation, "alice", "after");
         let at = MemberKey { user: user("u1").key(), conversation };
-        let found = [1, 2, 21, 22, 23].map(|cseq| find_recent(&cell.state.tables, at, Cseq::new(cseq)).unwrap());
-        assert_eq!(found.map(|useq| useq.is_some()), [true, false, false, true, false]);
+        let useqs = [1, 2, 21, 22, 23].map(|cseq| find_recent(&cell.state.tables, at, Cseq::new(cseq)).unwrap());
+        assert_eq!(useqs.map(|useq| useq.is_some()), [true, false, false, true, false]);
     }
 
     /// The messages whose bodies Bob's mailbox stores, regardless of what a replay shows.
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_mailbox_is_searched_in_parts_and_what_is_deleted_meanwhile_goes_too() {
+    fn a_long_mailbox_is_scrubbed_in_steps_including_concurrent_deletions() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 3_000);
         let bob = |cell: &TestCell| cell.state.tables.users.get(&user("bob").key()).unwrap().unwrap();

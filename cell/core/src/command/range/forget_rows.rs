@@ -20,21 +20,22 @@ pub(crate) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget
     }
     tables.transfers.kept.retain(|kept| *kept != named);
     let leftovers = &tables.transfers.leftovers;
-    let place = leftovers.iter().position(|left| left.range == forget.range && left.epoch == forget.epoch);
-    let mut left = match place {
-        Some(place) => leftovers[place].clone(),
+    let index = leftovers.iter().position(|leftover| leftover.range == forget.range && leftover.epoch == forget.epoch);
+    let mut leftover = match index {
+        Some(index) => leftovers[index].clone(),
         None if is_planted(Planted::DeleteEatsReturnedRange) => {
             Leftover { range: forget.range, epoch: forget.epoch, after: Vec::new() }
         }
         None => return Ok(Reply::Done),
     };
     let mut rows_left = forget.rows_max.min(ROWS_MAX);
-    let mut last = Entity::of_key(&left.after).unwrap_or(Entity::CLUSTER);
-    let mut looked = last.max(Entity::before(left.range.start()));
+    let mut last = Entity::of_key(&leftover.after).unwrap_or(Entity::CLUSTER);
+    let mut visited = last.max(Entity::before(leftover.range.start()));
     let is_done = loop {
         // Checks rows of every kind, because an aborted copy may have brought rows without their user or conversation
         // row.
-        let Some(entity) = tables.next_candidate(looked)?.filter(|next| left.range.contains(next.placement())) else {
+        let Some(entity) = tables.next_candidate(visited)?.filter(|next| leftover.range.contains(next.placement()))
+        else {
             break true;
         };
         let before = rows_left;
@@ -42,7 +43,7 @@ pub(crate) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget
         if !tables.remove_all(entity, &mut rows_left)? {
             break false;
         }
-        looked = entity;
+        visited = entity;
         // An entity without rows is a candidate on some replicas only, so it must not affect the result.
         if rows_left < before {
             last = entity;
@@ -50,13 +51,13 @@ pub(crate) fn forget_rows(tables: &mut Tables, effects: &mut Vec<Effect>, forget
     };
     tables.decisions.push(rows_left.into());
     tables.rows_forgotten += u64::from(forget.rows_max.min(ROWS_MAX) - rows_left);
-    left.after = last.as_bytes().to_vec();
-    match place {
-        Some(place) if is_done => {
-            tables.transfers.leftovers.remove(place);
+    leftover.after = last.as_bytes().to_vec();
+    match index {
+        Some(index) if is_done => {
+            tables.transfers.leftovers.remove(index);
             effects.push(Effect::CellChanged);
         }
-        Some(place) => tables.transfers.leftovers[place] = left,
+        Some(index) => tables.transfers.leftovers[index] = leftover,
         None => {}
     }
     Ok(Reply::Done)

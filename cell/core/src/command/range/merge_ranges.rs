@@ -9,24 +9,24 @@ use crate::{Effect, Rejection, Reply};
 
 pub(in crate::command) fn merge_ranges(tables: &mut Tables, effects: &mut Vec<Effect>, merge: &MergeRanges) -> Reply {
     let ranges = &mut tables.cell.ranges;
-    let Some(place) = ranges.iter().position(|(range, _)| range.contains(merge.at)) else {
+    let Some(index) = ranges.iter().position(|(range, _)| range.contains(merge.at)) else {
         return Reply::Rejected(Rejection::NoSuchRange);
     };
-    let (second, epoch) = ranges[place];
+    let (second, epoch) = ranges[index];
     if second.start() != merge.at {
         return Reply::Done;
     }
-    let before = place.checked_sub(1).and_then(|place| ranges.get(place)).copied();
+    let before = index.checked_sub(1).and_then(|index| ranges.get(index)).copied();
     let Some((joined, first_epoch)) = before.and_then(|(first, epoch)| Some((first.join(second)?, epoch))) else {
         return Reply::Rejected(Rejection::NoSuchRange);
     };
     if Era::of_epoch(epoch) != Era::of_epoch(first_epoch) {
         return Reply::Rejected(Rejection::NoSuchRange);
     }
-    if tables.transfers.leaves(joined) {
+    if tables.transfers.is_moving_out(joined) {
         return Reply::Rejected(Rejection::RangeBusy);
     }
-    ranges.splice(place - 1..=place, [(joined, epoch.max(first_epoch))]);
+    ranges.splice(index - 1..=index, [(joined, epoch.max(first_epoch))]);
     effects.push(Effect::CellChanged);
     Reply::Done
 }
@@ -43,14 +43,14 @@ mod tests {
         cell.apply(SplitRange { at: key(100) });
         // Aborting a move raises the range's epoch.
         let attempt = cell.start_move("0-64", "c1");
-        cell.apply(crate::record::TakeBack { attempt, is_refused: false });
+        cell.apply(crate::record::AbortMove { attempt, is_refused: false });
         assert_eq!(cell.apply(MergeRanges { at: key(100) }), Reply::Done);
         assert_eq!(cell.ranges(), ["0000000000000000-10000000000000000 2"]);
         assert_eq!(cell.apply(MergeRanges { at: key(100) }), Reply::Done, "asked again");
     }
 
     #[test]
-    fn a_range_without_a_neighbour_here_or_on_its_way_stays_as_it_is() {
+    fn a_range_that_is_moving_or_has_no_local_neighbour_is_not_merged() {
         let mut cell = TestCell::new();
         assert_eq!(cell.apply(MergeRanges { at: key(0) }), rejected(Rejection::NoSuchRange));
         cell.apply(SplitRange { at: key(100) });

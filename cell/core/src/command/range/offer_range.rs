@@ -16,11 +16,11 @@ pub(in crate::command) fn offer_range(tables: &mut Tables, effects: &mut Vec<Eff
     let OfferRange { source, attempt, range, epoch, term } = offer.clone();
     let is_restoring = tables.cell.open_restore().is_some();
     let transfers = &mut tables.transfers;
-    if transfers.is_retired {
-        return Reply::Rejected(Rejection::CellRetired);
+    if transfers.is_decommissioned {
+        return Reply::Rejected(Rejection::CellDecommissioned);
     }
-    if let Some(place) = transfers.incoming_place(&source, attempt) {
-        let known = &mut transfers.incoming[place];
+    if let Some(index) = transfers.incoming_index(&source, attempt) {
+        let known = &mut transfers.incoming[index];
         if term < known.term {
             return Reply::Rejected(Rejection::NoSuchMove);
         }
@@ -35,18 +35,18 @@ pub(in crate::command) fn offer_range(tables: &mut Tables, effects: &mut Vec<Eff
         return Reply::Rejected(Rejection::OldOffer);
     }
     // A later attempt implies that the earlier one has ended, even if that was never reported.
-    if let Some(place) = transfers.incoming.iter().position(|known| known.range.overlaps(range)) {
-        if transfers.incoming[place].epoch < epoch {
-            transfers.drop_incoming(place);
+    if let Some(index) = transfers.incoming.iter().position(|known| known.range.overlaps(range)) {
+        if transfers.incoming[index].epoch < epoch {
+            transfers.drop_incoming(index);
             // Prevents a delayed offer from restarting the earlier attempt.
             transfers.conclude(Claim { range, cell: source, epoch });
             effects.push(Effect::CellChanged);
         }
         return Reply::Rejected(Rejection::RangeBusy);
     }
-    let is_left = transfers.leftovers.iter().any(|left| left.range.overlaps(range));
+    let has_leftovers = transfers.leftovers.iter().any(|left| left.range.overlaps(range));
     let is_owned = tables.cell.ranges.iter().any(|(owned, _)| owned.overlaps(range));
-    if is_owned || (is_left && !is_planted(Planted::DeleteEatsReturnedRange)) {
+    if is_owned || (has_leftovers && !is_planted(Planted::DeleteEatsReturnedRange)) {
         return Reply::Rejected(Rejection::RangeBusy);
     }
     if transfers.incoming.len() >= TRANSFERS_MAX {
@@ -72,17 +72,17 @@ pub(in crate::command) fn offer_range(tables: &mut Tables, effects: &mut Vec<Eff
 /// the copy.
 pub(in crate::command) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> Result<Reply, Error> {
     let transfers = &tables.transfers;
-    let place = transfers.incoming_place(&stage.source, stage.attempt).or_else(|| {
+    let index = transfers.incoming_index(&stage.source, stage.attempt).or_else(|| {
         let other = || transfers.incoming.iter().position(|incoming| incoming.source == stage.source);
         is_planted(Planted::ChunkOfEarlierAttempt).then(other)?
     });
-    let Some(place) = place else {
+    let Some(index) = index else {
         if is_planted(Planted::LateChunkAfterInstall) {
             write_over_served(tables, stage)?;
         }
         return Ok(Reply::Rejected(Rejection::NoSuchMove));
     };
-    let mut incoming = transfers.incoming[place].clone();
+    let mut incoming = transfers.incoming[index].clone();
     let is_next = stage.term == incoming.term && stage.progress.next == incoming.progress.next + 1;
     let is_mistaken = is_planted(Planted::ChunkOfEarlierAttempt) && stage.attempt != incoming.attempt;
     if !is_next && !is_mistaken {
@@ -133,7 +133,7 @@ pub(in crate::command) fn stage_rows(tables: &mut Tables, stage: &StageRows) -> 
     tables.decisions.extend([incoming.digest.rows, incoming.digest.sum]);
     incoming.progress = stage.progress.clone();
     let progress = incoming.progress.clone();
-    tables.transfers.incoming[place] = incoming;
+    tables.transfers.incoming[index] = incoming;
     Ok(Reply::Copied(progress))
 }
 
@@ -156,17 +156,17 @@ pub(in crate::command) fn install_range(
     install: &InstallRange,
 ) -> Reply {
     let InstallRange { source, attempt, range, epoch, term, digest, log_time, load } = install.clone();
-    let Some(own) = own_name(tables) else { return Reply::Rejected(Rejection::NotFounded) };
-    let Some(place) = tables.transfers.incoming_place(&source, attempt) else {
+    let Some(own) = own_name(tables) else { return Reply::Rejected(Rejection::NotBootstrapped) };
+    let Some(index) = tables.transfers.incoming_index(&source, attempt) else {
         let outcome = outcome(tables, &own, range, epoch);
         return outcome.unwrap_or(Reply::Rejected(Rejection::NoSuchMove));
     };
-    let incoming = &tables.transfers.incoming[place];
+    let incoming = &tables.transfers.incoming[index];
     if incoming.term != term {
         return Reply::Rejected(Rejection::NoSuchMove);
     }
     let differs = incoming.is_damaged || incoming.digest != digest || !incoming.progress.is_swept;
-    let is_blind = [
+    let skips_check = [
         Planted::DedupeLeftBehind,
         Planted::MergeForgetsTombstone,
         Planted::ChunkOfEarlierAttempt,
@@ -175,25 +175,25 @@ pub(in crate::command) fn install_range(
         Planted::PushLeftBehind,
         Planted::SubscriptionsLeftBehind,
     ];
-    if differs && !is_blind.into_iter().any(is_planted) {
+    if differs && !skips_check.into_iter().any(is_planted) {
         return Reply::Rejected(Rejection::RangeDiffers);
     }
-    tables.transfers.incoming.remove(place);
+    tables.transfers.incoming.remove(index);
     tables.transfers.conclude(Claim { range, cell: own, epoch: epoch.next() });
     tables.cell.ranges.push((range, epoch.next()));
     tables.cell.ranges.sort();
     tables.position.log_time = tables.position.log_time.max(log_time);
-    effects.extend([Effect::RangeCame { range, load }, Effect::CellChanged]);
+    effects.extend([Effect::RangeArrived { range, load }, Effect::CellChanged]);
     Reply::Installed
 }
 
 /// Permanently aborts an attempt, unless it has succeeded. The reply never changes afterwards.
 pub(in crate::command) fn refuse_range(tables: &mut Tables, effects: &mut Vec<Effect>, refuse: &RefuseRange) -> Reply {
     let RefuseRange { source, attempt, range, epoch } = refuse.clone();
-    let Some(own) = own_name(tables) else { return Reply::Rejected(Rejection::NotFounded) };
+    let Some(own) = own_name(tables) else { return Reply::Rejected(Rejection::NotBootstrapped) };
     // This also applies if a later attempt was refused before this one.
-    if let Some(place) = tables.transfers.incoming_place(&source, attempt) {
-        tables.transfers.drop_incoming(place);
+    if let Some(index) = tables.transfers.incoming_index(&source, attempt) {
+        tables.transfers.drop_incoming(index);
         effects.push(Effect::CellChanged);
     }
     if let Some(outcome) = outcome(tables, &own, range, epoch) {

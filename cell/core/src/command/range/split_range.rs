@@ -8,18 +8,18 @@ use crate::{Effect, Rejection, Reply};
 
 pub(in crate::command) fn split_range(tables: &mut Tables, effects: &mut Vec<Effect>, split: &SplitRange) -> Reply {
     let ranges = &mut tables.cell.ranges;
-    let Some(place) = ranges.iter().position(|(range, _)| range.contains(split.at)) else {
+    let Some(index) = ranges.iter().position(|(range, _)| range.contains(split.at)) else {
         return Reply::Rejected(Rejection::NoSuchRange);
     };
-    let (range, epoch) = ranges[place];
+    let (range, epoch) = ranges[index];
     let Some((first, second)) = range.split(split.at) else { return Reply::Done };
-    if tables.transfers.leaves(range) {
+    if tables.transfers.is_moving_out(range) {
         return Reply::Rejected(Rejection::RangeBusy);
     }
     if ranges.len() >= RANGES_MAX {
         return Reply::Rejected(Rejection::LimitReached("ranges per cell"));
     }
-    ranges.splice(place..=place, [(first, epoch), (second, epoch)]);
+    ranges.splice(index..=index, [(first, epoch), (second, epoch)]);
     effects.push(Effect::CellChanged);
     Reply::Done
 }
@@ -30,7 +30,7 @@ mod tests {
     use crate::tests::test_cell::*;
 
     #[test]
-    fn a_split_keeps_the_epoch_and_asked_again_changes_nothing() {
+    fn a_split_keeps_the_epoch_and_is_idempotent() {
         let mut cell = TestCell::new();
         assert_eq!(cell.apply(SplitRange { at: key(0x80 << 56) }), Reply::Done);
         let halves = ["0000000000000000-8000000000000000 1", "8000000000000000-10000000000000000 1"];
@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_that_is_elsewhere_or_on_its_way_is_not_split() {
+    fn a_range_that_is_moving_or_not_owned_is_not_split() {
         let mut cell = TestCell::owning(&["alice"]);
         let elsewhere = SplitRange { at: user("bob").placement() };
         assert_eq!(cell.apply(elsewhere), rejected(Rejection::NoSuchRange));

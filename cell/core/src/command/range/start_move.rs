@@ -24,7 +24,7 @@ pub(in crate::command) fn start_move(tables: &mut Tables, effects: &mut Vec<Effe
     // An attempt is identified by its log entry, so a second one in the same entry must be retried.
     let is_taken = tables.transfers.outgoing.iter().any(|known| known.attempt == attempt);
     let is_here = tables.cell.identity.as_ref().is_some_and(|identity| identity.cell == to);
-    if is_here || is_taken || tables.transfers.leaves(range) || tables.cell.open_restore().is_some() {
+    if is_here || is_taken || tables.transfers.is_moving_out(range) || tables.cell.open_restore().is_some() {
         return Reply::Rejected(Rejection::RangeBusy);
     }
     if tables.transfers.outgoing.len() >= TRANSFERS_MAX {
@@ -32,7 +32,7 @@ pub(in crate::command) fn start_move(tables: &mut Tables, effects: &mut Vec<Effe
     }
     tables.transfers.outgoing.push(Outgoing { attempt, range, epoch, to, is_frozen: false });
     tables.changes.push(Changes::new(attempt, range, tables.index));
-    tables.follow_changes();
+    tables.track_changes();
     effects.push(Effect::CellChanged);
     Reply::Moving { attempt }
 }
@@ -53,7 +53,8 @@ pub(in crate::command) fn freeze_range(tables: &mut Tables, effects: &mut Vec<Ef
     outgoing.is_frozen = true;
     let range = outgoing.range;
     if is_planted(Planted::OutboxDroppedAtFreeze) {
-        let keys: Vec<_> = tables.due.rows().iter().filter_map(|due| OutboxKey::from_bytes(&due.0)).collect();
+        let keys: Vec<_> =
+            tables.backlog.rows().iter().filter_map(|backlog_key| OutboxKey::from_bytes(&backlog_key.0)).collect();
         keys.iter().filter(|key| range.contains(key.conversation.home())).for_each(|key| tables.outboxes.remove(key));
     }
     effects.push(Effect::CellChanged);
@@ -66,7 +67,7 @@ mod tests {
     use crate::tests::test_cell::*;
 
     #[test]
-    fn a_move_is_named_by_its_entry_and_asked_again_goes_on() {
+    fn a_move_is_identified_by_its_entry_and_starting_it_is_idempotent() {
         let mut cell = TestCell::new();
         let attempt = cell.start_move("0-10000000000000000", "c1");
         assert_eq!(attempt.get(), cell.log.last().unwrap().0.index);
@@ -76,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_whole_range_leaves_and_never_for_the_cell_itself() {
+    fn only_a_whole_range_moves_and_only_to_another_cell() {
         let mut cell = TestCell::new();
         let part = StartMove { range: "0-64".parse().unwrap(), to: "c1".parse().unwrap() };
         assert_eq!(cell.apply(part), rejected(Rejection::NoSuchRange));
@@ -85,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_is_served_until_it_is_frozen_and_then_by_nobody() {
+    fn a_range_is_served_only_until_it_is_frozen() {
         let mut cell = TestCell::new();
         let attempt = cell.start_move("0-10000000000000000", "c1");
         assert_eq!(sent(1), cell.send("alice", "bob", "still here"));

@@ -8,17 +8,17 @@ use crate::command::conversation::amend;
 use crate::command::group::change_members::change_members;
 use crate::command::group::recall::last_in_full;
 use crate::command::mailbox::fan_out::adds_to_backlog;
-use crate::command::user::personal::{decide, tell};
+use crate::command::user::member_settings::{change, sync};
 use crate::record::{Amend, AmendKind, ChangeMembers, EraseConversation, ErasedUpto};
 use crate::reply::Erased;
 use crate::row::{ChangeKey, OutsiderKey};
-use crate::row::{GroupKey, MessageBlockKey, PersonalKey};
+use crate::row::{GroupKey, MemberSettingsKey, MessageBlockKey};
 use crate::stored::{Amendment, Message};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, HiddenMessages, Rejection, Reply};
 
 /// Messages that one command scans: a few hundred rows.
-const LOOKED_AT_MAX: u64 = 4_096;
+const SCANNED_MAX: u64 = 4_096;
 
 /// Mailbox entries that one command creates, at a few microseconds each.
 const DELIVERIES_MAX: usize = 512;
@@ -43,21 +43,21 @@ pub(in crate::command) fn erase_conversation(
     let mut erased = Erased { next: None, messages: 0, reactions: 0, upto: ErasedUpto::default() };
     // A recovery may have lost the conversation.
     let Some(conversation) = tables.conversations.get(id)? else { return Ok(Reply::Erased(erased)) };
-    if tables.due.is_full() && adds_to_backlog(tables, *id)? {
+    if tables.backlog.is_full() && adds_to_backlog(tables, *id)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let newest = conversation.head;
     let head =
         before.map_or(Ok(newest), |before| last_before(tables, *id, (conversation.floor.cseq, newest), before))?;
     let is_taken_over = before.map_or(Ok(false), |before| is_taken_over(tables, *id, user, (head, newest), before))?;
-    let place = conversation.place_of(user);
-    let since = place.map_or(Cseq::ZERO, |place| conversation.participants[place].since).max(conversation.floor.cseq);
+    let index = conversation.index_of(user);
+    let since = index.map_or(Cseq::ZERO, |index| conversation.participants[index].since).max(conversation.floor.cseq);
     // The deletion of a group removes all its bodies, and stays its last event.
     let from = if conversation.is_deleted { head } else { since.max(*after) };
     drop(conversation);
     let changes_max = changes_max(tables, *id, from.next().min(head))?;
     let mut changes_left = changes_max;
-    let last = Cseq::new(from.get().saturating_add(LOOKED_AT_MAX)).min(head);
+    let last = Cseq::new(from.get().saturating_add(SCANNED_MAX)).min(head);
     let mut cseq = from;
     while cseq < last {
         let mut changes = changes_of(tables, *id, cseq.next(), user)?;
@@ -83,8 +83,8 @@ pub(in crate::command) fn erase_conversation(
         erased.next = Some(cseq);
     } else if !is_taken_over {
         erased.upto = leave(tables, effects, *id, user, head == newest)?;
-    } else if let Some(place) = place.filter(|_| id.kind() == ConversationKind::Direct) {
-        let own = &mut expect_row(tables.conversations.get_mut(id)?, "conversation")?.participants[place];
+    } else if let Some(index) = index.filter(|_| id.kind() == ConversationKind::Direct) {
+        let own = &mut expect_row(tables.conversations.get_mut(id)?, "conversation")?.participants[index];
         own.since = own.since.max(head);
     }
     Ok(Reply::Erased(erased))
@@ -115,12 +115,12 @@ fn is_taken_over(
     before: Timestamp,
 ) -> Result<bool, Error> {
     let Some(group) = tables.group(id)? else {
-        let decided = tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
-        return Ok(last_old < newest || decided.is_some_and(|decided| decided.changed >= before));
+        let settings = tables.member_settings.get(&MemberSettingsKey { conversation: id, member: user.key() })?;
+        return Ok(last_old < newest || settings.is_some_and(|settings| settings.changed >= before));
     };
-    let Some((joined, _)) = group.member(user.key()).and_then(|member| member.stays.last()) else { return Ok(false) };
+    let Some((joined, _)) = group.member(user.key()).and_then(|member| member.periods.last()) else { return Ok(false) };
     // A group's creation has no time, but its first message has.
-    let change = tables.changes_of_members.get(&ChangeKey { conversation: id, eseq: *joined })?;
+    let change = tables.member_changes.get(&ChangeKey { conversation: id, eseq: *joined })?;
     Ok(change.map_or(last_old == Cseq::ZERO && last_old < newest, |change| change.ts >= before))
 }
 
@@ -129,8 +129,8 @@ fn is_taken_over(
 fn changes_max(tables: &Tables, id: ConversationId, from: Cseq) -> Result<usize, Error> {
     let Some(group) = tables.group(id)? else { return Ok(CHANGES_MAX) };
     let block = if from == Cseq::ZERO { None } else { tables.messages.get(&MessageBlockKey::of(id, from))? };
-    let said = block.and_then(|block| block.get(from).map(|message| message.eseq));
-    let is_in_mailboxes = said.is_some_and(|said| last_in_full(&group, said, said).is_some());
+    let eseq = block.and_then(|block| block.get(from).map(|message| message.eseq));
+    let is_in_mailboxes = eseq.is_some_and(|eseq| last_in_full(&group, eseq, eseq).is_some());
     let mailboxes = if is_in_mailboxes { group.members.len() } else { 1 };
     Ok((DELIVERIES_MAX / mailboxes).clamp(1, CHANGES_MAX))
 }
@@ -147,39 +147,39 @@ fn changes_of(
     let message: &Message = expect_row(block.get(cseq), "message")?;
     if message.sender != *user {
         let own = message.reactions.iter().filter(|(by, _)| by == user);
-        let take_back = |(_, reaction): &(UserId, Reaction)| {
+        let remove_reaction = |(_, reaction): &(UserId, Reaction)| {
             let amendment = Amendment::Reacted { user: user.clone(), reaction: reaction.clone(), on: false };
             (AmendKind::React { reaction: reaction.clone(), on: false }, amendment)
         };
-        return Ok(own.map(take_back).collect());
+        return Ok(own.map(remove_reaction).collect());
     }
-    let is_there = message.body.is_some();
+    let has_body = message.body.is_some();
     let is_hashed = !block.is_hash_erased(cseq);
     drop(block);
     if is_hashed {
         // The hash would let an attacker confirm a guess of the body.
         expect_row(tables.messages.get_mut(&key)?, "message")?.erase_hash(cseq);
     }
-    Ok(if is_there { vec![(AmendKind::Delete, Amendment::Deleted)] } else { Vec::new() })
+    Ok(if has_body { vec![(AmendKind::Delete, Amendment::Deleted)] } else { Vec::new() })
 }
 
 /// Clears the user's block and hidden messages in the conversation.
-fn forget_decisions(
+fn clear_settings(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     id: ConversationId,
     user: &UserId,
 ) -> Result<(), Error> {
-    let key = PersonalKey { conversation: id, member: user.key() };
-    if tables.personal.get(&key)?.is_none() {
+    let key = MemberSettingsKey { conversation: id, member: user.key() };
+    if tables.member_settings.get(&key)?.is_none() {
         return Ok(());
     }
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
-    if let Some(place) = conversation.place_of(user) {
-        conversation.participants[place].blocks = false;
+    if let Some(index) = conversation.index_of(user) {
+        conversation.participants[index].blocks = false;
     }
-    decide(tables, key, user)?.hidden = HiddenMessages::default();
-    tell(tables, effects, key)
+    change(tables, key, user)?.hidden = HiddenMessages::default();
+    sync(tables, effects, key)
 }
 
 /// The last step. Returns the position up to which the user's mailbox must ignore events.
@@ -205,13 +205,13 @@ fn leave(
             &[],
         )?;
     }
-    forget_decisions(tables, effects, id, user)?;
+    clear_settings(tables, effects, id, user)?;
     tables.discard_unattached(id, user)?;
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let (head, eseq, incarnation) = (conversation.head, conversation.eseq, conversation.lineage.incarnation);
     if id.kind() == ConversationKind::Direct {
-        if let Some(place) = conversation.place_of(user) {
-            conversation.participants[place].since = head;
+        if let Some(index) = conversation.index_of(user) {
+            conversation.participants[index].since = head;
         }
         return Ok(ErasedUpto { incarnation, eseq, cseq: head });
     }

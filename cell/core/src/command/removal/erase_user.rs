@@ -7,8 +7,8 @@ use super::budget::Budget;
 use crate::command::user::account::set_profile;
 use crate::record::{EraseUser, ForgetConversation};
 use crate::row::{
-    ActivityKey, DeliveredMarkKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, PersonalView, PersonalViewKey,
-    PushKey,
+    ActivityKey, DeliveredReceiptKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, PushKey, SettingsView,
+    SettingsViewKey,
 };
 use crate::row::{Erasure, ErasureKey};
 use crate::stored::ProfileFields;
@@ -32,20 +32,20 @@ pub(in crate::command) fn forget_conversation(
     tables.user_mut(key, user)?;
     let at = MemberKey { user: key, conversation: *conversation };
     let member = tables.members.get_mut_or(&at, || Member::erased(user, *upto))?;
-    let (newest, has_view) = (member.newest(), member.has_personal_view);
+    let (newest, has_view) = (member.newest(), member.has_settings_view);
     // The timer belongs to the conversation, and stays in effect.
     let (ttl, upto) = (member.ttl, member.upto().max(*upto));
-    *member = Member { has_personal_view: has_view, ttl, ..Member::erased(user, upto) };
+    *member = Member { has_settings_view: has_view, ttl, ..Member::erased(user, upto) };
     tables.decisions.push(member.eseq.get());
     if let Some(newest) = newest {
         tables.activity.remove(&ActivityKey::new(key, newest));
     }
-    if let Some(view) = tables.personal_views.get_mut(&PersonalViewKey { user: key, conversation: *conversation })? {
+    if let Some(view) = tables.settings_views.get_mut(&SettingsViewKey { user: key, conversation: *conversation })? {
         // Keeps only the version of the settings.
-        *view = PersonalView { incarnation: view.incarnation, changed: view.changed, ..PersonalView::default() };
+        *view = SettingsView { incarnation: view.incarnation, changed: view.changed, ..SettingsView::default() };
     }
     tables.group_views.remove(&GroupViewKey { user: key, conversation: *conversation });
-    tables.delivered_marks.remove(&DeliveredMarkKey { user: key, conversation: *conversation });
+    tables.delivered_receipts.remove(&DeliveredReceiptKey { user: key, conversation: *conversation });
     Ok(Reply::Done)
 }
 
@@ -117,5 +117,5 @@ fn remove_blocks(tables: &mut Tables, key: UserKey) -> Result<Reply, Error> {
     if first < upto {
         expect_row(tables.users.get_mut(&key)?, "user")?.first_block = upto;
     }
-    Ok(if upto < end { Reply::GoesOn } else { Reply::Done })
+    Ok(if upto < end { Reply::InProgress } else { Reply::Done })
 }

@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn sweeps_come_by_every_user_and_conversation_wherever_their_rows_are() {
+    fn sweeps_visit_every_user_and_conversation_in_memory_and_on_disk() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "on disk");
         cell.checkpoint();
@@ -110,9 +110,10 @@ mod tests {
         let checkpoint = cell.state.begin_checkpoint().unwrap();
         cell.send("alice", "dave", "changed");
         let entities = ["alice", "bob", "carol", "dave"].map(|id| Entity::user(user(id).key()));
-        let talks = [("alice", "bob"), ("carol", "bob"), ("alice", "dave")];
-        let talks = talks.map(|(one, other)| Entity::conversation(direct(one, other)));
-        let expected: BTreeSet<_> = entities.iter().chain(&talks).map(|entity| entity.as_bytes().to_vec()).collect();
+        let conversations = [("alice", "bob"), ("carol", "bob"), ("alice", "dave")];
+        let conversations = conversations.map(|(one, other)| Entity::conversation(direct(one, other)));
+        let expected: BTreeSet<_> =
+            entities.iter().chain(&conversations).map(|entity| entity.as_bytes().to_vec()).collect();
         assert_eq!(walk(&mut cell), expected);
         cell.state.end_checkpoint(checkpoint.write().unwrap());
         cell.checkpoint();
@@ -120,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_that_is_none_begins_anew() {
+    fn an_invalid_position_restarts_the_sweep() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "hello");
         assert!(

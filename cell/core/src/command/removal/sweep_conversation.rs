@@ -9,7 +9,7 @@ use cell_types::{ConversationId, Cseq, UserId};
 
 use super::budget::Budget;
 use super::sweep_mids::sweep_mids;
-use super::sweep_old::sweep_old;
+use super::sweep_retention::sweep_retention;
 use crate::row::{Conversation, MessageBlock, MessageBlockKey};
 use crate::store::Row;
 use crate::stored::Message;
@@ -26,7 +26,7 @@ pub(in crate::command) fn sweep_conversation(
     let mut conversation = Conversation::clone(&before);
     let is_done = forget_old(tables, id, &mut conversation, budget)?
         && forget_surplus(tables, id, &mut conversation, budget)?
-        && sweep_old(tables, id, &mut conversation, budget)?
+        && sweep_retention(tables, id, &mut conversation, budget)?
         && sweep_mids(tables, id, &mut conversation, budget)?;
     if conversation != *before {
         tables.decisions.push(conversation.entries);
@@ -46,7 +46,7 @@ fn forget_old(
     let time = tables.position.log_time.minus(Duration::from_millis(tables.cell.settings.dedupe_keep_millis));
     let remembered = conversation.participants.iter().filter(|sender| sender.entries > 0);
     let mut reached = remembered.map(|sender| sender.forgotten).min().unwrap_or(conversation.head);
-    let mut places = None;
+    let mut indexes = None;
     let is_done = 'walk: loop {
         if reached == conversation.head {
             break true;
@@ -63,10 +63,10 @@ fn forget_old(
             if !budget.spend() {
                 break 'walk false;
             }
-            let places = places.get_or_insert_with(|| places_by_user(conversation));
-            let outsider = message.flags.system.then_some(Conversation::PLACE_OF_OUTSIDERS);
-            let place = expect_row(places.get(&message.sender).copied().or(outsider), "sender")?;
-            forget(tables, id, conversation, place, message)?;
+            let indexes = indexes.get_or_insert_with(|| indexes_by_user(conversation));
+            let outsider = message.flags.system.then_some(Conversation::OUTSIDER_INDEX);
+            let index = expect_row(indexes.get(&message.sender).copied().or(outsider), "sender")?;
+            forget(tables, id, conversation, index, message)?;
             reached = message.cseq;
         }
         budget.charge(block.content_len());
@@ -79,8 +79,8 @@ fn forget_old(
     Ok(is_done)
 }
 
-fn places_by_user(conversation: &Conversation) -> BTreeMap<UserId, usize> {
-    conversation.participants.iter().enumerate().map(|(place, sender)| (sender.user.clone(), place)).collect()
+fn indexes_by_user(conversation: &Conversation) -> BTreeMap<UserId, usize> {
+    conversation.participants.iter().enumerate().map(|(index, sender)| (sender.user.clone(), index)).collect()
 }
 
 /// Removes the oldest entries of senders who exceed the per-sender limit.
@@ -91,9 +91,9 @@ fn forget_surplus(
     budget: &mut Budget,
 ) -> Result<bool, Error> {
     let keep = tables.cell.settings.dedupe_keep_entries;
-    for place in 0..conversation.participants.len() {
-        while conversation.participants[place].entries > keep {
-            let forgotten = conversation.participants[place].forgotten;
+    for index in 0..conversation.participants.len() {
+        while conversation.participants[index].entries > keep {
+            let forgotten = conversation.participants[index].forgotten;
             if forgotten >= conversation.head {
                 let what = format!("conversation {id} has more deduplication entries for a member than messages");
                 return Err(Error::Corrupt(what));
@@ -104,16 +104,16 @@ fn forget_surplus(
             let block = block_with(tables, id, forgotten.next())?;
             budget.charge(block.content_len());
             for message in block.from(forgotten.next()) {
-                let sender = &conversation.participants[place];
+                let sender = &conversation.participants[index];
                 if sender.entries <= keep {
                     break;
                 }
-                let is_outsider = message.flags.system && conversation.place_of(&message.sender).is_none();
-                if message.sender == sender.user || (is_outsider && place == Conversation::PLACE_OF_OUTSIDERS) {
+                let is_outsider = message.flags.system && conversation.index_of(&message.sender).is_none();
+                if message.sender == sender.user || (is_outsider && index == Conversation::OUTSIDER_INDEX) {
                     budget.spend();
-                    forget(tables, id, conversation, place, message)?;
+                    forget(tables, id, conversation, index, message)?;
                 }
-                conversation.participants[place].forgotten = message.cseq;
+                conversation.participants[index].forgotten = message.cseq;
             }
         }
     }
@@ -131,13 +131,13 @@ fn forget(
     tables: &mut Tables,
     id: ConversationId,
     conversation: &mut Conversation,
-    place: usize,
+    index: usize,
     message: &Message,
 ) -> Result<(), Error> {
-    let Some(mid) = message.mid.filter(|_| message.cseq > conversation.participants[place].forgotten) else {
+    let Some(mid) = message.mid.filter(|_| message.cseq > conversation.participants[index].forgotten) else {
         return Ok(());
     };
-    dedupe::forget(&mut tables.dedupe, id, conversation, place, (mid, message.cseq))
+    dedupe::forget(&mut tables.dedupe, id, conversation, index, (mid, message.cseq))
 }
 
 #[cfg(test)]
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sender_is_remembered_by_so_many_messages_whatever_the_other_sends() {
+    fn the_deduplication_limit_applies_to_each_sender_separately() {
         let mut cell = TestCell::new();
         assert_eq!(cell.set(Setting::DedupeKeepEntries(100)), Reply::Done);
         let old = cell.message("bob", "alice", "I say little");
@@ -193,7 +193,7 @@ mod tests {
         let remembered = |cell: &TestCell| cell.state.tables.conversations.get(&id).unwrap().unwrap().entries;
         for _ in 0..2 {
             for n in 1..1_200 {
-                cell.say(id, &format!("u{n}"), "here");
+                cell.send_to_group(id, &format!("u{n}"), "here");
             }
             cell.wait(DAY * 20);
             cell.sweep();
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn more_than_one_sweep_may_do_is_done_by_several() {
+    fn a_large_removal_takes_several_sweeps() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 3_000);
         cell.wait(DAY * 36);

@@ -7,8 +7,8 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{Timestamp, Useq, UserKey};
 
 use super::budget::Budget;
-use crate::command::mailbox::receipts::settle;
-use crate::command::mailbox::withdrawn::{end_body, scrub};
+use crate::command::mailbox::receipts::send_receipts;
+use crate::command::mailbox::withdrawn::{remove_body, scrub};
 use crate::row::{MailboxBlockKey, User};
 use crate::store::Row;
 use crate::tables::{Tables, expect_row};
@@ -24,7 +24,7 @@ pub(in crate::command) fn sweep_user(
     // The user's other rows imply this one, so it is missing only if the file is corrupt.
     let before = expect_row(tables.users.get(&key)?, "user")?;
     if before.receipted < before.acked {
-        settle(tables, effects, key, budget)?;
+        send_receipts(tables, effects, key, budget)?;
     }
     let before = expect_row(tables.users.get(&key)?, "user")?;
     let mut user = User::clone(&before);
@@ -56,7 +56,7 @@ pub(in crate::command) fn sweep_user(
 fn remove_bodies(tables: &mut Tables, at: MailboxBlockKey) -> Result<(), Error> {
     tables.change_mailbox(at, |block| {
         for entry in block.entries.iter_mut().filter(|entry| entry.kind.has_body()) {
-            end_body(&mut Arc::make_mut(entry).kind);
+            remove_body(&mut Arc::make_mut(entry).kind);
         }
     })?;
     Ok(())
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_every_device_acked_go_but_the_newest_thousand_stay() {
+    fn entries_that_every_device_acked_are_trimmed_except_the_newest_thousand() {
         let mut cell = full_mailbox();
         cell.wait(DAY * 2);
         cell.sweep();
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sweep_looks_through_few_long_mailboxes_for_what_was_deleted() {
+    fn scrubbing_long_mailboxes_takes_several_sweeps() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 17_000);
         let (conversation, cseq) = (direct("alice", "bob"), cell_types::Cseq::new(1));
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn after_thirty_days_entries_go_whoever_acked_them() {
+    fn after_thirty_days_entries_are_trimmed_even_without_acks() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 30);
         cell.wait(DAY * 20);
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_goes_before_its_sender_was_told_that_it_arrived() {
+    fn no_entry_is_trimmed_before_its_delivery_receipt_is_sent() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 5_000);
         cell.ack("bob", "phone", 5_001);

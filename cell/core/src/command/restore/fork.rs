@@ -48,7 +48,7 @@ fn conversation_of(command: &Command) -> Option<ConversationId> {
         Command::Block(block) => ConversationId::direct(&block.by, &block.user),
         Command::ChangeMembers(change) | Command::AddWithout(change, _) => change.conversation,
         Command::MarkRead(mark) => mark.conversation,
-        Command::TellHead(tell) => tell.conversation,
+        Command::BroadcastHead(broadcast) => broadcast.conversation,
         Command::Amend(amend) => amend.conversation,
         Command::Hide(hide) => hide.conversation,
         Command::EraseConversation(erase) => erase.conversation,
@@ -60,7 +60,7 @@ fn conversation_of(command: &Command) -> Option<ConversationId> {
         Command::Conversation(command) => command.conversation(),
         Command::File(command) => command.conversation()?,
         Command::Erasure(command) => command.conversation()?,
-        Command::Found(..)
+        Command::Bootstrap(..)
         | Command::Acknowledge(..)
         | Command::Sweep(..)
         | Command::ChangeSetting(..)
@@ -76,15 +76,15 @@ fn conversation_of(command: &Command) -> Option<ConversationId> {
         | Command::StartMove(..)
         | Command::NoteCopied(..)
         | Command::FreezeRange(..)
-        | Command::TakeBack(..)
+        | Command::AbortMove(..)
         | Command::ReleaseRange(..)
         | Command::ForgetRows(..)
         | Command::OfferRange(..)
         | Command::StageRows(..)
         | Command::InstallRange(..)
         | Command::RefuseRange(..)
-        | Command::TakeParcels(..)
-        | Command::SettleParcels(..)
+        | Command::ApplyDeliveries(..)
+        | Command::AckDeliveries(..)
         | Command::MakeGroup(..)
         | Command::MakeGroupWithout(..)
         | Command::RegisterPush(..)
@@ -102,7 +102,7 @@ fn conversation_of(command: &Command) -> Option<ConversationId> {
         | Command::EndResync(..)
         | Command::Subscription(..)
         | Command::Account(..)
-        | Command::RetireCell
-        | Command::RemoveEnded => return None,
+        | Command::Decommission
+        | Command::RemoveExpired => return None,
     })
 }

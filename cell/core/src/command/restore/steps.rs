@@ -6,10 +6,10 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::restore::{RestoreStage, RestoreStep, Revocation};
 use cell_types::{CellName, Era, KeyRange};
 
-use crate::command::range::take_back::take_back;
+use crate::command::range::finish_move::abort_move;
 use crate::command::user::revoke_tokens::revoke_before;
-use crate::record::TakeBack;
-use crate::restore::{Restore, adopt, set_aside};
+use crate::record::AbortMove;
+use crate::restore::{Restore, adopt, disown};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
@@ -61,10 +61,10 @@ pub(in crate::command) fn step(
 fn fence(tables: &mut Tables, effects: &mut Vec<Effect>, era: Era, cells: &BTreeSet<CellName>) {
     let unfrozen = tables.transfers.outgoing.iter().filter(|of| cells.contains(&of.to) && !of.is_frozen);
     for attempt in unfrozen.map(|of| of.attempt).collect::<Vec<_>>() {
-        take_back(tables, effects, &TakeBack { attempt, is_refused: false });
+        abort_move(tables, effects, &AbortMove { attempt, is_refused: false });
     }
-    while let Some(place) = tables.transfers.incoming.iter().position(|incoming| cells.contains(&incoming.source)) {
-        tables.transfers.drop_incoming(place);
+    while let Some(index) = tables.transfers.incoming.iter().position(|incoming| cells.contains(&incoming.source)) {
+        tables.transfers.drop_incoming(index);
     }
     let undecided = tables.cell.restore.clone().filter(|earlier| earlier.stage == RestoreStage::Fenced);
     let mut restore = Restore::begin(era, tables.cell.restore.take());
@@ -94,10 +94,10 @@ fn enter(tables: &mut Tables, effects: &mut Vec<Effect>, era: Era, ranges: &[Key
     if !undecided.iter().chain(&tables.transfers.kept).fold(new.clone(), without).is_empty() {
         return false;
     }
-    undecided.into_iter().for_each(|owned| set_aside(tables, owned));
+    undecided.into_iter().for_each(|owned| disown(tables, owned));
     new.into_iter().for_each(|range| drop(adopt(tables, range, era.epoch())));
     let opened = tables.cell.ranges.iter().filter(|(range, _)| tables.cell.is_closed(range.start()));
-    effects.extend(opened.map(|(range, _)| Effect::RangeCame { range: *range, load: 0 }));
+    effects.extend(opened.map(|(range, _)| Effect::RangeArrived { range: *range, load: 0 }));
     true
 }
 

@@ -9,14 +9,14 @@ use cell_types::restore::RestoreStage;
 use cell_types::{ConversationId, ConversationKind, Cseq, Era, Eseq, KeyRange, Timestamp, UserKey};
 
 use super::fork::fork;
-use crate::command::conversation::mark_read::tell_read;
-use crate::command::mailbox::fan_out::note_outbox;
+use crate::command::conversation::mark_read::send_read_receipt;
+use crate::command::mailbox::fan_out::queue_in_outbox;
 use crate::command::mailbox::rewind::rewind;
 use crate::command::next_entity;
-use crate::command::user::personal;
+use crate::command::user::member_settings;
 use crate::hidden::HiddenMessages;
 use crate::restore::Restore;
-use crate::row::{MemberKey, PersonalKey, PersonalViewKey};
+use crate::row::{MemberKey, MemberSettingsKey, SettingsViewKey};
 use crate::store::{Entity, RowKey};
 use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
@@ -51,7 +51,7 @@ pub(in crate::command) fn walk(tables: &mut Tables, effects: &mut Vec<Effect>, e
         last = entity;
     }
     restore.after = last.as_bytes().to_vec();
-    let reply = if restore.stage == next_stage { Reply::Done } else { Reply::GoesOn };
+    let reply = if restore.stage == next_stage { Reply::Done } else { Reply::InProgress };
     tables.cell.restore = Some(restore);
     Ok(reply)
 }
@@ -90,23 +90,23 @@ fn resync(
         }
         None => Vec::new(),
     };
-    for (member, taken) in members.iter().filter(|(member, _)| is_affected(*member)) {
-        note_outbox(tables, id, *member, *taken)?;
+    for (member, acked) in members.iter().filter(|(member, _)| is_affected(*member)) {
+        queue_in_outbox(tables, id, *member, *acked)?;
     }
     for reader in conversation.participants.iter().filter(|reader| reader.read > Cseq::ZERO) {
         let is_in = group.as_ref().is_none_or(|group| group.member(reader.key()).is_some());
-        let hear = if id.kind() == ConversationKind::Direct {
+        let recipients = if id.kind() == ConversationKind::Direct {
             &conversation.participants[..]
         } else {
             std::slice::from_ref(reader)
         };
-        for to in hear.iter().filter(|to| is_in && is_affected(to.key())) {
-            tell_read(tables, effects, (id, conversation.lineage), (&reader.user, reader.read), &to.user)?;
+        for to in recipients.iter().filter(|to| is_in && is_affected(to.key())) {
+            send_read_receipt(tables, effects, (id, conversation.lineage), (&reader.user, reader.read), &to.user)?;
         }
     }
-    let decisions: Vec<PersonalKey> = keys_of(&tables.personal, Entity::conversation(id))?;
-    for key in decisions.into_iter().filter(|key| is_affected(key.member)) {
-        personal::tell(tables, effects, key)?;
+    let settings_keys: Vec<MemberSettingsKey> = keys_of(&tables.member_settings, Entity::conversation(id))?;
+    for key in settings_keys.into_iter().filter(|key| is_affected(key.member)) {
+        member_settings::sync(tables, effects, key)?;
     }
     Ok(members.len())
 }
@@ -114,18 +114,18 @@ fn resync(
 /// Returns the number of conversations that it has visited.
 fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, restore: &Restore, user: UserKey) -> Result<usize, Error> {
     let lineage = |id: ConversationId| Lineage { incarnation: restore.era_of(id.home()).get(), ..Lineage::FIRST };
-    let views: Vec<PersonalViewKey> = keys_of(&tables.personal_views, Entity::user(user))?;
+    let views: Vec<SettingsViewKey> = keys_of(&tables.settings_views, Entity::user(user))?;
     for at in &views {
-        let view = expect_row(tables.personal_views.get(at)?, "personal view")?;
+        let view = expect_row(tables.settings_views.get(at)?, "personal view")?;
         // The resync has resent all member settings that the conversation's home still has.
         let era = lineage(at.conversation).incarnation;
         let is_unconfirmed = view.incarnation < era || (era > 0 && view.changed == Timestamp::default());
         if is_unconfirmed && (view.blocked.is_some() || !view.hidden.is_empty()) {
-            let lost = expect_row(tables.personal_views.get_mut(at)?, "personal view")?;
+            let lost = expect_row(tables.settings_views.get_mut(at)?, "personal view")?;
             lost.hidden = HiddenMessages::default();
             if let Some(blocked) = lost.blocked.take() {
                 let id = expect_row(tables.users.get(&user)?, "user")?.id.clone();
-                personal::tell_block(tables, effects, (&id, user), &blocked, false)?;
+                member_settings::notify_block(tables, effects, (&id, user), &blocked, false)?;
                 effects.push(Effect::AudienceChanged { user });
             }
         }

@@ -142,16 +142,16 @@ mod tests {
             Some(PushRegistration { provider: "fcm".into(), token: "x".into(), shows_text: true, quiet: None });
         let register = RegisterPush { user: user("alice"), device: "phone".parse().unwrap(), registration };
         cell.apply(register.clone());
-        let is_due = |cell: &TestCell| cell.state.pushes_due(user("alice").key()).unwrap().is_some();
+        let is_pending = |cell: &TestCell| cell.state.pending_pushes(user("alice").key()).unwrap().is_some();
         apply(&mut cell, AccountChange::Ban { until: START.plus(DAY) });
         cell.send("bob", "alice", "during the ban");
-        assert!(!is_due(&cell));
+        assert!(!is_pending(&cell));
         cell.wait(DAY);
         cell.send("bob", "alice", "after the ban");
-        assert!(!is_due(&cell));
+        assert!(!is_pending(&cell));
         cell.apply(register);
         cell.send("bob", "alice", "after the next sign-in");
-        assert!(is_due(&cell));
+        assert!(is_pending(&cell));
     }
 
     #[test]

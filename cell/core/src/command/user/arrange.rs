@@ -5,10 +5,10 @@ use std::sync::Arc;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, ConversationKind, Timestamp, UserId, UserKey};
 
-use super::personal::keep;
+use super::member_settings::store_view;
 use crate::command::mailbox::append::append;
 use crate::record::Arrange;
-use crate::row::{GroupViewKey, MemberKey, PersonalView, PersonalViewKey};
+use crate::row::{GroupViewKey, MemberKey, SettingsView, SettingsViewKey};
 use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
@@ -29,12 +29,12 @@ pub(in crate::command) fn arrange(
     if !is_in {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     }
-    let at = PersonalViewKey { user, conversation };
-    let known = tables.personal_views.get(&at)?.unwrap_or_default();
+    let at = SettingsViewKey { user, conversation };
+    let known = tables.settings_views.get(&at)?.unwrap_or_default();
     let muted = if is_planted(Planted::ArchiveEndsMute) { Timestamp::default() } else { known.mute_until };
     let (mute_until, archived) = (mute_until.unwrap_or(muted), archived.unwrap_or(known.archived));
     if (mute_until, archived) != (known.mute_until, known.archived) {
-        keep(tables, at, PersonalView { mute_until, archived, ..PersonalView::clone(&known) })?;
+        store_view(tables, at, SettingsView { mute_until, archived, ..SettingsView::clone(&known) })?;
         let kind = MailboxKind::Arranged { conversation, mute_until, archived };
         append(tables, effects, user, id, Arc::new(MailboxEntry { at: tables.position.log_time, kind }))?;
     }
@@ -43,14 +43,14 @@ pub(in crate::command) fn arrange(
 
 /// Repeats the mute and archive settings after a user has rejoined a group, because its introduction does not include
 /// them.
-pub(in crate::command) fn tell_again(
+pub(in crate::command) fn resend(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     (id, user): (&UserId, UserKey),
     conversation: ConversationId,
 ) -> Result<(), Error> {
-    let Some(view) = tables.personal_views.get(&PersonalViewKey { user, conversation })? else { return Ok(()) };
-    let PersonalView { mute_until, archived, .. } = *view;
+    let Some(view) = tables.settings_views.get(&SettingsViewKey { user, conversation })? else { return Ok(()) };
+    let SettingsView { mute_until, archived, .. } = *view;
     if (mute_until, archived) != Default::default() {
         let kind = MailboxKind::Arranged { conversation, mute_until, archived };
         append(tables, effects, user, id, Arc::new(MailboxEntry { at: tables.position.log_time, kind }))?;
@@ -72,15 +72,15 @@ mod tests {
     }
 
     #[test]
-    fn a_conversation_is_muted_and_archived_for_one_member_and_each_by_itself() {
+    fn mute_and_archive_are_independent_and_per_member() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "hello");
         cell.take_effects();
         assert_eq!(arrange(&mut cell, "bob", Some(9), None), Reply::Done);
         assert_eq!(arrange(&mut cell, "bob", None, Some(true)), Reply::Done);
         arrange(&mut cell, "bob", Some(9), Some(true));
-        let told = ["bob 3: muted until 9, archived: false", "bob 4: muted until 9, archived: true"];
-        assert_eq!(cell.take_effects(), told, "and nothing where it is so already");
+        let effects = ["bob 3: muted until 9, archived: false", "bob 4: muted until 9, archived: true"];
+        assert_eq!(cell.take_effects(), effects, "and nothing where it is so already");
         let own = |id| cell.state.conversations(&user(id), None, 1, 9).unwrap().unwrap().conversations[0].own;
         assert_eq!((own("bob").mute_until.as_millis(), own("bob").archived), (9, true));
         assert_eq!(own("alice"), Default::default());
@@ -92,10 +92,10 @@ mod tests {
     }
 
     #[test]
-    fn whoever_comes_back_to_a_group_hears_again_how_it_is_arranged() {
+    fn a_member_who_rejoins_gets_the_mute_and_archive_settings_again() {
         let mut cell = TestCell::new();
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
-        cell.apply(MakeGroup { maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] });
+        cell.apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] });
         let conversation = ConversationId::group(&user("alice"), mid);
         let until = Some(Timestamp::from_millis(9));
         cell.apply(Arrange { user: user("bob"), conversation, mute_until: until, archived: Some(true) });
@@ -103,17 +103,17 @@ mod tests {
             cell.take_effects();
             cell.apply(members(by, conversation, change, &["bob"]));
         }
-        let told = cell.take_effects();
-        let arranged = told.iter().filter(|told| told.ends_with("muted until 9, archived: true"));
-        assert_eq!(arranged.count(), 1, "{told:?}");
+        let effects = cell.take_effects();
+        let arranged = effects.iter().filter(|effects| effects.ends_with("muted until 9, archived: true"));
+        assert_eq!(arranged.count(), 1, "{effects:?}");
     }
 
     #[test]
-    fn who_is_no_member_arranges_nothing() {
+    fn a_non_member_cannot_mute_or_archive() {
         let mut cell = TestCell::new();
         assert_eq!(arrange(&mut cell, "bob", Some(9), None), rejected(Rejection::NoSuchConversation));
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
-        cell.apply(MakeGroup { maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] });
+        cell.apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] });
         let conversation = cell_types::ConversationId::group(&user("alice"), mid);
         let arrange = Arrange { user: user("bob"), conversation, mute_until: None, archived: Some(true) };
         assert_eq!(cell.apply(arrange.clone()), Reply::Done);

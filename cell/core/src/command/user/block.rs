@@ -3,9 +3,9 @@
 
 use cell_types::ConversationId;
 
-use super::personal::{decide, has_room, tell};
+use super::member_settings::{change, has_room, sync};
 use crate::record::{Block, FindBlockers};
-use crate::row::{Conversation, PersonalKey};
+use crate::row::{Conversation, MemberSettingsKey};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
@@ -19,23 +19,23 @@ pub(in crate::command) fn block(tables: &mut Tables, effects: &mut Vec<Effect>, 
     if let Err(rejection) = tables.check_owner(id.home()) {
         return Ok(Reply::Rejected(rejection));
     }
-    let key = PersonalKey { conversation: id, member: by.key() };
+    let key = MemberSettingsKey { conversation: id, member: by.key() };
     if !has_room(tables, key)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let known = tables.conversations.get(&id)?;
-    let blocks = known.and_then(|known| known.place_of(by).map(|place| known.participants[place].blocks));
+    let blocks = known.and_then(|known| known.index_of(by).map(|index| known.participants[index].blocks));
     // The first request is always recorded, because a recovery may have lost an earlier one that the member's home
     // still has.
-    if blocks.unwrap_or(false) != *on || tables.personal.get(&key)?.is_none() {
+    if blocks.unwrap_or(false) != *on || tables.member_settings.get(&key)?.is_none() {
         let conversation =
             tables.conversations.get_mut_or(&id, || Conversation::direct(by, user, tables.cell.first_lineage(id)))?;
-        let place = conversation.place_or_new(by);
-        conversation.participants[place].blocks = *on;
-        decide(tables, key, by)?;
+        let index = conversation.index_or_insert(by);
+        conversation.participants[index].blocks = *on;
+        change(tables, key, by)?;
     }
     // Syncs even if nothing changed, because the member's home may have lost the setting in a recovery.
-    tell(tables, effects, key)?;
+    sync(tables, effects, key)?;
     Ok(Reply::Done)
 }
 
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn whom_one_blocks_cannot_write_there_and_only_ones_own_devices_hear_of_it() {
+    fn a_blocked_user_cannot_write_and_only_the_blocker_is_notified() {
         let mut cell = TestCell::new();
         cell.send("bob", "alice", "hello");
         cell.take_effects();
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_repeat_of_what_was_sent_before_is_known_all_the_same() {
+    fn a_retry_of_a_send_from_before_the_block_is_deduplicated() {
         let mut cell = TestCell::new();
         let send = cell.message("bob", "alice", "hello");
         cell.apply(Command::Send(send.clone()));
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn the_blocked_one_edits_nothing_and_reacts_to_nothing_but_may_take_back() {
+    fn a_blocked_user_cannot_edit_or_react_but_can_delete() {
         let mut cell = TestCell::new();
         cell.send("bob", "alice", "hello");
         set(&mut cell, "alice", "bob", true);
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_conversation_that_only_says_who_blocks_whom_is_none_to_anybody() {
+    fn a_conversation_with_only_a_block_is_invisible() {
         let mut cell = TestCell::new();
         assert_eq!(set(&mut cell, "alice", "bob", true), Reply::Done);
         assert_eq!(cell.take_effects(), ["alice 1: bob is blocked", "others see alice anew"]);
@@ -125,21 +125,24 @@ mod tests {
         let effects = cell.take_effects();
         let to_alice = ["alice 2: conversation with bob", "alice 3: bob is blocked", "alice 4: message 1 first"];
         let to_bob = ["bob 1: conversation with alice", "bob 2: message 1 first"];
-        assert!(to_alice.iter().chain(&to_bob).all(|told| effects.contains(&(*told).to_owned())), "{effects:?}");
+        assert!(
+            to_alice.iter().chain(&to_bob).all(|expected| effects.contains(&(*expected).to_owned())),
+            "{effects:?}"
+        );
         assert_eq!(effects.len(), 5);
         let shown = |id| cell.state.conversations(&user(id), None, 1, 9).unwrap().unwrap().conversations[0].own.blocked;
         assert!(shown("alice") && !shown("bob"));
     }
 
     #[test]
-    fn nobody_blocks_themselves_and_the_blocked_one_hears_no_typing() {
+    fn users_cannot_block_themselves_and_a_block_stops_typing_indicators() {
         let mut cell = TestCell::new();
         assert_eq!(set(&mut cell, "alice", "alice", true), rejected(Rejection::Oneself));
         cell.send("alice", "bob", "hello");
-        let company = |cell: &TestCell, id| cell.state.company(&user(id), direct("alice", "bob")).unwrap();
-        assert_eq!(company(&cell, "alice"), [user("bob")]);
+        let recipients = |cell: &TestCell, id| cell.state.signal_recipients(&user(id), direct("alice", "bob")).unwrap();
+        assert_eq!(recipients(&cell, "alice"), [user("bob")]);
         set(&mut cell, "alice", "bob", true);
-        assert!(company(&cell, "alice").is_empty() && company(&cell, "bob").is_empty());
+        assert!(recipients(&cell, "alice").is_empty() && recipients(&cell, "bob").is_empty());
     }
 
     #[test]
@@ -148,7 +151,7 @@ mod tests {
         set(&mut cell, "alice", "bob", true);
         let (maker, mid, users) = (user("alice"), MessageId::from_u128(1), vec![user("bob")]);
         let history = cell_types::GroupHistory::Join;
-        cell.apply(crate::record::MakeGroup { maker, mid, name: "trip".to_owned(), history, users });
+        cell.apply(crate::record::MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users });
         let message = cell.message("bob", "alice", "hello");
         let to = crate::record::Recipient::Conversation(ConversationId::group(&user("alice"), mid));
         assert_eq!(sent(1), cell.apply(Command::Send(crate::record::SendMessage { to, ..message })));

@@ -2,9 +2,9 @@
 
 use cell_types::Cseq;
 
-use super::personal::{decide, has_room, tell};
+use super::member_settings::{change, has_room, sync};
 use crate::record::Clear;
-use crate::row::PersonalKey;
+use crate::row::MemberSettingsKey;
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
@@ -16,17 +16,17 @@ pub(in crate::command) fn clear(tables: &mut Tables, effects: &mut Vec<Effect>, 
     let Some((conversation, _)) = tables.visible(by, id)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     };
-    let key = PersonalKey { conversation: id, member: by.key() };
+    let key = MemberSettingsKey { conversation: id, member: by.key() };
     if !has_room(tables, key)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let upto = upto.min(conversation.head);
-    let cleared = tables.personal.get(&key)?.and_then(|personal| personal.hidden.cleared());
+    let cleared = tables.member_settings.get(&key)?.and_then(|settings| settings.hidden.cleared());
     if upto > cleared.unwrap_or(Cseq::ZERO) {
-        decide(tables, key, by)?.hidden.clear(upto);
+        change(tables, key, by)?.hidden.clear(upto);
     }
     // Also after a repeat: the user's home cell may have lost it in a recovery.
-    tell(tables, effects, key)?;
+    sync(tables, effects, key)?;
     Ok(Reply::Done)
 }
 

@@ -1,9 +1,9 @@
 //! Hides a message for one user. The other members still see it.
 
-use super::personal::{decide, has_room, tell};
+use super::member_settings::{change, has_room, sync};
 use crate::hidden::Full;
 use crate::record::Hide;
-use crate::row::PersonalKey;
+use crate::row::MemberSettingsKey;
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
@@ -18,11 +18,11 @@ pub(in crate::command) fn hide(tables: &mut Tables, effects: &mut Vec<Effect>, h
     if *cseq <= floor || *cseq > conversation.head {
         return Ok(Reply::Rejected(Rejection::NoSuchMessage));
     }
-    let key = PersonalKey { conversation: *id, member: by.key() };
+    let key = MemberSettingsKey { conversation: *id, member: by.key() };
     if !has_room(tables, key)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
-    let mut hidden = tables.personal.get(&key)?.map(|personal| personal.hidden.clone()).unwrap_or_default();
+    let mut hidden = tables.member_settings.get(&key)?.map(|settings| settings.hidden.clone()).unwrap_or_default();
     if !hidden.contains(*cseq) {
         // Drops entries past retention only if the set is full, because a mailbox may still hold messages that the
         // conversation has removed.
@@ -33,10 +33,10 @@ pub(in crate::command) fn hide(tables: &mut Tables, effects: &mut Vec<Effect>, h
         if inserted.is_err() {
             return Ok(Reply::Rejected(Rejection::LimitReached("hidden messages per conversation")));
         }
-        decide(tables, key, by)?.hidden = hidden;
+        change(tables, key, by)?.hidden = hidden;
     }
     // Syncs even if nothing changed, because the member's home may have lost the setting in a recovery.
-    tell(tables, effects, key)?;
+    sync(tables, effects, key)?;
     Ok(Reply::Done)
 }
 
@@ -47,13 +47,13 @@ mod tests {
     use super::*;
     use crate::record::{Amend, AmendKind};
     use crate::tests::test_cell::*;
-    use crate::view::{HistoryPage, Opening};
+    use crate::view::{HistoryPage, SessionStart};
 
     fn hide(cell: &mut TestCell, by: &str, cseq: u64) -> Reply {
         cell.apply(Hide { by: user(by), conversation: direct("alice", "bob"), cseq: Cseq::new(cseq) })
     }
 
-    fn words(history: crate::view::History) -> Vec<(u64, bool)> {
+    fn hidden_flags(history: crate::view::History) -> Vec<(u64, bool)> {
         history
             .messages
             .iter()
@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn one_does_not_see_the_message_any_more_and_the_other_does() {
+    fn a_message_is_hidden_only_for_the_user_who_hides_it() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 3);
         cell.take_effects();
@@ -71,12 +71,12 @@ mod tests {
         hide(&mut cell, "bob", 2);
         assert!(cell.take_effects().is_empty(), "it is so already");
         for page in [HistoryPage::Newest, HistoryPage::Since(Eseq::ZERO)] {
-            assert_eq!(words(cell.page("bob", "alice", page, 9)), [(1, false), (2, true), (3, false)]);
-            assert_eq!(words(cell.page("alice", "bob", page, 9)), [(1, false), (2, false), (3, false)]);
+            assert_eq!(hidden_flags(cell.page("bob", "alice", page, 9)), [(1, false), (2, true), (3, false)]);
+            assert_eq!(hidden_flags(cell.page("alice", "bob", page, 9)), [(1, false), (2, false), (3, false)]);
         }
         assert_eq!(cell.mailbox("bob")[1..4], ["2: message 1 0", "3: message 2 (hidden)", "4: message 3 2"]);
         assert_eq!(cell.mailbox("alice")[2], "3: message 2 1");
-        let Opening::Fresh { snapshot, .. } = cell.open("bob", None) else { panic!("resumed") };
+        let SessionStart::Fresh { snapshot, .. } = cell.open("bob", None) else { panic!("resumed") };
         let last = &snapshot.conversations[0].last;
         assert_eq!(last.iter().map(|message| message.flags.hidden).collect::<Vec<_>>(), [false, true, false]);
     }
@@ -91,11 +91,11 @@ mod tests {
         cell.send_many("alice", "bob", 2);
         cell.sweep();
         assert_eq!(hide(&mut cell, "bob", 4_018), Reply::Done);
-        assert_eq!(words(cell.page("bob", "alice", HistoryPage::Newest, 2)), [(4_017, false), (4_018, true)]);
+        assert_eq!(hidden_flags(cell.page("bob", "alice", HistoryPage::Newest, 2)), [(4_017, false), (4_018, true)]);
     }
 
     #[test]
-    fn what_becomes_of_a_hidden_message_shows_nothing_of_it() {
+    fn later_edits_of_a_hidden_message_reveal_nothing() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "one");
         let amend = |cell: &mut TestCell, change| {
@@ -108,9 +108,9 @@ mod tests {
         amend(&mut cell, AmendKind::Edit { mid: MessageId::from_u128(8), body: body("three") });
         assert_eq!(cell.take_effects(), ["alice 4: 1 is three now", "bob 5: 1 is hidden"]);
         amend(&mut cell, AmendKind::Delete);
-        let told = ["message 1 (hidden)", "1 is hidden", "1 is hidden", "1 is hidden", "1 is gone"];
-        let told: Vec<_> = (2..).zip(told).map(|(useq, told)| format!("{useq}: {told}")).collect();
-        assert_eq!(cell.mailbox("bob")[1..], told);
+        let expected = ["message 1 (hidden)", "1 is hidden", "1 is hidden", "1 is hidden", "1 is gone"];
+        let expected: Vec<_> = (2..).zip(expected).map(|(useq, expected)| format!("{useq}: {expected}")).collect();
+        assert_eq!(cell.mailbox("bob")[1..], expected);
     }
 
     #[test]
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn only_members_hide_what_is_there() {
+    fn only_members_hide_and_only_existing_messages() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "hello");
         assert_eq!(hide(&mut cell, "carol", 1), rejected(Rejection::NoSuchConversation));
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn there_is_a_limit_that_says_so() {
+    fn hiding_beyond_the_limit_is_rejected() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 4_003);
         let hide = |n: u64| Hide { by: user("bob"), conversation: direct("alice", "bob"), cseq: Cseq::new(2 * n + 1) };

@@ -33,7 +33,7 @@ pub(in crate::command) fn register(tables: &mut Tables, register: &RegisterPush)
     }
     let head = row.head;
     let pushes = tables.pushes.get_mut_or(&PushKey(key), Pushes::default)?;
-    let told = pushes.devices.iter().find(|known| known.device == *device).map_or(head, |known| known.told);
+    let notified = pushes.devices.iter().find(|known| known.device == *device).map_or(head, |known| known.notified);
     let is_replaced = |known: &PushDevice| {
         // A reinstalled app is a new device with the same push address.
         known.device == *device || registration.as_ref().is_some_and(|new| is_same_address(new, &known.registration))
@@ -49,7 +49,7 @@ pub(in crate::command) fn register(tables: &mut Tables, register: &RegisterPush)
         if pushes.devices.len() == DEVICES_MAX {
             pushes.devices.remove(0);
         }
-        pushes.devices.push(PushDevice { device: device.clone(), registration, told });
+        pushes.devices.push(PushDevice { device: device.clone(), registration, notified });
     }
     tidy(tables, key)?;
     Ok(Reply::Done)
@@ -63,11 +63,11 @@ pub(in crate::command) fn settle(tables: &mut Tables, settle: &SettlePushes) -> 
             continue;
         }
         let Some(pushes) = tables.pushes.get_mut(&PushKey(key))? else { continue };
-        let Some(place) = pushes.devices.iter().position(|known| known.device == settled.device) else { continue };
-        let device = &mut pushes.devices[place];
-        device.told = device.told.max(settled.upto);
-        if settled.gone.as_ref() == Some(&device.registration.token) {
-            pushes.devices.remove(place);
+        let Some(index) = pushes.devices.iter().position(|known| known.device == settled.device) else { continue };
+        let device = &mut pushes.devices[index];
+        device.notified = device.notified.max(settled.upto);
+        if settled.invalid_token.as_ref() == Some(&device.registration.token) {
+            pushes.devices.remove(index);
         }
         pushes.dead.extend(settled.dead.iter().cloned());
         let too_many = pushes.dead.len().saturating_sub(DEAD_MAX);
@@ -91,10 +91,10 @@ pub(in crate::command) fn replay(
     for DeadPush { device, useq, .. } in std::mem::take(&mut pushes.dead) {
         let before = Useq::new(useq.get().saturating_sub(1));
         let known = pushes.devices.iter_mut().find(|known| known.device == device);
-        known.into_iter().for_each(|known| known.told = known.told.min(before));
+        known.into_iter().for_each(|known| known.notified = known.notified.min(before));
     }
     tidy(tables, key)?;
-    effects.push(Effect::PushDue { user: key });
+    effects.push(Effect::PushPending { user: key });
     Ok(Reply::Done)
 }
 
@@ -165,7 +165,7 @@ mod tests {
     use cell_types::MemberChange;
 
     use super::*;
-    use crate::record::{Arrange, SettledPush, TellHead};
+    use crate::record::{Arrange, BroadcastHead, SettledPush};
     use crate::tests::test_cell::*;
 
     fn registration(token: &str) -> PushRegistration {
@@ -193,7 +193,7 @@ mod tests {
 
     fn settled(upto: u64) -> SettledPush {
         let device = "phone".parse().unwrap();
-        SettledPush { user: user("bob"), device, upto: Useq::new(upto), gone: None, dead: Vec::new() }
+        SettledPush { user: user("bob"), device, upto: Useq::new(upto), invalid_token: None, dead: Vec::new() }
     }
 
     fn settle(cell: &mut TestCell, push: SettledPush) {
@@ -202,24 +202,34 @@ mod tests {
 
     fn dead(useq: u64) -> DeadPush {
         let conversation = direct("alice", "bob");
-        DeadPush { device: "phone".parse().unwrap(), conversation, useq: Useq::new(useq), at: START, why: "no".into() }
+        DeadPush {
+            device: "phone".parse().unwrap(),
+            conversation,
+            useq: Useq::new(useq),
+            at: START,
+            reason: "no".into(),
+        }
     }
 
     /// The devices with pending notifications, and those notifications.
-    fn due(cell: &TestCell) -> Vec<String> {
-        let Some(due) = cell.state.pushes_due(user("bob").key()).unwrap() else { return Vec::new() };
-        let news = |device: &PushDevice| {
-            let new = due.news.iter().filter(|news| news.useq > device.told).map(|news| news.cseq.to_string());
+    fn pending(cell: &TestCell) -> Vec<String> {
+        let Some(pushes) = cell.state.pending_pushes(user("bob").key()).unwrap() else { return Vec::new() };
+        let describe = |device: &PushDevice| {
+            let new = pushes
+                .items
+                .iter()
+                .filter(|describe| describe.useq > device.notified)
+                .map(|describe| describe.cseq.to_string());
             format!("{} {}", device.device, new.collect::<Vec<_>>().join(","))
         };
-        due.devices.iter().map(news).collect()
+        pushes.devices.iter().map(describe).collect()
     }
 
     #[test]
-    fn a_user_is_away_since_the_oldest_entry_that_nobody_has() {
+    fn a_user_is_away_since_the_oldest_unacknowledged_entry() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("token"));
-        let since = |cell: &TestCell| cell.state.pushes_due(user("bob").key()).unwrap().unwrap().since;
+        let since = |cell: &TestCell| cell.state.pending_pushes(user("bob").key()).unwrap().unwrap().since;
         cell.send("alice", "bob", "one");
         let first = since(&cell).unwrap();
         cell.wait(Duration::from_secs(3));
@@ -230,45 +240,45 @@ mod tests {
     }
 
     #[test]
-    fn what_a_muted_conversation_says_hides_no_earlier_message() {
+    fn messages_of_a_muted_conversation_hide_no_earlier_message() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("token"));
         cell.send("alice", "bob", "at night");
         cell.send_many("carol", "bob", 300);
         let (conversation, mute_until) = (direct("carol", "bob"), Some(START.plus(Duration::from_secs(3600))));
         cell.apply(Arrange { user: user("bob"), conversation, mute_until, archived: None });
-        assert_eq!(due(&cell), ["phone 1"]);
+        assert_eq!(pending(&cell), ["phone 1"]);
     }
 
     #[test]
-    fn the_newest_five_conversations_are_told_of() {
+    fn only_the_newest_five_conversations_are_pushed() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("token"));
         (1..=7).for_each(|count| cell.send_many(&format!("u{count}"), "bob", count));
-        assert_eq!(due(&cell), ["phone 3,4,5,6,7"]);
+        assert_eq!(pending(&cell), ["phone 3,4,5,6,7"]);
         let head = cell.state.mailbox_bounds(&user("bob")).unwrap().head;
         settle(&mut cell, settled(head.get()));
-        assert_eq!(due(&cell), [""; 0], "the others do not follow");
+        assert_eq!(pending(&cell), [""; 0], "the others do not follow");
     }
 
     #[test]
-    fn a_big_groups_head_without_a_new_message_is_no_news() {
+    fn a_large_groups_head_without_a_new_message_is_not_pushed() {
         let mut cell = TestCell::new();
         let conversation = cell.group_of(300);
         let add = |cell: &mut TestCell, id: &str| {
             assert_eq!(cell.apply(members("alice", conversation, MemberChange::Add, &[id])), Reply::Done);
-            cell.apply(TellHead { conversation });
+            cell.apply(BroadcastHead { conversation });
         };
         register(&mut cell, "phone", Some("token"));
         add(&mut cell, "bob");
-        cell.say(conversation, "alice", "hello");
+        cell.send_to_group(conversation, "alice", "hello");
         add(&mut cell, "carol");
-        assert_eq!(due(&cell), ["phone 1"]);
+        assert_eq!(pending(&cell), ["phone 1"]);
         let head = cell.state.mailbox_bounds(&user("bob")).unwrap().head;
         settle(&mut cell, settled(head.get()));
         add(&mut cell, "dave");
         assert!(cell.state.mailbox_bounds(&user("bob")).unwrap().head > head);
-        assert_eq!(due(&cell), [""; 0]);
+        assert_eq!(pending(&cell), [""; 0]);
     }
 
     fn is_registered(cell: &TestCell) -> bool {
@@ -278,57 +288,57 @@ mod tests {
     }
 
     #[test]
-    fn a_device_is_told_of_what_comes_after_it_registered_until_it_has_it() {
+    fn a_device_is_notified_of_later_messages_until_it_has_them() {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "old");
         register(&mut cell, "phone", Some("a"));
-        assert_eq!(due(&cell), [""; 0]);
+        assert_eq!(pending(&cell), [""; 0]);
         cell.send_many("alice", "bob", 2);
         cell.send("carol", "bob", "hello");
-        assert_eq!(due(&cell), ["phone 3,1"], "the newest of each conversation");
+        assert_eq!(pending(&cell), ["phone 3,1"], "the newest of each conversation");
         cell.ack("bob", "laptop", 5);
-        assert_eq!(due(&cell), ["phone 3,1"], "another device has them, but nobody has read them");
+        assert_eq!(pending(&cell), ["phone 3,1"], "another device has them, but nobody has read them");
         cell.ack("bob", "phone", 5);
-        assert_eq!(due(&cell), ["phone 1"], "the device has the rest");
+        assert_eq!(pending(&cell), ["phone 1"], "the device has the rest");
         settle(&mut cell, settled(6));
-        assert_eq!(due(&cell), [""; 0]);
+        assert_eq!(pending(&cell), [""; 0]);
     }
 
     #[test]
-    fn what_one_wrote_or_has_read_is_no_news() {
+    fn own_and_read_messages_are_not_pushed() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("a"));
         cell.send("bob", "alice", "mine");
-        assert_eq!(due(&cell), [""; 0]);
+        assert_eq!(pending(&cell), [""; 0]);
         cell.send("alice", "bob", "yours");
         cell.read("bob", "alice", 2);
-        assert_eq!(due(&cell), [""; 0]);
+        assert_eq!(pending(&cell), [""; 0]);
     }
 
     #[test]
-    fn a_message_behind_long_ones_is_news() {
+    fn a_message_behind_long_ones_is_pushed() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("a"));
         for _ in 0..20 {
             cell.send("alice", "bob", &"x".repeat(60_000));
         }
         cell.send("carol", "bob", "hello");
-        assert_eq!(due(&cell), ["phone 20,1"]);
+        assert_eq!(pending(&cell), ["phone 20,1"]);
     }
 
     #[test]
-    fn a_muted_conversation_is_no_news() {
+    fn a_muted_conversation_is_not_pushed() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("a"));
         cell.send("alice", "bob", "hello");
         let (user, conversation, hour) = (user("bob"), direct("alice", "bob"), Duration::from_secs(3600));
         cell.apply(Arrange { user, conversation, mute_until: Some(START.plus(hour)), archived: None });
-        assert_eq!(due(&cell), [""; 0]);
+        assert_eq!(pending(&cell), [""; 0]);
         cell.wait(hour);
         cell.send("carol", "alice", "it is later now");
-        assert_eq!(due(&cell), [""; 0], "also not afterwards");
+        assert_eq!(pending(&cell), [""; 0], "also not afterwards");
         cell.send("alice", "bob", "again");
-        assert_eq!(due(&cell), ["phone 2"]);
+        assert_eq!(pending(&cell), ["phone 2"]);
     }
 
     #[test]
@@ -337,25 +347,25 @@ mod tests {
         register(&mut cell, "phone", Some("a"));
         register(&mut cell, "new-phone", Some("a"));
         cell.send("alice", "bob", "hello");
-        assert_eq!(due(&cell), ["new-phone 1"]);
+        assert_eq!(pending(&cell), ["new-phone 1"]);
         assert!(is_registered(&cell));
         register(&mut cell, "new-phone", None);
         assert!(!is_registered(&cell));
     }
 
     #[test]
-    fn a_dead_address_goes_unless_there_is_a_new_one() {
+    fn an_invalid_address_is_removed_unless_it_was_replaced() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("a"));
         register(&mut cell, "phone", Some("b"));
-        settle(&mut cell, SettledPush { gone: Some("a".into()), ..settled(0) });
+        settle(&mut cell, SettledPush { invalid_token: Some("a".into()), ..settled(0) });
         assert!(is_registered(&cell));
-        settle(&mut cell, SettledPush { gone: Some("b".into()), ..settled(0) });
+        settle(&mut cell, SettledPush { invalid_token: Some("b".into()), ..settled(0) });
         assert!(!is_registered(&cell));
     }
 
     #[test]
-    fn what_was_given_up_is_kept_and_told_again_when_asked() {
+    fn abandoned_pushes_are_kept_and_can_be_replayed() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("a"));
         cell.send("alice", "bob", "hello");
@@ -367,18 +377,18 @@ mod tests {
         assert_eq!(cell.apply(ReplayPushes { user: user("bob") }), Reply::Done);
         assert_eq!(cell.take_effects(), ["bob is to be pushed to"]);
         assert_eq!(
-            (due(&cell), cell.state.dead_pushes(&user("bob")).unwrap().unwrap().len()),
+            (pending(&cell), cell.state.dead_pushes(&user("bob")).unwrap().unwrap().len()),
             (vec!["phone 1".to_owned()], 0)
         );
     }
 
     #[test]
-    fn the_index_of_who_is_pushed_to_survives_a_restart() {
+    fn the_index_of_push_users_survives_a_restart() {
         let mut cell = TestCell::new();
         register(&mut cell, "phone", Some("a"));
         cell.checkpoint();
         cell.crash_and_replay();
         assert!(is_registered(&cell));
-        assert_eq!(cell.state.pushes_due(user("bob").key()).unwrap(), None);
+        assert_eq!(cell.state.pending_pushes(user("bob").key()).unwrap(), None);
     }
 }

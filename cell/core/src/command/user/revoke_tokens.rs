@@ -41,7 +41,7 @@ pub(in crate::command) fn revoke_before(
     before: Timestamp,
 ) -> Result<bool, Error> {
     let key = user.key();
-    if !note(tables.user_mut(key, user)?, device, before) {
+    if !record(tables.user_mut(key, user)?, device, before) {
         return Ok(false);
     }
     super::push::unregister(tables, key, device)?;
@@ -50,7 +50,7 @@ pub(in crate::command) fn revoke_before(
 }
 
 /// False if there is no room for one more device.
-fn note(user: &mut User, device: Option<&DeviceId>, before: Timestamp) -> bool {
+fn record(user: &mut User, device: Option<&DeviceId>, before: Timestamp) -> bool {
     let Some(device) = device else {
         user.revoked_before = before.max(user.revoked_before);
         let all = user.revoked_before;
@@ -58,9 +58,9 @@ fn note(user: &mut User, device: Option<&DeviceId>, before: Timestamp) -> bool {
         return true;
     };
     match user.revoked_devices.binary_search_by(|(known, _)| known.cmp(device)) {
-        Ok(place) => user.revoked_devices[place].1 = before.max(user.revoked_devices[place].1),
+        Ok(index) => user.revoked_devices[index].1 = before.max(user.revoked_devices[index].1),
         Err(_) if user.revoked_devices.len() >= DEVICES_MAX => return false,
-        Err(place) => user.revoked_devices.insert(place, (device.clone(), before)),
+        Err(index) => user.revoked_devices.insert(index, (device.clone(), before)),
     }
     true
 }
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_from_before_are_refused_and_later_ones_are_taken() {
+    fn earlier_tokens_are_refused_and_later_ones_are_accepted() {
         let mut cell = TestCell::new();
         assert!(admits(&cell, "phone", Timestamp::default()), "nothing is known of her");
         let before = START.plus(SKEW);
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_device_is_revoked_by_itself_until_everything_is() {
+    fn a_device_revocation_is_kept_until_all_tokens_are_revoked() {
         let mut cell = TestCell::new();
         revoke(&mut cell, Some("phone"));
         assert!(!admits(&cell, "phone", START) && admits(&cell, "laptop", START));
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_revoked_gets_no_more_pushes() {
+    fn a_revoked_device_gets_no_more_pushes() {
         let mut cell = TestCell::new();
         let register = |cell: &mut TestCell, device: &str| {
             let (provider, token) = ("fcm".into(), device.into());
@@ -127,19 +127,19 @@ mod tests {
             })
         };
         ["phone", "laptop"].into_iter().for_each(|device| assert_eq!(register(&mut cell, device), Reply::Done));
-        let told = |cell: &TestCell| {
+        let registered = |cell: &TestCell| {
             let row = cell.state.tables.pushes.get(&crate::row::PushKey(user("alice").key())).unwrap();
             row.iter().flat_map(|row| &row.devices).map(|known| known.device.to_string()).collect::<Vec<_>>()
         };
         revoke(&mut cell, Some("phone"));
         assert_eq!(register(&mut cell, "phone"), Reply::Rejected(Rejection::JustRevoked));
-        assert_eq!(told(&cell), ["laptop"]);
+        assert_eq!(registered(&cell), ["laptop"]);
         revoke(&mut cell, None);
-        assert_eq!(told(&cell), [""; 0]);
+        assert_eq!(registered(&cell), [""; 0]);
     }
 
     #[test]
-    fn only_the_users_home_can() {
+    fn only_the_users_home_revokes_tokens() {
         let mut cell = TestCell::owning(&["bob"]);
         assert_eq!(revoke(&mut cell, None), rejected(Rejection::NotOwner));
         assert_eq!(

@@ -20,7 +20,7 @@ pub(in crate::command) fn show_presence(
     }
     if tables.users.get(&key)?.map_or_else(Default::default, |user| user.shown_to) != *to {
         tables.user_mut(key, id)?.shown_to = *to;
-        let kind = MailboxKind::Shown { to: *to };
+        let kind = MailboxKind::AudienceChanged { to: *to };
         append(tables, effects, key, id, Arc::new(MailboxEntry { at: tables.position.log_time, kind }))?;
         effects.push(Effect::AudienceChanged { user: key });
     }
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
     use crate::record::Block;
     use crate::tests::test_cell::*;
-    use crate::view::Opening;
+    use crate::view::SessionStart;
 
     fn show(cell: &mut TestCell, id: &str, to: Audience) -> Vec<String> {
         assert_eq!(cell.apply(ShowPresence { user: user(id), to }), Reply::Done);
@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn a_user_is_seen_by_those_who_may() {
+    fn presence_is_visible_only_to_the_audience() {
         let mut cell = TestCell::new();
         assert!(sees(&cell, "bob", "alice"), "nobody has ever heard of alice");
         cell.send("bob", "alice", "hello");
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_is_blocked_sees_nothing_in_any_case() {
+    fn a_blocked_user_never_sees_presence() {
         let mut cell = TestCell::new();
         cell.apply(Block { by: user("alice"), user: user("bob"), on: true });
         assert_eq!(cell.take_effects(), ["alice 1: bob is blocked", "others see alice anew"]);
@@ -77,10 +77,10 @@ mod tests {
     }
 
     #[test]
-    fn a_new_device_is_told() {
+    fn a_new_device_gets_the_audience() {
         let mut cell = TestCell::new();
         show(&mut cell, "alice", Audience::Nobody);
-        let Opening::Fresh { shown_to, .. } = cell.open("alice", None) else { panic!("resumed") };
+        let SessionStart::Fresh { shown_to, .. } = cell.open("alice", None) else { panic!("resumed") };
         assert_eq!(shown_to, Audience::Nobody);
     }
 }

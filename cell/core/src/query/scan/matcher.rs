@@ -6,7 +6,7 @@ use memchr::memchr;
 use memchr::memmem::Finder;
 
 use crate::content;
-use crate::row::Glimpse;
+use crate::row::MessageRef;
 
 /// A message matches if it has a body and meets every filter that is set.
 #[derive(Debug, Clone, Default)]
@@ -40,7 +40,7 @@ impl Matcher {
     }
 
     /// `scratch` saves an allocation for each message.
-    pub(super) fn matches(&self, message: Glimpse<'_>, scratch: &mut Vec<u8>) -> bool {
+    pub(super) fn matches(&self, message: MessageRef<'_>, scratch: &mut Vec<u8>) -> bool {
         let Some(body) = message.body else { return false };
         self.re.is_none_or(|re| message.re == Some(re))
             && self.from.as_ref().is_none_or(|from| message.sender == from.as_str())

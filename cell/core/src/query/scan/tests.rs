@@ -16,7 +16,7 @@ use crate::view::HistoryPage;
 const USERS: [&str; 3] = ["alice", "bob", "carol"];
 const WORDS: [&str; 4] = ["Red", "green", "BLUE", "Grün"];
 const ALL: Span = Span { newest: Cseq::new(u64::MAX), after: Cseq::ZERO, work: u32::MAX };
-const ROOMY: Room = Room { count: u32::MAX, bytes: u32::MAX };
+const UNLIMITED: PageLimits = PageLimits { count: u32::MAX, bytes: u32::MAX };
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -41,12 +41,12 @@ struct Filter {
     re: Option<u64>,
 }
 
-fn person() -> impl Strategy<Value = &'static str> {
+fn user_name() -> impl Strategy<Value = &'static str> {
     prop::sample::select(&USERS[..])
 }
 
 fn json_body() -> impl Strategy<Value = String> {
-    (prop::sample::subsequence(&WORDS[..], 0..4), person(), 0..6).prop_map(|(words, user, shape)| {
+    (prop::sample::subsequence(&WORDS[..], 0..4), user_name(), 0..6).prop_map(|(words, user, shape)| {
         let text = words.join(" ");
         match shape {
             0 => json!([text, user]),
@@ -78,7 +78,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 fn filter() -> impl Strategy<Value = Filter> {
     let terms = prop::sample::subsequence(vec!["red", "EE", "blue", "GRÜ"], 0..3);
-    let maybe = || prop::option::weighted(0.25, person());
+    let maybe = || prop::option::weighted(0.25, user_name());
     (terms, maybe(), maybe(), prop::option::weighted(0.2, 1..3_u64)).prop_map(|(terms, from, mentions, re)| Filter {
         terms,
         from,
@@ -151,7 +151,7 @@ fn conversation(history: Option<GroupHistory>) -> (TestCell, ConversationId) {
     let Some(history) = history else { return (cell, direct("alice", "bob")) };
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let id = ConversationId::group(&maker, mid);
-    cell.apply(MakeGroup { maker, mid, name: "g".into(), history, users: vec![user("bob")] });
+    cell.apply(MakeGroup { creator: maker, mid, name: "g".into(), history, users: vec![user("bob")] });
     (cell, id)
 }
 
@@ -160,15 +160,15 @@ fn search(
     state: &State,
     (reader, id): (Option<&UserId>, ConversationId),
     matcher: &Matcher,
-    (mut span, room): (Span, Room),
+    (mut span, limits): (Span, PageLimits),
 ) -> Result<Vec<Message>, Rejection> {
     let mut all = Vec::new();
     loop {
-        let found = state.scan(reader, id, span).unwrap()?.find(matcher, room).unwrap();
-        assert!(found.messages.len() <= room.count as usize && found.work <= span.work);
-        assert!(found.messages.len() <= 1 || found.bytes <= room.bytes);
-        all.extend(found.messages);
-        let Some(next) = found.next else { return Ok(all) };
+        let result = state.scan(reader, id, span).unwrap()?.find(matcher, limits).unwrap();
+        assert!(result.messages.len() <= limits.count as usize && result.work <= span.work);
+        assert!(result.messages.len() <= 1 || result.bytes <= limits.bytes);
+        all.extend(result.messages);
+        let Some(next) = result.next else { return Ok(all) };
         assert!(next < span.newest, "every page makes progress");
         span.newest = next;
     }
@@ -180,13 +180,13 @@ proptest! {
     #[test]
     fn a_search_equals_a_filter_over_the_readers_history(
         history in prop::sample::select(vec![None, Some(GroupHistory::Join), Some(GroupHistory::All)]),
-        steps in prop::collection::vec((person(), step()), 1..70),
+        steps in prop::collection::vec((user_name(), step()), 1..70),
         filters in prop::collection::vec(filter(), 6),
         (work, count, bytes) in (1..40_u32, 1..8_u32, 0..3_000_u32),
     ) {
         let (mut cell, id) = conversation(history);
         steps.into_iter().for_each(|(name, step)| perform(&mut cell, id, name, step));
-        let limits = (Span { work, ..ALL }, Room { count, bytes });
+        let limits = (Span { work, ..ALL }, PageLimits { count, bytes });
         for reader in USERS.map(|name| Some(user(name))).into_iter().chain([None]) {
             let shown = match &reader {
                 Some(user) => cell.state.history(user, id, HistoryPage::Newest, usize::MAX, usize::MAX),
@@ -195,8 +195,8 @@ proptest! {
             let shown = shown.unwrap().map(|page| page.messages);
             for filter in &filters {
                 let accepted = |all: Vec<Message>| all.into_iter().rev().filter(|one| filter.accepts(one)).collect();
-                let found = search(&cell.state, (reader.as_ref(), id), &filter.matcher(), limits);
-                prop_assert_eq!(found, shown.clone().map(accepted), "{:?} searches {:?}", reader, filter);
+                let result = search(&cell.state, (reader.as_ref(), id), &filter.matcher(), limits);
+                prop_assert_eq!(result, shown.clone().map(accepted), "{:?} searches {:?}", reader, filter);
             }
         }
     }
@@ -214,7 +214,7 @@ fn a_scan_is_unaffected_by_what_is_applied_after_it_began() {
         perform(&mut cell, id, "alice", Step::Delete(cseq));
         cell.checkpoint();
     }
-    let count = |scan: Scan| scan.find(&Matcher::default(), ROOMY).unwrap().messages.len();
+    let count = |scan: Scan| scan.find(&Matcher::default(), UNLIMITED).unwrap().messages.len();
     assert_eq!([scan, cell.state.scan(None, id, ALL).unwrap().unwrap()].map(count), [60, 57]);
 }
 
@@ -225,6 +225,6 @@ fn long_bodies_use_up_the_work_sooner() {
         cell.send("alice", "bob", &"1".repeat(99 * BYTES_PER_WORK));
     }
     let scan = cell.state.scan(None, id, Span { work: 250, ..ALL }).unwrap().unwrap();
-    let found = scan.find(&Matcher::of_terms(["x"]), ROOMY).unwrap();
-    assert_eq!(found, Found { messages: Vec::new(), next: Some(Cseq::new(7)), bytes: 0, work: 300 });
+    let result = scan.find(&Matcher::of_terms(["x"]), UNLIMITED).unwrap();
+    assert_eq!(result, ScanResult { messages: Vec::new(), next: Some(Cseq::new(7)), bytes: 0, work: 300 });
 }

@@ -29,7 +29,7 @@ impl Disk {
             let (key, stored) = (key.value(), stored.value());
             bytes_read += key.len() + stored.len();
             if let None | Some((Stub::Parts { .. }, _)) = Stub::read(key, stored)? {
-                let row = self.whole(key, stored)?;
+                let row = self.canonical(key, stored)?;
                 bytes_read += row.len() - stored.len();
                 writer.pack_row(key, &row)?;
             }

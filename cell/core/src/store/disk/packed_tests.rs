@@ -23,16 +23,16 @@ fn at_level(level: Level) -> TestCell {
     cell
 }
 
-fn talk(cell: &mut TestCell, from: &str, to: &str, count: usize) {
+fn send_messages(cell: &mut TestCell, from: &str, to: &str, count: usize) {
     for number in 0..count {
         cell.send(from, to, &format!("This is message {number}, which {from} wrote to {to} on a rainy afternoon."));
     }
 }
 
 /// Has rows of every kind that is packed: full blocks, blocks that are filling up, a bucket, and a block that format 3 splits.
-fn talkative(level: Level) -> TestCell {
+fn with_all_row_kinds(level: Level) -> TestCell {
     let mut cell = at_level(level);
-    talk(&mut cell, "alice", "bob", 300);
+    send_messages(&mut cell, "alice", "bob", 300);
     cell.send("carol", "dave", &"a long story ".repeat(4_000));
     cell.checkpoint();
     cell
@@ -93,7 +93,7 @@ fn rewrite_fully(cell: &mut TestCell, mut meanwhile: impl FnMut(&mut TestCell)) 
 
 #[test]
 fn from_level_6_settled_rows_are_packed_and_readers_see_the_same_bytes() {
-    let (old, mut new) = (talkative(Level::SERVER_API), talkative(Level::ATTACHMENTS));
+    let (old, mut new) = (with_all_row_kinds(Level::SERVER_API), with_all_row_kinds(Level::ATTACHMENTS));
     assert_eq!((old.state.tables.disk().format(), packed(&old.state)), (3, BTreeMap::new()));
     assert_eq!(old.state.stored_bytes(), old.state.total_bytes());
     for _ in 0..2 {
@@ -110,8 +110,8 @@ fn from_level_6_settled_rows_are_packed_and_readers_see_the_same_bytes() {
 }
 
 #[test]
-fn a_block_that_changes_or_goes_leaves_nothing_in_its_heap() {
-    let mut cell = talkative(Level::ATTACHMENTS);
+fn a_changed_or_removed_block_leaves_nothing_in_its_heap() {
+    let mut cell = with_all_row_kinds(Level::ATTACHMENTS);
     let (by, conversation) = (user("alice"), direct("alice", "bob"));
     cell.apply(Amend { by, conversation, cseq: Cseq::new(20), change: AmendKind::Delete });
     for days in [0, 36, 1_900] {
@@ -126,7 +126,7 @@ fn a_block_that_changes_or_goes_leaves_nothing_in_its_heap() {
 
 #[test]
 fn an_old_file_is_converted_in_steps_that_survive_a_crash_while_its_rows_change() {
-    let (mut cell, mut twin) = (talkative(Level::SERVER_API), talkative(Level::SERVER_API));
+    let (mut cell, mut twin) = (with_all_row_kinds(Level::SERVER_API), with_all_row_kinds(Level::SERVER_API));
     assert!(!cell.state.request_conversion());
     for cell in [&mut cell, &mut twin] {
         cell.apply(Activate { level: Level::ATTACHMENTS });
@@ -136,7 +136,7 @@ fn an_old_file_is_converted_in_steps_that_survive_a_crash_while_its_rows_change(
     let mut steps = 0;
     while cell.state.request_conversion() {
         for cell in [&mut cell, &mut twin] {
-            talk(cell, "bob", "alice", 3);
+            send_messages(cell, "bob", "alice", 3);
             cell.send("dave", "carol", "yes");
             cell.checkpoint();
         }
@@ -172,17 +172,17 @@ fn conversion_frees_the_pages_of_the_rows_that_it_packs() {
 #[test]
 fn a_rewrite_follows_the_checkpoints_that_are_written_meanwhile() {
     for level in [Level::INITIAL, Level::SERVER_API, Level::ATTACHMENTS] {
-        let (mut cell, mut round) = (talkative(level), 0);
+        let (mut cell, mut round) = (with_all_row_kinds(level), 0);
         rewrite_fully(&mut cell, |cell| {
             round += 1;
-            talk(cell, &format!("user{round}"), "bob", 2);
+            send_messages(cell, &format!("user{round}"), "bob", 2);
             cell.wait(DAY * 3);
             cell.sweep();
             cell.checkpoint();
         });
         assert!(round > 8, "{round}");
         assert_consistent(&cell.state);
-        talk(&mut cell, "bob", "alice", 1);
+        send_messages(&mut cell, "bob", "alice", 1);
         cell.checkpoint();
         cell.crash_and_replay();
         assert_eq!(cell.messages("alice", "bob").len(), 301);
@@ -191,7 +191,7 @@ fn a_rewrite_follows_the_checkpoints_that_are_written_meanwhile() {
 
 #[test]
 fn a_rewrite_converts_and_packs_unfinished_blocks_too() {
-    let mut cell = talkative(Level::SERVER_API);
+    let mut cell = with_all_row_kinds(Level::SERVER_API);
     cell.apply(Activate { level: Level::ATTACHMENTS });
     cell.checkpoint();
     rewrite_fully(&mut cell, |_| {});
@@ -201,7 +201,7 @@ fn a_rewrite_converts_and_packs_unfinished_blocks_too() {
 
 #[test]
 fn a_rewrite_that_is_unfinished_or_outdated_is_refused() {
-    let (mut cell, memory) = (talkative(Level::ATTACHMENTS), Memory::default());
+    let (mut cell, memory) = (with_all_row_kinds(Level::ATTACHMENTS), Memory::default());
     let checkpoint = cell.state.begin_checkpoint().unwrap();
     assert!(cell.state.begin_rewrite(Memory::default().database()).is_none(), "it would miss this checkpoint");
     cell.state.end_checkpoint(checkpoint.write().unwrap());
@@ -223,7 +223,7 @@ fn a_rewrite_that_is_unfinished_or_outdated_is_refused() {
 #[test]
 fn a_flipped_byte_in_a_packed_block_is_damage_to_readers_and_to_the_scrub() {
     let mut cell = at_level(Level::ATTACHMENTS);
-    talk(&mut cell, "alice", "bob", 16);
+    send_messages(&mut cell, "alice", "bob", 16);
     cell.checkpoint();
     let heap = cell.state.tables.disk().heaps[Heap::Recent as usize].as_ref().unwrap();
     let piece = heap.get(&[0; 8]).unwrap().unwrap().value().to_vec();
@@ -245,7 +245,7 @@ fn a_flipped_byte_in_a_packed_block_is_damage_to_readers_and_to_the_scrub() {
 
 #[test]
 fn a_missing_piece_is_damage() {
-    let cell = talkative(Level::ATTACHMENTS);
+    let cell = with_all_row_kinds(Level::ATTACHMENTS);
     let memory = cell.memory.clone();
     drop(cell);
     let database = memory.database();

@@ -54,7 +54,7 @@ fn from_level_3_no_stored_value_grows_with_a_group_and_nothing_else_changes() {
 }
 
 #[test]
-fn a_long_row_that_shrinks_or_goes_leaves_no_parts_and_its_bytes_count_as_reusable() {
+fn a_shrunk_or_removed_long_row_leaves_no_parts_and_its_bytes_count_as_reusable() {
     let mut cell = TestCell::at_newest_level();
     cell.checkpoint();
     let key = user("alice").key().to_bytes();
@@ -71,10 +71,10 @@ fn a_long_row_that_shrinks_or_goes_leaves_no_parts_and_its_bytes_count_as_reusab
 }
 
 #[test]
-fn sizes_are_counted_anew_after_a_program_that_did_not_count() {
+fn sizes_are_recounted_after_a_program_that_did_not_count() {
     type Change = fn(&redb::WriteTransaction);
-    let never_did: Change = |write| assert!(write.delete_table(SIZES).unwrap());
-    let went_on_without: Change = |write| {
+    let never_counted: Change = |write| assert!(write.delete_table(SIZES).unwrap());
+    let stale_counts: Change = |write| {
         let mut sizes = write.open_table(SIZES).unwrap();
         // One row too many, one too few.
         let mut value = Vec::new();
@@ -83,7 +83,7 @@ fn sizes_are_counted_anew_after_a_program_that_did_not_count() {
         sizes.remove(&user("alice").placement().get().to_be_bytes()[..1]).unwrap().unwrap();
         sizes.insert(Position::KEY, &b"an earlier one"[..]).unwrap();
     };
-    for change in [never_did, went_on_without] {
+    for change in [never_counted, stale_counts] {
         let mut cell = TestCell::new();
         cell.send("alice", "bob", "hello");
         cell.checkpoint();
@@ -123,7 +123,7 @@ fn a_row_of_the_cell_whose_key_is_damaged_does_not_count_as_never_written() {
 }
 
 #[test]
-fn a_damaged_row_is_found_when_it_is_read() {
+fn a_damaged_row_is_detected_when_it_is_read() {
     let mut cell = TestCell::new();
     cell.send("alice", "bob", "hello");
     let rows = cell.dump();

@@ -204,7 +204,7 @@ impl<'t> Writer<'t> {
         Ok(self.sizes.get(Position::KEY).map_err(storage)?.is_some_and(|counted_at| counted_at.value() == position))
     }
 
-    pub(super) fn count_anew(&mut self) -> Result<(), Error> {
+    pub(super) fn recount(&mut self) -> Result<(), Error> {
         self.sizes.retain(|_, _| false).map_err(storage)?;
         self.local.remove(SAVED_KEY).map_err(storage)?;
         for row in self.rows.iter().map_err(storage)? {

@@ -149,10 +149,10 @@ impl Decoder {
             for (bits, position) in bits.iter_mut().zip(&positions) {
                 *bits |= window(streams, *position);
             }
-            for place in 0..GROUP_LEN {
+            for index in 0..GROUP_LEN {
                 for (bits, quarter) in bits.iter_mut().zip(&mut quarters) {
                     let [length, byte] = table[(*bits >> (u64::BITS - BITS_MAX)) as usize];
-                    (quarter[group][place], *bits) = (byte, *bits << length);
+                    (quarter[group][index], *bits) = (byte, *bits << length);
                 }
             }
             for (position, bits) in positions.iter_mut().zip(&bits) {
@@ -196,7 +196,7 @@ fn window(bytes: &[u8], position: usize) -> u64 {
 
 #[cold]
 fn last_word(bytes: &[u8], start: usize) -> [u8; 8] {
-    std::array::from_fn(|place| bytes.get(start + place).copied().unwrap_or(0))
+    std::array::from_fn(|index| bytes.get(start + index).copied().unwrap_or(0))
 }
 
 #[cfg(test)]

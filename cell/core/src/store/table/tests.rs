@@ -15,9 +15,9 @@ use crate::tests::test_cell::Memory;
 struct List(Vec<u8>);
 codec::postcard_row!(List, "list", items: 0);
 
-struct Tested {
+struct Fixture {
     table: Table<OutboxKey, List>,
-    under_way: Option<Checkpoint>,
+    in_progress: Option<Checkpoint>,
 }
 
 fn key(n: u8) -> OutboxKey {
@@ -35,9 +35,9 @@ fn encoded(n: u8, value: usize) -> Vec<u8> {
     bytes
 }
 
-impl Tested {
+impl Fixture {
     fn new() -> Self {
-        Self { table: Table::new(Disk::open(Memory::default().database()).unwrap()), under_way: None }
+        Self { table: Table::new(Disk::open(Memory::default().database()).unwrap()), in_progress: None }
     }
 
     fn begin(&mut self) {
@@ -45,22 +45,22 @@ impl Tested {
         let indexed = Box::new(std::iter::empty());
         let mut checkpoint = Checkpoint::new(Arc::clone(&self.table.disk), Default::default(), indexed);
         checkpoint.add(self.table.freeze());
-        self.under_way = Some(checkpoint);
+        self.in_progress = Some(checkpoint);
     }
 
     fn end(&mut self) {
-        if let Some(checkpoint) = self.under_way.take() {
+        if let Some(checkpoint) = self.in_progress.take() {
             self.table.set_disk(checkpoint.write().unwrap().disk);
         }
     }
 }
 
 #[test]
-fn a_row_that_came_and_went_between_checkpoints_leaves_nothing_to_write() {
-    let mut tested = Tested::new();
-    tested.table.insert_new(key(1), row(1));
-    tested.table.remove(&key(1));
-    assert_eq!(tested.table.rows_in_memory(), (0, 0));
+fn a_row_created_and_removed_between_checkpoints_leaves_nothing_to_write() {
+    let mut fixture = Fixture::new();
+    fixture.table.insert_new(key(1), row(1));
+    fixture.table.remove(&key(1));
+    assert_eq!(fixture.table.rows_in_memory(), (0, 0));
 }
 
 proptest! {
@@ -70,21 +70,21 @@ proptest! {
     fn large_rows_are_written_and_counted_whatever_lies_between_them(
         checkpoints in proptest::collection::vec(proptest::collection::btree_map(0..24_u8, 0..5_usize, 1..24), 1..5),
     ) {
-        let (mut tested, mut model) = (Tested::new(), BTreeMap::new());
+        let (mut fixture, mut model) = (Fixture::new(), BTreeMap::new());
         for changes in checkpoints {
             for (n, kind) in changes {
                 // Three of the largest end a run.
                 if let Some(len) = [10, 2_000, 2_001, 50_000].get(kind) {
-                    *tested.table.get_mut_or(&key(n), || row(0)).unwrap() = row(*len);
+                    *fixture.table.get_mut_or(&key(n), || row(0)).unwrap() = row(*len);
                     model.insert(key(n).to_bytes().as_slice().to_vec(), encoded(n, *len));
                 } else {
-                    tested.table.remove(&key(n));
+                    fixture.table.remove(&key(n));
                     model.remove(key(n).to_bytes().as_slice());
                 }
             }
-            tested.begin();
-            tested.end();
-            let disk = &tested.table.disk;
+            fixture.begin();
+            fixture.end();
+            let disk = &fixture.table.disk;
             for key in (0..24).map(|n| key(n).to_bytes()) {
                 prop_assert!(disk.raw(key.as_slice()).unwrap().as_ref() == model.get(key.as_slice()));
             }
@@ -97,42 +97,42 @@ proptest! {
     fn a_table_reads_like_a_map_wherever_its_rows_are(
         steps in proptest::collection::vec((0..8_u8, 0..12_u8, 1..40_usize), 1..80),
     ) {
-        let (mut tested, mut model) = (Tested::new(), BTreeMap::new());
+        let (mut fixture, mut model) = (Fixture::new(), BTreeMap::new());
         for (step, n, value) in steps {
             match step {
                 0 | 1 => {
-                    *tested.table.get_mut_or(&key(n), || row(0)).unwrap() = row(value);
+                    *fixture.table.get_mut_or(&key(n), || row(0)).unwrap() = row(value);
                     model.insert(n, value);
                 }
                 2 => {
-                    let changed = tested.table.get_mut(&key(n)).unwrap().map(|found| *found = row(value));
+                    let changed = fixture.table.get_mut(&key(n)).unwrap().map(|found| *found = row(value));
                     prop_assert_eq!(changed.is_some(), model.contains_key(&n));
                     model.entry(n).and_modify(|known| *known = value);
                 }
                 3 => {
-                    tested.table.remove(&key(n));
+                    fixture.table.remove(&key(n));
                     model.remove(&n);
                 }
-                4 => tested.begin(),
+                4 => fixture.begin(),
                 5 => {
-                    tested.table.put_bytes(key(n).to_bytes().as_slice(), Some(&encoded(n, value))).unwrap().unwrap();
+                    fixture.table.put_bytes(key(n).to_bytes().as_slice(), Some(&encoded(n, value))).unwrap().unwrap();
                     model.insert(n, value);
                 }
                 6 => {
                     let (rows_max, rows) = (value % 4, model.len());
-                    let is_done = tested.table.remove_all(key(0).entity(), &mut (rows_max as u32)).unwrap();
+                    let is_done = fixture.table.remove_all(key(0).entity(), &mut (rows_max as u32)).unwrap();
                     prop_assert_eq!(is_done, rows <= rows_max);
                     model = model.into_iter().skip(rows_max).collect();
                 }
-                _ => tested.end(),
+                _ => fixture.end(),
             }
             for n in 0..12 {
-                let found = tested.table.get(&key(n)).unwrap().map(|found| found.0.len());
+                let found = fixture.table.get(&key(n)).unwrap().map(|found| found.0.len());
                 prop_assert_eq!(found, model.get(&n).copied());
-                let bytes = tested.table.bytes(key(n).to_bytes().as_slice()).unwrap().unwrap();
+                let bytes = fixture.table.bytes(key(n).to_bytes().as_slice()).unwrap().unwrap();
                 prop_assert_eq!(bytes, found.map(|value| encoded(n, value)));
             }
-            let listed: Vec<_> = tested.table.range(key(2), key(9)).unwrap()
+            let listed: Vec<_> = fixture.table.range(key(2), key(9)).unwrap()
                 .map(|found| found.map(|(key, row)| (key.member.tag as u8, row.0.len())).unwrap()).collect();
             let expected: Vec<_> = model.range(2..=9).map(|(n, value)| (*n, *value)).collect();
             prop_assert_eq!(listed, expected);

@@ -10,13 +10,13 @@ use crate::view::{ConversationSummary, HistoryPage};
 /// Each cell is the home of two of them.
 const FOUR: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
-struct Order {
-    two: Two,
+struct Fixture {
+    two: TwoCells,
     id: ConversationId,
     mids: u128,
 }
 
-fn upgraded() -> Two {
+fn upgraded() -> TwoCells {
     let mut two = short();
     for cell in &mut two.cells {
         assert_eq!(cell.apply(Activate { level: Level::NEWEST }), Reply::Done);
@@ -31,11 +31,11 @@ fn creation(others: usize) -> CreateGroup {
     CreateGroup { mid, name, history, users, owner: None, key, data, left_out: Vec::new() }
 }
 
-impl Order {
+impl Fixture {
     fn new(creation: CreateGroup) -> Self {
-        let mut order = Self { two: upgraded(), id: creation.conversation(), mids: 1 << 32 };
-        assert_eq!(order.apply(BackendCommand::CreateGroup(creation)), Reply::Made { conversation: order.id });
-        order
+        let mut fixture = Self { two: upgraded(), id: creation.conversation(), mids: 1 << 32 };
+        assert_eq!(fixture.apply(BackendCommand::CreateGroup(creation)), Reply::Created { conversation: fixture.id });
+        fixture
     }
 
     fn home(&mut self) -> &mut TestCell {
@@ -51,8 +51,8 @@ impl Order {
         MessageId::from_u128(self.mids)
     }
 
-    fn say(&mut self, text: &str) -> Reply {
-        self.two.say(self.id, "alice", text)
+    fn send(&mut self, text: &str) -> Reply {
+        self.two.send_to_group(self.id, "alice", text)
     }
 
     fn set_data(&mut self, data: DataChange) {
@@ -84,142 +84,142 @@ impl Order {
 
 #[test]
 fn a_key_names_one_group_for_ever() {
-    let mut order = Order::new(creation(0));
+    let mut fixture = Fixture::new(creation(0));
     let again = CreateGroup { mid: MessageId::from_u128(2), ..creation(0) };
-    assert_eq!(order.apply(BackendCommand::CreateGroup(again.clone())), Reply::Made { conversation: order.id });
+    assert_eq!(fixture.apply(BackendCommand::CreateGroup(again.clone())), Reply::Created { conversation: fixture.id });
     for other in [CreateGroup { data: None, ..creation(0) }, CreateGroup { owner: Some(user("bob")), ..creation(0) }] {
-        assert!(matches!(order.apply(BackendCommand::CreateGroup(other)), Reply::Rejected(Rejection::Conflict(_))));
+        assert!(matches!(fixture.apply(BackendCommand::CreateGroup(other)), Reply::Rejected(Rejection::Conflict(_))));
     }
     assert_eq!(
-        [7, 7, 8].map(|mid| order.delete(mid)),
+        [7, 7, 8].map(|mid| fixture.delete(mid)),
         [Reply::Done, Reply::Done, rejected(Rejection::NoSuchConversation)]
     );
-    assert!(matches!(order.apply(BackendCommand::CreateGroup(again)), Reply::Rejected(Rejection::Conflict(_))));
+    assert!(matches!(fixture.apply(BackendCommand::CreateGroup(again)), Reply::Rejected(Rejection::Conflict(_))));
 }
 
 #[test]
 fn members_see_the_data_and_its_changes_in_groups_of_any_size() {
     for others in [0, 260] {
-        let mut order = Order::new(creation(others));
+        let mut fixture = Fixture::new(creation(others));
         // The first round of heads then begins after later events.
-        (0..2).for_each(|_| drop(order.say("early")));
-        order.assert_all_see(Some("1"));
+        (0..2).for_each(|_| drop(fixture.send("early")));
+        fixture.assert_all_see(Some("1"));
         for name in FOUR {
-            let first = mailbox(&mut order.two, name).remove(0);
+            let first = mailbox(&mut fixture.two, name).remove(0);
             assert!(first.starts_with("group order") && first.ends_with("with Some(1)"), "{name}: {first}");
         }
-        order.set_data(DataChange::Set(body("2")));
-        order.say("later");
-        order.assert_all_see(Some("2"));
+        fixture.set_data(DataChange::Set(body("2")));
+        fixture.send("later");
+        fixture.assert_all_see(Some("2"));
         for change in [MemberChange::Remove, MemberChange::Add] {
-            FOUR.iter().for_each(|name| assert_eq!(order.change(change, name, None), Reply::Done));
+            FOUR.iter().for_each(|name| assert_eq!(fixture.change(change, name, None), Reply::Done));
         }
-        order.assert_all_see(Some("2"));
-        order.set_data(DataChange::Remove);
-        order.assert_all_see(None);
+        fixture.assert_all_see(Some("2"));
+        fixture.set_data(DataChange::Remove);
+        fixture.assert_all_see(None);
     }
 }
 
 #[test]
 fn the_data_does_not_travel_with_every_message() {
     for others in [0, 260] {
-        let mut order = Order::new(creation(others));
-        order.two.deliver(0);
-        order.say("hello");
-        let conversation = order.id;
-        order.apply(TellHead { conversation });
-        let (_, take) = pack(&order.home().state);
-        assert!(!take.parcels.is_empty());
-        assert_eq!(Command::from(take).level(), Level::INITIAL);
+        let mut fixture = Fixture::new(creation(others));
+        fixture.two.deliver(0);
+        fixture.send("hello");
+        let conversation = fixture.id;
+        fixture.apply(BroadcastHead { conversation });
+        let (_, batch) = pending_batch(&fixture.home().state);
+        assert!(!batch.records.is_empty());
+        assert_eq!(Command::from(batch).level(), Level::INITIAL);
     }
 }
 
 #[test]
 fn changes_are_by_the_owner_or_else_by_the_affected_user() {
-    let mut order = Order::new(CreateGroup { users: Vec::new(), data: None, ..creation(0) });
-    let id = order.id;
-    order.change(MemberChange::Add, "alice", None);
-    assert_eq!(order.home().state.group_owner(id).unwrap(), Ok(None), "the first member does not inherit the group");
-    order.change(MemberChange::Add, "bob", None);
-    order.change(MemberChange::Role, "bob", Some(MemberRole::Owner));
-    order.change(MemberChange::Add, "carol", None);
-    assert_eq!(order.change(MemberChange::Remove, "bob", None), rejected(Rejection::RoleForbids));
-    assert_eq!(order.change(MemberChange::Role, "bob", Some(MemberRole::Member)), rejected(Rejection::RoleForbids));
-    order.change(MemberChange::Role, "carol", Some(MemberRole::Owner));
-    order.two.deliver(1);
-    let heard = ["Add alice by alice", "Add bob by bob", "Role bob by bob", "Add carol by bob", "Role carol by bob"];
-    assert_eq!(mailbox(&mut order.two, "alice")[1..6], heard);
+    let mut fixture = Fixture::new(CreateGroup { users: Vec::new(), data: None, ..creation(0) });
+    let id = fixture.id;
+    fixture.change(MemberChange::Add, "alice", None);
+    assert_eq!(fixture.home().state.group_owner(id).unwrap(), Ok(None), "the first member does not inherit the group");
+    fixture.change(MemberChange::Add, "bob", None);
+    fixture.change(MemberChange::Role, "bob", Some(MemberRole::Owner));
+    fixture.change(MemberChange::Add, "carol", None);
+    assert_eq!(fixture.change(MemberChange::Remove, "bob", None), rejected(Rejection::RoleForbids));
+    assert_eq!(fixture.change(MemberChange::Role, "bob", Some(MemberRole::Member)), rejected(Rejection::RoleForbids));
+    fixture.change(MemberChange::Role, "carol", Some(MemberRole::Owner));
+    fixture.two.deliver(1);
+    let expected = ["Add alice by alice", "Add bob by bob", "Role bob by bob", "Add carol by bob", "Role carol by bob"];
+    assert_eq!(mailbox(&mut fixture.two, "alice")[1..6], expected);
     let roles: BTreeMap<_, _> =
-        order.home().state.all_members(id, None, 9).unwrap().unwrap().items.into_iter().collect();
+        fixture.home().state.all_members(id, None, 9).unwrap().unwrap().items.into_iter().collect();
     assert_eq!(roles.into_values().collect::<Vec<_>>(), [MemberRole::Member, MemberRole::Admin, MemberRole::Owner]);
 }
 
 #[test]
 fn a_deleted_group_leaves_every_list_and_mailbox() {
     for grows in [false, true] {
-        let mut order = Order::new(CreateGroup { owner: Some(user("alice")), ..creation(0) });
-        order.say("secret");
-        order.change(MemberChange::Remove, "bob", None);
-        order.change(MemberChange::Remove, "carol", None);
-        (0..if grows { 260 } else { 0 }).for_each(|n| drop(order.change(MemberChange::Add, &format!("m{n}"), None)));
-        order.two.deliver(0);
-        order.say("secret on its way");
-        assert_eq!(order.delete(7), Reply::Done);
-        assert_eq!(order.say("late"), rejected(Rejection::NoSuchConversation));
+        let mut fixture = Fixture::new(CreateGroup { owner: Some(user("alice")), ..creation(0) });
+        fixture.send("secret");
+        fixture.change(MemberChange::Remove, "bob", None);
+        fixture.change(MemberChange::Remove, "carol", None);
+        (0..if grows { 260 } else { 0 }).for_each(|n| drop(fixture.change(MemberChange::Add, &format!("m{n}"), None)));
+        fixture.two.deliver(0);
+        fixture.send("secret on its way");
+        assert_eq!(fixture.delete(7), Reply::Done);
+        assert_eq!(fixture.send("late"), rejected(Rejection::NoSuchConversation));
         for name in FOUR {
-            assert_eq!(order.listed(name), None, "{name}");
-            let mailbox = mailbox(&mut order.two, name);
+            assert_eq!(fixture.listed(name), None, "{name}");
+            let mailbox = mailbox(&mut fixture.two, name);
             assert!(!mailbox.iter().any(|entry| entry.contains("secret")), "{name}: {mailbox:?}");
             let removal = format!("Remove {name} by alice");
             assert_eq!((mailbox.iter().filter(|it| **it == removal).count(), mailbox.last()), (1, Some(&removal)));
         }
-        let id = order.id;
-        let history = order.home().state.history(&user("dave"), id, HistoryPage::Since(Eseq::ZERO), 9, 9).unwrap();
+        let id = fixture.id;
+        let history = fixture.home().state.history(&user("dave"), id, HistoryPage::Since(Eseq::ZERO), 9, 9).unwrap();
         assert_eq!(history, Err(Rejection::NoSuchConversation));
-        age(&mut order.two);
+        age(&mut fixture.two);
     }
 }
 
 #[test]
 fn a_deletion_takes_bounded_steps_and_continues_in_another_cell() {
-    let mut order = Order::new(creation(1_100));
-    let id = order.id;
+    let mut fixture = Fixture::new(creation(1_100));
+    let id = fixture.id;
     let send =
         |cell: &mut TestCell| SendMessage { to: Recipient::Conversation(id), ..cell.message("alice", "bob", "x") };
-    let sends = (0..4_200).map(|_| Command::Send(send(order.home()))).collect();
-    order.home().try_apply(sends).unwrap();
-    order.delete(7);
-    order.apply(TellHead { conversation: id });
-    let has_body = |order: &mut Order, cseq| {
-        let block = order.home().state.tables.messages.get(&MessageBlockKey::of(id, Cseq::new(cseq))).unwrap();
+    let sends = (0..4_200).map(|_| Command::Send(send(fixture.home()))).collect();
+    fixture.home().try_apply(sends).unwrap();
+    fixture.delete(7);
+    fixture.apply(BroadcastHead { conversation: id });
+    let has_body = |fixture: &mut Fixture, cseq| {
+        let block = fixture.home().state.tables.messages.get(&MessageBlockKey::of(id, Cseq::new(cseq))).unwrap();
         block.unwrap().get(Cseq::new(cseq)).unwrap().body.is_some()
     };
-    assert_eq!([1, 4_200].map(|cseq| has_body(&mut order, cseq)), [false, true]);
-    let from = usize::from(!order.two.cells[0].state.tables.owns(id.home()));
-    assert_eq!(order.two.hand_over(&halves()[from], from, |_| {}), Reply::Installed);
-    order.two.forget_all(from);
-    assert_eq!(FOUR.map(|name| order.listed(name)), [None, None, None, None]);
-    assert!(!has_body(&mut order, 4_200));
-    assert_eq!(order.delete(7), Reply::Done);
+    assert_eq!([1, 4_200].map(|cseq| has_body(&mut fixture, cseq)), [false, true]);
+    let from = usize::from(!fixture.two.cells[0].state.tables.owns(id.home()));
+    assert_eq!(fixture.two.move_range(&halves()[from], from, |_| {}), Reply::Installed);
+    fixture.two.forget_all(from);
+    assert_eq!(FOUR.map(|name| fixture.listed(name)), [None, None, None, None]);
+    assert!(!has_body(&mut fixture, 4_200));
+    assert_eq!(fixture.delete(7), Reply::Done);
 }
 
 #[test]
 fn a_report_reaches_no_member_and_is_stored_once() {
     for others in [0, 260] {
-        let mut order = Order::new(creation(others));
-        order.say("spam");
-        order.two.deliver(0);
-        let before = FOUR.map(|name| mailbox(&mut order.two, name));
-        let (id, reason) = (order.id, ReportReason::Spam);
+        let mut fixture = Fixture::new(creation(others));
+        fixture.send("spam");
+        fixture.two.deliver(0);
+        let before = FOUR.map(|name| mailbox(&mut fixture.two, name));
+        let (id, reason) = (fixture.id, ReportReason::Spam);
         let report = |by, cseq| Report { by: user(by), conversation: id, cseq: Cseq::new(cseq), reason };
-        assert_eq!([report("bob", 1), report("bob", 1)].map(|it| order.apply(it)), [Reply::Done, Reply::Done]);
-        assert_eq!(order.apply(report("bob", 2)), rejected(Rejection::NoSuchMessage));
-        assert_eq!(order.apply(report("erin", 1)), rejected(Rejection::NoSuchConversation));
-        assert_eq!(order.home().state.describe(id).unwrap().unwrap().eseq, Eseq::new(3));
-        order.two.deliver(1);
-        assert_eq!(FOUR.map(|name| mailbox(&mut order.two, name)), before);
-        order.say("next");
-        assert_eq!(FOUR.map(|name| order.listed(name).unwrap().head.get()), [2; 4]);
+        assert_eq!([report("bob", 1), report("bob", 1)].map(|it| fixture.apply(it)), [Reply::Done, Reply::Done]);
+        assert_eq!(fixture.apply(report("bob", 2)), rejected(Rejection::NoSuchMessage));
+        assert_eq!(fixture.apply(report("erin", 1)), rejected(Rejection::NoSuchConversation));
+        assert_eq!(fixture.home().state.describe(id).unwrap().unwrap().eseq, Eseq::new(3));
+        fixture.two.deliver(1);
+        assert_eq!(FOUR.map(|name| mailbox(&mut fixture.two, name)), before);
+        fixture.send("next");
+        assert_eq!(FOUR.map(|name| fixture.listed(name).unwrap().head.get()), [2; 4]);
     }
 }
 
@@ -231,14 +231,14 @@ fn a_system_message_from_an_outsider_makes_no_third_member() {
     let system = BackendCommand::SendSystem(notice.clone());
     assert_eq!(home.apply(system.clone()), rejected(Rejection::NoSuchConversation));
     home.apply(BackendCommand::OpenDirect(user("bob"), user("alice")));
-    assert_eq!((home.messages("alice", "bob").len(), home.state.due_len()), (0, 0));
+    assert_eq!((home.messages("alice", "bob").len(), home.state.backlog_len()), (0, 0));
     assert_eq!(sent(1), home.apply(system.clone()));
     assert_eq!(sent_again(1), home.apply(system));
     assert_eq!(home.apply(BackendCommand::Send(notice.clone())), rejected(Rejection::NoSuchConversation));
     assert_eq!(home.state.describe(id).unwrap().unwrap().users, Some(vec![user("alice"), user("bob")]));
     let outsider = OutboxKey { conversation: id, member: user("shop").key() }.to_bytes();
     assert_eq!(home.state.tables.outboxes.has(outsider.as_slice()).unwrap(), Some(false));
-    assert_eq!(Command::from(pack(&home.state).1).level(), Level::SERVER_API);
+    assert_eq!(Command::from(pending_batch(&home.state).1).level(), Level::SERVER_API);
     two.deliver(1);
     for name in ["alice", "bob"] {
         assert_eq!(mailbox(&mut two, name)[1..], ["message 1 paid"]);

@@ -10,14 +10,17 @@ fn users_in(sixteenths: std::ops::Range<u64>) -> impl Iterator<Item = String> {
 #[test]
 fn a_backlog_is_searched_for_a_user_in_parts() {
     let mut cell = TestCell::named("c0", &["0-8000000000000000"]);
-    let away = users_in(8..16).next().unwrap();
-    let senders = users_in(0..8).filter(|from| direct(from, &away).home() == user(from).placement());
-    let mut all: Vec<_> =
-        senders.take(100).inspect(|from| drop(cell.send(from, &away, "hi"))).map(|from| direct(&from, &away)).collect();
+    let remote = users_in(8..16).next().unwrap();
+    let senders = users_in(0..8).filter(|from| direct(from, &remote).home() == user(from).placement());
+    let mut all: Vec<_> = senders
+        .take(100)
+        .inspect(|from| drop(cell.send(from, &remote, "hi")))
+        .map(|from| direct(&from, &remote))
+        .collect();
     all.sort();
     let (mut parts, mut from) = (Vec::new(), PlacementKey::new(0));
     while cell.state.owns(from) {
-        let (part, next) = cell.state.undelivered(&user(&away), from).unwrap().unwrap();
+        let (part, next) = cell.state.undelivered(&user(&remote), from).unwrap().unwrap();
         parts.push(part);
         from = next.unwrap();
     }
@@ -39,16 +42,16 @@ fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
     let mids = (1..).map(MessageId::from_u128);
     let mut mids = mids.filter(|mid| cell.state.owns(ConversationId::group(&user(&sender), *mid).home()));
     let (mid, history) = (mids.next().unwrap(), GroupHistory::Join);
-    let make = |users| MakeGroup { maker: user(&sender), mid, name: "trip".to_owned(), history, users };
+    let make = |users| MakeGroup { creator: user(&sender), mid, name: "trip".to_owned(), history, users };
     assert_eq!(cell.apply(make(vec![user(&refused)])), rejected(Rejection::Backlog));
-    let Reply::Made { conversation } = cell.apply(make(Vec::new())) else { panic!("not made") };
+    let Reply::Created { conversation } = cell.apply(make(Vec::new())) else { panic!("not made") };
     assert_eq!(
         cell.apply(members(&sender, conversation, MemberChange::Add, &[&refused])),
         rejected(Rejection::Backlog)
     );
     let maker = user(&refused);
     let mid = (1..).map(MessageId::from_u128).find(|mid| cell.state.owns(ConversationId::group(&maker, *mid).home()));
-    let alone = MakeGroup { maker, mid: mid.unwrap(), ..make(Vec::new()) };
+    let alone = MakeGroup { creator: maker, mid: mid.unwrap(), ..make(Vec::new()) };
     assert_eq!(cell.apply(alone), rejected(Rejection::Backlog), "a maker gets the news, too");
 
     for is_restarted in [false, true] {
@@ -64,39 +67,45 @@ fn a_cell_that_is_down_fills_the_backlog_for_its_own_users_only() {
 }
 
 #[test]
-fn rows_that_wait_hold_memory_until_a_checkpoint_when_they_come_and_when_they_go() {
+fn added_and_removed_backlog_rows_hold_memory_until_a_checkpoint() {
     let mut cell = TestCell::named("c0", &["0-8000000000000000"]);
     let maker = user(&users_in(0..8).next().unwrap());
     let mid = (1..).map(MessageId::from_u128).find(|mid| cell.state.owns(ConversationId::group(&maker, *mid).home()));
     let users = users_in(8..16).take(240).map(|id| user(&id)).collect();
     cell.checkpoint();
-    cell.apply(MakeGroup { maker, mid: mid.unwrap(), name: "trip".to_owned(), history: GroupHistory::Join, users });
-    let due_and_kb_each = |cell: &TestCell| (cell.state.due_len(), cell.state.memory_changed() / 240_000);
-    assert_eq!(due_and_kb_each(&cell), (240, 1));
+    cell.apply(MakeGroup {
+        creator: maker,
+        mid: mid.unwrap(),
+        name: "trip".to_owned(),
+        history: GroupHistory::Join,
+        users,
+    });
+    let rows_and_kb_each = |cell: &TestCell| (cell.state.backlog_len(), cell.state.memory_changed() / 240_000);
+    assert_eq!(rows_and_kb_each(&cell), (240, 1));
 
     cell.checkpoint();
-    let taken = cell.state.due_keys(None, usize::MAX).into_iter().map(|key| (key, 1)).collect();
-    cell.apply(SettleParcels { taken });
-    assert_eq!(due_and_kb_each(&cell), (0, 1));
+    let acked = cell.state.backlog_keys(None, usize::MAX).into_iter().map(|key| (key, 1)).collect();
+    cell.apply(AckDeliveries { acked });
+    assert_eq!(rows_and_kb_each(&cell), (0, 1));
 }
 
 #[test]
-fn what_has_waited_weighs_about_its_bytes_with_the_reactions_that_it_got_meanwhile() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn the_weight_of_a_delayed_delivery_includes_its_later_reactions() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let conversation = direct(near, far);
     two.send(near, far, "hello");
     for number in 0..32 {
         let change = AmendKind::React { reaction: format!("{number:064}").parse().unwrap(), on: true };
         two.home(conversation.home()).apply(Amend { by: user(near), conversation, cseq: Cseq::new(1), change });
     }
-    let command = Command::from(pack(&two.home(conversation.home()).state).1);
+    let command = Command::from(pending_batch(&two.home(conversation.home()).state).1);
     let (weight, bytes) = (command.weight(), postcard::to_stdvec(&command).unwrap().len() as u64);
     assert!(bytes > 2_000 && weight > bytes / 2, "{bytes} bytes weigh {weight}: many make an entry that no peer takes");
 }
 
 #[test]
-fn one_look_at_many_names_finds_what_a_look_at_each_does() {
+fn a_shared_reader_yields_the_same_deliveries_as_fresh_ones() {
     for others in [0, 300] {
         let mut cell = TestCell::named("c0", &["0-8000000000000000"]);
         let far: Vec<_> = users_in(8..16).take(2).collect();
@@ -105,20 +114,22 @@ fn one_look_at_many_names_finds_what_a_look_at_each_does() {
         for (mid, name) in mids.into_iter().zip(["one", "other"]) {
             let (maker, users) = (user("alice"), (0..others).map(|n| user(&format!("m{n}"))).collect());
             let id = ConversationId::group(&maker, mid);
-            cell.apply(MakeGroup { maker, mid, name: name.to_owned(), history: GroupHistory::Join, users });
+            cell.apply(MakeGroup { creator: maker, mid, name: name.to_owned(), history: GroupHistory::Join, users });
             for who in &far {
                 for change in [MemberChange::Add, MemberChange::Role] {
                     assert_eq!(cell.apply(members("alice", id, change, &[who.as_str()])), Reply::Done);
-                    cell.say(id, "alice", "hi");
+                    cell.send_to_group(id, "alice", "hi");
                 }
             }
         }
-        let keys = cell.state.due_keys(None, usize::MAX);
-        let due = |key: &DueKey, look: &mut DueLook| cell.state.due(key, usize::MAX, look).unwrap();
+        let keys = cell.state.backlog_keys(None, usize::MAX);
+        let read = |key: &BacklogKey, reader: &mut BacklogReader| {
+            cell.state.pending_delivery(key, usize::MAX, reader).unwrap()
+        };
         for order in [keys.clone(), keys.into_iter().rev().collect()] {
-            let mut look = DueLook::default();
+            let mut reader = BacklogReader::default();
             for key in &order {
-                assert_eq!(due(key, &mut look), due(key, &mut DueLook::default()));
+                assert_eq!(read(key, &mut reader), read(key, &mut BacklogReader::default()));
             }
         }
     }

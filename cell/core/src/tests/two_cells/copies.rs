@@ -5,7 +5,7 @@ use crate::transfer::{StagedRow, weigh};
 
 /// A move of the lower half, which has one conversation, to the second cell.
 struct Copying {
-    two: Two,
+    two: TwoCells,
     offer: OfferRange,
     /// All rows as of the start of the move.
     rows: Vec<StagedRow>,
@@ -24,7 +24,7 @@ impl Copying {
     }
 
     fn of(text: &str) -> Self {
-        let (mut two, [one, other]) = (Two::new(), lower_users());
+        let (mut two, [one, other]) = (TwoCells::new(), lower_users());
         two.send(one, other, text);
         let attempt = two.cells[0].start_move(&halves()[0], "c1");
         let (range, epoch) = two.cells[0].state.ranges()[0];
@@ -84,21 +84,21 @@ fn a_deposed_leader_of_the_source_neither_offers_nor_copies_nor_installs() {
 
 #[test]
 fn time_does_not_go_back_for_a_range_whose_new_cell_is_behind() {
-    let mut two = Two::new();
+    let mut two = TwoCells::new();
     two.cells[0].wait(DAY);
-    assert_eq!(two.hand_over(&halves()[0], 0, |_| {}), Reply::Installed);
+    assert_eq!(two.move_range(&halves()[0], 0, |_| {}), Reply::Installed);
     assert!(two.cells[1].state.log_time() >= START.plus(DAY));
 }
 
 #[test]
-fn a_cell_that_is_being_sent_its_first_range_does_not_end() {
+fn a_cell_that_is_receiving_its_first_range_cannot_be_decommissioned() {
     let mut cell = TestCell::named("c1", &[]);
     assert!(matches!(cell.apply(Copying::new().offer), Reply::Copied(_)));
-    assert_eq!(cell.apply(Command::RetireCell), rejected(Rejection::CellInUse));
+    assert_eq!(cell.apply(Command::Decommission), rejected(Rejection::CellInUse));
 }
 
 #[test]
-fn what_has_changed_of_the_copied_part_may_follow_before_the_rest_is_copied() {
+fn changes_to_the_copied_part_may_be_sent_before_the_rest_is_copied() {
     for copied in 1..Copying::new().rows.len() {
         let (mut copying, [one, other]) = (Copying::new(), lower_users());
         let OfferRange { attempt, range, .. } = copying.offer;
@@ -118,7 +118,7 @@ fn what_has_changed_of_the_copied_part_may_follow_before_the_rest_is_copied() {
 }
 
 #[test]
-fn a_round_is_no_longer_for_more_messages_between_two_people() {
+fn a_round_does_not_grow_with_more_messages_between_two_users() {
     let keys_after = |messages| {
         let (mut copying, [one, other]) = (Copying::new(), lower_users());
         let horizon = copying.applied();
@@ -131,13 +131,13 @@ fn a_round_is_no_longer_for_more_messages_between_two_people() {
 }
 
 #[test]
-fn no_row_is_passed_over_that_the_target_has_from_a_checkpoint_or_a_round() {
+fn no_row_is_skipped_that_the_target_has_from_a_checkpoint_or_a_round() {
     const STEPS: u32 = 5;
-    for life in 0..3_u32.pow(STEPS) {
+    for scenario in 0..3_u32.pow(STEPS) {
         let (mut copying, [one, other]) = (Copying::new(), lower_users());
         let OfferRange { attempt, range, .. } = copying.offer;
         let (mut as_of, mut horizon, mut is_swept) = (copying.progress.as_of, copying.applied(), false);
-        for step in (0..STEPS).map(|place| life / 3_u32.pow(place) % 3).chain([2, 2]) {
+        for step in (0..STEPS).map(|index| scenario / 3_u32.pow(index) % 3).chain([2, 2]) {
             let source = &mut copying.two.cells[0];
             match step {
                 0 => drop(source.send(one, other, "more")),
@@ -157,15 +157,15 @@ fn no_row_is_passed_over_that_the_target_has_from_a_checkpoint_or_a_round() {
         let [source, target] = &mut copying.two.cells;
         source.checkpoint();
         let digest = source.state.range_reader().digest(range).unwrap();
-        assert_eq!(target.state.transfers().incoming[0].digest, digest, "life {life}");
+        assert_eq!(target.state.transfers().incoming[0].digest, digest, "life {scenario}");
     }
 }
 
 #[test]
-fn nothing_is_left_of_a_copy_that_was_given_up_whichever_rows_had_come() {
-    for (place, is_on_disk) in (0..Copying::new().rows.len()).flat_map(|place| [(place, false), (place, true)]) {
+fn an_aborted_copy_leaves_nothing_whichever_rows_had_arrived() {
+    for (index, is_on_disk) in (0..Copying::new().rows.len()).flat_map(|index| [(index, false), (index, true)]) {
         let mut copying = Copying::new();
-        copying.stage(vec![copying.rows[place].clone()]);
+        copying.stage(vec![copying.rows[index].clone()]);
         let (OfferRange { source, attempt, range, epoch, .. }, mut two) = (copying.offer, copying.two);
         if is_on_disk {
             (0..2).for_each(|_| two.cells[1].checkpoint());
@@ -173,41 +173,41 @@ fn nothing_is_left_of_a_copy_that_was_given_up_whichever_rows_had_come() {
         two.cells[1].apply(RefuseRange { source, attempt, range, epoch });
         two.forget_all(1);
         // Rows of the cell itself begin with 0.
-        assert!(two.cells[1].dump().iter().all(|(key, _)| key[0] != 1), "row {place} is left");
+        assert!(two.cells[1].dump().iter().all(|(key, _)| key[0] != 1), "row {index} is left");
     }
 }
 
 #[test]
-fn a_row_that_came_and_went_at_the_source_leaves_the_target_nothing_to_write() {
+fn a_transient_row_at_the_source_leaves_the_target_nothing_to_write() {
     let mut copying = Copying::new();
     copying.stage(copying.rows[1..].to_vec());
     copying.two.cells[1].checkpoint();
-    let changed = [0, 1].map(|place| {
-        copying.stage(vec![(copying.rows[place].0.clone(), None)]);
+    let changed = [0, 1].map(|index| {
+        copying.stage(vec![(copying.rows[index].0.clone(), None)]);
         copying.two.cells[1].state.stats().rows_changed
     });
     assert_eq!(changed, [0, 1]);
 }
 
 #[test]
-fn rows_are_counted_as_they_are_passed_and_as_they_are_removed() {
+fn rows_are_counted_as_they_are_skipped_and_as_they_are_removed() {
     let Copying { mut two, offer: OfferRange { attempt, range, .. }, rows, .. } = Copying::new();
     let (reader, len) = (two.cells[0].state.range_reader(), rows[1].0.len() + rows[1].1.as_ref().unwrap().len());
-    let passed = [len, len + 1, usize::MAX].map(|bytes| reader.pass(range, &rows[0].0, bytes).unwrap());
-    assert_eq!(passed, [Some((1, rows[1].0.to_vec())), Some((2, rows[2].0.to_vec())), None]);
+    let skipped = [len, len + 1, usize::MAX].map(|bytes| reader.skip(range, &rows[0].0, bytes).unwrap());
+    assert_eq!(skipped, [Some((1, rows[1].0.to_vec())), Some((2, rows[2].0.to_vec())), None]);
     two.cells[0].apply(FreezeRange { attempt });
     two.cells[0].apply(ReleaseRange { attempt });
     let epoch = two.cells[0].state.transfers().leftovers[0].epoch;
     let first = rows.iter().filter(|(key, _)| key[..25] == rows[0].0[..25]).count();
     two.cells[0].apply(ForgetRows { range, epoch, rows_max: first as u32 });
     let upto = two.cells[0].state.transfers().leftovers[0].removed_upto();
-    assert_eq!(reader.pass(range, &upto, 1).unwrap(), Some((1, rows[first].0.to_vec())));
+    assert_eq!(reader.skip(range, &upto, 1).unwrap(), Some((1, rows[first].0.to_vec())));
     two.forget_all(0);
     assert_eq!(two.cells[0].state.rows_forgotten(), rows.len() as u64);
 }
 
 #[test]
-fn a_copy_is_given_up_also_after_a_later_attempt_was() {
+fn a_copy_is_aborted_even_after_a_later_attempt_was() {
     let Copying { mut two, offer: OfferRange { source, attempt, range, epoch, .. }, .. } = Copying::new();
     let later = cell_types::Attempt::new(attempt.get() + 1);
     two.cells[1].apply(RefuseRange { source: source.clone(), attempt: later, range, epoch: epoch.next() });
@@ -233,20 +233,20 @@ fn rows_are_read_up_to_a_number_of_bytes() {
 }
 
 #[test]
-fn rows_that_came_and_went_fill_a_digest_too() {
-    let mut digest = RunningDigest::of(Two::new().cells[0].state.range_reader(), KeyRange::ALL).unwrap();
-    let mut gone = (0..2_000_000_u128).map(|key| (Bytes::copy_from_slice(&key.to_be_bytes()), None));
+fn transient_rows_fill_a_digest_too() {
+    let mut digest = RunningDigest::of(TwoCells::new().cells[0].state.range_reader(), KeyRange::ALL).unwrap();
+    let mut deleted = (0..2_000_000_u128).map(|key| (Bytes::copy_from_slice(&key.to_be_bytes()), None));
     let is_full_after = |row| digest.change(&[row]).unwrap().is_empty() && digest.is_full();
-    assert_eq!(gone.position(is_full_after), Some(1_799_999));
+    assert_eq!(deleted.position(is_full_after), Some(1_799_999));
 }
 
 #[test]
-fn a_snapshot_carries_a_copy_that_is_under_way_and_what_is_left_of_a_range() {
-    let (mut two, [one, other]) = (Two::new(), lower_users());
-    let away = ["alice", "bob", "carol", "dave"].into_iter().find(|id| ![one, other].contains(id)).unwrap();
+fn a_snapshot_carries_a_copy_in_progress_and_leftovers() {
+    let (mut two, [one, other]) = (TwoCells::new(), lower_users());
+    let remote = ["alice", "bob", "carol", "dave"].into_iter().find(|id| ![one, other].contains(id)).unwrap();
     two.send(one, other, "before");
-    two.send(one, away, "due");
-    let moved = two.hand_over(&halves()[0], 0, |two| {
+    two.send(one, remote, "due");
+    let moved = two.move_range(&halves()[0], 0, |two| {
         two.cells[1].replace_by_snapshot();
         two.send(one, other, "meanwhile");
     });
@@ -256,5 +256,5 @@ fn a_snapshot_carries_a_copy_that_is_under_way_and_what_is_left_of_a_range() {
     two.forget_all(0);
     two.deliver(0);
     assert_eq!(two.cells[1].messages(one, other), ["1 before", "2 meanwhile"]);
-    assert_eq!(two.cells[1].mailbox(away).last().unwrap(), "2: message 1 due");
+    assert_eq!(two.cells[1].mailbox(remote).last().unwrap(), "2: message 1 due");
 }

@@ -1,10 +1,10 @@
 //! Erasing a user's data in all cells, while other users continue.
 
 use super::*;
-use crate::{Erased, Person};
+use crate::{Erased, UserOverview};
 
 /// Erases as the administration tools do. Returns the numbers of erased messages and reactions.
-pub(super) fn erase(two: &mut Two, who: &str) -> (u32, u32) {
+pub(super) fn erase(two: &mut TwoCells, who: &str) -> (u32, u32) {
     let id = user(who);
     let (mut conversations, mut next) = (Vec::new(), Some(PlacementKey::new(0)));
     while let Some(from) = next {
@@ -12,12 +12,12 @@ pub(super) fn erase(two: &mut Two, who: &str) -> (u32, u32) {
         (undelivered, next) = two.home(from).state.undelivered(&id, from).unwrap().unwrap();
         conversations.extend(undelivered);
     }
-    conversations.extend(person(two, who).conversations.iter().map(|known| known.id));
+    conversations.extend(overview(two, who).conversations.iter().map(|known| known.id));
     erase_from(two, who, conversations)
 }
 
-pub(super) fn erase_from(two: &mut Two, who: &str, conversations: Vec<ConversationId>) -> (u32, u32) {
-    let (id, mut gone) = (user(who), (0, 0));
+pub(super) fn erase_from(two: &mut TwoCells, who: &str, conversations: Vec<ConversationId>) -> (u32, u32) {
+    let (id, mut erased) = (user(who), (0, 0));
     let home = id.placement();
     for conversation in conversations {
         let mut after = Cseq::ZERO;
@@ -27,7 +27,7 @@ pub(super) fn erase_from(two: &mut Two, who: &str, conversations: Vec<Conversati
             else {
                 panic!("not erased")
             };
-            gone = (gone.0 + messages, gone.1 + reactions);
+            erased = (erased.0 + messages, erased.1 + reactions);
             match next {
                 Some(next) => after = next,
                 None => break upto,
@@ -35,44 +35,44 @@ pub(super) fn erase_from(two: &mut Two, who: &str, conversations: Vec<Conversati
         };
         assert_eq!(two.home(home).apply(ForgetConversation { user: id.clone(), conversation, upto }), Reply::Done);
     }
-    while two.home(home).apply(EraseUser { user: id.clone() }) == Reply::GoesOn {}
-    gone
+    while two.home(home).apply(EraseUser { user: id.clone() }) == Reply::InProgress {}
+    erased
 }
 
-pub(super) fn person(two: &mut Two, who: &str) -> Person {
-    two.home(user(who).placement()).state.person(&user(who), None).unwrap().unwrap()
+pub(super) fn overview(two: &mut TwoCells, who: &str) -> UserOverview {
+    two.home(user(who).placement()).state.user_overview(&user(who), None).unwrap().unwrap()
 }
 
-fn mailbox(two: &mut Two, who: &str) -> Vec<String> {
+fn mailbox(two: &mut TwoCells, who: &str) -> Vec<String> {
     let entries = two.home(user(who).placement()).mailbox(who);
     entries.iter().map(|entry| entry.split_once(": ").unwrap().1.to_owned()).collect()
 }
 
-pub(super) fn holds(two: &mut Two, text: &str) -> bool {
+pub(super) fn holds(two: &mut TwoCells, text: &str) -> bool {
     let mut rows = two.cells.iter_mut().flat_map(TestCell::dump);
     rows.any(|(_, row)| row.windows(text.len()).any(|part| part == text.as_bytes()))
 }
 
-fn react(two: &mut Two, by: &str, with: &str, on: u64) {
+fn react(two: &mut TwoCells, by: &str, with: &str, on: u64) {
     let change = AmendKind::React { reaction: "👍".parse().unwrap(), on: true };
     let (by, conversation, cseq) = (user(by), direct(by, with), Cseq::new(on));
     two.home(conversation.home()).apply(Amend { by, conversation, cseq, change });
 }
 
 #[test]
-fn what_the_users_home_has_not_heard_of_goes_too() {
-    let mut two = Two::new();
+fn undelivered_conversations_are_erased_too() {
+    let mut two = TwoCells::new();
     (0..8).for_each(|n| drop(two.send("alice", &format!("u{n}"), "a secret of alice")));
-    assert!(person(&mut two, "alice").conversations.len() < 8);
+    assert!(overview(&mut two, "alice").conversations.len() < 8);
     assert_eq!(erase(&mut two, "alice"), (8, 0));
     two.deliver(0);
-    assert_eq!(person(&mut two, "alice").conversations, []);
+    assert_eq!(overview(&mut two, "alice").conversations, []);
     assert!(!holds(&mut two, "a secret of alice"));
 }
 
 #[test]
-fn what_somebody_said_goes_for_everybody_and_what_others_said_stays_theirs() {
-    let mut two = Two::new();
+fn the_users_messages_are_erased_for_all_and_other_messages_stay() {
+    let mut two = TwoCells::new();
     two.home(user("alice").placement()).ack("alice", "phone", 0);
     for peer in ["bob", "carol", "dave"] {
         two.send("alice", peer, "a secret of alice");
@@ -90,14 +90,14 @@ fn what_somebody_said_goes_for_everybody_and_what_others_said_stays_theirs() {
     }
     two.cells.iter_mut().for_each(TestCell::sweep);
     assert!(!holds(&mut two, "a secret of alice") && holds(&mut two, "kept"));
-    let Person { devices, conversations, next, .. } = person(&mut two, "alice");
+    let UserOverview { devices, conversations, next, .. } = overview(&mut two, "alice");
     assert!(devices.is_empty() && conversations.is_empty() && next.is_none());
     assert_eq!(erase(&mut two, "alice"), (0, 0), "again");
 }
 
 #[test]
-fn a_device_of_somebody_who_had_been_away_for_long_starts_over_too() {
-    let mut two = Two::new();
+fn a_long_absent_device_of_an_erased_user_resynchronizes_too() {
+    let mut two = TwoCells::new();
     two.send("bob", "alice", "old");
     two.deliver(0);
     let home = two.home(user("alice").placement());
@@ -105,13 +105,13 @@ fn a_device_of_somebody_who_had_been_away_for_long_starts_over_too() {
     home.sweep();
     erase(&mut two, "alice");
     let opened = two.home(user("alice").placement()).open("alice", Some((1, 2)));
-    assert!(matches!(opened, Opening::Fresh { why: Why::Epoch, .. }), "{opened:?}");
+    assert!(matches!(opened, SessionStart::Fresh { reason: FreshReason::Epoch, .. }), "{opened:?}");
 }
 
 #[test]
-fn whoever_signs_up_again_starts_empty_and_nothing_old_comes_back() {
+fn a_user_who_signs_up_again_starts_empty_and_gets_no_old_data() {
     for is_delivered in [true, false] {
-        let mut two = Two::new();
+        let mut two = TwoCells::new();
         two.send("bob", "alice", "old");
         two.deliver(0);
         two.send("bob", "alice", "on its way");
@@ -126,8 +126,10 @@ fn whoever_signs_up_again_starts_empty_and_nothing_old_comes_back() {
         two.deliver(1);
         assert_eq!(mailbox(&mut two, "alice"), [""; 0]);
         let home = two.home(user("alice").placement());
-        let Opening::Fresh { why, snapshot, at, .. } = home.open("alice", Some((1, 1))) else { panic!("resumed") };
-        assert_eq!((why, snapshot.conversations.len()), (Why::Epoch, 0), "no cursor from before fits");
+        let SessionStart::Fresh { reason: why, snapshot, at, .. } = home.open("alice", Some((1, 1))) else {
+            panic!("resumed")
+        };
+        assert_eq!((why, snapshot.conversations.len()), (FreshReason::Epoch, 0), "no cursor from before fits");
 
         two.send("bob", "alice", "new");
         two.deliver(1);
@@ -145,8 +147,8 @@ fn whoever_signs_up_again_starts_empty_and_nothing_old_comes_back() {
 }
 
 #[test]
-fn marks_of_what_is_on_its_way_wait_for_it() {
-    let mut two = Two::new();
+fn receipts_wait_for_messages_in_transit() {
+    let mut two = TwoCells::new();
     two.send("alice", "bob", "old");
     two.deliver(0);
     erase(&mut two, "alice");
@@ -158,15 +160,15 @@ fn marks_of_what_is_on_its_way_wait_for_it() {
 }
 
 #[test]
-fn groups_are_left_and_what_was_said_there_goes_also_where_one_has_left_before() {
+fn an_erasure_leaves_groups_and_covers_former_groups_too() {
     for has_left in [false, true] {
-        let mut two = Two::new();
+        let mut two = TwoCells::new();
         let (maker, mid, users) = (user("alice"), MessageId::from_u128(7), vec![user("bob"), user("carol")]);
         let conversation = ConversationId::group(&maker, mid);
         let home = two.home(conversation.home());
-        home.apply(MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::All, users });
+        home.apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history: GroupHistory::All, users });
         for from in ["bob", "alice"] {
-            home.say(conversation, from, "hi");
+            home.send_to_group(conversation, from, "hi");
         }
         if has_left {
             home.apply(members("bob", conversation, MemberChange::Leave, &["bob"]));
@@ -184,13 +186,13 @@ fn groups_are_left_and_what_was_said_there_goes_also_where_one_has_left_before()
         two.home(conversation.home()).apply(members("alice", conversation, MemberChange::Add, &["bob"]));
         two.deliver(1);
         assert_eq!(mailbox(&mut two, "bob"), ["group trip of 3 after 2", "Add bob by alice"]);
-        assert_eq!(person(&mut two, "bob").conversations.len(), 1);
+        assert_eq!(overview(&mut two, "bob").conversations.len(), 1);
     }
 }
 
 #[test]
-fn a_long_life_is_erased_part_by_part_and_the_numbers_go_on() {
-    let mut two = Two::new();
+fn a_long_history_is_erased_in_batches_and_its_numbering_continues() {
+    let mut two = TwoCells::new();
     let mut names = ["alice", "bob", "carol", "dave"];
     names.sort_by_key(|name| user(name).placement());
     // Both are in one cell, so that nothing is in transit.
@@ -209,15 +211,15 @@ fn a_long_life_is_erased_part_by_part_and_the_numbers_go_on() {
 }
 
 #[test]
-fn what_was_revoked_and_erased_stays_so_wherever_the_user_moves() {
-    let mut two = Two::new();
+fn revocations_and_erasures_survive_a_move() {
+    let mut two = TwoCells::new();
     two.send("bob", "alice", "old");
     two.deliver(0);
     let revoke = RevokeTokens { user: user("alice"), device: None, skew_millis: 0 };
     two.home(user("alice").placement()).apply(revoke);
     erase(&mut two, "alice");
     let from = two.cells.iter().position(|cell| cell.state.owns(user("alice").placement())).unwrap();
-    assert_eq!(two.hand_over(&halves()[from], from, |_| ()), Reply::Installed);
+    assert_eq!(two.move_range(&halves()[from], from, |_| ()), Reply::Installed);
     assert!(two.cells[1 - from].state.owns(user("alice").placement()));
     let state = &two.home(user("alice").placement()).state;
     let admits = |issued_at| state.admits(&user("alice"), &"phone".parse().unwrap(), issued_at).unwrap().unwrap();
@@ -232,7 +234,7 @@ fn what_was_revoked_and_erased_stays_so_wherever_the_user_moves() {
 
 #[test]
 fn a_message_whose_hash_was_erased_is_still_sent_once() {
-    let mut two = Two::new();
+    let mut two = TwoCells::new();
     let home = two.home(direct("alice", "bob").home());
     let send = home.message("alice", "bob", "hello");
     home.apply(crate::Command::Send(send.clone()));
@@ -242,18 +244,18 @@ fn a_message_whose_hash_was_erased_is_still_sent_once() {
 }
 
 #[test]
-fn whom_somebody_blocked_without_a_word_is_forgotten_as_well() {
-    let mut two = Two::new();
+fn blocks_without_messages_are_erased_too() {
+    let mut two = TwoCells::new();
     for peer in ["bob", "carol", "dave"] {
         let id = direct("alice", peer);
         assert_eq!(two.home(id.home()).apply(Block { by: user("alice"), user: user(peer), on: true }), Reply::Done);
     }
     two.deliver(0);
     two.deliver(1);
-    let known = person(&mut two, "alice").conversations;
+    let known = overview(&mut two, "alice").conversations;
     assert!(known.len() == 3 && known.iter().all(|known| known.own.blocked), "{known:?}");
     assert_eq!(erase(&mut two, "alice"), (0, 0));
-    assert!(person(&mut two, "alice").conversations.is_empty());
+    assert!(overview(&mut two, "alice").conversations.is_empty());
     two.send("bob", "alice", "am I blocked?");
     two.deliver(0);
     two.deliver(1);
@@ -261,8 +263,8 @@ fn whom_somebody_blocked_without_a_word_is_forgotten_as_well() {
 }
 
 /// Alice has written to Bob, was erased, and has blocked him since.
-fn blocked_after_an_erasure() -> Two {
-    let mut two = Two::new();
+fn blocked_after_an_erasure() -> TwoCells {
+    let mut two = TwoCells::new();
     two.send("alice", "bob", "hello");
     erase(&mut two, "alice");
     two.home(direct("alice", "bob").home()).apply(Block { by: user("alice"), user: user("bob"), on: true });
@@ -272,20 +274,20 @@ fn blocked_after_an_erasure() -> Two {
 }
 
 #[test]
-fn a_block_of_somebody_from_before_an_erasure_goes_with_the_next_one() {
+fn a_block_after_an_erasure_is_removed_by_the_next_erasure() {
     let mut two = blocked_after_an_erasure();
-    assert!(matches!(&person(&mut two, "alice").conversations[..], [known] if known.own.blocked));
+    assert!(matches!(&overview(&mut two, "alice").conversations[..], [known] if known.own.blocked));
     erase(&mut two, "alice");
-    assert_eq!(person(&mut two, "alice").conversations, []);
+    assert_eq!(overview(&mut two, "alice").conversations, []);
     assert!(matches!(two.send("bob", "alice", "am I blocked?"), Reply::Sent { .. }));
 }
 
 #[test]
-fn a_block_after_an_erasure_is_told_again_when_the_conversation_is_introduced_anew() {
+fn a_block_after_an_erasure_is_repeated_when_the_conversation_is_reintroduced() {
     let mut two = blocked_after_an_erasure();
     two.send("alice", "bob", "go away");
     two.deliver(0);
     two.deliver(1);
-    let heard = mailbox(&mut two, "alice");
-    assert!(heard.len() == 4 && heard[0] == heard[2], "block, conversation, block, message: {heard:?}");
+    let entries = mailbox(&mut two, "alice");
+    assert!(entries.len() == 4 && entries[0] == entries[2], "block, conversation, block, message: {entries:?}");
 }

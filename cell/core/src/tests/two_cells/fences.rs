@@ -10,31 +10,31 @@ fn freeze(cell: &mut TestCell, key: PlacementKey) {
 
 #[test]
 fn a_range_that_was_installed_is_never_refused() {
-    let (mut two, [lower, _]) = (Two::new(), halves());
+    let (mut two, [lower, _]) = (TwoCells::new(), halves());
     let (source, range) = ("c0".parse().unwrap(), lower.parse().unwrap());
     let refuse = RefuseRange { source, attempt: Attempt::new(2), range, epoch: Epoch::new(1) };
     for from in [0, 1] {
-        assert_eq!(two.hand_over(&lower, from, |_| {}), Reply::Installed);
+        assert_eq!(two.move_range(&lower, from, |_| {}), Reply::Installed);
         two.forget_all(from);
         assert_eq!(two.cells[1].apply(refuse.clone()), Reply::Installed, "moved from {from}");
     }
 }
 
 #[test]
-fn a_frozen_mailbox_takes_nothing_from_another_cell_or_from_its_own() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_frozen_mailbox_accepts_no_remote_or_local_delivery() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let [here, there] = [near, far].map(|name| user(name).placement());
     two.send(near, far, "one");
-    let (_, take) = pack(&two.home(here).state);
+    let (_, batch) = pending_batch(&two.home(here).state);
     freeze(two.home(there), there);
-    assert_eq!(two.home(there).apply(take), Reply::Taken(vec![Receipt::Elsewhere]));
+    assert_eq!(two.home(there).apply(batch), Reply::Delivered(vec![DeliveryAck::NotOwner]));
 
     let mut cell = TestCell::new();
     cell.apply(SplitRange { at: here.max(there) });
     freeze(&mut cell, there);
     assert_eq!(sent(1), cell.send(near, far, "one"));
-    assert_eq!(cell.state.due_len(), 1);
+    assert_eq!(cell.state.backlog_len(), 1);
 }
 
 #[test]
@@ -47,28 +47,28 @@ fn a_range_does_not_come_back_before_it_is_released() {
 }
 
 #[test]
-fn a_frozen_group_neither_changes_nor_tells_nor_settles() {
-    let mut two = Two::new();
+fn a_frozen_group_accepts_no_change_broadcast_or_acknowledgement() {
+    let mut two = TwoCells::new();
     let cell = two.home(ConversationId::group(&user("alice"), MessageId::from_u128(1)).home());
     let conversation = cell.group_of(300);
-    cell.apply(TellHead { conversation });
-    let keys = cell.state.due_keys(None, usize::MAX);
+    cell.apply(BroadcastHead { conversation });
+    let keys = cell.state.backlog_keys(None, usize::MAX);
     assert!(!keys.is_empty());
     freeze(cell, conversation.home());
     let remove = members("alice", conversation, MemberChange::Remove, &["u1"]);
     assert_eq!(cell.apply(remove), rejected(Rejection::NotOwner));
-    assert_eq!(cell.apply(TellHead { conversation }), rejected(Rejection::NotOwner));
-    assert!(pack(&cell.state).0.is_empty());
-    cell.apply(SettleParcels { taken: keys.iter().map(|key| (key.clone(), u64::MAX)).collect() });
-    assert_eq!(cell.state.due_len(), keys.len());
+    assert_eq!(cell.apply(BroadcastHead { conversation }), rejected(Rejection::NotOwner));
+    assert!(pending_batch(&cell.state).0.is_empty());
+    cell.apply(AckDeliveries { acked: keys.iter().map(|key| (key.clone(), u64::MAX)).collect() });
+    assert_eq!(cell.state.backlog_len(), keys.len());
 }
 
 #[test]
-fn only_the_range_that_is_taken_back_gets_a_new_epoch_and_keeps_it_in_a_merge() {
+fn only_the_range_of_an_aborted_move_gets_a_new_epoch_and_keeps_it_in_a_merge() {
     let mut cell = TestCell::new();
     cell.apply(SplitRange { at: key(100) });
     let attempt = cell.start_move("64-10000000000000000", "c1");
-    cell.apply(TakeBack { attempt, is_refused: false });
+    cell.apply(AbortMove { attempt, is_refused: false });
     assert_eq!(cell.state.ranges()[0].1, Epoch::new(1));
     cell.apply(MergeRanges { at: key(100) });
     assert_eq!(cell.ranges(), ["0000000000000000-10000000000000000 2"]);

@@ -5,7 +5,7 @@ use crate::tests::files::to;
 
 #[test]
 fn attached_unattached_and_discarded_files_move_with_their_conversation() {
-    let (mut two, id) = (Two::new(), direct("alice", "bob"));
+    let (mut two, id) = (TwoCells::new(), direct("alice", "bob"));
     for cell in &mut two.cells {
         assert_eq!(cell.apply(Activate { level: Level::ATTACHMENTS }), Reply::Done);
     }
@@ -13,7 +13,7 @@ fn attached_unattached_and_discarded_files_move_with_their_conversation() {
     let [deleted, attached] = [(); 2].map(|()| two.cells[from].share("alice", to("bob")));
     let unattached = two.cells[from].upload("alice", to("bob"));
 
-    let during_the_copy = |two: &mut Two| {
+    let during_the_copy = |two: &mut TwoCells| {
         two.cells[from].apply(Amend {
             by: user("alice"),
             conversation: id,
@@ -21,7 +21,7 @@ fn attached_unattached_and_discarded_files_move_with_their_conversation() {
             change: AmendKind::Delete,
         });
     };
-    assert_eq!(two.hand_over(&halves()[from], from, during_the_copy), Reply::Installed);
+    assert_eq!(two.move_range(&halves()[from], from, during_the_copy), Reply::Installed);
 
     assert_eq!(two.cells[from].discarded(), []);
     assert_eq!(two.cells[from].state.file(id, attached, START).unwrap(), Err(Rejection::NotOwner));

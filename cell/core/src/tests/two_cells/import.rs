@@ -7,27 +7,27 @@ use crate::tests::import::{appended, batch, imported_into};
 
 const USERS: [&str; 4] = ["alice", "bob", "carol", "dave"];
 
-fn two() -> Two {
-    let mut two = Two::new();
+fn two() -> TwoCells {
+    let mut two = TwoCells::new();
     two.cells.iter_mut().for_each(|cell| drop(cell.apply(Activate { level: Level::SERVER_API })));
     two
 }
 
-fn import(two: &mut Two, import: Import) -> Reply {
+fn import(two: &mut TwoCells, import: Import) -> Reply {
     two.home(import.conversation.home()).apply(import)
 }
 
 /// Creates a group of the four users and `others` more.
-fn group(two: &mut Two, others: usize) -> ConversationId {
+fn group(two: &mut TwoCells, others: usize) -> ConversationId {
     let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::Join);
     let id = ConversationId::group(&maker, mid);
     let users = USERS[1..].iter().map(|id| user(id)).chain((0..others).map(|n| user(&format!("u{n}")))).collect();
-    two.home(id.home()).apply(MakeGroup { maker, mid, name: "trip".to_owned(), history, users });
+    two.home(id.home()).apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users });
     id
 }
 
 /// The head and the unread count of the only conversation in the user's list.
-fn listed(two: &mut Two, who: &str) -> (u64, u64) {
+fn listed(two: &mut TwoCells, who: &str) -> (u64, u64) {
     let state = &two.home(user(who).placement()).state;
     let list = state.conversations(&user(who), None, 9, usize::MAX).unwrap().unwrap().conversations;
     let [only] = list.as_slice() else { panic!("{who} has {list:?}") };
@@ -37,7 +37,7 @@ fn listed(two: &mut Two, who: &str) -> (u64, u64) {
 #[test]
 fn a_member_in_another_cell_gets_one_head_for_many_batches_and_then_live_messages() {
     let mut two = two();
-    let (near, far) = apart(&two);
+    let (near, far) = users_in_different_cells(&two);
     for start in [0, 200, 400] {
         import(&mut two, batch(near, far, start..start + 200));
     }
@@ -55,7 +55,7 @@ fn changes_between_batches_keep_their_place_in_every_cell() {
     import(&mut two, imported_into(id, "u0", 0..70));
     two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &["u0"]));
     import(&mut two, imported_into(id, "bob", 70..200));
-    two.say(id, "alice", "live");
+    two.send_to_group(id, "alice", "live");
     two.deliver(1);
     for who in USERS {
         let (first, second) = (format!("{who} read 70"), format!("{who} read 200"));
@@ -73,7 +73,7 @@ fn in_a_large_group_only_live_messages_are_unread() {
     two.deliver(1);
     assert_eq!(USERS.map(|who| listed(&mut two, who)), [(50, 0); 4]);
     import(&mut two, imported_into(id, "bob", 50..90));
-    two.say(id, "u1", "live");
+    two.send_to_group(id, "u1", "live");
     two.deliver(1);
     assert_eq!(USERS.map(|who| listed(&mut two, who)), [(91, 1); 4]);
 }
@@ -81,10 +81,10 @@ fn in_a_large_group_only_live_messages_are_unread() {
 #[test]
 fn an_import_continues_and_knows_its_repeats_after_a_move() {
     let mut two = two();
-    let (near, far) = apart(&two);
+    let (near, far) = users_in_different_cells(&two);
     import(&mut two, batch(near, far, 0..20));
     let from = usize::from(two.cells[1].state.owns(direct(near, far).home()));
-    let moved = two.hand_over(&halves()[from], from, |two| drop(import(two, batch(near, far, 20..30))));
+    let moved = two.move_range(&halves()[from], from, |two| drop(import(two, batch(near, far, 20..30))));
     assert_eq!(moved, Reply::Installed);
     two.forget_all(from);
     let repeated = Reply::Import(ImportOutcome::Repeated { head: Cseq::new(30) });
@@ -115,7 +115,7 @@ fn a_restored_mailbox_misses_no_event_before_the_newest_head() {
 #[test]
 fn batches_that_a_restore_has_lost_can_be_imported_again() {
     let mut two = two();
-    let (near, far) = apart(&two);
+    let (near, far) = users_in_different_cells(&two);
     let id = direct(near, far);
     import(&mut two, batch(near, far, 0..10));
     let entries = two.home(id.home()).log.len();
@@ -136,7 +136,7 @@ fn batches_that_a_restore_has_lost_can_be_imported_again() {
 #[test]
 fn an_erasure_removes_imported_messages_and_their_hashes() {
     let mut two = two();
-    let (near, far) = apart(&two);
+    let (near, far) = users_in_different_cells(&two);
     import(&mut two, batch(far, near, 0..20));
     assert_eq!(erase(&mut two, far), (20, 0));
     two.deliver(0);

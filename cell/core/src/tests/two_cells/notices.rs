@@ -4,8 +4,8 @@ use super::*;
 
 #[test]
 fn a_pin_and_a_clear_reach_a_member_in_another_cell_as_commands_of_the_second_level() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let conversation = direct(near, far);
     two.send(near, far, "hello");
     two.deliver(0);
@@ -15,8 +15,8 @@ fn a_pin_and_a_clear_reach_a_member_in_another_cell_as_commands_of_the_second_le
         Command::Clear(Clear { by: user(far), conversation, upto: cseq }),
     ] {
         assert_eq!(two.home(conversation.home()).apply(command), Reply::Done);
-        let (_, delivery) = pack(&two.home(conversation.home()).state);
-        assert_eq!(Command::TakeParcels(delivery).level(), Level::PINS);
+        let (_, delivery) = pending_batch(&two.home(conversation.home()).state);
+        assert_eq!(Command::ApplyDeliveries(delivery).level(), Level::PINS);
         two.deliver(1);
     }
     let mailbox = two.home(user(far).placement()).mailbox(far);

@@ -4,11 +4,11 @@ use super::*;
 
 #[test]
 fn what_was_copied_of_a_row_is_not_sent_again_when_the_row_grows() {
-    let (mut two, long) = (Two::new(), "x".repeat(5_000));
+    let (mut two, long) = (TwoCells::new(), "x".repeat(5_000));
     let [moves, moves_too] = super::copies::lower_users();
     two.send(moves, moves_too, &long);
     let mut copied = 0;
-    let moved = two.hand_over(&halves()[0], 0, |two| {
+    let moved = two.move_range(&halves()[0], 0, |two| {
         copied = two.cells[1].log.len();
         two.send(moves, moves_too, "short");
     });
@@ -20,18 +20,18 @@ fn what_was_copied_of_a_row_is_not_sent_again_when_the_row_grows() {
 }
 
 #[test]
-fn a_row_that_was_forgotten_for_want_of_room_goes_whole_once_and_counts_as_before() {
-    let two = Two::new();
+fn a_row_evicted_from_the_cache_is_sent_whole_once_and_counts_as_before() {
+    let two = TwoCells::new();
     let begin = || RunningDigest::of(two.cells[0].state.range_reader(), cell_types::KeyRange::ALL).unwrap();
     let row = |key: u8, len| (Bytes::from(vec![key; 16]), Some(Bytes::from(vec![7; len])));
     let others: Vec<_> = (1..=40).map(|key| row(key, 1 << 20)).collect();
-    let goes_whole =
+    let is_sent_whole =
         |digest: &mut RunningDigest, len| digest.change(&[row(0, len)]).unwrap().pop().unwrap() == row(0, len);
 
     let mut running = begin();
-    assert_eq!([5_000, 5_001].map(|len| goes_whole(&mut running, len)), [true, false]);
+    assert_eq!([5_000, 5_001].map(|len| is_sent_whole(&mut running, len)), [true, false]);
     running.change(&others).unwrap();
-    assert_eq!([5_002, 5_003].map(|len| goes_whole(&mut running, len)), [true, false]);
+    assert_eq!([5_002, 5_003].map(|len| is_sent_whole(&mut running, len)), [true, false]);
 
     let mut at_once = begin();
     at_once.change(&[others, vec![row(0, 5_003)]].concat()).unwrap();

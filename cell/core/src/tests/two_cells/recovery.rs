@@ -4,8 +4,8 @@ use super::*;
 
 #[test]
 fn members_elsewhere_forget_what_a_recovered_cell_has_lost() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     two.send(near, far, "one");
     two.send(near, far, "two");
     two.deliver(0);
@@ -17,24 +17,24 @@ fn members_elsewhere_forget_what_a_recovered_cell_has_lost() {
 
     let reader = two.home(user(far).placement());
     reader.take_effects();
-    assert!(matches!(reader.open(far, Some((1, 5))), Opening::Resumed { .. }), "nothing contradicts it yet");
+    assert!(matches!(reader.open(far, Some((1, 5))), SessionStart::Resumed { .. }), "nothing contradicts it yet");
     two.send(near, far, "three");
     two.deliver(1);
     let reader = two.home(user(far).placement());
-    let told = [format!("{far} starts over"), format!("{far} 6: message 3 three")];
-    assert_eq!(reader.take_effects(), told, "once, though the first answer was lost");
-    let Opening::Fresh { why, snapshot, .. } = reader.open(far, Some((1, 5))) else { panic!("resumed") };
+    let expected = [format!("{far} starts over"), format!("{far} 6: message 3 three")];
+    assert_eq!(reader.take_effects(), expected, "once, though the first answer was lost");
+    let SessionStart::Fresh { reason: why, snapshot, .. } = reader.open(far, Some((1, 5))) else { panic!("resumed") };
     let shown = &snapshot.conversations[0];
     let bodies = shown.last.iter().map(|message| message.body.clone().unwrap());
-    assert_eq!((why, shown.head), (Why::Epoch, Cseq::new(3)));
+    assert_eq!((why, shown.head), (FreshReason::Epoch, Cseq::new(3)));
     assert_eq!(bodies.collect::<Vec<_>>(), ["one", "two", "three"].map(body));
 }
 
 #[test]
-fn members_elsewhere_are_shown_the_timer_that_counts_and_not_one_that_was_lost() {
+fn members_elsewhere_see_the_current_timer_and_not_a_lost_one() {
     for (kept, lost) in [(0, 60_000), (60_000, 0), (60_000, 5_000)] {
-        let mut two = Two::new();
-        let (near, far) = apart(&two);
+        let mut two = TwoCells::new();
+        let (near, far) = users_in_different_cells(&two);
         let conversation = direct(near, far);
         let set = |millis| SetTimer { by: user(near), conversation, ttl: Ttl::try_from(millis).ok() };
         two.send(near, far, "one");
@@ -44,15 +44,15 @@ fn members_elsewhere_are_shown_the_timer_that_counts_and_not_one_that_was_lost()
         two.deliver(0);
         two.start_restore(conversation.home(), entries);
         two.finish_restore();
-        let Opening::Fresh { snapshot, .. } = two.home(user(far).placement()).open(far, None) else { panic!() };
+        let SessionStart::Fresh { snapshot, .. } = two.home(user(far).placement()).open(far, None) else { panic!() };
         assert_eq!(snapshot.conversations[0].ttl, set(kept).ttl);
     }
 }
 
 #[test]
 fn members_elsewhere_notice_nothing_where_nothing_was_lost() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     two.send(near, far, "one");
     let entries = two.home(direct(near, far).home()).log.len();
     two.deliver(0);
@@ -66,9 +66,9 @@ fn members_elsewhere_notice_nothing_where_nothing_was_lost() {
 }
 
 #[test]
-fn a_recovered_cell_gets_again_what_it_had_taken() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_recovered_cell_receives_its_lost_deliveries_again() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     two.send(near, far, "one");
     two.deliver(0);
     let entries = two.home(user(far).placement()).log.len();
@@ -82,9 +82,9 @@ fn a_recovered_cell_gets_again_what_it_had_taken() {
 }
 
 #[test]
-fn a_conversation_that_was_lost_whole_begins_anew_for_members_elsewhere() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_completely_lost_conversation_restarts_for_members_elsewhere() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let entries = two.home(direct(near, far).home()).log.len();
     two.send(near, far, "lost");
     two.send(near, far, "lost as well");
@@ -93,65 +93,65 @@ fn a_conversation_that_was_lost_whole_begins_anew_for_members_elsewhere() {
     two.home(user(far).placement()).take_effects();
     two.send(near, far, "one");
     two.deliver(1);
-    let told =
+    let expected =
         [format!("{far} starts over"), format!("{far} 4: conversation with {near}"), format!("{far} 5: message 1 one")];
-    assert_eq!(two.home(user(far).placement()).take_effects(), told);
+    assert_eq!(two.home(user(far).placement()).take_effects(), expected);
 }
 
 #[test]
-fn a_second_recovery_tells_a_conversation_of_after_the_first_from_the_one_that_was_lost() {
-    for has_heard in [true, false] {
-        let mut two = Two::new();
-        let (near, far) = apart(&two);
+fn a_second_recovery_distinguishes_a_recreated_conversation_from_the_lost_one() {
+    for was_delivered in [true, false] {
+        let mut two = TwoCells::new();
+        let (near, far) = users_in_different_cells(&two);
         let home = direct(near, far).home();
         let entries = two.home(home).log.len();
         two.send(near, far, "lost");
         two.deliver(0);
         two.start_restore(home, entries);
         two.send(near, far, "one");
-        if has_heard {
+        if was_delivered {
             two.deliver(0);
         }
         two.start_restore(home, usize::MAX);
         two.home(user(far).placement()).take_effects();
         two.send(near, far, "two");
         two.deliver(0);
-        let told = two.home(user(far).placement()).take_effects();
+        let effects = two.home(user(far).placement()).take_effects();
         let introduced = format!("3: conversation with {near}");
         let all = ["starts over", &introduced, "4: message 1 one", "5: message 2 two"]
             .map(|effect| format!("{far} {effect}"));
-        assert_eq!(told, all[if has_heard { 3 } else { 0 }..]);
+        assert_eq!(effects, all[if was_delivered { 3 } else { 0 }..]);
     }
 }
 
 /// Delivers only the read receipt, as if the events were delayed.
-fn deliver_marks(two: &mut Two, id: ConversationId, to: &str) -> u64 {
-    deliver_chosen(two, id, to, |parcel| matches!(parcel, ParcelKind::Read { .. }))
+fn deliver_read_receipt(two: &mut TwoCells, id: ConversationId, to: &str) -> u64 {
+    deliver_chosen(two, id, to, |record| matches!(record, DeliveryKind::Read { .. }))
 }
 
 /// Delivers one record, and returns the acknowledged position.
-fn deliver_chosen(two: &mut Two, id: ConversationId, to: &str, is_meant: impl Fn(&ParcelKind) -> bool) -> u64 {
-    let (keys, take) = pack(&two.home(id.home()).state);
-    let is_chosen = |(_, parcel): &(DueKey, Parcel)| parcel.to == user(to) && is_meant(&parcel.what);
-    let (keys, parcels): (Vec<_>, Vec<_>) = keys.into_iter().zip(take.parcels).filter(is_chosen).unzip();
-    let Reply::Taken(receipts) = two.home(user(to).placement()).apply(TakeParcels { parcels, ..take }) else {
+fn deliver_chosen(two: &mut TwoCells, id: ConversationId, to: &str, predicate: impl Fn(&DeliveryKind) -> bool) -> u64 {
+    let (keys, batch) = pending_batch(&two.home(id.home()).state);
+    let is_chosen = |(_, record): &(BacklogKey, DeliveryRecord)| record.to == user(to) && predicate(&record.kind);
+    let (keys, records): (Vec<_>, Vec<_>) = keys.into_iter().zip(batch.records).filter(is_chosen).unzip();
+    let Reply::Delivered(acks) = two.home(user(to).placement()).apply(ApplyDeliveries { records, ..batch }) else {
         panic!("not taken")
     };
-    let ([key], [Receipt::Upto(upto)]) = (&keys[..], &receipts[..]) else { panic!("{receipts:?}") };
-    two.home(id.home()).apply(SettleParcels { taken: vec![(key.clone(), *upto)] });
+    let ([key], [DeliveryAck::Upto(upto)]) = (&keys[..], &acks[..]) else { panic!("{acks:?}") };
+    two.home(id.home()).apply(AckDeliveries { acked: vec![(key.clone(), *upto)] });
     *upto
 }
 
 /// The head and the read watermark that a new device sees.
-fn shown(two: &mut Two, to: &str) -> (u64, u64) {
-    let Opening::Fresh { snapshot, .. } = two.home(user(to).placement()).open(to, None) else { panic!("resumed") };
+fn shown(two: &mut TwoCells, to: &str) -> (u64, u64) {
+    let SessionStart::Fresh { snapshot, .. } = two.home(user(to).placement()).open(to, None) else { panic!("resumed") };
     (snapshot.conversations[0].head.get(), snapshot.conversations[0].read.get())
 }
 
 #[test]
-fn a_mark_that_overtakes_the_news_of_a_recovery_is_not_forgotten_with_what_was_lost() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_receipt_that_overtakes_a_rewind_is_not_discarded_by_it() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let id = direct(near, far);
     two.send(near, far, "one");
     let entries = two.home(id.home()).log.len();
@@ -160,48 +160,54 @@ fn a_mark_that_overtakes_the_news_of_a_recovery_is_not_forgotten_with_what_was_l
     two.start_restore(id.home(), entries);
     two.send(near, far, "two");
     two.home(id.home()).read(far, near, 2);
-    deliver_marks(&mut two, id, far);
+    deliver_read_receipt(&mut two, id, far);
     two.deliver(0);
     assert_eq!(shown(&mut two, far), (2, 2));
 }
 
 /// Creates Alice's large group and delivers it to all members. Also returns a member whose home is the other cell.
-fn big_group(two: &mut Two) -> (ConversationId, String) {
+fn large_group(two: &mut TwoCells) -> (ConversationId, String) {
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let id = ConversationId::group(&maker, mid);
     let users: Vec<_> = (0..300).map(|number| user(&format!("m{number}"))).collect();
     let far = users.iter().find(|user| !two.home(id.home()).state.owns(user.placement())).unwrap().to_string();
-    two.home(id.home()).apply(MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::All, users });
+    two.home(id.home()).apply(MakeGroup {
+        creator: maker,
+        mid,
+        name: "trip".to_owned(),
+        history: GroupHistory::All,
+        users,
+    });
     two.deliver(0);
     (id, far)
 }
 
 #[test]
-fn nor_is_the_mark_of_ones_own_message_in_a_big_group() {
-    let mut two = Two::new();
-    let (id, far) = big_group(&mut two);
+fn the_senders_read_receipt_in_a_large_group_survives_a_rewind() {
+    let mut two = TwoCells::new();
+    let (id, far) = large_group(&mut two);
     let entries = two.home(id.home()).log.len();
-    two.say(id, "alice", "lost");
-    two.say(id, "alice", "lost as well");
+    two.send_to_group(id, "alice", "lost");
+    two.send_to_group(id, "alice", "lost as well");
     two.deliver(0);
     two.start_restore(id.home(), entries);
-    two.say(id, &far, "own");
-    deliver_marks(&mut two, id, &far);
+    two.send_to_group(id, &far, "own");
+    deliver_read_receipt(&mut two, id, &far);
     two.deliver(0);
     assert_eq!(shown(&mut two, &far), (1, 1));
 }
 
 #[test]
-fn a_read_mark_that_overtook_a_lost_message_is_lost_with_it() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_read_receipt_that_overtook_a_lost_message_is_lost_with_it() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let id = direct(near, far);
     two.send(near, far, "one");
     two.deliver(0);
     let entries = two.home(id.home()).log.len();
     two.send(near, far, "lost");
     two.home(id.home()).read(far, near, 2);
-    deliver_marks(&mut two, id, far);
+    deliver_read_receipt(&mut two, id, far);
     two.start_restore(id.home(), entries);
     two.finish_restore();
     two.send(near, far, "unread");
@@ -210,14 +216,20 @@ fn a_read_mark_that_overtook_a_lost_message_is_lost_with_it() {
 }
 
 #[test]
-fn a_group_is_listed_again_though_the_parcel_that_rewinds_it_holds_only_old_events() {
-    let mut two = Two::new();
+fn a_group_is_listed_again_although_the_delivery_that_rewinds_it_has_only_old_events() {
+    let mut two = TwoCells::new();
     let (maker, mid, users) = (user("alice"), MessageId::from_u128(1), ["bob", "carol", "dave"].map(user).to_vec());
     let id = ConversationId::group(&maker, mid);
-    two.home(id.home()).apply(MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::All, users });
-    (0..3).for_each(|_| drop(two.say(id, "alice", &"long".repeat(200))));
+    two.home(id.home()).apply(MakeGroup {
+        creator: maker,
+        mid,
+        name: "trip".to_owned(),
+        history: GroupHistory::All,
+        users,
+    });
+    (0..3).for_each(|_| drop(two.send_to_group(id, "alice", &"long".repeat(200))));
     let entries = two.home(id.home()).log.len();
-    two.say(id, "alice", "lost");
+    two.send_to_group(id, "alice", "lost");
     two.deliver(0);
     two.start_restore(id.home(), entries);
     // The restored outbox starts at the first event, and a delivery record holds about 1,000 bytes.
@@ -228,10 +240,10 @@ fn a_group_is_listed_again_though_the_parcel_that_rewinds_it_holds_only_old_even
 }
 
 #[test]
-fn a_delivered_mark_for_a_lost_conversation_neither_holds_up_the_restore_nor_stays() {
+fn a_delivery_receipt_for_a_lost_conversation_neither_blocks_the_restore_nor_stays() {
     for acks_first in [true, false] {
-        let mut two = Two::new();
-        let (near, far) = apart(&two);
+        let mut two = TwoCells::new();
+        let (near, far) = users_in_different_cells(&two);
         two.send(near, far, "lost");
         two.deliver(0);
         two.start_restore(direct(near, far).home(), 0);
@@ -240,29 +252,29 @@ fn a_delivered_mark_for_a_lost_conversation_neither_holds_up_the_restore_nor_sta
         }
         two.finish_restore();
         two.home(user(far).placement()).ack(far, "phone", 2);
-        assert_eq!(two.cells.each_ref().map(|cell| cell.state.due_len()), [0, 0]);
+        assert_eq!(two.cells.each_ref().map(|cell| cell.state.backlog_len()), [0, 0]);
     }
 }
 
 #[test]
-fn the_mark_of_somebody_who_has_left_does_not_wait_for_heads() {
-    let mut two = Two::new();
-    let (id, far) = big_group(&mut two);
-    two.say(id, &far, "bye");
+fn a_former_members_receipt_does_not_wait_for_heads() {
+    let mut two = TwoCells::new();
+    let (id, far) = large_group(&mut two);
+    two.send_to_group(id, &far, "bye");
     two.home(id.home()).apply(members(&far, id, MemberChange::Leave, &[&far]));
     // The mailbox first reports its position, and then accepts the event of leaving.
     for eseq in [1, 3] {
-        assert_eq!(deliver_chosen(&mut two, id, &far, |parcel| matches!(parcel, ParcelKind::Events { .. })), eseq);
+        assert_eq!(deliver_chosen(&mut two, id, &far, |record| matches!(record, DeliveryKind::Events { .. })), eseq);
     }
     two.start_restore(id.home(), usize::MAX);
-    two.say(id, "alice", "it goes on");
-    assert_eq!(deliver_marks(&mut two, id, &far), 1);
+    two.send_to_group(id, "alice", "it goes on");
+    assert_eq!(deliver_read_receipt(&mut two, id, &far), 1);
 }
 
 #[test]
-fn a_mark_does_not_wait_for_news_that_nothing_brings() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_receipt_does_not_wait_when_no_event_is_pending() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let home = direct(near, far).home();
     two.send(near, far, "one");
     two.deliver(0);
@@ -273,16 +285,16 @@ fn a_mark_does_not_wait_for_news_that_nothing_brings() {
 }
 
 #[test]
-fn a_parcel_from_before_a_recovery_is_not_taken_after_it() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_delivery_from_before_a_recovery_is_refused_after_it() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let home = direct(near, far).home();
     two.send(near, far, "one");
     two.deliver(0);
     let entries = two.home(home).log.len();
     two.send(near, far, "lost");
     two.send(near, far, "lost as well");
-    let (_, late) = pack(&two.home(home).state);
+    let (_, late) = pending_batch(&two.home(home).state);
     two.start_restore(home, entries);
     two.send(near, far, "two");
     two.deliver(0);
@@ -293,11 +305,11 @@ fn a_parcel_from_before_a_recovery_is_not_taken_after_it() {
 
 #[test]
 fn a_head_does_not_overtake_what_waits_for_a_member_who_has_moved_to_the_group() {
-    let mut two = Two::new();
-    let (id, far) = big_group(&mut two);
+    let mut two = TwoCells::new();
+    let (id, far) = large_group(&mut two);
     two.home(id.home()).apply(members("alice", id, MemberChange::Role, &[&far]));
     let from = usize::from(two.cells[0].state.owns(id.home()));
-    assert_eq!(two.hand_over(&halves()[from], from, |_| {}), Reply::Installed);
+    assert_eq!(two.move_range(&halves()[from], from, |_| {}), Reply::Installed);
     two.deliver(0);
     let mailbox = two.home(user(&far).placement()).mailbox(&far);
     assert!(mailbox.iter().any(|entry| entry.contains(": Role")), "{mailbox:?}");

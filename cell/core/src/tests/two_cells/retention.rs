@@ -9,8 +9,8 @@ use crate::view::HistoryPage;
 const KEEP: Duration = Duration::from_secs(40 * 24 * 60 * 60);
 
 /// Two cells with a retention of 40 days.
-pub(super) fn short() -> Two {
-    let mut two = Two::new();
+pub(super) fn short() -> TwoCells {
+    let mut two = TwoCells::new();
     for cell in &mut two.cells {
         let millis = u64::try_from(KEEP.as_millis()).unwrap();
         assert_eq!(cell.set(Setting::DirectKeepMillis(millis)), Reply::Done);
@@ -20,25 +20,25 @@ pub(super) fn short() -> Two {
 }
 
 /// Advances time past retention, and sweeps.
-pub(super) fn age(two: &mut Two) {
+pub(super) fn age(two: &mut TwoCells) {
     for cell in &mut two.cells {
         cell.wait(KEEP + DAY);
         cell.sweep();
     }
 }
 
-pub(super) fn mailbox(two: &mut Two, id: &str) -> Vec<String> {
+pub(super) fn mailbox(two: &mut TwoCells, id: &str) -> Vec<String> {
     let mailbox = two.home(user(id).placement()).mailbox(id);
     mailbox.iter().map(|entry| entry.split_once(": ").unwrap().1.to_owned()).collect()
 }
 
 /// The user whose home is not the conversation's home.
-fn away(one: &'static str, other: &'static str) -> &'static str {
+fn remote_user(one: &'static str, other: &'static str) -> &'static str {
     if direct(one, other).home() == user(one).placement() { other } else { one }
 }
 
 #[test]
-fn a_member_whose_home_was_away_gets_what_is_left() {
+fn a_member_whose_home_was_unavailable_gets_the_retained_messages() {
     let mut two = short();
     for n in 0..70 {
         two.send("alice", "bob", &format!("old {n}"));
@@ -46,14 +46,14 @@ fn a_member_whose_home_was_away_gets_what_is_left() {
     age(&mut two);
     two.send("bob", "alice", "new");
     two.deliver(1);
-    let heard = mailbox(&mut two, away("alice", "bob"));
-    assert!(heard[0].starts_with("conversation with"), "{heard:?}");
-    assert_eq!(heard.last().unwrap(), "message 71 new");
-    assert!(!heard.iter().any(|entry| entry.contains("old")), "{heard:?}");
+    let entries = mailbox(&mut two, remote_user("alice", "bob"));
+    assert!(entries[0].starts_with("conversation with"), "{entries:?}");
+    assert_eq!(entries.last().unwrap(), "message 71 new");
+    assert!(!entries.iter().any(|entry| entry.contains("old")), "{entries:?}");
 }
 
 #[test]
-fn a_member_whose_home_was_away_hears_how_far_a_silent_conversation_has_got() {
+fn a_member_whose_home_was_unavailable_gets_the_head_of_an_idle_conversation() {
     for count in [5, 64] {
         let mut two = short();
         for _ in 0..count {
@@ -61,43 +61,43 @@ fn a_member_whose_home_was_away_hears_how_far_a_silent_conversation_has_got() {
         }
         age(&mut two);
         two.deliver(1);
-        let heard = mailbox(&mut two, away("alice", "bob"));
-        assert!(heard.len() == 2 && !heard[1].contains("old"), "{heard:?}");
+        let entries = mailbox(&mut two, remote_user("alice", "bob"));
+        assert!(entries.len() == 2 && !entries[1].contains("old"), "{entries:?}");
         two.send("alice", "bob", "new");
         two.deliver(0);
-        assert_eq!(mailbox(&mut two, away("alice", "bob"))[2], format!("message {} new", count + 1));
+        assert_eq!(mailbox(&mut two, remote_user("alice", "bob"))[2], format!("message {} new", count + 1));
     }
 }
 
 #[test]
-fn changes_of_members_are_told_however_old_they_are() {
+fn membership_changes_are_delivered_however_old_they_are() {
     let mut two = short();
     let (maker, mid, history) = (user("alice"), MessageId::from_u128(1), GroupHistory::All);
     let id = ConversationId::group(&maker, mid);
     let users = ["bob", "carol", "dave"].map(user).to_vec();
-    two.home(id.home()).apply(MakeGroup { maker, mid, name: "trip".to_owned(), history, users });
+    two.home(id.home()).apply(MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users });
     two.deliver(0);
-    two.say(id, "alice", "old");
-    for gone in ["carol", "dave", "bob"] {
-        two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &[gone]));
+    two.send_to_group(id, "alice", "old");
+    for removed in ["carol", "dave", "bob"] {
+        two.home(id.home()).apply(members("alice", id, MemberChange::Remove, &[removed]));
         for _ in 0..70 {
-            two.say(id, "alice", "old");
+            two.send_to_group(id, "alice", "old");
         }
     }
     age(&mut two);
     two.deliver(1);
     let home = two.home(id.home()).state.ranges()[0].0;
-    let away = ["bob", "carol", "dave"].into_iter().filter(|member| !home.contains(user(member).placement()));
-    let away: Vec<_> = away.collect();
-    assert!(!away.is_empty());
-    for gone in away {
-        let heard = mailbox(&mut two, gone);
-        assert_eq!(heard.last().unwrap(), &format!("Remove {gone} by alice"), "{heard:?}");
+    let remote = ["bob", "carol", "dave"].into_iter().filter(|member| !home.contains(user(member).placement()));
+    let remote: Vec<_> = remote.collect();
+    assert!(!remote.is_empty());
+    for removed in remote {
+        let entries = mailbox(&mut two, removed);
+        assert_eq!(entries.last().unwrap(), &format!("Remove {removed} by alice"), "{entries:?}");
     }
 }
 
 #[test]
-fn a_range_moves_without_what_is_gone() {
+fn a_range_moves_without_its_removed_messages() {
     let mut two = short();
     for _ in 0..7 {
         (0..10).for_each(|_| drop(two.send("alice", "bob", "old")));
@@ -107,7 +107,7 @@ fn a_range_moves_without_what_is_gone() {
     two.send("alice", "bob", "new");
     let from = usize::from(two.cells[1].state.owns(direct("alice", "bob").home()));
     let range = two.cells[from].state.ranges()[0].0.to_string();
-    assert_eq!(two.hand_over(&range, from, |two| drop(two.send("bob", "alice", "newer"))), Reply::Installed);
+    assert_eq!(two.move_range(&range, from, |two| drop(two.send("bob", "alice", "newer"))), Reply::Installed);
     two.forget_all(from);
     two.deliver(0);
     let target = &mut two.cells[1 - from];

@@ -1,15 +1,15 @@
 //! Finding a user's conversations after the user's home has lost them.
 
-use super::erasing::{erase_from, holds, person};
+use super::erasing::{erase_from, holds, overview};
 use super::*;
-use crate::PersonsConversation;
-use crate::view::With;
+use crate::ConversationOverview;
+use crate::view::Counterpart;
 
 /// Searches as the administration tools do.
-pub(super) fn search(two: &mut Two, who: &str) -> Vec<PersonsConversation> {
+pub(super) fn search(two: &mut TwoCells, who: &str) -> Vec<ConversationOverview> {
     let (mut all, mut next) = (Vec::new(), Some(ConversationId::FIRST));
     while let Some(from) = next {
-        let found = two.home(from.home()).state.search(&user(who), from).unwrap().unwrap();
+        let found = two.home(from.home()).state.find_conversations(&user(who), from).unwrap().unwrap();
         next = found.next;
         assert!(next.is_none_or(|next| next > from));
         all.extend(found.conversations);
@@ -17,27 +17,33 @@ pub(super) fn search(two: &mut Two, who: &str) -> Vec<PersonsConversation> {
     all
 }
 
-fn ids(found: &[PersonsConversation]) -> Vec<ConversationId> {
+fn ids(found: &[ConversationOverview]) -> Vec<ConversationId> {
     found.iter().map(|known| known.id).collect()
 }
 
-fn group(two: &mut Two, number: u128, with: &str) -> ConversationId {
+fn group(two: &mut TwoCells, number: u128, with: &str) -> ConversationId {
     let (maker, mid, users) = (user("bob"), MessageId::from_u128(number), vec![user(with)]);
     let id = ConversationId::group(&maker, mid);
-    two.home(id.home()).apply(MakeGroup { maker, mid, name: "trip".to_owned(), history: GroupHistory::All, users });
+    two.home(id.home()).apply(MakeGroup {
+        creator: maker,
+        mid,
+        name: "trip".to_owned(),
+        history: GroupHistory::All,
+        users,
+    });
     id
 }
 
 #[test]
-fn a_search_finds_what_a_sound_home_knows_each_once_and_nothing_of_others() {
-    let mut two = Two::new();
+fn a_search_finds_exactly_what_a_healthy_home_knows() {
+    let mut two = TwoCells::new();
     for number in 0..20 {
         let peer = format!("u{number}");
         two.send("alice", &peer, "hello");
         two.send(&peer, "alice", "hello");
         two.send(&peer, "bob", "hello");
         let id = group(&mut two, number, if number % 2 == 0 { "alice" } else { "carol" });
-        two.say(id, "bob", "hello");
+        two.send_to_group(id, "bob", "hello");
         if number == 10 {
             two.cells.iter_mut().for_each(TestCell::checkpoint);
         }
@@ -46,19 +52,19 @@ fn a_search_finds_what_a_sound_home_knows_each_once_and_nothing_of_others() {
         two.home(direct(by, whom).home()).apply(Block { by: user(by), user: user(whom), on: true });
     }
     two.deliver(0);
-    let known = person(&mut two, "alice").conversations;
+    let known = overview(&mut two, "alice").conversations;
     assert_eq!(known.len(), 31);
     assert_eq!(search(&mut two, "alice"), known);
 }
 
 #[test]
 fn what_a_recovered_home_has_lost_is_found_and_erased() {
-    let mut two = Two::new();
+    let mut two = TwoCells::new();
     let home = user("alice").placement();
     let entries = two.home(home).log.len();
     // Conversations that are lost with her cell cannot be erased. Their messages stay in other mailboxes until they are
     // trimmed.
-    let survives = |two: &mut Two, id: ConversationId| !two.home(home).state.owns(id.home());
+    let survives = |two: &mut TwoCells, id: ConversationId| !two.home(home).state.owns(id.home());
     for number in 0..16 {
         let peer = format!("u{number}");
         if survives(&mut two, direct("alice", &peer)) {
@@ -68,22 +74,22 @@ fn what_a_recovered_home_has_lost_is_found_and_erased() {
         if !survives(&mut two, id) {
             continue;
         }
-        two.say(id, "alice", "a secret of alice");
-        two.say(id, "bob", "kept");
+        two.send_to_group(id, "alice", "a secret of alice");
+        two.send_to_group(id, "bob", "kept");
         if number % 2 == 0 {
             two.home(id.home()).apply(members("alice", id, MemberChange::Leave, &["alice"]));
-            two.say(id, "bob", "kept");
+            two.send_to_group(id, "bob", "kept");
         }
     }
     two.deliver(0);
     two.start_restore(home, entries);
     two.deliver(0);
-    assert!(person(&mut two, "alice").conversations.is_empty() && holds(&mut two, "a secret of alice"));
+    assert!(overview(&mut two, "alice").conversations.is_empty() && holds(&mut two, "a secret of alice"));
 
     let found = search(&mut two, "alice");
     let left: Vec<_> = found.iter().filter(|known| known.with.is_none()).collect();
     assert!(!left.is_empty() && left.iter().all(|known| known.head.get() <= 2), "{left:?}");
-    assert!(found.iter().any(|known| matches!(known.with, Some(With::Group { members: 2, .. }))));
+    assert!(found.iter().any(|known| matches!(known.with, Some(Counterpart::Group { members: 2, .. }))));
     assert_eq!(erase_from(&mut two, "alice", ids(&found)).0 as usize, found.len());
     two.deliver(0);
     two.cells.iter_mut().for_each(TestCell::sweep);
@@ -93,8 +99,10 @@ fn what_a_recovered_home_has_lost_is_found_and_erased() {
 
 #[test]
 fn only_the_owner_of_a_range_searches_it() {
-    let two = Two::new();
-    let refusals =
-        two.cells.iter().filter_map(|cell| cell.state.search(&user("alice"), ConversationId::FIRST).unwrap().err());
+    let two = TwoCells::new();
+    let refusals = two
+        .cells
+        .iter()
+        .filter_map(|cell| cell.state.find_conversations(&user("alice"), ConversationId::FIRST).unwrap().err());
     assert_eq!(refusals.collect::<Vec<_>>(), [Rejection::NotOwner]);
 }

@@ -4,8 +4,8 @@ use super::*;
 use crate::tests::subscriptions::{listed, subscribed};
 
 /// Two cells that record for `crm`, a conversation, and the number of its cell.
-fn subscribed_cells() -> (Two, ConversationId, usize) {
-    let (mut two, id) = (Two::new(), direct("alice", "bob"));
+fn subscribed_cells() -> (TwoCells, ConversationId, usize) {
+    let (mut two, id) = (TwoCells::new(), direct("alice", "bob"));
     two.cells.iter_mut().for_each(|cell| cell.subscribe(vec![subscribed("crm")]));
     let home = usize::from(two.cells[1].state.owns(id.home()));
     (two, id, home)
@@ -16,13 +16,13 @@ fn a_position_moves_with_its_range_and_leaves_nothing_behind() {
     let (mut two, id, from) = subscribed_cells();
     (0..3).for_each(|_| drop(two.send("alice", "bob", "hello")));
     let [first, second] = [1, 2].map(|limit| two.cells[from].next_events("crm", id, limit).unwrap());
-    let moved = two.hand_over(&halves()[from], from, |two| {
+    let moved = two.move_range(&halves()[from], from, |two| {
         two.cells[from].acknowledge("crm", &first);
         assert_eq!(two.cells[1 - from].backlog("crm"), [], "it is only staged");
     });
     assert_eq!(moved, Reply::Installed);
     assert_eq!((two.cells[from].backlog("crm"), two.cells[1 - from].backlog("crm")), (vec![], vec![id]));
-    let remaining = |two: &Two| listed(&two.cells[1 - from].next_events("crm", id, 9).unwrap());
+    let remaining = |two: &TwoCells| listed(&two.cells[1 - from].next_events("crm", id, 9).unwrap());
     assert_eq!(remaining(&two), ["2 message.created", "3 message.created"]);
 
     assert_eq!(two.cells[from].acknowledge("crm", &second), Reply::Acknowledged { again: vec![0] });
@@ -38,7 +38,7 @@ fn a_backlog_that_ends_during_a_move_does_not_arrive() {
     let (mut two, id, from) = subscribed_cells();
     two.send("alice", "bob", "hello");
     let run = two.cells[from].next_events("crm", id, 9).unwrap();
-    two.hand_over(&halves()[from], from, |two| drop(two.cells[from].acknowledge("crm", &run)));
+    two.move_range(&halves()[from], from, |two| drop(two.cells[from].acknowledge("crm", &run)));
     assert_eq!((two.cells[1 - from].state.owns(id.home()), two.cells[1 - from].backlog("crm")), (true, vec![]));
 }
 

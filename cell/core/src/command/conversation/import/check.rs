@@ -87,7 +87,7 @@ impl<'a> Rules<'a> {
     }
 
     fn is_member(&mut self, user: &'a UserId) -> bool {
-        let Some(group) = self.group else { return self.conversation.place_of(user).is_some() };
+        let Some(group) = self.group else { return self.conversation.index_of(user).is_some() };
         self.members.contains(user) || (group.member(user.key()).is_some() && self.members.insert(user))
     }
 }

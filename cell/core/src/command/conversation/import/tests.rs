@@ -44,7 +44,7 @@ fn a_batch_is_stored_as_given_and_members_get_one_head_that_is_read() {
 }
 
 #[test]
-fn a_repeat_changes_nothing_whatever_its_boundaries_and_whatever_came_since() {
+fn a_repeat_changes_nothing_regardless_of_its_boundaries_and_later_events() {
     let mut cell = TestCell::at_newest_level();
     cell.apply(batch("alice", "bob", 0..20));
     cell.apply(batch("alice", "bob", 20..40));
@@ -147,7 +147,7 @@ fn sweeps_keep_them_past_the_deduplication_window_and_retention_removes_them() {
     cell.set(Setting::GroupKeepMillis(u64::try_from((100 * DAY).as_millis()).unwrap()));
     let id = cell.group_of(3);
     cell.apply(imported_into(id, "u1", 0..32));
-    cell.say(id, "u2", "live");
+    cell.send_to_group(id, "u2", "live");
     cell.wait(40 * DAY);
     cell.sweep();
     assert_eq!(outcome(&mut cell, imported_into(id, "u1", 0..32)), ImportOutcome::Repeated { head: Cseq::new(33) });

@@ -5,13 +5,15 @@ use cell_types::{Cseq, GroupHistory};
 use super::*;
 use crate::record::MakeGroup;
 use crate::tests::test_cell::*;
-use crate::view::{HistoryPage, With};
+use crate::view::{Counterpart, HistoryPage};
 
 /// Creates Alice's group with Bob.
 fn group(cell: &mut TestCell) -> ConversationId {
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
     let (name, history, users) = ("trip".to_owned(), GroupHistory::Join, vec![user("bob")]);
-    let Reply::Made { conversation } = cell.apply(MakeGroup { maker, mid, name, history, users }) else { panic!() };
+    let Reply::Created { conversation } = cell.apply(MakeGroup { creator: maker, mid, name, history, users }) else {
+        panic!()
+    };
     cell.take_effects();
     conversation
 }
@@ -20,64 +22,67 @@ fn change(cell: &mut TestCell, id: ConversationId, by: &str, change: MemberChang
     cell.apply(members(by, id, change, &[of]))
 }
 
-fn heard(cell: &mut TestCell) -> Vec<String> {
-    let mut heard = cell.take_effects();
-    heard.sort();
-    heard
+fn sorted_effects(cell: &mut TestCell) -> Vec<String> {
+    let mut effects = cell.take_effects();
+    effects.sort();
+    effects
 }
 
 #[test]
-fn whoever_comes_is_introduced_and_sees_what_is_said_from_then_on() {
+fn a_new_member_gets_an_introduction_and_sees_later_messages() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
-    assert_eq!(sent(1), cell.say(id, "alice", "before"));
+    assert_eq!(sent(1), cell.send_to_group(id, "alice", "before"));
     cell.take_effects();
     assert_eq!(change(&mut cell, id, "alice", MemberChange::Add, "carol"), Reply::Done);
-    let news = ["alice 3: Add carol by alice", "bob 3: Add carol by alice"];
+    let expected = ["alice 3: Add carol by alice", "bob 3: Add carol by alice"];
     assert_eq!(
-        heard(&mut cell),
-        [&news[..], &["carol 1: group trip of 3 after 1", "carol 2: Add carol by alice"]].concat()
+        sorted_effects(&mut cell),
+        [&expected[..], &["carol 1: group trip of 3 after 1", "carol 2: Add carol by alice"]].concat()
     );
-    assert_eq!(sent(2), cell.say(id, "bob", "after"));
-    assert_eq!(heard(&mut cell), ["alice 4: message 2 after", "bob 4: message 2 after", "carol 3: message 2 after"]);
+    assert_eq!(sent(2), cell.send_to_group(id, "bob", "after"));
+    assert_eq!(
+        sorted_effects(&mut cell),
+        ["alice 4: message 2 after", "bob 4: message 2 after", "carol 3: message 2 after"]
+    );
     let page = cell.state.history(&user("carol"), id, HistoryPage::Newest, 9, 9_999).unwrap().unwrap();
     assert_eq!(page.messages.iter().map(|message| message.cseq.get()).collect::<Vec<_>>(), [2]);
     assert!(!page.more_before);
 }
 
 #[test]
-fn whoever_comes_into_silence_sees_nothing_whatever_is_asked_for() {
+fn a_new_member_of_an_idle_group_sees_no_messages_on_any_page() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
     let pages = [HistoryPage::Newest, HistoryPage::Before(Cseq::new(9)), HistoryPage::After(Cseq::ZERO)];
     let pages = [&pages[..], &[HistoryPage::Around(Cseq::new(1)), HistoryPage::Since(Eseq::ZERO)]].concat();
     let shown = |cell: &TestCell, who| {
         let page = |page| cell.state.history(&user(who), id, page, 9, 9_999).unwrap().unwrap().messages.len();
-        pages.iter().map(|asked| page(*asked)).collect::<Vec<_>>()
+        pages.iter().map(|request| page(*request)).collect::<Vec<_>>()
     };
     assert_eq!(shown(&cell, "bob"), [0; 5], "nobody has said anything");
-    cell.say(id, "alice", "before");
+    cell.send_to_group(id, "alice", "before");
     change(&mut cell, id, "alice", MemberChange::Add, "carol");
     assert_eq!(shown(&cell, "carol"), [0; 5]);
 }
 
 #[test]
-fn whoever_goes_hears_it_last_and_may_come_back() {
+fn a_removal_is_the_members_last_event_and_the_member_can_rejoin() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
     change(&mut cell, id, "alice", MemberChange::Remove, "bob");
-    assert_eq!(heard(&mut cell), ["alice 2: Remove bob by alice", "bob 2: Remove bob by alice"]);
-    assert_eq!(cell.say(id, "bob", "let me in"), rejected(Rejection::NoSuchConversation));
-    cell.say(id, "alice", "quiet here");
-    assert_eq!(heard(&mut cell), ["alice 3: message 1 quiet here"]);
+    assert_eq!(sorted_effects(&mut cell), ["alice 2: Remove bob by alice", "bob 2: Remove bob by alice"]);
+    assert_eq!(cell.send_to_group(id, "bob", "let me in"), rejected(Rejection::NoSuchConversation));
+    cell.send_to_group(id, "alice", "quiet here");
+    assert_eq!(sorted_effects(&mut cell), ["alice 3: message 1 quiet here"]);
     change(&mut cell, id, "alice", MemberChange::Add, "bob");
-    cell.say(id, "bob", "back");
-    let bob: Vec<_> = heard(&mut cell).into_iter().filter(|line| line.starts_with("bob")).collect();
+    cell.send_to_group(id, "bob", "back");
+    let bob: Vec<_> = sorted_effects(&mut cell).into_iter().filter(|line| line.starts_with("bob")).collect();
     assert_eq!(bob, ["bob 3: group trip of 2 after 1", "bob 4: Add bob by alice", "bob 5: message 2 back"]);
 }
 
 #[test]
-fn roles_say_who_may_change_what() {
+fn roles_restrict_membership_changes() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
     let forbidden = rejected(Rejection::RoleForbids);
@@ -89,12 +94,12 @@ fn roles_say_who_may_change_what() {
     assert_eq!(change(&mut cell, id, "bob", MemberChange::Role, "carol"), forbidden);
     cell.take_effects();
     assert_eq!(change(&mut cell, id, "alice", MemberChange::Leave, "alice"), Reply::Done);
-    let bob: Vec<_> = heard(&mut cell).into_iter().filter(|line| line.starts_with("bob")).collect();
+    let bob: Vec<_> = sorted_effects(&mut cell).into_iter().filter(|line| line.starts_with("bob")).collect();
     assert_eq!(bob, ["bob 4: Leave alice by alice", "bob 5: Role bob by alice"], "the admin inherits the group");
 }
 
 #[test]
-fn who_has_left_may_say_so_again_and_who_was_removed_is_a_stranger() {
+fn leaving_is_idempotent_but_a_removed_user_cannot_leave() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
     for _ in 0..50 {
@@ -106,7 +111,7 @@ fn who_has_left_may_say_so_again_and_who_was_removed_is_a_stranger() {
 }
 
 #[test]
-fn a_user_who_is_named_twice_takes_one_place() {
+fn a_user_who_is_named_twice_counts_once() {
     let mut cell = TestCell::new();
     let id = cell.group_of(MEMBERS_MAX - 1);
     let mut add = |users| cell.apply(members("alice", id, MemberChange::Add, users));
@@ -121,7 +126,7 @@ fn many(by: &str, id: ConversationId, change: MemberChange, (name, count): (&str
 }
 
 #[test]
-fn adds_whose_parts_take_turns_do_not_pass_the_limit_together() {
+fn interleaved_adds_do_not_exceed_the_limit_together() {
     let mut cell = TestCell::new();
     let id = cell.group_of(MEMBERS_MAX - 280);
     let [one, other, few] =
@@ -135,7 +140,7 @@ fn adds_whose_parts_take_turns_do_not_pass_the_limit_together() {
 }
 
 #[test]
-fn a_change_of_nobody_keeps_no_places() {
+fn an_empty_change_reserves_no_capacity() {
     let mut cell = TestCell::new();
     let id = cell.group_of(MEMBERS_MAX - 1);
     assert_eq!(cell.apply(many("alice", id, MemberChange::Add, ("a", 0))), Reply::Done);
@@ -143,20 +148,20 @@ fn a_change_of_nobody_keeps_no_places() {
 }
 
 #[test]
-fn of_those_who_came_together_the_first_by_name_inherits() {
+fn among_members_who_joined_together_the_lowest_id_inherits() {
     let mut cell = TestCell::new();
     let id = cell.group_of(9);
     change(&mut cell, id, "alice", MemberChange::Add, "bob");
-    for (owner, heir) in [("alice", "u1"), ("u1", "u2"), ("u2", "u3")] {
+    for (owner, successor) in [("alice", "u1"), ("u1", "u2"), ("u2", "u3")] {
         cell.take_effects();
         change(&mut cell, id, owner, MemberChange::Leave, owner);
-        let heard = heard_by(&mut cell, "bob");
-        assert!(heard[1].ends_with(&format!("Role {heir} by {owner}")), "{heard:?}");
+        let effects = effects_of(&mut cell, "bob");
+        assert!(effects[1].ends_with(&format!("Role {successor} by {owner}")), "{effects:?}");
     }
 }
 
 #[test]
-fn who_is_added_after_everybody_has_left_owns_the_group() {
+fn the_first_user_added_to_an_empty_group_owns_it() {
     let mut cell = TestCell::new();
     let id = cell.group_of(1);
     let users = [vec![user("alice"); 16], vec![user("bob"), user("carol")]].concat();
@@ -169,10 +174,10 @@ fn who_is_added_after_everybody_has_left_owns_the_group() {
 }
 
 #[test]
-fn who_cannot_come_back_any_more_may_be_named_while_they_are_there() {
+fn a_current_member_at_the_rejoin_limit_may_still_be_named() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
-    for _ in 1..STAYS_MAX {
+    for _ in 1..PERIODS_MAX {
         change(&mut cell, id, "alice", MemberChange::Remove, "bob");
         change(&mut cell, id, "alice", MemberChange::Add, "bob");
     }
@@ -182,7 +187,7 @@ fn who_cannot_come_back_any_more_may_be_named_while_they_are_there() {
 }
 
 #[test]
-fn who_inherits_a_group_between_two_parts_is_not_removed() {
+fn a_member_who_becomes_owner_between_two_parts_is_not_removed() {
     let mut cell = TestCell::new();
     let id = cell.group_of(18);
     change(&mut cell, id, "alice", MemberChange::Add, "bob");
@@ -197,7 +202,7 @@ fn who_inherits_a_group_between_two_parts_is_not_removed() {
 }
 
 #[test]
-fn an_admin_who_is_made_a_member_again_adds_nobody() {
+fn a_demoted_admin_cannot_add_members() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
     change(&mut cell, id, "alice", MemberChange::Role, "bob");
@@ -211,8 +216,8 @@ fn a_message_itself_goes_to_256_members_and_not_to_257() {
     let get_it = |members| {
         let mut cell = TestCell::new();
         let id = cell.group_of(members);
-        cell.say(id, "alice", "hello");
-        heard(&mut cell).iter().filter(|line| line.ends_with("hello")).count()
+        cell.send_to_group(id, "alice", "hello");
+        sorted_effects(&mut cell).iter().filter(|line| line.ends_with("hello")).count()
     };
     assert_eq!([256, 257].map(get_it), [256, 0]);
 }
@@ -220,12 +225,12 @@ fn a_message_itself_goes_to_256_members_and_not_to_257() {
 #[test]
 fn the_largest_row_of_a_group_fits_an_entry() {
     let (mut group, late) = (Group::new(String::new(), GroupHistory::Join, 0), Eseq::new(1 << 32));
-    group.enter(&user("alice"), MemberRole::Owner, (late, Cseq::ZERO));
-    for n in 2..KNOWN_MAX {
-        group.enter(&user(&format!("{n:0128}")), MemberRole::Member, (late, Cseq::new(1 << 32)));
+    group.add(&user("alice"), MemberRole::Owner, (late, Cseq::ZERO));
+    for n in 2..PAST_AND_PRESENT_MAX {
+        group.add(&user(&format!("{n:0128}")), MemberRole::Member, (late, Cseq::new(1 << 32)));
     }
     let others = group.members.iter_mut().filter(|member| member.role == MemberRole::Member);
-    others.for_each(|member| member.stays = vec![(late, Some(late)); STAYS_IN_ALL_MAX / KNOWN_MAX]);
+    others.for_each(|member| member.periods = vec![(late, Some(late)); TOTAL_PERIODS_MAX / PAST_AND_PRESENT_MAX]);
     let back: Vec<_> = (2..12).map(|n| format!("{n:0128}")).collect();
     let back: Vec<_> = back.iter().map(String::as_str).collect();
     let add = |users| {
@@ -242,7 +247,7 @@ fn the_largest_row_of_a_group_fits_an_entry() {
 }
 
 #[test]
-fn a_role_for_a_stranger_is_refused_in_words_that_say_so() {
+fn a_role_for_a_non_member_is_refused_with_a_clear_message() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
     let Reply::Rejected(why) = change(&mut cell, id, "alice", MemberChange::Role, "dave") else { panic!() };
@@ -313,13 +318,13 @@ fn a_change_of_many_is_refused_or_accepted_as_a_whole() {
 }
 
 #[test]
-fn a_change_that_was_refused_half_way_is_judged_anew() {
+fn a_change_that_was_refused_half_way_is_checked_again() {
     let mut cell = TestCell::new();
     let id = group(&mut cell);
     change(&mut cell, id, "alice", MemberChange::Role, "bob");
     // Another change in progress temporarily occupies the ID of its second part.
     let beside = many("bob", id, MemberChange::Add, ("u", 32));
-    let mid = MessageId::from_u128(Asked::of(&beside).whole().as_u128().wrapping_sub(1 << 64));
+    let mid = MessageId::from_u128(RequestHash::of(&beside).whole().as_u128().wrapping_sub(1 << 64));
     let kept = ChangeMembers { mid: Some(mid), ..many("bob", id, MemberChange::Add, ("friend", 32)) };
     for first in [&kept, &beside] {
         assert_eq!(cell.apply(first.clone()), Reply::Done);
@@ -340,7 +345,7 @@ fn bob_adds_himself_last(cell: &mut TestCell) -> (ConversationId, ChangeMembers)
 }
 
 #[test]
-fn a_former_admin_does_not_come_back_under_the_name_of_a_part() {
+fn a_former_admin_cannot_rejoin_with_the_id_of_a_part() {
     let mut cell = TestCell::new();
     let (id, first) = bob_adds_himself_last(&mut cell);
     assert_eq!([cell.apply(first.clone()), cell.apply(first.clone().next_part().unwrap())], [Reply::Done, Reply::Done]);
@@ -361,7 +366,7 @@ fn an_admin_who_is_removed_between_two_parts_stays_out() {
 }
 
 #[test]
-fn a_change_that_was_broken_off_is_judged_anew_after_a_while() {
+fn an_interrupted_change_is_checked_again_after_a_timeout() {
     let mut cell = TestCell::new();
     let (id, first) = bob_adds_himself_last(&mut cell);
     assert_eq!(cell.apply(first.clone()), Reply::Done);
@@ -372,39 +377,39 @@ fn a_change_that_was_broken_off_is_judged_anew_after_a_while() {
 }
 
 /// Creates a large group of Alice, Bob and 300 others.
-fn town(cell: &mut TestCell) -> ConversationId {
+fn large_group(cell: &mut TestCell) -> ConversationId {
     let users: Vec<_> = (0..300).map(|n| user(&format!("u{n}"))).chain([user("bob")]).collect();
     let (maker, mid) = (user("alice"), MessageId::from_u128(1));
-    let make = MakeGroup { maker, mid, name: "town".to_owned(), history: GroupHistory::All, users };
-    let Reply::Made { conversation: id } = cell.apply(make) else { panic!() };
-    tell(cell, id);
+    let make = MakeGroup { creator: maker, mid, name: "town".to_owned(), history: GroupHistory::All, users };
+    let Reply::Created { conversation: id } = cell.apply(make) else { panic!() };
+    broadcast(cell, id);
     cell.take_effects();
     id
 }
 
 #[test]
-fn who_has_just_left_a_big_group_is_not_counted() {
+fn a_member_who_just_left_a_large_group_is_not_counted() {
     let mut cell = TestCell::new();
-    let id = town(&mut cell);
+    let id = large_group(&mut cell);
     change(&mut cell, id, "alice", MemberChange::Remove, "u7");
-    tell(&mut cell, id);
+    broadcast(&mut cell, id);
     let page = cell.state.conversations(&user("bob"), None, 9, 9_999).unwrap().unwrap();
-    assert_eq!(page.conversations[0].with, With::Group { name: "town".to_owned(), members: 301 });
+    assert_eq!(page.conversations[0].with, Counterpart::Group { name: "town".to_owned(), members: 301 });
 }
 
 #[test]
-fn ones_own_message_to_a_big_group_is_within_its_head_before_that_is_told() {
+fn the_senders_list_covers_a_large_group_message_before_the_broadcast() {
     let mut cell = TestCell::new();
-    let id = town(&mut cell);
-    cell.say(id, "bob", "one");
+    let id = large_group(&mut cell);
+    cell.send_to_group(id, "bob", "one");
     let page = cell.state.conversations(&user("bob"), None, 9, 9_999).unwrap().unwrap();
     assert_eq!((page.conversations[0].head.get(), page.conversations[0].read.get()), (1, 1));
 }
 
 #[test]
-fn pages_name_who_stays_once_whoever_comes_between_them() {
+fn pages_list_each_member_once_although_others_join() {
     let mut cell = TestCell::new();
-    let id = town(&mut cell);
+    let id = large_group(&mut cell);
     let first = cell.state.members(&user("alice"), id, None).unwrap().unwrap();
     for n in 0..10 {
         assert_eq!(change(&mut cell, id, "alice", MemberChange::Add, &format!("new{n}")), Reply::Done);
@@ -415,36 +420,36 @@ fn pages_name_who_stays_once_whoever_comes_between_them() {
 }
 
 #[test]
-fn members_of_a_big_group_are_told_how_far_it_is() {
+fn members_of_a_large_group_receive_its_head() {
     let mut cell = TestCell::new();
-    let id = town(&mut cell);
-    cell.say(id, "alice", "one");
-    cell.say(id, "bob", "two");
-    assert_eq!(heard(&mut cell), ["a big group grew", "alice 3: alice read 1", "bob 3: bob read 2"]);
-    tell(&mut cell, id);
-    cell.apply(crate::record::TellHead { conversation: id });
-    assert_eq!(heard_by(&mut cell, "bob"), ["bob 4: head 2"]);
+    let id = large_group(&mut cell);
+    cell.send_to_group(id, "alice", "one");
+    cell.send_to_group(id, "bob", "two");
+    assert_eq!(sorted_effects(&mut cell), ["a big group grew", "alice 3: alice read 1", "bob 3: bob read 2"]);
+    broadcast(&mut cell, id);
+    cell.apply(crate::record::BroadcastHead { conversation: id });
+    assert_eq!(effects_of(&mut cell, "bob"), ["bob 4: head 2"]);
 
     change(&mut cell, id, "alice", MemberChange::Role, "bob");
-    tell(&mut cell, id);
+    broadcast(&mut cell, id);
     cell.take_effects();
-    cell.say(id, "alice", "three");
+    cell.send_to_group(id, "alice", "three");
     change(&mut cell, id, "alice", MemberChange::Leave, "alice");
-    assert_eq!(heard_by(&mut cell, "bob"), ["bob 6: head 3", "bob 7: Role bob by alice"], "whom it concerns");
+    assert_eq!(effects_of(&mut cell, "bob"), ["bob 6: head 3", "bob 7: Role bob by alice"], "whom it concerns");
     let page = cell.state.conversations(&user("bob"), None, 9, 9_999).unwrap().unwrap();
-    assert_eq!(page.conversations[0].with, With::Group { name: "town".to_owned(), members: 301 });
+    assert_eq!(page.conversations[0].with, Counterpart::Group { name: "town".to_owned(), members: 301 });
     assert_eq!((page.conversations[0].head.get(), page.conversations[0].read.get()), (3, 2));
 }
 
 /// Broadcasts the head as the leader does, until all members are notified.
-fn tell(cell: &mut TestCell, id: ConversationId) {
-    while !cell.state.due_keys(None, 1).is_empty() {
-        cell.apply(crate::record::TellHead { conversation: id });
+fn broadcast(cell: &mut TestCell, id: ConversationId) {
+    while !cell.state.backlog_keys(None, 1).is_empty() {
+        cell.apply(crate::record::BroadcastHead { conversation: id });
     }
 }
 
-fn heard_by(cell: &mut TestCell, who: &str) -> Vec<String> {
-    heard(cell).into_iter().filter(|line| line.starts_with(who)).collect()
+fn effects_of(cell: &mut TestCell, who: &str) -> Vec<String> {
+    sorted_effects(cell).into_iter().filter(|line| line.starts_with(who)).collect()
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::super::retention::{age, mailbox, short};
 use super::*;
 
-impl Trip {
+impl Fixture {
     /// Each member's mailbox without its numbers, after all deliveries.
     fn mailboxes(&mut self) -> [Vec<String>; 3] {
         self.two.deliver(1);
@@ -12,35 +12,35 @@ impl Trip {
 }
 
 #[test]
-fn what_happened_while_a_group_was_small_arrives_though_it_has_grown_big() {
-    let mut trip = Trip::new(GroupHistory::Join);
+fn events_of_a_small_group_arrive_although_it_has_become_large() {
+    let mut trip = Fixture::new(GroupHistory::Join);
     trip.change(MemberChange::Add);
     trip.two.deliver(0);
-    trip.say("one");
+    trip.send("one");
     trip.amend(1, AmendKind::Delete);
     trip.apply(members("alice", trip.id, MemberChange::Add, &["erin"]));
     trip.grow();
     for mailbox in trip.mailboxes() {
-        let told: Vec<_> = mailbox.iter().skip_while(|entry| *entry != "1 is gone").collect();
-        let added = told.iter().filter(|entry| entry.starts_with("Add")).count();
+        let entries: Vec<_> = mailbox.iter().skip_while(|entry| *entry != "1 is gone").collect();
+        let added = entries.iter().filter(|entry| entry.starts_with("Add")).count();
         assert_eq!(added, 256 - 4, "all who came after the first four, up to the limit: {mailbox:?}");
-        assert_eq!([told[1], told[told.len() - 1]], ["Add erin by alice", "head 1"]);
+        assert_eq!([entries[1], entries[entries.len() - 1]], ["Add erin by alice", "head 1"]);
     }
     for name in OTHERS {
-        assert!(matches!(trip.listed(name).with, crate::view::With::Group { members: 261, .. }), "{name}");
+        assert!(matches!(trip.listed(name).with, crate::view::Counterpart::Group { members: 261, .. }), "{name}");
     }
 }
 
 #[test]
-fn a_stay_without_a_message_is_introduced_as_of_its_time() {
-    let mut trip = Trip::new(GroupHistory::Join);
-    trip.say("before");
-    for said in [0, 2] {
+fn a_membership_without_a_message_is_introduced_as_of_its_time() {
+    let mut trip = Fixture::new(GroupHistory::Join);
+    trip.send("before");
+    for count in [0, 2] {
         trip.change(MemberChange::Add);
-        (0..said).for_each(|_| trip.say("for them"));
+        (0..count).for_each(|_| trip.send("for them"));
         trip.change(MemberChange::Remove);
     }
-    trip.say("meanwhile");
+    trip.send("meanwhile");
     trip.change(MemberChange::Add);
     for mailbox in trip.mailboxes() {
         let heads: Vec<_> = mailbox.iter().filter_map(|entry| Some(entry.split_once(" after ")?.1)).collect();
@@ -50,16 +50,16 @@ fn a_stay_without_a_message_is_introduced_as_of_its_time() {
 
 #[test]
 fn members_are_counted_as_of_now_when_retention_has_left_nothing_of_the_small_time() {
-    let mut trip = Trip::among(short(), GroupHistory::Join);
+    let mut trip = Fixture::among(short(), GroupHistory::Join);
     trip.change(MemberChange::Add);
     for number in 4..256 {
         trip.apply(members("alice", trip.id, MemberChange::Add, &[&format!("m{number}")]));
     }
     trip.two.deliver(0);
-    (0..200).for_each(|_| trip.say("old"));
+    (0..200).for_each(|_| trip.send("old"));
     trip.apply(members("alice", trip.id, MemberChange::Add, &["erin", "frank"]));
     age(&mut trip.two);
     for name in OTHERS {
-        assert!(matches!(trip.listed(name).with, crate::view::With::Group { members: 258, .. }), "{name}");
+        assert!(matches!(trip.listed(name).with, crate::view::Counterpart::Group { members: 258, .. }), "{name}");
     }
 }

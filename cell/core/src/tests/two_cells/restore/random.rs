@@ -14,7 +14,7 @@ const USERS: [&str; 4] = ["alice", "bob", "carol", "dave"];
 const CONVERSATIONS: usize = 9;
 
 #[derive(Debug, Clone, Copy)]
-enum Act {
+enum Action {
     Send,
     Edit(u64),
     Delete(u64),
@@ -30,13 +30,13 @@ enum Act {
     Erase,
     /// Delivers from the cell with the user's number. The acknowledgements arrive with that cell's next
     /// `AckDeliveries`.
-    Hand,
-    Settle,
+    DeliverOnce,
+    AckDeliveries,
     DeliverAll,
 }
 
 /// With a conversation and a user.
-type Op = (Act, usize, usize);
+type Op = (Action, usize, usize);
 
 #[derive(Debug, Clone)]
 struct Round {
@@ -51,24 +51,24 @@ struct Round {
 
 fn ops(count_max: usize) -> impl Strategy<Value = Vec<Op>> {
     let changes = vec![MemberChange::Add, MemberChange::Add, MemberChange::Remove, MemberChange::Leave];
-    let act = prop_oneof![
-        60 => Just(Act::Send),
-        8 => (0..3_u64).prop_map(Act::Edit),
-        8 => (0..3_u64).prop_map(Act::Delete),
-        12 => (0..2_u64).prop_map(Act::Read),
-        5 => (0..3_u64).prop_map(Act::Hide),
-        6 => any::<bool>().prop_map(Act::Block),
-        40 => prop::sample::select(changes).prop_map(Act::Change),
-        2 => Just(Act::Grow),
-        10 => Just(Act::Rename),
-        4 => any::<bool>().prop_map(Act::Timer),
-        5 => Just(Act::Ack),
-        2 => Just(Act::Erase),
-        20 => Just(Act::Hand),
-        12 => Just(Act::Settle),
-        10 => Just(Act::DeliverAll),
+    let action = prop_oneof![
+        60 => Just(Action::Send),
+        8 => (0..3_u64).prop_map(Action::Edit),
+        8 => (0..3_u64).prop_map(Action::Delete),
+        12 => (0..2_u64).prop_map(Action::Read),
+        5 => (0..3_u64).prop_map(Action::Hide),
+        6 => any::<bool>().prop_map(Action::Block),
+        40 => prop::sample::select(changes).prop_map(Action::Change),
+        2 => Just(Action::Grow),
+        10 => Just(Action::Rename),
+        4 => any::<bool>().prop_map(Action::Timer),
+        5 => Just(Action::Ack),
+        2 => Just(Action::Erase),
+        20 => Just(Action::DeliverOnce),
+        12 => Just(Action::AckDeliveries),
+        10 => Just(Action::DeliverAll),
     ];
-    prop::collection::vec((act, 0..CONVERSATIONS, 0..USERS.len()), 0..count_max)
+    prop::collection::vec((action, 0..CONVERSATIONS, 0..USERS.len()), 0..count_max)
 }
 
 fn round() -> impl Strategy<Value = Round> {
@@ -81,17 +81,17 @@ fn round() -> impl Strategy<Value = Round> {
 
 /// A point in time to which a cell can be restored.
 #[derive(Clone, Copy, Default)]
-struct Moment {
+struct RestorePoint {
     number: u64,
     entries: usize,
     mailbox_heads: [Useq; 4],
 }
 
-struct World {
-    two: Two,
+struct Fixture {
+    two: TwoCells,
     now: u64,
-    moments: [Vec<Moment>; 2],
-    receipts: [Vec<SettleParcels>; 2],
+    moments: [Vec<RestorePoint>; 2],
+    acks: [Vec<AckDeliveries>; 2],
     /// The time and the user of each erasure.
     erasures: Vec<(u64, usize)>,
 }
@@ -103,8 +103,8 @@ fn pairs() -> impl Iterator<Item = [&'static str; 2]> {
 /// The groups' homes alternate between the halves.
 fn group_mid(number: usize) -> MessageId {
     let half: KeyRange = halves()[number % 2].parse().unwrap();
-    let is_there = |mid: &MessageId| half.contains(ConversationId::group(&user("alice"), *mid).home());
-    (1..).map(MessageId::from_u128).filter(is_there).nth(number).unwrap()
+    let is_in_half = |mid: &MessageId| half.contains(ConversationId::group(&user("alice"), *mid).home());
+    (1..).map(MessageId::from_u128).filter(is_in_half).nth(number).unwrap()
 }
 
 fn conversations() -> Vec<ConversationId> {
@@ -112,11 +112,11 @@ fn conversations() -> Vec<ConversationId> {
     pairs().map(|[one, other]| direct(one, other)).chain(groups).collect()
 }
 
-impl World {
+impl Fixture {
     fn new() -> Self {
-        let mut two = Two::new();
+        let mut two = TwoCells::new();
         two.activate();
-        Self { two, now: 0, moments: Default::default(), receipts: Default::default(), erasures: Vec::new() }
+        Self { two, now: 0, moments: Default::default(), acks: Default::default(), erasures: Vec::new() }
     }
 
     fn mailbox_heads(&mut self) -> [Useq; 4] {
@@ -131,16 +131,17 @@ impl World {
         let mailbox_heads = self.mailbox_heads();
         self.now += 1;
         for (cell, moments) in self.two.cells.iter_mut().zip(&mut self.moments) {
-            moments.push(Moment { number: self.now, entries: cell.log.len(), mailbox_heads });
+            moments.push(RestorePoint { number: self.now, entries: cell.log.len(), mailbox_heads });
             cell.wait(Duration::from_secs(1));
         }
     }
 
     /// A command that is not allowed at that moment is rejected, like a client's.
-    fn run(&mut self, (act, number, who): Op) {
+    fn run(&mut self, (action, number, who): Op) {
         self.tick();
         // Membership changes and renames always go to a group.
-        let number = if matches!(act, Act::Change(_) | Act::Grow | Act::Rename) { 6 + number % 3 } else { number };
+        let number =
+            if matches!(action, Action::Change(_) | Action::Grow | Action::Rename) { 6 + number % 3 } else { number };
         let (conversation, mid) = (conversations()[number], MessageId::from_u128(self.now.into()));
         let pair = pairs().nth(number);
         let (by, other) = pair.map_or((USERS[who], USERS[who]), |pair| (pair[who % 2], pair[1 - who % 2]));
@@ -149,7 +150,7 @@ impl World {
             let (maker, mid, name, users) =
                 (user("alice"), group_mid(number), "trip".to_owned(), vec![user(USERS[number - 5])]);
             let history = if number == 6 { GroupHistory::Join } else { GroupHistory::All };
-            home.apply(MakeGroup { maker, mid, name, history, users });
+            home.apply(MakeGroup { creator: maker, mid, name, history, users });
         }
         let group = home.state.tables.group(conversation).unwrap();
         let admin = group.and_then(|group| Some(group.present().max_by_key(|member| member.role)?.user.to_string()));
@@ -157,34 +158,34 @@ impl World {
         let head = home.state.tables.conversations.get(&conversation).unwrap().map_or(0, |row| row.head.get());
         let recent = |back| Cseq::new(head.saturating_sub(back).max(1));
         let amend = |back, change| Amend { by: user(by), conversation, cseq: recent(back), change };
-        let command: Command = match act {
-            Act::Send => return drop(self.send(number, by, other)),
-            Act::Edit(back) => amend(back, AmendKind::Edit { mid, body: body(&format!("edit{}", self.now)) }).into(),
-            Act::Delete(back) => amend(back, AmendKind::Delete).into(),
-            Act::Read(back) => MarkRead { reader: user(by), conversation, upto: recent(back) }.into(),
-            Act::Hide(back) => Hide { by: user(by), conversation, cseq: recent(back) }.into(),
-            Act::Block(on) => Block { by: user(by), user: user(other), on }.into(),
-            Act::Change(MemberChange::Leave) => members(by, conversation, MemberChange::Leave, &[by]).into(),
-            Act::Change(change) => members(admin, conversation, change, &[by]).into(),
-            Act::Grow => {
+        let command: Command = match action {
+            Action::Send => return drop(self.send(number, by, other)),
+            Action::Edit(back) => amend(back, AmendKind::Edit { mid, body: body(&format!("edit{}", self.now)) }).into(),
+            Action::Delete(back) => amend(back, AmendKind::Delete).into(),
+            Action::Read(back) => MarkRead { reader: user(by), conversation, upto: recent(back) }.into(),
+            Action::Hide(back) => Hide { by: user(by), conversation, cseq: recent(back) }.into(),
+            Action::Block(on) => Block { by: user(by), user: user(other), on }.into(),
+            Action::Change(MemberChange::Leave) => members(by, conversation, MemberChange::Leave, &[by]).into(),
+            Action::Change(change) => members(admin, conversation, change, &[by]).into(),
+            Action::Grow => {
                 for part in 0..6 {
                     let users = (0..43).map(|number| user(&format!("m{part}x{number}"))).collect();
                     home.apply(ChangeMembers { users, ..members(admin, conversation, MemberChange::Add, &[]) });
                 }
                 return;
             }
-            Act::Rename => Rename { by: user(admin), conversation, mid, name: format!("name{}", self.now) }.into(),
-            Act::Timer(on) => {
+            Action::Rename => Rename { by: user(admin), conversation, mid, name: format!("name{}", self.now) }.into(),
+            Action::Timer(on) => {
                 SetTimer { by: user(admin), conversation, ttl: Ttl::try_from(u64::from(on) * 86_400_000).ok() }.into()
             }
-            Act::Ack => {
+            Action::Ack => {
                 let head = self.mailbox_heads()[who].get();
                 return drop(self.two.home(user(USERS[who]).placement()).ack(USERS[who], "phone", head));
             }
-            Act::Erase => return self.erase(who),
-            Act::Hand => return self.receipts[who % 2].push(self.two.hand(who % 2)),
-            Act::Settle => return self.settle(who % 2),
-            Act::DeliverAll => return self.deliver(),
+            Action::Erase => return self.erase(who),
+            Action::DeliverOnce => return self.acks[who % 2].push(self.two.deliver_once(who % 2)),
+            Action::AckDeliveries => return self.apply_acks(who % 2),
+            Action::DeliverAll => return self.deliver(),
         };
         home.apply(command);
     }
@@ -197,28 +198,29 @@ impl World {
         home.apply(Command::Send(send))
     }
 
-    fn settle(&mut self, cell: usize) {
-        self.receipts[cell].drain(..).for_each(|receipts| drop(self.two.cells[cell].apply(receipts)));
+    fn apply_acks(&mut self, cell: usize) {
+        self.acks[cell].drain(..).for_each(|acks| drop(self.two.cells[cell].apply(acks)));
     }
 
     fn deliver(&mut self) {
         for cell in (0..2).cycle().take(200) {
-            self.settle(cell);
-            if self.two.cells[cell].state.due_len() > 0 {
-                self.receipts[cell].push(self.two.hand(cell));
+            self.apply_acks(cell);
+            if self.two.cells[cell].state.backlog_len() > 0 {
+                self.acks[cell].push(self.two.deliver_once(cell));
             }
         }
     }
 
     fn erase(&mut self, who: usize) {
         self.erasures.push((self.now, who));
-        let (known, found) = (erasing::person(&mut self.two, USERS[who]), searching::search(&mut self.two, USERS[who]));
+        let (known, found) =
+            (erasing::overview(&mut self.two, USERS[who]), searching::search(&mut self.two, USERS[who]));
         let ids = known.conversations.iter().chain(&found).map(|known| known.id).collect();
         erasing::erase_from(&mut self.two, USERS[who], ids);
     }
 
     /// The messages that a user received after a position in the mailbox.
-    fn given(&mut self, who: usize, after: Useq) -> Vec<(ConversationId, Cseq, Timestamp)> {
+    fn received(&mut self, who: usize, after: Useq) -> Vec<(ConversationId, Cseq, Timestamp)> {
         let who = user(USERS[who]);
         let page = self.two.home(who.placement()).state.mailbox(&who, after, usize::MAX, usize::MAX).unwrap();
         let MailboxPage::Entries(entries) = page else { return Vec::new() };
@@ -236,18 +238,18 @@ impl World {
     }
 
     /// Returns the earliest point to which a cell was restored.
-    fn lose(&mut self, back: [Option<usize>; 2]) -> Moment {
+    fn lose(&mut self, back: [Option<usize>; 2]) -> RestorePoint {
         let mut points = [None; 2];
         for cell in 0..2 {
             let Some(back) = back[cell] else { continue };
             let moments = &mut self.moments[cell];
             moments.truncate(moments.len().saturating_sub(back));
             points[cell] = Some(moments.last().copied().unwrap_or_default());
-            self.receipts[cell].clear();
+            self.acks[cell].clear();
         }
-        self.two.start_order(points.map(|point| Some(point?.entries)));
+        self.two.start_restores(points.map(|point| Some(point?.entries)));
         // Acknowledgements from a lost cell arrive late, but the fence rejects any after this.
-        (0..2).for_each(|cell| self.settle(cell));
+        (0..2).for_each(|cell| self.apply_acks(cell));
         points.into_iter().flatten().min_by_key(|point| point.number).unwrap()
     }
 
@@ -265,7 +267,7 @@ impl World {
             let members = pairs().nth(number).map_or_else(|| USERS.into_iter().filter(in_group).collect(), Vec::from);
             let (Some(first), Some(last)) = (members.first(), members.last()) else { continue };
             match self.send(number, first, last) {
-                Reply::Sent { cseq, ts, .. } if !group.is_some_and(|group| group.is_big) => {
+                Reply::Sent { cseq, ts, .. } if !group.is_some_and(|group| group.is_large) => {
                     (0..4)
                         .filter(|who| members.contains(&USERS[*who]))
                         .for_each(|who| expected[who].push((id, cseq, ts)));
@@ -277,63 +279,63 @@ impl World {
         }
         self.two.deliver(1);
         for (who, mut expected) in expected.into_iter().enumerate() {
-            let mut given = self.given(who, heads[who]);
-            [&mut given, &mut expected].into_iter().for_each(|list| list.sort_by_key(|(id, ..)| *id));
-            assert_eq!(given, expected, "{}", USERS[who]);
+            let mut received = self.received(who, heads[who]);
+            [&mut received, &mut expected].into_iter().for_each(|list| list.sort_by_key(|(id, ..)| *id));
+            assert_eq!(received, expected, "{}", USERS[who]);
         }
         self.assert_lists_agree();
     }
 }
 
 fn play(rounds: &[Round]) {
-    let mut world = World::new();
+    let mut fixture = Fixture::new();
     // The end of the last restore, and the earliest point to which an unfinished restore went back.
-    let (mut calm, mut earliest) = (Moment::default(), u64::MAX);
+    let (mut stable, mut earliest) = (RestorePoint::default(), u64::MAX);
     for (number, round) in rounds.iter().enumerate() {
-        round.before.iter().for_each(|op| world.run(*op));
-        world.tick();
-        let was_calm = world.two.orders.since.is_none();
-        let (eps, heads) = (USERS.map(|who| world.two.ep(who)), world.mailbox_heads());
-        let given = [0, 1, 2, 3].map(|who| world.given(who, calm.mailbox_heads[who]));
+        round.before.iter().for_each(|op| fixture.run(*op));
+        fixture.tick();
+        let was_stable = fixture.two.restores.since.is_none();
+        let (eps, heads) = (USERS.map(|who| fixture.two.ep(who)), fixture.mailbox_heads());
+        let received = [0, 1, 2, 3].map(|who| fixture.received(who, stable.mailbox_heads[who]));
         let is_restored =
-            USERS.map(|who| round.back[usize::from(world.two.cells[1].state.owns(user(who).placement()))].is_some());
-        let point = world.lose(round.back);
+            USERS.map(|who| round.back[usize::from(fixture.two.cells[1].state.owns(user(who).placement()))].is_some());
+        let point = fixture.lose(round.back);
         earliest = earliest.min(point.number);
-        round.during.iter().filter(|(act, ..)| !matches!(act, Act::Erase)).for_each(|op| world.run(*op));
-        (0..2).for_each(|cell| world.settle(cell));
-        world.tick();
+        round.during.iter().filter(|(action, ..)| !matches!(action, Action::Erase)).for_each(|op| fixture.run(*op));
+        (0..2).for_each(|cell| fixture.apply_acks(cell));
+        fixture.tick();
         if let Some(deliveries) = round.interrupted_after.filter(|_| number + 1 < rounds.len()) {
-            world.two.begin_resync();
-            (0..deliveries).for_each(|cell| world.run((Act::Hand, 0, cell)));
+            fixture.two.begin_resync();
+            (0..deliveries).for_each(|cell| fixture.run((Action::DeliverOnce, 0, cell)));
             continue;
         }
-        world.two.finish_restore();
+        fixture.two.finish_restore();
         for (who, name) in USERS.into_iter().enumerate() {
-            let has_new_ep = world.two.ep(name) != eps[who];
-            if is_restored[who] || (was_calm && given[who].iter().any(|message| world.is_lost(*message))) {
+            let has_new_ep = fixture.two.ep(name) != eps[who];
+            if is_restored[who] || (was_stable && received[who].iter().any(|message| fixture.is_lost(*message))) {
                 assert!(has_new_ep, "{name} resumes");
-            } else if was_calm && point.number >= calm.number && point.mailbox_heads[who] == heads[who] {
+            } else if was_stable && point.number >= stable.number && point.mailbox_heads[who] == heads[who] {
                 assert!(!has_new_ep, "{name} was told of nothing lost");
             }
         }
-        let repeated: Vec<_> = world.erasures.iter().filter(|(at, _)| *at >= earliest).map(|(_, who)| *who).collect();
+        let repeated: Vec<_> = fixture.erasures.iter().filter(|(at, _)| *at >= earliest).map(|(_, who)| *who).collect();
         // Heads of large groups and new messages from clients may still be in flight.
         let is_quiet = repeated.is_empty() && round.during.is_empty();
-        let has_heads = world
+        let has_heads = fixture
             .two
             .cells
             .iter()
-            .any(|cell| cell.state.due_keys(None, usize::MAX).iter().any(|key| key.group().is_some()));
+            .any(|cell| cell.state.backlog_keys(None, usize::MAX).iter().any(|key| key.group().is_some()));
         if is_quiet && !has_heads {
-            world.assert_lists_agree();
+            fixture.assert_lists_agree();
         }
-        repeated.into_iter().for_each(|who| world.erase(who));
-        world.two.deliver(0);
-        world.assert_lists_agree();
-        world.tick();
-        (calm, earliest) = (*world.moments[0].last().unwrap(), u64::MAX);
+        repeated.into_iter().for_each(|who| fixture.erase(who));
+        fixture.two.deliver(0);
+        fixture.assert_lists_agree();
+        fixture.tick();
+        (stable, earliest) = (*fixture.moments[0].last().unwrap(), u64::MAX);
     }
-    world.assert_new_messages_arrive();
+    fixture.assert_new_messages_arrive();
 }
 
 proptest! {

@@ -4,9 +4,9 @@ use crate::tables::Tables;
 use crate::{Effect, Rejection, Reply};
 
 /// Only an empty cell can be decommissioned. Idempotent.
-pub(in crate::command) fn retire_cell(tables: &mut Tables, effects: &mut Vec<Effect>) -> Reply {
+pub(in crate::command) fn decommission(tables: &mut Tables, effects: &mut Vec<Effect>) -> Reply {
     let transfers = &mut tables.transfers;
-    if transfers.is_retired {
+    if transfers.is_decommissioned {
         return Reply::Done;
     }
     let is_empty = tables.cell.ranges.is_empty()
@@ -16,7 +16,7 @@ pub(in crate::command) fn retire_cell(tables: &mut Tables, effects: &mut Vec<Eff
     if !is_empty {
         return Reply::Rejected(Rejection::CellInUse);
     }
-    transfers.is_retired = true;
+    transfers.is_decommissioned = true;
     effects.push(Effect::CellChanged);
     Reply::Done
 }

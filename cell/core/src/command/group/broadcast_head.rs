@@ -3,9 +3,9 @@
 use cell_types::{ConversationId, Eseq};
 
 use super::delete::continue_deletion;
-use crate::command::mailbox::fan_out::{Happened, give_head, head, introduction_now, lacks_room, note_outbox};
-use crate::record::TellHead;
-use crate::row::{Group, GroupDetailsKey, GroupKey, GroupMember, HeadsDue, HeadsDueKey};
+use crate::command::mailbox::fan_out::{NewEvent, deliver_head, head, introduction_now, lacks_room, queue_in_outbox};
+use crate::record::BroadcastHead;
+use crate::row::{Group, GroupDetailsKey, GroupKey, GroupMember, HeadBroadcast, HeadBroadcastKey};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Reply};
 
@@ -18,32 +18,38 @@ const REST_MAX: usize = MEMBERS_MAX / 4;
 /// The number of commands in a group's next turn: one, or two if the second finishes the round with few members.
 /// Otherwise one extra member would double the delay for all.
 pub(crate) fn commands_per_turn(tables: &Tables, id: ConversationId) -> Result<usize, Error> {
-    let (Some(due), Some(group)) = (tables.heads_due.get(&HeadsDueKey(id))?, tables.groups.get(&GroupKey(id))?) else {
+    let (Some(broadcast), Some(group)) =
+        (tables.head_broadcasts.get(&HeadBroadcastKey(id))?, tables.groups.get(&GroupKey(id))?)
+    else {
         return Ok(1);
     };
-    let rest = untold(&group, &due).len().saturating_sub(MEMBERS_MAX);
+    let rest = remaining(&group, &broadcast).len().saturating_sub(MEMBERS_MAX);
     Ok(if (1..=REST_MAX).contains(&rest) { 2 } else { 1 })
 }
 
 /// The newest event, if the group's next turn is the first of a round.
 pub(crate) fn round_begins_with(tables: &Tables, id: ConversationId) -> Result<Option<Eseq>, Error> {
-    if tables.heads_due.get(&HeadsDueKey(id))?.is_none_or(|due| due.next != HeadsDue::NEW.next) {
+    if tables
+        .head_broadcasts
+        .get(&HeadBroadcastKey(id))?
+        .is_none_or(|broadcast| broadcast.next != HeadBroadcast::NEW.next)
+    {
         return Ok(None);
     }
     Ok(tables.conversations.get(&id)?.map(|conversation| conversation.eseq))
 }
 
 /// Continues where the previous entry stopped. The row exists until all members are notified.
-pub(in crate::command) fn tell_head(
+pub(in crate::command) fn broadcast_head(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    tell: &TellHead,
+    command: &BroadcastHead,
 ) -> Result<Reply, Error> {
-    let id = tell.conversation;
+    let id = command.conversation;
     if let Err(rejection) = tables.check_owner(id.home()) {
         return Ok(Reply::Rejected(rejection));
     }
-    let Some(due) = tables.heads_due.get(&HeadsDueKey(id))? else { return Ok(Reply::Done) };
+    let Some(broadcast) = tables.head_broadcasts.get(&HeadBroadcastKey(id))? else { return Ok(Reply::Done) };
     let group = expect_row(tables.groups.get(&GroupKey(id))?, "group")?;
     let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
     if conversation.is_deleted {
@@ -52,44 +58,44 @@ pub(in crate::command) fn tell_head(
     }
     let (eseq, lineage) = (conversation.eseq, conversation.lineage);
     let entry = &head(tables, id, eseq)?;
-    let happened = Happened { conversation: id, lineage, eseq, entry };
+    let event = NewEvent { conversation: id, lineage, eseq, entry };
     let introduction = &tables.with_data(id, &conversation, introduction_now(id, &group, conversation.ttl))?;
     let is_pending = tables.group_details.get(&GroupDetailsKey(id))?.is_some_and(|details| details.is_data_pending);
     let pending_data = is_pending.then_some(conversation.data_changed);
-    let mut told = if due.next == HeadsDue::NEW.next { eseq } else { due.told };
-    let untold = untold(&group, &due);
-    let (part, rest) = untold.split_at(MEMBERS_MAX.min(untold.len()));
-    for member in part.iter().filter(|member| member.is_in()) {
+    let mut notified = if broadcast.next == HeadBroadcast::NEW.next { eseq } else { broadcast.notified };
+    let waiting = remaining(&group, &broadcast);
+    let (part, rest) = waiting.split_at(MEMBERS_MAX.min(waiting.len()));
+    for member in part.iter().filter(|member| member.is_present()) {
         if tables.owns(member.key.placement) {
-            give_head(tables, effects, &happened, member.into(), introduction)?;
+            deliver_head(tables, effects, &event, member.into(), introduction)?;
         } else if lacks_room(tables, id, [member.key])? {
             // The member is retried in the next round.
-            told = HeadsDue::NEW.told;
+            notified = HeadBroadcast::NEW.notified;
         } else {
             // A mailbox accepts a head regardless of its position, so this position is a guess. It must not cover data
             // that the mailbox lacks.
-            let unsent = pending_data.filter(|changed| member.came() <= Some(*changed));
-            note_outbox(tables, id, member.key, member.previous_event(unsent.unwrap_or(eseq)))?;
+            let unsent = pending_data.filter(|changed| member.joined_at() <= Some(*changed));
+            queue_in_outbox(tables, id, member.key, member.previous_event(unsent.unwrap_or(eseq)))?;
         }
     }
-    if rest.is_empty() && pending_data.is_some_and(|changed| changed <= told) {
+    if rest.is_empty() && pending_data.is_some_and(|changed| changed <= notified) {
         expect_row(tables.group_details.get_mut(&GroupDetailsKey(id))?, "group details")?.is_data_pending = false;
     }
     match rest.first() {
-        Some(next) => *row(tables, id)? = HeadsDue { told, next: next.key },
-        None if told == eseq => tables.heads_due.remove(&HeadsDueKey(id)),
-        None => *row(tables, id)? = HeadsDue::NEW,
+        Some(next) => *row(tables, id)? = HeadBroadcast { notified, next: next.key },
+        None if notified == eseq => tables.head_broadcasts.remove(&HeadBroadcastKey(id)),
+        None => *row(tables, id)? = HeadBroadcast::NEW,
     }
     Ok(Reply::Done)
 }
 
 /// The members who are not yet notified in this round.
-pub(super) fn untold<'a>(group: &'a Group, due: &HeadsDue) -> &'a [GroupMember] {
-    &group.members[group.members.partition_point(|member| member.key < due.next)..]
+pub(super) fn remaining<'a>(group: &'a Group, broadcast: &HeadBroadcast) -> &'a [GroupMember] {
+    &group.members[group.members.partition_point(|member| member.key < broadcast.next)..]
 }
 
-fn row(tables: &mut Tables, id: ConversationId) -> Result<&mut HeadsDue, Error> {
-    expect_row(tables.heads_due.get_mut(&HeadsDueKey(id))?, "heads due")
+fn row(tables: &mut Tables, id: ConversationId) -> Result<&mut HeadBroadcast, Error> {
+    expect_row(tables.head_broadcasts.get_mut(&HeadBroadcastKey(id))?, "heads due")
 }
 
 #[cfg(test)]
@@ -104,10 +110,10 @@ mod tests {
         let turns = |members| {
             let (mut cell, mut turns) = (TestCell::new(), Vec::new());
             let conversation = cell.group_of(members);
-            while cell.state.due_len() > 0 {
+            while cell.state.backlog_len() > 0 {
                 assert_eq!(cell.state.heads_begin_with(conversation).unwrap().is_some(), turns.is_empty());
                 let commands = cell.state.heads_per_turn(conversation).unwrap();
-                cell.try_apply(vec![TellHead { conversation }.into(); commands]).unwrap();
+                cell.try_apply(vec![BroadcastHead { conversation }.into(); commands]).unwrap();
                 turns.push(commands);
             }
             turns

@@ -2,7 +2,7 @@
 
 use cell_types::{ConversationKind, Cseq, Eseq, UserId};
 
-use super::EVENTS_LOOKED_AT_MAX;
+use super::EVENTS_SCANNED_MAX;
 use crate::Error;
 use crate::query::events::Events;
 use crate::row::{Conversation, GroupMember, OutboxKey};
@@ -13,16 +13,16 @@ use crate::tables::expect_row;
 /// may not know of the erasure.
 pub(super) fn blank_for_erased(conversation: &Conversation, to: &UserId, event: &MailboxKind) -> Option<MailboxKind> {
     let (id, cseq) = event.message().filter(|(id, _)| id.kind() == ConversationKind::Direct && !event.is_deletion())?;
-    let since = conversation.participants[conversation.place_of(to)?].since;
+    let since = conversation.participants[conversation.index_of(to)?].since;
     (cseq <= since).then_some(MailboxKind::Hidden { conversation: id, cseq })
 }
 
 /// Like [`super::GroupCache::addressee`], for a direct conversation.
-pub(super) fn addressee_of_two(key: OutboxKey, conversation: &Conversation) -> Result<(UserId, MailboxKind), Error> {
-    let place = expect_row(conversation.participants.iter().position(|one| one.key() == key.member), "member")?;
+pub(super) fn direct_addressee(key: OutboxKey, conversation: &Conversation) -> Result<(UserId, MailboxKind), Error> {
+    let index = expect_row(conversation.participants.iter().position(|one| one.key() == key.member), "member")?;
     let introduction =
-        MailboxKind::Conversation { conversation: key.conversation, with: conversation.peer_of(place).clone() };
-    Ok((conversation.participants[place].user.clone(), introduction))
+        MailboxKind::Conversation { conversation: key.conversation, with: conversation.peer_of(index).clone() };
+    Ok((conversation.participants[index].user.clone(), introduction))
 }
 
 /// The message after which the member joined, for the period that has `events` and then `further`. It is stored only
@@ -34,14 +34,14 @@ pub(super) fn since(
     events: &[(Eseq, MailboxKind)],
     further: Option<&MailboxKind>,
 ) -> Result<Cseq, Error> {
-    let is_of_earlier_stay = |at: &Eseq| member.stays.last().is_some_and(|(came, _)| at < came);
+    let is_in_earlier_period = |at: &Eseq| member.periods.last().is_some_and(|(joined, _)| at < joined);
     let before_first = events.iter().map(|(_, event)| event).chain(further).find_map(|event| match event {
         MailboxKind::Message { message, .. } => Some(Cseq::new(message.cseq.get() - 1)),
         _ => None,
     });
-    let since = match (before_first, events.first().map(|(at, _)| *at).filter(is_of_earlier_stay)) {
+    let since = match (before_first, events.first().map(|(at, _)| *at).filter(is_in_earlier_period)) {
         (Some(before_first), _) => before_first,
-        (None, Some(first)) => stored.message_before(first, EVENTS_LOOKED_AT_MAX)?.unwrap_or(Cseq::ZERO),
+        (None, Some(first)) => stored.message_before(first, EVENTS_SCANNED_MAX)?.unwrap_or(Cseq::ZERO),
         (None, None) => member.since,
     };
     Ok(since.min(member.since))

@@ -9,18 +9,18 @@ use crate::store::{Entity, KeyBytes, RowKey};
 
 /// The row is removed when the recipient's home acknowledges it. Until then its position only increases.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Mark {
+pub(crate) struct PendingReceipt {
     /// The user who has read or received the messages.
     pub(crate) of: UserId,
     /// The recipient of the receipt.
     pub(crate) to: UserId,
     pub(crate) upto: Cseq,
 }
-postcard_row!(Mark, "mark");
+postcard_row!(PendingReceipt, "mark");
 
 /// The key of a read receipt, at the conversation's home.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct ReadMarkKey {
+pub(crate) struct ReadReceiptKey {
     pub(crate) conversation: ConversationId,
     /// The recipient of the receipt.
     pub(crate) to: UserKey,
@@ -28,7 +28,7 @@ pub(crate) struct ReadMarkKey {
     pub(crate) own: bool,
 }
 
-impl RowKey for ReadMarkKey {
+impl RowKey for ReadReceiptKey {
     const KIND: u8 = 21;
     const IS_DUE: bool = true;
 
@@ -61,9 +61,9 @@ impl RowKey for ReadMarkKey {
 
 /// The key of a delivery receipt, at the home of the user who received the messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct DeliveredMarkKey {
+pub(crate) struct DeliveredReceiptKey {
     pub(crate) user: UserKey,
     pub(crate) conversation: ConversationId,
 }
 
-member_key!(DeliveredMarkKey, kind: 5, is_due: true);
+member_key!(DeliveredReceiptKey, kind: 5, is_due: true);

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use cell_types::{ConversationId, ConversationKind, PlacementKey};
 
 use crate::Error;
-use crate::row::{HeadsDueKey, OutboxKey, PersonalDueKey};
+use crate::row::{HeadBroadcastKey, OutboxKey, PendingSettingsKey};
 use crate::store::{Disk, Entity, Index, IndexKey, RowKey};
 
 /// The default row limit. A row takes a few hundred bytes, in memory and on disk. At the limit, sends that need another
 /// row are refused.
-const DUE_MAX: usize = if cfg!(test) { 20_000 } else { 1_000_000 };
+const DEFAULT_LIMIT: usize = if cfg!(test) { 20_000 } else { 1_000_000 };
 
 /// The key space is divided into this many parts, four for each of a thousand cells. `apply` has no directory, so it
 /// recognizes an unavailable cell by its parts.
@@ -21,12 +21,12 @@ const PARTS: usize = 4_096;
 /// The key of a backlog row, opaque outside this crate. Clones share their bytes, because a leader holds each key three
 /// times.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
-pub struct DueKey(pub(crate) Arc<[u8]>);
+pub struct BacklogKey(pub(crate) Arc<[u8]>);
 
-impl DueKey {
+impl BacklogKey {
     /// The large group whose head is to be broadcast, if this is the key of a broadcast.
     pub fn group(&self) -> Option<ConversationId> {
-        HeadsDueKey::from_bytes(&self.0).map(|HeadsDueKey(conversation)| conversation)
+        HeadBroadcastKey::from_bytes(&self.0).map(|HeadBroadcastKey(conversation)| conversation)
     }
 
     /// Whether this is the outbox of a direct conversation, whose events no other key shares.
@@ -48,7 +48,7 @@ impl DueKey {
     /// part.
     fn part(&self) -> Option<usize> {
         let outbox = OutboxKey::from_bytes(&self.0).map(|key| key.member);
-        let member = outbox.or_else(|| PersonalDueKey::from_bytes(&self.0).map(|key| key.member))?;
+        let member = outbox.or_else(|| PendingSettingsKey::from_bytes(&self.0).map(|key| key.member))?;
         Some(part_of(member.placement))
     }
 }
@@ -57,7 +57,7 @@ fn part_of(key: PlacementKey) -> usize {
     (key.get() >> (u64::BITS - PARTS.ilog2())) as usize
 }
 
-impl IndexKey for DueKey {
+impl IndexKey for BacklogKey {
     const PREFIX: &'static [u8] = b"due/";
 
     fn write(&self) -> Vec<u8> {
@@ -71,17 +71,17 @@ impl IndexKey for DueKey {
 
 /// All backlog rows, and their number for each part of the key space.
 #[derive(Debug)]
-pub(crate) struct DueIndex {
-    index: Index<DueKey>,
+pub(crate) struct BacklogIndex {
+    index: Index<BacklogKey>,
     rows_by_part: Vec<usize>,
     limit: usize,
 }
 
-impl DueIndex {
+impl BacklogIndex {
     pub(crate) fn open(disk: &Disk) -> Result<Self, Error> {
         let (index, mut rows_by_part) = (Index::open(disk)?, vec![0; PARTS]);
-        index.iter().filter_map(DueKey::part).for_each(|part| rows_by_part[part] += 1);
-        Ok(Self { index, rows_by_part, limit: DUE_MAX })
+        index.iter().filter_map(BacklogKey::part).for_each(|part| rows_by_part[part] += 1);
+        Ok(Self { index, rows_by_part, limit: DEFAULT_LIMIT })
     }
 
     pub(crate) fn limit(&self) -> usize {
@@ -90,21 +90,21 @@ impl DueIndex {
 
     /// `None`: the default.
     pub(crate) fn set_limit(&mut self, rows: Option<NonZeroU32>) {
-        self.limit = rows.map_or(DUE_MAX, |rows| rows.get() as usize);
+        self.limit = rows.map_or(DEFAULT_LIMIT, |rows| rows.get() as usize);
     }
 
-    pub(crate) fn rows(&self) -> &Index<DueKey> {
+    pub(crate) fn rows(&self) -> &Index<BacklogKey> {
         &self.index
     }
 
-    pub(crate) fn set(&mut self, key: &DueKey, is_due: bool) {
+    pub(crate) fn set(&mut self, key: &BacklogKey, is_pending: bool) {
         let before = self.index.len();
-        self.index.set(key, is_due);
+        self.index.set(key, is_pending);
         if self.index.len() != before
             && let Some(part) = key.part()
         {
             let rows = &mut self.rows_by_part[part];
-            *rows = if is_due { *rows + 1 } else { *rows - 1 };
+            *rows = if is_pending { *rows + 1 } else { *rows - 1 };
         }
     }
 

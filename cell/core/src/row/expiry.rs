@@ -9,23 +9,23 @@ use crate::store::{Entity, KeyBytes, RowKey};
 /// A block whose bodies can expire.
 pub(crate) trait Expiring {
     /// The earliest expiry of its bodies.
-    fn next_end(&self) -> Option<Timestamp>;
+    fn next_expiry(&self) -> Option<Timestamp>;
 }
 
 /// An empty row. The key holds all the data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct End;
-postcard_row!(End, "end");
+pub(crate) struct Expiry;
+postcard_row!(Expiry, "end");
 
 /// Sorts the blocks of a conversation's messages, or of a user's mailbox, by their earliest expiry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct EndKey {
+pub(crate) struct ExpiryKey {
     pub(crate) entity: Entity,
     pub(crate) at: Timestamp,
     pub(crate) block: u64,
 }
 
-impl EndKey {
+impl ExpiryKey {
     /// The key bounds for an entity's expiries between two times, both included. A scan steps over removed rows until
     /// the next checkpoint, so it should start as late as possible.
     pub(crate) fn between(entity: Entity, from: Timestamp, upto: Timestamp) -> (Self, Self) {
@@ -33,7 +33,7 @@ impl EndKey {
     }
 }
 
-impl RowKey for EndKey {
+impl RowKey for ExpiryKey {
     const KIND: u8 = 33;
     const IS_DUE: bool = true;
 

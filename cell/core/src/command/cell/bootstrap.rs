@@ -5,26 +5,26 @@ use std::collections::BTreeSet;
 use cell_types::{BootCount, NodeId};
 
 use super::change_setting::is_voter_count;
-use crate::record::Found;
+use crate::record::Bootstrap;
 use crate::stored::{Identity, Registered};
 use crate::tables::Tables;
 use crate::{Effect, Rejection, Reply};
 
 /// Applied once. A repeat changes nothing, whichever replica proposes it.
-pub(in crate::command) fn found(tables: &mut Tables, effects: &mut Vec<Effect>, found: &Found) -> Reply {
+pub(in crate::command) fn bootstrap(tables: &mut Tables, effects: &mut Vec<Effect>, request: &Bootstrap) -> Reply {
     let cell = &mut tables.cell;
     if cell.identity.is_some() {
         return Reply::Done;
     }
-    if !is_voter_count(found.voters) || !is_consistent(found) {
+    if !is_voter_count(request.voters) || !is_consistent(request) {
         return Reply::Rejected(Rejection::BadSetting);
     }
-    let Found { cluster, cell: name, incarnation, ranges, founders, voters } = found.clone();
+    let Bootstrap { cluster, cell: name, incarnation, ranges, initial_members, voters } = request.clone();
     cell.identity = Some(Identity { cluster, cell: name, incarnation });
     cell.ranges = ranges;
     cell.ranges.sort();
     cell.settings.voters = voters;
-    cell.registry = founders
+    cell.registry = initial_members
         .into_iter()
         .map(|(replica, volume, node)| Registered { node, replica, volume, boot: BootCount::new(0), retired: false })
         .collect();
@@ -36,14 +36,14 @@ pub(in crate::command) fn found(tables: &mut Tables, effects: &mut Vec<Effect>, 
 }
 
 /// Checks that no slot, volume or node appears twice, and that the ranges do not overlap.
-fn is_consistent(found: &Found) -> bool {
-    let slots: BTreeSet<_> = found.founders.iter().map(|(replica, _, _)| replica).collect();
-    let volumes: BTreeSet<_> = found.founders.iter().map(|(_, volume, _)| volume).collect();
-    let nodes: BTreeSet<_> = found.founders.iter().map(|(_, _, node)| node).collect();
-    let mut ranges: Vec<_> = found.ranges.iter().map(|(range, _)| *range).collect();
+fn is_consistent(request: &Bootstrap) -> bool {
+    let slots: BTreeSet<_> = request.initial_members.iter().map(|(replica, _, _)| replica).collect();
+    let volumes: BTreeSet<_> = request.initial_members.iter().map(|(_, volume, _)| volume).collect();
+    let nodes: BTreeSet<_> = request.initial_members.iter().map(|(_, _, node)| node).collect();
+    let mut ranges: Vec<_> = request.ranges.iter().map(|(range, _)| *range).collect();
     ranges.sort();
     let is_disjoint = ranges.windows(2).all(|pair| pair[0].end() <= u128::from(pair[1].start().get()));
-    [slots.len(), volumes.len(), nodes.len()].iter().all(|len| *len == found.founders.len())
+    [slots.len(), volumes.len(), nodes.len()].iter().all(|len| *len == request.initial_members.len())
         && !nodes.contains(&NodeId::new(u64::MAX))
         && is_disjoint
 }
@@ -56,14 +56,16 @@ mod tests {
     use crate::Command;
     use crate::tests::test_cell::*;
 
-    fn all() -> Found {
-        let Command::Found(found) = founding(vec![(KeyRange::ALL, Epoch::new(1))]) else { panic!("not Found") };
-        found
+    fn all() -> Bootstrap {
+        let Command::Bootstrap(request) = bootstrap_command(vec![(KeyRange::ALL, Epoch::new(1))]) else {
+            panic!("not Found")
+        };
+        request
     }
 
     #[test]
-    fn founding_says_who_the_cell_is_and_what_it_owns() {
-        let mut cell = TestCell::unfounded();
+    fn bootstrap_sets_the_identity_and_the_ranges() {
+        let mut cell = TestCell::empty();
         assert!(cell.state.identity().is_none());
         assert_eq!(cell.apply(all()), Reply::Done);
         assert_eq!(cell.take_effects(), ["cell changed"]);
@@ -74,20 +76,20 @@ mod tests {
     }
 
     #[test]
-    fn founding_again_changes_nothing_even_with_other_words() {
+    fn a_second_bootstrap_changes_nothing_even_with_other_arguments() {
         let mut cell = TestCell::new();
-        assert_eq!(cell.apply(Found { voters: 5, ranges: Vec::new(), ..all() }), Reply::Done);
+        assert_eq!(cell.apply(Bootstrap { voters: 5, ranges: Vec::new(), ..all() }), Reply::Done);
         assert!(cell.take_effects().is_empty());
         assert_eq!(cell.state.settings().voters, 3);
     }
 
     #[test]
-    fn a_founding_that_contradicts_itself_is_refused() {
+    fn an_inconsistent_bootstrap_is_refused() {
         let half = (KeyRange::new(PlacementKey::new(0), 1 << 63).unwrap(), Epoch::new(1));
-        let overlapping = Found { ranges: vec![half, (KeyRange::ALL, Epoch::new(1))], ..all() };
-        let twice = Found { founders: [all().founders, all().founders].concat(), ..all() };
-        for found in [Found { voters: 2, ..all() }, overlapping, twice] {
-            assert_eq!(TestCell::unfounded().apply(found), rejected(Rejection::BadSetting));
+        let overlapping = Bootstrap { ranges: vec![half, (KeyRange::ALL, Epoch::new(1))], ..all() };
+        let twice = Bootstrap { initial_members: [all().initial_members, all().initial_members].concat(), ..all() };
+        for request in [Bootstrap { voters: 2, ..all() }, overlapping, twice] {
+            assert_eq!(TestCell::empty().apply(request), rejected(Rejection::BadSetting));
         }
     }
 }

@@ -49,7 +49,7 @@ pub struct ShowPresence {
 
 /// One version of the settings that a conversation's home stores for one member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Decided {
+pub struct SettingsUpdate {
     /// The version, which increases with each change.
     pub changed: Timestamp,
     /// The other user of a direct conversation. In a group, the member.

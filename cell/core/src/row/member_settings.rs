@@ -13,47 +13,47 @@ use crate::view::OwnSettings;
 /// Stored at the conversation's home from the member's first change on. The block flag is in the conversation's row,
 /// because every message checks it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Personal {
+pub(crate) struct MemberSettings {
     pub(crate) of: UserId,
     /// The version: the log time of the newest change, but always above the previous version.
     pub(crate) changed: Timestamp,
     pub(crate) hidden: HiddenMessages,
 }
-postcard_row!(Personal, "personal");
+postcard_row!(MemberSettings, "personal");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct PersonalKey {
+pub(crate) struct MemberSettingsKey {
     pub(crate) conversation: ConversationId,
     pub(crate) member: UserKey,
 }
 
 /// Exists while the member's home may lack the newest version. The update is built when it is delivered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PersonalDue;
-postcard_row!(PersonalDue, "personal due");
+pub(crate) struct PendingSettings;
+postcard_row!(PendingSettings, "personal due");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct PersonalDueKey {
+pub(crate) struct PendingSettingsKey {
     pub(crate) conversation: ConversationId,
     pub(crate) member: UserKey,
 }
 
-impl PersonalKey {
-    pub(crate) fn due(self) -> PersonalDueKey {
-        PersonalDueKey { conversation: self.conversation, member: self.member }
+impl MemberSettingsKey {
+    pub(crate) fn pending_key(self) -> PendingSettingsKey {
+        PendingSettingsKey { conversation: self.conversation, member: self.member }
     }
 }
 
-impl PersonalDueKey {
-    pub(crate) fn personal(self) -> PersonalKey {
-        PersonalKey { conversation: self.conversation, member: self.member }
+impl PendingSettingsKey {
+    pub(crate) fn settings_key(self) -> MemberSettingsKey {
+        MemberSettingsKey { conversation: self.conversation, member: self.member }
     }
 }
 
 /// At the member's home: a copy of the settings from the conversation's home, plus mute and archive, which only this
 /// cell needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PersonalView {
+pub(crate) struct SettingsView {
     /// The conversation's incarnation and the settings version of the copy.
     pub(crate) incarnation: u32,
     pub(crate) changed: Timestamp,
@@ -64,9 +64,9 @@ pub(crate) struct PersonalView {
     pub(crate) mute_until: Timestamp,
     pub(crate) archived: bool,
 }
-postcard_row!(PersonalView, "personal view");
+postcard_row!(SettingsView, "personal view");
 
-impl PersonalView {
+impl SettingsView {
     /// The settings as clients see them.
     pub(crate) fn settings(&self) -> OwnSettings {
         OwnSettings { blocked: self.blocked.is_some(), mute_until: self.mute_until, archived: self.archived }
@@ -74,11 +74,11 @@ impl PersonalView {
 
     /// Drops the hidden messages that the conversation's home has lost, because their numbers may be reused.
     pub(crate) fn rewind(&mut self, to: Lineage) {
-        self.go_back(to.seen_from(self.incarnation));
+        self.rewind_to_shared(to.seen_from(self.incarnation));
     }
 
     /// The same, given the last message that both lineages have.
-    pub(crate) fn go_back(&mut self, to: Lineage) {
+    pub(crate) fn rewind_to_shared(&mut self, to: Lineage) {
         if self.incarnation < to.incarnation {
             self.hidden.truncate(to.cseq);
             (self.incarnation, self.changed) = (to.incarnation, Timestamp::default());
@@ -87,11 +87,11 @@ impl PersonalView {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct PersonalViewKey {
+pub(crate) struct SettingsViewKey {
     pub(crate) user: UserKey,
     pub(crate) conversation: ConversationId,
 }
 
-per_member_key!(PersonalKey, kind: 26, is_due: false);
-per_member_key!(PersonalDueKey, kind: 27, is_due: true);
-member_key!(PersonalViewKey, kind: 8, is_due: false);
+per_member_key!(MemberSettingsKey, kind: 26, is_due: false);
+per_member_key!(PendingSettingsKey, kind: 27, is_due: true);
+member_key!(SettingsViewKey, kind: 8, is_due: false);

@@ -11,7 +11,7 @@ use crate::store::Row;
 use crate::tables::{Tables, expect_row};
 
 /// False if the budget did not suffice.
-pub(in crate::command) fn sweep_old(
+pub(in crate::command) fn sweep_retention(
     tables: &mut Tables,
     id: ConversationId,
     conversation: &mut Conversation,
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_said_to_a_removed_message_is_refused_or_accepted_as_before() {
+    fn a_removed_message_cannot_be_deleted_but_can_be_replied_to() {
         let mut cell = aged();
         let (by, conversation) = (user("alice"), direct("alice", "bob"));
         let delete = Amend { by, conversation, cseq: Cseq::new(5), change: AmendKind::Delete };
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_silent_conversation_nothing_is_shown_and_its_numbers_go_on() {
+    fn an_idle_conversation_is_emptied_and_its_numbering_continues() {
         for count in [5, 16, 64, 70] {
             let mut cell = TestCell::new();
             for _ in 0..count {
@@ -143,13 +143,13 @@ mod tests {
     }
 
     #[test]
-    fn groups_have_a_time_of_their_own() {
+    fn groups_have_their_own_retention() {
         let mut cell = TestCell::new();
         let (maker, mid, history) = (user("alice"), MessageId::from_u128(1 << 100), GroupHistory::All);
-        let make = MakeGroup { maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
-        let Reply::Made { conversation: id } = cell.apply(make) else { panic!() };
+        let make = MakeGroup { creator: maker, mid, name: "trip".to_owned(), history, users: vec![user("bob")] };
+        let Reply::Created { conversation: id } = cell.apply(make) else { panic!() };
         cell.send("alice", "bob", "to you");
-        cell.say(id, "alice", "to all");
+        cell.send_to_group(id, "alice", "to all");
         assert_eq!(cell.set(Setting::GroupKeepMillis(u64::try_from((DAY * 40).as_millis()).unwrap())), Reply::Done);
         cell.wait(DAY * 50);
         cell.sweep();
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn more_than_one_sweep_may_do_is_done_by_several_and_then_nothing_is_read() {
+    fn a_large_removal_takes_several_sweeps_and_further_ones_change_nothing() {
         let mut cell = TestCell::new();
         cell.send_many("alice", "bob", 10_000);
         cell.send_many("alice", "bob", 10_000);

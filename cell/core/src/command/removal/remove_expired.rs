@@ -5,9 +5,9 @@ use std::sync::Arc;
 use cell_types::Timestamp;
 
 use super::budget::Budget;
-use crate::command::mailbox::withdrawn::end_body;
-use crate::long_bodies::is_apart;
-use crate::row::{End, EndKey, Expiring, MailboxBlockKey, MessageBlockKey};
+use crate::command::mailbox::withdrawn::remove_body;
+use crate::long_bodies::is_external;
+use crate::row::{Expiring, Expiry, ExpiryKey, MailboxBlockKey, MessageBlockKey};
 use crate::store::{Item, Row, RowKey, Table};
 use crate::tables::{Tables, expect_row};
 use crate::{Error, Reply, State};
@@ -19,37 +19,38 @@ const BLOCKS_MAX: u32 = 512;
 /// block's row in `expiries` moves to that time.
 pub(in crate::command) fn append_expiring<K: RowKey, V: Row + Clone + Expiring>(
     blocks: &mut Table<K, V>,
-    ends: &mut Table<EndKey, End>,
+    expiries: &mut Table<ExpiryKey, Expiry>,
     (key, block, is_first): (K, u64, bool),
     item: impl Item<V>,
-    end: Option<Timestamp>,
+    expiry: Option<Timestamp>,
 ) -> Result<(), Error> {
-    let next = if end.is_some() && !is_first { expect_row(blocks.get_mut(&key)?, V::NAME)?.next_end() } else { None };
+    let next =
+        if expiry.is_some() && !is_first { expect_row(blocks.get_mut(&key)?, V::NAME)?.next_expiry() } else { None };
     expect_row(blocks.append(key, is_first, item)?, V::NAME)?;
-    let Some(at) = end.filter(|end| next.is_none_or(|next| *end < next)) else { return Ok(()) };
+    let Some(at) = expiry.filter(|expiry| next.is_none_or(|next| *expiry < next)) else { return Ok(()) };
     let entity = key.entity();
     if let Some(at) = next {
-        ends.remove(&EndKey { entity, at, block });
+        expiries.remove(&ExpiryKey { entity, at, block });
     }
     // The row may still exist for a body that was deleted.
-    ends.get_mut_or(&EndKey { entity, at, block }, || End)?;
+    expiries.get_mut_or(&ExpiryKey { entity, at, block }, || Expiry)?;
     Ok(())
 }
 
 /// Removes the earliest bodies first. The caller repeats the command until [`State::next_expiry`] shows no expired
 /// body.
-pub(in crate::command) fn remove_ended(tables: &mut Tables) -> Result<Reply, Error> {
+pub(in crate::command) fn remove_expired(tables: &mut Tables) -> Result<Reply, Error> {
     let now = tables.position.log_time;
-    let ended = tables.end_index.iter().take_while(|(at, _)| *at <= now);
+    let expired = tables.expiry_index.iter().take_while(|(at, _)| *at <= now);
     let entities: Vec<_> =
-        ended.filter(|(_, entity)| tables.owns(entity.placement())).take(BLOCKS_MAX as usize).collect();
+        expired.filter(|(_, entity)| tables.owns(entity.placement())).take(BLOCKS_MAX as usize).collect();
     let mut budget = Budget(BLOCKS_MAX);
     // The index does not yet include the changes of this log entry.
-    let brought = tables.ends.touched().map(|key| key.at).min().unwrap_or(now);
+    let earliest_new = tables.expiries.touched().map(|key| key.at).min().unwrap_or(now);
     for (at, entity) in entities {
-        let (first, last) = EndKey::between(entity, at.min(brought), now);
-        let found = tables.ends.range(first, last)?.take(budget.0 as usize).map(|row| row.map(|(key, _)| key));
-        for key in found.collect::<Result<Vec<_>, _>>()? {
+        let (first, last) = ExpiryKey::between(entity, at.min(earliest_new), now);
+        let keys = tables.expiries.range(first, last)?.take(budget.0 as usize).map(|row| row.map(|(key, _)| key));
+        for key in keys.collect::<Result<Vec<_>, _>>()? {
             if budget.spend() {
                 remove_from(tables, key, now, &mut budget)?;
             }
@@ -60,47 +61,47 @@ pub(in crate::command) fn remove_ended(tables: &mut Tables) -> Result<Reply, Err
 }
 
 /// A block that was already removed is skipped.
-fn remove_from(tables: &mut Tables, key: EndKey, now: Timestamp, budget: &mut Budget) -> Result<(), Error> {
-    let EndKey { entity, block, .. } = key;
+fn remove_from(tables: &mut Tables, key: ExpiryKey, now: Timestamp, budget: &mut Budget) -> Result<(), Error> {
+    let ExpiryKey { entity, block, .. } = key;
     let mut next = None;
     if let Some(user) = entity.as_user() {
         tables.change_mailbox(MailboxBlockKey { user, block }, |row| {
             budget.charge(row.content_len());
-            for entry in row.entries.iter_mut().filter(|entry| entry.kind.has_ended(now)) {
-                if is_apart(entry) {
+            for entry in row.entries.iter_mut().filter(|entry| entry.kind.has_expired(now)) {
+                if is_external(entry) {
                     budget.spend();
                 }
-                end_body(&mut Arc::make_mut(entry).kind);
+                remove_body(&mut Arc::make_mut(entry).kind);
             }
-            next = row.next_end();
+            next = row.next_expiry();
         })?;
     } else if let Some(conversation) = entity.as_conversation()
         && let Some(row) = tables.messages.get_mut(&MessageBlockKey { conversation, block })?
     {
         budget.charge(row.content_len());
-        row.remove_ended(now);
-        next = row.next_end();
+        row.remove_expired(now);
+        next = row.next_expiry();
         budget.charge_rows(tables.review_files(MessageBlockKey { conversation, block })?);
     }
-    tables.ends.remove(&key);
+    tables.expiries.remove(&key);
     if let Some(at) = next {
-        tables.ends.get_mut_or(&EndKey { entity, at, block }, || End)?;
+        tables.expiries.get_mut_or(&ExpiryKey { entity, at, block }, || Expiry)?;
     }
     Ok(())
 }
 
 impl State {
     /// The next expiry time of a body that this cell serves. Once log time reaches it, there is a body to remove.
-    pub fn next_end(&self) -> Option<Timestamp> {
-        let mut ends = self.tables.end_index.iter();
-        ends.find(|(_, entity)| self.tables.owns(entity.placement())).map(|(at, _)| at)
+    pub fn next_expiry(&self) -> Option<Timestamp> {
+        let mut expiries = self.tables.expiry_index.iter();
+        expiries.find(|(_, entity)| self.tables.owns(entity.placement())).map(|(at, _)| at)
     }
 
     /// Whether such a body expires at or before `time`. Does not scan the later expiries of ranges that are arriving or
     /// have left.
-    pub fn has_end_by(&self, time: Timestamp) -> bool {
-        let mut ends = self.tables.end_index.iter().take_while(|(at, _)| *at <= time);
-        ends.any(|(_, entity)| self.tables.owns(entity.placement()))
+    pub fn has_expiry_by(&self, time: Timestamp) -> bool {
+        let mut expiries = self.tables.expiry_index.iter().take_while(|(at, _)| *at <= time);
+        expiries.any(|(_, entity)| self.tables.owns(entity.placement()))
     }
 }
 
@@ -113,7 +114,7 @@ mod tests {
     use super::*;
     use crate::record::{Amend, AmendKind, SetTimer};
     use crate::tests::test_cell::*;
-    use crate::view::{HistoryPage, Opening};
+    use crate::view::{HistoryPage, SessionStart};
     use crate::{Command, Rejection};
 
     const SECOND: Duration = Duration::from_secs(1);
@@ -133,7 +134,7 @@ mod tests {
 
     /// Everything that Bob can read of the conversation, through any query.
     fn shown(cell: &TestCell) -> String {
-        let Opening::Fresh { snapshot, .. } = cell.open("bob", None) else { panic!("resumed") };
+        let SessionStart::Fresh { snapshot, .. } = cell.open("bob", None) else { panic!("resumed") };
         let (id, last) = (user("bob"), Cseq::new(u64::MAX));
         let pages = [HistoryPage::Newest, HistoryPage::Since(Eseq::ZERO), HistoryPage::Around(last)];
         let pages = pages.map(|page| cell.state.history(&id, direct("alice", "bob"), page, 99, 99_999).unwrap());
@@ -145,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_shown_a_body_from_its_end_on_and_its_number_stays() {
+    fn an_expired_body_is_never_shown_and_its_number_stays() {
         let mut cell = timed(5);
         cell.send("alice", "bob", "secret");
         cell.wait(SECOND * 5 - Duration::from_millis(1));
@@ -156,14 +157,14 @@ mod tests {
         assert!(!shown(&cell).contains("secret"));
         assert_eq!(cell.messages("alice", "bob"), ["1 this stays", "2 (deleted)"]);
         assert!(is_stored(&mut cell, "secret"), "it is hidden, not gone");
-        cell.apply(Command::RemoveEnded);
+        cell.apply(Command::RemoveExpired);
         assert!(!is_stored(&mut cell, "secret"));
         assert!(is_stored(&mut cell, "this stays"));
-        assert_eq!((cell.messages("alice", "bob").len(), cell.state.next_end()), (2, None));
+        assert_eq!((cell.messages("alice", "bob").len(), cell.state.next_expiry()), (2, None));
     }
 
     #[test]
-    fn each_body_ends_in_its_time_however_the_timer_changes() {
+    fn each_body_expires_on_time_however_the_timer_changes() {
         let mut cell = timed(60);
         cell.send("alice", "bob", "long");
         set(&mut cell, 5);
@@ -172,20 +173,20 @@ mod tests {
         cell.send("alice", "bob", "middle");
         let mut left = Vec::new();
         for _ in 0..3 {
-            let next = cell.state.next_end().unwrap();
+            let next = cell.state.next_expiry().unwrap();
             cell.wait(next.since(cell.state.log_time()));
-            cell.apply(Command::RemoveEnded);
+            cell.apply(Command::RemoveExpired);
             left.push((
                 next.since(START).as_secs(),
                 ["long", "short", "middle"].map(|text| is_stored(&mut cell, text)),
             ));
         }
         assert_eq!(left, [(5, [true, false, true]), (30, [true, false, false]), (60, [false; 3])]);
-        assert_eq!(cell.state.next_end(), None);
+        assert_eq!(cell.state.next_expiry(), None);
     }
 
     #[test]
-    fn a_message_ends_alike_on_every_replica_whenever_each_wrote_its_state() {
+    fn expiry_is_the_same_on_every_replica_regardless_of_checkpoints() {
         let mut cell = timed(5);
         cell.send_many("alice", "bob", 20);
         cell.checkpoint();
@@ -193,31 +194,31 @@ mod tests {
         cell.send("bob", "alice", "later");
         cell.crash_and_replay();
         cell.wait(SECOND * 2);
-        cell.apply(Command::RemoveEnded);
-        let mut other = TestCell::unfounded();
+        cell.apply(Command::RemoveExpired);
+        let mut other = TestCell::empty();
         for (at, batch) in &cell.log {
             other.state.apply(*at, batch, &mut Vec::new()).unwrap();
         }
         assert_eq!((other.state.digest(), shown(&other)), (cell.state.digest(), shown(&cell)));
-        assert_eq!(other.state.next_end(), Some(START.plus(SECOND * 8)));
+        assert_eq!(other.state.next_expiry(), Some(START.plus(SECOND * 8)));
         assert_eq!(other.dump(), cell.dump());
         // The next leader opens its state file and continues.
         cell.crash_and_replay();
-        assert_eq!(cell.state.next_end(), Some(START.plus(SECOND * 8)));
+        assert_eq!(cell.state.next_expiry(), Some(START.plus(SECOND * 8)));
         cell.wait(SECOND * 3);
-        cell.apply(Command::RemoveEnded);
+        cell.apply(Command::RemoveExpired);
         assert!(!is_stored(&mut cell, "later"));
     }
 
     #[test]
-    fn a_repeated_send_is_known_though_the_message_has_ended() {
+    fn a_retried_send_is_deduplicated_after_the_message_has_expired() {
         let mut cell = timed(5);
         let send = cell.message("alice", "bob", "secret");
         cell.apply(Command::Send(send.clone()));
         for _ in 0..2 {
             cell.wait(SECOND * 5);
             assert_eq!(sent_again(2), cell.apply(Command::Send(send.clone())));
-            cell.apply(Command::RemoveEnded);
+            cell.apply(Command::RemoveExpired);
         }
     }
 
@@ -234,18 +235,18 @@ mod tests {
         cell.wait(SECOND);
         assert_eq!(cell.apply(edit(8, "again")), rejected(Rejection::NoSuchMessage));
         assert!(!shown(&cell).contains("secret"), "{}", shown(&cell));
-        cell.apply(Command::RemoveEnded);
+        cell.apply(Command::RemoveExpired);
         assert!(!is_stored(&mut cell, "secret"));
     }
 
     #[test]
-    fn more_than_one_entry_may_do_is_done_by_several() {
+    fn a_large_removal_takes_several_entries() {
         let mut cell = timed(5);
         cell.send_many("alice", "bob", 16 * BLOCKS_MAX as u64);
         cell.wait(SECOND * 5);
         let mut entries = 0;
-        while cell.state.next_end().is_some() {
-            cell.apply(Command::RemoveEnded);
+        while cell.state.next_expiry().is_some() {
+            cell.apply(Command::RemoveExpired);
             entries += 1;
         }
         assert!((3..=5).contains(&entries), "{entries}");

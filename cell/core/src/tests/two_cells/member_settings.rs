@@ -2,7 +2,7 @@
 
 use super::*;
 
-impl Two {
+impl TwoCells {
     fn block(&mut self, by: &str, other: &str, on: bool) {
         let block = Block { by: user(by), user: user(other), on };
         assert_eq!(self.home(direct(by, other).home()).apply(block), Reply::Done);
@@ -20,84 +20,84 @@ impl Two {
 }
 
 #[test]
-fn somebody_at_home_elsewhere_hears_of_their_own_block_before_and_after_anybody_wrote() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_user_in_another_cell_sees_their_own_block_before_and_after_the_first_message() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     two.block(far, near, true);
     two.deliver(1);
     assert_eq!(two.mailbox(far), [format!("1: {near} is blocked")]);
     assert_eq!(two.send(near, far, "hello"), rejected(Rejection::Blocked));
     assert_eq!(sent(1), two.send(far, near, "it is me who writes"));
     two.deliver(0);
-    let told = [
+    let expected = [
         format!("2: conversation with {near}"),
         format!("3: {near} is blocked"),
         "4: message 1 it is me who writes".to_owned(),
     ];
-    assert_eq!(two.mailbox(far)[1..], told);
+    assert_eq!(two.mailbox(far)[1..], expected);
     assert_eq!(two.mailbox(near), [format!("1: conversation with {far}"), "2: message 1 it is me who writes".into()]);
 }
 
 #[test]
-fn the_last_word_counts_whenever_earlier_ones_arrive() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn the_latest_update_wins_whenever_earlier_ones_arrive() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let home = direct(near, far).home();
     two.block(far, near, true);
-    let (_, first) = pack(&two.home(home).state);
+    let (_, first) = pending_batch(&two.home(home).state);
     two.block(far, near, false);
-    let (_, second) = pack(&two.home(home).state);
+    let (_, second) = pending_batch(&two.home(home).state);
     two.block(far, near, true);
     two.deliver(0);
-    let told = two.mailbox(far);
+    let expected = two.mailbox(far);
     for late in [first, second] {
         two.home(user(far).placement()).apply(late);
     }
-    assert_eq!(two.mailbox(far), told);
-    assert_eq!(told, [format!("1: {near} is blocked")]);
+    assert_eq!(two.mailbox(far), expected);
+    assert_eq!(expected, [format!("1: {near} is blocked")]);
 }
 
 #[test]
-fn a_receipt_of_an_earlier_word_does_not_settle_a_later_one() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn the_ack_of_an_earlier_update_does_not_cover_a_later_one() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let home = direct(near, far).home();
     two.block(far, near, true);
-    let (keys, take) = pack(&two.home(home).state);
-    let Reply::Taken(receipts) = two.home(user(far).placement()).apply(take) else { panic!("not taken") };
-    let [Receipt::Upto(upto)] = receipts[..] else { panic!("{receipts:?}") };
+    let (keys, batch) = pending_batch(&two.home(home).state);
+    let Reply::Delivered(acks) = two.home(user(far).placement()).apply(batch) else { panic!("not taken") };
+    let [DeliveryAck::Upto(upto)] = acks[..] else { panic!("{acks:?}") };
     two.block(far, near, false);
-    two.home(home).apply(SettleParcels { taken: vec![(keys[0].clone(), upto)] });
+    two.home(home).apply(AckDeliveries { acked: vec![(keys[0].clone(), upto)] });
     two.deliver(0);
     assert_eq!(two.mailbox(far), [format!("1: {near} is blocked"), format!("2: {near} may write")]);
 }
 
 #[test]
 fn a_message_that_was_hidden_before_it_arrived_arrives_without_its_body() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     two.send(near, far, "one");
     two.send(near, far, "two");
     let home = two.home(direct(near, far).home());
     // The settings update is delivered before the events.
-    let events = home.state.due_keys(None, 9);
+    let events = home.state.backlog_keys(None, 9);
     let reader = Hide { by: user(far), conversation: direct(near, far), cseq: Cseq::new(2) };
     home.apply(reader);
-    let (keys, take) = pack(&home.state);
-    let parcels = keys.iter().zip(take.parcels).filter(|(key, _)| !events.contains(key)).map(|(_, parcel)| parcel);
-    let ahead = TakeParcels { contents: take.contents, parcels: parcels.collect() };
-    assert_eq!(ahead.parcels.len(), 1);
+    let (keys, batch) = pending_batch(&home.state);
+    let records = keys.iter().zip(batch.records).filter(|(key, _)| !events.contains(key)).map(|(_, record)| record);
+    let ahead = ApplyDeliveries { contents: batch.contents, records: records.collect() };
+    assert_eq!(ahead.records.len(), 1);
     two.home(user(far).placement()).apply(ahead);
     two.deliver(0);
-    let told = ["1: 2 is hidden", "3: message 1 one", "4: message 2 (hidden)"];
+    let expected = ["1: 2 is hidden", "3: message 1 one", "4: message 2 (hidden)"];
     let mailbox = two.mailbox(far);
-    assert_eq!([&mailbox[0], &mailbox[2], &mailbox[3]], told);
+    assert_eq!([&mailbox[0], &mailbox[2], &mailbox[3]], expected);
 }
 
 #[test]
 fn many_hidden_messages_come_in_parts_and_each_once() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     for _ in 0..14 {
         two.home(direct(near, far).home()).send_many(near, far, 50);
         two.deliver(0);
@@ -106,19 +106,19 @@ fn many_hidden_messages_come_in_parts_and_each_once() {
         two.hide(far, near, cseq);
     }
     two.deliver(2);
-    let told = two.mailbox(far).into_iter().skip(701).map(|entry| entry.split_once(": ").unwrap().1.to_owned());
-    assert_eq!(told.collect::<Vec<_>>(), (1..=700).map(|cseq| format!("{cseq} is hidden")).collect::<Vec<_>>());
+    let entries = two.mailbox(far).into_iter().skip(701).map(|entry| entry.split_once(": ").unwrap().1.to_owned());
+    assert_eq!(entries.collect::<Vec<_>>(), (1..=700).map(|cseq| format!("{cseq} is hidden")).collect::<Vec<_>>());
 }
 
 #[test]
-fn what_was_decided_moves_with_the_conversation_and_with_the_user() {
+fn settings_move_with_the_conversation_and_with_the_user() {
     for range in 0..2 {
-        let mut two = Two::new();
-        let (near, far) = apart(&two);
+        let mut two = TwoCells::new();
+        let (near, far) = users_in_different_cells(&two);
         two.send(near, far, "one");
         two.deliver(0);
         let moved = halves()[range].clone();
-        let installed = two.hand_over(&moved, range, |two| {
+        let installed = two.move_range(&moved, range, |two| {
             two.block(far, near, true);
             two.hide(far, near, 1);
         });
@@ -140,9 +140,9 @@ fn what_was_decided_moves_with_the_conversation_and_with_the_user() {
 }
 
 #[test]
-fn what_a_recovered_cell_has_lost_of_a_users_decisions_is_so_no_more() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn settings_that_a_recovered_cell_has_lost_are_reverted() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let home = direct(near, far).home();
     two.send(near, far, "one");
     two.block(far, near, true);
@@ -165,9 +165,9 @@ fn what_a_recovered_cell_has_lost_of_a_users_decisions_is_so_no_more() {
 }
 
 #[test]
-fn a_number_that_a_recovered_cell_gives_again_is_not_hidden_though_nobody_there_knows_of_it() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_number_that_a_recovered_cell_reuses_is_not_hidden() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let home = direct(near, far).home();
     two.send(near, far, "one");
     let entries = two.home(home).log.len();
@@ -182,9 +182,9 @@ fn a_number_that_a_recovered_cell_gives_again_is_not_hidden_though_nobody_there_
 }
 
 #[test]
-fn a_block_that_a_recovered_cell_has_lost_whole_ends_when_the_user_says_so() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_block_that_a_recovered_cell_has_lost_can_still_be_lifted() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     let home = direct(near, far).home();
     let entries = two.home(home).log.len();
     two.block(far, near, true);
@@ -197,9 +197,9 @@ fn a_block_that_a_recovered_cell_has_lost_whole_ends_when_the_user_says_so() {
 }
 
 #[test]
-fn a_recovered_home_of_a_user_hears_again_what_the_user_says_again() {
-    let mut two = Two::new();
-    let (near, far) = apart(&two);
+fn a_repeated_block_reaches_the_users_recovered_home() {
+    let mut two = TwoCells::new();
+    let (near, far) = users_in_different_cells(&two);
     two.send(near, far, "one");
     two.deliver(0);
     let entries = two.home(user(far).placement()).log.len();

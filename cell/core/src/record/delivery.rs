@@ -3,30 +3,30 @@
 use cell_types::{ConversationId, Cseq, Eseq, UserId};
 use serde::{Deserialize, Serialize};
 
-use super::Decided;
-use crate::DueKey;
+use super::SettingsUpdate;
+use crate::BacklogKey;
 use crate::stored::{Lineage, MailboxKind};
 
 /// Applies deliveries from other cells to local mailboxes, each event once and in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TakeParcels {
+pub struct ApplyDeliveries {
     /// The mailbox entries. Records refer to them by index, because a group's members get the same ones.
     pub contents: Vec<MailboxKind>,
-    pub parcels: Vec<Parcel>,
+    pub records: Vec<DeliveryRecord>,
 }
 
 /// A delivery for one user and one conversation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Parcel {
+pub struct DeliveryRecord {
     pub conversation: ConversationId,
     pub lineage: Lineage,
     pub to: UserId,
-    pub what: ParcelKind,
+    pub kind: DeliveryKind,
 }
 
 /// The content of a delivery record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ParcelKind {
+pub enum DeliveryKind {
     Events {
         /// The entry that introduces the conversation to a mailbox that does not know it.
         introduction: MailboxKind,
@@ -44,7 +44,7 @@ pub enum ParcelKind {
         upto: Cseq,
     },
     /// The user's own settings in this conversation.
-    Decided(Decided),
+    Settings(SettingsUpdate),
     /// Messages that were deleted by events up to `upto`, which the user does not receive.
     Withdrawn {
         messages: Vec<Cseq>,
@@ -52,7 +52,7 @@ pub enum ParcelKind {
     },
     /// [`Self::Events`] of a conversation that was restored, or that a resync skips to its head.
     Forked {
-        restored: Box<Restored>,
+        restored: Box<ForkInfo>,
         introduction: MailboxKind,
         prev: Eseq,
         events: Vec<(Eseq, u32)>,
@@ -60,20 +60,20 @@ pub enum ParcelKind {
     /// [`Self::Events`] or [`Self::Forked`] with a head, of a conversation that has imported messages.
     Imported {
         imported: ImportedPrefix,
-        restored: Option<Box<Restored>>,
+        restored: Option<Box<ForkInfo>>,
         introduction: MailboxKind,
         prev: Eseq,
         events: Vec<(Eseq, u32)>,
     },
 }
 
-impl ParcelKind {
+impl DeliveryKind {
     /// The oldest kind that can carry these events.
     pub fn events(
         introduction: MailboxKind,
         prev: Eseq,
         events: Vec<(Eseq, u32)>,
-        restored: Option<Box<Restored>>,
+        restored: Option<Box<ForkInfo>>,
         imported: Option<ImportedPrefix>,
     ) -> Self {
         match (imported, restored) {
@@ -95,7 +95,7 @@ pub struct ImportedPrefix {
 
 /// What a mailbox needs to follow a conversation into a later era.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Restored {
+pub struct ForkInfo {
     /// The conversation's earlier lineages, oldest first.
     pub forks: Vec<Lineage>,
     /// The conversation's newest event. The rest describes the conversation after it.
@@ -105,13 +105,13 @@ pub struct Restored {
     pub group: Option<Box<MailboxKind>>,
 }
 
-impl Parcel {
+impl DeliveryRecord {
     /// The introductions that the record carries. A restored group has two.
     pub(super) fn introductions(&self) -> impl Iterator<Item = &MailboxKind> {
-        let (introduction, restored) = match &self.what {
-            ParcelKind::Events { introduction, .. } => (Some(introduction), None),
-            ParcelKind::Forked { introduction, restored, .. } => (Some(introduction), Some(restored)),
-            ParcelKind::Imported { introduction, restored, .. } => (Some(introduction), restored.as_ref()),
+        let (introduction, restored) = match &self.kind {
+            DeliveryKind::Events { introduction, .. } => (Some(introduction), None),
+            DeliveryKind::Forked { introduction, restored, .. } => (Some(introduction), Some(restored)),
+            DeliveryKind::Imported { introduction, restored, .. } => (Some(introduction), restored.as_ref()),
             _ => (None, None),
         };
         introduction.into_iter().chain(restored.and_then(|restored| restored.group.as_deref()))
@@ -121,10 +121,10 @@ impl Parcel {
     pub(super) fn weight(&self) -> usize {
         let data: usize = self.introductions().map(MailboxKind::data_len).sum();
         96 + data
-            + match &self.what {
-                ParcelKind::Decided(decided) => decided.hidden.weight(),
-                ParcelKind::Withdrawn { messages, .. } => size_of_val(messages.as_slice()),
-                ParcelKind::Forked { restored, .. } | ParcelKind::Imported { restored: Some(restored), .. } => {
+            + match &self.kind {
+                DeliveryKind::Settings(update) => update.hidden.weight(),
+                DeliveryKind::Withdrawn { messages, .. } => size_of_val(messages.as_slice()),
+                DeliveryKind::Forked { restored, .. } | DeliveryKind::Imported { restored: Some(restored), .. } => {
                     24 * restored.forks.len() + 256 * usize::from(restored.group.is_some())
                 }
                 _ => 0,
@@ -134,17 +134,17 @@ impl Parcel {
 
 /// The receiving cell's answer to a delivery record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Receipt {
+pub enum DeliveryAck {
     /// The position that the mailbox has reached. Depending on the record's kind, it is the last event, the receipt's
     /// `cseq`, the version of the settings, or the last event whose deletions are applied.
     Upto(u64),
     /// This cell does not serve the user.
-    Elsewhere,
+    NotOwner,
 }
 
 /// At the sender: removes the deliveries that other cells have acknowledged from the backlog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SettleParcels {
+pub struct AckDeliveries {
     /// Each backlog key, with the position from its [`DeliveryAck::Upto`].
-    pub taken: Vec<(DueKey, u64)>,
+    pub acked: Vec<(BacklogKey, u64)>,
 }

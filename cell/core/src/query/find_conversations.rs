@@ -3,23 +3,23 @@
 
 use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 
-use super::PersonsConversation;
+use super::ConversationOverview;
 use crate::command::next_entity;
-use crate::row::{Conversation, Group, PersonalKey};
+use crate::row::{Conversation, Group, MemberSettingsKey};
 use crate::store::Entity;
-use crate::view::{OwnSettings, With};
+use crate::view::{Counterpart, OwnSettings};
 use crate::{Error, HiddenMessages, Rejection, State};
 
 /// Users and conversations that one call scans. No log entry is applied meanwhile.
-const LOOKED_AT_MAX: usize = if cfg!(test) { 3 } else { 500 };
+const SCANNED_MAX: usize = if cfg!(test) { 3 } else { 500 };
 
 /// This many group members take about as long to read as one conversation.
-const MEMBERS_PER_LOOK: usize = 16;
+const MEMBERS_PER_STEP: usize = 16;
 
 /// The result of one call.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Searched {
-    pub conversations: Vec<PersonsConversation>,
+pub struct ConversationScan {
+    pub conversations: Vec<ConversationOverview>,
     /// The position from which to continue. `None` at the end of the key space.
     pub next: Option<ConversationId>,
 }
@@ -27,23 +27,30 @@ pub struct Searched {
 impl State {
     /// The conversations in which the user can read messages or has settings, and the groups of which the user was ever
     /// a member. The scan starts at `from`, which need not exist, and stops at the end of its range at the latest.
-    pub fn search(&self, user: &UserId, from: ConversationId) -> Result<Result<Searched, Rejection>, Error> {
+    pub fn find_conversations(
+        &self,
+        user: &UserId,
+        from: ConversationId,
+    ) -> Result<Result<ConversationScan, Rejection>, Error> {
         let range = match self.served_range(from.home()) {
             Ok(range) => range,
             Err(rejection) => return Ok(Err(rejection)),
         };
-        let (mut found, mut looked_at, mut next) = (Vec::new(), 0, Some(Entity::conversation(from)));
+        let (mut conversations, mut scanned, mut next) = (Vec::new(), 0, Some(Entity::conversation(from)));
         while let Some(entity) = next {
-            if looked_at >= LOOKED_AT_MAX {
-                return Ok(Ok(Searched { conversations: found, next: Some(entity.conversation_at_most()) }));
+            if scanned >= SCANNED_MAX {
+                return Ok(Ok(ConversationScan {
+                    conversations: conversations,
+                    next: Some(entity.conversation_at_most()),
+                }));
             }
-            looked_at += 1;
+            scanned += 1;
             if let Some(id) = entity.as_conversation()
                 && let Some(conversation) = self.tables.conversations.get(&id)?
             {
-                found.extend(match self.tables.group(id)? {
+                conversations.extend(match self.tables.group(id)? {
                     Some(group) => {
-                        looked_at += group.members.len() / MEMBERS_PER_LOOK;
+                        scanned += group.members.len() / MEMBERS_PER_STEP;
                         in_group(user, id, &conversation, &group)
                     }
                     None => self.in_direct(user, id, &conversation)?,
@@ -51,8 +58,11 @@ impl State {
             }
             next = next_entity(&self.tables, entity, range)?;
         }
-        let behind = u64::try_from(range.end()).ok().map(PlacementKey::new);
-        Ok(Ok(Searched { conversations: found, next: behind.map(|key| Entity::before(key).conversation_at_most()) }))
+        let end_key = u64::try_from(range.end()).ok().map(PlacementKey::new);
+        Ok(Ok(ConversationScan {
+            conversations: conversations,
+            next: end_key.map(|key| Entity::before(key).conversation_at_most()),
+        }))
     }
 
     /// After an erasure, the conversation is omitted until it has a new message.
@@ -61,12 +71,12 @@ impl State {
         user: &UserId,
         id: ConversationId,
         conversation: &Conversation,
-    ) -> Result<Option<PersonsConversation>, Error> {
-        let Some(place) = conversation.place_of(user) else {
+    ) -> Result<Option<ConversationOverview>, Error> {
+        let Some(index) = conversation.index_of(user) else {
             let outsider =
                 self.tables.outsiders.get(&crate::row::OutsiderKey { conversation: id, member: user.key() })?;
             let (head, read) = (Cseq::ZERO, Cseq::ZERO);
-            return Ok(outsider.map(|_| PersonsConversation {
+            return Ok(outsider.map(|_| ConversationOverview {
                 id,
                 with: None,
                 head,
@@ -74,12 +84,12 @@ impl State {
                 own: OwnSettings::default(),
             }));
         };
-        let (own, head) = (&conversation.participants[place], conversation.head);
-        let decided = self.tables.personal.get(&PersonalKey { conversation: id, member: user.key() })?;
-        let hides = decided.is_some_and(|decided| decided.hidden != HiddenMessages::default());
-        Ok((head > own.since || own.blocks || hides).then(|| PersonsConversation {
+        let (own, head) = (&conversation.participants[index], conversation.head);
+        let settings = self.tables.member_settings.get(&MemberSettingsKey { conversation: id, member: user.key() })?;
+        let hides = settings.is_some_and(|settings| settings.hidden != HiddenMessages::default());
+        Ok((head > own.since || own.blocks || hides).then(|| ConversationOverview {
             id,
-            with: Some(With::User(conversation.peer_of(place).clone())),
+            with: Some(Counterpart::User(conversation.peer_of(index).clone())),
             head,
             read: own.read,
             own: OwnSettings { blocked: own.blocks, ..OwnSettings::default() },
@@ -93,14 +103,16 @@ fn in_group(
     id: ConversationId,
     conversation: &Conversation,
     group: &Group,
-) -> Option<PersonsConversation> {
+) -> Option<ConversationOverview> {
     // The sender of a system message is a participant without being a member.
-    let is_in =
-        group.known(user.key()).map(|member| member.is_in()).or_else(|| conversation.place_of(user).map(|_| false))?;
-    let read = conversation.place_of(user).map_or(Cseq::ZERO, |place| conversation.participants[place].read);
+    let is_in = group
+        .known(user.key())
+        .map(|member| member.is_present())
+        .or_else(|| conversation.index_of(user).map(|_| false))?;
+    let read = conversation.index_of(user).map_or(Cseq::ZERO, |index| conversation.participants[index].read);
     let members = u32::try_from(group.present().count()).unwrap_or(u32::MAX);
-    let with = is_in.then(|| With::Group { name: group.name.clone(), members });
+    let with = is_in.then(|| Counterpart::Group { name: group.name.clone(), members });
     // A former member must not learn the group's current head.
     let head = if is_in { conversation.head } else { read };
-    Some(PersonsConversation { id, with, head, read, own: OwnSettings::default() })
+    Some(ConversationOverview { id, with, head, read, own: OwnSettings::default() })
 }

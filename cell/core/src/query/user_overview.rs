@@ -7,26 +7,26 @@ use std::collections::BTreeSet;
 
 use crate::row::OutsiderIn;
 use crate::row::Uploading;
-use crate::row::{GroupViewKey, Member, MemberKey, OutboxKey, PersonalDueKey, PersonalViewKey};
+use crate::row::{GroupViewKey, Member, MemberKey, OutboxKey, PendingSettingsKey, SettingsViewKey};
 use crate::store::Entity;
 use crate::store::RowKey;
 use crate::stored::{Profile, ProfileFields};
-use crate::view::{OwnSettings, With};
-use crate::{DueKey, Error, Rejection, State};
+use crate::view::{Counterpart, OwnSettings};
+use crate::{BacklogKey, Error, Rejection, State};
 
 /// Conversations per page.
 const PAGE_LEN: usize = 200;
 
 /// The number of index keys that one search scans, plus those that share the last one's placement key. No log entry is
 /// applied meanwhile, and a backlog can have millions.
-const NAMES_MAX: usize = if cfg!(test) { 8 } else { 10_000 };
+const KEYS_MAX: usize = if cfg!(test) { 8 } else { 10_000 };
 
 /// Conversations, and the key from which to continue.
 type Undelivered = (Vec<ConversationId>, Option<PlacementKey>);
 
 /// A user's devices and account, and one page of their conversations.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Person {
+pub struct UserOverview {
     /// Each device with the time when it was last seen.
     pub devices: Vec<(DeviceId, Timestamp)>,
     /// Who may see when the user is online.
@@ -35,17 +35,17 @@ pub struct Person {
     pub profile: Option<Profile>,
     pub banned_until: Option<Timestamp>,
     /// In an order that no message changes.
-    pub conversations: Vec<PersonsConversation>,
+    pub conversations: Vec<ConversationOverview>,
     /// The next page starts after this conversation.
     pub next: Option<ConversationId>,
 }
 
 /// A conversation in which the user is or was a member, or which only holds a block by the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PersonsConversation {
+pub struct ConversationOverview {
     pub id: ConversationId,
     /// None for a group that the user has left.
-    pub with: Option<With>,
+    pub with: Option<Counterpart>,
     pub head: Cseq,
     pub read: Cseq,
     pub own: OwnSettings,
@@ -53,24 +53,28 @@ pub struct PersonsConversation {
 
 /// Adds the conversations of the first [`KEYS_MAX`] keys in a range, and of further keys with the last one's placement
 /// key. Returns the next placement key, if there is one.
-fn part(
-    names: impl Iterator<Item = (PlacementKey, Option<ConversationId>)>,
+fn scan_keys(
+    keys: impl Iterator<Item = (PlacementKey, Option<ConversationId>)>,
     range: KeyRange,
-    found: &mut BTreeSet<ConversationId>,
+    ids: &mut BTreeSet<ConversationId>,
 ) -> Option<PlacementKey> {
     let mut last_home = None;
-    for (looked_at, (home, id)) in names.take_while(|(home, _)| range.contains(*home)).enumerate() {
-        if last_home.replace(home) != Some(home) && looked_at >= NAMES_MAX {
+    for (scanned, (home, id)) in keys.take_while(|(home, _)| range.contains(*home)).enumerate() {
+        if last_home.replace(home) != Some(home) && scanned >= KEYS_MAX {
             return Some(home);
         }
-        found.extend(id);
+        ids.extend(id);
     }
     None
 }
 
 impl State {
     /// The user's data at their home cell, with the conversations after `after`. Erased data is omitted.
-    pub fn person(&self, user: &UserId, after: Option<ConversationId>) -> Result<Result<Person, Rejection>, Error> {
+    pub fn user_overview(
+        &self,
+        user: &UserId,
+        after: Option<ConversationId>,
+    ) -> Result<Result<UserOverview, Rejection>, Error> {
         let key = user.key();
         if let Err(rejection) = self.tables.check_owner(key.placement) {
             return Ok(Err(rejection));
@@ -87,7 +91,7 @@ impl State {
             if Some(conversation) == after || member.is_erased() {
                 continue;
             }
-            conversations.push(self.persons_conversation(at(conversation), &member)?);
+            conversations.push(self.conversation_overview(at(conversation), &member)?);
             if conversations.len() == enough {
                 break;
             }
@@ -99,7 +103,7 @@ impl State {
         let shown_to = row.map_or_else(Audience::default, |row| row.shown_to);
         let profile = Some(self.profile_of(key)?).filter(|profile| profile.fields != ProfileFields::default());
         let banned_until = self.banned_until(key, self.log_time())?;
-        Ok(Ok(Person { devices, shown_to, profile, banned_until, conversations, next }))
+        Ok(Ok(UserOverview { devices, shown_to, profile, banned_until, conversations, next }))
     }
 
     /// The user's conversations that the user's home may not know, from a key on and at most to the end of its range,
@@ -111,25 +115,25 @@ impl State {
             Err(rejection) => return Ok(Err(rejection)),
         };
         let (member, first) = (user.key(), Entity::before(from).conversation_at_most());
-        let named = |key: &DueKey| {
+        let named = |key: &BacklogKey| {
             let events = OutboxKey::from_bytes(&key.0).map(|key| (key.member, key.conversation));
-            events.or_else(|| PersonalDueKey::from_bytes(&key.0).map(|key| (key.member, key.conversation)))
+            events.or_else(|| PendingSettingsKey::from_bytes(&key.0).map(|key| (key.member, key.conversation)))
         };
-        let due = self.tables.due.rows().iter_from(DueKey::before(from));
-        let due = due
+        let backlog = self.tables.backlog.rows().iter_from(BacklogKey::before(from));
+        let backlog = backlog
             .map_while(|name| Some((name.placement()?, named(name).filter(|(to, _)| *to == member).map(|(_, id)| id))));
         let uploading = self.tables.uploading.iter_from(Uploading(member, first)).take_while(|key| key.0 == member);
-        let mut found = BTreeSet::new();
+        let mut ids = BTreeSet::new();
         let mut next = [
-            part(due, range, &mut found),
-            part(uploading.map(|key| (key.1.home(), Some(key.1))), range, &mut found),
+            scan_keys(backlog, range, &mut ids),
+            scan_keys(uploading.map(|key| (key.1.home(), Some(key.1))), range, &mut ids),
             None,
         ];
         // Twice as many are enough, unless all of them are groups of one creator.
-        for count_max in (1..).map(|doublings| NAMES_MAX << doublings) {
+        for count_max in (1..).map(|doublings| KEYS_MAX << doublings) {
             let (first, last) = (OutsiderIn(member, first), OutsiderIn(member, ConversationId::LAST));
             let keys = self.tables.outsider_index.range(self.tables.disk(), &first, &last, count_max)?;
-            next[2] = part(keys.iter().map(|key| (key.1.home(), Some(key.1))), range, &mut found);
+            next[2] = scan_keys(keys.iter().map(|key| (key.1.home(), Some(key.1))), range, &mut ids);
             if next[2].is_some()
                 || keys.len() < count_max
                 || keys.last().is_some_and(|key| !range.contains(key.1.home()))
@@ -138,7 +142,7 @@ impl State {
             }
         }
         let next = next.into_iter().flatten().min().or_else(|| u64::try_from(range.end()).ok().map(PlacementKey::new));
-        Ok(Ok((found.into_iter().filter(|id| next.is_none_or(|next| id.home() < next)).collect(), next)))
+        Ok(Ok((ids.into_iter().filter(|id| next.is_none_or(|next| id.home() < next)).collect(), next)))
     }
 
     /// The range that has this key, if it is served here.
@@ -153,33 +157,33 @@ impl State {
         &self,
         user: UserKey,
         after: Option<ConversationId>,
-    ) -> Result<Vec<PersonsConversation>, Error> {
-        let at = |conversation| PersonalViewKey { user, conversation };
+    ) -> Result<Vec<ConversationOverview>, Error> {
+        let at = |conversation| SettingsViewKey { user, conversation };
         let mut strangers = Vec::new();
         for row in
-            self.tables.personal_views.range(at(after.unwrap_or(ConversationId::FIRST)), at(ConversationId::LAST))?
+            self.tables.settings_views.range(at(after.unwrap_or(ConversationId::FIRST)), at(ConversationId::LAST))?
         {
-            let (PersonalViewKey { conversation: id, .. }, view) = row?;
+            let (SettingsViewKey { conversation: id, .. }, view) = row?;
             let Some(blocked) = view.blocked.clone().filter(|_| Some(id) != after) else { continue };
             if self.tables.members.get(&MemberKey { user, conversation: id })?.is_none_or(|member| member.is_erased()) {
-                let (with, own) = (Some(With::User(blocked)), view.settings());
-                strangers.push(PersonsConversation { id, with, head: Cseq::ZERO, read: Cseq::ZERO, own });
+                let (with, own) = (Some(Counterpart::User(blocked)), view.settings());
+                strangers.push(ConversationOverview { id, with, head: Cseq::ZERO, read: Cseq::ZERO, own });
             }
         }
         Ok(strangers)
     }
 
-    fn persons_conversation(&self, at: MemberKey, member: &Member) -> Result<PersonsConversation, Error> {
+    fn conversation_overview(&self, at: MemberKey, member: &Member) -> Result<ConversationOverview, Error> {
         let MemberKey { user, conversation } = at;
         let with = match conversation.kind() {
-            ConversationKind::Direct => Some(With::User(member.with.clone())),
+            ConversationKind::Direct => Some(Counterpart::User(member.with.clone())),
             ConversationKind::Group => {
                 let view = self.tables.group_views.get(&GroupViewKey { user, conversation })?;
-                view.map(|view| With::Group { name: view.name.clone(), members: view.members })
+                view.map(|view| Counterpart::Group { name: view.name.clone(), members: view.members })
             }
         };
-        let view = self.tables.personal_views.get(&PersonalViewKey { user, conversation })?;
+        let view = self.tables.settings_views.get(&SettingsViewKey { user, conversation })?;
         let own = view.map_or_else(OwnSettings::default, |view| view.settings());
-        Ok(PersonsConversation { id: conversation, with, head: member.head, read: member.read, own })
+        Ok(ConversationOverview { id: conversation, with, head: member.head, read: member.read, own })
     }
 }

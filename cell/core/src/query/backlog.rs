@@ -6,26 +6,26 @@ use std::sync::Arc;
 
 use cell_types::{ConversationId, Cseq, Eseq, KeyRange, PlacementKey, UserId};
 
-use self::addressing::{addressee_of_two, blank_for_erased, concerns, since};
+use self::addressing::{blank_for_erased, concerns, direct_addressee, since};
 use super::events::Events;
 use super::{DECODED_BYTES_MAX, MESSAGE_OVERHEAD, entry_bytes};
 use crate::command::{
     WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction, introduction_now, last_in_full,
     round_begins_with,
 };
-use crate::record::{Decided, ImportedPrefix, Restored};
+use crate::record::{ForkInfo, ImportedPrefix, SettingsUpdate};
 use crate::row::{
-    Change, ChangeKey, Conversation, DeliveredMarkKey, Group, GroupMember, HeadsDueKey, OutboxKey, PersonalDueKey,
-    ReadMarkKey, WithdrawalKey,
+    Change, ChangeKey, Conversation, DeliveredReceiptKey, Group, GroupMember, HeadBroadcastKey, OutboxKey,
+    PendingSettingsKey, ReadReceiptKey, WithdrawalKey,
 };
 use crate::store::RowKey;
 use crate::stored::{Amendment, Lineage, MailboxKind};
 use crate::tables::expect_row;
-use crate::{DueKey, Error, State};
+use crate::{BacklogKey, Error, State};
 
 /// The scan limit when searching for the deletions of one delivery, a later edit, or the last message of a membership
 /// period: 16 rows.
-const EVENTS_LOOKED_AT_MAX: u64 = 1_024;
+const EVENTS_SCANNED_MAX: u64 = 1_024;
 
 /// The most events that a resync sends to a restored mailbox that has nothing of a conversation. Beyond that it sends a
 /// head.
@@ -40,15 +40,15 @@ fn event_for(
     stored: &mut Events<'_>,
     member: Option<&GroupMember>,
     (eseq, newest): (Eseq, Eseq),
-    comes: impl FnOnce(Eseq) -> bool,
+    is_delivered: impl FnOnce(Eseq) -> bool,
 ) -> Result<MailboxKind, Error> {
     let event = stored.get(eseq)?;
     if let MailboxKind::Amended { conversation, cseq, amendment: Amendment::Edited(body), .. } = &event
         && body.as_bytes().len() > REPEATED_LEN_MAX
-        && let Some((_, left)) = member.and_then(|member| member.stays.get(member.stay_at(eseq)?))
+        && let Some((_, period_end)) = member.and_then(|member| member.periods.get(member.period_at(eseq)?))
         && stored
-            .next_revision(*cseq, eseq, left.unwrap_or(newest).min(Eseq::new(eseq.get() + EVENTS_LOOKED_AT_MAX)))?
-            .is_some_and(comes)
+            .next_revision(*cseq, eseq, period_end.unwrap_or(newest).min(Eseq::new(eseq.get() + EVENTS_SCANNED_MAX)))?
+            .is_some_and(is_delivered)
     {
         return Ok(MailboxKind::Hidden { conversation: *conversation, cseq: *cseq });
     }
@@ -63,33 +63,33 @@ fn last_head(
     member: &GroupMember,
     missed: Eseq,
 ) -> Result<Option<MailboxKind>, Error> {
-    let Some(&(came, Some(went))) = member.stays.last() else { return Ok(None) };
-    if missed < came || went <= conversation.floor.eseq {
+    let Some(&(joined, Some(left))) = member.periods.last() else { return Ok(None) };
+    if missed < joined || left <= conversation.floor.eseq {
         return Ok(None);
     }
-    let otherwise = if went.get() - came.get() > EVENTS_LOOKED_AT_MAX { conversation.head } else { Cseq::ZERO };
-    let cseq = stored.message_before(went, EVENTS_LOOKED_AT_MAX)?.unwrap_or(otherwise);
-    Ok((cseq > member.since).then_some(MailboxKind::Head { conversation: id, cseq, eseq: Eseq::new(went.get() - 1) }))
+    let otherwise = if left.get() - joined.get() > EVENTS_SCANNED_MAX { conversation.head } else { Cseq::ZERO };
+    let cseq = stored.message_before(left, EVENTS_SCANNED_MAX)?.unwrap_or(otherwise);
+    Ok((cseq > member.since).then_some(MailboxKind::Head { conversation: id, cseq, eseq: Eseq::new(left.get() - 1) }))
 }
 
 /// A pending delivery for one user, whose home may be another cell.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Due {
+pub struct PendingDelivery {
     pub conversation: ConversationId,
     pub lineage: Lineage,
     pub to: UserId,
-    pub what: DueKind,
+    pub kind: PendingKind,
 }
 
 /// A cache for reading the pending deliveries of several users. No log entry may be applied between two uses.
 #[derive(Debug, Default)]
-pub struct DueLook {
+pub struct BacklogReader {
     /// The group that was read last, so that its many rows are read once for many members.
-    group: Option<Known>,
+    group: Option<GroupCache>,
     decoded_bytes: usize,
 }
 
-impl DueLook {
+impl BacklogReader {
     /// Whether so much was read from disk that the caller should let log entries be applied.
     pub fn has_read_enough(&self) -> bool {
         self.decoded_bytes > DECODED_BYTES_MAX
@@ -97,7 +97,7 @@ impl DueLook {
 }
 
 #[derive(Debug)]
-struct Known {
+struct GroupCache {
     id: ConversationId,
     /// The current introduction of a large group.
     introduction: Option<MailboxKind>,
@@ -107,13 +107,13 @@ struct Known {
     changes: Option<(Eseq, Vec<NumberedChange>)>,
     /// The group is known to be small for events up to `small_upto`, and large for events from `large_from` on.
     small_upto: Eseq,
-    big_from: Eseq,
+    large_from: Eseq,
 }
 
-impl Known {
+impl GroupCache {
     fn new(id: ConversationId) -> Self {
-        let (small_upto, big_from) = (Eseq::ZERO, Eseq::new(u64::MAX));
-        Self { id, introduction: None, introduced_at: None, changes: None, small_upto, big_from }
+        let (small_upto, large_from) = (Eseq::ZERO, Eseq::new(u64::MAX));
+        Self { id, introduction: None, introduced_at: None, changes: None, small_upto, large_from }
     }
 
     /// The recipient of the events from `first` on, and the group's introduction for them.
@@ -136,10 +136,10 @@ impl Known {
     }
 
     fn was_small(&mut self, group: &Group, at: Eseq) -> bool {
-        if self.small_upto < at && at < self.big_from {
+        if self.small_upto < at && at < self.large_from {
             match last_in_full(group, at, Eseq::new(u64::MAX)) {
                 Some(last) => self.small_upto = last,
-                None => self.big_from = at,
+                None => self.large_from = at,
             }
         }
         at <= self.small_upto
@@ -150,13 +150,13 @@ type NumberedChange = (Eseq, Arc<Change>);
 
 /// The content of a pending delivery: events, or an update outside the event order.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DueKind {
+pub enum PendingKind {
     /// In order, without gaps, after `prev`.
     Events {
         introduction: MailboxKind,
         prev: Eseq,
         events: Vec<(Eseq, MailboxKind)>,
-        restored: Option<Box<Restored>>,
+        restored: Option<Box<ForkInfo>>,
         imported: Option<ImportedPrefix>,
     },
     Read {
@@ -168,7 +168,7 @@ pub enum DueKind {
         upto: Cseq,
     },
     /// The user's own settings in this conversation.
-    Decided(Decided),
+    Settings(SettingsUpdate),
     /// Messages that were deleted by events up to `upto`, which the user does not receive.
     Withdrawn {
         messages: Vec<Cseq>,
@@ -176,49 +176,49 @@ pub enum DueKind {
     },
 }
 
-impl Due {
+impl PendingDelivery {
     /// Its approximate size in bytes.
     pub fn weight(&self) -> usize {
-        match &self.what {
-            DueKind::Events { introduction, events, .. } => {
+        match &self.kind {
+            PendingKind::Events { introduction, events, .. } => {
                 introduction.data_len() + events.iter().map(|(_, kind)| entry_bytes(kind)).sum::<usize>()
             }
-            DueKind::Read { .. } | DueKind::Delivered { .. } => MESSAGE_OVERHEAD,
-            DueKind::Decided(decided) => MESSAGE_OVERHEAD + decided.hidden.weight(),
+            PendingKind::Read { .. } | PendingKind::Delivered { .. } => MESSAGE_OVERHEAD,
+            PendingKind::Settings(update) => MESSAGE_OVERHEAD + update.hidden.weight(),
             // Withdrawing a message is as much work as delivering one.
-            DueKind::Withdrawn { messages, .. } => MESSAGE_OVERHEAD * messages.len().max(1),
+            PendingKind::Withdrawn { messages, .. } => MESSAGE_OVERHEAD * messages.len().max(1),
         }
     }
 }
 
 impl State {
     /// The backlog's keys after `after`, in order.
-    pub fn due_keys(&self, after: Option<&DueKey>, count_max: usize) -> Vec<DueKey> {
-        self.tables.due.rows().after(after, count_max)
+    pub fn backlog_keys(&self, after: Option<&BacklogKey>, count_max: usize) -> Vec<BacklogKey> {
+        self.tables.backlog.rows().after(after, count_max)
     }
 
     /// Like [`Self::backlog_keys`], for the rows in a range.
-    pub fn due_keys_in(&self, range: KeyRange, after: Option<&DueKey>, count_max: usize) -> Vec<DueKey> {
-        let first = after.cloned().unwrap_or_else(|| DueKey::before(range.start()));
-        let later = self.tables.due.rows().iter_from(first).skip_while(|name| Some(*name) == after);
+    pub fn backlog_keys_in(&self, range: KeyRange, after: Option<&BacklogKey>, count_max: usize) -> Vec<BacklogKey> {
+        let first = after.cloned().unwrap_or_else(|| BacklogKey::before(range.start()));
+        let later = self.tables.backlog.rows().iter_from(first).skip_while(|name| Some(*name) == after);
         let inside = later.take_while(|name| name.placement().is_none_or(|key| range.contains(key)));
         inside.take(count_max).cloned().collect()
     }
 
     /// The number of backlog rows. Each is for one user and conversation.
-    pub fn due_len(&self) -> usize {
-        self.tables.due.rows().len()
+    pub fn backlog_len(&self) -> usize {
+        self.tables.backlog.rows().len()
     }
 
     /// The number of rows at which the backlog is full.
     pub fn backlog_limit(&self) -> usize {
-        self.tables.due.limit()
+        self.tables.backlog.limit()
     }
 
     /// Whether the backlog is at its limit. Cells with a large share then get no new rows, but existing rows are still
     /// delivered.
     pub fn is_backlog_full(&self) -> bool {
-        self.tables.due.is_full()
+        self.tables.backlog.is_full()
     }
 
     /// The number of head broadcast commands to propose together for a large group: one or two.
@@ -232,93 +232,106 @@ impl State {
     }
 
     /// The recipient's placement key, usually without reading a row. `None` as for [`Self::pending_delivery`].
-    pub fn due_home(&self, key: &DueKey) -> Result<Option<PlacementKey>, Error> {
+    pub fn backlog_recipient(&self, key: &BacklogKey) -> Result<Option<PlacementKey>, Error> {
         let bytes = &*key.0;
-        if !self.tables.owns_due(key) || !self.tables.due.rows().has(key) {
+        if !self.tables.owns_backlog_row(key) || !self.tables.backlog.rows().has(key) {
             return Ok(None);
         }
         if let Some(key) = OutboxKey::from_bytes(bytes) {
             return Ok(Some(key.member.placement));
         }
-        if let Some(key) = ReadMarkKey::from_bytes(bytes) {
+        if let Some(key) = ReadReceiptKey::from_bytes(bytes) {
             return Ok(Some(key.to.placement));
         }
-        if let Some(key) = PersonalDueKey::from_bytes(bytes) {
+        if let Some(key) = PendingSettingsKey::from_bytes(bytes) {
             return Ok(Some(key.member.placement));
         }
         if let Some(key) = WithdrawalKey::from_bytes(bytes) {
             return Ok(Some(key.member.placement));
         }
-        let Some(key) = DeliveredMarkKey::from_bytes(bytes) else { return Ok(None) };
-        Ok(self.tables.delivered_marks.get(&key)?.map(|mark| mark.to.placement()))
+        let Some(key) = DeliveredReceiptKey::from_bytes(bytes) else { return Ok(None) };
+        Ok(self.tables.delivered_receipts.get(&key)?.map(|receipt| receipt.to.placement()))
     }
 
     /// The delivery for a backlog key, limited to about `bytes_max`. `None` if nothing is pending, or if another cell
     /// is responsible for it.
-    pub fn due(&self, key: &DueKey, bytes_max: usize, look: &mut DueLook) -> Result<Option<Due>, Error> {
+    pub fn pending_delivery(
+        &self,
+        key: &BacklogKey,
+        bytes_max: usize,
+        reader: &mut BacklogReader,
+    ) -> Result<Option<PendingDelivery>, Error> {
         let bytes = &*key.0;
-        if !self.tables.owns_due(key) {
+        if !self.tables.owns_backlog_row(key) {
             return Ok(None);
         }
         if let Some(key) = OutboxKey::from_bytes(bytes) {
-            return self.due_events(key, bytes_max, look);
+            return self.pending_delivery_of_events(key, bytes_max, reader);
         }
         if let Some(key) = WithdrawalKey::from_bytes(bytes) {
-            return self.due_withdrawal(key, look);
+            return self.pending_withdrawal(key, reader);
         }
-        if let Some(key) = ReadMarkKey::from_bytes(bytes) {
-            return self.due_read(key);
+        if let Some(key) = ReadReceiptKey::from_bytes(bytes) {
+            return self.pending_read(key);
         }
-        if let Some(key) = PersonalDueKey::from_bytes(bytes) {
-            let decided =
-                if self.tables.personal_due.get(&key)?.is_some() { self.tables.decided(key.personal())? } else { None };
-            return Ok(decided.map(|(to, lineage, decided)| Due {
+        if let Some(key) = PendingSettingsKey::from_bytes(bytes) {
+            let update = if self.tables.pending_settings.get(&key)?.is_some() {
+                self.tables.settings_update(key.settings_key())?
+            } else {
+                None
+            };
+            return Ok(update.map(|(to, lineage, update)| PendingDelivery {
                 conversation: key.conversation,
                 lineage,
                 to,
-                what: DueKind::Decided(decided),
+                kind: PendingKind::Settings(update),
             }));
         }
-        let Some(key) = DeliveredMarkKey::from_bytes(bytes) else { return Ok(None) };
-        Ok(self.tables.delivered_marks.get(&key)?.map(|mark| Due {
+        let Some(key) = DeliveredReceiptKey::from_bytes(bytes) else { return Ok(None) };
+        Ok(self.tables.delivered_receipts.get(&key)?.map(|receipt| PendingDelivery {
             conversation: key.conversation,
             lineage: Lineage::FIRST,
-            to: mark.to.clone(),
-            what: DueKind::Delivered { of: mark.of.clone(), upto: mark.upto },
+            to: receipt.to.clone(),
+            kind: PendingKind::Delivered { of: receipt.of.clone(), upto: receipt.upto },
         }))
     }
 
     /// If events are pending for the user, the receipt names their incarnation, so that it is accepted only after the
     /// rewind that would discard it. Without such events it names none, because it would otherwise wait forever.
-    fn due_read(&self, key: ReadMarkKey) -> Result<Option<Due>, Error> {
-        let Some(mark) = self.tables.read_marks.get(&key)? else { return Ok(None) };
+    fn pending_read(&self, key: ReadReceiptKey) -> Result<Option<PendingDelivery>, Error> {
+        let Some(receipt) = self.tables.read_receipts.get(&key)? else { return Ok(None) };
         let conversation = key.conversation;
-        let has_news = self.tables.outboxes.get(&OutboxKey { conversation, member: key.to })?.is_some()
-            || (self.tables.heads_due.get(&HeadsDueKey(conversation))?.is_some()
+        let has_events = self.tables.outboxes.get(&OutboxKey { conversation, member: key.to })?.is_some()
+            || (self.tables.head_broadcasts.get(&HeadBroadcastKey(conversation))?.is_some()
                 && self.tables.group(conversation)?.is_some_and(|group| group.member(key.to).is_some()));
-        let home = has_news.then(|| self.tables.conversation_in_era(conversation)).transpose()?;
+        let home = has_events.then(|| self.tables.conversation_in_era(conversation)).transpose()?;
         let lineage = home.map_or(Lineage::FIRST, |home| home.lineage);
-        let what = DueKind::Read { of: mark.of.clone(), upto: mark.upto };
-        Ok(Some(Due { conversation, lineage, to: mark.to.clone(), what }))
+        let kind = PendingKind::Read { of: receipt.of.clone(), upto: receipt.upto };
+        Ok(Some(PendingDelivery { conversation, lineage, to: receipt.to.clone(), kind }))
     }
 
-    fn due_events(&self, key: OutboxKey, bytes_max: usize, look: &mut DueLook) -> Result<Option<Due>, Error> {
+    fn pending_delivery_of_events(
+        &self,
+        key: OutboxKey,
+        bytes_max: usize,
+        reader: &mut BacklogReader,
+    ) -> Result<Option<PendingDelivery>, Error> {
         let Some(row) = self.tables.outboxes.get(&key)? else { return Ok(None) };
         let id = key.conversation;
         let conversation = self.tables.conversation_in_era(id)?;
-        if look.group.as_ref().is_none_or(|known| known.id != id) {
-            look.group = Some(Known::new(id));
+        if reader.group.as_ref().is_none_or(|cache| cache.id != id) {
+            reader.group = Some(GroupCache::new(id));
         }
-        let known = look.group.as_mut().expect("it was just set");
+        let cache = reader.group.as_mut().expect("it was just set");
         let group = self.tables.group(id)?;
         let member = group.as_deref().and_then(|group| group.known(key.member));
-        let is_skipped = self.resync_skips(key, row.taken, &conversation) && member.is_none_or(GroupMember::is_in);
-        let mut last = if is_skipped { conversation.eseq } else { row.taken };
+        let is_skipped = self.resync_skips(key, row.acked, &conversation) && member.is_none_or(GroupMember::is_present);
+        let mut last = if is_skipped { conversation.eseq } else { row.acked };
         let (to, introduction) = match &group {
-            None => addressee_of_two(key, &conversation)?,
+            None => direct_addressee(key, &conversation)?,
             Some(group) => {
                 let first = self.next_event(id, &conversation, member, last)?;
-                known.addressee(key, &conversation, group, first.unwrap_or(conversation.eseq))?
+                cache.addressee(key, &conversation, group, first.unwrap_or(conversation.eseq))?
             }
         };
         let mut stored = Events::of(&self.tables, id, &conversation, group.as_deref());
@@ -326,7 +339,7 @@ impl State {
         let (mut events, mut bytes) = (Vec::from_iter(is_skipped.then(skip)), 0);
         let mut left_out = None;
         while let Some(eseq) = self.next_event(id, &conversation, member, last)? {
-            let mut was_small = |at| group.as_deref().is_some_and(|group| known.was_small(group, at));
+            let mut was_small = |at| group.as_deref().is_some_and(|group| cache.was_small(group, at));
             let is_in_full = was_small(eseq);
             // A head takes its member count from the introduction, which must then be the current one.
             if !is_in_full && events.first().is_some_and(|(first, _)| was_small(*first)) {
@@ -341,8 +354,8 @@ impl State {
             // For a large group, only the head and the events about the member are delivered.
             if let Some(member) = member.filter(|_| !is_in_full && !concerns(&shown, &to)) {
                 let (newest, cseq) = (conversation.eseq, conversation.head);
-                let change = self.next_change_of(known, &to, eseq, newest)?;
-                if !member.is_in() {
+                let change = self.next_change_of(cache, &to, eseq, newest)?;
+                if !member.is_present() {
                     last = change.unwrap_or_else(|| member.previous_event(Eseq::new(u64::MAX)));
                     let head = last_head(&mut stored, (id, &conversation), member, eseq)?;
                     events.extend(head.map(|head| (Eseq::new(last.get() - 1), head)));
@@ -367,61 +380,65 @@ impl State {
             let blank = blank.transpose()?.flatten().or_else(|| blank_for_erased(&conversation, &to, &shown));
             events.push((eseq, blank.unwrap_or(shown)));
             // A member who rejoins needs a new introduction, with the group's state at that time.
-            if member.is_some_and(|member| member.stays.iter().any(|(_, left)| *left == Some(eseq))) {
+            if member.is_some_and(|member| member.periods.iter().any(|(_, period_end)| *period_end == Some(eseq))) {
                 break;
             }
             last = eseq;
         }
-        look.decoded_bytes += stored.decoded_bytes;
+        reader.decoded_bytes += stored.decoded_bytes;
         let since = member.map(|member| since(&mut stored, member, &events, left_out.as_ref())).transpose()?;
-        let with_data = |plain| self.tables.with_data_if_lacking(id, &conversation, (member, row.taken), plain);
+        let with_data = |plain| self.tables.with_data_if_lacking(id, &conversation, (member, row.acked), plain);
         let introduction = with_data(introduced_after(introduction, since.unwrap_or(Cseq::ZERO)))?;
-        let listed = group.as_deref().filter(|_| member.is_some_and(GroupMember::is_in));
+        let listed = group.as_deref().filter(|_| member.is_some_and(GroupMember::is_present));
         let restored = || {
             let group = listed.map(|group| with_data(introduction_now(id, group, conversation.ttl))).transpose()?;
             let (forks, newest, ttl) = (conversation.forks.clone(), conversation.eseq, conversation.ttl);
-            Ok::<_, Error>(Restored { forks, newest, ttl, group: group.map(Box::new) })
+            Ok::<_, Error>(ForkInfo { forks, newest, ttl, group: group.map(Box::new) })
         };
         let restored = (is_skipped || !conversation.forks.is_empty()).then(restored).transpose()?.map(Box::new);
         let head = events.iter().find(|(_, event)| matches!(event, MailboxKind::Head { .. }));
         let imported = head.filter(|_| conversation.imported > Cseq::ZERO).map(|(at, _)| ImportedPrefix {
             upto: conversation.imported,
-            is_ordered: !is_skipped && group.as_deref().is_none_or(|group| known.was_small(group, *at)),
+            is_ordered: !is_skipped && group.as_deref().is_none_or(|group| cache.was_small(group, *at)),
         });
-        let what = DueKind::Events { introduction, prev: row.taken, events, restored, imported };
-        Ok(Some(Due { conversation: id, lineage: conversation.lineage, to, what }))
+        let kind = PendingKind::Events { introduction, prev: row.acked, events, restored, imported };
+        Ok(Some(PendingDelivery { conversation: id, lineage: conversation.lineage, to, kind }))
     }
 
     /// Whether a head replaces all events. It never does after an erasure, or for a mailbox that holds messages and
     /// would miss their deletions.
-    fn resync_skips(&self, key: OutboxKey, taken: Eseq, conversation: &Conversation) -> bool {
-        taken == Eseq::ZERO
+    fn resync_skips(&self, key: OutboxKey, acked: Eseq, conversation: &Conversation) -> bool {
+        acked == Eseq::ZERO
             && conversation.eseq.get() > REFILLED_MAX
             && self.tables.cell.open_restore().is_some_and(|it| it.era_of(key.member.placement) >= it.since)
             && conversation.participants.iter().all(|one| one.since == Cseq::ZERO || one.key() != key.member)
     }
 
     /// Stops at the member's first unacknowledged event. Otherwise a body in flight would arrive after its withdrawal.
-    fn due_withdrawal(&self, key: WithdrawalKey, look: &mut DueLook) -> Result<Option<Due>, Error> {
+    fn pending_withdrawal(
+        &self,
+        key: WithdrawalKey,
+        reader: &mut BacklogReader,
+    ) -> Result<Option<PendingDelivery>, Error> {
         let Some(row) = self.tables.withdrawals.get(&key)? else { return Ok(None) };
         let id = key.conversation;
         let conversation = self.tables.conversation_in_era(id)?;
         let group = expect_row(self.tables.group(id)?, "group")?;
         let member = expect_row(group.known(key.member), "member")?;
-        let waiting = self.tables.outboxes.get(&OutboxKey { conversation: id, member: key.member })?;
-        let not_taken = waiting.and_then(|waiting| member.next_event(waiting.taken, conversation.eseq));
-        let last = not_taken.map_or(row.upto, |next| row.upto.min(Eseq::new(next.get() - 1)));
+        let outbox = self.tables.outboxes.get(&OutboxKey { conversation: id, member: key.member })?;
+        let unacked = outbox.and_then(|outbox| member.next_event(outbox.acked, conversation.eseq));
+        let last = unacked.map_or(row.upto, |next| row.upto.min(Eseq::new(next.get() - 1)));
         let mut upto = row.after.max(conversation.floor.eseq).min(last);
-        let last = last.min(Eseq::new(upto.get() + EVENTS_LOOKED_AT_MAX));
+        let last = last.min(Eseq::new(upto.get() + EVENTS_SCANNED_MAX));
         let mut stored = Events::of(&self.tables, id, &conversation, Some(&group));
         let mut messages = Vec::new();
         while upto < last && messages.len() < WITHDRAWN_MAX && stored.decoded_bytes <= DECODED_BYTES_MAX {
             upto = upto.next();
             messages.extend(stored.deleted_by(upto)?);
         }
-        look.decoded_bytes += stored.decoded_bytes;
-        let what = DueKind::Withdrawn { messages, upto };
-        Ok(Some(Due { conversation: id, lineage: conversation.lineage, to: member.user.clone(), what }))
+        reader.decoded_bytes += stored.decoded_bytes;
+        let kind = PendingKind::Withdrawn { messages, upto };
+        Ok(Some(PendingDelivery { conversation: id, lineage: conversation.lineage, to: member.user.clone(), kind }))
     }
 
     /// The next retained event for a member. Below the floor, only membership changes are retained. If nothing else
@@ -440,7 +457,7 @@ impl State {
         let floor = conversation.floor.eseq;
         let Some(eseq) = next(after).filter(|next| *next <= floor) else { return Ok(next(after)) };
         let key = |eseq| ChangeKey { conversation: id, eseq };
-        for change in self.tables.changes_of_members.range(key(eseq), key(floor))? {
+        for change in self.tables.member_changes.range(key(eseq), key(floor))? {
             let at = change?.0.eseq;
             if next(Eseq::new(at.get() - 1)) == Some(at) {
                 return Ok(Some(at));
@@ -452,7 +469,7 @@ impl State {
     /// The next membership change of a large group after `after` that is about this member.
     fn next_change_of(
         &self,
-        known: &mut Known,
+        cache: &mut GroupCache,
         member: &UserId,
         after: Eseq,
         newest: Eseq,
@@ -460,13 +477,13 @@ impl State {
         if after >= newest {
             return Ok(None);
         }
-        if known.changes.as_ref().is_none_or(|(from, _)| *from > after) {
-            let key = |eseq| ChangeKey { conversation: known.id, eseq };
-            let changes = self.tables.changes_of_members.range(key(after.next()), key(newest))?;
+        if cache.changes.as_ref().is_none_or(|(from, _)| *from > after) {
+            let key = |eseq| ChangeKey { conversation: cache.id, eseq };
+            let changes = self.tables.member_changes.range(key(after.next()), key(newest))?;
             let changes = changes.map(|row| row.map(|(key, change)| (key.eseq, change))).collect::<Result<_, _>>()?;
-            known.changes = Some((after, changes));
+            cache.changes = Some((after, changes));
         }
-        let changes = known.changes.iter().flat_map(|(_, changes)| changes);
+        let changes = cache.changes.iter().flat_map(|(_, changes)| changes);
         Ok(changes.filter(|(at, _)| *at > after).find(|(_, change)| change.user == *member).map(|(at, _)| *at))
     }
 }

@@ -10,7 +10,7 @@ use crate::stored::{Message, MessageFlags};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(from = "Stored<'a>")]
-pub(crate) struct Glimpse<'a> {
+pub(crate) struct MessageRef<'a> {
     pub(crate) cseq: Cseq,
     #[serde(borrow)]
     pub(crate) sender: &'a str,
@@ -37,7 +37,7 @@ struct Stored<'a> {
     _exp: Option<Timestamp>,
 }
 
-impl<'a> Glimpse<'a> {
+impl<'a> MessageRef<'a> {
     /// The messages at the start of a block's payload. `None` if it has another form.
     pub(crate) fn all_in(payload: &'a [u8]) -> Option<Vec<Self>> {
         postcard::take_from_bytes(payload).ok().map(|(all, _)| all)
@@ -48,13 +48,13 @@ impl<'a> Glimpse<'a> {
     }
 }
 
-impl<'a> From<Stored<'a>> for Glimpse<'a> {
+impl<'a> From<Stored<'a>> for MessageRef<'a> {
     fn from(Stored { cseq, sender, mid, flags, body, re, .. }: Stored<'a>) -> Self {
         Self { cseq, sender, mid, flags, body, re }
     }
 }
 
-impl<'a> From<&'a Message> for Glimpse<'a> {
+impl<'a> From<&'a Message> for MessageRef<'a> {
     fn from(message: &'a Message) -> Self {
         let body = message.body.as_ref().map(Body::as_bytes);
         let Message { cseq, mid, flags, re, .. } = *message;
@@ -72,7 +72,7 @@ mod tests {
     use crate::tests::test_cell::*;
 
     #[test]
-    fn a_block_yields_the_same_glimpses_whether_it_is_decoded_or_not() {
+    fn a_block_yields_the_same_references_whether_it_is_decoded_or_not() {
         let full = Message {
             cseq: Cseq::new(1),
             eseq: Eseq::new(300),
@@ -90,6 +90,6 @@ mod tests {
         let (mut block, mut payload) = (MessageBlock::default(), Vec::new());
         [&full, &bare].into_iter().for_each(|message| block.push(Arc::new(message.clone()), [7; 16]));
         block.write(&mut payload);
-        assert_eq!(Glimpse::all_in(&payload), Some(vec![(&full).into(), (&bare).into()]));
+        assert_eq!(MessageRef::all_in(&payload), Some(vec![(&full).into(), (&bare).into()]));
     }
 }

@@ -12,16 +12,16 @@ use crate::store::{Entity, Index, IndexKey};
 
 /// Takes a few hundred bytes for each user and conversation.
 #[derive(Debug)]
-pub(crate) struct EndIndex {
-    by_time: Index<NextEnd>,
+pub(crate) struct ExpiryIndex {
+    by_time: Index<NextExpiry>,
     next_of: BTreeMap<Entity, Timestamp>,
 }
 
 /// The time at which an entity's next body expires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct NextEnd(Timestamp, Entity);
+struct NextExpiry(Timestamp, Entity);
 
-impl IndexKey for NextEnd {
+impl IndexKey for NextExpiry {
     const PREFIX: &'static [u8] = b"end/";
 
     fn write(&self) -> Vec<u8> {
@@ -35,14 +35,14 @@ impl IndexKey for NextEnd {
     }
 }
 
-impl EndIndex {
+impl ExpiryIndex {
     pub(crate) fn open(disk: &Disk) -> Result<Self, Error> {
-        let mut by_time: Index<NextEnd> = Index::open(disk)?;
+        let mut by_time: Index<NextExpiry> = Index::open(disk)?;
         if is_planted(Planted::EndsForgottenAtStart) {
             let known: Vec<_> = by_time.iter().copied().collect();
-            known.iter().for_each(|end| by_time.set(end, false));
+            known.iter().for_each(|expiry| by_time.set(expiry, false));
         }
-        let next_of = by_time.iter().map(|NextEnd(at, entity)| (*entity, *at)).collect();
+        let next_of = by_time.iter().map(|NextExpiry(at, entity)| (*entity, *at)).collect();
         Ok(Self { by_time, next_of })
     }
 
@@ -56,10 +56,10 @@ impl EndIndex {
             return;
         }
         if let Some(before) = before {
-            self.by_time.set(&NextEnd(before, entity), false);
+            self.by_time.set(&NextExpiry(before, entity), false);
         }
         if let Some(next) = next {
-            self.by_time.set(&NextEnd(next, entity), true);
+            self.by_time.set(&NextExpiry(next, entity), true);
         }
     }
 
@@ -70,7 +70,7 @@ impl EndIndex {
 
     /// The earliest first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Timestamp, Entity)> {
-        self.by_time.iter().map(|NextEnd(at, entity)| (*at, *entity))
+        self.by_time.iter().map(|NextExpiry(at, entity)| (*at, *entity))
     }
 
     /// The changes that a checkpoint must write: keys in the cell's own table, and whether each exists.

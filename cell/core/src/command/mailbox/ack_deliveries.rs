@@ -2,46 +2,49 @@
 
 use cell_types::{Cseq, Eseq};
 
-use crate::record::SettleParcels;
-use crate::row::{DeliveredMarkKey, Mark, OutboxKey, PersonalDueKey, ReadMarkKey, WithdrawalKey};
+use crate::record::AckDeliveries;
+use crate::row::{DeliveredReceiptKey, OutboxKey, PendingReceipt, PendingSettingsKey, ReadReceiptKey, WithdrawalKey};
 use crate::store::{RowKey, Table};
 use crate::tables::Tables;
 use crate::{Error, Reply};
 
 /// Skips rows whose range has moved away. Their new home delivers them again and gets its own acknowledgement.
-pub(in crate::command) fn settle_parcels(tables: &mut Tables, settle: &SettleParcels) -> Result<Reply, Error> {
-    for (due, upto) in &settle.taken {
-        let key = &*due.0;
-        if !tables.owns_due(due) {
+pub(in crate::command) fn ack_deliveries(tables: &mut Tables, acks: &AckDeliveries) -> Result<Reply, Error> {
+    for (backlog_key, upto) in &acks.acked {
+        let key = &*backlog_key.0;
+        if !tables.owns_backlog_row(backlog_key) {
             continue;
         }
         if let Some(key) = OutboxKey::from_bytes(key) {
-            settle_events(tables, key, Eseq::new(*upto))?;
-        } else if let Some(key) = ReadMarkKey::from_bytes(key) {
-            settle_mark(&mut tables.read_marks, key, Cseq::new(*upto))?;
-        } else if let Some(key) = DeliveredMarkKey::from_bytes(key) {
-            settle_mark(&mut tables.delivered_marks, key, Cseq::new(*upto))?;
+            ack_events(tables, key, Eseq::new(*upto))?;
+        } else if let Some(key) = ReadReceiptKey::from_bytes(key) {
+            ack_receipt(&mut tables.read_receipts, key, Cseq::new(*upto))?;
+        } else if let Some(key) = DeliveredReceiptKey::from_bytes(key) {
+            ack_receipt(&mut tables.delivered_receipts, key, Cseq::new(*upto))?;
         } else if let Some(key) = WithdrawalKey::from_bytes(key) {
-            settle_withdrawal(tables, key, Eseq::new(*upto))?;
-        } else if let Some(key) = PersonalDueKey::from_bytes(key)
-            && tables.personal.get(&key.personal())?.is_none_or(|personal| personal.changed.as_millis() <= *upto)
+            ack_withdrawal(tables, key, Eseq::new(*upto))?;
+        } else if let Some(key) = PendingSettingsKey::from_bytes(key)
+            && tables
+                .member_settings
+                .get(&key.settings_key())?
+                .is_none_or(|settings| settings.changed.as_millis() <= *upto)
         {
-            tables.personal_due.remove(&key);
+            tables.pending_settings.remove(&key);
         }
     }
     Ok(Reply::Done)
 }
 
 /// The mailbox's position is authoritative, even if it is lower than the recorded one.
-fn settle_events(tables: &mut Tables, key: OutboxKey, upto: Eseq) -> Result<(), Error> {
+fn ack_events(tables: &mut Tables, key: OutboxKey, upto: Eseq) -> Result<(), Error> {
     let Some(row) = tables.outboxes.get(&key)? else { return Ok(()) };
     let newest = tables.conversations.get(&key.conversation)?.map_or(Eseq::ZERO, |conversation| conversation.eseq);
     if upto >= newest || has_everything(tables, key, upto, newest)? {
         tables.outboxes.remove(&key);
-    } else if row.taken != upto
+    } else if row.acked != upto
         && let Some(row) = tables.outboxes.get_mut(&key)?
     {
-        row.taken = upto;
+        row.acked = upto;
     }
     Ok(())
 }
@@ -53,7 +56,7 @@ fn has_everything(tables: &Tables, key: OutboxKey, upto: Eseq, newest: Eseq) -> 
     Ok(member.is_some_and(|member| member.next_event(upto, newest).is_none()))
 }
 
-fn settle_withdrawal(tables: &mut Tables, key: WithdrawalKey, upto: Eseq) -> Result<(), Error> {
+fn ack_withdrawal(tables: &mut Tables, key: WithdrawalKey, upto: Eseq) -> Result<(), Error> {
     let Some(row) = tables.withdrawals.get_mut(&key)? else { return Ok(()) };
     row.after = row.after.max(upto);
     if row.after >= row.upto {
@@ -62,9 +65,9 @@ fn settle_withdrawal(tables: &mut Tables, key: WithdrawalKey, upto: Eseq) -> Res
     Ok(())
 }
 
-fn settle_mark<K: RowKey>(marks: &mut Table<K, Mark>, key: K, upto: Cseq) -> Result<(), Error> {
-    if marks.get(&key)?.is_some_and(|mark| mark.upto <= upto) {
-        marks.remove(&key);
+fn ack_receipt<K: RowKey>(receipts: &mut Table<K, PendingReceipt>, key: K, upto: Cseq) -> Result<(), Error> {
+    if receipts.get(&key)?.is_some_and(|receipt| receipt.upto <= upto) {
+        receipts.remove(&key);
     }
     Ok(())
 }

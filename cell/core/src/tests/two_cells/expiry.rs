@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::*;
 
 /// Alice and Bob have their homes in different cells, and their messages expire after 5 s.
-fn timed() -> Two {
-    let mut two = Two::new();
+fn timed() -> TwoCells {
+    let mut two = TwoCells::new();
     two.send("alice", "bob", "this stays");
     let conversation = direct("alice", "bob");
     let set = SetTimer { by: user("alice"), conversation, ttl: Ttl::try_from(5_000).ok() };
@@ -15,24 +15,24 @@ fn timed() -> Two {
     two
 }
 
-fn wait(two: &mut Two, seconds: u64) {
+fn wait(two: &mut TwoCells, seconds: u64) {
     two.cells.iter_mut().for_each(|cell| cell.wait(Duration::from_secs(seconds)));
 }
 
-fn is_stored(two: &mut Two, text: &str) -> bool {
+fn is_stored(two: &mut TwoCells, text: &str) -> bool {
     let has = |(_, row): &(Vec<u8>, Vec<u8>)| row.windows(text.len()).any(|part| part == text.as_bytes());
     two.cells.iter_mut().any(|cell| cell.dump().iter().any(has))
 }
 
 #[test]
-fn a_message_ends_in_the_mailboxes_of_both_cells() {
+fn a_message_expires_in_the_mailboxes_of_both_cells() {
     let mut two = timed();
     two.send("alice", "bob", "secret");
     two.deliver(1);
     wait(&mut two, 5);
     for cell in &mut two.cells {
-        assert_eq!(cell.state.next_end(), Some(START.plus(Duration::from_secs(5))));
-        cell.apply(crate::Command::RemoveEnded);
+        assert_eq!(cell.state.next_expiry(), Some(START.plus(Duration::from_secs(5))));
+        cell.apply(crate::Command::RemoveExpired);
     }
     assert!(!is_stored(&mut two, "secret"));
     for id in ["alice", "bob"] {
@@ -41,39 +41,40 @@ fn a_message_ends_in_the_mailboxes_of_both_cells() {
 }
 
 #[test]
-fn what_ends_on_its_way_arrives_without_its_body() {
+fn a_message_that_expires_in_transit_arrives_without_its_body() {
     let mut two = timed();
     two.send("alice", "bob", "secret");
-    let (home, other) = if two.cells[0].state.due_len() > 0 { (0, 1) } else { (1, 0) };
-    let (_, take) = pack(&two.cells[home].state);
+    let (home, other) = if two.cells[0].state.backlog_len() > 0 { (0, 1) } else { (1, 0) };
+    let (_, batch) = pending_batch(&two.cells[home].state);
     wait(&mut two, 5);
-    two.cells[other].apply(take);
-    let told = two.cells[other].take_effects();
-    assert!(told.iter().any(|effect| effect.ends_with("4: message 2 (deleted)")), "{told:?}");
+    two.cells[other].apply(batch);
+    let effects = two.cells[other].take_effects();
+    assert!(effects.iter().any(|effect| effect.ends_with("4: message 2 (deleted)")), "{effects:?}");
     two.deliver(0);
-    two.cells[home].apply(crate::Command::RemoveEnded);
+    two.cells[home].apply(crate::Command::RemoveExpired);
     assert!(!is_stored(&mut two, "secret"));
 }
 
 #[test]
-fn a_message_ends_in_the_cell_that_its_range_has_moved_to() {
+fn a_message_expires_in_the_cell_that_its_range_has_moved_to() {
     let mut two = timed();
     two.send("alice", "bob", "secret");
     two.deliver(0);
     let range = two.cells[0].state.ranges()[0].0.to_string();
-    let moved = two.hand_over(&range, 0, |two| {
+    let moved = two.move_range(&range, 0, |two| {
         wait(two, 2);
         two.send("bob", "alice", "a second one");
     });
     assert_eq!(moved, Reply::Installed);
-    assert_eq!(two.cells[0].state.next_end(), None, "what is left of a range ends nowhere");
-    let has_end = |(cell, ms): (usize, u64)| two.cells[cell].state.has_end_by(START.plus(Duration::from_millis(ms)));
-    assert_eq!([(0, 9_000), (1, 4_999), (1, 5_000)].map(has_end), [false, false, true]);
+    assert_eq!(two.cells[0].state.next_expiry(), None, "what is left of a range ends nowhere");
+    let has_expiry =
+        |(cell, ms): (usize, u64)| two.cells[cell].state.has_expiry_by(START.plus(Duration::from_millis(ms)));
+    assert_eq!([(0, 9_000), (1, 4_999), (1, 5_000)].map(has_expiry), [false, false, true]);
     two.deliver(0);
     two.forget_all(0);
     for (seconds, left) in [(3, true), (2, false)] {
         wait(&mut two, seconds);
-        two.cells[1].apply(crate::Command::RemoveEnded);
+        two.cells[1].apply(crate::Command::RemoveExpired);
         assert!(!is_stored(&mut two, "secret"));
         assert_eq!(is_stored(&mut two, "a second one"), left);
     }
