@@ -178,7 +178,7 @@ pub(crate) fn count(counter: &AtomicU64, by: u64) {
 }
 
 /// Decrements a gauge.
-pub(crate) fn discount(gauge: &AtomicU64) {
+pub(crate) fn decrement(gauge: &AtomicU64) {
     gauge.fetch_sub(1, Ordering::Relaxed);
 }
 

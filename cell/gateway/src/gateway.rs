@@ -14,19 +14,19 @@ use cell_types::{ConversationId, KeyRange, Level, PlacementKey, Timestamp, UserI
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::Notify;
 
-use crate::counters::{Counters, CountersSnapshot, Refusal, count, discount, read};
+use crate::counters::{Counters, CountersSnapshot, Refusal, count, decrement, read};
 use crate::home::{FromHome, Homes, SessionId, ToHome};
-use crate::line::Line;
-use crate::mailbox::{Mailbox, Signal};
+use crate::inbox::{Inbox, Signal};
 use crate::options::Options;
 use crate::pacer::Pacer;
 use crate::rates::Rates;
 use crate::session::limits::WATCHED_PER_S;
-use crate::session::{Admitted, Environment, Now};
+use crate::session::{AdmittedDevices, Environment, Now};
 use crate::sessions::Sessions;
 use crate::token::Verifier;
 use crate::transport::proxy_protocol::{self, Rewound};
 use crate::transport::{Connection, IdleConnections, Peer};
+use crate::wake_queue::WakeQueue;
 use crate::wheel::Wheel;
 
 /// The sessions of a withdrawn key are closed at about 1,000 per second, over a period within these bounds.
@@ -69,12 +69,12 @@ pub(crate) struct Shared {
     options: Options,
     is_draining: AtomicBool,
     sessions: Mutex<Sessions>,
-    line: Line,
+    wake_queue: WakeQueue,
     /// Paces connections without a valid token.
-    pub(crate) strangers: Arc<Pacer>,
+    pub(crate) anonymous_pacer: Arc<Pacer>,
     /// Paces sessions that have sent a large burst. It is separate, so that an unauthenticated flood does not delay
     /// them.
-    pub(crate) bulk: Arc<Pacer>,
+    pub(crate) bulk_pacer: Arc<Pacer>,
     last_session: AtomicU64,
     unread_bytes: AtomicUsize,
     address_rates: Option<Rates<IpAddr>>,
@@ -90,17 +90,17 @@ impl Gateway {
         let Seams { clock, entropy, spawn, spawn_vital, is_joining, level } = seams;
         let wheel = Arc::new(Wheel::new());
         spawn_vital(Box::pin(Arc::clone(&wheel).run()));
-        let (line, waking) = Line::new();
+        let (wake_queue, waking) = WakeQueue::new();
         spawn_vital(Box::pin(waking));
-        let asked = Arc::clone(&homes);
+        let outage_source = Arc::clone(&homes);
         let shared = Shared {
             environment: Environment {
                 verifier,
                 entropy,
-                outage: Arc::new(move |key| asked.outage(key)),
+                outage: Arc::new(move |key| outage_source.outage(key)),
                 level,
                 counters: Counters::default(),
-                admitted: Admitted::default(),
+                admitted: AdmittedDevices::default(),
                 vapid: options.vapid.clone(),
                 has_files: options.transfers.is_some(),
                 user_rates: options.user_rate.map(Rates::new),
@@ -115,9 +115,9 @@ impl Gateway {
             options,
             is_draining: AtomicBool::new(false),
             sessions: Mutex::default(),
-            line,
-            strangers: Pacer::new(),
-            bulk: Pacer::new(),
+            wake_queue,
+            anonymous_pacer: Pacer::new(),
+            bulk_pacer: Pacer::new(),
             last_session: AtomicU64::new(0),
             unread_bytes: AtomicUsize::new(0),
             became_empty: Notify::new(),
@@ -154,7 +154,7 @@ impl Gateway {
         count(&shared.counters().handshakes, 1);
         (self.spawn)(Box::pin(async move {
             let header = proxy_protocol::read(stream).await;
-            discount(&shared.counters().handshakes);
+            decrement(&shared.counters().handshakes);
             let (stream, client) = match header {
                 Ok(header) => header,
                 Err(refusal) => {
@@ -180,36 +180,40 @@ impl Gateway {
 
     /// Forwards a home's message to its session. Does nothing if the session has ended.
     pub fn deliver(&self, message: FromHome) {
-        if let FromHome::TellTyping { from, conversation, to, .. } = message {
-            return self.tell_typing(from, conversation, to);
+        if let FromHome::NotifyTyping { from, conversation, to, .. } = message {
+            return self.notify_typing(from, conversation, to);
         }
         let session = message.session();
-        let is_turned_away = matches!(&message, FromHome::Answered { result: Err(error), .. } if error.elsewhere);
-        if let Some(mailbox) = self.shared.mailbox(session) {
-            mailbox.push(Signal::Home(message));
+        let is_misrouted = matches!(&message, FromHome::Response { result: Err(error), .. } if error.is_misrouted);
+        if let Some(inbox) = self.shared.inbox(session) {
+            inbox.push(Signal::Home(message));
         }
-        if is_turned_away {
-            self.shared.sessions().note_turned_away(session);
+        if is_misrouted {
+            self.shared.sessions().record_misrouted(session);
         }
     }
 
     /// Like [`FromHome::RetryLater`], from the cell that is home to the keys that match `is_affected`. A session whose
     /// home has moved elsewhere ignores it, because it gets a [`Self::reset_ranges`].
-    pub fn send_away(&self, session: SessionId, is_there: impl Fn(PlacementKey) -> bool + Send + 'static) {
-        if let Some(mailbox) = self.shared.mailbox(session) {
-            self.shared.line.tell(mailbox, Signal::SentAway(Box::new(is_there)), self.shared.wheel.now_ms());
+    pub fn drop_subscription(&self, session: SessionId, is_affected: impl Fn(PlacementKey) -> bool + Send + 'static) {
+        if let Some(inbox) = self.shared.inbox(session) {
+            self.shared.wake_queue.push(
+                inbox,
+                Signal::SubscriptionDropped(Box::new(is_affected)),
+                self.shared.wheel.now_ms(),
+            );
         }
     }
 
     /// Forwards a typing notification to the home of each recipient. It does not depend on the sender's session, which
     /// may be a finished HTTP request. It runs in its own task, because the calling home may hold a lock that it needs
     /// for the next message.
-    fn tell_typing(&self, from: UserId, conversation: ConversationId, to: Vec<UserId>) {
+    fn notify_typing(&self, from: UserId, conversation: ConversationId, to: Vec<UserId>) {
         let shared = Arc::clone(&self.shared);
         (self.spawn)(Box::pin(async move {
             for user in to {
                 let from = from.clone();
-                shared.homes.send(user.placement(), ToHome::TellTyping { to: user, conversation, from });
+                shared.homes.send(user.placement(), ToHome::NotifyTyping { to: user, conversation, from });
             }
         }));
     }
@@ -220,60 +224,60 @@ impl Gateway {
     pub fn reset_ranges(&self, ranges: Vec<KeyRange>) {
         let users = self.shared.sessions().users_of(&ranges);
         if !ranges.is_empty() {
-            self.tell_reset(users, Arc::new(move |key| ranges.iter().any(|range| range.contains(key))));
+            self.notify_reset(users, Arc::new(move |key| ranges.iter().any(|range| range.contains(key))));
         }
     }
 
     /// As [`Self::reset_ranges`], but every session is asked whether it is `affected`.
     #[cfg(test)]
     pub(crate) fn reset(&self, affected: impl Fn(PlacementKey) -> bool + Send + Sync + 'static) {
-        let all = self.shared.sessions().mailboxes();
-        self.tell_reset(all, Arc::new(affected));
+        let all = self.shared.sessions().inboxes();
+        self.notify_reset(all, Arc::new(affected));
     }
 
-    fn tell_reset(&self, mailboxes: Vec<Arc<Mailbox>>, affected: Arc<dyn Fn(PlacementKey) -> bool + Send + Sync>) {
+    fn notify_reset(&self, inboxes: Vec<Arc<Inbox>>, affected: Arc<dyn Fn(PlacementKey) -> bool + Send + Sync>) {
         let now_ms = self.shared.wheel.now_ms();
-        for mailbox in mailboxes.into_iter().filter(|_| !is_planted(Planted::SessionsStayBehind)) {
-            self.shared.line.tell(mailbox, Signal::Reset(Arc::clone(&affected)), now_ms);
+        for inbox in inboxes.into_iter().filter(|_| !is_planted(Planted::SessionsStayBehind)) {
+            self.shared.wake_queue.push(inbox, Signal::Reset(Arc::clone(&affected)), now_ms);
         }
     }
 
     /// Immediately resends the commands that were rejected as misrouted, after a range has stayed with its owner.
-    pub fn ask_again(&self) {
-        let turned_away = self.shared.sessions().take_turned_away();
-        turned_away.into_iter().for_each(|mailbox| mailbox.push(Signal::AskAgain));
+    pub fn retry_misrouted(&self) {
+        let misrouted = self.shared.sessions().take_misrouted();
+        misrouted.into_iter().for_each(|inbox| inbox.push(Signal::RetryMisrouted));
     }
 
     /// Refuses new connections, and asks each client to reconnect elsewhere. Each is closed (4001) at a random moment
     /// within `within`.
     pub fn drain(&self, within: Duration) {
         self.shared.start_draining();
-        self.shared.tell_all(|| Signal::Drain { within, why: "drain" });
+        self.shared.broadcast(|| Signal::Drain { within, why: "drain" });
     }
 
     /// Like [`Self::drain`] for the connected clients, but new connections are still accepted.
-    pub fn send_elsewhere(&self, within: Duration) {
-        self.shared.tell_all(|| Signal::Drain { within, why: "move" });
+    pub fn redirect_clients(&self, within: Duration) {
+        self.shared.broadcast(|| Signal::Drain { within, why: "move" });
     }
 
     /// Runs until the process exits. The sessions are closed at random moments, because each client then calls its
     /// identity provider.
-    pub async fn end_sessions_of_withdrawn_keys(self: Arc<Self>) {
+    pub async fn close_sessions_of_withdrawn_keys(self: Arc<Self>) {
         loop {
-            self.shared.environment.verifier.keys().narrowed().await;
+            self.shared.environment.verifier.keys().key_withdrawn().await;
             let within = Duration::from_millis(self.sessions() as u64).clamp(WITHDRAWAL_MIN, WITHDRAWAL_MAX);
-            self.shared.tell_all(|| Signal::KeyWithdrawn(within));
+            self.shared.broadcast(|| Signal::KeyWithdrawn(within));
         }
     }
 
     /// Refuses new connections and closes every session (4001) now. [`Self::wait_until_empty`] waits for them to end.
     pub fn shutdown(&self) {
         self.shared.start_draining();
-        self.shared.tell_all(|| Signal::Close(CloseCode::GoAway));
+        self.shared.broadcast(|| Signal::Close(CloseCode::GoAway));
     }
 
     /// Waits until there is no connection left.
-    pub async fn emptied(&self) {
+    pub async fn wait_until_empty(&self) {
         loop {
             let became_empty = self.shared.became_empty.notified();
             if self.sessions() == 0 {
@@ -370,7 +374,7 @@ impl Shared {
     /// Undoes a [`Self::charge`], if there was one.
     pub(crate) fn refund(&self, charged: Option<IpAddr>) {
         if let (Some(rates), Some(client)) = (&self.address_rates, charged) {
-            rates.give_back(&network_of(client), 1);
+            rates.refund(&network_of(client), 1);
         }
     }
 
@@ -400,23 +404,23 @@ impl Shared {
 
     /// Updates the total of unread response bytes, after one connection's share changed from `before` to `now`. Returns
     /// false if the total exceeds the limit.
-    pub(crate) fn note_unread(&self, before: usize, now: usize) -> bool {
+    pub(crate) fn track_unread(&self, before: usize, now: usize) -> bool {
         let change = now.wrapping_sub(before);
         self.unread_bytes.fetch_add(change, Ordering::Relaxed).wrapping_add(change) <= self.options.unread_bytes_max
     }
 
     /// Registers a new session, until [`Self::unregister`].
-    pub(crate) fn enter(&self, mailbox: &Arc<Mailbox>) -> SessionId {
+    pub(crate) fn register(&self, inbox: &Arc<Inbox>) -> SessionId {
         let id = SessionId(self.last_session.fetch_add(1, Ordering::Relaxed) + 1);
-        self.sessions().insert(id, Arc::clone(mailbox));
+        self.sessions().insert(id, Arc::clone(inbox));
         // The session was admitted just before a drain, which may have notified the others already.
         if self.is_draining.load(Ordering::Relaxed) {
-            mailbox.push(Signal::Drain { within: Duration::ZERO, why: "drain" });
+            inbox.push(Signal::Drain { within: Duration::ZERO, why: "drain" });
         }
         id
     }
 
-    pub(crate) fn leave(&self, id: SessionId) {
+    pub(crate) fn unregister(&self, id: SessionId) {
         let mut sessions = self.sessions();
         sessions.remove(id);
         if sessions.len() == 0 {
@@ -428,18 +432,18 @@ impl Shared {
     pub(crate) fn send_home(&self, session: SessionId, key: PlacementKey, message: ToHome) {
         // These follow an `Open`, which has the same key.
         if !matches!(message, ToHome::Acknowledge { .. } | ToHome::Close { .. }) {
-            self.sessions().note_use(session, key);
+            self.sessions().record_use(session, key);
         }
         self.homes.send(key, message);
     }
 
-    fn mailbox(&self, session: SessionId) -> Option<Arc<Mailbox>> {
-        self.sessions().mailbox(session)
+    fn inbox(&self, session: SessionId) -> Option<Arc<Inbox>> {
+        self.sessions().inbox(session)
     }
 
-    fn tell_all(&self, signal: impl Fn() -> Signal) {
-        let mailboxes = self.sessions().mailboxes();
-        mailboxes.into_iter().for_each(|mailbox| mailbox.push(signal()));
+    fn broadcast(&self, signal: impl Fn() -> Signal) {
+        let inboxes = self.sessions().inboxes();
+        inboxes.into_iter().for_each(|inbox| inbox.push(signal()));
     }
 
     fn sessions(&self) -> MutexGuard<'_, Sessions> {

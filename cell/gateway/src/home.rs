@@ -62,7 +62,7 @@ pub enum ToHome {
     /// The user is typing in this conversation. Answered by [`FromHome::NotifyTyping`] if there are recipients.
     Typing { session: SessionId, user: UserId, conversation: ConversationId },
     /// A typing notification for all sessions of `to`.
-    TellTyping { to: UserId, conversation: ConversationId, from: UserId },
+    NotifyTyping { to: UserId, conversation: ConversationId, from: UserId },
     /// Follows each `Open` of a session that wants messages along with `head`.
     Inline { session: SessionId },
 }
@@ -81,7 +81,7 @@ pub struct Open {
     /// Increases with each `Open` of this session. [`Opened`] repeats it, so that a late response to an earlier attempt
     /// is recognized.
     pub attempt: u32,
-    pub stay: Stay,
+    pub kind: SubscriptionKind,
     pub from: OpenFrom,
     /// With [`OpenFrom::Sent`], the frame size of each entry after `acked`, or 0 if it was not sent to the client. The
     /// mailbox cannot provide this, because a body may have been deleted since.
@@ -94,7 +94,7 @@ pub struct Open {
 
 /// The kind of a subscription. A device has one of each kind, and a later one replaces the earlier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Stay {
+pub enum SubscriptionKind {
     /// A WebSocket or a stream of events.
     Connection,
     /// A single poll. Its user counts as online until the next one is due.
@@ -171,7 +171,7 @@ pub enum FromHome {
         session: SessionId,
         events: Vec<Event>,
     },
-    Answered {
+    Response {
         session: SessionId,
         request: RequestId,
         result: Result<Answer, HomeError>,
@@ -190,7 +190,7 @@ pub enum FromHome {
         view: PresenceView,
     },
     /// The recipients of this user's typing notification. The gateway handles it, because the session may have ended.
-    TellTyping {
+    NotifyTyping {
         session: SessionId,
         from: UserId,
         conversation: ConversationId,
@@ -212,11 +212,11 @@ pub enum FromHome {
         users: Vec<UserId>,
     },
     /// The user is at the connection limit, so this one is not opened.
-    Crowded {
+    TooManyConnections {
         session: SessionId,
     },
     /// The home cannot open the session now. The session retries after a short delay.
-    NotNow {
+    RetryLater {
         session: SessionId,
     },
     /// The token that it was opened with is revoked: `err 401`, close 4403.
@@ -246,16 +246,16 @@ impl FromHome {
             | Self::Banned { session }
             | Self::Working { session }
             | Self::Events { session, .. }
-            | Self::Answered { session, .. }
+            | Self::Response { session, .. }
             | Self::Replaced { session }
             | Self::Trimmed { session }
             | Self::Presence { session, .. }
-            | Self::TellTyping { session, .. }
+            | Self::NotifyTyping { session, .. }
             | Self::Typing { session, .. }
             | Self::Acknowledged { session, .. }
             | Self::Watch { session, .. }
-            | Self::Crowded { session }
-            | Self::NotNow { session }
+            | Self::TooManyConnections { session }
+            | Self::RetryLater { session }
             | Self::Revoked { session }
             | Self::AudienceChanged { session, .. } => *session,
         }
@@ -283,12 +283,12 @@ pub struct HomeError {
     pub message: String,
     /// The home refused without any effect, because it is not the leader or the owner. The command should be retried at
     /// the current home, within its deadline.
-    pub elsewhere: bool,
+    pub is_misrouted: bool,
 }
 
 impl HomeError {
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
-        Self { code, retry_ms: None, message: message.into(), elsewhere: false }
+        Self { code, retry_ms: None, message: message.into(), is_misrouted: false }
     }
 
     #[must_use]

@@ -15,13 +15,13 @@ pub mod token;
 pub mod traces;
 pub mod transfers;
 
-mod line;
-mod mailbox;
+mod inbox;
 mod pacer;
 mod sessions;
 #[cfg(test)]
 mod test_support;
 mod transport;
+mod wake_queue;
 mod wheel;
 
 pub use counters::{Counters, CountersSnapshot};

@@ -14,7 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep_until};
 
 /// The total work between two pauses, which is about a hundred valid hellos.
-const SHARE: Duration = Duration::from_millis(5);
+const BUDGET: Duration = Duration::from_millis(5);
 
 /// The ratio of work to pause. Other ready tasks run during the pause.
 const WORK_PER_PAUSE: u32 = 5;
@@ -27,93 +27,93 @@ const TURN_MAX: Duration = Duration::from_millis(500);
 
 /// The most waiting time that is credited to one connection. Otherwise a connection that is always queued could keep
 /// its socket indefinitely.
-const EXCUSED_MAX: Duration = Duration::from_secs(30);
+const CREDIT_MAX: Duration = Duration::from_secs(30);
 
 /// The most connections that are woken at the end of a pause. The others wait for a permit in FIFO order.
-const PLACES: usize = 64;
+const PERMITS: usize = 64;
 
 /// The state shared by the paced connections.
 pub(crate) struct Pacer {
-    places: Arc<Semaphore>,
-    share: Mutex<Share>,
+    permits: Arc<Semaphore>,
+    budget: Mutex<Budget>,
 }
 
 #[derive(Default)]
-struct Share {
+struct Budget {
     spent: Duration,
     /// When the first of these turns began.
     since: Option<Instant>,
     /// The end of the last pause. `None` before the first one.
-    begins: Option<Instant>,
+    resumes_at: Option<Instant>,
 }
 
-type Place = Pin<Box<dyn Future<Output = OwnedSemaphorePermit> + Send>>;
+type PendingPermit = Pin<Box<dyn Future<Output = OwnedSemaphorePermit> + Send>>;
 
 /// The pacing state of one connection.
 #[derive(Default)]
-pub(crate) struct Waiting {
+pub(crate) struct WaitState {
     /// While the connection is queued: since when, and its pending permit.
-    line: Option<(Instant, Place)>,
-    excused: Duration,
+    queued: Option<(Instant, PendingPermit)>,
+    credit: Duration,
 }
 
 /// The permission for a connection to work now.
 pub(crate) struct Turn {
     began: Instant,
     /// The part of its wait that does not count toward its timeouts.
-    pub(crate) excused: Duration,
+    pub(crate) credit: Duration,
     pacer: Arc<Pacer>,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Pacer {
     pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { places: Arc::new(Semaphore::new(PLACES)), share: Mutex::default() })
+        Arc::new(Self { permits: Arc::new(Semaphore::new(PERMITS)), budget: Mutex::default() })
     }
 
     /// Ready immediately, unless there is a pause or a queue.
-    pub(crate) fn poll_turn(self: &Arc<Self>, cx: &mut Context<'_>, waiting: &mut Waiting) -> Poll<Turn> {
+    pub(crate) fn poll_turn(self: &Arc<Self>, cx: &mut Context<'_>, waiting: &mut WaitState) -> Poll<Turn> {
         let began = Instant::now();
-        if waiting.line.is_none()
+        if waiting.queued.is_none()
             && self.pause_until().is_none()
-            && let Ok(place) = Arc::clone(&self.places).try_acquire_owned()
+            && let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned()
         {
-            return Poll::Ready(Turn { began, excused: Duration::ZERO, pacer: Arc::clone(self), _place: place });
+            return Poll::Ready(Turn { began, credit: Duration::ZERO, pacer: Arc::clone(self), _permit: permit });
         }
-        let (since, place) = waiting.line.get_or_insert_with(|| (began, Box::pin(Arc::clone(self).wait())));
-        let excused = (began - *since).min(EXCUSED_MAX - waiting.excused);
-        let turn = Turn { began, excused, _place: ready!(place.as_mut().poll(cx)), pacer: Arc::clone(self) };
-        *waiting = Waiting { line: None, excused: waiting.excused + excused };
+        let (since, permit) = waiting.queued.get_or_insert_with(|| (began, Box::pin(Arc::clone(self).wait())));
+        let credit = (began - *since).min(CREDIT_MAX - waiting.credit);
+        let turn = Turn { began, credit, _permit: ready!(permit.as_mut().poll(cx)), pacer: Arc::clone(self) };
+        *waiting = WaitState { queued: None, credit: waiting.credit + credit };
         Poll::Ready(turn)
     }
 
     async fn wait(self: Arc<Self>) -> OwnedSemaphorePermit {
-        let place = Arc::clone(&self.places).acquire_owned().await.expect("the semaphore is never closed");
+        let permit = Arc::clone(&self.permits).acquire_owned().await.expect("the semaphore is never closed");
         while let Some(end) = self.pause_until() {
             sleep_until(end).await;
         }
-        place
+        permit
     }
 
     fn pause_until(&self) -> Option<Instant> {
-        self.share().begins.filter(|begins| *begins > Instant::now())
+        self.budget().resumes_at.filter(|resumes_at| *resumes_at > Instant::now())
     }
 
-    fn share(&self) -> MutexGuard<'_, Share> {
-        self.share.lock().unwrap_or_else(PoisonError::into_inner)
+    fn budget(&self) -> MutexGuard<'_, Budget> {
+        self.budget.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Turn {
     pub(crate) fn end(self) {
-        let (now, mut share) = (Instant::now(), self.pacer.share());
+        let (now, mut budget) = (Instant::now(), self.pacer.budget());
         let took = (now - self.began).min(TURN_MAX);
-        share.spent += took;
-        let since = *share.since.get_or_insert(now - took);
-        if share.spent >= SHARE {
-            let is_dense = now - since < share.spent * SPREAD_MIN;
-            let pause_ends = share.begins.unwrap_or(now).max(now) + share.spent / WORK_PER_PAUSE;
-            *share = Share { begins: is_dense.then_some(pause_ends).or(share.begins), ..Share::default() };
+        budget.spent += took;
+        let since = *budget.since.get_or_insert(now - took);
+        if budget.spent >= BUDGET {
+            let is_dense = now - since < budget.spent * SPREAD_MIN;
+            let pause_ends = budget.resumes_at.unwrap_or(now).max(now) + budget.spent / WORK_PER_PAUSE;
+            *budget = Budget { resumes_at: is_dense.then_some(pause_ends).or(budget.resumes_at), ..Budget::default() };
         }
     }
 }
@@ -127,24 +127,24 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_pause_is_a_fifth_of_the_work_and_excused_for_half_a_minute_in_all() {
-        let (pacer, mut waiting) = (Pacer::new(), Waiting::default());
-        let (mut waits_ms, mut excused) = (Vec::new(), Duration::ZERO);
+    async fn a_pause_is_a_fifth_of_the_work_and_credited_for_at_most_half_a_minute() {
+        let (pacer, mut waiting) = (Pacer::new(), WaitState::default());
+        let (mut waits_ms, mut credit) = (Vec::new(), Duration::ZERO);
         for work_ms in [4, 6, 100].into_iter().chain([60_000; 400]) {
-            let came = Instant::now();
+            let arrived = Instant::now();
             let turn = poll_fn(|cx| pacer.poll_turn(cx, &mut waiting)).await;
-            waits_ms.push(came.elapsed().as_millis());
-            excused += turn.excused;
+            waits_ms.push(arrived.elapsed().as_millis());
+            credit += turn.credit;
             advance(Duration::from_millis(work_ms)).await;
             turn.end();
         }
-        assert_eq!((&waits_ms[..5], excused), (&[0, 0, 2, 20, 100][..], EXCUSED_MAX));
+        assert_eq!((&waits_ms[..5], credit), (&[0, 0, 2, 20, 100][..], CREDIT_MAX));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_takes_less_than_a_third_of_the_time_never_waits() {
+    async fn work_that_takes_less_than_a_third_of_the_time_never_waits() {
         for (between_ms, waits) in [(3, false), (1, true)] {
-            let (pacer, mut waiting, mut waited) = (Pacer::new(), Waiting::default(), Duration::ZERO);
+            let (pacer, mut waiting, mut waited) = (Pacer::new(), WaitState::default(), Duration::ZERO);
             for _ in 0..100 {
                 let turn = poll_fn(|cx| pacer.poll_turn(cx, &mut waiting)).await;
                 advance(Duration::from_millis(1)).await;

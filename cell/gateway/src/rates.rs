@@ -13,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 pub const BURST_S: u64 = 10;
 
 /// The number of buckets from which full ones are pruned.
-const KEPT_MIN: usize = 1_024;
+const PRUNE_AT_MIN: usize = 1_024;
 
 /// Limits each key to an average rate per second.
 #[derive(Debug)]
@@ -27,12 +27,12 @@ pub struct Rates<K> {
 struct Buckets<K> {
     full_at_us: HashMap<K, u64>,
     /// Full buckets are pruned when there are this many buckets.
-    tidy_at: usize,
+    prune_at: usize,
 }
 
 impl<K: Eq + Hash> Rates<K> {
     pub fn new(per_second: NonZeroU32) -> Self {
-        let buckets = Buckets { full_at_us: HashMap::new(), tidy_at: KEPT_MIN };
+        let buckets = Buckets { full_at_us: HashMap::new(), prune_at: PRUNE_AT_MIN };
         Self { interval_us: (1_000_000 / u64::from(per_second.get())).max(1), buckets: Mutex::new(buckets) }
     }
 
@@ -54,9 +54,9 @@ impl<K: Eq + Hash> Rates<K> {
     pub fn take_many(&self, key: K, tokens: u64, now_ms: u64) -> Result<(), u64> {
         let now = now_ms * 1_000;
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        if buckets.full_at_us.len() >= buckets.tidy_at {
+        if buckets.full_at_us.len() >= buckets.prune_at {
             buckets.full_at_us.retain(|_, full_at| *full_at > now);
-            buckets.tidy_at = KEPT_MIN.max(2 * buckets.full_at_us.len());
+            buckets.prune_at = PRUNE_AT_MIN.max(2 * buckets.full_at_us.len());
         }
         let full_at = buckets.full_at_us.entry(key).or_insert(now);
         let then = (*full_at).max(now) + tokens * self.interval_us;
@@ -69,7 +69,7 @@ impl<K: Eq + Hash> Rates<K> {
     }
 
     /// Returns tokens that were taken for something that did not happen.
-    pub fn give_back(&self, key: &K, tokens: u64) {
+    pub fn refund(&self, key: &K, tokens: u64) {
         if let Some(full_at) = self.buckets.lock().unwrap_or_else(PoisonError::into_inner).full_at_us.get_mut(key) {
             *full_at = full_at.saturating_sub(tokens * self.interval_us);
         }
@@ -92,11 +92,11 @@ mod tests {
     }
 
     #[test]
-    fn who_comes_once_is_forgotten() {
+    fn buckets_of_one_time_clients_are_pruned() {
         let rates = Rates::new(NonZeroU32::new(1_000).unwrap());
-        for visitor in 0..100_000_u64 {
-            rates.take(visitor, visitor).unwrap();
+        for client in 0..100_000_u64 {
+            rates.take(client, client).unwrap();
         }
-        assert!(rates.buckets.lock().unwrap().full_at_us.len() <= KEPT_MIN);
+        assert!(rates.buckets.lock().unwrap().full_at_us.len() <= PRUNE_AT_MIN);
     }
 }

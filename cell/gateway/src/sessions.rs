@@ -10,7 +10,7 @@ use std::sync::Arc;
 use cell_types::{KeyRange, PlacementKey};
 
 use crate::home::SessionId;
-use crate::mailbox::Mailbox;
+use crate::inbox::Inbox;
 
 /// The most indexed slices of one session, at about 30 bytes each. A session with more counts as a user of every range.
 const SLICES_MAX: usize = 64;
@@ -29,17 +29,17 @@ pub(crate) struct Sessions {
     /// The sessions that have used more than [`SLICES_MAX`] slices.
     unindexed: BTreeSet<SessionId>,
     /// The sessions with a command that was rejected as misrouted since the last [`Self::take_misrouted`].
-    turned_away: BTreeSet<SessionId>,
+    misrouted: BTreeSet<SessionId>,
 }
 
 struct Entry {
-    mailbox: Arc<Mailbox>,
+    inbox: Arc<Inbox>,
     slices: Vec<u16>,
 }
 
 impl Sessions {
-    pub(crate) fn insert(&mut self, id: SessionId, mailbox: Arc<Mailbox>) {
-        self.all.insert(id, Entry { mailbox, slices: Vec::new() });
+    pub(crate) fn insert(&mut self, id: SessionId, inbox: Arc<Inbox>) {
+        self.all.insert(id, Entry { inbox, slices: Vec::new() });
     }
 
     pub(crate) fn remove(&mut self, id: SessionId) {
@@ -47,23 +47,23 @@ impl Sessions {
             self.by_slice.remove(&(slice, id));
         }
         self.unindexed.remove(&id);
-        self.turned_away.remove(&id);
+        self.misrouted.remove(&id);
     }
 
     pub(crate) fn len(&self) -> usize {
         self.all.len()
     }
 
-    pub(crate) fn mailbox(&self, id: SessionId) -> Option<Arc<Mailbox>> {
-        self.all.get(&id).map(|entry| Arc::clone(&entry.mailbox))
+    pub(crate) fn inbox(&self, id: SessionId) -> Option<Arc<Inbox>> {
+        self.all.get(&id).map(|entry| Arc::clone(&entry.inbox))
     }
 
-    pub(crate) fn mailboxes(&self) -> Vec<Arc<Mailbox>> {
-        self.all.values().map(|entry| Arc::clone(&entry.mailbox)).collect()
+    pub(crate) fn inboxes(&self) -> Vec<Arc<Inbox>> {
+        self.all.values().map(|entry| Arc::clone(&entry.inbox)).collect()
     }
 
     /// Records that the session is about to send to the home of this key.
-    pub(crate) fn note_use(&mut self, id: SessionId, key: PlacementKey) {
+    pub(crate) fn record_use(&mut self, id: SessionId, key: PlacementKey) {
         let Some(entry) = self.all.get_mut(&id).filter(|entry| !entry.slices.contains(&key.slice())) else { return };
         if entry.slices.len() < SLICES_MAX {
             entry.slices.push(key.slice());
@@ -74,7 +74,7 @@ impl Sessions {
     }
 
     /// At least the sessions that have used a key of these ranges. If they are many, it is cheaper to return all.
-    pub(crate) fn users_of(&self, ranges: &[KeyRange]) -> Vec<Arc<Mailbox>> {
+    pub(crate) fn users_of(&self, ranges: &[KeyRange]) -> Vec<Arc<Inbox>> {
         let entries_max = (self.len() / ENTRY_COST).max(ENTRIES_MIN);
         let entries = ranges.iter().flat_map(|range| {
             self.by_slice.range((range.start().slice(), SessionId(0))..=(range.last().slice(), SessionId(u64::MAX)))
@@ -82,21 +82,21 @@ impl Sessions {
         let mut ids: Vec<_> =
             entries.map(|(_, id)| *id).chain(self.unindexed.iter().copied()).take(entries_max).collect();
         if ids.len() == entries_max {
-            return self.mailboxes();
+            return self.inboxes();
         }
         ids.sort_unstable();
         ids.dedup();
-        ids.into_iter().filter_map(|id| self.mailbox(id)).collect()
+        ids.into_iter().filter_map(|id| self.inbox(id)).collect()
     }
 
-    pub(crate) fn note_turned_away(&mut self, id: SessionId) {
+    pub(crate) fn record_misrouted(&mut self, id: SessionId) {
         if self.all.contains_key(&id) {
-            self.turned_away.insert(id);
+            self.misrouted.insert(id);
         }
     }
 
-    pub(crate) fn take_turned_away(&mut self) -> Vec<Arc<Mailbox>> {
-        std::mem::take(&mut self.turned_away).into_iter().filter_map(|id| self.mailbox(id)).collect()
+    pub(crate) fn take_misrouted(&mut self) -> Vec<Arc<Inbox>> {
+        std::mem::take(&mut self.misrouted).into_iter().filter_map(|id| self.inbox(id)).collect()
     }
 }
 
@@ -109,14 +109,14 @@ mod tests {
         let mut sessions = Sessions::default();
         for number in 0..count {
             sessions.insert(SessionId(number.into()), Arc::default());
-            sessions.note_use(SessionId(number.into()), KeyRange::of_slice(number).last());
+            sessions.record_use(SessionId(number.into()), KeyRange::of_slice(number).last());
         }
         sessions
     }
 
     fn users_of(sessions: &Sessions, ranges: &[KeyRange]) -> Vec<u64> {
         let found = sessions.users_of(ranges);
-        let is_found = |entry: &Entry| found.iter().any(|mailbox| Arc::ptr_eq(mailbox, &entry.mailbox));
+        let is_found = |entry: &Entry| found.iter().any(|inbox| Arc::ptr_eq(inbox, &entry.inbox));
         let ids: Vec<_> = sessions.all.iter().filter(|(_, entry)| is_found(entry)).map(|(id, _)| id.0).collect();
         assert_eq!(ids.len(), found.len(), "each is found once");
         ids
@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn only_the_users_of_a_range_are_found() {
         let mut sessions = sessions(1_000);
-        [3, 5].into_iter().for_each(|slice| sessions.note_use(SessionId(9), KeyRange::of_slice(slice).start()));
+        [3, 5].into_iter().for_each(|slice| sessions.record_use(SessionId(9), KeyRange::of_slice(slice).start()));
         assert_eq!(users_of(&sessions, &[3, 5].map(KeyRange::of_slice)), [3, 5, 9]);
         assert_eq!(users_of(&sessions, &[KeyRange::of_slice(1_000)]), [0; 0]);
         assert_eq!(users_of(&sessions, &[KeyRange::ALL]).len(), 1_000);
@@ -134,19 +134,19 @@ mod tests {
     #[test]
     fn a_session_with_too_many_keys_is_always_found_and_leaves_nothing_behind() {
         let (mut sessions, id) = (sessions(1), SessionId(0));
-        (0..1_000).for_each(|slice| sessions.note_use(id, KeyRange::of_slice(slice).start()));
-        sessions.note_turned_away(id);
+        (0..1_000).for_each(|slice| sessions.record_use(id, KeyRange::of_slice(slice).start()));
+        sessions.record_misrouted(id);
         assert_eq!((users_of(&sessions, &[KeyRange::of_slice(999)]), sessions.by_slice.len()), (vec![0], SLICES_MAX));
         sessions.remove(id);
-        sessions.note_use(id, PlacementKey::new(0));
-        sessions.note_turned_away(id);
-        assert_eq!([sessions.by_slice.len(), sessions.unindexed.len(), sessions.turned_away.len()], [0; 3]);
+        sessions.record_use(id, PlacementKey::new(0));
+        sessions.record_misrouted(id);
+        assert_eq!([sessions.by_slice.len(), sessions.unindexed.len(), sessions.misrouted.len()], [0; 3]);
     }
 
     #[test]
-    fn a_session_that_was_turned_away_is_taken_once() {
+    fn a_session_with_a_misrouted_command_is_taken_once() {
         let mut sessions = sessions(3);
-        sessions.note_turned_away(SessionId(1));
-        assert_eq!([(); 2].map(|()| sessions.take_turned_away().len()), [1, 0]);
+        sessions.record_misrouted(SessionId(1));
+        assert_eq!([(); 2].map(|()| sessions.take_misrouted().len()), [1, 0]);
     }
 }

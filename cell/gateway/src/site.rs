@@ -33,5 +33,5 @@ pub struct Response {
 /// What the process serves to browsers.
 pub trait Site: fmt::Debug + Send + Sync {
     /// Returns `None` if there is no such page.
-    fn answer(&self, request: &Request<'_>) -> Option<Response>;
+    fn respond(&self, request: &Request<'_>) -> Option<Response>;
 }

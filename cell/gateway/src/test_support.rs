@@ -27,19 +27,19 @@ pub(crate) fn dated_jwt(sub: &str, issued_at: Timestamp) -> String {
     jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(SECRET)).unwrap()
 }
 
-pub(crate) fn good_jwt(sub: &str) -> String {
+pub(crate) fn valid_jwt(sub: &str) -> String {
     jwt(sub, START.plus(Duration::from_millis(TOKEN_LIFE_MS)))
 }
 
 /// A keyring with a signing key that never expires.
 pub(crate) fn keyring() -> Keyring {
     let keyring = Keyring::new();
-    give_key(&keyring);
+    install_key(&keyring);
     keyring
 }
 
 /// Installs a signing key, so that resume tokens can be signed.
-pub(crate) fn give_key(keyring: &Keyring) {
+pub(crate) fn install_key(keyring: &Keyring) {
     let secret = [1; 32];
     let public = ed25519_dalek::SigningKey::from_bytes(&secret).verifying_key().to_bytes();
     let until = Timestamp::from_millis(u64::MAX);

@@ -13,7 +13,7 @@ pub const FILES_PATH: &str = "/v1/files/";
 /// Serves the requests for [`FILES_PATH`].
 pub trait Transfers: fmt::Debug + Send + Sync {
     /// Serves one request, which `stream` returns from its first byte, and closes the connection within a bounded time.
-    fn serve<'a>(&'a self, stream: Rewound<&'a mut dyn Stream>, handover: Handover) -> BoxFuture<'a, ()>;
+    fn serve<'a>(&'a self, stream: Rewound<&'a mut dyn Stream>, context: TransferContext) -> BoxFuture<'a, ()>;
 }
 
 /// A client's connection.
@@ -23,7 +23,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// How the gateway's options apply to a transfer request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Handover {
+pub struct TransferContext {
     /// The bytes of the request's path that precede [`FILES_PATH`].
     pub prefix_len: usize,
     pub admission: Admission,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use crate::mailbox::Mailbox;
+use crate::inbox::Inbox;
 
 /// How late a deadline may be noticed. The shortest ones are 100 ms retries.
 const TICK_MS: u64 = 100;
@@ -25,7 +25,7 @@ pub(crate) struct Wheel {
 }
 
 struct Inner {
-    slots: Box<[Vec<Arc<Mailbox>>]>,
+    slots: Box<[Vec<Arc<Inbox>>]>,
     /// Slots up to this tick have fired.
     fired: u64,
     /// The tick that the task waits for; `u64::MAX` only while no entry is armed.
@@ -47,7 +47,7 @@ impl Wheel {
 
     /// Wakes the inbox's task at `at_ms` or up to a tick later, but at most one turn of the wheel from now. Returns the
     /// wake-up time.
-    pub(crate) fn arm(&self, at_ms: u64, mailbox: &Arc<Mailbox>) -> u64 {
+    pub(crate) fn arm(&self, at_ms: u64, inbox: &Arc<Inbox>) -> u64 {
         let now = self.now_ms() / TICK_MS;
         let mut inner = self.inner();
         if inner.waits_for == u64::MAX {
@@ -57,7 +57,7 @@ impl Wheel {
         let first = inner.fired.max(now) + 1;
         let last = inner.fired + SLOTS as u64;
         let tick = at_ms.div_ceil(TICK_MS).max(first).min(last);
-        inner.slots[slot(tick)].push(Arc::clone(mailbox));
+        inner.slots[slot(tick)].push(Arc::clone(inbox));
         if tick < inner.waits_for {
             inner.waits_for = tick;
             self.changed.notify_one();
@@ -79,8 +79,8 @@ impl Wheel {
             if waits_for == u64::MAX {
                 self.changed.notified().await;
             } else if timeout_at(self.instant(waits_for), self.changed.notified()).await.is_err() {
-                for mailbox in self.fire(waits_for) {
-                    mailbox.wake();
+                for inbox in self.fire(waits_for) {
+                    inbox.wake();
                 }
             }
         }
@@ -91,7 +91,7 @@ impl Wheel {
         self.changed.notify_one();
     }
 
-    fn fire(&self, upto: u64) -> Vec<Arc<Mailbox>> {
+    fn fire(&self, upto: u64) -> Vec<Arc<Inbox>> {
         let mut inner = self.inner();
         let mut due = Vec::new();
         // After a long pause of the process every slot is due, once.
@@ -130,10 +130,10 @@ mod tests {
     use super::*;
 
     /// Waits until the inbox is woken.
-    async fn woken(mailbox: &Mailbox) {
+    async fn woken(inbox: &Inbox) {
         let mut is_first = true;
         poll_fn(|cx| {
-            mailbox.register(cx.waker());
+            inbox.register(cx.waker());
             if std::mem::take(&mut is_first) { Poll::Pending } else { Poll::Ready(()) }
         })
         .await;
@@ -149,19 +149,19 @@ mod tests {
     async fn an_entry_fires_at_its_time_or_up_to_a_tick_later() {
         let wheel = wheel();
         for at_ms in [1, 99, 100, 101, 5_000, 25_000] {
-            let mailbox = Arc::new(Mailbox::default());
+            let inbox = Arc::new(Inbox::default());
             let due = wheel.now_ms() + at_ms;
-            let said = wheel.arm(due, &mailbox);
-            woken(&mailbox).await;
+            let armed_for = wheel.arm(due, &inbox);
+            woken(&inbox).await;
             assert!((due..=due + TICK_MS).contains(&wheel.now_ms()), "{at_ms}: due {due}, was {}", wheel.now_ms());
-            assert_eq!(said, wheel.now_ms());
+            assert_eq!(armed_for, wheel.now_ms());
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_earlier_entry_does_not_wait_for_a_later_one() {
         let wheel = wheel();
-        let (late, early) = (Arc::new(Mailbox::default()), Arc::new(Mailbox::default()));
+        let (late, early) = (Arc::new(Inbox::default()), Arc::new(Inbox::default()));
         wheel.arm(40_000, &late);
         tokio::task::yield_now().await;
         wheel.arm(1_000, &early);
@@ -172,11 +172,11 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_deadline_beyond_a_turn_is_looked_at_after_a_turn() {
+    async fn a_deadline_beyond_a_turn_is_checked_after_a_turn() {
         let wheel = wheel();
-        let mailbox = Arc::new(Mailbox::default());
-        wheel.arm(u64::MAX, &mailbox);
-        woken(&mailbox).await;
+        let inbox = Arc::new(Inbox::default());
+        wheel.arm(u64::MAX, &inbox);
+        woken(&inbox).await;
         assert_eq!(wheel.now_ms(), SLOTS as u64 * TICK_MS);
     }
 
@@ -184,10 +184,10 @@ mod tests {
     async fn entries_armed_after_a_quiet_time_fire_on_time() {
         let wheel = wheel();
         tokio::time::sleep(Duration::from_secs(1000)).await;
-        let mailbox = Arc::new(Mailbox::default());
+        let inbox = Arc::new(Inbox::default());
         let due = wheel.now_ms() + 300;
-        wheel.arm(due, &mailbox);
-        woken(&mailbox).await;
+        wheel.arm(due, &inbox);
+        woken(&inbox).await;
         assert_eq!(wheel.now_ms(), due);
     }
 }

@@ -10,15 +10,15 @@ use super::Peer;
 use crate::home::SessionId;
 
 #[derive(Debug, Default)]
-pub struct Admitted(Mutex<HashMap<(UserKey, DeviceId), (SessionId, Timestamp)>>);
+pub struct AdmittedDevices(Mutex<HashMap<(UserKey, DeviceId), (SessionId, Timestamp)>>);
 
-impl Admitted {
-    pub(super) fn enter(&self, peer: &Peer, session: SessionId) {
+impl AdmittedDevices {
+    pub(super) fn insert(&self, peer: &Peer, session: SessionId) {
         self.devices().insert((peer.user().key(), peer.device.clone()), (session, peer.bearer.issued_at));
     }
 
     /// Removes the device, unless a later session has replaced this one.
-    pub(super) fn leave(&self, peer: &Peer, session: SessionId) {
+    pub(super) fn remove(&self, peer: &Peer, session: SessionId) {
         let (mut devices, device) = (self.devices(), (peer.user().key(), peer.device.clone()));
         if devices.get(&device).is_some_and(|(known, _)| *known == session) {
             devices.remove(&device);
@@ -26,7 +26,7 @@ impl Admitted {
     }
 
     /// Whether the device's session vouches for this token, which it does if its own token is not newer.
-    pub(super) fn has(&self, peer: &Peer) -> bool {
+    pub(super) fn covers(&self, peer: &Peer) -> bool {
         let devices = self.devices();
         let known = devices.get(&(peer.user().key(), peer.device.clone()));
         known.is_some_and(|(_, issued_at)| *issued_at <= peer.bearer.issued_at)

@@ -5,9 +5,9 @@ use cell_protocol::{Answer, Command, ErrorCode, ErrorFrame, Operation, ServerFra
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{DeviceId, Level};
 
-use super::limits::{ANSWER_MS, INFLIGHT_RETRY_MS, PAGE_BACKLOG_MAX, UNAVAILABLE_RETRY_MS};
-use super::manner::Manner;
-use super::pending::Accepted;
+use super::limits::{COMMAND_TIMEOUT_MS, INFLIGHT_RETRY_MS, PAGE_BACKLOG_MAX, UNAVAILABLE_RETRY_MS};
+use super::pending::NewCommand;
+use super::transport::Transport;
 use super::{Session, Turn};
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, RequestId, ToHome, TraceId};
@@ -36,7 +36,7 @@ impl Session {
         if operation == Operation::Ping {
             turn.counters().command(kind, None);
             let answer = Answer::Pong { now: turn.now.wall };
-            return self.say(turn, ServerFrame::Answer { id, answer });
+            return self.send_frame(turn, ServerFrame::Answer { id, answer });
         }
         if self.pending.len() >= INFLIGHT_MAX {
             let message = format!("too many commands in flight: the limit is {INFLIGHT_MAX}");
@@ -50,11 +50,11 @@ impl Session {
             );
             return self.refuse(turn, id, kind, ErrorCode::Unavailable, None, message);
         }
-        if operation == Operation::Inline && matches!(self.manner, Manner::Talks) {
+        if operation == Operation::Inline && matches!(self.transport, Transport::WebSocket) {
             self.is_inline = true;
-            self.tell_inline(turn);
+            self.send_inline(turn);
             turn.counters().command(kind, None);
-            return self.say(turn, ServerFrame::Answer { id, answer: Answer::Done });
+            return self.send_frame(turn, ServerFrame::Answer { id, answer: Answer::Done });
         }
         let routed = command.decided_by(peer.user()).map_err(HomeError::from);
         match routed.and_then(|conversation| Ok((conversation, for_home(command, &peer.device)?))) {
@@ -62,8 +62,8 @@ impl Session {
             Ok((conversation, command)) => {
                 let pending = self.pending.push(
                     peer.user(),
-                    Accepted { id, kind, weight, conversation, command },
-                    turn.ms() + ANSWER_MS,
+                    NewCommand { id, kind, weight, conversation, command },
+                    turn.ms() + COMMAND_TIMEOUT_MS,
                     turn.now.wall,
                 );
                 if let Some(tracer) = &turn.environment.tracer {
@@ -91,23 +91,23 @@ impl Session {
             let message = ToHome::Command {
                 session: self.id,
                 trace,
-                request: pending.asked_as(),
+                request: pending.wire_id(),
                 user: peer.user().clone(), issued_at: (!command.is_query()).then_some(peer.bearer.issued_at), command };
             turn.home(pending.home(), message);
         });
     }
 
-    pub(super) fn answered(&mut self, turn: &mut Turn<'_>, request: RequestId, result: Result<Answer, HomeError>) {
-        let Some(request) = self.pending.answered_by(request) else { return };
-        if result.as_ref().is_err_and(|error| error.elsewhere) {
-            return self.pending.turn_away(request, turn.ms());
+    pub(super) fn on_response(&mut self, turn: &mut Turn<'_>, request: RequestId, result: Result<Answer, HomeError>) {
+        let Some(request) = self.pending.request_for(request) else { return };
+        if result.as_ref().is_err_and(|error| error.is_misrouted) {
+            return self.pending.retry_misrouted(request, turn.ms());
         }
-        self.pending.note_served(request);
+        self.pending.record_served(request);
         let is_early = result.as_ref().is_err_and(|error| error.code == ErrorCode::OutOfOrder);
         if is_early && !is_planted(Planted::EarlySendRefused) && self.pending.refuse_as_early(request, turn.ms()) {
             return self.dispatch(turn);
         }
-        if self.pending.doubt(request, &result, turn.ms()) {
+        if self.pending.recheck_membership(request, &result, turn.ms()) {
             return self.dispatch(turn);
         }
         if let Some(peer) = &self.peer {
@@ -120,7 +120,7 @@ impl Session {
             span.end(result.as_ref().err().map(|error| error.code));
         }
         if matches!(done.command, HomeCommand::Admit { .. }) {
-            return self.admitted(turn, result);
+            return self.on_admission(turn, result);
         }
         // The `watch` command was already counted on arrival.
         if !matches!(done.command, HomeCommand::WatchAs { .. }) {
@@ -136,9 +136,9 @@ impl Session {
         }
         let id = done.id;
         match result {
-            Ok(answer) => self.say(turn, ServerFrame::Answer { id, answer: done.for_client(answer) }),
+            Ok(answer) => self.send_frame(turn, ServerFrame::Answer { id, answer: done.for_client(answer) }),
             Err(HomeError { code, retry_ms, message, .. }) => {
-                self.say(turn, ServerFrame::Error(ErrorFrame::new(Some(id), code, retry_ms, message)));
+                self.send_frame(turn, ServerFrame::Error(ErrorFrame::new(Some(id), code, retry_ms, message)));
             }
         }
         self.dispatch(turn);
@@ -146,13 +146,13 @@ impl Session {
 
     /// Resends the rejected commands, because the same home may be serving a frozen range again. That home has lost
     /// nothing, so the other commands are not resent.
-    pub fn ask_again(&mut self, turn: &mut Turn<'_>) {
-        self.pending.end_pauses();
+    pub fn retry_misrouted(&mut self, turn: &mut Turn<'_>) {
+        self.pending.skip_retry_delays();
         self.dispatch(turn);
     }
 
     /// Fails the commands that were not answered in time.
-    pub(super) fn give_up(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn expire_commands(&mut self, turn: &mut Turn<'_>) {
         while let Some(pending) = self.pending.expired(turn.ms()) {
             if matches!(pending.command, HomeCommand::Admit { .. }) {
                 return self.unavailable(turn);
@@ -166,12 +166,12 @@ impl Session {
     /// Fails excess commands for cells that are down, so that they do not use up the limits of a client that also
     /// writes to other cells (ADR 0001).
     pub(super) fn refuse_stranded(&mut self, turn: &mut Turn<'_>) {
-        for pending in self.pending.take_stranded(turn.ms(), self.manner.stranded_max(), &*turn.environment.outage) {
+        for pending in self.pending.take_stranded(turn.ms(), self.transport.stranded_max(), &*turn.environment.outage) {
             if matches!(pending.command, HomeCommand::Admit { .. }) {
                 return self.unavailable(turn);
             }
             if let (Some(rates), Some(peer)) = (&turn.environment.user_rates, &self.peer) {
-                rates.give_back(peer.user(), pending.weight);
+                rates.refund(peer.user(), pending.weight);
             }
             let message = "the home cell is not responding; the command's outcome is unknown".to_owned();
             self.refuse(turn, pending.id, pending.kind, ErrorCode::Unavailable, Some(UNAVAILABLE_RETRY_MS), message);
@@ -188,7 +188,7 @@ impl Session {
         message: String,
     ) {
         turn.counters().command(kind, Some(code));
-        self.say(turn, ServerFrame::Error(ErrorFrame::new(Some(id), code, retry_ms, message)));
+        self.send_frame(turn, ServerFrame::Error(ErrorFrame::new(Some(id), code, retry_ms, message)));
     }
 }
 

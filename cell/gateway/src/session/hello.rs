@@ -11,11 +11,11 @@ use crate::token::{Cause, Verdict};
 
 impl Session {
     /// Handles the first line. Anything but a valid `hello` closes the connection.
-    pub(super) fn first(&mut self, turn: &mut Turn<'_>, line: &str) {
+    pub(super) fn first_line(&mut self, turn: &mut Turn<'_>, line: &str) {
         match parse_client(line) {
             Ok(ClientFrame { message: ClientMessage::Hello(hello), .. }) => self.hello(turn, hello),
             Err(error) if error.hello || !is_json_object(line) => {
-                self.say(turn, ServerFrame::Error(error.to_frame()));
+                self.send_frame(turn, ServerFrame::Error(error.to_frame()));
                 self.close(turn, CloseCode::BadProtocol);
             }
             // Any other JSON object, whether or not it is a valid frame.
@@ -33,7 +33,7 @@ impl Session {
             );
             return self.close(turn, CloseCode::BadProtocol);
         }
-        if !self.introduce(turn, &hello.token, hello.device) {
+        if !self.authenticate(turn, &hello.token, hello.device) {
             return;
         }
         let from = match hello.resume {
@@ -48,7 +48,7 @@ impl Session {
     }
 
     /// Verifies the token and records the session's user. An invalid token closes the session.
-    pub(super) fn introduce(&mut self, turn: &mut Turn<'_>, token: &str, device: DeviceId) -> bool {
+    pub(super) fn authenticate(&mut self, turn: &mut Turn<'_>, token: &str, device: DeviceId) -> bool {
         match turn.environment.verifier.verify(token, &device, turn.now.wall) {
             Verdict::Expired(cause) => {
                 self.reject_token(turn, ErrorCode::Token, "the token has expired", &cause);
@@ -58,7 +58,7 @@ impl Session {
                 self.reject_token(turn, ErrorCode::Token, "the token is not valid for this cluster", &cause);
                 self.close(turn, CloseCode::TokenRefused);
             }
-            Verdict::Unsure(cause) => {
+            Verdict::Unverifiable(cause) => {
                 self.reject_token(turn, ErrorCode::Unavailable, "the token cannot be verified yet", &cause);
                 self.close(turn, CloseCode::Overload);
             }
@@ -73,7 +73,7 @@ impl Session {
                 });
             }
         }
-        self.has_good_token()
+        self.is_authenticated()
     }
 
     /// Closes the session after the home has reported that its token is revoked.

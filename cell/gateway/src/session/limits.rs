@@ -11,7 +11,7 @@ pub const IDLE_MS: u64 = 2 * HEARTBEAT_MS;
 pub const HELLO_MS: u64 = 5_000;
 
 /// The timeout of any command, after which the client gets an error. Failovers and moves finish well within it.
-pub const ANSWER_MS: u64 = 10_000;
+pub const COMMAND_TIMEOUT_MS: u64 = 10_000;
 
 /// The retry delay for a client that got `unavailable`, which is about one election.
 pub const UNAVAILABLE_RETRY_MS: u64 = 500;
@@ -25,20 +25,20 @@ pub const STRANDED_MAX: usize = 4;
 
 /// The same limit for all such cells together. These commands may all be pages, so it leaves half of the page slots to
 /// other cells.
-pub const STRANDED_IN_ALL_MAX: usize = PAGES_WITH_OVERDUE_MAX / 2;
+pub const STRANDED_TOTAL_MAX: usize = PAGES_WITH_OVERDUE_MAX / 2;
 
 /// The interval between checks for commands whose homes are down. A home that was down also gets this long to respond.
-pub const STRANDED_LOOK_MS: u64 = 250;
+pub const STRANDED_CHECK_MS: u64 = 250;
 
 /// A key whose commands are rejected as misrouted for this long is treated as if its cell were down. A cutover times
 /// out after a second.
-pub const TURNED_AWAY_MS: u64 = 3_000;
+pub const UNROUTABLE_AFTER_MS: u64 = 3_000;
 
 /// The key stays unroutable for this long after the last rejection. Its commands are then tried again.
-pub const TURNED_AWAY_KEPT_MS: u64 = 30_000;
+pub const UNROUTABLE_TTL_MS: u64 = 30_000;
 
 /// The most unroutable keys that a session remembers.
-pub const HOMELESS_KEYS_MAX: usize = 256;
+pub const UNROUTABLE_KEYS_MAX: usize = 256;
 
 /// The delay before a refused request to a home is retried, unless a reset comes sooner.
 pub const HOME_RETRY_MS: u64 = 100;
@@ -78,14 +78,14 @@ pub const SPREAD_MIN_MS: u64 = 100;
 /// watches each on two cores, recovery from a failover took from 8 s to more than 25 s without pacing, and 4 s and one
 /// election with watches and subscriptions paced. A queue at the uplink instead would hold up to a million messages for
 /// each reset.
-pub const WATCHED_AGAIN_PER_MS: u64 = 5;
+pub const REWATCHES_PER_MS: u64 = 5;
 
 /// The longest period over which they are spread. A link that is unused for longer is closed, and reopening it loses
 /// the watches again.
-pub const WATCHED_AGAIN_MAX_MS: u64 = 60_000;
+pub const REWATCH_MAX_MS: u64 = 60_000;
 
 /// How long `watch` waits for the homes of all listed users.
-pub const WATCH_ANSWER_MS: u64 = 1_000;
+pub const WATCH_TIMEOUT_MS: u64 = 1_000;
 
 /// The interval between presence frames under continuous changes. Each frame is a write to the client, and users check
 /// their contact list only occasionally.
@@ -98,7 +98,7 @@ pub const PRESENCE_BURST: u64 = 4;
 pub const TYPING_MS: u64 = 1_000;
 
 /// While the client's backlog exceeds this many bytes, typing notifications are dropped and presence is delayed.
-pub const FLEETING_BACKLOG_MAX: usize = 64 << 10;
+pub const EPHEMERAL_BACKLOG_MAX: usize = 64 << 10;
 
 /// The retry delay for presence updates that were held back by such a backlog.
 pub const PRESENCE_HELD_MS: u64 = 500;
@@ -118,10 +118,10 @@ pub const HELD_LEN_MAX: usize = 2 * cell_protocol::limits::FRAME_LEN_MAX;
 
 /// A poll is answered once it has this many events. This is less than a window, so that the home never stops sending
 /// before then.
-pub const VISIT_EVENTS_MAX: usize = 384;
+pub const POLL_EVENTS_MAX: usize = 384;
 
 /// A poll is also answered once it has this many bytes, because clients parse the response as a whole.
-pub const VISIT_BYTES_MAX: usize = 512 << 10;
+pub const POLL_BYTES_MAX: usize = 512 << 10;
 
 /// The most bytes of frames in a poll's response: the protocol's limit, less `live` and the brackets.
-pub const ANSWER_BYTES_MAX: usize = cell_protocol::limits::SERVER_FRAME_LEN_MAX - 128;
+pub const RESPONSE_BYTES_MAX: usize = cell_protocol::limits::SERVER_FRAME_LEN_MAX - 128;

@@ -6,14 +6,14 @@
 mod admitted;
 mod commands;
 mod hello;
-mod homeless;
+mod http;
 pub mod limits;
-mod manner;
 mod pending;
 mod subscription;
 mod timers;
+mod transport;
 mod turn;
-mod visits;
+mod unroutable;
 mod watching;
 
 #[cfg(test)]
@@ -29,15 +29,15 @@ use cell_types::{DeviceId, PlacementKey, Timestamp, Useq, UserId};
 use crate::counters::{CommandKind, count};
 use crate::home::{FromHome, SessionId, ToHome};
 use crate::token::Bearer;
-pub use admitted::Admitted;
+pub use admitted::AdmittedDevices;
+pub use http::Call;
 use limits::{BACKLOG_MAX, HELLO_MS};
-pub use manner::Reply;
-pub(crate) use manner::refusal;
-use manner::{Manner, write_close, write_event};
 use pending::PendingCommands;
 use subscription::{Opening, Subscription};
+pub use transport::Reply;
+pub(crate) use transport::refusal;
+use transport::{Transport, write_close, write_event};
 pub use turn::{Environment, Now, Outputs, Turn};
-pub use visits::Call;
 use watching::Watching;
 
 /// A session. It is small while idle, because a process may have fifty thousand.
@@ -45,7 +45,7 @@ use watching::Watching;
 pub struct Session {
     id: SessionId,
     phase: Phase,
-    manner: Manner,
+    transport: Transport,
     /// Set by a valid `hello`.
     peer: Option<Peer>,
     /// The last `Open` sent ([`crate::home::Open::attempt`]).
@@ -62,9 +62,9 @@ pub struct Session {
     pending: PendingCommands,
     malformed_in_a_row: u32,
     /// When the client last sent something.
-    heard_ms: u64,
+    last_received_ms: u64,
     /// When the last frame was sent to the client.
-    said_ms: u64,
+    last_sent_ms: u64,
     /// When the close that a `goaway` announced is due.
     goaway_at_ms: Option<std::num::NonZeroU64>,
     watching: Option<Box<Watching>>,
@@ -83,7 +83,7 @@ enum Phase {
     /// The session is subscribed.
     Open(Subscription),
     /// The session only executes commands, and has no subscription.
-    Passing,
+    CommandsOnly,
     Closed,
 }
 
@@ -110,7 +110,7 @@ impl Session {
         Self {
             id,
             phase: Phase::Hello { deadline_ms: now.monotonic_ms + HELLO_MS },
-            manner: Manner::Talks,
+            transport: Transport::WebSocket,
             peer: None,
             attempt: 0,
             awaits_opened: false,
@@ -119,8 +119,8 @@ impl Session {
             is_inline: false,
             pending: PendingCommands::default(),
             malformed_in_a_row: 0,
-            heard_ms: now.monotonic_ms,
-            said_ms: now.monotonic_ms,
+            last_received_ms: now.monotonic_ms,
+            last_sent_ms: now.monotonic_ms,
             goaway_at_ms: None,
             watching: None,
             typed_ms: None,
@@ -141,7 +141,7 @@ impl Session {
     }
 
     /// False until a valid token is presented, and permanently after an invalid one.
-    pub(crate) fn has_good_token(&self) -> bool {
+    pub(crate) fn is_authenticated(&self) -> bool {
         self.peer.is_some()
     }
 
@@ -151,7 +151,7 @@ impl Session {
 
     /// Handles a text message: one or more JSON objects, one per line.
     pub fn text(&mut self, turn: &mut Turn<'_>, message: &str) {
-        self.heard_ms = turn.ms();
+        self.last_received_ms = turn.ms();
         let mut lines = split_lines(message).peekable();
         if lines.peek().is_none() && matches!(self.phase, Phase::Hello { .. }) {
             return self.malformed(turn, "the first message must be a hello");
@@ -173,7 +173,7 @@ impl Session {
 
     /// Handles a binary message, which counts as malformed.
     pub fn binary(&mut self, turn: &mut Turn<'_>) {
-        self.heard_ms = turn.ms();
+        self.last_received_ms = turn.ms();
         self.malformed(turn, "binary messages are not supported: send text");
     }
 
@@ -188,7 +188,7 @@ impl Session {
     }
 
     /// The client closed the connection, or it broke.
-    pub fn gone(&mut self, turn: &mut Turn<'_>) {
+    pub fn disconnected(&mut self, turn: &mut Turn<'_>) {
         if self.is_closed() {
             return;
         }
@@ -202,7 +202,7 @@ impl Session {
     /// The client has read part of its backlog. While reading from it is paused, this counts as activity.
     pub fn wrote(&mut self, turn: &mut Turn<'_>, backlog: usize) {
         if !self.wants_input(backlog) {
-            self.heard_ms = turn.ms();
+            self.last_received_ms = turn.ms();
         }
         self.dispatch(turn);
     }
@@ -211,24 +211,24 @@ impl Session {
         match message {
             FromHome::Opened(opened) => self.opened(turn, opened),
             FromHome::Events { events, .. } => self.events(turn, events),
-            FromHome::Answered { request, result, .. } => self.answered(turn, request, result),
+            FromHome::Response { request, result, .. } => self.on_response(turn, request, result),
             FromHome::Replaced { .. } => self.close(turn, CloseCode::Replaced),
             FromHome::Trimmed { .. } => self.close(turn, CloseCode::CursorTrimmed),
-            FromHome::NotNow { .. } => self.not_now(turn),
+            FromHome::RetryLater { .. } => self.retry_open(turn),
             FromHome::Presence { view, .. } => self.presence(turn, view),
             // The gateway forwards this itself, even for sessions that have ended.
-            FromHome::TellTyping { .. } => {}
+            FromHome::NotifyTyping { .. } => {}
             FromHome::Typing { conversation, from, .. } => self.typing(turn, conversation, from),
             FromHome::Acknowledged { upto, .. } => self.acknowledged(turn, upto),
-            FromHome::Crowded { .. } => self.crowded(turn),
-            FromHome::Watch { users, .. } => self.watch_these(turn, users, None),
+            FromHome::TooManyConnections { .. } => self.too_many_connections(turn),
+            FromHome::Watch { users, .. } => self.set_watched(turn, users, None),
             FromHome::AudienceChanged { user, .. } => self.audience_changed(turn, user),
             FromHome::Revoked { .. } => self.revoked(turn),
             FromHome::Banned { .. } => self.banned(turn),
             // This concerns only the link.
             FromHome::Working { .. } => {}
         }
-        self.conclude(turn);
+        self.reply_if_ready(turn);
     }
 
     /// Closes with this code, unless the session is over already.
@@ -236,12 +236,12 @@ impl Session {
         if self.is_closed() {
             return;
         }
-        match &mut self.manner {
-            Manner::Talks => {}
-            Manner::Listens => write_close(code, &mut turn.out.frames),
+        match &mut self.transport {
+            Transport::WebSocket => {}
+            Transport::EventStream => write_close(code, &mut turn.out.frames),
             // No poll is waiting for a response.
-            Manner::Visits(visit) if visit.rests_at().is_some() => {}
-            Manner::Visits(visit) => turn.out.reply = Some(visit.reply(Some(code))),
+            Transport::Http(exchange) if exchange.suspended_at().is_some() => {}
+            Transport::Http(exchange) => turn.out.reply = Some(exchange.reply(Some(code))),
         }
         turn.out.close = Some(code);
         self.end(turn);
@@ -249,21 +249,21 @@ impl Session {
 
     fn end(&mut self, turn: &mut Turn<'_>) {
         if let Some(peer) = &self.peer
-            && !matches!(self.phase, Phase::Passing)
+            && !matches!(self.phase, Phase::CommandsOnly)
         {
             turn.home(peer.key, ToHome::Close { session: self.id });
-            if !matches!(self.manner, Manner::Talks) {
-                turn.environment.admitted.leave(peer, self.id);
+            if !matches!(self.transport, Transport::WebSocket) {
+                turn.environment.admitted.remove(peer, self.id);
             }
         }
-        self.watch_nobody(turn);
+        self.unwatch_all(turn);
         self.phase = Phase::Closed;
         self.pending = PendingCommands::default();
     }
 
     fn line(&mut self, turn: &mut Turn<'_>, line: &str) {
         match &mut self.phase {
-            Phase::Closed | Phase::Passing => {}
+            Phase::Closed | Phase::CommandsOnly => {}
             Phase::Opening(opening) => {
                 if !opening.hold(line) {
                     self.close(turn, CloseCode::Overload);
@@ -271,13 +271,13 @@ impl Session {
             }
             Phase::Hello { .. } => {
                 count(&turn.counters().frames_in, 1);
-                self.first(turn, line);
+                self.first_line(turn, line);
             }
             Phase::Open(_) => {
                 count(&turn.counters().frames_in, 1);
                 match parse_client(line) {
                     Ok(frame) => self.frame(turn, frame),
-                    Err(error) => self.refused(turn, &error),
+                    Err(error) => self.invalid_line(turn, &error),
                 }
             }
         }
@@ -291,12 +291,12 @@ impl Session {
             let id = if let ClientMessage::Command { id, .. } = frame.message { Some(id) } else { None };
             return self.bad_ack(turn, id, upto);
         }
-        if self.waits_for_turn() {
+        if self.is_open_deferred() {
             self.open(turn);
         }
         match frame.message {
             ClientMessage::KeepAlive | ClientMessage::Ack => {}
-            ClientMessage::Typing { conversation } => self.types(turn, conversation),
+            ClientMessage::Typing { conversation } => self.forward_typing(turn, conversation),
             ClientMessage::Hello(_) => {
                 self.error(turn, None, ErrorCode::BadRequest, "hello was already sent on this connection")
             }
@@ -305,7 +305,7 @@ impl Session {
     }
 
     /// Answers an invalid line with an error. The session continues.
-    fn refused(&mut self, turn: &mut Turn<'_>, error: &ParseError) {
+    fn invalid_line(&mut self, turn: &mut Turn<'_>, error: &ParseError) {
         let is_malformed = error.kind == ParseErrorKind::Malformed;
         if !is_malformed
             && let Some(upto) = error.ack
@@ -315,13 +315,13 @@ impl Session {
             return self.bad_ack(turn, error.id, upto);
         }
         turn.counters().command(CommandKind::Other, Some(error.kind.code()));
-        self.say(turn, ServerFrame::Error(error.to_frame()));
+        self.send_frame(turn, ServerFrame::Error(error.to_frame()));
         self.count_malformed(turn, is_malformed);
     }
 
     fn malformed(&mut self, turn: &mut Turn<'_>, why: &str) {
         match self.phase {
-            Phase::Closed | Phase::Opening(_) | Phase::Passing => {}
+            Phase::Closed | Phase::Opening(_) | Phase::CommandsOnly => {}
             Phase::Hello { .. } => {
                 self.error(turn, None, ErrorCode::BadRequest, why);
                 self.close(turn, CloseCode::BadProtocol);
@@ -335,7 +335,7 @@ impl Session {
 
     fn count_malformed(&mut self, turn: &mut Turn<'_>, is_malformed: bool) {
         self.malformed_in_a_row = if is_malformed { self.malformed_in_a_row + 1 } else { 0 };
-        if self.malformed_in_a_row >= MALFORMED_IN_A_ROW_MAX && matches!(self.manner, Manner::Talks) {
+        if self.malformed_in_a_row >= MALFORMED_IN_A_ROW_MAX && matches!(self.transport, Transport::WebSocket) {
             self.close(turn, CloseCode::BadProtocol);
         }
     }
@@ -347,24 +347,24 @@ impl Session {
 
     fn error(&mut self, turn: &mut Turn<'_>, id: Option<u32>, code: ErrorCode, message: &str) {
         let retry_ms = None;
-        self.say(turn, ServerFrame::Error(ErrorFrame::new(id, code, retry_ms, message.to_owned())));
+        self.send_frame(turn, ServerFrame::Error(ErrorFrame::new(id, code, retry_ms, message.to_owned())));
     }
 
-    fn say(&mut self, turn: &mut Turn<'_>, frame: ServerFrame) {
-        self.said_ms = turn.ms();
+    fn send_frame(&mut self, turn: &mut Turn<'_>, frame: ServerFrame) {
+        self.last_sent_ms = turn.ms();
         count(&turn.counters().frames_out, 1);
-        match &mut self.manner {
-            Manner::Talks => turn.frame(&frame),
-            Manner::Listens => {
+        match &mut self.transport {
+            Transport::WebSocket => turn.frame(&frame),
+            Transport::EventStream => {
                 let ep = if let Phase::Open(at) = &self.phase { Some(at.ep) } else { None };
                 write_event(&frame, ep, &mut turn.out.frames);
             }
-            Manner::Visits(visit) => visit.keeps(frame),
+            Transport::Http(exchange) => exchange.add_frame(frame),
         }
     }
 
     /// The bytes that have not been written to the client yet.
     fn backlog(&self, turn: &Turn<'_>) -> usize {
-        if let Manner::Visits(visit) = &self.manner { visit.len() } else { turn.out.frames.len() }
+        if let Transport::Http(exchange) = &self.transport { exchange.len() } else { turn.out.frames.len() }
     }
 }

@@ -16,11 +16,11 @@ use std::time::Duration;
 use cell_protocol::{Answer, ErrorCode, Order};
 use cell_types::{ConversationId, MessageId, PlacementKey, Timestamp, UserId};
 
-use super::homeless::Homeless;
 use super::limits::{
-    ANSWER_MS, HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX, STRANDED_IN_ALL_MAX,
-    STRANDED_LOOK_MS,
+    COMMAND_TIMEOUT_MS, HOME_RETRY_MS, PAGE_OVERDUE_MS, PAGES_OUTSTANDING_MAX, PAGES_WITH_OVERDUE_MAX,
+    STRANDED_CHECK_MS, STRANDED_TOTAL_MAX,
 };
+use super::unroutable::Unroutable;
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, Outage, RequestId};
 use crate::traces::CommandSpan;
@@ -32,7 +32,7 @@ const IN_DOUBT: u64 = 1 << 63;
 const CLOCK_TOLERANCE: Duration = Duration::from_millis(50);
 
 /// A validated command that is to be sent to a home.
-pub(super) struct Accepted {
+pub(super) struct NewCommand {
     /// The client's ID for the command.
     pub(super) id: u32,
     pub(super) kind: CommandKind,
@@ -42,7 +42,7 @@ pub(super) struct Accepted {
     pub(super) command: HomeCommand,
 }
 
-impl Accepted {
+impl NewCommand {
     /// A request of the session itself to its user's home.
     pub(super) fn internal(id: u32, kind: CommandKind, command: HomeCommand) -> Self {
         Self { id, kind, weight: 1, conversation: None, command }
@@ -85,7 +85,7 @@ enum State {
     /// Sent to its home, and not known to be lost.
     Sent,
     /// Refused by its home, and to be resent at this time.
-    Refused { again_at_ms: u64 },
+    Refused { retry_at_ms: u64 },
 }
 
 impl Pending {
@@ -104,7 +104,7 @@ impl Pending {
     }
 
     /// The request ID under which it is sent.
-    pub(super) fn asked_as(&self) -> RequestId {
+    pub(super) fn wire_id(&self) -> RequestId {
         RequestId(self.request.0 | if self.is_in_doubt { IN_DOUBT } else { 0 })
     }
 
@@ -197,10 +197,10 @@ pub(super) struct PendingCommands {
     /// How many are not `Sent`. While there are none, the queue is not scanned.
     unsent: u32,
     /// The time of the next [`Self::take_stranded`] scan, while there are more commands than may be stranded.
-    look_at_ms: u64,
+    check_at_ms: u64,
     /// The low bits of the `mid` of the newest send. The full value would make every idle session larger.
     last_mid: u32,
-    homeless: Homeless,
+    unroutable: Unroutable,
 }
 
 impl PendingCommands {
@@ -208,8 +208,14 @@ impl PendingCommands {
         self.commands.len()
     }
 
-    pub(super) fn push(&mut self, user: &UserId, accepted: Accepted, deadline_ms: u64, now: Timestamp) -> &mut Pending {
-        let Accepted { id, kind, weight, conversation, command } = accepted;
+    pub(super) fn push(
+        &mut self,
+        user: &UserId,
+        accepted: NewCommand,
+        deadline_ms: u64,
+        now: Timestamp,
+    ) -> &mut Pending {
+        let NewCommand { id, kind, weight, conversation, command } = accepted;
         let key = conversation.map_or_else(|| user.placement(), ConversationId::home);
         let mid = command.sent_mid();
         let is_pending = |mid| self.commands.iter().any(|pending| pending.message().is_some_and(|(_, own)| own == mid));
@@ -245,13 +251,13 @@ impl PendingCommands {
         if self.unsent == 0 {
             return;
         }
-        let room = self.room_for_pages(now_ms);
+        let room = self.free_page_slots(now_ms);
         let mut pages_left = if may_page { room } else { 0 };
         for at in 0..self.commands.len() {
             let this = &self.commands[at];
             match this.state {
                 State::Sent => continue,
-                State::Refused { again_at_ms } if now_ms < again_at_ms => continue,
+                State::Refused { retry_at_ms } if now_ms < retry_at_ms => continue,
                 State::Waiting | State::Refused { .. } => {}
             }
             let before = self.send_before(at).map(|(mid, _)| mid);
@@ -275,7 +281,7 @@ impl PendingCommands {
     }
 
     /// How many more pages may be requested. Also marks the overdue ones.
-    fn room_for_pages(&mut self, now_ms: u64) -> usize {
+    fn free_page_slots(&mut self, now_ms: u64) -> usize {
         let (mut recent, mut all) = (0, 0);
         for page in self.commands.iter_mut().filter(|pending| pending.is_page() && pending.state == State::Sent) {
             page.overdue_at_ms.take_if(|at| *at <= now_ms);
@@ -313,39 +319,39 @@ impl PendingCommands {
     pub(super) fn take(&mut self, request: RequestId) -> Option<Pending> {
         let at = self.position(request)?;
         let pending = self.commands.remove(at)?;
-        self.note_gone(&pending);
+        self.on_removed(&pending);
         Some(pending)
     }
 
     /// Schedules a retry for a command that was sent to the wrong home.
-    pub(super) fn turn_away(&mut self, request: RequestId, now_ms: u64) {
+    pub(super) fn retry_misrouted(&mut self, request: RequestId, now_ms: u64) {
         let Some(at) = self.position(request) else { return };
-        self.homeless.note_turned_away(self.commands[at].home(), now_ms);
+        self.unroutable.record_misrouted(self.commands[at].home(), now_ms);
         self.refuse(request, now_ms + HOME_RETRY_MS);
     }
 
     /// Lets refused commands be resent without waiting for their retry time.
-    pub(super) fn end_pauses(&mut self) {
+    pub(super) fn skip_retry_delays(&mut self) {
         for pending in self.commands.iter_mut().filter(|pending| matches!(pending.state, State::Refused { .. })) {
             pending.state = State::Waiting;
         }
     }
 
     /// Records that the command reached its home, whatever the result.
-    pub(super) fn note_served(&mut self, request: RequestId) {
+    pub(super) fn record_served(&mut self, request: RequestId) {
         if let Some(at) = self.position(request) {
-            self.homeless.note_served(self.commands[at].home());
+            self.unroutable.record_served(self.commands[at].home());
         }
     }
 
     /// Schedules a retry for a command that its home refused without any effect.
-    fn refuse(&mut self, request: RequestId, again_at_ms: u64) {
+    fn refuse(&mut self, request: RequestId, retry_at_ms: u64) {
         let Some(at) = self.position(request) else { return };
         let pending = &mut self.commands[at];
         if pending.state == State::Sent {
             self.unsent += 1;
         }
-        pending.state = State::Refused { again_at_ms };
+        pending.state = State::Refused { retry_at_ms };
     }
 
     /// Handles a send that reached its home before its predecessor. Returns true if it will be resent. Returns false if
@@ -365,15 +371,20 @@ impl PendingCommands {
 
     /// The command that a response belongs to. `None` if the command has entered or left the in-doubt state since the
     /// request, which makes the response stale.
-    pub(super) fn answered_by(&self, asked_as: RequestId) -> Option<RequestId> {
-        let request = RequestId(asked_as.0 & !IN_DOUBT);
-        self.position(request).is_none_or(|at| self.commands[at].asked_as() == asked_as).then_some(request)
+    pub(super) fn request_for(&self, wire_id: RequestId) -> Option<RequestId> {
+        let request = RequestId(wire_id.0 & !IN_DOUBT);
+        self.position(request).is_none_or(|at| self.commands[at].wire_id() == wire_id).then_some(request)
     }
 
     /// Returns true if this result is not final for a `set`. The user's home learns of a new conversation only after
     /// its `ok`, so only the conversation's home can determine that the user is not a member. While that home returns a
     /// page to the user, the `set` is retried.
-    pub(super) fn doubt(&mut self, request: RequestId, result: &Result<Answer, HomeError>, now_ms: u64) -> bool {
+    pub(super) fn recheck_membership(
+        &mut self,
+        request: RequestId,
+        result: &Result<Answer, HomeError>,
+        now_ms: u64,
+    ) -> bool {
         let pending = self.position(request).map(|at| &mut self.commands[at]);
         let Some(pending) =
             pending.filter(|pending| matches!(pending.command, HomeCommand::Client(Command::Arrange { .. })))
@@ -398,21 +409,21 @@ impl PendingCommands {
             }
             pending.state = State::Waiting;
         }
-        self.homeless.forget(affected);
+        self.unroutable.forget(affected);
     }
 
     /// Removes a page request that has not been sent to its home.
     pub(super) fn take_waiting_page(&mut self) -> Option<Pending> {
         let at = self.commands.iter().position(|pending| pending.is_page() && pending.state != State::Sent)?;
         let pending = self.commands.remove(at)?;
-        self.note_gone(&pending);
+        self.on_removed(&pending);
         Some(pending)
     }
 
     /// Removes the oldest command if its deadline has passed.
     pub(super) fn expired(&mut self, now_ms: u64) -> Option<Pending> {
         let pending = self.commands.pop_front_if(|pending| pending.deadline_ms <= now_ms)?;
-        self.note_gone(&pending);
+        self.on_removed(&pending);
         Some(pending)
     }
 
@@ -427,24 +438,24 @@ impl PendingCommands {
     ) -> Vec<Pending> {
         // A source that rejects every command also appears down. Its other ranges need their own slots to show that it
         // is not.
-        let outage = |key| if self.homeless.contains(key, now_ms) { Some(Outage(None)) } else { outage(key) };
+        let outage = |key| if self.unroutable.contains(key, now_ms) { Some(Outage(None)) } else { outage(key) };
         let is_stranded = |pending: &Pending| outage(pending.home()).is_some();
-        if self.len() <= kept || (now_ms < self.look_at_ms && !self.commands.back().is_some_and(is_stranded)) {
+        if self.len() <= kept || (now_ms < self.check_at_ms && !self.commands.back().is_some_and(is_stranded)) {
             return Vec::new();
         }
-        self.look_at_ms = now_ms + STRANDED_LOOK_MS;
+        self.check_at_ms = now_ms + STRANDED_CHECK_MS;
         let mut by_cell: BTreeMap<Outage, Vec<&Pending>> = BTreeMap::new();
         for (cell, pending) in self.commands.iter().filter_map(|pending| Some((outage(pending.home())?, pending))) {
             by_cell.entry(cell).or_default().push(pending);
         }
         // The cell may have recovered, which only a response can show.
-        by_cell.retain(|_, all| all[0].deadline_ms + STRANDED_LOOK_MS <= now_ms + ANSWER_MS);
+        by_cell.retain(|_, all| all[0].deadline_ms + STRANDED_CHECK_MS <= now_ms + COMMAND_TIMEOUT_MS);
         // Slots are assigned to cells round-robin, because a cell that keeps no command would get its grace period
         // again and again.
         let ranked = by_cell.values().flat_map(|all| all.iter().map(|pending| pending.request).enumerate());
         let mut ranked: Vec<_> = ranked.collect();
         ranked.sort_unstable();
-        let staying = ranked.partition_point(|(rank, _)| *rank < kept).min(STRANDED_IN_ALL_MAX);
+        let staying = ranked.partition_point(|(rank, _)| *rank < kept).min(STRANDED_TOTAL_MAX);
         let mut too_many: Vec<_> = ranked[staying..].iter().map(|(_, request)| *request).collect();
         too_many.sort_unstable();
         too_many.into_iter().filter_map(|request| self.take(request)).collect()
@@ -452,13 +463,13 @@ impl PendingCommands {
 
     /// When [`Self::expired`], [`Self::take_stranded`] or [`Self::dispatch`] has something to do next.
     pub(super) fn next_wake_ms(&self, kept: usize) -> Option<u64> {
-        let look_at_ms = if self.len() > kept { self.look_at_ms } else { u64::MAX };
-        let deadline = self.commands.front()?.deadline_ms.min(look_at_ms);
+        let check_at_ms = if self.len() > kept { self.check_at_ms } else { u64::MAX };
+        let deadline = self.commands.front()?.deadline_ms.min(check_at_ms);
         if self.unsent == 0 {
             return Some(deadline);
         }
         let again = self.commands.iter().filter_map(|pending| match pending.state {
-            State::Refused { again_at_ms } => Some(again_at_ms),
+            State::Refused { retry_at_ms } => Some(retry_at_ms),
             State::Sent => pending.overdue_at_ms,
             State::Waiting => None,
         });
@@ -476,7 +487,7 @@ impl PendingCommands {
         self.commands.binary_search_by_key(&request, |pending| pending.request).ok()
     }
 
-    fn note_gone(&mut self, pending: &Pending) {
+    fn on_removed(&mut self, pending: &Pending) {
         if pending.state != State::Sent {
             self.unsent -= 1;
         }

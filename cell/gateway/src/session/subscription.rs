@@ -8,13 +8,13 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{HistoryEpoch, PlacementKey, Useq};
 
 use super::limits::{
-    ANSWER_MS, HEARTBEAT_MS, HELD_LEN_MAX, HOME_RETRY_MS, QUIET_AFTER_MS, REOPENED_MAX_MS, REOPENED_PER_MS,
+    COMMAND_TIMEOUT_MS, HEARTBEAT_MS, HELD_LEN_MAX, HOME_RETRY_MS, QUIET_AFTER_MS, REOPENED_MAX_MS, REOPENED_PER_MS,
     SPREAD_MIN_MS, UNREAD_MAX,
 };
-use super::manner::Manner;
+use super::transport::Transport;
 use super::{Phase, Session, Turn};
 use crate::counters::{CommandKind, count, read};
-use crate::home::{HomeCommand, Open, OpenFrom, Opened, RequestId, SessionId, Stay, ToHome, TraceId};
+use crate::home::{HomeCommand, Open, OpenFrom, Opened, RequestId, SessionId, SubscriptionKind, ToHome, TraceId};
 
 /// The state that is kept from the `hello` to the `welcome`.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub(super) struct Opening {
 
 impl Opening {
     pub(super) fn new(from: OpenFrom, token: String, now_ms: u64) -> Self {
-        Self { from, token, deadline_ms: now_ms + ANSWER_MS, held: Vec::new(), held_len: 0 }
+        Self { from, token, deadline_ms: now_ms + COMMAND_TIMEOUT_MS, held: Vec::new(), held_len: 0 }
     }
 
     /// Keeps a line for later. Returns false if there are too many bytes.
@@ -55,7 +55,7 @@ pub(super) struct Subscription {
     /// `None` while everything is acked, so that an idle session holds no memory for it.
     unacked: Option<Box<Window>>,
     /// The last value of `acked` that was reported to the home.
-    told: Useq,
+    reported: Useq,
     /// `live` is sent once `sent` reaches this position.
     head: Useq,
     is_live: bool,
@@ -98,12 +98,12 @@ impl Subscription {
     }
 
     /// Records that a frame of `len` bytes was sent, which covers all entries up to `useq`.
-    fn note_sent(&mut self, useq: Useq, len: usize) {
-        let spared = usize::try_from(useq.get() - self.sent.get() - 1).expect("a home reads few entries at once");
+    fn record_sent(&mut self, useq: Useq, len: usize) {
+        let skipped = usize::try_from(useq.get() - self.sent.get() - 1).expect("a home reads few entries at once");
         self.unacked
             .get_or_insert_default()
             .lens
-            .extend(repeat_n(0, spared).chain([u32::try_from(len).unwrap_or(u32::MAX)]));
+            .extend(repeat_n(0, skipped).chain([u32::try_from(len).unwrap_or(u32::MAX)]));
         self.sent = useq;
     }
 }
@@ -115,18 +115,18 @@ impl Session {
         let (from, unacked) = match &mut self.phase {
             Phase::Opening(opening) => (opening.from, Vec::new()),
             Phase::Open(at) => {
-                at.told = at.acked;
+                at.reported = at.acked;
                 (
                     OpenFrom::Sent { ep: at.ep, sent: at.sent, acked: at.acked },
                     at.unacked.as_ref().map(|window| window.lens.clone()).unwrap_or_default(),
                 )
             }
-            Phase::Hello { .. } | Phase::Passing | Phase::Closed => return,
+            Phase::Hello { .. } | Phase::CommandsOnly | Phase::Closed => return,
         };
         self.attempt = self.attempt.wrapping_add(1);
         self.awaits_opened = true;
         // Retries in case the home neither responds nor resets the session.
-        self.open_at_ms = Some(turn.ms() + ANSWER_MS);
+        self.open_at_ms = Some(turn.ms() + COMMAND_TIMEOUT_MS);
         let open = Open {
             session: self.id,
             user: peer.user().clone(),
@@ -134,20 +134,20 @@ impl Session {
             hello_at: peer.hello_at,
             hello_nonce: peer.hello_nonce,
             attempt: self.attempt,
-            stay: match &self.manner {
-                Manner::Visits(visit) if !visit.is_stream => Stay::Poll,
-                _ => Stay::Connection,
+            kind: match &self.transport {
+                Transport::Http(exchange) if !exchange.is_stream => SubscriptionKind::Poll,
+                _ => SubscriptionKind::Connection,
             },
             from,
             unacked,
-            is_stream: matches!(self.manner, Manner::Listens),
+            is_stream: matches!(self.transport, Transport::EventStream),
             issued_at: peer.bearer.issued_at,
         };
         turn.home(peer.key, ToHome::Open(open));
-        self.tell_inline(turn);
+        self.send_inline(turn);
     }
 
-    pub(super) fn tell_inline(&self, turn: &mut Turn<'_>) {
+    pub(super) fn send_inline(&self, turn: &mut Turn<'_>) {
         if let Some(peer) = self.peer.as_ref().filter(|_| self.is_inline) {
             turn.home(peer.key, ToHome::Inline { session: self.id });
         }
@@ -160,9 +160,9 @@ impl Session {
             if matches!(self.phase, Phase::Open(_)) {
                 count(&turn.counters().reopened, 1);
             }
-            self.open_in_turn(turn);
+            self.open_paced(turn);
         }
-        self.watch_again(turn, affected);
+        self.rewatch(turn, affected);
         self.pending.forget_sent(affected);
         self.dispatch(turn);
     }
@@ -174,39 +174,39 @@ impl Session {
     /// The time from which the session is quiet, unless its client sends something. Only a WebSocket can be quiet,
     /// because the requests of other transports do not go through their session.
     pub fn quiet_from_ms(&self) -> Option<u64> {
-        let can_wait = matches!((&self.manner, &self.phase), (Manner::Talks, Phase::Open(_)));
-        (can_wait && self.pending.len() == 0).then_some(self.heard_ms + QUIET_AFTER_MS)
+        let can_wait = matches!((&self.transport, &self.phase), (Transport::WebSocket, Phase::Open(_)));
+        (can_wait && self.pending.len() == 0).then_some(self.last_received_ms + QUIET_AFTER_MS)
     }
 
     /// Resubscribes immediately, or after a random delay if this is one of many quiet sessions.
-    fn open_in_turn(&mut self, turn: &mut Turn<'_>) {
+    fn open_paced(&mut self, turn: &mut Turn<'_>) {
         let within_ms = (read(&turn.counters().connections) / REOPENED_PER_MS).min(REOPENED_MAX_MS);
         if within_ms < SPREAD_MIN_MS || self.quiet_from_ms().is_none_or(|at| at > turn.ms()) {
             self.open(turn);
-        } else if !self.waits_for_turn() {
+        } else if !self.is_open_deferred() {
             (self.is_deferred, self.awaits_opened) = (true, false);
             self.open_at_ms = Some(turn.ms() + turn.random() % within_ms);
         }
     }
 
-    pub(super) fn waits_for_turn(&self) -> bool {
+    pub(super) fn is_open_deferred(&self) -> bool {
         self.is_deferred && !self.awaits_opened
     }
 
     /// Schedules a retry because the home has no subscription for this session. An open session retries too: if the
     /// message came from an earlier home, one more `Open` is harmless, whereas ignoring it could leave the session
     /// silent indefinitely.
-    pub(super) fn not_now(&mut self, turn: &mut Turn<'_>) {
-        if matches!(self.phase, Phase::Opening(_) | Phase::Open(_)) && !self.waits_for_turn() {
+    pub(super) fn retry_open(&mut self, turn: &mut Turn<'_>) {
+        if matches!(self.phase, Phase::Opening(_) | Phase::Open(_)) && !self.is_open_deferred() {
             self.open_at_ms = Some(turn.ms() + HOME_RETRY_MS);
         }
     }
 
     /// As [`Self::retry_open`], but only if the reporting cell is still the session's home. A source releases a range
     /// shortly after its sessions have subscribed at the new owner, and they would otherwise all subscribe again.
-    pub fn sent_away(&mut self, turn: &mut Turn<'_>, is_there: &dyn Fn(PlacementKey) -> bool) {
-        if self.peer.as_ref().is_some_and(|peer| is_there(peer.key)) {
-            self.not_now(turn);
+    pub fn subscription_dropped(&mut self, turn: &mut Turn<'_>, is_affected: &dyn Fn(PlacementKey) -> bool) {
+        if self.peer.as_ref().is_some_and(|peer| is_affected(peer.key)) {
+            self.retry_open(turn);
         }
     }
 
@@ -223,55 +223,55 @@ impl Session {
                 self.close(turn, CloseCode::CursorTrimmed);
             }
             Phase::Open(at) => {
-                let listens = matches!(self.manner, Manner::Listens);
-                if let Some(window) = at.unacked.as_mut().filter(|window| listens && window.is_full()) {
+                let is_stream = matches!(self.transport, Transport::EventStream);
+                if let Some(window) = at.unacked.as_mut().filter(|window| is_stream && window.is_full()) {
                     window.stuck_at_ms.get_or_insert(turn.ms() + HEARTBEAT_MS);
                 }
-                self.tell_acked(turn);
+                self.report_acked(turn);
                 if std::mem::take(&mut self.is_deferred) {
                     self.dispatch(turn);
                 }
             }
-            Phase::Hello { .. } | Phase::Passing | Phase::Closed => {}
+            Phase::Hello { .. } | Phase::CommandsOnly | Phase::Closed => {}
         }
     }
 
     fn welcome(&mut self, turn: &mut Turn<'_>, opened: Opened) {
         // A resuming poll needs nothing from `welcome`, and signing a token takes time.
-        let polls_on = matches!(self.manner, Manner::Visits(_)) && opened.fresh.is_none();
-        let greeting = if polls_on { None } else { self.greeting(turn, &opened) };
-        if greeting.is_none() && !polls_on {
+        let is_resumed_poll = matches!(self.transport, Transport::Http(_)) && opened.fresh.is_none();
+        let welcome_frame = if is_resumed_poll { None } else { self.welcome_frame(turn, &opened) };
+        if welcome_frame.is_none() && !is_resumed_poll {
             return self.unavailable(turn);
         }
         let (sent, fresh) = match opened.fresh {
             Some((_, snapshot)) => (snapshot.at, Some(snapshot)),
             None => (self.resumed_at(), None),
         };
-        if let Some(peer) = self.peer.as_ref().filter(|_| !matches!(self.manner, Manner::Talks)) {
-            turn.environment.admitted.enter(peer, self.id);
+        if let Some(peer) = self.peer.as_ref().filter(|_| !matches!(self.transport, Transport::WebSocket)) {
+            turn.environment.admitted.insert(peer, self.id);
         }
         let Opened { ep, head, .. } = opened;
-        let at = Subscription { ep, sent, acked: sent, unacked: None, told: sent, head, is_live: false };
+        let at = Subscription { ep, sent, acked: sent, unacked: None, reported: sent, head, is_live: false };
         let held = match std::mem::replace(&mut self.phase, Phase::Open(at)) {
             Phase::Opening(opening) => opening.held,
             _ => Vec::new(),
         };
         // Nothing was read meanwhile, so the client's silence does not count.
-        self.heard_ms = turn.ms();
+        self.last_received_ms = turn.ms();
         count(if fresh.is_some() { &turn.counters().fresh } else { &turn.counters().resumed }, 1);
-        if let Some(welcome) = greeting {
-            self.say(turn, ServerFrame::Welcome(welcome));
+        if let Some(welcome) = welcome_frame {
+            self.send_frame(turn, ServerFrame::Welcome(welcome));
         }
         if let Some(snapshot) = fresh {
-            self.say(turn, ServerFrame::Snapshot(snapshot));
+            self.send_frame(turn, ServerFrame::Snapshot(snapshot));
         }
         self.announce_live(turn);
         self.lines(turn, held);
-        self.carry_out_held(turn);
+        self.execute_held(turn);
     }
 
     /// Builds the `welcome`. Returns `None` while there is no key to sign its token with.
-    fn greeting(&self, turn: &Turn<'_>, opened: &Opened) -> Option<Welcome> {
+    fn welcome_frame(&self, turn: &Turn<'_>, opened: &Opened) -> Option<Welcome> {
         let (Some(peer), Phase::Opening(opening)) = (&self.peer, &self.phase) else { return None };
         let verifier = &turn.environment.verifier;
         Some(Welcome {
@@ -311,7 +311,7 @@ impl Session {
             if event.useq <= at.sent {
                 // A new home ignores acks of events that it has not sent, and the client may have received this one
                 // from the old home.
-                at.told = at.told.min(Useq::new(event.useq.get().saturating_sub(1)));
+                at.reported = at.reported.min(Useq::new(event.useq.get().saturating_sub(1)));
                 continue;
             }
             let next = event.useq.get() - at.sent.get();
@@ -325,13 +325,13 @@ impl Session {
             // The event may cover numbers before `sent`. The numbers in between are void either way.
             event.covers = next;
             let (useq, before) = (event.useq, self.backlog(turn));
-            self.say(turn, ServerFrame::Event(event));
+            self.send_frame(turn, ServerFrame::Event(event));
             let len = self.backlog(turn) - before;
             if let Phase::Open(at) = &mut self.phase {
-                at.note_sent(useq, len);
+                at.record_sent(useq, len);
             }
         }
-        self.tell_acked(turn);
+        self.report_acked(turn);
         self.announce_live(turn);
     }
 
@@ -340,16 +340,16 @@ impl Session {
         if !at.is_live && at.sent >= at.head {
             at.is_live = true;
             let head = at.sent;
-            self.say(turn, ServerFrame::Live { head });
+            self.send_frame(turn, ServerFrame::Live { head });
             // Adds jitter, or clients that reconnect together would get and answer every heartbeat together.
-            self.said_ms = self.said_ms.saturating_sub(turn.random() % (HEARTBEAT_MS / 2));
+            self.last_sent_ms = self.last_sent_ms.saturating_sub(turn.random() % (HEARTBEAT_MS / 2));
         }
     }
 
     /// Handles an ack. Returns false if it covers events that were not sent on this connection.
     pub(super) fn acknowledge(&mut self, turn: &mut Turn<'_>, upto: Useq) -> bool {
-        if matches!(self.phase, Phase::Passing) {
-            self.ask_for_connection(turn, CommandKind::Acknowledge, |device| HomeCommand::Acknowledge { device, upto });
+        if matches!(self.phase, Phase::CommandsOnly) {
+            self.send_for_device(turn, CommandKind::Acknowledge, |device| HomeCommand::Acknowledge { device, upto });
             return true;
         }
         let Phase::Open(at) = &mut self.phase else { return false };
@@ -357,7 +357,7 @@ impl Session {
             return false;
         }
         at.take_ack(upto);
-        self.tell_acked(turn);
+        self.report_acked(turn);
         true
     }
 
@@ -370,13 +370,13 @@ impl Session {
         if let Phase::Open(at) = &mut self.phase {
             at.take_ack(upto.min(at.sent));
         }
-        self.tell_acked(turn);
+        self.report_acked(turn);
     }
 
-    fn tell_acked(&mut self, turn: &mut Turn<'_>) {
+    fn report_acked(&mut self, turn: &mut Turn<'_>) {
         let (Phase::Open(at), Some(peer)) = (&mut self.phase, &self.peer) else { return };
-        if at.acked > at.told && !self.awaits_opened {
-            at.told = at.acked;
+        if at.acked > at.reported && !self.awaits_opened {
+            at.reported = at.acked;
             turn.home(peer.key, ToHome::Acknowledge { session: self.id, upto: at.acked });
         }
     }
@@ -397,7 +397,7 @@ impl Session {
     }
 
     /// Closes the session because the user has too many connections.
-    pub(super) fn crowded(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn too_many_connections(&mut self, turn: &mut Turn<'_>) {
         self.error(
             turn,
             None,

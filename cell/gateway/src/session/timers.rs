@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_protocol::{CloseCode, ServerFrame};
 
 use super::limits::{HEARTBEAT_MS, IDLE_MS};
-use super::manner::Manner;
+use super::transport::Transport;
 use super::{Now, Phase, Session, Turn};
 
 impl Session {
@@ -31,34 +31,34 @@ impl Session {
         if self.open_at_ms.is_some_and(|at| at <= now) {
             self.open(turn);
         }
-        self.give_up(turn);
+        self.expire_commands(turn);
         self.refuse_stranded(turn);
         self.wake_watching(turn);
         self.dispatch(turn);
         self.pending.shrink();
         if self.heartbeat_at_ms().is_some_and(|at| at <= now) {
             if turn.out.frames.is_empty() {
-                self.say(turn, ServerFrame::KeepAlive);
+                self.send_frame(turn, ServerFrame::KeepAlive);
             } else {
                 // The client still has output to read, so a keep-alive would not reach it sooner.
-                self.said_ms = now;
+                self.last_sent_ms = now;
             }
         }
-        self.conclude(turn);
+        self.reply_if_ready(turn);
     }
 
     /// The idle deadline. It applies to a WebSocket, and to a stream whose ack may be lost.
     fn idle_at_ms(&self) -> u64 {
-        match (&self.manner, &self.phase) {
-            (Manner::Talks, _) => self.heard_ms + IDLE_MS,
+        match (&self.transport, &self.phase) {
+            (Transport::WebSocket, _) => self.last_received_ms + IDLE_MS,
             (_, Phase::Open(at)) => at.stuck_at_ms().unwrap_or(u64::MAX),
             _ => u64::MAX,
         }
     }
 
     fn heartbeat_at_ms(&self) -> Option<u64> {
-        let hears = matches!(self.phase, Phase::Open(_)) && !matches!(self.manner, Manner::Visits(_));
-        hears.then_some(self.said_ms + HEARTBEAT_MS)
+        let needs_heartbeat = matches!(self.phase, Phase::Open(_)) && !matches!(self.transport, Transport::Http(_));
+        needs_heartbeat.then_some(self.last_sent_ms + HEARTBEAT_MS)
     }
 
     /// When to call [`Self::wake`], on the monotonic clock; `None` when the session is over.
@@ -68,7 +68,7 @@ impl Session {
             Phase::Opening(opening) => opening.deadline_ms,
             Phase::Open(_) => self.idle_at_ms(),
             // Each of its commands has a deadline.
-            Phase::Passing => u64::MAX,
+            Phase::CommandsOnly => u64::MAX,
             Phase::Closed => return None,
         };
         let token_end = self.peer.as_ref().map(|peer| {
@@ -80,9 +80,9 @@ impl Session {
             self.heartbeat_at_ms(),
             self.open_at_ms,
             self.goaway_at_ms.map(NonZeroU64::get),
-            self.pending.next_wake_ms(self.manner.stranded_max()),
+            self.pending.next_wake_ms(self.transport.stranded_max()),
             self.watch_deadline_ms(),
-            self.visit_deadline_ms(),
+            self.poll_deadline_ms(),
         ];
         Some(others.into_iter().flatten().fold(phase, u64::min))
     }
@@ -104,7 +104,7 @@ impl Session {
         let after_ms = turn.random() % within_ms.saturating_add(1).max(1);
         self.goaway_at_ms = NonZeroU64::new((turn.ms() + after_ms).max(1));
         if matches!(self.phase, Phase::Open(_)) {
-            self.say(turn, ServerFrame::GoAway { after_ms, url: None, why: Some(why.to_owned()) });
+            self.send_frame(turn, ServerFrame::GoAway { after_ms, url: None, why: Some(why.to_owned()) });
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use cell_protocol::{CloseCode, ServerFrame, write_server};
 use cell_types::{Level, PlacementKey, Timestamp, UserId};
 
-use super::{Admitted, Reply};
+use super::{AdmittedDevices, Reply};
 use crate::Verifier;
 use crate::counters::Counters;
 use crate::home::{Outage, ToHome};
@@ -23,7 +23,7 @@ pub struct Environment {
     /// See [`crate::Seams::level`].
     pub level: Arc<dyn Fn() -> Level + Send + Sync>,
     pub counters: Counters,
-    pub admitted: Admitted,
+    pub admitted: AdmittedDevices,
     /// See [`crate::Options::vapid`].
     pub vapid: Option<String>,
     /// Whether the cluster has a file store.

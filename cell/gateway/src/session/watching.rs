@@ -9,8 +9,8 @@ use cell_protocol::{Answer, ConversationRef, Operation, PresenceView, ServerFram
 use cell_types::{ConversationId, PlacementKey, Timestamp, UserId};
 
 use super::limits::{
-    FLEETING_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, SPREAD_MIN_MS, STRANDED_LOOK_MS, TYPING_MS,
-    WATCH_ANSWER_MS, WATCHED_AGAIN_MAX_MS, WATCHED_AGAIN_PER_MS,
+    EPHEMERAL_BACKLOG_MAX, PRESENCE_BURST, PRESENCE_HELD_MS, PRESENCE_MS, REWATCH_MAX_MS, REWATCHES_PER_MS,
+    SPREAD_MIN_MS, STRANDED_CHECK_MS, TYPING_MS, WATCH_TIMEOUT_MS,
 };
 use super::{Phase, Session, Turn};
 use crate::counters::{CommandKind, read};
@@ -19,33 +19,33 @@ use crate::home::{HomeCommand, ToHome};
 /// The users that a session watches, each at their own home. It is allocated only while there are any.
 #[derive(Debug, Default)]
 pub(super) struct Watching {
-    users: BTreeMap<UserId, Watched>,
+    users: BTreeMap<UserId, WatchedUser>,
     /// The ID and deadline of the `watch` command that waits for the homes' first responses.
-    asked: Option<(u32, u64)>,
+    pending_watch: Option<(u32, u64)>,
     /// The client's view of some user may be out of date.
-    has_news: bool,
+    has_updates: bool,
     /// The time until which the rate limit for presence frames is used up.
     spent_until_ms: u64,
     /// Presence is held back until this time, because the client had a large backlog.
     held_until_ms: u64,
     /// When the lost watches are sent to their homes again.
-    again_at_ms: Option<u64>,
+    rewatch_at_ms: Option<u64>,
 }
 
 /// One watched user. This is small, because most sessions have about twenty.
 #[derive(Debug, Default)]
-struct Watched {
+struct WatchedUser {
     /// `None` until the user's home has responded.
     online: Option<bool>,
     /// The state that was last sent to the client.
-    told: Option<bool>,
+    reported: Option<bool>,
     /// The user's home has lost this watch. Updates are ignored until it is sent again.
-    is_forgotten: bool,
+    is_lost: bool,
     /// The last-seen time, or zero if it is unknown.
     seen: Timestamp,
 }
 
-impl Watched {
+impl WatchedUser {
     fn view(&self, user: &UserId) -> Option<PresenceView> {
         let seen = Some(self.seen).filter(|seen| *seen > Timestamp::default());
         self.online.map(|online| PresenceView { user: user.clone(), online, seen })
@@ -54,24 +54,24 @@ impl Watched {
 
 impl Watching {
     /// Returns the changes that the client has not received, and marks them as sent.
-    fn take_news(&mut self) -> Vec<PresenceView> {
-        self.has_news = false;
-        let news = self.users.iter_mut().filter_map(|(user, watched)| {
-            let is_news = watched.online.is_some() && watched.told != watched.online;
-            watched.told = watched.online.or(watched.told);
-            watched.view(user).filter(|_| is_news)
+    fn take_updates(&mut self) -> Vec<PresenceView> {
+        self.has_updates = false;
+        let updates = self.users.iter_mut().filter_map(|(user, watched)| {
+            let has_changed = watched.online.is_some() && watched.reported != watched.online;
+            watched.reported = watched.online.or(watched.reported);
+            watched.view(user).filter(|_| has_changed)
         });
-        news.collect()
+        updates.collect()
     }
 
     fn take_known(&mut self) -> Vec<PresenceView> {
-        self.take_news();
+        self.take_updates();
         self.users.iter().filter_map(|(user, watched)| watched.view(user)).collect()
     }
 
     /// When the next presence frame may be sent.
-    fn news_at_ms(&self) -> Option<u64> {
-        let waits = self.has_news && self.asked.is_none();
+    fn update_at_ms(&self) -> Option<u64> {
+        let waits = self.has_updates && self.pending_watch.is_none();
         waits.then_some(self.spent_until_ms.saturating_sub((PRESENCE_BURST - 1) * PRESENCE_MS).max(self.held_until_ms))
     }
 }
@@ -80,14 +80,14 @@ impl Session {
     /// Replaces the watched set. The command is answered once all homes have responded, or with the known states after
     /// a timeout.
     pub(super) fn watch(&mut self, turn: &mut Turn<'_>, id: u32, users: Vec<UserId>) {
-        if matches!(self.phase, Phase::Passing) {
+        if matches!(self.phase, Phase::CommandsOnly) {
             // Later changes go to the event stream that this device reads.
-            self.ask_for_connection(turn, CommandKind::Client(Operation::Watch), |device| HomeCommand::WatchAs {
+            self.send_for_device(turn, CommandKind::Client(Operation::Watch), |device| HomeCommand::WatchAs {
                 device,
                 users: users.clone(),
             });
         }
-        self.watch_these(turn, users, Some(id));
+        self.set_watched(turn, users, Some(id));
     }
 
     /// How many of these the connection does not watch yet.
@@ -97,38 +97,38 @@ impl Session {
     }
 
     /// Without an `id` there is no answer, and all states are sent as updates.
-    pub(super) fn watch_these(&mut self, turn: &mut Turn<'_>, users: Vec<UserId>, id: Option<u32>) {
+    pub(super) fn set_watched(&mut self, turn: &mut Turn<'_>, users: Vec<UserId>, id: Option<u32>) {
         // The home may have sent this just before the session closed, and nothing would remove these watches.
         if self.is_closed() {
             return;
         }
         self.answer_watch(turn);
-        self.ask_for_forgotten(turn);
+        self.repeat_lost_watches(turn);
         let mut watching = self.watching.take().unwrap_or_default();
         let wanted: BTreeSet<UserId> = users.into_iter().collect();
-        let gone: Vec<UserId> = watching.users.keys().filter(|user| !wanted.contains(*user)).cloned().collect();
-        for user in gone {
+        let removed: Vec<UserId> = watching.users.keys().filter(|user| !wanted.contains(*user)).cloned().collect();
+        for user in removed {
             watching.users.remove(&user);
-            self.ask_home(turn, user, false);
+            self.send_watch(turn, user, false);
         }
         for user in wanted {
-            if let Entry::Vacant(place) = watching.users.entry(user) {
-                self.ask_home(turn, place.key().clone(), true);
-                place.insert(Watched::default());
+            if let Entry::Vacant(entry) = watching.users.entry(user) {
+                self.send_watch(turn, entry.key().clone(), true);
+                entry.insert(WatchedUser::default());
             }
         }
-        watching.asked = id.map(|id| (id, turn.ms() + WATCH_ANSWER_MS));
+        watching.pending_watch = id.map(|id| (id, turn.ms() + WATCH_TIMEOUT_MS));
         self.watching = (id.is_some() || !watching.users.is_empty()).then_some(watching);
         self.answer_watch_if_known(turn);
     }
 
     /// Repeats the watches whose homes have a new leader, which does not know them. On a busy gateway the sessions
     /// spread this over time.
-    pub(super) fn watch_again(&mut self, turn: &mut Turn<'_>, affected: &dyn Fn(PlacementKey) -> bool) {
+    pub(super) fn rewatch(&mut self, turn: &mut Turn<'_>, affected: &dyn Fn(PlacementKey) -> bool) {
         let Some(watching) = &mut self.watching else { return };
         let (mut is_affected, mut is_awaited) = (false, false);
         for (_, watched) in watching.users.iter_mut().filter(|(user, _)| affected(user.placement())) {
-            (watched.is_forgotten, is_affected) = (true, true);
+            (watched.is_lost, is_affected) = (true, true);
             // The link to the user's home may only now be opening.
             is_awaited |= watched.online.is_none();
         }
@@ -137,31 +137,29 @@ impl Session {
         }
         // All watches count, because if only a few are affected, their home serves correspondingly more gateways.
         let watches = read(&turn.counters().connections) * watching.users.len() as u64;
-        let within_ms = (watches / WATCHED_AGAIN_PER_MS).min(WATCHED_AGAIN_MAX_MS);
+        let within_ms = (watches / REWATCHES_PER_MS).min(REWATCH_MAX_MS);
         if within_ms < SPREAD_MIN_MS || is_awaited {
-            self.ask_for_forgotten(turn);
+            self.repeat_lost_watches(turn);
         } else {
-            watching.again_at_ms.get_or_insert_with(|| turn.ms() + turn.random() % within_ms);
+            watching.rewatch_at_ms.get_or_insert_with(|| turn.ms() + turn.random() % within_ms);
         }
     }
 
-    fn ask_for_forgotten(&mut self, turn: &mut Turn<'_>) {
+    fn repeat_lost_watches(&mut self, turn: &mut Turn<'_>) {
         let Some(watching) = &mut self.watching else { return };
-        watching.again_at_ms = None;
-        let forgotten = watching
-            .users
-            .iter_mut()
-            .filter_map(|(user, watched)| take(&mut watched.is_forgotten).then(|| user.clone()));
-        let forgotten: Vec<UserId> = forgotten.collect();
-        forgotten.into_iter().for_each(|user| self.ask_home(turn, user, true));
+        watching.rewatch_at_ms = None;
+        let lost =
+            watching.users.iter_mut().filter_map(|(user, watched)| take(&mut watched.is_lost).then(|| user.clone()));
+        let lost: Vec<UserId> = lost.collect();
+        lost.into_iter().for_each(|user| self.send_watch(turn, user, true));
     }
 
-    pub(super) fn watch_nobody(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn unwatch_all(&mut self, turn: &mut Turn<'_>) {
         let watching = self.watching.take().unwrap_or_default();
-        watching.users.into_keys().for_each(|user| self.ask_home(turn, user, false));
+        watching.users.into_keys().for_each(|user| self.send_watch(turn, user, false));
     }
 
-    fn ask_home(&self, turn: &mut Turn<'_>, user: UserId, on: bool) {
+    fn send_watch(&self, turn: &mut Turn<'_>, user: UserId, on: bool) {
         let by = self.peer.as_ref().filter(|_| on).map(|peer| peer.user().clone());
         turn.home(user.placement(), ToHome::Watch { session: self.id, user, by });
     }
@@ -169,83 +167,85 @@ impl Session {
     /// Repeats a watch because the user's presence audience has changed, which may change the result.
     pub(super) fn audience_changed(&self, turn: &mut Turn<'_>, user: UserId) {
         let watched = self.watching.as_ref().and_then(|watching| watching.users.get(&user));
-        if watched.is_some_and(|watched| !watched.is_forgotten) {
-            self.ask_home(turn, user, true);
+        if watched.is_some_and(|watched| !watched.is_lost) {
+            self.send_watch(turn, user, true);
         }
     }
 
     /// Handles a presence update from a home.
     pub(super) fn presence(&mut self, turn: &mut Turn<'_>, view: PresenceView) {
         let Some(watching) = &mut self.watching else { return };
-        let Some(known) = watching.users.get_mut(&view.user).filter(|known| !known.is_forgotten) else { return };
-        watching.has_news |= known.told != Some(view.online);
+        let Some(known) = watching.users.get_mut(&view.user).filter(|known| !known.is_lost) else { return };
+        watching.has_updates |= known.reported != Some(view.online);
         (known.online, known.seen) = (Some(view.online), view.seen.unwrap_or_default());
-        if watching.asked.is_some() {
+        if watching.pending_watch.is_some() {
             self.answer_watch_if_known(turn);
         } else {
-            self.say_presence(turn);
+            self.flush_presence(turn);
         }
     }
 
     /// Sends pending presence changes. They are batched if the last frame was recent.
-    fn say_presence(&mut self, turn: &mut Turn<'_>) {
-        let has_much_to_read = self.backlog(turn) > FLEETING_BACKLOG_MAX;
+    fn flush_presence(&mut self, turn: &mut Turn<'_>) {
+        let is_backlogged = self.backlog(turn) > EPHEMERAL_BACKLOG_MAX;
         let Some(watching) = &mut self.watching else { return };
-        if watching.news_at_ms().is_none_or(|at| at > turn.ms()) {
+        if watching.update_at_ms().is_none_or(|at| at > turn.ms()) {
             return;
         }
-        if has_much_to_read {
+        if is_backlogged {
             // The update is held back instead of dropped, because nothing else would correct the client's view.
             watching.held_until_ms = turn.ms() + PRESENCE_HELD_MS;
             return;
         }
-        let users = watching.take_news();
+        let users = watching.take_updates();
         if !users.is_empty() {
             watching.spent_until_ms = watching.spent_until_ms.max(turn.ms()) + PRESENCE_MS;
-            self.say_fleeting(turn, ServerFrame::Presence { users });
+            self.send_ephemeral(turn, ServerFrame::Presence { users });
         }
     }
 
     fn answer_watch_if_known(&mut self, turn: &mut Turn<'_>) {
-        let Some(Watching { users, asked: Some((_, deadline_ms)), .. }) = self.watching.as_deref_mut() else { return };
+        let Some(Watching { users, pending_watch: Some((_, deadline_ms)), .. }) = self.watching.as_deref_mut() else {
+            return;
+        };
         let mut unknown = users.iter().filter(|(_, watched)| watched.online.is_none()).peekable();
         if unknown.peek().is_none() {
             self.answer_watch(turn);
         } else if unknown.all(|(user, _)| (turn.environment.outage)(user.placement()).is_some()) {
-            *deadline_ms = (turn.ms() + STRANDED_LOOK_MS).min(*deadline_ms);
+            *deadline_ms = (turn.ms() + STRANDED_CHECK_MS).min(*deadline_ms);
         }
     }
 
     /// Answers `watch` with the known states. The rest follow as updates.
     fn answer_watch(&mut self, turn: &mut Turn<'_>) {
         let Some(watching) = &mut self.watching else { return };
-        let Some((id, _)) = watching.asked.take() else { return };
+        let Some((id, _)) = watching.pending_watch.take() else { return };
         let users = watching.take_known();
         if watching.users.is_empty() {
             self.watching = None;
         }
-        self.say(turn, ServerFrame::Answer { id, answer: Answer::Presence { users } });
+        self.send_frame(turn, ServerFrame::Answer { id, answer: Answer::Presence { users } });
     }
 
     pub(super) fn wake_watching(&mut self, turn: &mut Turn<'_>) {
-        let asked = self.watching.as_ref().and_then(|watching| watching.asked);
-        if asked.is_some_and(|(_, deadline_ms)| deadline_ms <= turn.ms()) {
+        let pending_watch = self.watching.as_ref().and_then(|watching| watching.pending_watch);
+        if pending_watch.is_some_and(|(_, deadline_ms)| deadline_ms <= turn.ms()) {
             self.answer_watch(turn);
         }
-        if self.watching.as_ref().and_then(|watching| watching.again_at_ms).is_some_and(|at| at <= turn.ms()) {
-            self.ask_for_forgotten(turn);
+        if self.watching.as_ref().and_then(|watching| watching.rewatch_at_ms).is_some_and(|at| at <= turn.ms()) {
+            self.repeat_lost_watches(turn);
         }
-        self.say_presence(turn);
+        self.flush_presence(turn);
     }
 
     pub(super) fn watch_deadline_ms(&self) -> Option<u64> {
         let watching = self.watching.as_ref()?;
-        let told_at_ms = watching.asked.map(|(_, deadline_ms)| deadline_ms).or(watching.news_at_ms());
-        told_at_ms.into_iter().chain(watching.again_at_ms).min()
+        let due_at_ms = watching.pending_watch.map(|(_, deadline_ms)| deadline_ms).or(watching.update_at_ms());
+        due_at_ms.into_iter().chain(watching.rewatch_at_ms).min()
     }
 
     /// Forwards the client's typing notification to the conversation's home, which knows the recipients.
-    pub(super) fn types(&mut self, turn: &mut Turn<'_>, conversation: ConversationRef) {
+    pub(super) fn forward_typing(&mut self, turn: &mut Turn<'_>, conversation: ConversationRef) {
         let (Some(peer), Ok(conversation)) = (&self.peer, conversation) else { return };
         if self.typed_ms.is_some_and(|last| turn.ms() < last + TYPING_MS) {
             return;
@@ -257,12 +257,12 @@ impl Session {
 
     /// Sends another user's typing notification to the client.
     pub(super) fn typing(&mut self, turn: &mut Turn<'_>, conversation: ConversationId, from: UserId) {
-        self.say_fleeting(turn, ServerFrame::Typing { conversation, from });
+        self.send_ephemeral(turn, ServerFrame::Typing { conversation, from });
     }
 
-    fn say_fleeting(&mut self, turn: &mut Turn<'_>, frame: ServerFrame) {
-        if matches!(self.phase, Phase::Open(_)) && self.backlog(turn) <= FLEETING_BACKLOG_MAX {
-            self.say(turn, frame);
+    fn send_ephemeral(&mut self, turn: &mut Turn<'_>, frame: ServerFrame) {
+        if matches!(self.phase, Phase::Open(_)) && self.backlog(turn) <= EPHEMERAL_BACKLOG_MAX {
+            self.send_frame(turn, frame);
         }
     }
 }

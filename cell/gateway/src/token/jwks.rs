@@ -121,11 +121,11 @@ pub enum JwksError {
         "none of the {0} keys in the key set supports RS256, RS384, RS512, PS256, PS384, PS512 (2,048 bits or more), \
          ES256, ES384 or EdDSA (Ed25519)"
     )]
-    Useless(usize),
+    NoUsableKey(usize),
     #[error("the key set has {0} keys; the limit is {KEYS_MAX}")]
     TooMany(usize),
     #[error("the key set has a field that would be parsed as embedded JSON")]
-    Smuggles,
+    EmbeddedJson,
 }
 
 /// Parses a JSON Web Key Set. Keys for other purposes are skipped.
@@ -139,7 +139,7 @@ pub fn read_jwks(text: &[u8]) -> Result<Vec<JwtKey>, JwksError> {
         keys: Vec<serde_json::Value>,
     }
     if cell_protocol::smuggles_json(text) {
-        return Err(JwksError::Smuggles);
+        return Err(JwksError::EmbeddedJson);
     }
     let Set { keys } = serde_json::from_slice(text)?;
     if keys.len() > KEYS_MAX {
@@ -149,29 +149,29 @@ pub fn read_jwks(text: &[u8]) -> Result<Vec<JwtKey>, JwksError> {
     // A key of an unknown type is skipped, so that the others can still be used.
     let keys = keys.into_iter().filter_map(|key| JwtKey::published(&serde_json::from_value(key).ok()?));
     let keys: Vec<JwtKey> = keys.collect();
-    if keys.is_empty() { Err(JwksError::Useless(count)) } else { Ok(keys) }
+    if keys.is_empty() { Err(JwksError::NoUsableKey(count)) } else { Ok(keys) }
 }
 
 /// The keys that this process knows; clones share them.
 #[derive(Debug, Clone)]
 pub struct JwtKeys {
-    known: Arc<RwLock<Arc<Known>>>,
+    known: Arc<RwLock<Arc<KnownKeys>>>,
     missed: Arc<Notify>,
-    narrowed: Arc<Notify>,
+    key_withdrawn: Arc<Notify>,
 }
 
 #[derive(Debug)]
-pub(super) struct Known {
+pub(super) struct KnownKeys {
     pub(super) keys: Vec<JwtKey>,
     /// From this time on, an unknown key may have been published since the fetch.
-    doubtful_from: Timestamp,
+    stale_from: Timestamp,
     /// Increases whenever a shared key is revoked. Resume tokens of an earlier generation are not accepted.
     pub(super) generation: u64,
     /// The keys whose withdrawal this process has observed, oldest first. `None` until it has loaded any keys.
     withdrawn: Option<VecDeque<KeyTag>>,
 }
 
-impl Known {
+impl KnownKeys {
     /// Whether sessions that this key admitted may continue. They may as long as no keys have been fetched. A resume
     /// token of release 0.2.0 names no key, so any withdrawal invalidates it.
     pub(super) fn honours(&self, key: Option<KeyTag>) -> bool {
@@ -179,8 +179,8 @@ impl Known {
         self.withdrawn.as_ref().is_none_or(|withdrawn| key.map_or(withdrawn.is_empty(), is_here))
     }
 
-    pub(super) fn has_seen_go(&self, key: Option<KeyTag>) -> bool {
-        self.withdrawn.iter().flatten().any(|gone| key.is_none_or(|key| key == *gone))
+    pub(super) fn was_withdrawn(&self, key: Option<KeyTag>) -> bool {
+        self.withdrawn.iter().flatten().any(|removed| key.is_none_or(|key| key == *removed))
     }
 }
 
@@ -195,29 +195,29 @@ impl JwtKeys {
         Self::with(Vec::new(), Timestamp::from_millis(0))
     }
 
-    fn with(keys: Vec<JwtKey>, doubtful_from: Timestamp) -> Self {
+    fn with(keys: Vec<JwtKey>, stale_from: Timestamp) -> Self {
         let withdrawn = (!keys.is_empty()).then(VecDeque::new);
-        let known = Arc::new(Known { keys, doubtful_from, generation: 0, withdrawn });
-        Self { known: Arc::new(RwLock::new(known)), missed: Arc::default(), narrowed: Arc::default() }
+        let known = Arc::new(KnownKeys { keys, stale_from, generation: 0, withdrawn });
+        Self { known: Arc::new(RwLock::new(known)), missed: Arc::default(), key_withdrawn: Arc::default() }
     }
 
-    fn set(&self, keys: Vec<JwtKey>, doubtful_from: Timestamp, generation: u64) {
+    fn set(&self, keys: Vec<JwtKey>, stale_from: Timestamp, generation: u64) {
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
-        let gone: Vec<_> =
+        let removed: Vec<_> =
             known.keys.iter().map(|old| old.tag).filter(|old| keys.iter().all(|key| key.tag != *old)).collect();
-        let is_narrower = known.withdrawn.is_none() || !gone.is_empty();
+        let has_withdrawal = known.withdrawn.is_none() || !removed.is_empty();
         let mut withdrawn = known.withdrawn.clone().unwrap_or_default();
-        withdrawn.extend(gone);
+        withdrawn.extend(removed);
         withdrawn.drain(..withdrawn.len().saturating_sub(WITHDRAWN_MAX));
-        *known = Arc::new(Known { keys, doubtful_from, generation, withdrawn: Some(withdrawn) });
-        if is_narrower {
-            self.narrowed.notify_one();
+        *known = Arc::new(KnownKeys { keys, stale_from, generation, withdrawn: Some(withdrawn) });
+        if has_withdrawal {
+            self.key_withdrawn.notify_one();
         }
     }
 
     /// Returns when a key that may have admitted sessions is withdrawn. Supports only one caller.
-    pub(crate) async fn narrowed(&self) {
-        self.narrowed.notified().await;
+    pub(crate) async fn key_withdrawn(&self) {
+        self.key_withdrawn.notified().await;
     }
 
     /// Installs the keys that the identity provider has published, as of `now`.
@@ -248,17 +248,17 @@ impl JwtKeys {
         self.known().keys.is_empty()
     }
 
-    pub(super) fn known(&self) -> Arc<Known> {
+    pub(super) fn known(&self) -> Arc<KnownKeys> {
         Arc::clone(&self.known.read().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Whether an unknown key may have been published since the last fetch. If so, this triggers a fetch.
-    pub(super) fn may_miss_one(&self, known: &Known, now: Timestamp) -> bool {
-        let is_doubtful = now >= known.doubtful_from;
-        if is_doubtful {
+    pub(super) fn refresh_if_stale(&self, known: &KnownKeys, now: Timestamp) -> bool {
+        let is_stale = now >= known.stale_from;
+        if is_stale {
             self.missed.notify_one();
         }
-        is_doubtful
+        is_stale
     }
 }
 
@@ -275,8 +275,8 @@ mod tests {
     /// A key set and tokens signed with its keys, created with another library (Node's `crypto`). The private keys were
     /// discarded.
     fn published() -> (Vec<u8>, Value) {
-        let made: Value = serde_json::from_str(include_str!("published.json")).unwrap();
-        (made["jwks"].to_string().into_bytes(), made["tokens"].clone())
+        let fixture: Value = serde_json::from_str(include_str!("published.json")).unwrap();
+        (fixture["jwks"].to_string().into_bytes(), fixture["tokens"].clone())
     }
 
     fn keys() -> JwtKeys {
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_of_each_algorithm_are_taken() {
+    fn tokens_of_each_algorithm_are_accepted() {
         let bearer = Bearer {
             user: "alice".parse().unwrap(),
             ends_at: Timestamp::from_millis(1_800_000_060_000),
@@ -307,11 +307,11 @@ mod tests {
 
     /// Verifies a token from `rsa.json`, whose one key signed with every RSA algorithm, after giving that key this `alg`.
     fn verify_rsa(key_algorithm: Option<&str>, token: &str) -> Verdict {
-        let mut made: Value = serde_json::from_str(include_str!("rsa.json")).unwrap();
-        made["jwks"]["keys"][0]["alg"] = key_algorithm.into();
+        let mut fixture: Value = serde_json::from_str(include_str!("rsa.json")).unwrap();
+        fixture["jwks"]["keys"][0]["alg"] = key_algorithm.into();
         let keys = JwtKeys::published();
-        keys.replace(read_jwks(made["jwks"].to_string().as_bytes()).unwrap(), NOW);
-        JwtRules::new(keys, None, None).verify(made["tokens"][token].as_str().unwrap(), NOW, GRACE)
+        keys.replace(read_jwks(fixture["jwks"].to_string().as_bytes()).unwrap(), NOW);
+        JwtRules::new(keys, None, None).verify(fixture["tokens"][token].as_str().unwrap(), NOW, GRACE)
     }
 
     #[test]
@@ -343,22 +343,22 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_are_weak_secret_or_for_other_things_sign_nothing() {
+    fn weak_symmetric_and_encryption_keys_verify_nothing() {
         for token in ["short", "confused", "secret", "encryption"] {
             assert!(matches!(verify(&keys(), token, NOW), Verdict::Refused(_)), "{token}");
         }
     }
 
     #[test]
-    fn a_token_whose_key_may_be_new_is_in_doubt_and_somebody_goes_to_look() {
+    fn a_token_whose_key_may_be_new_is_unverifiable_and_triggers_a_fetch() {
         let (keys, (set, _)) = (JwtKeys::published(), published());
-        assert!(matches!(verify(&keys, "RS256", NOW), Verdict::Unsure(_)), "nothing is known yet");
+        assert!(matches!(verify(&keys, "RS256", NOW), Verdict::Unverifiable(_)), "nothing is known yet");
 
         let mut others: Value = serde_json::from_slice(&set).unwrap();
         others["keys"].as_array_mut().unwrap().retain(|key| key["kid"] != "key-RS256");
         keys.replace(read_jwks(others.to_string().as_bytes()).unwrap(), NOW);
         assert!(matches!(verify(&keys, "RS256", NOW), Verdict::Refused(_)), "it was not there a moment ago");
-        assert!(matches!(verify(&keys, "RS256", NOW.plus(FRESH_FOR)), Verdict::Unsure(_)));
+        assert!(matches!(verify(&keys, "RS256", NOW.plus(FRESH_FOR)), Verdict::Unverifiable(_)));
         let mut missed = std::pin::pin!(keys.missed());
         let mut context = std::task::Context::from_waker(std::task::Waker::noop());
         assert!(missed.as_mut().poll(&mut context).is_ready());
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_set_of_usable_keys_says_why() {
+    fn an_unusable_key_set_is_rejected_with_a_reason() {
         let why = |text: &str| read_jwks(text.as_bytes()).unwrap_err().to_string();
         assert!(why(r#"{"keys":[{"kty":"OKP","crv":"Ed25519","x":"AAAA"}]}"#).contains("none of the 1 keys"));
         assert!(why(r#"{"keys":[{"$serde_json::private::RawValue":"1"}]}"#).contains("embedded JSON"));

@@ -46,8 +46,8 @@ impl JwtRules {
         match claims.and_then(admit) {
             Ok(bearer) => Verdict::Valid(bearer),
             Err(cause @ Cause::Expired { .. }) => Verdict::Expired(cause),
-            Err(cause @ (Cause::UnknownKey(_) | Cause::NoKeys)) if self.keys.may_miss_one(&known, now) => {
-                Verdict::Unsure(cause)
+            Err(cause @ (Cause::UnknownKey(_) | Cause::NoKeys)) if self.keys.refresh_if_stale(&known, now) => {
+                Verdict::Unverifiable(cause)
             }
             Err(cause) => Verdict::Refused(cause),
         }

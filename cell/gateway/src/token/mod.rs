@@ -40,7 +40,7 @@ pub enum Verdict {
     /// Properly signed, but expired, or its key was withdrawn: `err 401`, close 4201.
     Expired(Cause),
     /// The token may be valid, but its key is not known here yet: `err 503`. The client retries here or elsewhere.
-    Unsure(Cause),
+    Unverifiable(Cause),
     /// Anything else: `err 401`, close 4403.
     Refused(Cause),
 }
@@ -103,23 +103,23 @@ impl Verifier {
 
     /// Issues a resume token for a bearer who presented this token. The presented token is returned if a new one would
     /// be identical. `None` while there is no signing key.
-    pub fn renew(&self, shown: &str, bearer: &Bearer, device: &DeviceId, ep: HistoryEpoch) -> Option<String> {
-        let grant = resume::Grant { bearer, device, ep, generation: self.generation_of(shown) };
-        if resume::is_current(shown, grant, &self.keyring) {
-            return Some(shown.to_owned());
+    pub fn renew(&self, presented: &str, bearer: &Bearer, device: &DeviceId, ep: HistoryEpoch) -> Option<String> {
+        let grant = resume::Grant { bearer, device, ep, generation: self.generation_of(presented) };
+        if resume::is_current(presented, grant, &self.keyring) {
+            return Some(presented.to_owned());
         }
         resume::issue(grant, &self.keyring)
     }
 
     /// A key may have been revoked since `presented` was verified. Its bearer then gets a resume token that is revoked
     /// too.
-    fn generation_of(&self, shown: &str) -> u64 {
+    fn generation_of(&self, presented: &str) -> u64 {
         let known = self.jwt.keys().known();
         if known.generation == 0 {
             return 0;
         }
-        resume::generation(shown)
-            .unwrap_or_else(|| if jwt::is_signed(shown, &known.keys) { known.generation } else { 0 })
+        resume::generation(presented)
+            .unwrap_or_else(|| if jwt::is_signed(presented, &known.keys) { known.generation } else { 0 })
     }
 
     /// Whether sessions can be opened: a `welcome` needs a signing key.
@@ -136,13 +136,13 @@ mod tests {
 
     const NOW: Timestamp = Timestamp::from_millis(1_000_000);
 
-    struct Rig {
+    struct Fixture {
         keys: JwtKeys,
         verifier: Verifier,
         device: DeviceId,
     }
 
-    impl Rig {
+    impl Fixture {
         fn with_key(secret: &str) -> Self {
             let public = ed25519_dalek::SigningKey::from_bytes(&[1; 32]).verifying_key().to_bytes();
             let (keyring, until) = (Keyring::new(), Timestamp::from_millis(u64::MAX));
@@ -177,27 +177,27 @@ mod tests {
 
     #[test]
     fn both_keys_are_valid_during_a_rotation_and_resume_tokens_end_with_theirs() {
-        let rig = Rig::with_key("old");
-        rig.keys.replace_shared(["new", "old"], 0);
-        let resume = rig.resume_token(&jwt("old"));
-        let bearers = ["new", "old"].map(|secret| rig.bearer(&jwt(secret)));
-        assert_eq!(rig.resume_token(&resume), resume);
+        let fixture = Fixture::with_key("old");
+        fixture.keys.replace_shared(["new", "old"], 0);
+        let resume = fixture.resume_token(&jwt("old"));
+        let bearers = ["new", "old"].map(|secret| fixture.bearer(&jwt(secret)));
+        assert_eq!(fixture.resume_token(&resume), resume);
 
-        rig.keys.replace_shared(["new"], 0);
-        assert_eq!(rig.verify(&jwt("old")), Verdict::Refused(Cause::Signature(KeyName::Shared)));
-        assert_eq!(rig.verify(&resume), Verdict::Expired(Cause::ResumeKeyWithdrawn));
-        assert_eq!(bearers.map(|bearer| rig.verifier.honours(&bearer)), [true, false]);
+        fixture.keys.replace_shared(["new"], 0);
+        assert_eq!(fixture.verify(&jwt("old")), Verdict::Refused(Cause::Signature(KeyName::Shared)));
+        assert_eq!(fixture.verify(&resume), Verdict::Expired(Cause::ResumeKeyWithdrawn));
+        assert_eq!(bearers.map(|bearer| fixture.verifier.honours(&bearer)), [true, false]);
     }
 
     #[test]
     fn a_revocation_ends_earlier_resume_tokens_also_those_of_sessions_that_are_just_opening() {
-        let rig = Rig::with_key("leaked");
-        let (bearer, earlier) = (rig.bearer(&jwt("leaked")), rig.resume_token(&jwt("leaked")));
-        rig.keys.replace_shared(["new"], 7);
-        for token in [rig.renew(&jwt("leaked"), &bearer), rig.renew(&earlier, &bearer), earlier] {
-            assert_eq!(rig.verify(&token), Verdict::Expired(Cause::ResumeKeyRevoked));
+        let fixture = Fixture::with_key("leaked");
+        let (bearer, earlier) = (fixture.bearer(&jwt("leaked")), fixture.resume_token(&jwt("leaked")));
+        fixture.keys.replace_shared(["new"], 7);
+        for token in [fixture.renew(&jwt("leaked"), &bearer), fixture.renew(&earlier, &bearer), earlier] {
+            assert_eq!(fixture.verify(&token), Verdict::Expired(Cause::ResumeKeyRevoked));
         }
-        let later = rig.resume_token(&jwt("new"));
-        assert_eq!(rig.resume_token(&later), later);
+        let later = fixture.resume_token(&jwt("new"));
+        assert_eq!(fixture.resume_token(&later), later);
     }
 }

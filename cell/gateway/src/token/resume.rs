@@ -103,7 +103,7 @@ pub(super) fn verify(token: &str, device: &DeviceId, now: Timestamp, keyring: &K
             // The key will never arrive, so the client must get a new token from the identity provider.
             return Verdict::Expired(Cause::ResumeUnknownKey(payload.key));
         }
-        return Verdict::Unsure(Cause::ResumeUnknownKey(payload.key));
+        return Verdict::Unverifiable(Cause::ResumeUnknownKey(payload.key));
     }
     // The signature is checked before the time, so that a forged token is never reported as expired.
     if !keyring.verifies(payload.key, now, signed, &signature) {
@@ -122,9 +122,9 @@ pub(super) fn verify(token: &str, device: &DeviceId, now: Timestamp, keyring: &K
     }
     if !known.honours(payload.signer) {
         // Another replica may have fetched a newer key set.
-        let may_be_new = !known.has_seen_go(payload.signer) && keys.may_miss_one(&known, now);
+        let may_be_new = !known.was_withdrawn(payload.signer) && keys.refresh_if_stale(&known, now);
         let cause = Cause::ResumeKeyWithdrawn;
-        return if may_be_new { Verdict::Unsure(cause) } else { Verdict::Expired(cause) };
+        return if may_be_new { Verdict::Unverifiable(cause) } else { Verdict::Expired(cause) };
     }
     Verdict::Valid(Bearer {
         user: payload.user,
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_ends_with_the_key_behind_it_but_not_for_lack_of_a_key_set() {
+    fn a_token_expires_with_the_key_behind_it_but_not_for_lack_of_a_key_set() {
         let (keyring, keys, phone) = (keyring(1), JwtKeys::published(), device("phone"));
         let key = |secret: &str| super::super::JwtKey::shared_secret(secret.as_bytes());
         let bearer = Bearer { key: Some(key("old").tag), ..alice() };
@@ -191,7 +191,7 @@ mod tests {
         let verdict = |token: &str, now| verify(token, &phone, now, &keyring, &keys);
         assert_eq!(verdict(&named, BEFORE), Verdict::Valid(bearer.clone()), "no key set was fetched");
         keys.replace(vec![key("other")], Timestamp::default());
-        assert_eq!(verdict(&named, END), Verdict::Unsure(Cause::ResumeKeyWithdrawn), "the key may be newer");
+        assert_eq!(verdict(&named, END), Verdict::Unverifiable(Cause::ResumeKeyWithdrawn), "the key may be newer");
         keys.replace(vec![key("old"), key("other")], BEFORE);
         assert_eq!((verdict(&named, END), verdict(&unnamed, END)), (Verdict::Valid(bearer), Verdict::Valid(alice())));
         keys.replace(vec![key("other")], Timestamp::default());
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_good_for_its_user_and_device_until_its_end() {
+    fn a_token_is_valid_for_its_user_and_device_until_it_expires() {
         let keyring = keyring(1);
         let token = token(&keyring);
         assert_eq!(verify_at(&token, &device("phone"), BEFORE, &keyring), Verdict::Valid(alice()));
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_made_anew_only_if_it_would_be_another_one() {
+    fn a_token_is_reissued_only_if_it_would_differ() {
         let ours = keyring(1);
         let token = token(&ours);
         let is_current =
@@ -236,15 +236,15 @@ mod tests {
         let late = Timestamp::from_millis(2_000_000);
         assert!(matches!(verify_at(&forged, &device("phone"), late, &ours), Verdict::Refused(_)));
         // Another cell may have created that key a moment ago.
-        assert!(matches!(verify_at(&forged, &device("phone"), BEFORE, &keyring(1)), Verdict::Unsure(_)));
+        assert!(matches!(verify_at(&forged, &device("phone"), BEFORE, &keyring(1)), Verdict::Unverifiable(_)));
         forged.truncate(forged.len() - 2);
         assert!(matches!(verify_at(&forged, &device("phone"), BEFORE, &keyring(2)), Verdict::Refused(_)));
     }
 
     #[test]
-    fn a_token_whose_key_went_with_its_cell_is_to_be_replaced() {
+    fn a_token_signed_by_a_decommissioned_cell_is_expired() {
         let (token, ours) = (token(&keyring(2)), keyring(1));
-        assert!(matches!(verify_at(&token, &device("phone"), BEFORE, &ours), Verdict::Unsure(_)));
+        assert!(matches!(verify_at(&token, &device("phone"), BEFORE, &ours), Verdict::Unverifiable(_)));
         ours.complete();
         assert_eq!(verify_at(&token, &device("phone"), BEFORE, &ours), Verdict::Expired(Cause::ResumeUnknownKey(2)));
     }
@@ -258,7 +258,7 @@ mod tests {
             bytes[at] = if bytes[at] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(bytes).unwrap();
             let verdict = verify_at(&changed, &device("phone"), BEFORE, &keyring);
-            assert!(matches!(verdict, Verdict::Refused(_) | Verdict::Unsure(_)), "{at}");
+            assert!(matches!(verdict, Verdict::Refused(_) | Verdict::Unverifiable(_)), "{at}");
         }
     }
 

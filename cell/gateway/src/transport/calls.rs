@@ -24,7 +24,7 @@ const STREAM: &str = "Content-Type: text/event-stream\r\nCache-Control: no-store
 
 /// Writes the response to a request, with the headers that depend only on the request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Manners {
+pub(super) struct Responder {
     pub(super) keeps_alive: bool,
     /// A second less than the idle timeout, because a request that crosses the close is lost.
     keep_alive_s: u64,
@@ -36,7 +36,7 @@ pub(super) struct Manners {
 
 /// A parsed request of the client protocol.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Asked {
+pub(super) enum ParsedRequest {
     /// The request begins a session.
     Call(Call),
     /// The request is answered immediately.
@@ -50,21 +50,21 @@ pub(super) fn is_path(path: &str) -> bool {
 }
 
 /// Parses a request for one of the protocol's paths.
-pub(super) fn read(request: &Request<'_>, body: &[u8]) -> Asked {
-    let asked = match (request.method, request.path) {
-        ("OPTIONS", _) => Ok(Asked::Preflight),
-        ("GET", STREAM_PATH) => listen(request).map(Asked::Call),
+pub(super) fn read(request: &Request<'_>, body: &[u8]) -> ParsedRequest {
+    let parsed = match (request.method, request.path) {
+        ("OPTIONS", _) => Ok(ParsedRequest::Preflight),
+        ("GET", STREAM_PATH) => listen(request).map(ParsedRequest::Call),
         ("POST", POLL_PATH) => {
-            text(body).and_then(|text| Ok(Asked::Call(Call::Poll(parse_poll(&text).map_err(frame)?))))
+            text(body).and_then(|text| Ok(ParsedRequest::Call(Call::Poll(parse_poll(&text).map_err(frame)?))))
         }
-        ("POST", COMMANDS_PATH) => commands(request, body).map(Asked::Call),
+        ("POST", COMMANDS_PATH) => commands(request, body).map(ParsedRequest::Call),
         (_, path) => {
             let method = if path == STREAM_PATH { "GET" } else { "POST" };
             let message = format!("{path} requires the {method} method");
-            Ok(Asked::Reply(Reply { status: 405, ..refusal(&error(ErrorCode::BadRequest, message), None) }))
+            Ok(ParsedRequest::Reply(Reply { status: 405, ..refusal(&error(ErrorCode::BadRequest, message), None) }))
         }
     };
-    asked.unwrap_or_else(|error| Asked::Reply(refusal(&error, None)))
+    parsed.unwrap_or_else(|error| ParsedRequest::Reply(refusal(&error, None)))
 }
 
 fn listen(request: &Request<'_>) -> Result<Call, ErrorFrame> {
@@ -101,13 +101,13 @@ fn error(code: ErrorCode, message: String) -> ErrorFrame {
     ErrorFrame::new(None, code, None, message)
 }
 
-impl Manners {
+impl Responder {
     pub(super) fn of(request: &Request<'_>, idle_timeout: Duration) -> Self {
         Self {
             keeps_alive: request.keeps_alive(),
             keep_alive_s: idle_timeout.as_secs().saturating_sub(1),
             origin: request.header("origin").map(Into::into),
-            framing: if request.is_recent { Framing::Chunks } else { Framing::Plain },
+            framing: if request.is_http_1_1 { Framing::Chunks } else { Framing::Plain },
         }
     }
 
@@ -176,26 +176,26 @@ impl Manners {
 mod tests {
     use super::*;
 
-    fn ask(request: &str) -> (Asked, Manners) {
+    fn parse(request: &str) -> (ParsedRequest, Responder) {
         let (head, body) = request.split_at(request.find("\r\n\r\n").unwrap() + 4);
         let request = Request::parse(head.as_bytes()).unwrap();
-        (read(&request, body.as_bytes()), Manners::of(&request, Duration::from_secs(5)))
+        (read(&request, body.as_bytes()), Responder::of(&request, Duration::from_secs(5)))
     }
 
     fn status(request: &str) -> u16 {
-        match ask(request).0 {
-            Asked::Reply(reply) => reply.status,
+        match parse(request).0 {
+            ParsedRequest::Reply(reply) => reply.status,
             other => panic!("no error: {other:?}"),
         }
     }
 
     #[test]
-    fn a_stream_goes_on_after_the_last_event_id() {
+    fn a_stream_resumes_after_the_last_event_id() {
         let listen = |id: &str| {
             let request =
                 format!("GET /v1/sse?dev=phone HTTP/1.1\r\nAuthorization: Bearer x\r\nLast-Event-ID: {id}\r\n\r\n");
-            match ask(&request).0 {
-                Asked::Call(Call::Listen(hello)) => hello.resume.map(|resume| (resume.ep, resume.useq.get())),
+            match parse(&request).0 {
+                ParsedRequest::Call(Call::Listen(hello)) => hello.resume.map(|resume| (resume.ep, resume.useq.get())),
                 other => panic!("{other:?}"),
             }
         };
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_with_a_status_of_its_own() {
+    fn each_kind_of_invalid_request_has_its_status() {
         assert_eq!(status("GET /v1/sse?dev=phone HTTP/1.1\r\n\r\n"), 401);
         assert_eq!(status("GET /v1/sse HTTP/1.1\r\nAuthorization: Bearer x\r\n\r\n"), 400);
         assert_eq!(status("POST /v1/poll HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}"), 400);
@@ -219,24 +219,24 @@ mod tests {
                 r#"{{"t":"send","id":1,"mid":"{}","to":{{"user":"bob"}},"body":{body}}}"#,
                 cell_types::MessageId::from_u128(1)
             );
-            ask(&format!(
+            parse(&format!(
                 "POST /v1/cmd?dev=a HTTP/1.1\r\nAuthorization: Bearer x\r\n\r\n{{\n  \"cmds\": [\n{send}\n]\n}}\n"
             ))
             .0
         };
         let indented = post("{\r\n  \"n\":  1.0\r\n}");
         assert!(
-            matches!(&indented, Asked::Call(Call::Commands { commands, .. }) if commands[0].is_ok()),
+            matches!(&indented, ParsedRequest::Call(Call::Commands { commands, .. }) if commands[0].is_ok()),
             "{indented:?}"
         );
         assert_eq!(indented, post(r#"{ "n":  1.0 }"#));
     }
 
     #[test]
-    fn another_site_s_page_may_read_what_its_token_opens() {
-        let (asked, manners) = ask("OPTIONS /v1/cmd HTTP/1.1\r\nOrigin: https://app.example\r\n\r\n");
-        assert_eq!(asked, Asked::Preflight);
-        let text = String::from_utf8(manners.write_preflight()).unwrap();
+    fn a_preflight_allows_cross_origin_requests_with_a_token() {
+        let (parsed, responder) = parse("OPTIONS /v1/cmd HTTP/1.1\r\nOrigin: https://app.example\r\n\r\n");
+        assert_eq!(parsed, ParsedRequest::Preflight);
+        let text = String::from_utf8(responder.write_preflight()).unwrap();
         assert!(text.contains("Allow-Origin: https://app.example\r\n") && text.contains("Authorization"), "{text}");
     }
 }

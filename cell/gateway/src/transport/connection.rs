@@ -12,19 +12,19 @@ use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use self::requests::REST_MS;
+use self::requests::SUSPEND_MS;
+use super::driver::{Driver, Input, UNPACED_MAX, poll_read};
 use super::idle;
 use super::outgoing::Outgoing;
 use super::peer::Peer;
 use super::proxy_protocol::Rewound;
-use super::talk::{Input, Talk, UNPACED_MAX, poll_read};
-use crate::counters::{Refusal, count, discount};
+use crate::counters::{Refusal, count, decrement};
 use crate::gateway::Shared;
 use crate::home::SessionId;
-use crate::mailbox::Mailbox;
-use crate::pacer::{self, Waiting};
+use crate::inbox::Inbox;
+use crate::pacer::{self, WaitState};
 use crate::session::{Now, Turn};
-use crate::transfers::{Handover, Stream};
+use crate::transfers::{Stream, TransferContext};
 
 /// The time allowed for a request: from the TCP connection for the first one, and from the first byte for a later one.
 const HANDSHAKE_MS: u64 = 5_000;
@@ -39,7 +39,7 @@ const DISCARDED_MAX: usize = 4 * cell_protocol::limits::FRAME_LEN_MAX;
 
 /// A response of up to this size is kept regardless of the global limit. [`crate::Options::handshakes_max`] of them are
 /// 160 MiB.
-const SHORT_ANSWER_MAX: usize = 16 << 10;
+const SHORT_RESPONSE_MAX: usize = 16 << 10;
 
 /// The most consecutive reads before the task yields to other connections.
 const READS_MAX: u32 = 8;
@@ -56,16 +56,16 @@ pub(crate) struct Connection<S> {
     stage: Stage,
     outgoing: Outgoing,
     shared: Arc<Shared>,
-    mailbox: Arc<Mailbox>,
+    inbox: Arc<Inbox>,
     /// Set while there is a session. Without one, the connection counts as a handshake.
     session: Option<SessionId>,
     /// The session of a polling client, between two requests.
-    resting: Option<Box<Talk>>,
+    suspended: Option<Box<Driver>>,
     /// When the wheel wakes this task, or `u64::MAX` if no timer is armed.
     armed_ms: u64,
     /// This connection's share of [`crate::Options::unread_bytes_max`].
     unread: usize,
-    waiting: Waiting,
+    pacing: WaitState,
 }
 
 enum Stage {
@@ -74,7 +74,7 @@ enum Stage {
         received: Vec<u8>,
         deadline_ms: u64,
         /// Set while a valid request waits until this replica can serve it.
-        looks_again_ms: Option<u64>,
+        retry_at_ms: Option<u64>,
         /// Nothing has been answered on this connection yet. After the first request, there may be no further one.
         is_first: bool,
     },
@@ -84,7 +84,7 @@ enum Stage {
         /// Set once it has no session, and may be evicted.
         entry: Option<idle::Entry>,
     },
-    Open(Box<Talk>),
+    Open(Box<Driver>),
     /// The contents of `outgoing` are written, and input is discarded.
     Closing {
         deadline_ms: u64,
@@ -94,7 +94,7 @@ enum Stage {
     /// [`Connection::serve`] passes the connection on, with the bytes of its request so far.
     Transfer {
         received: Vec<u8>,
-        handover: Handover,
+        transfer: TransferContext,
     },
     Done,
 }
@@ -107,15 +107,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             stream,
             peer,
             has_served: false,
-            stage: Stage::Handshake { received: Vec::new(), deadline_ms, looks_again_ms: None, is_first: true },
+            stage: Stage::Handshake { received: Vec::new(), deadline_ms, retry_at_ms: None, is_first: true },
             outgoing: Outgoing::default(),
             shared,
-            mailbox: Arc::default(),
+            inbox: Arc::default(),
             session: None,
-            resting: None,
+            suspended: None,
             armed_ms: u64::MAX,
             unread: 0,
-            waiting: Waiting::default(),
+            pacing: WaitState::default(),
         }
     }
 
@@ -125,34 +125,34 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         S: Send,
     {
         (&mut *self).await;
-        if let (Stage::Transfer { received, handover }, Some(transfers)) =
+        if let (Stage::Transfer { received, transfer }, Some(transfers)) =
             (&mut self.stage, &self.shared.options().transfers)
         {
             let stream: &mut dyn Stream = &mut self.stream;
-            transfers.serve(Rewound::with(std::mem::take(received), stream), *handover).await;
+            transfers.serve(Rewound::with(std::mem::take(received), stream), *transfer).await;
         }
     }
 
     /// The size of the client's current burst, or `None` if it is not authenticated.
-    fn sent_with_token(&self) -> Option<usize> {
+    fn authenticated_burst(&self) -> Option<usize> {
         match &self.stage {
-            Stage::Handshake { received, .. } if self.resting.is_some() => Some(received.len()),
-            Stage::Idle { .. } if self.resting.is_some() => Some(0),
-            Stage::Open(talk) if talk.session.has_good_token() => Some(talk.at_once),
+            Stage::Handshake { received, .. } if self.suspended.is_some() => Some(received.len()),
+            Stage::Idle { .. } if self.suspended.is_some() => Some(0),
+            Stage::Open(driver) if driver.session.is_authenticated() => Some(driver.burst_len),
             _ => None,
         }
     }
 
     fn poll_turn(&mut self, cx: &mut Context<'_>) -> Poll<Option<pacer::Turn>> {
-        let pacer = match self.sent_with_token() {
+        let pacer = match self.authenticated_burst() {
             Some(..=UNPACED_MAX) => return Poll::Ready(None),
-            Some(_) => &self.shared.bulk,
-            None => &self.shared.strangers,
+            Some(_) => &self.shared.bulk_pacer,
+            None => &self.shared.anonymous_pacer,
         };
-        let turn = ready!(pacer.poll_turn(cx, &mut self.waiting));
+        let turn = ready!(pacer.poll_turn(cx, &mut self.pacing));
         // The time in the pacer's queue is not the client's fault, and TLS has not even begun before the first turn.
-        if let Stage::Handshake { deadline_ms, looks_again_ms: None, .. } = &mut self.stage {
-            *deadline_ms += turn.excused.as_millis() as u64;
+        if let Stage::Handshake { deadline_ms, retry_at_ms: None, .. } = &mut self.stage {
+            *deadline_ms += turn.credit.as_millis() as u64;
         }
         Poll::Ready(Some(turn))
     }
@@ -160,9 +160,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// One pass over all possible events. Returns true if there is more to do immediately.
     fn step(&mut self, cx: &mut Context<'_>, now: Now, has_turn: bool) -> bool {
         match &self.stage {
-            Stage::Handshake { .. } => self.shake_hands(cx, now),
+            Stage::Handshake { .. } => self.handshake(cx, now),
             Stage::Idle { .. } => self.idle(cx, now),
-            Stage::Open(_) => self.talk(cx, now, has_turn),
+            Stage::Open(_) => self.drive_session(cx, now, has_turn),
             Stage::Closing { .. } => self.finish(cx, now),
             Stage::Transfer { .. } | Stage::Done => false,
         }
@@ -170,11 +170,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Drops the connection if its large response exceeds the global limit. An open session bounds its own backlog.
     fn count_unread(&mut self) {
-        let is_talk = matches!(self.stage, Stage::Open(_) | Stage::Closing { .. } if self.session.is_some());
-        let unread = if is_talk { 0 } else { self.outgoing.held() };
+        let has_session = matches!(self.stage, Stage::Open(_) | Stage::Closing { .. } if self.session.is_some());
+        let unread = if has_session { 0 } else { self.outgoing.held() };
         let before = std::mem::replace(&mut self.unread, unread);
-        if unread != before && !self.shared.note_unread(before, unread) && unread > before.max(SHORT_ANSWER_MAX) {
-            self.refused(Refusal::Unread);
+        if unread != before && !self.shared.track_unread(before, unread) && unread > before.max(SHORT_RESPONSE_MAX) {
+            self.refuse(Refusal::Unread);
         }
     }
 
@@ -184,50 +184,50 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     /// Refuses the connection without starting a session.
-    fn refused(&mut self, refusal: Refusal) -> bool {
+    fn refuse(&mut self, refusal: Refusal) -> bool {
         self.shared.counters().refusal(refusal);
         tracing::debug!(peer = ?self.peer, ?refusal, "handshake refused");
         self.stage = Stage::Done;
         false
     }
 
-    fn talk(&mut self, cx: &mut Context<'_>, now: Now, has_turn: bool) -> bool {
-        let Stage::Open(talk) = &mut self.stage else { return false };
+    fn drive_session(&mut self, cx: &mut Context<'_>, now: Now, has_turn: bool) -> bool {
+        let Stage::Open(driver) = &mut self.stage else { return false };
         let shared = &*self.shared;
-        talk.hear(self.mailbox.take(), shared, now);
-        let (input, wanted) = talk.read(cx, &mut self.stream, &mut self.outgoing, shared, now, has_turn);
-        talk.tell_homes(shared);
+        driver.handle_signals(self.inbox.take(), shared, now);
+        let (input, wanted) = driver.read(cx, &mut self.stream, &mut self.outgoing, shared, now, has_turn);
+        driver.flush_to_homes(shared);
         match input {
-            Input::Gone => return self.end_talk(now, None, false),
-            Input::Closed => return self.end_talk(now, None, true),
-            Input::Violated => return self.end_talk(now, Some(PROTOCOL_ERROR), true),
+            Input::Broken => return self.end_session(now, None, false),
+            Input::Closed => return self.end_session(now, None, true),
+            Input::Violated => return self.end_session(now, Some(PROTOCOL_ERROR), true),
             Input::Deferred => return true,
             Input::Some | Input::None => {}
         }
-        talk.wake(shared, now);
-        talk.tell_homes(shared);
-        if let Some(reply) = talk.outputs.reply.take() {
-            return self.answered(cx, now, &reply);
+        driver.wake(shared, now);
+        driver.flush_to_homes(shared);
+        if let Some(reply) = driver.outputs.reply.take() {
+            return self.respond(cx, now, &reply);
         }
-        if let Some(code) = talk.outputs.close {
-            return self.end_talk(now, Some((code.code(), code.reason())), true);
+        if let Some(code) = driver.outputs.close {
+            return self.end_session(now, Some((code.code(), code.reason())), true);
         }
-        if !talk.write(cx, &mut self.stream, &mut self.outgoing, shared, now) {
-            return self.end_talk(now, None, false);
+        if !driver.write(cx, &mut self.stream, &mut self.outgoing, shared, now) {
+            return self.end_session(now, None, false);
         }
-        talk.tell_homes(shared);
+        driver.flush_to_homes(shared);
         // There may be more to read, perhaps because the write has reduced the backlog.
-        matches!(input, Input::Some) || (!wanted && talk.session.wants_input(talk.backlog(&self.outgoing)))
+        matches!(input, Input::Some) || (!wanted && driver.session.wants_input(driver.backlog(&self.outgoing)))
     }
 
     /// Ends the session, and sends a close frame if the client is still reachable.
-    fn end_talk(&mut self, now: Now, code: Option<(u16, &str)>, is_reachable: bool) -> bool {
-        let Stage::Open(talk) = &mut self.stage else { return false };
-        let turn = &mut Turn { now, environment: &self.shared.environment, out: &mut talk.outputs };
-        talk.session.gone(turn);
-        talk.tell_homes(&self.shared);
-        let mut lines = std::mem::take(&mut talk.outputs.frames);
-        self.shared.counters().close(talk.outputs.close);
+    fn end_session(&mut self, now: Now, code: Option<(u16, &str)>, is_reachable: bool) -> bool {
+        let Stage::Open(driver) = &mut self.stage else { return false };
+        let turn = &mut Turn { now, environment: &self.shared.environment, out: &mut driver.outputs };
+        driver.session.disconnected(turn);
+        driver.flush_to_homes(&self.shared);
+        let mut lines = std::mem::take(&mut driver.outputs.frames);
+        self.shared.counters().close(driver.outputs.close);
         tracing::debug!(session = ?self.session, code = code.map(|(code, _)| code), "connection closed");
         self.stage = Stage::Done;
         if is_reachable {
@@ -239,7 +239,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     fn finish(&mut self, cx: &mut Context<'_>, now: Now) -> bool {
         let Stage::Closing { deadline_ms, is_shut, discarded } = &mut self.stage else { return false };
-        drop(self.mailbox.take());
+        drop(self.inbox.take());
         let mut is_over = false;
         if !*is_shut {
             let mut written = 0;
@@ -247,7 +247,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             // A partial HTTP response is useless, so progress extends the deadline. A session's client can resume
             // instead.
             if written > 0 && self.session.is_none() {
-                *deadline_ms = now.monotonic_ms + CLOSING_MS + self.outgoing.excused_ms(&result);
+                *deadline_ms = now.monotonic_ms + CLOSING_MS + self.outgoing.grace_ms(&result);
             }
             match result {
                 Poll::Pending => {}
@@ -282,31 +282,31 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Arms the timer for the task's next deadline, and records from when the session is quiet.
     fn arm(&mut self, now: Now) {
-        let wakes_at = self.resting.as_ref().and_then(|talk| talk.session.next_wake_ms(now)).unwrap_or(u64::MAX);
+        let wakes_at = self.suspended.as_ref().and_then(|driver| driver.session.next_wake_ms(now)).unwrap_or(u64::MAX);
         let next = match &self.stage {
-            Stage::Handshake { deadline_ms, looks_again_ms, .. } => {
-                Some(looks_again_ms.unwrap_or(*deadline_ms).min(wakes_at))
+            Stage::Handshake { deadline_ms, retry_at_ms, .. } => {
+                Some(retry_at_ms.unwrap_or(*deadline_ms).min(wakes_at))
             }
             Stage::Idle { since_ms, .. } => {
                 // This applies even without a session: the wheel keeps each entry until it fires, and busy connections
                 // arm many.
-                let rest_ends = Some(since_ms + REST_MS).filter(|at| *at > now.monotonic_ms).unwrap_or(u64::MAX);
-                Some((since_ms + self.shared.idle_timeout_ms()).min(rest_ends).min(wakes_at))
+                let suspend_ends = Some(since_ms + SUSPEND_MS).filter(|at| *at > now.monotonic_ms).unwrap_or(u64::MAX);
+                Some((since_ms + self.shared.idle_timeout_ms()).min(suspend_ends).min(wakes_at))
             }
             Stage::Closing { deadline_ms, .. } => Some(*deadline_ms),
-            Stage::Open(talk) => talk.session.next_wake_ms(now),
+            Stage::Open(driver) => driver.session.next_wake_ms(now),
             Stage::Transfer { .. } | Stage::Done => None,
         };
-        if let Stage::Open(talk) = &self.stage
-            && let Some(at_ms) = talk.session.quiet_from_ms()
+        if let Stage::Open(driver) = &self.stage
+            && let Some(at_ms) = driver.session.quiet_from_ms()
         {
-            self.mailbox.note_quiet_from(at_ms);
+            self.inbox.set_quiet_from(at_ms);
         }
         if self.armed_ms <= now.monotonic_ms {
             self.armed_ms = u64::MAX;
         }
         if let Some(next) = next.filter(|next| *next < self.armed_ms) {
-            self.armed_ms = self.shared.wheel.arm(next, &self.mailbox);
+            self.armed_ms = self.shared.wheel.arm(next, &self.inbox);
         }
     }
 }
@@ -315,7 +315,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        self.mailbox.register(cx.waker());
+        self.inbox.register(cx.waker());
         // This is checked before waiting for a turn, because a new connection has already taken this one's place.
         if matches!(&self.stage, Stage::Idle { entry: Some(entry), .. } if entry.is_evicted()) {
             return Poll::Ready(());
@@ -329,7 +329,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
                 cx.waker().wake_by_ref();
                 break;
             }
-            if turn.is_none() && self.sent_with_token().is_some() {
+            if turn.is_none() && self.authenticated_burst().is_some() {
                 let Poll::Ready(taken) = self.poll_turn(cx) else { break };
                 turn = taken;
             }
@@ -339,7 +339,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
         }
         self.count_unread();
         if matches!(self.stage, Stage::Transfer { .. } | Stage::Done) {
-            self.end_rest(cx, now);
+            self.end_suspended(cx, now);
             return Poll::Ready(());
         }
         self.arm(now);
@@ -349,13 +349,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Future for Connection<S> {
 
 impl<S> Drop for Connection<S> {
     fn drop(&mut self) {
-        self.shared.note_unread(self.unread, 0);
+        self.shared.track_unread(self.unread, 0);
         let counters = self.shared.counters();
         match self.session {
-            None => discount(&counters.handshakes),
+            None => decrement(&counters.handshakes),
             Some(id) => {
-                discount(&counters.connections);
-                self.shared.leave(id);
+                decrement(&counters.connections);
+                self.shared.unregister(id);
             }
         }
     }

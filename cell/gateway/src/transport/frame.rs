@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn what_rfc_6455_forbids_ends_the_connection() {
+    fn violations_of_rfc_6455_close_the_connection() {
         let mut reserved = frame(TEXT, true, b"x");
         reserved[0] |= 0x40;
         let mut unknown = frame(TEXT, true, b"x");

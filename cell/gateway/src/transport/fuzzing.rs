@@ -3,7 +3,7 @@
 use cell_protocol::limits::FRAME_LEN_MAX;
 
 use super::frame::{Decoder, Incoming, Violation};
-use super::http::{self, Next, Offer, REQUEST_LEN_MAX};
+use super::http::{self, HttpContext, Next, REQUEST_LEN_MAX};
 use super::peer::Peer;
 use super::proxy_protocol::{self, HEADER_LEN_MAX, Parsed};
 use crate::Options;
@@ -33,8 +33,8 @@ fn check_request(input: &[u8]) {
         ..Options::default()
     };
     let peer = Peer::Proxy(([10, 0, 0, 1], 1).into());
-    let offer = Offer { options: &options, peer, readiness: &|| Ok(()), charge: &|_| Ok(()) };
-    let answer = |received: &[u8]| http::answer(received, offer, || Ok(()));
+    let context = HttpContext { options: &options, peer, readiness: &|| Ok(()), charge: &|_| Ok(()) };
+    let answer = |received: &[u8]| http::answer(received, context, || Ok(()));
     let whole = answer(input);
     for prefix in prefixes(input) {
         match answer(prefix) {
@@ -84,7 +84,7 @@ fn prefixes(input: &[u8]) -> impl Iterator<Item = &[u8]> {
 struct Echo;
 
 impl Site for Echo {
-    fn answer(&self, request: &Request<'_>) -> Option<Response> {
+    fn respond(&self, request: &Request<'_>) -> Option<Response> {
         Some(Response { status: 200, headers: Vec::new(), body: request.body.to_vec().into() })
     }
 }

@@ -12,14 +12,14 @@ use tokio_tungstenite::tungstenite::handshake::server::{self, create_response, w
 use tokio_tungstenite::tungstenite::http::{HeaderValue, StatusCode};
 
 use super::body::{self, FRAMING_LEN_MAX};
-use super::calls::{self, Asked, Manners};
+use super::calls::{self, ParsedRequest, Responder};
 use super::peer::Peer;
 use super::request::Request;
 use crate::Options;
 use crate::counters::Refusal;
 use crate::session::Call;
 use crate::site::{self, BODY_LEN_MAX};
-use crate::transfers::{Admission, FILES_PATH, Handover};
+use crate::transfers::{Admission, FILES_PATH, TransferContext};
 
 /// The size limit of a request's head: the longest token, and 8 KiB for cookies and proxy headers.
 pub(super) const HEAD_LEN_MAX: usize = 24 << 10;
@@ -48,9 +48,9 @@ pub(super) struct Reply {
 pub(super) enum Next {
     WebSocket,
     /// The request begins a session.
-    Call(Box<Call>, Manners),
+    Call(Box<Call>, Responder),
     /// An upload or a download, of which nothing is consumed yet.
-    Transfer(Handover),
+    Transfer(TransferContext),
     /// Another request may follow.
     Request,
     /// The connection closes after the response.
@@ -60,7 +60,7 @@ pub(super) enum Next {
 
 /// The gateway's configuration and the peer, for handling one request.
 #[derive(Clone, Copy)]
-pub(super) struct Offer<'a> {
+pub(super) struct HttpContext<'a> {
     pub(super) options: &'a Options,
     pub(super) peer: Peer,
     /// `Err` is the reason why this replica is not ready.
@@ -69,7 +69,7 @@ pub(super) struct Offer<'a> {
     pub(super) charge: &'a dyn Fn(IpAddr) -> Result<(), u64>,
 }
 
-impl Offer<'_> {
+impl HttpContext<'_> {
     fn charge_client(&self, request: &Request<'_>) -> Result<(), u64> {
         self.peer.forwarded_client(request, &self.options.trusted_proxies).map_or(Ok(()), self.charge)
     }
@@ -77,8 +77,12 @@ impl Offer<'_> {
 
 /// Answers the request in the bytes received so far, or returns `None` while it is incomplete. `admit` is called last,
 /// and only for a valid request.
-pub(super) fn answer(received: &[u8], offer: Offer<'_>, admit: impl FnOnce() -> Result<(), Refusal>) -> Option<Reply> {
-    let mut reply = answer_with_body(received, offer, admit)?;
+pub(super) fn answer(
+    received: &[u8],
+    context: HttpContext<'_>,
+    admit: impl FnOnce() -> Result<(), Refusal>,
+) -> Option<Reply> {
+    let mut reply = answer_with_body(received, context, admit)?;
     // A body would be mistaken for the beginning of the next response.
     if received.starts_with(b"HEAD ") {
         reply.bytes.truncate(head_len(&reply.bytes).unwrap_or(0));
@@ -89,7 +93,7 @@ pub(super) fn answer(received: &[u8], offer: Offer<'_>, admit: impl FnOnce() -> 
 /// Whether this is only a head whose sender waits for `100 Continue` before it sends the body (RFC 9110, 10.1.1).
 pub(super) fn awaits_continue(received: &[u8]) -> bool {
     let expects = |request: Request<'_>| {
-        request.is_recent && request.header("expect").is_some_and(|what| what.eq_ignore_ascii_case("100-continue"))
+        request.is_http_1_1 && request.header("expect").is_some_and(|what| what.eq_ignore_ascii_case("100-continue"))
     };
     // The cheapest check comes first, because this is called after every read of a body.
     received.ends_with(b"\r\n\r\n")
@@ -101,65 +105,70 @@ fn head_len(bytes: &[u8]) -> Option<usize> {
     bytes.windows(4).position(|bytes| bytes == b"\r\n\r\n").map(|at| at + 4)
 }
 
-fn answer_with_body(received: &[u8], offer: Offer<'_>, admit: impl FnOnce() -> Result<(), Refusal>) -> Option<Reply> {
+fn answer_with_body(
+    received: &[u8],
+    context: HttpContext<'_>,
+    admit: impl FnOnce() -> Result<(), Refusal>,
+) -> Option<Reply> {
     let Some(head_len) = head_len(received).filter(|len| *len <= HEAD_LEN_MAX) else {
         return (received.len() > HEAD_LEN_MAX).then(|| HEAD_TOO_LARGE.into());
     };
     let (head, rest) = received.split_at(head_len);
     let Some(mut request) = Request::parse(head) else { return Some(NO_HTTP.into()) };
     let path_len = request.path.len();
-    match offer.options.path_prefix.strip(request.path) {
+    match context.options.path_prefix.strip(request.path) {
         Some("") => return Some(add_slash(&request)),
         Some(path) => request.path = path,
         None => {}
     }
-    if request.path.starts_with(FILES_PATH) && offer.options.transfers.is_some() {
-        let handover = Handover { prefix_len: path_len - request.path.len(), admission: admission(&request, offer) };
-        return Some(Reply { bytes: Vec::new(), next: Next::Transfer(handover), len: 0 });
+    if request.path.starts_with(FILES_PATH) && context.options.transfers.is_some() {
+        let transfer =
+            TransferContext { prefix_len: path_len - request.path.len(), admission: admission(&request, context) };
+        return Some(Reply { bytes: Vec::new(), next: Next::Transfer(transfer), len: 0 });
     }
     let (is_call, is_upgrade) = (calls::is_path(request.path), request.path == WEBSOCKET_PATH);
-    if (is_call || is_upgrade) && !offer.options.origins.allow(request.header("origin"), request.header("host")) {
+    if (is_call || is_upgrade) && !context.options.origins.allow(request.header("origin"), request.header("host")) {
         return Some(FOREIGN.into());
     }
     let reply = if is_call {
-        answer_call(&request, rest, offer, admit)?
+        answer_call(&request, rest, context, admit)?
     } else if is_upgrade {
-        answer_upgrade(&request, head, offer, admit).unwrap_or_else(Reply::from)
+        answer_upgrade(&request, head, context, admit).unwrap_or_else(Reply::from)
     } else {
-        answer_page(&request, rest, offer)?
+        answer_page(&request, rest, context)?
     };
     Some(Reply { len: head_len + reply.len, ..reply })
 }
 
-fn admission(request: &Request<'_>, offer: Offer<'_>) -> Admission {
-    if !offer.options.origins.allow(request.header("origin"), request.header("host")) {
+fn admission(request: &Request<'_>, context: HttpContext<'_>) -> Admission {
+    if !context.options.origins.allow(request.header("origin"), request.header("host")) {
         return Admission::ForeignOrigin;
     }
-    offer.charge_client(request).map_or_else(|retry_ms| Admission::SlowDown { retry_ms }, |()| Admission::Admitted)
+    context.charge_client(request).map_or_else(|retry_ms| Admission::SlowDown { retry_ms }, |()| Admission::Admitted)
 }
 
 /// The reply's length is that of the body.
 fn answer_call(
     request: &Request<'_>,
     rest: &[u8],
-    offer: Offer<'_>,
+    context: HttpContext<'_>,
     admit: impl FnOnce() -> Result<(), Refusal>,
 ) -> Option<Reply> {
-    let manners = Manners::of(request, offer.options.idle_timeout);
+    let responder = Responder::of(request, context.options.idle_timeout);
     let body = match request.body(rest, FRAME_LEN_MAX) {
         Ok(body) => body?,
-        Err(why) => return Some(Reply { bytes: manners.write_unreadable(why), next: Next::Served, len: 0 }),
+        Err(why) => return Some(Reply { bytes: responder.write_unreadable(why), next: Next::Served, len: 0 }),
     };
-    let after = if manners.keeps_alive { Next::Request } else { Next::Served };
-    let (bytes, next) = match offer.charge_client(request).map(|()| calls::read(request, &body.bytes)) {
+    let after = if responder.keeps_alive { Next::Request } else { Next::Served };
+    let (bytes, next) = match context.charge_client(request).map(|()| calls::read(request, &body.bytes)) {
         // The connection stays open for the proxy's other clients.
-        Err(retry_ms) => (manners.write_slow_down(retry_ms), after),
-        Ok(Asked::Call(call)) => match admit() {
-            Ok(()) => (Vec::new(), Next::Call(Box::new(call), manners)),
-            Err(refusal) => (manners.write_unavailable(), Next::Refused(refusal)),
+        Err(retry_ms) => (responder.write_slow_down(retry_ms), after),
+        Ok(ParsedRequest::Call(call)) => match admit() {
+            Ok(()) => (Vec::new(), Next::Call(Box::new(call), responder)),
+            Err(refusal) => (responder.write_unavailable(), Next::Refused(refusal)),
         },
-        Ok(Asked::Reply(reply)) => (manners.write(&reply), after),
-        Ok(Asked::Preflight) => (manners.write_preflight(), after),
+        Ok(ParsedRequest::Reply(reply)) => (responder.write(&reply), after),
+        Ok(ParsedRequest::Preflight) => (responder.write_preflight(), after),
     };
     Some(Reply { bytes, next, len: body.wire_len })
 }
@@ -167,10 +176,10 @@ fn answer_call(
 fn answer_upgrade(
     request: &Request<'_>,
     head: &[u8],
-    offer: Offer<'_>,
+    context: HttpContext<'_>,
     admit: impl FnOnce() -> Result<(), Refusal>,
 ) -> Result<Reply, Status> {
-    offer.charge_client(request).map_err(|_| SLOW_DOWN)?;
+    context.charge_client(request).map_err(|_| SLOW_DOWN)?;
     if request.method != "GET" {
         return Err(BAD_METHOD);
     }
@@ -179,10 +188,10 @@ fn answer_upgrade(
     Ok(Reply { bytes, next: Next::WebSocket, len: 0 })
 }
 
-fn answer_page(request: &Request<'_>, rest: &[u8], offer: Offer<'_>) -> Option<Reply> {
+fn answer_page(request: &Request<'_>, rest: &[u8], context: HttpContext<'_>) -> Option<Reply> {
     let method = if request.method == "HEAD" { "GET" } else { request.method };
     if (method, request.path) == ("GET", READY_PATH) {
-        return Some(match (offer.readiness)() {
+        return Some(match (context.readiness)() {
             Ok(()) => plain(200, "ok"),
             Err(why) => plain(503, &why),
         });
@@ -191,7 +200,7 @@ fn answer_page(request: &Request<'_>, rest: &[u8], offer: Offer<'_>) -> Option<R
         Ok(body) => body?,
         Err(why) => return Some(unreadable(why)),
     };
-    if offer.charge_client(request).is_err() {
+    if context.charge_client(request).is_err() {
         return Some(SLOW_DOWN.into());
     }
     let request = site::Request {
@@ -199,10 +208,10 @@ fn answer_page(request: &Request<'_>, rest: &[u8], offer: Offer<'_>) -> Option<R
         path: request.path,
         host: request.header("host"),
         origin: request.header("origin"),
-        is_proxied: offer.peer.is_proxied(request),
+        is_proxied: context.peer.is_proxied(request),
         body: &body.bytes,
     };
-    Some(match offer.options.site.as_ref().and_then(|site| site.answer(&request)) {
+    Some(match context.options.site.as_ref().and_then(|site| site.respond(&request)) {
         Some(response) => Reply { len: body.wire_len, ..served(response.status, &response.headers, &response.body) },
         None => NOT_FOUND.into(),
     })
@@ -317,8 +326,8 @@ fn upgrade(head: &[u8]) -> Result<Vec<u8>, Status> {
 fn offers_subprotocol(request: &server::Request) -> Option<bool> {
     let mut offers = request.headers().get_all("Sec-WebSocket-Protocol").iter().peekable();
     offers.peek()?;
-    Some(offers.any(|offer| {
-        offer.as_bytes().split(|byte| *byte == b',').any(|name| name.trim_ascii() == SUBPROTOCOL.as_bytes())
+    Some(offers.any(|header| {
+        header.as_bytes().split(|byte| *byte == b',').any(|name| name.trim_ascii() == SUBPROTOCOL.as_bytes())
     }))
 }
 
@@ -336,8 +345,13 @@ mod tests {
         format!("{line}\r\n{headers}\r\n").into_bytes()
     }
 
-    fn offer(options: &Options) -> Offer<'_> {
-        Offer { options, peer: Peer::Direct(([192, 0, 2, 1], 1).into()), readiness: &|| Ok(()), charge: &|_| Ok(()) }
+    fn context(options: &Options) -> HttpContext<'_> {
+        HttpContext {
+            options,
+            peer: Peer::Direct(([192, 0, 2, 1], 1).into()),
+            readiness: &|| Ok(()),
+            charge: &|_| Ok(()),
+        }
     }
 
     fn with_site() -> Options {
@@ -345,20 +359,20 @@ mod tests {
     }
 
     fn status(request: &[u8]) -> u16 {
-        let reply = answer(request, offer(&Options::default()), || Ok(())).unwrap();
+        let reply = answer(request, context(&Options::default()), || Ok(())).unwrap();
         let text = String::from_utf8(reply.bytes).unwrap();
         assert_eq!(reply.next == Next::WebSocket, text.starts_with("HTTP/1.1 101"), "{text}");
         text[9..12].parse().unwrap()
     }
 
     #[test]
-    fn a_good_request_is_upgraded_with_the_key_and_the_subprotocol_confirmed() {
+    fn a_valid_request_is_upgraded_with_the_key_and_the_subprotocol_confirmed() {
         let headers = format!("{HEADERS}Sec-WebSocket-Protocol: other, chat.v1.json\r\n");
         let mut bytes = request("GET /v1/ws?x=1 HTTP/1.1", &headers);
         let head_len = bytes.len();
         bytes.extend_from_slice(b"frames");
 
-        let reply = answer(&bytes, offer(&Options::default()), || Ok(())).unwrap();
+        let reply = answer(&bytes, context(&Options::default()), || Ok(())).unwrap();
         assert_eq!((reply.next, reply.len), (Next::WebSocket, head_len));
         let text = String::from_utf8(reply.bytes).unwrap().to_ascii_lowercase();
         assert!(text.contains("sec-websocket-accept: s3pplmbitxaq9kygzzhzrbk+xoo="), "{text}");
@@ -373,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn other_paths_methods_and_plain_requests_are_told_what_is_wrong() {
+    fn other_paths_methods_and_plain_requests_get_an_error_status() {
         for (line, headers, expected) in [
             ("GET / HTTP/1.1", HEADERS, 404),
             ("POST /v1/else HTTP/1.1", "", 404),
@@ -396,7 +410,7 @@ mod tests {
     #[test]
     fn a_head_is_waited_for_up_to_its_limit() {
         let whole = request("GET /v1/ws HTTP/1.1", HEADERS);
-        assert_eq!(answer(&whole[..whole.len() - 1], offer(&Options::default()), || Ok(())), None);
+        assert_eq!(answer(&whole[..whole.len() - 1], context(&Options::default()), || Ok(())), None);
         let long = request("GET /v1/ws HTTP/1.1", &format!("{HEADERS}Cookie: {}\r\n", "x".repeat(HEAD_LEN_MAX)));
         assert_eq!(status(&long), 431);
         assert_eq!(status(&vec![b'x'; HEAD_LEN_MAX + 1]), 431);
@@ -406,7 +420,7 @@ mod tests {
     struct Echo;
 
     impl Site for Echo {
-        fn answer(&self, request: &site::Request<'_>) -> Option<site::Response> {
+        fn respond(&self, request: &site::Request<'_>) -> Option<site::Response> {
             let headers = vec![("Content-Type", "text/plain")];
             (request.path == "/echo").then(|| site::Response {
                 status: 200,
@@ -419,7 +433,7 @@ mod tests {
     #[test]
     fn a_site_answers_what_opens_no_websocket_once_the_body_is_here() {
         let head = request("POST /echo?x HTTP/1.1", "Host: x\r\ncontent-length: 5\r\n");
-        let ask = |bytes: &[u8]| answer(bytes, offer(&with_site()), || Ok(()));
+        let ask = |bytes: &[u8]| answer(bytes, context(&with_site()), || Ok(()));
         assert_eq!(ask(&[&head[..], b"hell"].concat()), None);
         let reply = ask(&[&head[..], b"hello, and more"].concat()).unwrap();
         assert_eq!((reply.next, reply.len), (Next::Served, head.len() + 5));
@@ -433,7 +447,7 @@ mod tests {
     #[test]
     fn paths_are_served_with_and_without_the_prefix() {
         let ask = |target: &str| {
-            let reply = answer(&request(&format!("GET {target} HTTP/1.1"), HEADERS), offer(&with_site()), || Ok(()));
+            let reply = answer(&request(&format!("GET {target} HTTP/1.1"), HEADERS), context(&with_site()), || Ok(()));
             String::from_utf8(reply.unwrap().bytes).unwrap()
         };
         for (target, status) in [
@@ -453,16 +467,16 @@ mod tests {
     #[test]
     fn the_answer_to_head_has_no_body() {
         for (path, status) in [("/v1/poll", "405"), ("/echo", "200"), ("/else", "404")] {
-            let asked = request(&format!("HEAD {path} HTTP/1.1"), "");
-            let reply = answer(&asked, offer(&with_site()), || Ok(())).unwrap();
+            let head_request = request(&format!("HEAD {path} HTTP/1.1"), "");
+            let reply = answer(&head_request, context(&with_site()), || Ok(())).unwrap();
             assert_eq!((&reply.bytes[9..12], head_len(&reply.bytes)), (status.as_bytes(), Some(reply.bytes.len())));
         }
     }
 
     #[test]
-    fn a_gateway_that_takes_nobody_says_503() {
+    fn a_gateway_that_accepts_no_clients_returns_503() {
         let reply =
-            answer(&request("GET /v1/ws HTTP/1.1", HEADERS), offer(&Options::default()), || Err(Refusal::Draining))
+            answer(&request("GET /v1/ws HTTP/1.1", HEADERS), context(&Options::default()), || Err(Refusal::Draining))
                 .unwrap();
         assert_eq!(reply.next, Next::Refused(Refusal::Draining));
         assert!(reply.bytes.starts_with(b"HTTP/1.1 503 "));
@@ -470,11 +484,11 @@ mod tests {
 
     #[test]
     fn pages_of_other_sites_connect_only_if_they_may() {
-        let origins = Origins::These(vec!["https://app.example".parse().unwrap()]);
+        let origins = Origins::Only(vec!["https://app.example".parse().unwrap()]);
         let options = Options { origins, ..Options::default() };
         let ask = |origin: &str| {
             let request = request("GET /v1/ws HTTP/1.1", &format!("{HEADERS}Origin: {origin}\r\n"));
-            answer(&request, offer(&options), || Ok(())).unwrap().next
+            answer(&request, context(&options), || Ok(())).unwrap().next
         };
         assert_eq!(ask("https://app.example"), Next::WebSocket);
         assert_eq!(ask("https://evil.example"), Next::Refused(Refusal::BadRequest));

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::mailbox::Mailbox;
+use crate::inbox::Inbox;
 
 /// A gateway's idle connections, oldest first.
 #[derive(Default)]
 pub(crate) struct IdleConnections {
-    mailboxes: Mutex<BTreeMap<u64, Arc<Mailbox>>>,
+    inboxes: Mutex<BTreeMap<u64, Arc<Inbox>>>,
     last_number: AtomicU64,
 }
 
@@ -20,35 +20,35 @@ pub(super) struct Entry {
 }
 
 impl IdleConnections {
-    pub(super) fn enter(self: &Arc<Self>, mailbox: &Arc<Mailbox>) -> Entry {
+    pub(super) fn insert(self: &Arc<Self>, inbox: &Arc<Inbox>) -> Entry {
         let number = self.last_number.fetch_add(1, Ordering::Relaxed);
-        self.mailboxes().insert(number, Arc::clone(mailbox));
+        self.inboxes().insert(number, Arc::clone(inbox));
         Entry { list: Arc::clone(self), number }
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.mailboxes().len()
+        self.inboxes().len()
     }
 
     /// Makes the oldest connection close. Returns false if there is none.
     pub(crate) fn evict_oldest(&self) -> bool {
-        let oldest = self.mailboxes().pop_first();
-        oldest.inspect(|(_, mailbox)| mailbox.wake()).is_some()
+        let oldest = self.inboxes().pop_first();
+        oldest.inspect(|(_, inbox)| inbox.wake()).is_some()
     }
 
-    fn mailboxes(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Mailbox>>> {
-        self.mailboxes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn inboxes(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Inbox>>> {
+        self.inboxes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Entry {
     pub(super) fn is_evicted(&self) -> bool {
-        !self.list.mailboxes().contains_key(&self.number)
+        !self.list.inboxes().contains_key(&self.number)
     }
 }
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        self.list.mailboxes().remove(&self.number);
+        self.list.inboxes().remove(&self.number);
     }
 }

@@ -3,6 +3,7 @@
 mod body;
 mod calls;
 mod connection;
+mod driver;
 mod frame;
 #[doc(hidden)]
 pub mod fuzzing;
@@ -12,7 +13,6 @@ mod outgoing;
 mod peer;
 pub(crate) mod proxy_protocol;
 mod request;
-mod talk;
 
 #[cfg(test)]
 mod tests;

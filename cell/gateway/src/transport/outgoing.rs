@@ -107,7 +107,7 @@ impl Outgoing {
     }
 
     /// The extra time for which a reader may appear stalled, after [`Self::poll_write`] has returned this result.
-    pub(super) fn excused_ms(&self, result: &Poll<io::Result<()>>) -> u64 {
+    pub(super) fn grace_ms(&self, result: &Poll<io::Result<()>>) -> u64 {
         if result.is_pending() && self.len() == 0 { UNSENT_MS } else { 0 }
     }
 

@@ -61,7 +61,7 @@ impl Peer {
             let name = name.to_ascii_lowercase();
             PROXY_HEADERS.iter().any(|start| name.starts_with(start))
         };
-        !matches!(self, Self::Direct(_)) || !request.is_recent || request.header_names().any(is_from_proxy)
+        !matches!(self, Self::Direct(_)) || !request.is_http_1_1 || request.header_names().any(is_from_proxy)
     }
 }
 

@@ -11,7 +11,7 @@ use ppp::{PartialResult, v1, v2};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::timeout;
 
-use super::talk::poll_read;
+use super::driver::poll_read;
 use crate::counters::Refusal;
 
 /// Version 2 allows 64 KiB of extensions. Proxies send a few hundred bytes.

@@ -14,7 +14,7 @@ pub(super) struct Request<'a> {
     pub(super) query: &'a str,
     headers: Vec<(&'a str, &'a [u8])>,
     /// The request uses HTTP/1.1, whose connections are persistent by default.
-    pub(super) is_recent: bool,
+    pub(super) is_http_1_1: bool,
 }
 
 impl<'a> Request<'a> {
@@ -24,10 +24,10 @@ impl<'a> Request<'a> {
         let mut request = httparse::Request::new(&mut headers);
         // The library also ends a head at bare line feeds, and what follows them would be skipped.
         request.parse(head).ok().filter(|status| *status == httparse::Status::Complete(head.len()))?;
-        let (method, target, is_recent) = (request.method?, request.path?, request.version == Some(1));
+        let (method, target, is_http_1_1) = (request.method?, request.path?, request.version == Some(1));
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let headers = request.headers.iter().map(|header| (header.name, header.value)).collect();
-        Some(Self { method, path, query, headers, is_recent })
+        Some(Self { method, path, query, headers, is_http_1_1 })
     }
 
     /// Takes the body from the bytes after the head. Returns `None` while it is incomplete.
@@ -38,7 +38,7 @@ impl<'a> Request<'a> {
         match (&lengths[..], &codings[..]) {
             ([], []) => Ok(Some(Body::default())),
             ([len], []) => body::read_sized(len, rest, len_max),
-            ([], [coding]) if self.is_recent && coding.eq_ignore_ascii_case(b"chunked") => {
+            ([], [coding]) if self.is_http_1_1 && coding.eq_ignore_ascii_case(b"chunked") => {
                 body::read_chunked(rest, len_max)
             }
             _ => Err(body::Error::AmbiguousLength),
@@ -75,7 +75,7 @@ impl<'a> Request<'a> {
 
     /// Whether the connection may be reused after the response.
     pub(super) fn keeps_alive(&self) -> bool {
-        self.is_recent && !self.header("connection").is_some_and(|value| value.to_ascii_lowercase().contains("close"))
+        self.is_http_1_1 && !self.header("connection").is_some_and(|value| value.to_ascii_lowercase().contains("close"))
     }
 }
 
@@ -87,7 +87,7 @@ mod tests {
         b"POST /v1/cmd?x=1&dev=phone HTTP/1.1\r\nHost: x\r\nauthorization: bearer abc\r\nContent-Length: 4\r\n\r\n";
 
     #[test]
-    fn a_request_says_who_asks_and_what() {
+    fn a_request_is_parsed_into_its_method_path_query_and_token() {
         let request = Request::parse(HEAD).unwrap();
         assert_eq!((request.method, request.path, request.query("dev")), ("POST", "/v1/cmd", Some("phone")));
         assert_eq!((request.bearer(), request.query("de")), (Some("abc"), None));

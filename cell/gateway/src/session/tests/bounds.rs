@@ -7,9 +7,9 @@ use crate::session::limits::BACKLOG_MAX;
 
 #[test]
 fn an_idle_session_is_small() {
-    let rig = Rig::live_at(0);
+    let fixture = Fixture::live_at(0);
     assert!(std::mem::size_of::<Session>() <= 320, "{}", std::mem::size_of::<Session>());
-    assert_eq!(rig.session.pending.len(), 0);
+    assert_eq!(fixture.session.pending.len(), 0);
 }
 
 /// Anything that can happen to a session.
@@ -27,8 +27,8 @@ enum Input {
 
 fn line() -> impl Strategy<Value = String> {
     prop_oneof![
-        Just(hello(&good_token(), None)),
-        Just(hello(&good_token(), Some(("k1", 3)))),
+        Just(hello(&valid_token(), None)),
+        Just(hello(&valid_token(), Some(("k1", 3)))),
         (0u32..5).prop_map(|id| send(id, "bob")),
         (0u32..5).prop_map(history),
         (0u64..30).prop_map(|u| format!("{{\"t\":\"ack\",\"u\":{u}}}")),
@@ -54,8 +54,12 @@ fn input() -> impl Strategy<Value = Input> {
             .prop_map(|(useq, covers)| FromHome::Events { session: ID, events: vec![event(useq, covers)] }),
         (0u64..30, 1u64..5).prop_map(|(from, count)| events(from..from + count)),
         (0u64..20).prop_map(done),
-        (0u64..20, any::<bool>()).prop_map(|(request, elsewhere)| failed(request, ErrorCode::Unavailable, elsewhere)),
-        Just(FromHome::NotNow { session: ID }),
+        (0u64..20, any::<bool>()).prop_map(|(request, is_misrouted)| failed(
+            request,
+            ErrorCode::Unavailable,
+            is_misrouted
+        )),
+        Just(FromHome::RetryLater { session: ID }),
     ];
     prop_oneof![
         4 => proptest::collection::vec(line(), 1..6).prop_map(|lines| Input::Text(lines.join("\n"))),
@@ -71,28 +75,28 @@ fn input() -> impl Strategy<Value = Input> {
 
 proptest! {
     #[test]
-    fn any_inputs_leave_the_session_sane(starts_well in any::<bool>(), inputs in proptest::collection::vec(input(), 1..80)) {
-        let mut rig = if starts_well { Rig::live_at(3) } else { Rig::connected() };
+    fn any_inputs_leave_the_session_sane(starts_live in any::<bool>(), inputs in proptest::collection::vec(input(), 1..80)) {
+        let mut fixture = if starts_live { Fixture::live_at(3) } else { Fixture::connected() };
         let (mut sent, mut answers) = (None, 0_usize);
         for input in inputs {
-            let was_closed = rig.session.is_closed();
+            let was_closed = fixture.session.is_closed();
             match input {
                 // As the transport does.
-                Input::Text(text) if rig.session.wants_input(rig.outputs.frames.len()) => rig.text(&text),
-                Input::Binary if rig.session.wants_input(rig.outputs.frames.len()) => rig.act(Session::binary),
+                Input::Text(text) if fixture.session.wants_input(fixture.outputs.frames.len()) => fixture.text(&text),
+                Input::Binary if fixture.session.wants_input(fixture.outputs.frames.len()) => fixture.act(Session::binary),
                 Input::Text(_) | Input::Binary => {}
-                Input::Home(message) => rig.home(message),
-                Input::Reset => rig.reset(&[key("alice"), with_bob().home()]),
-                Input::Pass(ms) => rig.pass(ms),
-                Input::Wrote => rig.act(|session, turn| session.wrote(turn, 0)),
-                Input::Drain => rig.act(|session, turn| session.drain(turn, Duration::from_secs(60), "drain")),
+                Input::Home(message) => fixture.home(message),
+                Input::Reset => fixture.reset(&[key("alice"), with_bob().home()]),
+                Input::Pass(ms) => fixture.advance(ms),
+                Input::Wrote => fixture.act(|session, turn| session.wrote(turn, 0)),
+                Input::Drain => fixture.act(|session, turn| session.drain(turn, Duration::from_secs(60), "drain")),
                 Input::Taken => {
-                    rig.home_messages();
+                    fixture.home_messages();
                 }
             }
-            prop_assert!(rig.session.pending.len() <= 64);
-            prop_assert!(rig.outputs.frames.len() < BACKLOG_MAX);
-            let frames = rig.raw_frames();
+            prop_assert!(fixture.session.pending.len() <= 64);
+            prop_assert!(fixture.outputs.frames.len() < BACKLOG_MAX);
+            let frames = fixture.raw_frames();
             prop_assert!(!was_closed || frames.is_empty(), "nothing is said after the end");
             answers += frames.len();
             for frame in frames {
@@ -111,75 +115,75 @@ proptest! {
         }
         prop_assert!(answers < 5_000);
         // A closed session needs no further wake-up.
-        if rig.session.is_closed() {
-            prop_assert_eq!(rig.session.next_wake_ms(rig.now()), None);
+        if fixture.session.is_closed() {
+            prop_assert_eq!(fixture.session.next_wake_ms(fixture.now()), None);
         }
     }
 }
 
 #[test]
-fn a_user_who_asks_too_much_is_told_when_to_go_on() {
-    let mut rig = Rig::live_at(0);
-    rig.environment.user_rates = Some(crate::Rates::new(std::num::NonZeroU32::MIN));
-    let ping = |rig: &mut Rig| {
-        rig.text("{\"t\":\"ping\",\"id\":1}");
-        rig.raw_frames().remove(0)
+fn a_user_over_the_rate_limit_gets_a_retry_delay() {
+    let mut fixture = Fixture::live_at(0);
+    fixture.environment.user_rates = Some(crate::Rates::new(std::num::NonZeroU32::MIN));
+    let ping = |fixture: &mut Fixture| {
+        fixture.text("{\"t\":\"ping\",\"id\":1}");
+        fixture.raw_frames().remove(0)
     };
-    assert!((0..10).all(|_| ping(&mut rig)["t"] == "pong"), "people act in bursts");
-    let refused = ping(&mut rig);
+    assert!((0..10).all(|_| ping(&mut fixture)["t"] == "pong"), "people act in bursts");
+    let refused = ping(&mut fixture);
     assert_eq!((&refused["code"], &refused["retry_ms"], &refused["temp"]), (&429.into(), &1000.into(), &true.into()));
-    rig.pass(1000);
-    assert_eq!(ping(&mut rig)["t"], "pong");
+    fixture.advance(1000);
+    assert_eq!(ping(&mut fixture)["t"], "pong");
 }
 
 #[test]
 fn a_change_of_many_members_counts_as_many_commands_and_still_gets_through() {
-    let mut rig = Rig::live_at(0);
-    rig.environment.user_rates = Some(crate::Rates::new(std::num::NonZeroU32::MIN));
+    let mut fixture = Fixture::live_at(0);
+    fixture.environment.user_rates = Some(crate::Rates::new(std::num::NonZeroU32::MIN));
     let group = ConversationId::group(&user("alice"), cell_types::MessageId::from_u128(1));
     let users: Vec<_> = (0..256).map(|number| format!("u{number}")).collect();
     let mid = "00000000-0000-4000-8000-000000000001";
     let add = json!({ "t": "add", "id": 1, "mid": mid, "conv": group.to_string(), "users": users }).to_string();
-    rig.text(&add);
-    assert_eq!((rig.raw_frames().len(), rig.home_messages().len()), (0, 1));
-    rig.text(&add);
-    let refused = rig.raw_frames().remove(0);
+    fixture.text(&add);
+    assert_eq!((fixture.raw_frames().len(), fixture.home_messages().len()), (0, 1));
+    fixture.text(&add);
+    let refused = fixture.raw_frames().remove(0);
     assert_eq!((&refused["code"], &refused["retry_ms"]), (&429.into(), &64_000.into()));
 }
 
 #[test]
 fn a_message_of_many_short_bad_lines_gets_no_more_errors_than_may_wait() {
-    let mut rig = Rig::live_at(0);
+    let mut fixture = Fixture::live_at(0);
     // The valid line resets the count of malformed ones.
-    rig.text(&"1\n1\n1\n1\n1\n1\n1\n1\n1\n{}\n".repeat(6_000));
-    assert_eq!(rig.closed(), Some(CloseCode::Overload));
-    assert!(rig.raw_frames().len() < 10_000);
+    fixture.text(&"1\n1\n1\n1\n1\n1\n1\n1\n1\n{}\n".repeat(6_000));
+    assert_eq!(fixture.closed(), Some(CloseCode::Overload));
+    assert!(fixture.raw_frames().len() < 10_000);
 }
 
 #[test]
-fn nobody_watches_other_users_all_the_time() {
-    let mut rig = Rig::live_at(0);
+fn changes_of_the_watch_list_are_rate_limited() {
+    let mut fixture = Fixture::live_at(0);
     for round in 0..200 {
         let users: Vec<_> = (0..200).map(|number| format!("u{round}-{number}")).collect();
-        rig.text(&json!({ "t": "watch", "id": round + 1, "users": users }).to_string());
+        fixture.text(&json!({ "t": "watch", "id": round + 1, "users": users }).to_string());
     }
-    assert!(rig.home_messages().len() <= 40_000);
-    let refused = rig.raw_frames().pop().unwrap();
+    assert!(fixture.home_messages().len() <= 40_000);
+    let refused = fixture.raw_frames().pop().unwrap();
     assert_eq!((&refused["code"], &refused["retry_ms"]), (&429.into(), &100.into()));
 
     // A list that changes by one at a time costs one.
-    rig.pass(1_000);
+    fixture.advance(1_000);
     for first in 0..300 {
         let users: Vec<_> = (first..first + 200).map(|number| format!("u{number}")).collect();
-        rig.text(&json!({ "t": "watch", "id": first + 1, "users": users }).to_string());
+        fixture.text(&json!({ "t": "watch", "id": first + 1, "users": users }).to_string());
     }
-    assert!(rig.raw_frames().iter().all(|frame| frame["t"] != "err"));
+    assert!(fixture.raw_frames().iter().all(|frame| frame["t"] != "err"));
 }
 
 #[test]
 fn a_user_with_too_many_connections_gets_no_further_one() {
-    let mut rig = Rig::opening();
-    rig.home(FromHome::Crowded { session: ID });
-    assert_eq!(rig.frames(), ["err null slow_down"]);
-    assert_eq!(rig.closed(), Some(CloseCode::Overload));
+    let mut fixture = Fixture::opening();
+    fixture.home(FromHome::TooManyConnections { session: ID });
+    assert_eq!(fixture.frames(), ["err null slow_down"]);
+    assert_eq!(fixture.closed(), Some(CloseCode::Overload));
 }

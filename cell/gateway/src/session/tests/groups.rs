@@ -14,10 +14,10 @@ fn group() -> ConversationId {
     ConversationId::group(&user("alice"), mid(1))
 }
 
-fn asked(rig: &mut Rig, mut command: Value) -> Vec<(PlacementKey, HomeCommand)> {
+fn forwarded(fixture: &mut Fixture, mut command: Value) -> Vec<(PlacementKey, HomeCommand)> {
     command["id"] = json!(5);
-    rig.text(&command.to_string());
-    let commands = rig.home_messages().into_iter().filter_map(|(to, message)| match message {
+    fixture.text(&command.to_string());
+    let commands = fixture.home_messages().into_iter().filter_map(|(to, message)| match message {
         ToHome::Command { command, .. } => Some((to, command)),
         _ => None,
     });
@@ -100,13 +100,13 @@ fn every_command_of_a_group_goes_to_the_groups_home() {
             }),
         ),
     ] {
-        let mut rig = Rig::live_at(0);
-        assert_eq!(asked(&mut rig, command.clone()), [(group().home(), expected)], "{command}");
+        let mut fixture = Fixture::live_at(0);
+        assert_eq!(forwarded(&mut fixture, command.clone()), [(group().home(), expected)], "{command}");
     }
 }
 
 #[test]
-fn what_no_group_can_be_asked_is_answered_here() {
+fn invalid_group_commands_are_answered_by_the_gateway() {
     let conv = group().to_string();
     let many: Vec<String> = (0..257).map(|n| format!("u{n}")).collect();
     for (command, name) in [
@@ -117,10 +117,10 @@ fn what_no_group_can_be_asked_is_answered_here() {
         (json!({"t": "members", "conv": conv, "cursor": "the next"}), "bad_request"),
         (json!({"t": "receipts", "conv": conv, "cseq": 1, "cursor": "-1"}), "bad_request"),
     ] {
-        let mut rig = Rig::live_at(0);
-        assert_eq!(asked(&mut rig, command), []);
-        assert_eq!(rig.frames(), [format!("err 5 {name}")]);
-        rig.assert_goes_on();
+        let mut fixture = Fixture::live_at(0);
+        assert_eq!(forwarded(&mut fixture, command), []);
+        assert_eq!(fixture.frames(), [format!("err 5 {name}")]);
+        fixture.assert_open();
     }
 }
 
@@ -140,10 +140,10 @@ fn the_answers_of_a_groups_home_are_passed_on() {
             json!({"t": "members", "id": 5, "conv": conv, "members": [{"user": "alice", "role": "owner"}], "next": "1"}),
         ),
     ] {
-        let mut rig = Rig::live_at(0);
-        asked(&mut rig, command);
-        rig.home(FromHome::Answered { session: ID, request: RequestId(1), result: Ok(answer) });
-        assert_eq!(rig.raw_frames(), [expected]);
+        let mut fixture = Fixture::live_at(0);
+        forwarded(&mut fixture, command);
+        fixture.home(FromHome::Response { session: ID, request: RequestId(1), result: Ok(answer) });
+        assert_eq!(fixture.raw_frames(), [expected]);
     }
 }
 
@@ -162,37 +162,37 @@ fn send_to_group(id: u32) -> String {
 
 #[test]
 fn lists_of_members_are_pages_of_which_two_are_asked_for_at_a_time() {
-    let mut rig = Rig::live_at(0);
-    rig.text(&[members(1), history(2), members(3), leave(4)].join("\n"));
-    assert_eq!(rig.requests(), [1, 2, 4]);
-    rig.home(done(1));
-    assert_eq!(rig.requests(), [3]);
+    let mut fixture = Fixture::live_at(0);
+    fixture.text(&[members(1), history(2), members(3), leave(4)].join("\n"));
+    assert_eq!(fixture.requests(), [1, 2, 4]);
+    fixture.home(done(1));
+    assert_eq!(fixture.requests(), [3]);
 }
 
 #[test]
 fn a_change_of_a_group_keeps_its_place_among_the_sends_to_it() {
-    let mut rig = Rig::live_at(0);
-    rig.text(&leave(1));
-    rig.home_messages();
-    rig.home(failed(1, ErrorCode::Unavailable, true));
-    rig.text(&[send_to_group(2), members(3)].join("\n"));
-    assert_eq!(rig.requests(), [3], "only a page overtakes it");
-    rig.pass(100);
-    assert_eq!(rig.requests(), [1]);
-    rig.home(done(1));
-    assert_eq!(rig.requests(), [2]);
+    let mut fixture = Fixture::live_at(0);
+    fixture.text(&leave(1));
+    fixture.home_messages();
+    fixture.home(failed(1, ErrorCode::Unavailable, true));
+    fixture.text(&[send_to_group(2), members(3)].join("\n"));
+    assert_eq!(fixture.requests(), [3], "only a page overtakes it");
+    fixture.advance(100);
+    assert_eq!(fixture.requests(), [1]);
+    fixture.home(done(1));
+    assert_eq!(fixture.requests(), [2]);
 }
 
 #[test]
-fn a_leave_keeps_its_name_however_often_it_is_sent_and_the_next_has_another() {
-    let mut rig = Rig::live_at(0);
-    rig.text(&leave(1));
-    rig.home(failed(1, ErrorCode::Unavailable, true));
-    rig.pass(100);
-    rig.reset(&[group().home()]);
-    rig.home(done(1));
-    rig.text(&leave(1));
-    let names = rig.home_messages().into_iter().filter_map(|(_, message)| match message {
+fn a_leave_keeps_its_id_however_often_it_is_sent_and_the_next_has_another() {
+    let mut fixture = Fixture::live_at(0);
+    fixture.text(&leave(1));
+    fixture.home(failed(1, ErrorCode::Unavailable, true));
+    fixture.advance(100);
+    fixture.reset(&[group().home()]);
+    fixture.home(done(1));
+    fixture.text(&leave(1));
+    let names = fixture.home_messages().into_iter().filter_map(|(_, message)| match message {
         ToHome::Command { trace, .. } => Some(trace.as_mid()),
         _ => None,
     });
@@ -200,23 +200,24 @@ fn a_leave_keeps_its_name_however_often_it_is_sent_and_the_next_has_another() {
 }
 
 #[test]
-fn a_change_is_never_on_the_way_together_with_sends_or_another_change() {
-    let mut rig = Rig::live_at(0);
-    rig.text(&[send_to_group(1), send_to_group(2), leave(3), leave(4), send_to_group(5), send_to_group(6)].join("\n"));
+fn a_change_is_never_in_flight_together_with_sends_or_another_change() {
+    let mut fixture = Fixture::live_at(0);
+    fixture
+        .text(&[send_to_group(1), send_to_group(2), leave(3), leave(4), send_to_group(5), send_to_group(6)].join("\n"));
     let turns: [&[u64]; 4] = [&[1, 2], &[3], &[4], &[5, 6]];
     for turn in turns {
-        assert_eq!(rig.requests(), turn);
-        turn.iter().for_each(|request| rig.home(done(*request)));
+        assert_eq!(fixture.requests(), turn);
+        turn.iter().for_each(|request| fixture.home(done(*request)));
     }
 }
 
 #[test]
-fn what_waited_for_a_change_without_an_answer_goes_when_that_is_given_up() {
-    let mut rig = Rig::live_at(0);
-    rig.text(&leave(1));
-    rig.pass(5_000);
-    rig.text(&send_to_group(2));
-    assert_eq!(rig.requests(), [1]);
-    rig.pass(5_000);
-    assert_eq!((rig.frames(), rig.requests()), (vec!["err 1 unavailable".to_owned()], vec![2]));
+fn a_send_that_waited_for_a_change_is_dispatched_when_that_times_out() {
+    let mut fixture = Fixture::live_at(0);
+    fixture.text(&leave(1));
+    fixture.advance(5_000);
+    fixture.text(&send_to_group(2));
+    assert_eq!(fixture.requests(), [1]);
+    fixture.advance(5_000);
+    assert_eq!((fixture.frames(), fixture.requests()), (vec!["err 1 unavailable".to_owned()], vec![2]));
 }

@@ -10,10 +10,10 @@ mod groups;
 mod homes;
 mod opening;
 mod order;
-mod personal;
 mod stranded;
 mod time;
 mod traces;
+mod user_settings;
 mod watching;
 
 use std::sync::Arc;
@@ -25,8 +25,8 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::counters::Counters;
-use crate::home::{HomeCommand, HomeError, Open, OpenFrom, Opened, RequestId, Stay};
-use crate::test_support::{START, TOKEN_LIFE_MS, dated_jwt, good_jwt, hello, jwt, keyring, send, verifier};
+use crate::home::{HomeCommand, HomeError, Open, OpenFrom, Opened, RequestId, SubscriptionKind};
+use crate::test_support::{START, TOKEN_LIFE_MS, dated_jwt, hello, jwt, keyring, send, valid_jwt, verifier};
 use crate::token::{GRACE_DEFAULT, Keyring};
 
 const ID: SessionId = SessionId(1);
@@ -44,8 +44,8 @@ fn with_bob() -> ConversationId {
     ConversationId::direct(&user("alice"), &user("bob"))
 }
 
-fn good_token() -> String {
-    good_jwt("alice")
+fn valid_token() -> String {
+    valid_jwt("alice")
 }
 
 fn environment(keyring: Keyring) -> Environment {
@@ -65,14 +65,14 @@ fn environment(keyring: Keyring) -> Environment {
 }
 
 /// A session whose whole environment the test controls.
-struct Rig {
+struct Fixture {
     session: Session,
     environment: Environment,
     outputs: Outputs,
     now_ms: u64,
 }
 
-impl Rig {
+impl Fixture {
     /// A connection on which nothing was sent.
     fn connected() -> Self {
         Self {
@@ -85,18 +85,18 @@ impl Rig {
 
     /// A session of alice's phone that awaits its home's response.
     fn opening() -> Self {
-        let mut rig = Self::connected();
-        rig.text(&hello(&good_token(), None));
-        assert!(matches!(&rig.home_messages()[..], [(_, ToHome::Open(_))]));
-        rig
+        let mut fixture = Self::connected();
+        fixture.text(&hello(&valid_token(), None));
+        assert!(matches!(&fixture.home_messages()[..], [(_, ToHome::Open(_))]));
+        fixture
     }
 
     /// A session of alice's phone, live, that was sent everything up to `useq`.
     fn live_at(useq: u64) -> Self {
-        let mut rig = Self::opening();
-        rig.home(fresh(1, useq, useq));
-        assert_eq!(rig.frames(), ["welcome fresh=new", &format!("snap {useq}"), &format!("live {useq}")]);
-        rig
+        let mut fixture = Self::opening();
+        fixture.home(fresh(1, useq, useq));
+        assert_eq!(fixture.frames(), ["welcome fresh=new", &format!("snap {useq}"), &format!("live {useq}")]);
+        fixture
     }
 
     fn now(&self) -> Now {
@@ -122,7 +122,7 @@ impl Rig {
     }
 
     /// Advances time, and wakes the session whenever it has asked for it.
-    fn pass(&mut self, ms: u64) {
+    fn advance(&mut self, ms: u64) {
         let end = self.now_ms + ms;
         while let Some(next) = self.session.next_wake_ms(self.now()).filter(|next| *next <= end) {
             self.now_ms = next.max(self.now_ms);
@@ -163,7 +163,7 @@ impl Rig {
     }
 
     #[track_caller]
-    fn assert_goes_on(&self) {
+    fn assert_open(&self) {
         assert_eq!(self.closed(), None);
     }
 }
@@ -218,10 +218,10 @@ fn events(numbers: impl IntoIterator<Item = u64>) -> FromHome {
 }
 
 fn done(request: u64) -> FromHome {
-    FromHome::Answered { session: ID, request: RequestId(request), result: Ok(Answer::Done) }
+    FromHome::Response { session: ID, request: RequestId(request), result: Ok(Answer::Done) }
 }
 
-fn failed(request: u64, code: ErrorCode, elsewhere: bool) -> FromHome {
-    let error = HomeError { code, retry_ms: Some(40), message: "because".into(), elsewhere };
-    FromHome::Answered { session: ID, request: RequestId(request), result: Err(error) }
+fn failed(request: u64, code: ErrorCode, is_misrouted: bool) -> FromHome {
+    let error = HomeError { code, retry_ms: Some(40), message: "because".into(), is_misrouted };
+    FromHome::Response { session: ID, request: RequestId(request), result: Err(error) }
 }

@@ -6,7 +6,7 @@ use cell_protocol::Operation;
 
 use super::*;
 use crate::home::TraceId;
-use crate::session::limits::ANSWER_MS;
+use crate::session::limits::COMMAND_TIMEOUT_MS;
 use crate::traces::{CommandSpan, Tracer};
 
 /// A tracer that also serves as its own span.
@@ -27,31 +27,31 @@ impl CommandSpan for Recorder {
 }
 
 /// A session that has sent one command to its home, and the trace ID in that command.
-fn asking() -> (Rig, Recorder, TraceId) {
-    let (mut rig, recorder) = (Rig::live_at(0), Recorder::default());
-    rig.environment.tracer = Some(Arc::new(recorder.clone()));
-    rig.text(&history(1));
-    let [(_, ToHome::Command { trace, .. })] = rig.home_messages()[..] else { panic!("expected one command") };
-    (rig, recorder, trace)
+fn with_pending_command() -> (Fixture, Recorder, TraceId) {
+    let (mut fixture, recorder) = (Fixture::live_at(0), Recorder::default());
+    fixture.environment.tracer = Some(Arc::new(recorder.clone()));
+    fixture.text(&history(1));
+    let [(_, ToHome::Command { trace, .. })] = fixture.home_messages()[..] else { panic!("expected one command") };
+    (fixture, recorder, trace)
 }
 
 #[test]
 fn a_command_that_is_sent_again_has_one_span_which_ends_with_the_last_answer() {
-    let (mut rig, recorder, trace) = asking();
+    let (mut fixture, recorder, trace) = with_pending_command();
 
-    rig.home(failed(1, ErrorCode::Unavailable, true));
-    rig.pass(1_000);
-    rig.home(failed(1, ErrorCode::Denied, false));
+    fixture.home(failed(1, ErrorCode::Unavailable, true));
+    fixture.advance(1_000);
+    fixture.home(failed(1, ErrorCode::Denied, false));
 
     assert_eq!(*recorder.0.lock().unwrap(), [format!("begin hist {trace}"), "end Some(Denied)".to_owned()]);
 }
 
 #[test]
 fn the_span_of_a_command_that_times_out_is_dropped() {
-    let (mut rig, recorder, trace) = asking();
+    let (mut fixture, recorder, trace) = with_pending_command();
     let with_span = Arc::strong_count(&recorder.0);
 
-    rig.pass(ANSWER_MS);
+    fixture.advance(COMMAND_TIMEOUT_MS);
 
     assert_eq!(Arc::strong_count(&recorder.0), with_span - 1);
     assert_eq!(*recorder.0.lock().unwrap(), [format!("begin hist {trace}")]);

@@ -7,26 +7,26 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{Connection, HANDSHAKE_MS, Stage, closing};
-use crate::counters::{Refusal, count, discount};
+use crate::counters::{Refusal, count, decrement};
 use crate::home::SessionId;
 use crate::session::{Call, Now, Reply};
-use crate::transport::calls::Manners;
-use crate::transport::http::{self, Next, Offer, REQUEST_LEN_MAX};
-use crate::transport::talk::{Talk, poll_read};
+use crate::transport::calls::Responder;
+use crate::transport::driver::{Driver, poll_read};
+use crate::transport::http::{self, HttpContext, Next, REQUEST_LEN_MAX};
 
 /// A request earns a millisecond of extra time for this many bytes, so 32 kbit/s are enough for any request. The time
 /// cannot be accumulated.
 const REQUEST_BYTES_PER_MS: u64 = 4;
 
 /// The retry interval for a request that arrived before this replica had its keys.
-const LOOK_AGAIN_MS: u64 = 50;
+const NOT_READY_RETRY_MS: u64 = 50;
 
 /// How long a request waits for the keys at a replica that is joining. It cannot be shorter, because a late initial
 /// member briefly appears to be joining.
 const JOINING_WAIT_MS: u64 = 500;
 
 /// How long a poll's session waits for the next poll. The connection may stay open for longer.
-pub(super) const REST_MS: u64 = 5_000;
+pub(super) const SUSPEND_MS: u64 = 5_000;
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// Waits for the next request, after everything has been answered.
@@ -37,37 +37,37 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             Poll::Ready(Ok(read @ 1..)) => {
                 count(&self.shared.counters().bytes_in, read as u64);
                 self.stage = next_request(received, now);
-                return self.shake_hands(cx, now);
+                return self.handshake(cx, now);
             }
             Poll::Pending if now.monotonic_ms < since_ms + self.shared.idle_timeout_ms() => {}
             _ => return self.done(),
         }
-        self.tend_rest(cx, now);
-        if now.monotonic_ms >= since_ms + REST_MS {
-            self.end_rest(cx, now);
+        self.drive_suspended(cx, now);
+        if now.monotonic_ms >= since_ms + SUSPEND_MS {
+            self.end_suspended(cx, now);
         }
         // A suspended session counts as open, so its connection is not evicted.
-        if let (Stage::Idle { entry: entry @ None, .. }, None) = (&mut self.stage, &self.resting) {
+        if let (Stage::Idle { entry: entry @ None, .. }, None) = (&mut self.stage, &self.suspended) {
             self.shared.trim_idle();
-            *entry = Some(self.shared.idle.enter(&self.mailbox));
+            *entry = Some(self.shared.idle.insert(&self.inbox));
         }
         false
     }
 
     /// Delivers messages and timers to the session that is waiting for the next request.
-    fn tend_rest(&mut self, cx: &mut Context<'_>, now: Now) {
-        let Some(talk) = &mut self.resting else { return };
-        talk.hear(self.mailbox.take(), &self.shared, now);
-        talk.wake(&self.shared, now);
-        talk.tell_homes(&self.shared);
-        if talk.session.is_closed() {
-            self.end_rest(cx, now);
+    fn drive_suspended(&mut self, cx: &mut Context<'_>, now: Now) {
+        let Some(driver) = &mut self.suspended else { return };
+        driver.handle_signals(self.inbox.take(), &self.shared, now);
+        driver.wake(&self.shared, now);
+        driver.flush_to_homes(&self.shared);
+        if driver.session.is_closed() {
+            self.end_suspended(cx, now);
         }
     }
 
-    pub(super) fn shake_hands(&mut self, cx: &mut Context<'_>, now: Now) -> bool {
-        self.tend_rest(cx, now);
-        let Stage::Handshake { received, deadline_ms, looks_again_ms, is_first } = &mut self.stage else {
+    pub(super) fn handshake(&mut self, cx: &mut Context<'_>, now: Now) -> bool {
+        self.drive_suspended(cx, now);
+        let Stage::Handshake { received, deadline_ms, retry_at_ms, is_first } = &mut self.stage else {
             return false;
         };
         let is_late = *deadline_ms <= now.monotonic_ms;
@@ -77,7 +77,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             let result = self.outgoing.poll_write(cx, &mut self.stream, &mut Vec::new(), &mut written);
             count(&self.shared.counters().bytes_out, written as u64);
             if written > 0 {
-                *deadline_ms = now.monotonic_ms + HANDSHAKE_MS + self.outgoing.excused_ms(&result);
+                *deadline_ms = now.monotonic_ms + HANDSHAKE_MS + self.outgoing.grace_ms(&result);
             }
             match result {
                 Poll::Ready(Ok(())) if received.is_empty() => {
@@ -90,14 +90,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             }
         }
         // Buffered requests are answered before more are read.
-        let looks_again = looks_again_ms.is_some_and(|at| at <= now.monotonic_ms);
-        let read = if looks_again || received.len() > REQUEST_LEN_MAX {
+        let is_retry_due = retry_at_ms.is_some_and(|at| at <= now.monotonic_ms);
+        let read = if is_retry_due || received.len() > REQUEST_LEN_MAX {
             Poll::Pending
         } else {
             poll_read(cx, &mut self.stream, |bytes| received.extend_from_slice(bytes))
         };
         match read {
-            Poll::Pending if looks_again => {}
+            Poll::Pending if is_retry_due => {}
             // Data that arrived in time is accepted, even if this process has stalled since.
             Poll::Pending if !is_late => return false,
             Poll::Ready(Ok(read)) if read > 0 => {
@@ -105,8 +105,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 let earned_ms = read as u64 / REQUEST_BYTES_PER_MS;
                 *deadline_ms = (*deadline_ms + earned_ms).min(now.monotonic_ms + HANDSHAKE_MS);
             }
-            Poll::Pending => return self.refused(Refusal::TimedOut),
-            Poll::Ready(_) => return self.refused(Refusal::Gone),
+            Poll::Pending => return self.refuse(Refusal::TimedOut),
+            Poll::Ready(_) => return self.refuse(Refusal::Gone),
         }
         let (shared, charged) = (&*self.shared, Cell::new(None));
         let charge = |client| {
@@ -114,10 +114,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             charged.set(Some(result.map(|()| client)));
             result
         };
-        let offer =
-            Offer { options: shared.options(), peer: self.peer, readiness: &|| shared.readiness(), charge: &charge };
-        let Some(reply) = http::answer(received, offer, || self.shared.admits()) else {
-            *looks_again_ms = None;
+        let context = HttpContext {
+            options: shared.options(),
+            peer: self.peer,
+            readiness: &|| shared.readiness(),
+            charge: &charge,
+        };
+        let Some(reply) = http::answer(received, context, || self.shared.admits()) else {
+            *retry_at_ms = None;
             if http::awaits_continue(received) {
                 self.outgoing.push_raw(http::CONTINUE);
                 *is_first = false;
@@ -134,114 +138,115 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let waited_ms = (now.monotonic_ms + HANDSHAKE_MS).saturating_sub(*deadline_ms);
         let is_worth_waiting = || !is_late && (waited_ms < JOINING_WAIT_MS || !(self.shared.is_joining)());
         if reply.next == Next::Refused(Refusal::NotReady) && is_worth_waiting() {
-            *looks_again_ms = Some((now.monotonic_ms + LOOK_AGAIN_MS).min(*deadline_ms));
+            *retry_at_ms = Some((now.monotonic_ms + NOT_READY_RETRY_MS).min(*deadline_ms));
             self.shared.refund(charged);
             return true;
         }
         self.outgoing.push_raw(&reply.bytes);
         let rest = received.split_off(reply.len);
         if !matches!(reply.next, Next::Call(..)) {
-            self.end_rest(cx, now);
+            self.end_suspended(cx, now);
         }
         let is_reused = std::mem::replace(&mut self.has_served, true);
         match reply.next {
             Next::WebSocket => {
-                let id = self.enter();
-                self.stage = Stage::Open(Box::new(Talk::new(id, now, &rest)));
+                let id = self.register_session();
+                self.stage = Stage::Open(Box::new(Driver::new(id, now, &rest)));
             }
-            Next::Call(call, manners) => {
+            Next::Call(call, responder) => {
                 // Without a proxy, a signed-in client would send these over the connection that it has.
                 let continues = match &*call {
                     Call::Commands { .. } => true,
                     Call::Poll(poll) => poll.hello.resume.is_some(),
                     Call::Listen(_) => false,
                 };
-                self.take_call(cx, *call, manners, &rest, now);
-                let is_refused = |talk: &Talk| talk.outputs.reply.as_ref().is_some_and(|reply| reply.status != 200);
-                if is_reused && continues && matches!(&self.stage, Stage::Open(talk) if !is_refused(talk)) {
+                self.start_call(cx, *call, responder, &rest, now);
+                let is_refused =
+                    |driver: &Driver| driver.outputs.reply.as_ref().is_some_and(|reply| reply.status != 200);
+                if is_reused && continues && matches!(&self.stage, Stage::Open(driver) if !is_refused(driver)) {
                     self.shared.refund(charged);
                 }
             }
-            Next::Transfer(handover) => self.stage = Stage::Transfer { received: rest, handover },
+            Next::Transfer(transfer) => self.stage = Stage::Transfer { received: rest, transfer },
             Next::Request => self.stage = next_request(rest, now),
             Next::Served => self.stage = closing(now),
             Next::Refused(refusal) => {
-                self.refused(refusal);
+                self.refuse(refusal);
                 self.stage = closing(now);
             }
         }
         true
     }
 
-    fn enter(&mut self) -> SessionId {
-        let id = self.shared.enter(&self.mailbox);
+    fn register_session(&mut self) -> SessionId {
+        let id = self.shared.register(&self.inbox);
         self.session = Some(id);
         let counters = self.shared.counters();
-        discount(&counters.handshakes);
+        decrement(&counters.handshakes);
         count(&counters.connections, 1);
         count(&counters.accepted, 1);
         tracing::debug!(session = id.0, peer = ?self.peer, "session started");
         id
     }
 
-    fn take_call(&mut self, cx: &mut Context<'_>, mut call: Call, manners: Manners, rest: &[u8], now: Now) {
-        if let Some(mut talk) = self.resting.take() {
-            match talk.goes_on(call, &manners, rest, &self.shared, now) {
+    fn start_call(&mut self, cx: &mut Context<'_>, mut call: Call, responder: Responder, rest: &[u8], now: Now) {
+        if let Some(mut driver) = self.suspended.take() {
+            match driver.resume(call, &responder, rest, &self.shared, now) {
                 Ok(()) => {
-                    self.stage = Stage::Open(talk);
+                    self.stage = Stage::Open(driver);
                     return;
                 }
                 Err(other) => call = other,
             }
-            self.resting = Some(talk);
-            self.end_rest(cx, now);
+            self.suspended = Some(driver);
+            self.end_suspended(cx, now);
         }
-        let stream_head = matches!(call, Call::Listen(_)).then(|| (manners.write_stream_head(), manners.framing));
-        let id = self.enter();
-        let talk = Talk::called(id, call, manners, rest, &self.shared, now);
-        if let Some((head, framing)) = stream_head.filter(|_| talk.outputs.reply.is_none()) {
+        let stream_head = matches!(call, Call::Listen(_)).then(|| (responder.write_stream_head(), responder.framing));
+        let id = self.register_session();
+        let driver = Driver::from_call(id, call, responder, rest, &self.shared, now);
+        if let Some((head, framing)) = stream_head.filter(|_| driver.outputs.reply.is_none()) {
             self.outgoing.push_raw(&head);
             self.outgoing.framing = framing;
         }
-        self.stage = Stage::Open(Box::new(talk));
+        self.stage = Stage::Open(Box::new(driver));
     }
 
     /// Writes the response to the session's request. Another request may follow, and a poll's session waits for it.
-    pub(super) fn answered(&mut self, cx: &mut Context<'_>, now: Now, reply: &Reply) -> bool {
-        let Stage::Open(talk) = &mut self.stage else { return false };
-        talk.tell_homes(&self.shared);
-        if talk.outputs.close.is_some() {
-            self.shared.counters().close(talk.outputs.close);
+    pub(super) fn respond(&mut self, cx: &mut Context<'_>, now: Now, reply: &Reply) -> bool {
+        let Stage::Open(driver) = &mut self.stage else { return false };
+        driver.flush_to_homes(&self.shared);
+        if driver.outputs.close.is_some() {
+            self.shared.counters().close(driver.outputs.close);
         }
-        let Some((manners, early)) = talk.take_request() else { return self.done() };
-        self.outgoing.push_raw(&manners.write(reply));
-        let next = if manners.keeps_alive { next_request(early, now) } else { closing(now) };
-        if let Stage::Open(talk) = std::mem::replace(&mut self.stage, next) {
-            self.resting = Some(talk);
+        let Some((responder, early)) = driver.take_request() else { return self.done() };
+        self.outgoing.push_raw(&responder.write(reply));
+        let next = if responder.keeps_alive { next_request(early, now) } else { closing(now) };
+        if let Stage::Open(driver) = std::mem::replace(&mut self.stage, next) {
+            self.suspended = Some(driver);
         }
-        if !manners.keeps_alive || self.resting.as_ref().is_some_and(|talk| talk.session.is_closed()) {
-            self.end_rest(cx, now);
+        if !responder.keeps_alive || self.suspended.as_ref().is_some_and(|driver| driver.session.is_closed()) {
+            self.end_suspended(cx, now);
         }
         true
     }
 
     /// Ends the session that was waiting for another request.
-    pub(super) fn end_rest(&mut self, cx: &mut Context<'_>, now: Now) {
-        let Some(mut talk) = self.resting.take() else { return };
-        talk.leave(&self.shared, now);
+    pub(super) fn end_suspended(&mut self, cx: &mut Context<'_>, now: Now) {
+        let Some(mut driver) = self.suspended.take() else { return };
+        driver.close(&self.shared, now);
         if let Some(id) = self.session.take() {
-            self.shared.leave(id);
+            self.shared.unregister(id);
             let counters = self.shared.counters();
-            discount(&counters.connections);
+            decrement(&counters.connections);
             count(&counters.handshakes, 1);
         }
         // Late messages for that session must not reach the next one.
-        (self.mailbox, self.armed_ms) = (Arc::default(), u64::MAX);
-        self.mailbox.register(cx.waker());
+        (self.inbox, self.armed_ms) = (Arc::default(), u64::MAX);
+        self.inbox.register(cx.waker());
     }
 }
 
 fn next_request(received: Vec<u8>, now: Now) -> Stage {
-    let looks_again_ms = (!received.is_empty()).then_some(now.monotonic_ms);
-    Stage::Handshake { received, deadline_ms: now.monotonic_ms + HANDSHAKE_MS, looks_again_ms, is_first: false }
+    let retry_at_ms = (!received.is_empty()).then_some(now.monotonic_ms);
+    Stage::Handshake { received, deadline_ms: now.monotonic_ms + HANDSHAKE_MS, retry_at_ms, is_first: false }
 }

@@ -5,7 +5,7 @@ mod crowd;
 mod hostile;
 mod http;
 mod proxies;
-mod talk;
+mod websocket;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -23,7 +23,7 @@ use tokio_tungstenite::tungstenite::client::ClientRequestBuilder;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
 use crate::home::{FromHome, HomeCommand, Open, OpenFrom, Opened, SessionId, ToHome};
-use crate::test_support::{START, good_jwt, hello, keyring, verifier};
+use crate::test_support::{START, hello, keyring, valid_jwt, verifier};
 use crate::token::Keyring;
 use crate::{Gateway, Homes, Options, Seams};
 
@@ -31,7 +31,7 @@ use crate::{Gateway, Homes, Options, Seams};
 #[derive(Default)]
 struct FakeHome {
     gateway: OnceLock<Weak<Gateway>>,
-    heard: Mutex<Vec<ToHome>>,
+    received: Mutex<Vec<ToHome>>,
     /// Bytes of a page of history.
     page_len: usize,
 }
@@ -42,7 +42,7 @@ impl Homes for FakeHome {
     }
 
     fn send(&self, _: PlacementKey, message: ToHome) {
-        self.heard.lock().unwrap().push(message.clone());
+        self.received.lock().unwrap().push(message.clone());
         let gateway = self.gateway.get().and_then(Weak::upgrade).unwrap();
         match message {
             ToHome::Open(Open { session, attempt, from, .. }) => {
@@ -68,25 +68,25 @@ impl Homes for FakeHome {
                     }
                     _ => Answer::Done,
                 };
-                gateway.deliver(FromHome::Answered { session, request, result: Ok(answer) });
+                gateway.deliver(FromHome::Response { session, request, result: Ok(answer) });
             }
 
             ToHome::Typing { session, user: from, conversation } => {
                 let to = vec!["bob".parse().unwrap()];
-                gateway.deliver(FromHome::TellTyping { session, from, conversation, to });
+                gateway.deliver(FromHome::NotifyTyping { session, from, conversation, to });
             }
             ToHome::Inline { .. }
             | ToHome::Acknowledge { .. }
             | ToHome::Close { .. }
             | ToHome::Watch { .. }
-            | ToHome::TellTyping { .. } => {}
+            | ToHome::NotifyTyping { .. } => {}
         }
     }
 }
 
 impl FakeHome {
-    fn heard(&self, is_it: impl Fn(&ToHome) -> bool) -> usize {
-        self.heard.lock().unwrap().iter().filter(|message| is_it(message)).count()
+    fn received(&self, matches_filter: impl Fn(&ToHome) -> bool) -> usize {
+        self.received.lock().unwrap().iter().filter(|message| matches_filter(message)).count()
     }
 }
 
@@ -110,13 +110,13 @@ fn event(useq: u64, len: usize) -> Event {
 }
 
 /// A gateway and its home.
-struct World {
+struct Fixture {
     gateway: Arc<Gateway>,
     home: Arc<FakeHome>,
     is_joining: Arc<AtomicBool>,
 }
 
-impl World {
+impl Fixture {
     fn new() -> Self {
         Self::with(Options::default(), keyring(), 0)
     }
@@ -124,10 +124,10 @@ impl World {
     fn with(options: Options, keyring: Keyring, page_len: usize) -> Self {
         let start = Instant::now();
         let is_joining = Arc::new(AtomicBool::new(false));
-        let asked = Arc::clone(&is_joining);
+        let joining = Arc::clone(&is_joining);
         let seams = Seams {
             level: Arc::new(|| cell_types::Level::NEWEST),
-            is_joining: Arc::new(move || asked.load(Ordering::Relaxed)),
+            is_joining: Arc::new(move || joining.load(Ordering::Relaxed)),
             clock: Arc::new(move || START.plus(start.elapsed())),
             entropy: Arc::new(|| 7),
             spawn: Arc::new(|task| drop(tokio::spawn(task))),
@@ -140,32 +140,32 @@ impl World {
     }
 
     /// Opens a connection on which nothing was sent, with a buffer of this size in each direction.
-    fn dial(&self, room: usize) -> DuplexStream {
-        let (client, server) = tokio::io::duplex(room);
+    fn dial(&self, buffer_len: usize) -> DuplexStream {
+        let (client, server) = tokio::io::duplex(buffer_len);
         self.gateway.serve(server, "192.0.2.1:5000".parse().unwrap());
         client
     }
 
     async fn connect(&self) -> Client {
-        self.connect_with_room(64 << 10).await
+        self.connect_with_buffer(64 << 10).await
     }
 
-    async fn connect_with_room(&self, room: usize) -> Client {
-        let (socket, _) = tokio_tungstenite::client_async(request(), self.dial(room)).await.unwrap();
+    async fn connect_with_buffer(&self, buffer_len: usize) -> Client {
+        let (socket, _) = tokio_tungstenite::client_async(request(), self.dial(buffer_len)).await.unwrap();
         Client { socket }
     }
 
     /// A client of alice's phone that is live.
     async fn alice(&self) -> Client {
         let mut client = self.connect().await;
-        client.say(&hello(&good_jwt("alice"), None)).await;
+        client.send_text(&hello(&valid_jwt("alice"), None)).await;
         assert_eq!(client.kinds(3).await, ["welcome", "snap", "live"]);
         client
     }
 
     fn session(&self) -> SessionId {
-        let heard = self.home.heard.lock().unwrap();
-        let open = heard.iter().rev().find_map(|message| match message {
+        let received = self.home.received.lock().unwrap();
+        let open = received.iter().rev().find_map(|message| match message {
             ToHome::Open(open) => Some(open.session),
             _ => None,
         });
@@ -183,12 +183,12 @@ struct Client {
 }
 
 impl Client {
-    async fn say(&mut self, text: &str) {
+    async fn send_text(&mut self, text: &str) {
         self.socket.send(Message::text(text)).await.unwrap();
     }
 
     /// The frames of the next text message.
-    async fn hear(&mut self) -> Vec<Value> {
+    async fn receive(&mut self) -> Vec<Value> {
         match tokio::time::timeout(Duration::from_secs(3600), self.socket.next()).await.unwrap().unwrap().unwrap() {
             Message::Text(text) => text.lines().map(|line| serde_json::from_str(line).unwrap()).collect(),
             other => panic!("expected text, got {other:?}"),
@@ -199,7 +199,7 @@ impl Client {
     async fn kinds(&mut self, count: usize) -> Vec<String> {
         let mut kinds = Vec::new();
         while kinds.len() < count {
-            kinds.extend(self.hear().await.iter().map(|frame| frame["t"].as_str().unwrap_or("{}").to_owned()));
+            kinds.extend(self.receive().await.iter().map(|frame| frame["t"].as_str().unwrap_or("{}").to_owned()));
         }
         kinds
     }

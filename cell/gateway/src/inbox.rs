@@ -23,9 +23,9 @@ pub(crate) enum Signal {
     /// Homes of these keys changed.
     Reset(Arc<dyn Fn(PlacementKey) -> bool + Send + Sync>),
     /// The cell that is home to these keys has no subscription of this session.
-    SentAway(Box<dyn Fn(PlacementKey) -> bool + Send>),
+    SubscriptionDropped(Box<dyn Fn(PlacementKey) -> bool + Send>),
     /// A home may now accept the commands that it rejected as misrouted.
-    AskAgain,
+    RetryMisrouted,
     /// A token key was withdrawn. A session that it admitted is closed within this time.
     KeyWithdrawn(Duration),
     Drain {
@@ -37,7 +37,7 @@ pub(crate) enum Signal {
 
 /// The signals for one connection.
 #[derive(Default)]
-pub(crate) struct Mailbox {
+pub(crate) struct Inbox {
     signals: Mutex<VecDeque<Signal>>,
     waker: AtomicWaker,
     /// The time from which the session counts as idle, on the wheel's clock. 0 if it will not become idle, or its task
@@ -45,14 +45,14 @@ pub(crate) struct Mailbox {
     quiet_from_ms: AtomicU64,
 }
 
-impl Mailbox {
+impl Inbox {
     pub(crate) fn push(&self, signal: Signal) {
-        self.put(signal);
+        self.enqueue(signal);
         self.wake();
     }
 
     /// Queues a signal without waking the task. Returns true if the inbox was empty.
-    pub(crate) fn put(&self, signal: Signal) -> bool {
+    pub(crate) fn enqueue(&self, signal: Signal) -> bool {
         let mut signals = self.signals();
         let is_first = signals.is_empty();
         if is_first && !matches!(signal, Signal::Home(_)) {
@@ -69,7 +69,7 @@ impl Mailbox {
     }
 
     /// Called when the task has no more work. The value holds until the next [`Self::take`].
-    pub(crate) fn note_quiet_from(&self, at_ms: u64) {
+    pub(crate) fn set_quiet_from(&self, at_ms: u64) {
         self.quiet_from_ms.store(at_ms, Ordering::Relaxed);
     }
 
@@ -105,12 +105,12 @@ mod tests {
     use crate::home::SessionId;
 
     #[test]
-    fn a_home_that_sends_without_end_costs_the_connection_and_no_more_memory() {
-        let mailbox = Mailbox::default();
+    fn an_overflowing_inbox_closes_the_connection_and_stops_growing() {
+        let inbox = Inbox::default();
         for _ in 0..10 * SIGNALS_MAX {
-            mailbox.push(Signal::Home(FromHome::NotNow { session: SessionId(1) }));
+            inbox.push(Signal::Home(FromHome::RetryLater { session: SessionId(1) }));
         }
-        let signals = mailbox.take();
+        let signals = inbox.take();
         assert_eq!(signals.len(), 1);
         assert!(matches!(signals[0], Signal::Close(CloseCode::Overload)));
     }

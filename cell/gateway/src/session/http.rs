@@ -1,12 +1,12 @@
 //! Sessions of clients without a WebSocket. They begin with an HTTP request instead of a `hello` frame.
 
 use cell_protocol::limits::POLL_WAIT_MS_MAX;
-use cell_protocol::{Answer, ErrorCode, Hello, Poll, Posted, Resume};
+use cell_protocol::{Answer, ErrorCode, Hello, Poll, PostedCommand, Resume};
 use cell_types::{DeviceId, HistoryEpoch};
 
-use super::limits::{ANSWER_MS, UNAVAILABLE_RETRY_MS};
-use super::manner::{Manner, Visit};
-use super::pending::Accepted;
+use super::limits::{COMMAND_TIMEOUT_MS, UNAVAILABLE_RETRY_MS};
+use super::pending::NewCommand;
+use super::transport::{HttpExchange, Transport};
 use super::{Phase, Session, Turn};
 use crate::counters::CommandKind;
 use crate::home::{HomeCommand, HomeError, SessionId};
@@ -21,33 +21,33 @@ pub enum Call {
     Commands {
         token: String,
         device: DeviceId,
-        commands: Vec<Posted>,
+        commands: Vec<PostedCommand>,
     },
 }
 
 impl Session {
     /// Creates a session for an HTTP request. Unless it ends immediately, its [`reply`](super::Outputs::reply) comes
     /// later. An event stream has no reply, and is sent events instead.
-    pub fn called(id: SessionId, turn: &mut Turn<'_>, call: Call) -> Self {
-        let mut session = Self { manner: Manner::Visits(Box::default()), ..Self::new(id, turn.now) };
+    pub fn from_call(id: SessionId, turn: &mut Turn<'_>, call: Call) -> Self {
+        let mut session = Self { transport: Transport::Http(Box::default()), ..Self::new(id, turn.now) };
         match call {
             Call::Listen(hello) => {
-                session.manner = Manner::Visits(Box::new(Visit::stream()));
+                session.transport = Transport::Http(Box::new(HttpExchange::stream()));
                 session.hello(turn, hello);
                 if !session.is_closed() {
-                    session.manner = Manner::Listens;
+                    session.transport = Transport::EventStream;
                 }
             }
             Call::Poll(poll) => {
                 let until_ms = turn.ms() + wait_ms(&poll);
-                session.manner = Manner::Visits(Box::new(Visit::poll(poll.commands, until_ms)));
+                session.transport = Transport::Http(Box::new(HttpExchange::poll(poll.commands, until_ms)));
                 session.hello(turn, poll.hello);
             }
             Call::Commands { token, device, commands } => {
-                session.manner = Manner::Visits(Box::new(Visit::poll(commands, turn.ms())));
-                if session.introduce(turn, &token, device) {
-                    session.phase = Phase::Passing;
-                    session.ask_to_admit(turn);
+                session.transport = Transport::Http(Box::new(HttpExchange::poll(commands, turn.ms())));
+                if session.authenticate(turn, &token, device) {
+                    session.phase = Phase::CommandsOnly;
+                    session.request_admission(turn);
                 }
             }
         }
@@ -60,14 +60,15 @@ impl Session {
     /// # Errors
     ///
     /// Returns the poll if it needs another session.
-    pub fn polls_on(&mut self, turn: &mut Turn<'_>, poll: Poll) -> Result<(), Poll> {
-        let (Manner::Visits(visit), Phase::Open(at), Some(peer)) = (&mut self.manner, &self.phase, &mut self.peer)
+    pub fn continue_poll(&mut self, turn: &mut Turn<'_>, poll: Poll) -> Result<(), Poll> {
+        let (Transport::Http(exchange), Phase::Open(at), Some(peer)) =
+            (&mut self.transport, &self.phase, &mut self.peer)
         else {
             return Err(poll);
         };
         let Hello { version: _, device, token, resume } = &poll.hello;
         let has_all = |resume: &Resume| {
-            Some(resume.useq) == visit.rests_at() && resume.ep.parse().is_ok_and(|ep: HistoryEpoch| ep == at.ep)
+            Some(resume.useq) == exchange.suspended_at() && resume.ep.parse().is_ok_and(|ep: HistoryEpoch| ep == at.ep)
         };
         let Some(resume) = resume.as_ref().filter(|resume| *device == peer.device && has_all(resume)) else {
             return Err(poll);
@@ -79,69 +80,74 @@ impl Session {
             }
             _ => return Err(poll),
         }
-        visit.goes_on(turn.ms() + wait_ms(&poll));
+        exchange.resume(turn.ms() + wait_ms(&poll));
         self.acknowledge(turn, resume.useq);
-        self.carry_out(turn, poll.commands);
-        self.conclude(turn);
+        self.execute(turn, poll.commands);
+        self.reply_if_ready(turn);
         Ok(())
     }
 
     /// Asks the home whether the token is still valid, which it otherwise checks when a session subscribes. The
     /// commands wait for the response.
-    fn ask_to_admit(&mut self, turn: &mut Turn<'_>) {
+    fn request_admission(&mut self, turn: &mut Turn<'_>) {
         let Some(peer) = &self.peer else { return };
-        if turn.environment.admitted.has(peer) {
-            self.carry_out_held(turn);
-            return self.conclude(turn);
+        if turn.environment.admitted.covers(peer) {
+            self.execute_held(turn);
+            return self.reply_if_ready(turn);
         }
         let (device, issued_at) = (peer.device.clone(), peer.bearer.issued_at);
-        let admit = Accepted::internal(0, CommandKind::Other, HomeCommand::Admit { device, issued_at });
-        self.pending.push(peer.user(), admit, turn.ms() + ANSWER_MS, turn.now.wall);
+        let admit = NewCommand::internal(0, CommandKind::Other, HomeCommand::Admit { device, issued_at });
+        self.pending.push(peer.user(), admit, turn.ms() + COMMAND_TIMEOUT_MS, turn.now.wall);
         self.dispatch(turn);
     }
 
-    pub(super) fn admitted(&mut self, turn: &mut Turn<'_>, result: Result<Answer, HomeError>) {
+    pub(super) fn on_admission(&mut self, turn: &mut Turn<'_>, result: Result<Answer, HomeError>) {
         match result {
-            Ok(_) => self.carry_out_held(turn),
+            Ok(_) => self.execute_held(turn),
             Err(HomeError { code: ErrorCode::Token, .. }) => self.revoked(turn),
             Err(HomeError { code: ErrorCode::Denied, .. }) => self.banned(turn),
             Err(_) => self.unavailable(turn),
         }
     }
 
-    pub(super) fn carry_out_held(&mut self, turn: &mut Turn<'_>) {
-        if let Manner::Visits(visit) = &mut self.manner {
-            let commands = std::mem::take(&mut visit.held);
-            self.carry_out(turn, commands);
+    pub(super) fn execute_held(&mut self, turn: &mut Turn<'_>) {
+        if let Transport::Http(exchange) = &mut self.transport {
+            let commands = std::mem::take(&mut exchange.held);
+            self.execute(turn, commands);
         }
     }
 
-    fn carry_out(&mut self, turn: &mut Turn<'_>, commands: Vec<Posted>) {
+    fn execute(&mut self, turn: &mut Turn<'_>, commands: Vec<PostedCommand>) {
         for posted in commands {
-            let Manner::Visits(visit) = &mut self.manner else { return };
-            match visit.enters(posted) {
+            let Transport::Http(exchange) = &mut self.transport else { return };
+            match exchange.add_command(posted) {
                 Ok(frame) => self.frame(turn, frame),
-                Err(error) => self.refused(turn, &error),
+                Err(error) => self.invalid_line(turn, &error),
             }
         }
     }
 
     /// Sends a command about the device's other connection, which only the home can locate.
-    pub(super) fn ask_for_connection(
+    pub(super) fn send_for_device(
         &mut self,
         turn: &mut Turn<'_>,
         kind: CommandKind,
         command: impl FnOnce(DeviceId) -> HomeCommand,
     ) {
-        let (Manner::Visits(visit), Some(peer)) = (&mut self.manner, &self.peer) else { return };
-        let (id, command) = (visit.enters_silent(), command(peer.device.clone()));
-        self.pending.push(peer.user(), Accepted::internal(id, kind, command), turn.ms() + ANSWER_MS, turn.now.wall);
+        let (Transport::Http(exchange), Some(peer)) = (&mut self.transport, &self.peer) else { return };
+        let (id, command) = (exchange.add_silent(), command(peer.device.clone()));
+        self.pending.push(
+            peer.user(),
+            NewCommand::internal(id, kind, command),
+            turn.ms() + COMMAND_TIMEOUT_MS,
+            turn.now.wall,
+        );
         self.dispatch(turn);
     }
 
     /// Refuses further pages once the response is large enough.
     pub(super) fn refuse_pages(&mut self, turn: &mut Turn<'_>) {
-        if !matches!(self.manner, Manner::Visits(_)) {
+        if !matches!(self.transport, Transport::Http(_)) {
             return;
         }
         while let Some(page) = self.pending.take_waiting_page() {
@@ -151,37 +157,37 @@ impl Session {
     }
 
     /// Completes an HTTP request once its response has everything that it waits for.
-    pub(super) fn conclude(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn reply_if_ready(&mut self, turn: &mut Turn<'_>) {
         let now = turn.ms();
-        let is_over = self.visit_deadline_ms().is_some_and(|at| at <= now);
-        let Manner::Visits(visit) = &mut self.manner else { return };
-        if visit.rests_at().is_some() {
+        let is_over = self.poll_deadline_ms().is_some_and(|at| at <= now);
+        let Transport::Http(exchange) = &mut self.transport else { return };
+        if exchange.suspended_at().is_some() {
             // There is more than one response may hold, so the next poll starts over from its cursor.
-            if visit.is_full() && !self.is_closed() {
+            if exchange.is_full() && !self.is_closed() {
                 self.end(turn);
             }
             return;
         }
         let is_done = match self.phase {
-            Phase::Passing => self.pending.len() == 0 && visit.is_answered(),
-            Phase::Open(_) => is_over || (visit.is_answered() && visit.is_up_to_date() && visit.has_something()),
+            Phase::CommandsOnly => self.pending.len() == 0 && exchange.is_answered(),
+            Phase::Open(_) => is_over || (exchange.is_answered() && exchange.is_up_to_date() && exchange.has_content()),
             Phase::Hello { .. } | Phase::Opening(_) | Phase::Closed => false,
         };
         if is_done {
-            turn.out.reply = Some(visit.reply(None));
+            turn.out.reply = Some(exchange.reply(None));
             match &self.phase {
-                Phase::Open(at) => visit.rest(at.sent),
+                Phase::Open(at) => exchange.suspend(at.sent),
                 _ => self.end(turn),
             }
         }
     }
 
     /// The time at which a poll is answered with what is available. Its commands have their own deadlines.
-    pub(super) fn visit_deadline_ms(&self) -> Option<u64> {
-        match (&self.manner, &self.phase) {
-            (Manner::Visits(visit), Phase::Open(_)) if visit.rests_at().is_some() => None,
-            (Manner::Visits(visit), Phase::Open(_)) if visit.is_answered() => {
-                Some(visit.until_ms + if visit.is_up_to_date() { 0 } else { ANSWER_MS })
+    pub(super) fn poll_deadline_ms(&self) -> Option<u64> {
+        match (&self.transport, &self.phase) {
+            (Transport::Http(exchange), Phase::Open(_)) if exchange.suspended_at().is_some() => None,
+            (Transport::Http(exchange), Phase::Open(_)) if exchange.is_answered() => {
+                Some(exchange.until_ms + if exchange.is_up_to_date() { 0 } else { COMMAND_TIMEOUT_MS })
             }
             _ => None,
         }

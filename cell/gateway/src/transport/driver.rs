@@ -8,14 +8,14 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::calls::Manners;
+use super::calls::Responder;
 use super::frame::{Decoder, Incoming, Violation};
 use super::http::HEAD_LEN_MAX;
 use super::outgoing::Outgoing;
 use crate::counters::count;
 use crate::gateway::Shared;
 use crate::home::SessionId;
-use crate::mailbox::Signal;
+use crate::inbox::Signal;
 use crate::session::{Call, Now, Outputs, Session, Turn};
 
 /// Bytes read at a time, per thread.
@@ -30,21 +30,21 @@ thread_local! {
 }
 
 /// A session with the incoming side of its connection.
-pub(super) struct Talk {
+pub(super) struct Driver {
     pub(super) session: Session,
     incoming: Source,
     pub(super) outputs: Outputs,
     /// The WebSocket bytes received since the socket was last empty, including those of a message that was incomplete
     /// then.
-    pub(super) at_once: usize,
+    pub(super) burst_len: usize,
 }
 
 enum Source {
     WebSocket(Decoder),
     /// An HTTP request is in progress. The bytes of the next one are buffered.
-    Http(Manners, Vec<u8>),
+    Http(Responder, Vec<u8>),
     /// The last request was answered.
-    Rest,
+    Suspended,
 }
 
 /// The result of a read.
@@ -56,68 +56,76 @@ pub(super) enum Input {
     /// The input exceeds [`UNPACED_MAX`], and is left for the next step, which has a turn.
     Deferred,
     /// The connection broke.
-    Gone,
+    Broken,
     /// The client closed the WebSocket.
     Closed,
     Violated,
 }
 
-impl Talk {
+impl Driver {
     /// `early` holds the bytes that directly followed the handshake.
     pub(super) fn new(id: SessionId, now: Now, early: &[u8]) -> Self {
         let mut decoder = Decoder::default();
         decoder.push(early);
         let (incoming, outputs) = (Source::WebSocket(decoder), Outputs::default());
-        Self { session: Session::new(id, now), incoming, outputs, at_once: early.len() }
+        Self { session: Session::new(id, now), incoming, outputs, burst_len: early.len() }
     }
 
     /// Creates the driver for an HTTP request. `early` holds the bytes that directly followed it.
-    pub(super) fn called(id: SessionId, call: Call, manners: Manners, early: &[u8], shared: &Shared, now: Now) -> Self {
+    pub(super) fn from_call(
+        id: SessionId,
+        call: Call,
+        responder: Responder,
+        early: &[u8],
+        shared: &Shared,
+        now: Now,
+    ) -> Self {
         let mut outputs = Outputs::default();
-        let session = Session::called(id, &mut Turn { now, environment: &shared.environment, out: &mut outputs }, call);
-        Self { session, incoming: Source::Http(manners, early.to_vec()), outputs, at_once: 0 }
+        let session =
+            Session::from_call(id, &mut Turn { now, environment: &shared.environment, out: &mut outputs }, call);
+        Self { session, incoming: Source::Http(responder, early.to_vec()), outputs, burst_len: 0 }
     }
 
     /// Takes the current request's responder, and the bytes that followed the request.
-    pub(super) fn take_request(&mut self) -> Option<(Manners, Vec<u8>)> {
-        match std::mem::replace(&mut self.incoming, Source::Rest) {
-            Source::Http(manners, early) => Some((manners, early)),
-            Source::WebSocket(_) | Source::Rest => None,
+    pub(super) fn take_request(&mut self) -> Option<(Responder, Vec<u8>)> {
+        match std::mem::replace(&mut self.incoming, Source::Suspended) {
+            Source::Http(responder, early) => Some((responder, early)),
+            Source::WebSocket(_) | Source::Suspended => None,
         }
     }
 
     /// Accepts the next request, if it continues this suspended session.
-    pub(super) fn goes_on(
+    pub(super) fn resume(
         &mut self,
         call: Call,
-        manners: &Manners,
+        responder: &Responder,
         early: &[u8],
         shared: &Shared,
         now: Now,
     ) -> Result<(), Call> {
         let Call::Poll(poll) = call else { return Err(call) };
         let turn = &mut Turn { now, environment: &shared.environment, out: &mut self.outputs };
-        self.session.polls_on(turn, poll).map_err(Call::Poll)?;
-        self.incoming = Source::Http(manners.clone(), early.to_vec());
+        self.session.continue_poll(turn, poll).map_err(Call::Poll)?;
+        self.incoming = Source::Http(responder.clone(), early.to_vec());
         Ok(())
     }
 
     /// Ends the session, because the client will not continue it.
-    pub(super) fn leave(&mut self, shared: &Shared, now: Now) {
-        self.session.gone(&mut Turn { now, environment: &shared.environment, out: &mut self.outputs });
-        self.tell_homes(shared);
+    pub(super) fn close(&mut self, shared: &Shared, now: Now) {
+        self.session.disconnected(&mut Turn { now, environment: &shared.environment, out: &mut self.outputs });
+        self.flush_to_homes(shared);
     }
 
     /// Delivers the signals from the inbox to the session.
-    pub(super) fn hear(&mut self, signals: VecDeque<Signal>, shared: &Shared, now: Now) {
+    pub(super) fn handle_signals(&mut self, signals: VecDeque<Signal>, shared: &Shared, now: Now) {
         let Self { session, outputs, .. } = self;
         let turn = &mut Turn { now, environment: &shared.environment, out: outputs };
         for signal in signals {
             match signal {
                 Signal::Home(message) => session.from_home(turn, message),
                 Signal::Reset(affected) => session.reset(turn, &*affected),
-                Signal::SentAway(is_there) => session.sent_away(turn, &*is_there),
-                Signal::AskAgain => session.ask_again(turn),
+                Signal::SubscriptionDropped(is_affected) => session.subscription_dropped(turn, &*is_affected),
+                Signal::RetryMisrouted => session.retry_misrouted(turn),
                 Signal::KeyWithdrawn(within) => session.check_key(turn, within),
                 Signal::Drain { within, why } => session.drain(turn, within, why),
                 Signal::Close(code) => session.close(turn, code),
@@ -135,7 +143,7 @@ impl Talk {
     }
 
     /// Sends the session's pending messages to their homes.
-    pub(super) fn tell_homes(&mut self, shared: &Shared) {
+    pub(super) fn flush_to_homes(&mut self, shared: &Shared) {
         // The vector is taken, so that an idle connection keeps no allocation.
         for (key, message) in std::mem::take(&mut self.outputs.to_home) {
             shared.send_home(self.session.id(), key, message);
@@ -159,7 +167,7 @@ impl Talk {
             return match poll_read(cx, stream, |bytes| early.extend_from_slice(bytes)) {
                 Poll::Pending => (Input::None, true),
                 Poll::Ready(Ok(read)) if read > 0 => (Input::Some, true),
-                Poll::Ready(_) => (Input::Gone, true),
+                Poll::Ready(_) => (Input::Broken, true),
             };
         }
         // Earlier input may be buffered until the session wants it.
@@ -172,39 +180,39 @@ impl Talk {
         }
         let read = match self.fill(cx, stream) {
             Poll::Pending => {
-                self.at_once = if let Source::WebSocket(decoder) = &self.incoming { decoder.held() } else { 0 };
+                self.burst_len = if let Source::WebSocket(decoder) = &self.incoming { decoder.held() } else { 0 };
                 return (Input::None, true);
             }
             Poll::Ready(Ok(read)) if read > 0 => read,
-            Poll::Ready(_) => return (Input::Gone, true),
+            Poll::Ready(_) => return (Input::Broken, true),
         };
         count(&shared.counters().bytes_in, read as u64);
-        if self.at_once > UNPACED_MAX && !has_turn && self.session.has_good_token() {
+        if self.burst_len > UNPACED_MAX && !has_turn && self.session.is_authenticated() {
             return (Input::Deferred, true);
         }
         let input = self.feed(outgoing, shared, now);
-        if self.session.is_opening() && self.is_gone(cx, stream) {
+        if self.session.is_opening() && self.is_disconnected(cx, stream) {
             // The `Open` is not sent, because another connection of this device may be open at the home.
             self.outputs.to_home.clear();
-            return (Input::Gone, true);
+            return (Input::Broken, true);
         }
         (if matches!(input, Input::None) { Input::Some } else { input }, true)
     }
 
     /// Whether a client that has just sent `hello` has already disconnected. It may have timed out while this process
     /// was stalled.
-    fn is_gone<S: AsyncRead + Unpin>(&mut self, cx: &mut Context<'_>, stream: &mut S) -> bool {
+    fn is_disconnected<S: AsyncRead + Unpin>(&mut self, cx: &mut Context<'_>, stream: &mut S) -> bool {
         matches!(self.fill(cx, stream), Poll::Ready(Ok(0) | Err(_)))
     }
 
     fn fill<S: AsyncRead + Unpin>(&mut self, cx: &mut Context<'_>, stream: &mut S) -> Poll<io::Result<usize>> {
         poll_read(cx, stream, |bytes| match &mut self.incoming {
             Source::WebSocket(decoder) => {
-                self.at_once = self.at_once.saturating_add(bytes.len());
+                self.burst_len = self.burst_len.saturating_add(bytes.len());
                 decoder.push(bytes);
             }
             Source::Http(_, early) => early.extend_from_slice(bytes),
-            Source::Rest => {}
+            Source::Suspended => {}
         })
     }
 

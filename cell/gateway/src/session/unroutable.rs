@@ -5,23 +5,23 @@ use std::collections::BTreeMap;
 
 use cell_types::PlacementKey;
 
-use super::limits::{HOMELESS_KEYS_MAX, TURNED_AWAY_KEPT_MS, TURNED_AWAY_MS};
+use super::limits::{UNROUTABLE_AFTER_MS, UNROUTABLE_KEYS_MAX, UNROUTABLE_TTL_MS};
 
 /// For each key whose commands were recently rejected as misrouted, the times of the first and the last rejection.
 #[derive(Debug, Default)]
-pub(super) struct Homeless(BTreeMap<PlacementKey, (u64, u64)>);
+pub(super) struct Unroutable(BTreeMap<PlacementKey, (u64, u64)>);
 
-impl Homeless {
-    pub(super) fn note_turned_away(&mut self, key: PlacementKey, now_ms: u64) {
-        self.0.retain(|_, (_, last_ms)| now_ms < *last_ms + TURNED_AWAY_KEPT_MS);
-        if self.0.len() < HOMELESS_KEYS_MAX || self.0.contains_key(&key) {
+impl Unroutable {
+    pub(super) fn record_misrouted(&mut self, key: PlacementKey, now_ms: u64) {
+        self.0.retain(|_, (_, last_ms)| now_ms < *last_ms + UNROUTABLE_TTL_MS);
+        if self.0.len() < UNROUTABLE_KEYS_MAX || self.0.contains_key(&key) {
             self.0.entry(key).or_insert((now_ms, now_ms)).1 = now_ms;
         }
     }
 
     /// One recovered key clears all of them, because most of their commands are refused before they could detect a
     /// recovery.
-    pub(super) fn note_served(&mut self, key: PlacementKey) {
+    pub(super) fn record_served(&mut self, key: PlacementKey) {
         if self.0.remove(&key).is_some_and(is_long) {
             self.0.clear();
         }
@@ -33,10 +33,10 @@ impl Homeless {
     }
 
     pub(super) fn contains(&self, key: PlacementKey, now_ms: u64) -> bool {
-        self.0.get(&key).is_some_and(|times| is_long(*times) && now_ms < times.1 + TURNED_AWAY_KEPT_MS)
+        self.0.get(&key).is_some_and(|times| is_long(*times) && now_ms < times.1 + UNROUTABLE_TTL_MS)
     }
 }
 
 fn is_long((first_ms, last_ms): (u64, u64)) -> bool {
-    first_ms + TURNED_AWAY_MS <= last_ms
+    first_ms + UNROUTABLE_AFTER_MS <= last_ms
 }

@@ -10,37 +10,37 @@ use std::time::Duration;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::sleep;
 
-use crate::mailbox::{Mailbox, Signal};
+use crate::inbox::{Inbox, Signal};
 
 /// The number of connections that are woken together, which is a millisecond or two of work.
-pub(crate) const WOKEN_TOGETHER: usize = 256;
+pub(crate) const BATCH_LEN: usize = 256;
 
 /// The pause between batches. 50,000 connections take about a second.
 pub(crate) const PAUSE: Duration = Duration::from_millis(4);
 
 /// The inboxes whose tasks are still to be woken. An inbox is not queued again until its task has drained it.
-pub(crate) struct Line(UnboundedSender<Arc<Mailbox>>);
+pub(crate) struct WakeQueue(UnboundedSender<Arc<Inbox>>);
 
-impl Line {
+impl WakeQueue {
     /// Returns the queue and the task that wakes its entries. The task exits when the queue is dropped.
     pub(crate) fn new() -> (Self, impl Future<Output = ()> + Send) {
-        let (line, mut waiting) = unbounded_channel::<Arc<Mailbox>>();
+        let (queue, mut waiting) = unbounded_channel::<Arc<Inbox>>();
         let wake = async move {
             let mut next = Vec::new();
-            while waiting.recv_many(&mut next, WOKEN_TOGETHER).await > 0 {
-                next.drain(..).for_each(|mailbox| mailbox.wake());
+            while waiting.recv_many(&mut next, BATCH_LEN).await > 0 {
+                next.drain(..).for_each(|inbox| inbox.wake());
                 sleep(PAUSE).await;
             }
         };
-        (Self(line), wake)
+        (Self(queue), wake)
     }
 
     /// Like [`Inbox::push`], but an idle connection is woken only in its turn.
-    pub(crate) fn tell(&self, mailbox: Arc<Mailbox>, signal: Signal, now_ms: u64) {
-        let is_first = mailbox.put(signal);
-        if !mailbox.is_quiet(now_ms) {
-            mailbox.wake();
-        } else if is_first && let Err(refused) = self.0.send(mailbox) {
+    pub(crate) fn push(&self, inbox: Arc<Inbox>, signal: Signal, now_ms: u64) {
+        let is_first = inbox.enqueue(signal);
+        if !inbox.is_quiet(now_ms) {
+            inbox.wake();
+        } else if is_first && let Err(refused) = self.0.send(inbox) {
             refused.0.wake();
         }
     }

@@ -3,28 +3,28 @@
 use std::io::Write as _;
 
 use cell_protocol::{
-    ClientFrame, ClientMessage, CloseCode, ErrorCode, ErrorFrame, ParseError, Posted, ServerFrame, Snapshot,
+    ClientFrame, ClientMessage, CloseCode, ErrorCode, ErrorFrame, ParseError, PostedCommand, ServerFrame, Snapshot,
     write_server,
 };
 use cell_types::{HistoryEpoch, Useq};
 
-use super::limits::{ANSWER_BYTES_MAX, STRANDED_MAX, UNAVAILABLE_RETRY_MS, VISIT_BYTES_MAX, VISIT_EVENTS_MAX};
+use super::limits::{POLL_BYTES_MAX, POLL_EVENTS_MAX, RESPONSE_BYTES_MAX, STRANDED_MAX, UNAVAILABLE_RETRY_MS};
 
 #[derive(Debug)]
-pub(super) enum Manner {
+pub(super) enum Transport {
     /// A WebSocket, which carries frames in both directions.
-    Talks,
+    WebSocket,
     /// Server-sent events. The client's commands arrive as separate HTTP requests.
-    Listens,
+    EventStream,
     /// One HTTP request. All its frames go into one response.
-    Visits(Box<Visit>),
+    Http(Box<HttpExchange>),
 }
 
-impl Manner {
+impl Transport {
     /// The most commands that may wait for a cell that is down. In an HTTP request, one would delay all other answers
     /// and events of the same response.
     pub(super) fn stranded_max(&self) -> usize {
-        if matches!(self, Self::Visits(_)) { 0 } else { STRANDED_MAX }
+        if matches!(self, Self::Http(_)) { 0 } else { STRANDED_MAX }
     }
 }
 
@@ -38,20 +38,20 @@ pub struct Reply {
 
 /// An HTTP request whose response is being assembled.
 #[derive(Debug, Default)]
-pub(super) struct Visit {
+pub(super) struct HttpExchange {
     /// Commands that wait for `welcome`.
-    pub(super) held: Vec<Posted>,
+    pub(super) held: Vec<PostedCommand>,
     /// The request becomes an event stream once its `hello` is accepted.
     pub(super) is_stream: bool,
     /// The time until which the poll waits for new events.
     pub(super) until_ms: u64,
     /// Set between two polls: the position up to which the last response delivered events.
-    rests_at: Option<Useq>,
+    suspended_at: Option<Useq>,
     welcome: Vec<u8>,
-    places: Vec<Place>,
+    slots: Vec<AnswerSlot>,
     unanswered: usize,
     /// The encoded `snap`, events and ephemeral frames.
-    news: Vec<u8>,
+    updates: Vec<u8>,
     /// The offset of each event in `updates`.
     events: Vec<usize>,
     /// The position for the `live` frame, which ends the response.
@@ -66,95 +66,95 @@ pub(super) struct Visit {
 /// The answer to one command. Within the session, commands are identified by the index of their slot, because the
 /// client's IDs may repeat.
 #[derive(Debug)]
-struct Place {
+struct AnswerSlot {
     id: Option<u32>,
     answer: Vec<u8>,
     /// The command gets an answer only if it is refused.
     is_silent: bool,
 }
 
-impl Visit {
+impl HttpExchange {
     pub(super) fn stream() -> Self {
         Self { is_stream: true, ..Self::default() }
     }
 
     /// A poll that waits until `until_ms` for new events, and executes `held` once the session is open.
-    pub(super) fn poll(held: Vec<Posted>, until_ms: u64) -> Self {
+    pub(super) fn poll(held: Vec<PostedCommand>, until_ms: u64) -> Self {
         Self { held, until_ms, ..Self::default() }
     }
 
     /// Resets the exchange after its response. Later frames are collected for the next poll.
-    pub(super) fn rest(&mut self, upto: Useq) {
-        *self = Self { rests_at: Some(upto), live: self.live, ..Self::default() };
+    pub(super) fn suspend(&mut self, upto: Useq) {
+        *self = Self { suspended_at: Some(upto), live: self.live, ..Self::default() };
     }
 
-    pub(super) fn rests_at(&self) -> Option<Useq> {
-        self.rests_at
+    pub(super) fn suspended_at(&self) -> Option<Useq> {
+        self.suspended_at
     }
 
     /// Resumes when the next poll arrives.
-    pub(super) fn goes_on(&mut self, until_ms: u64) {
-        (self.rests_at, self.until_ms) = (None, until_ms);
+    pub(super) fn resume(&mut self, until_ms: u64) {
+        (self.suspended_at, self.until_ms) = (None, until_ms);
     }
 
     /// Registers a command, and replaces its `id` with the index of its slot.
-    pub(super) fn enters(&mut self, posted: Posted) -> Posted {
+    pub(super) fn add_command(&mut self, posted: PostedCommand) -> PostedCommand {
         self.has_begun = true;
         match posted {
             Ok(ClientFrame { ack, message: ClientMessage::Command { id, command } }) => {
-                let id = self.place(Some(id), false);
+                let id = self.add_slot(Some(id), false);
                 Ok(ClientFrame { ack, message: ClientMessage::Command { id, command } })
             }
             Ok(other) => Ok(other),
-            Err(error) => Err(ParseError { id: Some(self.place(error.id, false)), ..error }),
+            Err(error) => Err(ParseError { id: Some(self.add_slot(error.id, false)), ..error }),
         }
     }
 
     /// Adds a slot for a request that a home must accept but that has no answer for the client, such as an ack.
-    pub(super) fn enters_silent(&mut self) -> u32 {
-        self.place(None, true)
+    pub(super) fn add_silent(&mut self) -> u32 {
+        self.add_slot(None, true)
     }
 
-    fn place(&mut self, id: Option<u32>, is_silent: bool) -> u32 {
-        self.places.push(Place { id, answer: Vec::new(), is_silent });
+    fn add_slot(&mut self, id: Option<u32>, is_silent: bool) -> u32 {
+        self.slots.push(AnswerSlot { id, answer: Vec::new(), is_silent });
         self.unanswered += 1;
-        u32::try_from(self.places.len() - 1).expect("a request has few commands")
+        u32::try_from(self.slots.len() - 1).expect("a request has few commands")
     }
 
     /// Adds a frame to the right part of the response.
-    pub(super) fn keeps(&mut self, frame: ServerFrame) {
+    pub(super) fn add_frame(&mut self, frame: ServerFrame) {
         match frame {
             ServerFrame::Welcome(_) => self.bytes += append(&frame, &mut self.welcome),
             ServerFrame::Answer { id, answer } => {
-                self.answers(id, |id| ServerFrame::Answer { id: id.unwrap_or_default(), answer });
+                self.answer(id, |id| ServerFrame::Answer { id: id.unwrap_or_default(), answer });
             }
             ServerFrame::Error(error) => match error.id {
-                Some(id) => self.answers_anyway(id, |id| ServerFrame::Error(ErrorFrame { id, ..error })),
+                Some(id) => self.force_answer(id, |id| ServerFrame::Error(ErrorFrame { id, ..error })),
                 None if !self.has_begun => self.error = Some(error),
-                None => self.bytes += append(&ServerFrame::Error(error), &mut self.news),
+                None => self.bytes += append(&ServerFrame::Error(error), &mut self.updates),
             },
             ServerFrame::Live { head } => self.live = Some(head),
             frame => {
                 if let ServerFrame::Event(event) = &frame {
-                    self.events.push(self.news.len());
+                    self.events.push(self.updates.len());
                     self.live = self.live.map(|_| event.useq);
                 }
-                self.bytes += append(&frame, &mut self.news);
+                self.bytes += append(&frame, &mut self.updates);
             }
         }
     }
 
-    fn answers(&mut self, place: u32, frame: impl FnOnce(Option<u32>) -> ServerFrame) {
-        if self.places.get(place as usize).is_some_and(|place| place.is_silent) {
+    fn answer(&mut self, slot: u32, frame: impl FnOnce(Option<u32>) -> ServerFrame) {
+        if self.slots.get(slot as usize).is_some_and(|slot| slot.is_silent) {
             self.unanswered -= 1;
         } else {
-            self.answers_anyway(place, frame);
+            self.force_answer(slot, frame);
         }
     }
 
-    fn answers_anyway(&mut self, place: u32, frame: impl FnOnce(Option<u32>) -> ServerFrame) {
-        let Some(place) = self.places.get_mut(place as usize).filter(|place| place.answer.is_empty()) else { return };
-        self.bytes += append(&frame(place.id), &mut place.answer);
+    fn force_answer(&mut self, slot: u32, frame: impl FnOnce(Option<u32>) -> ServerFrame) {
+        let Some(slot) = self.slots.get_mut(slot as usize).filter(|slot| slot.answer.is_empty()) else { return };
+        self.bytes += append(&frame(slot.id), &mut slot.answer);
         self.unanswered -= 1;
     }
 
@@ -168,11 +168,11 @@ impl Visit {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.events.len() >= VISIT_EVENTS_MAX || self.bytes >= VISIT_BYTES_MAX
+        self.events.len() >= POLL_EVENTS_MAX || self.bytes >= POLL_BYTES_MAX
     }
 
-    pub(super) fn has_something(&self) -> bool {
-        !self.news.is_empty() || !self.places.is_empty()
+    pub(super) fn has_content(&self) -> bool {
+        !self.updates.is_empty() || !self.slots.is_empty()
     }
 
     /// The current size of the response.
@@ -181,23 +181,23 @@ impl Visit {
     }
 
     /// Fails every command that has no answer yet.
-    fn give_up(&mut self) {
-        std::mem::take(&mut self.held).into_iter().for_each(|posted| drop(self.enters(posted)));
-        for place in self.places.iter_mut().filter(|place| place.answer.is_empty() && !place.is_silent) {
+    fn fail_unanswered(&mut self) {
+        std::mem::take(&mut self.held).into_iter().for_each(|posted| drop(self.add_command(posted)));
+        for slot in self.slots.iter_mut().filter(|slot| slot.answer.is_empty() && !slot.is_silent) {
             let message = "a newer request or the server closed the request before this command was answered; retry it";
             let (code, retry_ms) = (ErrorCode::Unavailable, Some(UNAVAILABLE_RETRY_MS));
-            let error = ErrorFrame::new(place.id, code, retry_ms, message.to_owned());
-            append(&ServerFrame::Error(error), &mut place.answer);
+            let error = ErrorFrame::new(slot.id, code, retry_ms, message.to_owned());
+            append(&ServerFrame::Error(error), &mut slot.answer);
         }
     }
 
     /// Drops the events that do not fit beside a page or a snapshot. The next poll then starts over from its cursor.
-    fn cut_events(&mut self) {
-        let answers: usize = self.places.iter().map(|place| place.answer.len()).sum();
-        let room = ANSWER_BYTES_MAX.saturating_sub(self.welcome.len() + answers);
+    fn truncate_events(&mut self) {
+        let answers_len: usize = self.slots.iter().map(|slot| slot.answer.len()).sum();
+        let room = RESPONSE_BYTES_MAX.saturating_sub(self.welcome.len() + answers_len);
         let last_that_fits = self.events.iter().rfind(|begin| **begin <= room);
-        if let Some(end) = last_that_fits.or(self.events.first()).filter(|_| self.news.len() > room) {
-            self.news.truncate(*end);
+        if let Some(end) = last_that_fits.or(self.events.first()).filter(|_| self.updates.len() > room) {
+            self.updates.truncate(*end);
             self.live = None;
         }
     }
@@ -208,12 +208,12 @@ impl Visit {
         if let Some(error) = &self.error {
             return refusal(error, close);
         }
-        self.give_up();
-        self.cut_events();
+        self.fail_unanswered();
+        self.truncate_events();
         let mut body = b"{\"frames\":[".to_vec();
         body.append(&mut self.welcome);
-        self.places.iter_mut().for_each(|place| body.append(&mut place.answer));
-        body.append(&mut self.news);
+        self.slots.iter_mut().for_each(|slot| body.append(&mut slot.answer));
+        body.append(&mut self.updates);
         if let Some(head) = self.live {
             append(&ServerFrame::Live { head }, &mut body);
         }

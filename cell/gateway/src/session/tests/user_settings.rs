@@ -4,16 +4,16 @@ use cell_protocol::PageMore;
 
 use super::*;
 
-fn asked(rig: &mut Rig) -> Vec<(PlacementKey, HomeCommand)> {
-    let asked = rig.home_messages().into_iter().filter_map(|(to, message)| match message {
+fn forwarded(fixture: &mut Fixture) -> Vec<(PlacementKey, HomeCommand)> {
+    let forwarded = fixture.home_messages().into_iter().filter_map(|(to, message)| match message {
         ToHome::Command { command, .. } => Some((to, command)),
         _ => None,
     });
-    asked.collect()
+    forwarded.collect()
 }
 
 #[test]
-fn each_command_goes_to_the_home_that_has_to_know() {
+fn each_command_goes_to_the_home_that_decides_it() {
     let (conv, conversation) = (with_bob().to_string(), with_bob());
     let block = |on| HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on });
     for (mut command, home, expected) in [
@@ -34,22 +34,22 @@ fn each_command_goes_to_the_home_that_has_to_know() {
             }),
         ),
     ] {
-        let mut rig = Rig::live_at(0);
+        let mut fixture = Fixture::live_at(0);
         command["id"] = json!(5);
-        rig.text(&command.to_string());
-        assert_eq!(asked(&mut rig), [(home, expected)], "{command}");
+        fixture.text(&command.to_string());
+        assert_eq!(forwarded(&mut fixture), [(home, expected)], "{command}");
     }
 }
 
 #[test]
-fn only_a_conversations_home_can_say_that_who_sets_it_is_no_member() {
+fn only_the_conversations_home_can_reject_a_set_from_a_non_member() {
     let conversation = ConversationId::group(&user("alice"), cell_types::MessageId::from_u128(1));
     for is_member in [true, false] {
-        let mut rig = Rig::live_at(0);
-        rig.text(&json!({"t": "set", "id": 5, "conv": conversation.to_string(), "archived": true}).to_string());
-        let set = asked(&mut rig);
-        rig.home(failed(1, ErrorCode::NotFound, false));
-        let question = [(
+        let mut fixture = Fixture::live_at(0);
+        fixture.text(&json!({"t": "set", "id": 5, "conv": conversation.to_string(), "archived": true}).to_string());
+        let set = forwarded(&mut fixture);
+        fixture.home(failed(1, ErrorCode::NotFound, false));
+        let probe = [(
             conversation.home(),
             HomeCommand::Client(cell_protocol::Command::History {
                 conversation: Ok(conversation),
@@ -57,22 +57,22 @@ fn only_a_conversations_home_can_say_that_who_sets_it_is_no_member() {
                 limit: Some(1),
             }),
         )];
-        assert_eq!(asked(&mut rig), question);
-        rig.reset(&[conversation.home()]);
-        assert_eq!(asked(&mut rig), question, "it may be lost");
-        rig.home(failed(1, ErrorCode::NotFound, false));
-        assert!(rig.frames().is_empty(), "that answers a repeat of the `set`");
-        let asked_as = 1 | 1 << 63;
+        assert_eq!(forwarded(&mut fixture), probe);
+        fixture.reset(&[conversation.home()]);
+        assert_eq!(forwarded(&mut fixture), probe, "it may be lost");
+        fixture.home(failed(1, ErrorCode::NotFound, false));
+        assert!(fixture.frames().is_empty(), "that answers a repeat of the `set`");
+        let wire_id = 1 | 1 << 63;
         if is_member {
             let page = Answer::Page { conversation, messages: Vec::new(), more: PageMore::OneWay(false) };
-            rig.home(FromHome::Answered { session: ID, request: RequestId(asked_as), result: Ok(page) });
-            rig.pass(100);
-            assert_eq!(asked(&mut rig), set);
-            rig.home(done(1));
+            fixture.home(FromHome::Response { session: ID, request: RequestId(wire_id), result: Ok(page) });
+            fixture.advance(100);
+            assert_eq!(forwarded(&mut fixture), set);
+            fixture.home(done(1));
         } else {
-            rig.home(failed(asked_as, ErrorCode::NotFound, false));
+            fixture.home(failed(wire_id, ErrorCode::NotFound, false));
         }
-        assert_eq!(rig.frames(), [if is_member { "ok 5" } else { "err 5 not_found" }]);
+        assert_eq!(fixture.frames(), [if is_member { "ok 5" } else { "err 5 not_found" }]);
     }
 }
 
@@ -85,11 +85,11 @@ fn a_send_or_a_change_waits_only_for_a_set_of_its_own_conversation() {
     let later = [send(6, "bob"), delete, json!({"t": "block", "id": 6, "user": "bob"}).to_string()];
     let cases = later.iter().flat_map(|later| [(later, group, vec![2]), (later, with_bob(), vec![])]);
     for (later, conversation, sent) in cases {
-        let mut rig = Rig::live_at(0);
-        rig.text(&json!({"t": "set", "id": 5, "conv": conversation.to_string(), "archived": true}).to_string());
-        rig.home(failed(1, ErrorCode::NotFound, false));
-        assert_eq!(rig.requests(), [1, 1 | 1 << 63], "the conversation's home is asked, and says nothing");
-        rig.text(later);
-        assert_eq!(rig.requests(), sent, "{later}");
+        let mut fixture = Fixture::live_at(0);
+        fixture.text(&json!({"t": "set", "id": 5, "conv": conversation.to_string(), "archived": true}).to_string());
+        fixture.home(failed(1, ErrorCode::NotFound, false));
+        assert_eq!(fixture.requests(), [1, 1 | 1 << 63], "the conversation's home is asked, and says nothing");
+        fixture.text(later);
+        assert_eq!(fixture.requests(), sent, "{later}");
     }
 }
