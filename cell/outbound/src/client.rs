@@ -29,11 +29,11 @@ use crate::proxy::Proxies;
 use crate::{redirect, tls};
 
 /// Covers DNS, the tunnel and TLS. The pool keeps opening a connection even after its request has obtained another one.
-const OPEN_WITHIN: Duration = Duration::from_secs(10);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Pings find a dead HTTP/2 connection before requests are lost on it.
-const PING_EVERY: Duration = Duration::from_secs(30);
-const PONG_WITHIN: Duration = Duration::from_secs(10);
+const PING_INTERVAL: Duration = Duration::from_secs(30);
+const PONG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Applies until the server announces its own limit. APNs allows one stream until it has answered an authenticated request, and
 /// refuses the others.
@@ -83,8 +83,8 @@ impl Client {
         let http2 = https().enable_http2().wrap_connector(connector);
         Self {
             proxies,
-            any_version: pool().build(Opener::new(Timeout::new(any_version, OPEN_WITHIN))),
-            http2: pool().http2_only(true).build(Opener::new(Timeout::new(http2, OPEN_WITHIN))),
+            any_version: pool().build(Opener::new(Timeout::new(any_version, OPEN_TIMEOUT))),
+            http2: pool().http2_only(true).build(Opener::new(Timeout::new(http2, OPEN_TIMEOUT))),
         }
     }
 
@@ -94,7 +94,7 @@ impl Client {
     /// # Errors
     /// When there is no complete response within the limits. An error status is a response.
     pub async fn send(&self, request: Request<Bytes>, limits: Limits) -> Result<Response<Bytes>, Error> {
-        within(limits.timeout, async {
+        with_timeout(limits.timeout, async {
             let (head, body) = self.start(request.map(whole)).await?.into_parts();
             let mut bytes = Vec::new();
             read(body, &mut bytes, limits.response_len_max).await?;
@@ -109,7 +109,7 @@ impl Client {
     /// # Errors
     /// If there is no response in time.
     pub async fn send_truncating(&self, request: Request<Bytes>, limits: Limits) -> Result<Response<Bytes>, Error> {
-        within(limits.timeout, async {
+        with_timeout(limits.timeout, async {
             let (head, body) = self.start(request.map(whole)).await?.into_parts();
             let mut bytes = Vec::new();
             if let Err(error) = read(body, &mut bytes, limits.response_len_max).await {
@@ -126,7 +126,7 @@ impl Client {
     /// # Errors
     /// As for [`Self::send`], and when a redirect cannot be followed.
     pub async fn get(&self, mut url: Uri, limits: Limits) -> Result<Response<Bytes>, Error> {
-        within(limits.timeout, async {
+        with_timeout(limits.timeout, async {
             for _ in 0..=REDIRECTS_MAX {
                 let mut request = Request::new(Bytes::new());
                 *request.uri_mut() = url.clone();
@@ -189,8 +189,8 @@ fn pool() -> legacy::Builder {
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
         .http2_initial_max_send_streams(INITIAL_STREAMS_MAX)
-        .http2_keep_alive_interval(PING_EVERY)
-        .http2_keep_alive_timeout(PONG_WITHIN)
+        .http2_keep_alive_interval(PING_INTERVAL)
+        .http2_keep_alive_timeout(PONG_TIMEOUT)
         .http2_keep_alive_while_idle(true);
     builder
 }
@@ -207,7 +207,7 @@ fn unreadable(error: &hyper::Error) -> Error {
     Error::Other(format!("failed to read the response: {}", with_causes(error)))
 }
 
-async fn within<T>(limit: Duration, call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+async fn with_timeout<T>(limit: Duration, call: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     timeout(limit, call).await.map_err(|_| Error::Timeout(limit))?
 }
 
@@ -216,9 +216,9 @@ async fn read(mut body: Incoming, bytes: &mut Vec<u8>, len_max: usize) -> Result
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| unreadable(&error))?;
         let data = frame.data_ref().map(Bytes::as_ref).unwrap_or_default();
-        let room = len_max - bytes.len();
-        bytes.extend_from_slice(&data[..data.len().min(room)]);
-        if data.len() > room {
+        let remaining = len_max - bytes.len();
+        bytes.extend_from_slice(&data[..data.len().min(remaining)]);
+        if data.len() > remaining {
             return Err(Error::TooLong(len_max));
         }
     }

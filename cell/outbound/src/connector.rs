@@ -22,12 +22,12 @@ use crate::proxy::Proxies;
 use crate::resolver::Resolver;
 
 /// Divided among the addresses of a name, so that an unresponsive one leaves time for the next.
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// All connections to a dead machine, including idle ones, close after about this long. Otherwise each would fail one
 /// request.
 const SILENCE_MAX: Duration = Duration::from_secs(7);
-const PROBE_EVERY: Duration = Duration::from_secs(4);
+const PROBE_INTERVAL: Duration = Duration::from_secs(4);
 
 #[derive(Clone)]
 pub(crate) struct Connector {
@@ -42,9 +42,9 @@ impl Connector {
         let mut direct = HttpConnector::new_with_resolver(Resolver::new());
         direct.enforce_http(false);
         direct.set_nodelay(true);
-        direct.set_connect_timeout(Some(CONNECT_WITHIN));
-        direct.set_keepalive(Some(PROBE_EVERY));
-        direct.set_keepalive_interval(Some(PROBE_EVERY));
+        direct.set_connect_timeout(Some(CONNECT_TIMEOUT));
+        direct.set_keepalive(Some(PROBE_INTERVAL));
+        direct.set_keepalive_interval(Some(PROBE_INTERVAL));
         #[cfg(target_os = "linux")]
         direct.set_tcp_user_timeout(Some(SILENCE_MAX));
         Self { proxies, to_proxy: HttpsConnector::from((direct.clone(), tls)), direct }

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_redirect_never_gives_up_tls_or_leaves_http() {
+    fn a_redirect_never_drops_tls_or_leaves_http() {
         assert_eq!(follow("http://a.test/", "https://a.test/").unwrap(), "https://a.test/");
         assert!(follow("https://a.test/", "http://a.test/").unwrap_err().to_string().contains("from https to http"));
         for location in ["ftp://a.test/keys", "mailto:me", "https://"] {

@@ -18,43 +18,43 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// The limit per client, out of the runtime's 512 blocking threads.
-const LOOK_UPS_MAX: usize = 32;
+const LOOKUPS_MAX: usize = 32;
 
 /// A connection attempt fails if it gets no permit within this time, so that waiters do not accumulate.
-const TURN_WITHIN: Duration = Duration::from_secs(5);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-type Found = io::Result<IntoIter<SocketAddr>>;
+type LookupResult = io::Result<IntoIter<SocketAddr>>;
 
 /// Clones share their permits.
 #[derive(Clone)]
 pub(crate) struct Resolver {
-    turns: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     /// The blocking lookup function.
-    look_up: fn(&str) -> Found,
+    lookup: fn(&str) -> LookupResult,
 }
 
 impl Resolver {
     pub(crate) fn new() -> Self {
-        Self { turns: Arc::new(Semaphore::new(LOOK_UPS_MAX)), look_up: |name| (name, 0).to_socket_addrs() }
+        Self { permits: Arc::new(Semaphore::new(LOOKUPS_MAX)), lookup: |name| (name, 0).to_socket_addrs() }
     }
 }
 
 impl tower::Service<Name> for Resolver {
     type Response = IntoIter<SocketAddr>;
     type Error = io::Error;
-    type Future = Pin<Box<dyn Future<Output = Found> + Send>>;
+    type Future = Pin<Box<dyn Future<Output = LookupResult> + Send>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }
 
     fn call(&mut self, name: Name) -> Self::Future {
-        let Self { turns, look_up } = self.clone();
+        let Self { permits, lookup } = self.clone();
         Box::pin(async move {
-            let turn = timeout(TURN_WITHIN, turns.acquire_owned()).await;
-            let turn = turn.map_err(|_| io::Error::other("too many DNS lookups are pending"))?;
+            let permit = timeout(PERMIT_TIMEOUT, permits.acquire_owned()).await;
+            let permit = permit.map_err(|_| io::Error::other("too many DNS lookups are pending"))?;
             // The permit moves to the thread, which keeps running even if the caller stops waiting.
-            spawn_blocking(move || (look_up(name.as_str()), turn)).await?.0
+            spawn_blocking(move || (lookup(name.as_str()), permit)).await?.0
         })
     }
 }
@@ -71,17 +71,16 @@ mod tests {
     static SILENCE: RwLock<()> = RwLock::new(());
 
     #[test]
-    fn look_ups_that_were_given_up_leave_threads_to_others() {
+    fn abandoned_lookups_do_not_exhaust_the_blocking_threads() {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
-        let runtime = runtime.enable_time().max_blocking_threads(LOOK_UPS_MAX + 1).build().unwrap();
-        let look_up =
-            |_: &str| SILENCE.read().map(|_| Vec::new().into_iter()).map_err(|_| io::Error::other("poisoned"));
-        let (mut resolver, _silence) = (Resolver { look_up, ..Resolver::new() }, SILENCE.write().unwrap());
+        let runtime = runtime.enable_time().max_blocking_threads(LOOKUPS_MAX + 1).build().unwrap();
+        let lookup = |_: &str| SILENCE.read().map(|_| Vec::new().into_iter()).map_err(|_| io::Error::other("poisoned"));
+        let (mut resolver, _silence) = (Resolver { lookup, ..Resolver::new() }, SILENCE.write().unwrap());
         runtime.block_on(async {
-            for _ in 0..2 * LOOK_UPS_MAX {
+            for _ in 0..2 * LOOKUPS_MAX {
                 assert!(timeout(Duration::ZERO, resolver.call("push.test".parse().unwrap())).await.is_err());
             }
-            timeout(TURN_WITHIN, spawn_blocking(|| ())).await.expect("no thread is left").unwrap();
+            timeout(PERMIT_TIMEOUT, spawn_blocking(|| ())).await.expect("no thread is left").unwrap();
         });
     }
 }

@@ -8,7 +8,7 @@ use rustls::{ClientConfig, RootCertStore};
 /// The system's CA certificates (or those in `SSL_CERT_FILE`), or Mozilla's if it has none, plus those in the PEM file that
 /// `CHATCELLS_EXTRA_CA_CERTS` names. A file that cannot be read is logged.
 pub(crate) fn trusted_roots(purpose: &str) -> RootCertStore {
-    let mut roots = roots_of_machine(purpose);
+    let mut roots = system_roots(purpose);
     if let Some(file) = std::env::var_os("CHATCELLS_EXTRA_CA_CERTS") {
         add_roots(&mut roots, Path::new(&file), purpose);
     }
@@ -16,9 +16,9 @@ pub(crate) fn trusted_roots(purpose: &str) -> RootCertStore {
 }
 
 fn add_roots(roots: &mut RootCertStore, file: &Path, purpose: &str) {
-    let found = rustls_native_certs::load_certs_from_paths(Some(file), None);
+    let loaded = rustls_native_certs::load_certs_from_paths(Some(file), None);
     let ((added, unusable), file, errors) =
-        (roots.add_parsable_certificates(found.certs), file.display(), found.errors);
+        (roots.add_parsable_certificates(loaded.certs), file.display(), loaded.errors);
     if added > 0 && unusable == 0 && errors.is_empty() {
         tracing::info!(%file, added, "loaded a custom CA bundle for {purpose}");
     } else {
@@ -26,13 +26,13 @@ fn add_roots(roots: &mut RootCertStore, file: &Path, purpose: &str) {
     }
 }
 
-fn roots_of_machine(purpose: &str) -> RootCertStore {
+fn system_roots(purpose: &str) -> RootCertStore {
     let mut roots = RootCertStore::empty();
-    let found = rustls_native_certs::load_native_certs();
-    for error in found.errors {
+    let loaded = rustls_native_certs::load_native_certs();
+    for error in loaded.errors {
         tracing::warn!(%error, "failed to load the system CA certificates; TLS verification of {purpose} may fail");
     }
-    roots.add_parsable_certificates(found.certs);
+    roots.add_parsable_certificates(loaded.certs);
     if roots.is_empty() {
         roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
     }

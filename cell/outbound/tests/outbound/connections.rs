@@ -84,12 +84,12 @@ async fn a_new_http2_connection_has_one_stream_until_the_server_allows_more() {
 
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn all_connections_to_a_machine_that_is_gone_end_together() {
+async fn all_connections_to_a_dead_machine_close_together() {
     use tokio::time::sleep;
 
     // As in `connector.rs`.
     const SILENCE_MAX: Duration = Duration::from_secs(7);
-    const PROBE_EVERY: Duration = Duration::from_secs(4);
+    const PROBE_INTERVAL: Duration = Duration::from_secs(4);
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (url, http) = (format!("http://{}", listener.local_addr().unwrap()), client());
@@ -107,11 +107,11 @@ async fn all_connections_to_a_machine_that_is_gone_end_together() {
     };
     let (streams, true, true) = tokio::join!(serve(2), push(), push()) else { panic!("no answer") };
     // `ret #0` drops every packet, so that not even the kernel acknowledges anything.
-    let deaf = [socket2::SockFilter::new(0x06, 0, 0, 0)];
-    streams.iter().for_each(|stream| socket2::SockRef::from(stream).attach_filter(&deaf).unwrap());
+    let drop_all = [socket2::SockFilter::new(0x06, 0, 0, 0)];
+    streams.iter().for_each(|stream| socket2::SockRef::from(stream).attach_filter(&drop_all).unwrap());
     assert!(!push().await);
     // A push backs off for longer than this before it is retried.
-    sleep(PROBE_EVERY).await;
+    sleep(PROBE_INTERVAL).await;
     let again = timeout(SILENCE_MAX, async { tokio::join!(serve(1), push()).1 });
     assert_eq!(again.await, Ok(true), "the other connection was used");
 }
