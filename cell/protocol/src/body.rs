@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn depth_counts_what_is_open_and_not_what_was_or_what_strings_hold() {
+    fn depth_ignores_closed_brackets_and_those_in_strings() {
         assert_eq!(check_content(format!("[{}[]]", "[],".repeat(100)).as_bytes()), Ok(()));
         assert_eq!(check_content(format!("\"{}\\\"[\"", "[".repeat(100)).as_bytes()), Ok(()));
     }

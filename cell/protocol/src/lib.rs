@@ -44,7 +44,7 @@ pub use operation::{Operation, Order, Route, features, features_with_files};
 pub use parse_client::parse_client;
 pub use parse_error::{ParseError, ParseErrorKind};
 pub use parse_server::parse_server;
-pub use posted::{Poll, Posted, parse_commands, parse_device, parse_poll};
+pub use posted::{Poll, PostedCommand, parse_commands, parse_device, parse_poll};
 pub use search::{InvalidFilter, SearchFilter, SearchScope};
 pub use server::{
     Answer, Event, EventKind, Limits, MemberView, OwnView, PageMore, PeerView, PresenceView, ProfileView, ReceiptView,

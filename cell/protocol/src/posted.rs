@@ -10,13 +10,13 @@ use crate::parse_client::{parse_client, resume};
 use crate::parse_error::{Fault, ParseError, ParseErrorKind};
 
 /// A parsed command, or its parse error. Each is answered separately.
-pub type Posted = Result<ClientFrame, ParseError>;
+pub type PostedCommand = Result<ClientFrame, ParseError>;
 
 /// The body of `POST /v1/poll`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Poll {
     pub hello: Hello,
-    pub commands: Vec<Posted>,
+    pub commands: Vec<PostedCommand>,
     /// How long to wait for new events, in milliseconds.
     pub wait_ms: u64,
 }
@@ -44,7 +44,7 @@ pub fn parse_poll(text: &str) -> Result<Poll, ParseError> {
 /// # Errors
 ///
 /// Fails if it is not one JSON object, or has too many commands.
-pub fn parse_commands(text: &str) -> Result<Vec<Posted>, ParseError> {
+pub fn parse_commands(text: &str) -> Result<Vec<PostedCommand>, ParseError> {
     read(text, commands)
 }
 
@@ -67,7 +67,7 @@ fn refused(fault: Fault) -> ParseError {
     ParseError { kind: fault.kind, id: None, ack: None, hello: false, message: fault.message }
 }
 
-fn commands(object: &Object<'_>) -> Result<Vec<Posted>, Fault> {
+fn commands(object: &Object<'_>) -> Result<Vec<PostedCommand>, Fault> {
     let Some(commands) = object.optional(Field::Cmds)? else { return Ok(Vec::new()) };
     let commands = commands.items()?;
     if commands.len() > INFLIGHT_MAX {
@@ -86,7 +86,7 @@ mod tests {
     use crate::{ErrorCode, Resume};
 
     #[test]
-    fn a_poll_says_what_a_hello_says_and_brings_commands() {
+    fn a_poll_has_the_fields_of_a_hello_and_commands() {
         let poll = parse_poll(
             r#"{"tok":"x","dev":"phone","resume":{"ep":"k3","useq":7},"cmds":[{"t":"ping","id":1}, {"t":"dance"}],"wait_ms":9}"#,
         )

@@ -82,7 +82,7 @@ fn text(out: Vec<u8>) -> String {
 }
 
 #[test]
-fn what_clients_say_is_understood_as_written_down() {
+fn valid_client_frames_match_the_golden_vectors() {
     for line in read::<Valid>("client_valid.jsonl") {
         let frame = parse_client(&line.frame()).unwrap_or_else(|error| panic!("{}: {error}", line.name));
         let mut out = Vec::new();
@@ -92,7 +92,7 @@ fn what_clients_say_is_understood_as_written_down() {
 }
 
 #[test]
-fn what_clients_must_not_say_is_refused_with_the_verdict_written_down() {
+fn invalid_client_frames_are_refused_with_the_recorded_verdict() {
     for line in read::<Invalid>("client_invalid.jsonl") {
         let frame = filled(&line.frame, line.fill, line.fill_with.as_deref());
         let Err(ParseError { kind, id, ack, hello, message }) = parse_client(&frame) else {
@@ -110,7 +110,7 @@ fn what_clients_must_not_say_is_refused_with_the_verdict_written_down() {
 }
 
 #[test]
-fn what_servers_say_is_understood_as_written_down() {
+fn valid_server_frames_match_the_golden_vectors() {
     for line in read::<Valid>("server_valid.jsonl") {
         let frame = parse_server(&line.frame()).unwrap_or_else(|error| panic!("{}: {error:?}", line.name));
         let mut out = Vec::new();
@@ -120,7 +120,7 @@ fn what_servers_say_is_understood_as_written_down() {
 }
 
 #[test]
-fn what_no_server_says_is_an_error_to_a_client() {
+fn invalid_server_frames_are_errors_to_a_client() {
     for line in read::<Invalid>("server_invalid.jsonl") {
         assert!(parse_server(&line.frame).is_err(), "{}", line.name);
     }
