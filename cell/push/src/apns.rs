@@ -17,8 +17,8 @@ use crate::endpoint::{self, Endpoint};
 use crate::fit::fit;
 use crate::http_client::HttpClient;
 use crate::jwt::{JwtKey, elliptic_key};
-use crate::notification::{Badge, Notification, Push, SOMETHING_NEW};
-use crate::outcome::{Answer, Outcome};
+use crate::notification::{Badge, Notification, PLACEHOLDER_TEXT, Push};
+use crate::outcome::{Outcome, ProviderResponse};
 use crate::settings::{self, name, valid};
 
 /// Apple's limit for the JSON payload, in bytes.
@@ -42,7 +42,7 @@ pub(crate) struct Apns {
 }
 
 struct Token {
-    made_at: u64,
+    signed_at: u64,
     authorization: HeaderValue,
 }
 
@@ -65,22 +65,22 @@ impl Apns {
         device: &str,
         push: Push<'_>,
         now: u64,
-    ) -> Result<Answer, Outcome> {
+    ) -> Result<ProviderResponse, Outcome> {
         let token = self.authorization(now, TOKEN_AGE_MAX);
-        let mut answer = http.send(self.request(device, push, now, &token), now).await;
-        if answer.as_ref().is_ok_and(|answer| reason(answer) == "ExpiredProviderToken") {
+        let mut response = http.send(self.request(device, push, now, &token), now).await;
+        if response.as_ref().is_ok_and(|response| reason(response) == "ExpiredProviderToken") {
             // One of the two clocks is wrong. Only a new token can help, if the current one is old enough to be
             // replaced.
             let renewed = self.authorization(now, TOKEN_AGE_MIN);
             if renewed != token {
-                answer = http.send(self.request(device, push, now, &renewed), now).await;
+                response = http.send(self.request(device, push, now, &renewed), now).await;
             }
         }
-        answer
+        response
     }
 
     fn request(&self, device: &str, push: Push<'_>, now: u64, authorization: &HeaderValue) -> Request<Bytes> {
-        let mut request = Request::post(self.base.below(&format!("/3/device/{device}")))
+        let mut request = Request::post(self.base.join(&format!("/3/device/{device}")))
             .version(Version::HTTP_2)
             .header(AUTHORIZATION, authorization)
             .header("apns-topic", &self.topic);
@@ -99,13 +99,13 @@ impl Apns {
     /// future is replaced too, because a wrong clock has been corrected.
     fn authorization(&self, now: u64, age_max: u64) -> HeaderValue {
         let mut token = self.token.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(token) = token.as_ref().filter(|token| now.abs_diff(token.made_at) < age_max) {
+        if let Some(token) = token.as_ref().filter(|token| now.abs_diff(token.signed_at) < age_max) {
             return token.authorization.clone();
         }
         let signed = self.key.sign(Some(&self.key_id), &json!({"iss": self.team_id, "iat": now}));
         let mut authorization = HeaderValue::try_from(format!("bearer {signed}")).expect("base64url and dots");
         authorization.set_sensitive(true);
-        *token = Some(Token { made_at: now, authorization: authorization.clone() });
+        *token = Some(Token { signed_at: now, authorization: authorization.clone() });
         authorization
     }
 }
@@ -149,29 +149,29 @@ pub(crate) fn collapse_id(conversation: &str) -> String {
     URL_SAFE_NO_PAD.encode(digest(&SHA256, conversation.as_bytes()))
 }
 
-fn payload(told: &Notification) -> Vec<u8> {
-    fit(told.text.as_ref(), PAYLOAD_LEN_MAX, |text| {
-        let alert = text.map_or_else(|| json!({"body": SOMETHING_NEW}), |text| json!(text));
+fn payload(notification: &Notification) -> Vec<u8> {
+    fit(notification.text.as_ref(), PAYLOAD_LEN_MAX, |text| {
+        let alert = text.map_or_else(|| json!({"body": PLACEHOLDER_TEXT}), |text| json!(text));
         let mut payload = json!({
             "aps": {
                 "alert": alert,
-                "badge": told.unread,
+                "badge": notification.unread,
                 "sound": "default",
-                "thread-id": told.conversation,
+                "thread-id": notification.conversation,
                 // The app may replace the text before it is shown.
                 "mutable-content": 1,
             },
-            "id": told.id,
-            "user": told.user,
-            "conversation": told.conversation,
+            "id": notification.id,
+            "user": notification.user,
+            "conversation": notification.conversation,
         });
-        told.add_origin(text, &mut payload);
+        notification.add_origin(text, &mut payload);
         payload.to_string().into_bytes()
     })
 }
 
-pub(crate) fn judge(answer: &Answer) -> Outcome {
-    match (answer.status, reason(answer).as_str()) {
+pub(crate) fn classify(response: &ProviderResponse) -> Outcome {
+    match (response.status, reason(response).as_str()) {
         (StatusCode::GONE, _) | (_, "Unregistered" | "ExpiredToken") => Outcome::Gone,
         // With the wrong environment, every valid token gets this response.
         (_, "BadDeviceToken") => Outcome::refused(
@@ -179,16 +179,16 @@ pub(crate) fn judge(answer: &Answer) -> Outcome {
         ),
         // The status is 400, but the fault lies only with this connection.
         (_, why @ "IdleTimeout") => Outcome::later(why),
-        _ => Outcome::by_status(answer),
+        _ => Outcome::by_status(response),
     }
 }
 
-fn reason(answer: &Answer) -> String {
+fn reason(response: &ProviderResponse) -> String {
     #[derive(Default, Deserialize)]
     struct Failure {
         reason: String,
     }
-    serde_json::from_slice::<Failure>(&answer.body).unwrap_or_default().reason
+    serde_json::from_slice::<Failure>(&response.body).unwrap_or_default().reason
 }
 
 #[cfg(test)]
@@ -201,8 +201,8 @@ mod tests {
     use crate::notification::Text;
 
     #[test]
-    fn a_payload_with_a_long_text_is_as_long_as_apple_takes() {
-        let told = Notification {
+    fn a_long_text_is_truncated_to_apples_limit() {
+        let notification = Notification {
             id: "m1".into(),
             user: "alice".into(),
             conversation: "c1".into(),
@@ -211,8 +211,8 @@ mod tests {
             unread: 1,
             ttl: Duration::ZERO,
         };
-        assert_eq!(payload(&told).len(), PAYLOAD_LEN_MAX);
-        let payload: Value = serde_json::from_slice(&payload(&told)).unwrap();
+        assert_eq!(payload(&notification).len(), PAYLOAD_LEN_MAX);
+        let payload: Value = serde_json::from_slice(&payload(&notification)).unwrap();
         assert!(payload["aps"]["alert"]["body"].as_str().unwrap().ends_with("x…"));
     }
 

@@ -16,7 +16,7 @@ use crate::apns;
 use crate::endpoint::Endpoint;
 use crate::fcm::message::{self, Display};
 use crate::notification::Push;
-use crate::outcome::{Answer, Outcome};
+use crate::outcome::{Outcome, ProviderResponse};
 use crate::settings::{self, name, valid};
 
 const API_VERSION: &str = "2020-06";
@@ -65,7 +65,7 @@ impl Azure {
         let policy = valid("azure.connectionString", CONNECTION_STRING, policy)?;
         let hub = name("azure.hub", &settings.hub)?;
         Ok(Self {
-            send: policy.namespace.below(&format!("/{hub}/messages/?api-version={API_VERSION}&direct=true")),
+            send: policy.namespace.join(&format!("/{hub}/messages/?api-version={API_VERSION}&direct=true")),
             policy,
             display: Display::of(settings.data_only),
             badges: settings.badges,
@@ -123,10 +123,12 @@ impl Policy {
 }
 
 /// Never [`Outcome::Gone`]: the hub responds before it asks APNs or FCM, and its 404 is about the hub.
-pub(crate) fn judge(answer: &Answer) -> Outcome {
-    match answer.retry_after {
+pub(crate) fn classify(response: &ProviderResponse) -> Outcome {
+    match response.retry_after {
         // Throttling can have status 403. Without this header, the policy lacks the permission or the quota is used up.
-        after @ Some(_) if answer.status == StatusCode::FORBIDDEN => Outcome::Later { after, why: answer.summary() },
-        _ => Outcome::by_status(answer),
+        after @ Some(_) if response.status == StatusCode::FORBIDDEN => {
+            Outcome::Later { after, why: response.summary() }
+        }
+        _ => Outcome::by_status(response),
     }
 }

@@ -42,7 +42,7 @@ impl Endpoint {
     }
 
     /// Appends `path`, which must start with `/` and need no escaping.
-    pub(crate) fn below(&self, path: &str) -> Uri {
+    pub(crate) fn join(&self, path: &str) -> Uri {
         let address = format!("{}{}{path}", self.origin(), self.0.path().trim_end_matches('/'));
         address.parse().expect("a checked address and plain characters make an address")
     }
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_https_leaves_this_machine() {
+    fn plain_http_is_allowed_only_to_loopback() {
         for good in ["https://a.example/x?y", "http://127.0.0.1:80", "http://[::1]:8080/x", "http://localhost"] {
             assert!(Endpoint::parse(good).is_some(), "{good}");
         }
@@ -75,16 +75,16 @@ mod tests {
     }
 
     #[test]
-    fn an_origin_has_no_path_and_no_usual_port() {
+    fn an_origin_has_no_path_and_no_default_port() {
         let origin = |text| Endpoint::parse(text).unwrap().origin();
         assert_eq!(origin("https://A.example:443/x?y"), "https://a.example");
         assert_eq!(origin("http://127.0.0.1:8080/"), "http://127.0.0.1:8080");
     }
 
     #[test]
-    fn a_path_goes_below_a_base_with_or_without_a_slash() {
-        let below = |text| Endpoint::parse(text).unwrap().below("/v1/x").to_string();
-        assert_eq!(below("https://a.example"), "https://a.example/v1/x");
-        assert_eq!(below("https://a.example/base/"), "https://a.example/base/v1/x");
+    fn a_path_is_appended_to_a_base_with_or_without_a_slash() {
+        let join = |text| Endpoint::parse(text).unwrap().join("/v1/x").to_string();
+        assert_eq!(join("https://a.example"), "https://a.example/v1/x");
+        assert_eq!(join("https://a.example/base/"), "https://a.example/base/v1/x");
     }
 }

@@ -3,7 +3,7 @@
 use crate::notification::Text;
 
 /// Marks a truncated text.
-const CUT: char = '…';
+const ELLIPSIS: char = '…';
 
 /// Encodes `text` into at most `len_max` bytes, provided that the rest of the payload fits. The body is truncated
 /// first, then the title, and finally both are dropped.
@@ -24,7 +24,7 @@ fn longest(text: &str, len_max: usize, encode: impl Fn(&str) -> Vec<u8>) -> Opti
     while low < high {
         let middle = usize::midpoint(low, high);
         let mut start = text[..text.floor_char_boundary(middle)].to_owned();
-        start.push(CUT);
+        start.push(ELLIPSIS);
         let payload = encode(&start);
         if payload.len() <= len_max {
             (best, low) = (Some(payload), middle + 1);
@@ -46,12 +46,12 @@ mod tests {
     }
 
     #[test]
-    fn what_fits_is_left_as_it_is() {
+    fn a_text_that_fits_is_unchanged() {
         assert_eq!(fitted("t", "body", 27), r#"{"title":"t","body":"body"}"#);
     }
 
     #[test]
-    fn a_long_body_is_cut_between_characters_and_uses_the_room() {
+    fn a_long_body_is_truncated_at_the_last_character_that_fits() {
         assert_eq!(fitted("t", "abcdefgh", 30), r#"{"title":"t","body":"abcd…"}"#);
         assert_eq!(fitted("t", "aéééé", 30), r#"{"title":"t","body":"aé…"}"#);
         // A quote takes two bytes in JSON.
@@ -63,7 +63,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_title_is_cut_when_the_body_is_not_enough_and_then_both_go() {
+    fn the_title_is_truncated_after_the_body_and_finally_both_are_dropped() {
         assert_eq!(fitted(&"t".repeat(50), "body", 30), r#"{"title":"ttttt…","body":""}"#);
         assert_eq!(fitted("title", "body", 10), "null");
     }

@@ -7,14 +7,14 @@ use cell_outbound::{Client, Limits};
 
 use http::{HeaderMap, Request};
 
-use crate::outcome::{Answer, Outcome};
+use crate::outcome::{Outcome, ProviderResponse};
 
 /// Providers normally respond within a second. This leaves time for two connections and a new access token in the worst
 /// case.
-pub(crate) const PUSH_WITHIN: Duration = Duration::from_secs(10);
+pub(crate) const PUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Responses with access tokens or errors have 1 or 2 KB.
-const ANSWER_LEN_MAX: usize = 16 << 10;
+const RESPONSE_LEN_MAX: usize = 16 << 10;
 
 /// The maximum length of a response excerpt in the log.
 const EXCERPT_CHARS_MAX: usize = 200;
@@ -27,15 +27,15 @@ pub(crate) struct HttpClient(pub(crate) Client);
 
 impl HttpClient {
     /// Sends a request. `now` is in Unix seconds. If there is no response, the error is the outcome of the push.
-    pub(crate) async fn send(&self, request: Request<Bytes>, now: u64) -> Result<Answer, Outcome> {
-        let limits = Limits { timeout: PUSH_WITHIN, response_len_max: ANSWER_LEN_MAX };
+    pub(crate) async fn send(&self, request: Request<Bytes>, now: u64) -> Result<ProviderResponse, Outcome> {
+        let limits = Limits { timeout: PUSH_TIMEOUT, response_len_max: RESPONSE_LEN_MAX };
         let response = self.0.send_truncating(request, limits).await;
         let (head, body) = response.map_err(|error| Outcome::later(error.to_string()))?.into_parts();
-        Ok(Answer { status: head.status, retry_after: retry_after(&head.headers, now), body: body.into() })
+        Ok(ProviderResponse { status: head.status, retry_after: retry_after(&head.headers, now), body: body.into() })
     }
 }
 
-impl Answer {
+impl ProviderResponse {
     /// The status and the start of the body.
     pub(crate) fn summary(&self) -> String {
         format!("{}: {}", self.status, self.excerpt())
@@ -44,7 +44,7 @@ impl Answer {
     /// The start of the body, as one short line for the log.
     fn excerpt(&self) -> String {
         let text = String::from_utf8_lossy(&self.body);
-        let text = text.chars().map(|sign| if sign.is_control() { ' ' } else { sign });
+        let text = text.chars().map(|character| if character.is_control() { ' ' } else { character });
         text.take(EXCERPT_CHARS_MAX).collect::<String>().trim().to_owned()
     }
 }
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_provider_says_when_to_try_again_in_seconds_or_as_a_date() {
+    fn retry_after_is_read_as_seconds_or_as_a_date() {
         // Sun, 06 Nov 1994 08:49:37 GMT
         const NOW: u64 = 784_111_777;
         let after = |text: &str| {
@@ -75,8 +75,12 @@ mod tests {
 
     #[test]
     fn an_excerpt_is_one_short_line() {
-        let answer = Answer { status: http::StatusCode::OK, retry_after: None, body: "no\r\nway\n".repeat(100).into() };
-        assert!(answer.excerpt().starts_with("no  way no"));
-        assert!(answer.excerpt().len() <= EXCERPT_CHARS_MAX);
+        let response = ProviderResponse {
+            status: http::StatusCode::OK,
+            retry_after: None,
+            body: "no\r\nway\n".repeat(100).into(),
+        };
+        assert!(response.excerpt().starts_with("no  way no"));
+        assert!(response.excerpt().len() <= EXCERPT_CHARS_MAX);
     }
 }

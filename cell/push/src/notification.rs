@@ -10,7 +10,7 @@ use serde_json::Value;
 const TTL_MAX: Duration = Duration::from_secs(28 * 24 * 3600);
 
 /// Apple's devices show a notification before the app runs, so a content-free one needs some text. The app replaces it.
-pub(crate) const SOMETHING_NEW: &str = "New message";
+pub(crate) const PLACEHOLDER_TEXT: &str = "New message";
 
 /// A count that is older than this is probably out of date.
 pub(crate) const BADGE_TTL_SECONDS: u64 = 24 * 3600;

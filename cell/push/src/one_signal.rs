@@ -11,8 +11,8 @@ use uuid::Uuid;
 use crate::apns::collapse_id;
 use crate::endpoint::{self, Endpoint};
 use crate::fit::fit;
-use crate::notification::{Notification, SOMETHING_NEW, Text};
-use crate::outcome::{Answer, Outcome};
+use crate::notification::{Notification, PLACEHOLDER_TEXT, Text};
+use crate::outcome::{Outcome, ProviderResponse};
 use crate::settings::{self, valid};
 
 /// The size limit of a request. OneSignal adds its own fields, and the result must fit into the 4 KiB of APNs and FCM.
@@ -41,7 +41,7 @@ impl OneSignal {
         authorization.set_sensitive(true);
         let base = valid("oneSignal.baseUrl", endpoint::EXPECTED, Endpoint::parse(&settings.base_url))?;
         let app = valid("oneSignal.appId", "a UUID", settings.app_id.parse().ok())?;
-        Ok(Self { send: base.below("/notifications"), app, authorization })
+        Ok(Self { send: base.join("/notifications"), app, authorization })
     }
 
     pub(crate) fn request(&self, to: Uuid, notification: &Notification) -> Request<Bytes> {
@@ -62,7 +62,7 @@ impl OneSignal {
             "target_channel": "push",
             "include_subscription_ids": [to],
             "idempotency_key": idempotency_key(to, notification),
-            "contents": {"en": literal(body.unwrap_or(SOMETHING_NEW))},
+            "contents": {"en": literal(body.unwrap_or(PLACEHOLDER_TEXT))},
             "data": data(notification, text),
             "ttl": notification.ttl_seconds(),
             "priority": 10,
@@ -118,20 +118,20 @@ fn idempotency_key(to: Uuid, notification: &Notification) -> Uuid {
 }
 
 /// Status 200 means that the request was valid. Only an `id` means that a message was created.
-pub(crate) fn judge(answer: &Answer) -> Outcome {
-    if !answer.status.is_success() {
-        return Outcome::by_status(answer);
+pub(crate) fn classify(response: &ProviderResponse) -> Outcome {
+    if !response.status.is_success() {
+        return Outcome::by_status(response);
     }
-    let Ok(response) = serde_json::from_slice::<Value>(&answer.body) else {
-        return Outcome::later(format!("unreadable response: {}", answer.summary()));
+    let Ok(json) = serde_json::from_slice::<Value>(&response.body) else {
+        return Outcome::later(format!("unreadable response: {}", response.summary()));
     };
-    let errors = &response["errors"];
+    let errors = &json["errors"];
     let is_invalid = errors["invalid_player_ids"].as_array().is_some_and(|ids| !ids.is_empty());
     if is_invalid || errors.as_array().is_some_and(|errors| errors.iter().any(|error| error == NOT_SUBSCRIBED)) {
         Outcome::Gone
-    } else if response["id"].as_str().is_some_and(|id| !id.is_empty()) {
+    } else if json["id"].as_str().is_some_and(|id| !id.is_empty()) {
         Outcome::Delivered
     } else {
-        Outcome::refused(answer.summary())
+        Outcome::refused(response.summary())
     }
 }

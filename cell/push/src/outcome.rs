@@ -5,7 +5,7 @@ use std::time::Duration;
 use http::StatusCode;
 
 /// The relevant parts of a provider's response.
-pub(crate) struct Answer {
+pub(crate) struct ProviderResponse {
     pub(crate) status: StatusCode,
     pub(crate) retry_after: Option<Duration>,
     /// The start of the body.
@@ -35,27 +35,27 @@ impl Outcome {
     }
 
     /// Prefixes the reason with `context`, for a failure in a step other than the push itself.
-    pub(crate) fn at(self, place: &str) -> Self {
+    pub(crate) fn with_context(self, context: &str) -> Self {
         match self {
-            Self::Later { after, why } => Self::Later { after, why: format!("{place}: {why}") },
-            Self::Refused { why } => Self::Refused { why: format!("{place}: {why}") },
+            Self::Later { after, why } => Self::Later { after, why: format!("{context}: {why}") },
+            Self::Refused { why } => Self::Refused { why: format!("{context}: {why}") },
             Self::Delivered | Self::Gone => self,
         }
     }
 
     /// Derives the outcome from the status alone. Redirects are not followed, and count as refusals.
-    pub(crate) fn by_status(answer: &Answer) -> Self {
-        Self::by_status_with(answer, || answer.summary())
+    pub(crate) fn by_status(response: &ProviderResponse) -> Self {
+        Self::by_status_with(response, || response.summary())
     }
 
     /// Like [`Self::by_status`], for a provider whose reason is not at the start of its response.
-    pub(crate) fn by_status_with(answer: &Answer, why: impl FnOnce() -> String) -> Self {
-        match answer.status {
+    pub(crate) fn by_status_with(response: &ProviderResponse, why: impl FnOnce() -> String) -> Self {
+        match response.status {
             status if status.is_success() => Self::Delivered,
             StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => {
-                Self::Later { after: answer.retry_after, why: why() }
+                Self::Later { after: response.retry_after, why: why() }
             }
-            status if status.is_server_error() => Self::Later { after: answer.retry_after, why: why() },
+            status if status.is_server_error() => Self::Later { after: response.retry_after, why: why() },
             _ => Self::Refused { why: why() },
         }
     }

@@ -10,10 +10,10 @@ use crate::address::{Address, Error, Target};
 use crate::apns::{self, Apns};
 use crate::azure::{self, Azure};
 use crate::fcm::{self, Fcm};
-use crate::http_client::{HttpClient, PUSH_WITHIN};
+use crate::http_client::{HttpClient, PUSH_TIMEOUT};
 use crate::notification::{Badge, Notification, Push};
 use crate::one_signal::{self, OneSignal};
-use crate::outcome::{Answer, Outcome};
+use crate::outcome::{Outcome, ProviderResponse};
 use crate::provider::Provider;
 use crate::settings::{self, Settings};
 use crate::sns::{self, Sns};
@@ -120,10 +120,10 @@ impl Pusher {
         }
         // Tokens and `Retry-After` use Unix seconds.
         let now = now.as_millis() / 1000;
-        match timeout(PUSH_WITHIN, self.senders.send(&self.http, address, push, now)).await {
-            Ok(Ok(answer)) => judge(address.provider(), push.user(), &answer),
+        match timeout(PUSH_TIMEOUT, self.senders.send(&self.http, address, push, now)).await {
+            Ok(Ok(response)) => classify(address.provider(), push.user(), &response),
             Ok(Err(outcome)) => outcome,
-            Err(_) => Outcome::later(cell_outbound::Error::Timeout(PUSH_WITHIN).to_string()),
+            Err(_) => Outcome::later(cell_outbound::Error::Timeout(PUSH_TIMEOUT).to_string()),
         }
     }
 
@@ -164,7 +164,13 @@ impl Senders {
         })
     }
 
-    async fn send(&self, http: &HttpClient, address: &Address, push: Push<'_>, now: u64) -> Result<Answer, Outcome> {
+    async fn send(
+        &self,
+        http: &HttpClient,
+        address: &Address,
+        push: Push<'_>,
+        now: u64,
+    ) -> Result<ProviderResponse, Outcome> {
         match (&address.target, self, push) {
             (Target::Fcm(device), Self { fcm: Some(fcm), .. }, _) => fcm.send(http, device, push, now).await,
             (Target::Apns(device), Self { apns: Some(apns), .. }, _) => apns.send(http, device, push, now).await,
@@ -185,22 +191,22 @@ impl Senders {
 }
 
 /// Every [`Outcome::Gone`] comes from here, so no registration is removed without a log line.
-fn judge(provider: Provider, user: &str, answer: &Answer) -> Outcome {
+fn classify(provider: Provider, user: &str, response: &ProviderResponse) -> Outcome {
     let outcome = match provider {
-        Provider::Fcm => fcm::judge(answer),
-        Provider::Apns => apns::judge(answer),
-        Provider::WebPush => web_push::judge(answer),
-        Provider::Webhook => webhook::judge(answer),
-        Provider::Sns => sns::judge(answer),
-        Provider::Azure => azure::judge(answer),
-        Provider::OneSignal => one_signal::judge(answer),
+        Provider::Fcm => fcm::classify(response),
+        Provider::Apns => apns::classify(response),
+        Provider::WebPush => web_push::classify(response),
+        Provider::Webhook => webhook::classify(response),
+        Provider::Sns => sns::classify(response),
+        Provider::Azure => azure::classify(response),
+        Provider::OneSignal => one_signal::classify(response),
     };
     if outcome == Outcome::Gone {
         let why = match provider {
-            Provider::Fcm => fcm::summary(answer),
-            Provider::Sns => sns::summary(answer),
+            Provider::Fcm => fcm::summary(response),
+            Provider::Sns => sns::summary(response),
             Provider::OneSignal => one_signal::GONE.to_owned(),
-            Provider::Apns | Provider::WebPush | Provider::Webhook | Provider::Azure => answer.summary(),
+            Provider::Apns | Provider::WebPush | Provider::Webhook | Provider::Azure => response.summary(),
         };
         tracing::info!(%provider, user, why, "removing a push registration that the provider reports as invalid");
     }

@@ -184,8 +184,8 @@ pub struct Error {
 }
 
 /// Returns the parsed value of a field, or an error that names the field.
-pub(crate) fn valid<T>(field: &'static str, expected: &'static str, made: Option<T>) -> Result<T, Error> {
-    made.ok_or(Error { field, expected })
+pub(crate) fn valid<T>(field: &'static str, expected: &'static str, parsed: Option<T>) -> Result<T, Error> {
+    parsed.ok_or(Error { field, expected })
 }
 
 /// Validates an identifier that a provider has assigned, because it goes into headers and URLs.

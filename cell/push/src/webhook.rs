@@ -10,7 +10,7 @@ use crate::endpoint::{self, Endpoint};
 use crate::fit::fit;
 use crate::http_client::HttpClient;
 use crate::notification::{Badge, Notification, Push};
-use crate::outcome::{Answer, Outcome};
+use crate::outcome::{Outcome, ProviderResponse};
 use crate::settings::{self, valid};
 
 /// The size limit of the JSON without the token, so that a webhook can forward all of it to any push service.
@@ -49,7 +49,7 @@ impl Webhook {
         token: &str,
         push: Push<'_>,
         now: u64,
-    ) -> Result<Answer, Outcome> {
+    ) -> Result<ProviderResponse, Outcome> {
         let body = match push {
             Push::Notification(notification) => payload(token, notification),
             Push::Badge(Badge { user, unread }) => {
@@ -74,23 +74,23 @@ impl Webhook {
     }
 }
 
-pub(crate) fn judge(answer: &Answer) -> Outcome {
-    if answer.status == StatusCode::GONE { Outcome::Gone } else { Outcome::by_status(answer) }
+pub(crate) fn classify(response: &ProviderResponse) -> Outcome {
+    if response.status == StatusCode::GONE { Outcome::Gone } else { Outcome::by_status(response) }
 }
 
-fn payload(token: &str, told: &Notification) -> Vec<u8> {
+fn payload(token: &str, notification: &Notification) -> Vec<u8> {
     let token_len = json!(token).to_string().len();
-    fit(told.text.as_ref(), PAYLOAD_LEN_MAX + token_len, |text| {
+    fit(notification.text.as_ref(), PAYLOAD_LEN_MAX + token_len, |text| {
         let mut payload = json!({
-            "id": told.id,
+            "id": notification.id,
             "token": token,
-            "user": told.user,
-            "conversation": told.conversation,
-            "unread": told.unread,
-            "ttl": told.ttl_seconds(),
+            "user": notification.user,
+            "conversation": notification.conversation,
+            "unread": notification.unread,
+            "ttl": notification.ttl_seconds(),
             "text": text,
         });
-        told.add_origin(text, &mut payload);
+        notification.add_origin(text, &mut payload);
         payload.to_string().into_bytes()
     })
 }

@@ -22,7 +22,7 @@ const ASSERTION_TTL: u64 = 3600;
 const MARGIN: u64 = 60;
 
 /// Prefixes errors, which would otherwise be mistaken for those of FCM itself.
-const PLACE: &str = "failed to get an access token from fcm.serviceAccount.token_uri";
+const ERROR_CONTEXT: &str = "failed to get an access token from fcm.serviceAccount.token_uri";
 
 pub(super) struct Access {
     key: JwtKey,
@@ -74,13 +74,13 @@ impl Access {
         {
             return Ok(token.authorization.clone());
         }
-        let renewed = self.ask(http, now).await.map_err(|outcome| outcome.at(PLACE))?;
+        let renewed = self.fetch(http, now).await.map_err(|outcome| outcome.with_context(ERROR_CONTEXT))?;
         let authorization = renewed.authorization.clone();
         *token = Some(renewed);
         Ok(authorization)
     }
 
-    async fn ask(&self, http: &HttpClient, now: u64) -> Result<Token, Outcome> {
+    async fn fetch(&self, http: &HttpClient, now: u64) -> Result<Token, Outcome> {
         let claims = json!({
             "iss": self.email, "scope": SCOPE, "aud": self.audience, "iat": now, "exp": now + ASSERTION_TTL,
         });
@@ -90,17 +90,17 @@ impl Access {
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(form.into())
             .expect("all parts were checked");
-        let answer = http.send(request, now).await?;
-        if !answer.status.is_success() {
-            return Err(Outcome::by_status(&answer));
+        let response = http.send(request, now).await?;
+        if !response.status.is_success() {
+            return Err(Outcome::by_status(&response));
         }
         // The response holds a secret, so an error does not quote it.
-        let grant: Option<Grant> = serde_json::from_slice(&answer.body).ok();
+        let grant: Option<Grant> = serde_json::from_slice(&response.body).ok();
         let token = grant.and_then(|grant| {
             let mut authorization = HeaderValue::try_from(format!("Bearer {}", grant.access_token)).ok()?;
             authorization.set_sensitive(true);
-            let lasts = grant.expires_in.saturating_sub(MARGIN);
-            Some(Token { until: now.saturating_add(lasts), authorization })
+            let lifetime = grant.expires_in.saturating_sub(MARGIN);
+            Some(Token { until: now.saturating_add(lifetime), authorization })
         });
         token.ok_or_else(|| Outcome::later("the response contains no access token"))
     }

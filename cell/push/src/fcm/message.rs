@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::apns;
 use crate::fit::fit;
-use crate::notification::{BADGE_TTL_SECONDS, Badge, Notification, Push, SOMETHING_NEW};
+use crate::notification::{BADGE_TTL_SECONDS, Badge, Notification, PLACEHOLDER_TEXT, Push};
 
 /// In bytes. FCM counts only part of a message, so this limit is conservative.
 const MESSAGE_LEN_MAX: usize = 4096;
@@ -31,7 +31,7 @@ impl Display {
 /// The request's JSON. `envelope` puts FCM's `message`, which names no device yet, into what the receiving service expects.
 pub(crate) fn body(push: Push<'_>, display: Display, now: u64, envelope: impl Fn(Value) -> Value) -> Vec<u8> {
     match push {
-        Push::Notification(told) => notification(told, display, now, envelope),
+        Push::Notification(alert) => notification(alert, display, now, envelope),
         Push::Badge(update) => envelope(badge(update, now)).to_string().into_bytes(),
     }
 }
@@ -55,7 +55,7 @@ fn notification(notification: &Notification, display: Display, now: u64, envelop
             *flag = flag.to_string().into();
         }
         match (text, display) {
-            (None, _) => message["apns"]["payload"]["aps"]["alert"] = json!({"body": SOMETHING_NEW}),
+            (None, _) => message["apns"]["payload"]["aps"]["alert"] = json!({"body": PLACEHOLDER_TEXT}),
             // FCM copies the text to each platform.
             (Some(text), Display::ByFcm) => {
                 message["notification"] = json!(text);
@@ -99,7 +99,7 @@ mod tests {
     use crate::{Origin, Sender, Text};
 
     fn message(text: Option<&str>, origin: Origin) -> Value {
-        let told = Notification {
+        let alert = Notification {
             id: "m1".into(),
             user: "alice".into(),
             conversation: "c1".into(),
@@ -108,7 +108,7 @@ mod tests {
             unread: 1,
             ttl: Duration::ZERO,
         };
-        serde_json::from_slice(&notification(&told, Display::ByFcm, 0, |message| message)).unwrap()
+        serde_json::from_slice(&notification(&alert, Display::ByFcm, 0, |message| message)).unwrap()
     }
 
     #[test]

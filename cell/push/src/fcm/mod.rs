@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::endpoint::{self, Endpoint};
 use crate::http_client::HttpClient;
 use crate::notification::Push;
-use crate::outcome::{Answer, Outcome};
+use crate::outcome::{Outcome, ProviderResponse};
 use crate::settings::{self, name, valid};
 use access::Access;
 use message::Display;
@@ -31,7 +31,7 @@ impl Fcm {
         let project = name("fcm.serviceAccount.project_id", &settings.service_account.project_id)?;
         let base = valid("fcm.baseUrl", endpoint::EXPECTED, Endpoint::parse(&settings.base_url))?;
         Ok(Self {
-            send: base.below(&format!("/v1/projects/{project}/messages:send")),
+            send: base.join(&format!("/v1/projects/{project}/messages:send")),
             access: Access::new(&settings.service_account)?,
             display: Display::of(settings.data_only),
             badges: settings.badges,
@@ -44,19 +44,19 @@ impl Fcm {
         device: &str,
         push: Push<'_>,
         now: u64,
-    ) -> Result<Answer, Outcome> {
+    ) -> Result<ProviderResponse, Outcome> {
         let body = message::body(push, self.display, now, |mut message| {
             message["token"] = device.into();
             json!({ "message": message })
         });
         let token = self.access.token(http, now, None).await?;
-        let mut answer = http.send(self.request(body.clone(), &token), now).await?;
-        if answer.status == StatusCode::UNAUTHORIZED && Failure::read(&answer).code() != "THIRD_PARTY_AUTH_ERROR" {
+        let mut response = http.send(self.request(body.clone(), &token), now).await?;
+        if response.status == StatusCode::UNAUTHORIZED && Failure::read(&response).code() != "THIRD_PARTY_AUTH_ERROR" {
             // Tokens can be revoked before they expire.
             let renewed = self.access.token(http, now, Some(&token)).await?;
-            answer = http.send(self.request(body, &renewed), now).await?;
+            response = http.send(self.request(body, &renewed), now).await?;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     fn request(&self, body: Vec<u8>, authorization: &HeaderValue) -> Request<bytes::Bytes> {
@@ -69,18 +69,18 @@ impl Fcm {
 }
 
 /// FCM's error code comes too late in the body to be part of an excerpt.
-pub(crate) fn summary(answer: &Answer) -> String {
-    let failure = Failure::read(answer);
-    format!("{}: {}: {:.200}", answer.status, failure.code(), failure.error.message)
+pub(crate) fn summary(response: &ProviderResponse) -> String {
+    let failure = Failure::read(response);
+    format!("{}: {}: {:.200}", response.status, failure.code(), failure.error.message)
 }
 
-pub(crate) fn judge(answer: &Answer) -> Outcome {
-    let failure = Failure::read(answer);
+pub(crate) fn classify(response: &ProviderResponse) -> Outcome {
+    let failure = Failure::read(response);
     match failure.code() {
         "UNREGISTERED" => Outcome::Gone,
         "INVALID_ARGUMENT" if failure.is_about_the_token() => Outcome::Gone,
-        _ => match Outcome::by_status(answer) {
-            Outcome::Later { after: None, why } if answer.status == StatusCode::TOO_MANY_REQUESTS => {
+        _ => match Outcome::by_status(response) {
+            Outcome::Later { after: None, why } if response.status == StatusCode::TOO_MANY_REQUESTS => {
                 Outcome::Later { after: Some(QUOTA_PAUSE), why }
             }
             outcome => outcome,
@@ -118,8 +118,8 @@ struct Violation {
 
 impl Failure {
     /// A body in another format yields an empty failure.
-    fn read(answer: &Answer) -> Self {
-        serde_json::from_slice(&answer.body).unwrap_or_default()
+    fn read(response: &ProviderResponse) -> Self {
+        serde_json::from_slice(&response.body).unwrap_or_default()
     }
 
     fn code(&self) -> &str {

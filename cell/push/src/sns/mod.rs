@@ -12,8 +12,8 @@ use serde_json::json;
 
 use crate::endpoint::{self, Endpoint};
 use crate::fcm::message::{self, Display};
-use crate::notification::{Push, SOMETHING_NEW};
-use crate::outcome::{Answer, Outcome};
+use crate::notification::{PLACEHOLDER_TEXT, Push};
+use crate::outcome::{Outcome, ProviderResponse};
 use crate::settings::{self, name, valid};
 use crate::{address, apns};
 pub(crate) use arn::EndpointArn;
@@ -38,7 +38,7 @@ impl Sns {
         let application = |text: &String| {
             let arn = valid("sns.applications", APPLICATIONS, ApplicationArn::parse(text))?;
             let base = Endpoint::parse(&settings.base_url.clone().unwrap_or_else(|| arn.default_url()));
-            Ok(Application { arn, url: valid("sns.baseUrl", endpoint::EXPECTED, base)?.below("/") })
+            Ok(Application { arn, url: valid("sns.baseUrl", endpoint::EXPECTED, base)?.join("/") })
         };
         let listed =
             valid("sns.applications", APPLICATIONS, Some(&settings.applications).filter(|all| !all.is_empty()))?;
@@ -57,8 +57,8 @@ impl Sns {
 
     /// The URL comes from the settings alone. A token only selects among the configured applications.
     pub(crate) fn url_for(&self, to: &EndpointArn) -> Result<&Uri, address::Error> {
-        let found = self.applications.iter().find(|application| application.arn == to.application);
-        found.map(|it| &it.url).ok_or_else(|| address::Error::ForeignApplication(to.application.text.clone()))
+        let configured = self.applications.iter().find(|application| application.arn == to.application);
+        configured.map(|it| &it.url).ok_or_else(|| address::Error::ForeignApplication(to.application.text.clone()))
     }
 
     /// The signer dates the request by the machine's clock. `now` is only for the expiry within the payload.
@@ -85,7 +85,7 @@ impl Sns {
             }
         };
         // SNS takes each platform's JSON as a string.
-        let message = json!({"default": SOMETHING_NEW, platform.name(): String::from_utf8_lossy(&payload)});
+        let message = json!({"default": PLACEHOLDER_TEXT, platform.name(): String::from_utf8_lossy(&payload)});
         let mut form = form_urlencoded::Serializer::new(String::new());
         form.extend_pairs([
             ("Action", "Publish"),
@@ -117,32 +117,32 @@ fn apns_attributes(platform: Platform, push: Push<'_>) -> Vec<(String, String)> 
     attributes
 }
 
-pub(crate) fn judge(answer: &Answer) -> Outcome {
-    match element(answer, "Code") {
+pub(crate) fn classify(response: &ProviderResponse) -> Outcome {
+    match element(response, "Code") {
         // SNS disables an endpoint after APNs or FCM has rejected its token.
         "EndpointDisabled" | "NotFound" => Outcome::Gone,
-        "InvalidParameter" if element(answer, "Message").contains("No endpoint found") => Outcome::Gone,
+        "InvalidParameter" if element(response, "Message").contains("No endpoint found") => Outcome::Gone,
         // Throttling can have status 400.
         code if code.contains("Throttl") || code == "RequestLimitExceeded" => {
-            Outcome::Later { after: answer.retry_after, why: summary(answer) }
+            Outcome::Later { after: response.retry_after, why: summary(response) }
         }
-        _ => Outcome::by_status_with(answer, || summary(answer)),
+        _ => Outcome::by_status_with(response, || summary(response)),
     }
 }
 
 /// The error's code and message, without the XML around them.
-pub(crate) fn summary(answer: &Answer) -> String {
-    match element(answer, "Code") {
-        "" => answer.summary(),
+pub(crate) fn summary(response: &ProviderResponse) -> String {
+    match element(response, "Code") {
+        "" => response.summary(),
         code => {
-            let reason = format!("{code}: {}", element(answer, "Message"));
-            Answer { body: reason.into_bytes(), ..*answer }.summary()
+            let reason = format!("{code}: {}", element(response, "Message"));
+            ProviderResponse { body: reason.into_bytes(), ..*response }.summary()
         }
     }
 }
 
 /// The text of the first element with this name, or an empty string. Those of an `ErrorResponse` have no attributes or children.
-fn element<'a>(answer: &'a Answer, name: &str) -> &'a str {
-    let rest = str::from_utf8(&answer.body).ok().and_then(|xml| xml.split_once(&format!("<{name}>")));
+fn element<'a>(response: &'a ProviderResponse, name: &str) -> &'a str {
+    let rest = str::from_utf8(&response.body).ok().and_then(|xml| xml.split_once(&format!("<{name}>")));
     rest.and_then(|(_, rest)| rest.split('<').next()).unwrap_or_default().trim()
 }

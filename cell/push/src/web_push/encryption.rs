@@ -26,13 +26,13 @@ const LAST_RECORD: u8 = 2;
 pub(super) const PLAIN_LEN_MAX: usize = MESSAGE_LEN_MAX - HEADER_LEN - size_of::<u8>() - TAG_LEN;
 
 /// The random key and salt of one message. They must never be reused.
-pub(super) struct Once {
+pub(super) struct Ephemeral {
     key: SecretKey,
     salt: [u8; SALT_LEN],
 }
 
-impl Once {
-    pub(super) fn draw() -> Self {
+impl Ephemeral {
+    pub(super) fn generate() -> Self {
         // About one random number in four billion is not a valid key.
         let key = std::iter::repeat_with(random::<32>).find_map(|bytes| SecretKey::from_slice(&bytes).ok());
         Self { key: key.expect("some random number is a key"), salt: random() }
@@ -46,13 +46,13 @@ fn random<const N: usize>() -> [u8; N] {
 }
 
 /// Encrypts up to [`PLAIN_LEN_MAX`] bytes.
-pub(super) fn encrypt(plain: Vec<u8>, to: &Subscription, once: &Once) -> Vec<u8> {
-    let sender = point(&once.key.public_key());
-    let shared = diffie_hellman(once.key.to_nonzero_scalar(), to.key.as_affine());
+pub(super) fn encrypt(plain: Vec<u8>, to: &Subscription, ephemeral: &Ephemeral) -> Vec<u8> {
+    let sender = point(&ephemeral.key.public_key());
+    let shared = diffie_hellman(ephemeral.key.to_nonzero_scalar(), to.key.as_affine());
     let both = Salt::new(HKDF_SHA256, &to.auth).extract(shared.raw_secret_bytes());
     let secret: [u8; 32] = expand(&both, &[b"WebPush: info\0", &point(&to.key), &sender]);
 
-    let record_keys = Salt::new(HKDF_SHA256, &once.salt).extract(&secret);
+    let record_keys = Salt::new(HKDF_SHA256, &ephemeral.salt).extract(&secret);
     let key: [u8; 16] = expand(&record_keys, &[b"Content-Encoding: aes128gcm\0"]);
     let nonce: [u8; 12] = expand(&record_keys, &[b"Content-Encoding: nonce\0"]);
 
@@ -64,7 +64,7 @@ pub(super) fn encrypt(plain: Vec<u8>, to: &Subscription, once: &Once) -> Vec<u8>
 
     let record_len_max = u32::try_from(MESSAGE_LEN_MAX).expect("4096 is a small number").to_be_bytes();
     let sender_len = u8::try_from(PUBLIC_KEY_LEN).expect("65 is a small number");
-    [&once.salt[..], &record_len_max, &[sender_len], &sender, &record].concat()
+    [&ephemeral.salt[..], &record_len_max, &[sender_len], &sender, &record].concat()
 }
 
 fn point(key: &PublicKey) -> Vec<u8> {
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn the_example_of_rfc_8291_is_encrypted_as_it_says() {
+    fn encryption_matches_the_example_of_rfc_8291() {
         let to = serde_json::json!({
             "endpoint": "https://push.example.net/push/JzLQ3raZJfFBR0aqvOMsLrt54w4rJUsV",
             "keys": {
@@ -104,13 +104,13 @@ mod tests {
                 "auth": "BTBZMqHH6r4Tts7J_aSIgg",
             },
         });
-        let once = Once {
+        let ephemeral = Ephemeral {
             key: SecretKey::from_slice(&bytes("yfWPiYE-n46HLnH0KqZOF1fJJU3MYrct3AELtAQ-oRw")).unwrap(),
             salt: bytes("DGv6ra1nlYgDCS1FRnbzlw").try_into().unwrap(),
         };
         let plain = b"When I grow up, I want to be a watermelon".to_vec();
 
-        let message = encrypt(plain, &Subscription::parse(&to.to_string()).unwrap(), &once);
+        let message = encrypt(plain, &Subscription::parse(&to.to_string()).unwrap(), &ephemeral);
         assert_eq!(
             URL_SAFE_NO_PAD.encode(message),
             "DGv6ra1nlYgDCS1FRnbzlwAAEABBBP4z9KsN6nGRTbVYI_c7VJSPQTBtkgcy27mlmlMoZIIgDll6e3vCYLocInmYWAmS6TlzAC8wEqKK6PBru3jl7A\

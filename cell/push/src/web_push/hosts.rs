@@ -3,9 +3,9 @@
 pub(super) struct Hosts(Vec<Pattern>);
 
 enum Pattern {
-    Exactly(String),
+    Exact(String),
     /// The suffix, including its leading dot.
-    EndingWith(String),
+    Suffix(String),
 }
 
 impl Hosts {
@@ -14,11 +14,11 @@ impl Hosts {
         list.iter().map(|text| Pattern::parse(text)).collect::<Option<_>>().map(Self)
     }
 
-    pub(super) fn contain(&self, host: &str) -> bool {
+    pub(super) fn contains(&self, host: &str) -> bool {
         let host = host.to_ascii_lowercase();
         self.0.iter().any(|pattern| match pattern {
-            Pattern::Exactly(name) => host == *name,
-            Pattern::EndingWith(end) => host.len() > end.len() && host.ends_with(end),
+            Pattern::Exact(name) => host == *name,
+            Pattern::Suffix(end) => host.len() > end.len() && host.ends_with(end),
         })
     }
 }
@@ -29,7 +29,7 @@ impl Pattern {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-.[:]".contains(&byte);
         let is_name = !name.is_empty() && !name.starts_with('.') && name.bytes().all(is_plain);
         let name = is_name.then(|| name.to_ascii_lowercase())?;
-        Some(if is_exact { Self::Exactly(name) } else { Self::EndingWith(format!(".{name}")) })
+        Some(if is_exact { Self::Exact(name) } else { Self::Suffix(format!(".{name}")) })
     }
 }
 
@@ -42,15 +42,15 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_allowed_by_its_name_or_its_end() {
+    fn a_host_is_allowed_by_its_name_or_its_suffix() {
         let hosts = hosts(&["fcm.googleapis.com", "*.push.apple.com"]).unwrap();
         for good in ["fcm.googleapis.com", "FCM.googleapis.com", "web.push.apple.com", "a.b.push.apple.com"] {
-            assert!(hosts.contain(good), "{good}");
+            assert!(hosts.contains(good), "{good}");
         }
         for bad in
             ["", "googleapis.com", "x.fcm.googleapis.com", "push.apple.com", ".push.apple.com", "evilpush.apple.com"]
         {
-            assert!(!hosts.contain(bad), "{bad}");
+            assert!(!hosts.contains(bad), "{bad}");
         }
     }
 

@@ -19,9 +19,9 @@ use crate::fit::fit;
 use crate::http_client::HttpClient;
 use crate::jwt::elliptic_key;
 use crate::notification::Notification;
-use crate::outcome::{Answer, Outcome};
+use crate::outcome::{Outcome, ProviderResponse};
 use crate::settings::{self, valid};
-use encryption::{Once, encrypt};
+use encryption::{Ephemeral, encrypt};
 use hosts::Hosts;
 pub(crate) use subscription::{Error as SubscriptionError, Subscription};
 use vapid::Vapid;
@@ -50,7 +50,7 @@ impl WebPush {
     }
 
     pub(crate) fn allows(&self, subscription: &Subscription) -> bool {
-        self.hosts.contain(subscription.host())
+        self.hosts.contains(subscription.host())
     }
 
     /// Sends no `Topic`, which would make the message collapsible: Chrome's push service throttles those.
@@ -58,27 +58,27 @@ impl WebPush {
         &self,
         http: &HttpClient,
         to: &Subscription,
-        told: &Notification,
+        notification: &Notification,
         now: u64,
-    ) -> Result<Answer, Outcome> {
+    ) -> Result<ProviderResponse, Outcome> {
         let request = Request::post(to.endpoint.uri())
             .header(AUTHORIZATION, self.vapid.authorization(to.endpoint.origin(), now))
             .header(CONTENT_TYPE, "application/octet-stream")
             .header(CONTENT_ENCODING, "aes128gcm")
-            .header("ttl", told.ttl_seconds())
+            .header("ttl", notification.ttl_seconds())
             .header("urgency", "high")
-            .body(encrypt(payload(told), to, &Once::draw()).into())
+            .body(encrypt(payload(notification), to, &Ephemeral::generate()).into())
             .expect("numbers and base64url are header values");
         http.send(request, now).await
     }
 }
 
-pub(crate) fn judge(answer: &Answer) -> Outcome {
-    match answer.status {
+pub(crate) fn classify(response: &ProviderResponse) -> Outcome {
+    match response.status {
         StatusCode::NOT_FOUND | StatusCode::GONE => Outcome::Gone,
         // Edge's push service throttles with this status.
-        StatusCode::NOT_ACCEPTABLE => Outcome::Later { after: answer.retry_after, why: answer.summary() },
-        _ => Outcome::by_status(answer),
+        StatusCode::NOT_ACCEPTABLE => Outcome::Later { after: response.retry_after, why: response.summary() },
+        _ => Outcome::by_status(response),
     }
 }
 
@@ -90,16 +90,16 @@ fn private_key(text: &str) -> Option<SecretKey> {
     SecretKey::from_slice(&URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()?).ok()
 }
 
-fn payload(told: &Notification) -> Vec<u8> {
-    fit(told.text.as_ref(), encryption::PLAIN_LEN_MAX, |text| {
+fn payload(notification: &Notification) -> Vec<u8> {
+    fit(notification.text.as_ref(), encryption::PLAIN_LEN_MAX, |text| {
         let mut payload = json!({
-            "id": told.id,
-            "user": told.user,
-            "conversation": told.conversation,
-            "unread": told.unread,
+            "id": notification.id,
+            "user": notification.user,
+            "conversation": notification.conversation,
+            "unread": notification.unread,
             "text": text,
         });
-        told.add_origin(text, &mut payload);
+        notification.add_origin(text, &mut payload);
         payload.to_string().into_bytes()
     })
 }

@@ -8,15 +8,15 @@ use http::{Method, Version};
 use jsonwebtoken::{Algorithm, DecodingKey};
 use serde_json::{Value, json};
 
+use crate::fixture::{Fixture, Kind, START, hello, kind, without_text};
 use crate::keys;
-use crate::server::{Answer, Seen, Server};
-use crate::world::{Kind, START, World, hello, kind, without_text};
+use crate::server::{RecordedRequest, Reply, Server};
 
 const PHONE: &str = "00fc13adff785122b4ad28809a3420982341241421348097878e577c991de8f0";
 
 struct Apple {
     server: Server,
-    world: World,
+    fixture: Fixture,
     key: DecodingKey,
 }
 
@@ -24,42 +24,42 @@ impl Apple {
     async fn start() -> Self {
         let server = Server::start().await;
         let (pem, key) = keys::elliptic();
-        let world = World::new(json!({"apns": {
+        let fixture = Fixture::new(json!({"apns": {
             "key": pem, "keyId": "ABC123DEFG", "teamId": "DEF123GHIJ", "topic": "com.example.chat", "baseUrl": server.url,
         }}));
-        Self { server, world, key }
+        Self { server, fixture, key }
     }
 
     async fn push(&self) -> Outcome {
-        self.world.push(Apns, PHONE).await
+        self.fixture.push(Apns, PHONE).await
     }
 
-    async fn told(&self, notification: &Notification) -> Seen {
-        assert_eq!(self.world.tell(Apns, PHONE, notification).await, Outcome::Delivered);
-        self.server.seen_one()
+    async fn deliver(&self, notification: &Notification) -> RecordedRequest {
+        assert_eq!(self.fixture.push_notification(Apns, PHONE, notification).await, Outcome::Delivered);
+        self.server.take_request()
     }
 
     /// When the token of a request was signed, in seconds after the start.
-    fn made_at(&self, seen: &Seen) -> u64 {
-        let token = seen.header("authorization").strip_prefix("bearer ").unwrap();
+    fn signed_at(&self, request: &RecordedRequest) -> u64 {
+        let token = request.header("authorization").strip_prefix("bearer ").unwrap();
         let (header, claims) = keys::verified(token, Algorithm::ES256, &self.key);
         assert_eq!((header.kid.as_deref(), &claims["iss"]), (Some("ABC123DEFG"), &json!("DEF123GHIJ")));
         claims["iat"].as_u64().unwrap() - START
     }
 }
 
-fn error(status: u16, reason: &str) -> Answer {
-    Answer::new(status, json!({"reason": reason}))
+fn error(status: u16, reason: &str) -> Reply {
+    Reply::new(status, json!({"reason": reason}))
 }
 
 #[tokio::test]
 async fn a_notification_is_posted_over_http2_with_a_signed_token() {
     let apple = Apple::start().await;
-    let request = apple.told(&hello()).await;
+    let request = apple.deliver(&hello()).await;
 
     assert_eq!((&request.method, request.version), (&Method::POST, Version::HTTP_2));
     assert_eq!(request.path, format!("/3/device/{PHONE}"));
-    assert_eq!(apple.made_at(&request), 0);
+    assert_eq!(apple.signed_at(&request), 0);
     for (name, value) in [
         ("apns-topic", "com.example.chat"),
         ("apns-push-type", "alert"),
@@ -87,7 +87,7 @@ async fn a_notification_is_posted_over_http2_with_a_signed_token() {
 #[tokio::test]
 async fn without_a_text_apple_learns_only_that_there_is_a_message() {
     let apple = Apple::start().await;
-    let payload: Value = apple.told(&without_text()).await.json();
+    let payload: Value = apple.deliver(&without_text()).await.json();
     assert_eq!(payload["aps"]["alert"], json!({"body": "New message"}));
     assert_eq!(payload["aps"]["badge"], 3);
 }
@@ -95,51 +95,51 @@ async fn without_a_text_apple_learns_only_that_there_is_a_message() {
 #[tokio::test]
 async fn an_expiry_is_28_days_ahead_at_most() {
     let apple = Apple::start().await;
-    let request = apple.told(&Notification { ttl: Duration::MAX, ..hello() }).await;
+    let request = apple.deliver(&Notification { ttl: Duration::MAX, ..hello() }).await;
     assert_eq!(request.header("apns-expiration"), (START + 28 * 24 * 3600).to_string());
 }
 
 #[tokio::test]
-async fn a_token_serves_for_40_minutes() {
+async fn a_token_is_reused_for_40_minutes() {
     let apple = Apple::start().await;
-    for (after_s, made_at) in [(0, 0), (39 * 60, 0), (40 * 60, 40 * 60), (79 * 60, 40 * 60)] {
-        apple.world.set_clock(after_s);
-        let request = apple.told(&hello()).await;
-        assert_eq!(apple.made_at(&request), made_at, "{after_s} s after the start");
+    for (after_s, signed_at) in [(0, 0), (39 * 60, 0), (40 * 60, 40 * 60), (79 * 60, 40 * 60)] {
+        apple.fixture.set_clock(after_s);
+        let request = apple.deliver(&hello()).await;
+        assert_eq!(apple.signed_at(&request), signed_at, "{after_s} s after the start");
     }
 }
 
 #[tokio::test]
-async fn a_token_from_a_future_that_a_wrong_clock_saw_is_replaced() {
+async fn a_token_from_the_future_is_replaced_after_the_clock_is_corrected() {
     let apple = Apple::start().await;
-    apple.world.set_clock(24 * 3600);
-    apple.told(&hello()).await;
-    apple.world.set_clock(0);
-    let request = apple.told(&hello()).await;
-    assert_eq!(apple.made_at(&request), 0);
+    apple.fixture.set_clock(24 * 3600);
+    apple.deliver(&hello()).await;
+    apple.fixture.set_clock(0);
+    let request = apple.deliver(&hello()).await;
+    assert_eq!(apple.signed_at(&request), 0);
 }
 
 #[tokio::test]
 async fn an_expired_token_is_replaced_once_and_never_within_20_minutes() {
     let apple = Apple::start().await;
-    apple.told(&hello()).await;
+    apple.deliver(&hello()).await;
 
-    apple.world.set_clock(19 * 60);
-    apple.server.next(error(403, "ExpiredProviderToken"));
+    apple.fixture.set_clock(19 * 60);
+    apple.server.enqueue(error(403, "ExpiredProviderToken"));
     assert_eq!(kind(&apple.push().await), Kind::Refused);
-    assert_eq!(apple.server.seen().len(), 1);
+    assert_eq!(apple.server.take_requests().len(), 1);
 
-    apple.world.set_clock(20 * 60);
-    apple.server.next(error(403, "ExpiredProviderToken"));
+    apple.fixture.set_clock(20 * 60);
+    apple.server.enqueue(error(403, "ExpiredProviderToken"));
     assert_eq!(apple.push().await, Outcome::Delivered);
-    let made_at: Vec<_> = apple.server.seen().iter().map(|seen| apple.made_at(seen)).collect();
-    assert_eq!(made_at, [0, 20 * 60]);
+    let signed_at: Vec<_> = apple.server.take_requests().iter().map(|request| apple.signed_at(request)).collect();
+    assert_eq!(signed_at, [0, 20 * 60]);
 }
 
 #[tokio::test]
 async fn a_wrong_environment_is_named_and_removes_no_registration() {
     let apple = Apple::start().await;
-    apple.server.next(error(400, "BadDeviceToken"));
+    apple.server.enqueue(error(400, "BadDeviceToken"));
     let outcome = apple.push().await;
     assert!(matches!(&outcome, Outcome::Refused { why } if why.contains("apns.baseUrl")), "{outcome:?}");
 }
@@ -147,8 +147,8 @@ async fn a_wrong_environment_is_named_and_removes_no_registration() {
 #[tokio::test]
 async fn a_badge_update_has_no_alert_and_no_sound() {
     let apple = Apple::start().await;
-    assert_eq!(apple.world.badge(Apns, PHONE).await, Some(Outcome::Delivered));
-    let request = apple.server.seen_one();
+    assert_eq!(apple.fixture.badge(Apns, PHONE).await, Some(Outcome::Delivered));
+    let request = apple.server.take_request();
     assert_eq!(request.json(), json!({"aps": {"badge": 2}, "type": "badge", "user": "alice"}));
     assert_eq!([request.header("apns-push-type"), request.header("apns-priority")], ["alert", "5"]);
     assert!(!request.headers.contains_key("apns-collapse-id"));
@@ -157,8 +157,8 @@ async fn a_badge_update_has_no_alert_and_no_sound() {
 #[tokio::test]
 async fn each_error_of_apns_has_its_outcome() {
     let apple = Apple::start().await;
-    for (answer, expected) in [
-        (Answer::new(410, json!({"reason": "Unregistered", "timestamp": START * 1000})), Kind::Gone),
+    for (reply, expected) in [
+        (Reply::new(410, json!({"reason": "Unregistered", "timestamp": START * 1000})), Kind::Gone),
         (error(410, "ExpiredToken"), Kind::Gone),
         // With another app's topic, every token gets this response, so none may be removed because of it.
         (error(400, "DeviceTokenNotForTopic"), Kind::Refused),
@@ -170,9 +170,9 @@ async fn each_error_of_apns_has_its_outcome() {
         (error(500, "InternalServerError"), Kind::Later(None)),
         (error(503, "Shutdown"), Kind::Later(None)),
     ] {
-        apple.server.next(answer);
+        apple.server.enqueue(reply);
         let outcome = apple.push().await;
         assert_eq!(kind(&outcome), expected, "{outcome:?}");
-        assert_eq!(apple.server.seen().len(), 1, "{outcome:?}");
+        assert_eq!(apple.server.take_requests().len(), 1, "{outcome:?}");
     }
 }

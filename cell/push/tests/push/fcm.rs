@@ -8,16 +8,16 @@ use http::Method;
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
 
+use crate::fixture::{Fixture, Kind, START, hello, kind, without_text};
 use crate::keys;
-use crate::server::{Answer, Server};
-use crate::world::{Kind, START, World, hello, kind, without_text};
+use crate::server::{Reply, Server};
 
 const PHONE: &str = "fGx3:APA91bH_x-y";
 
 struct Google {
     tokens: Server,
     fcm: Server,
-    world: World,
+    fixture: Fixture,
     account: Value,
 }
 
@@ -31,34 +31,34 @@ impl Google {
         let mut account: Value = serde_json::from_str(include_str!("service-account.json")).unwrap();
         account["token_uri"] = json!(format!("{}/token", tokens.url));
         (settings["serviceAccount"], settings["baseUrl"]) = (account.clone(), json!(fcm.url));
-        let world = World::new(json!({"fcm": settings}));
-        Self { tokens, fcm, world, account }
+        let fixture = Fixture::new(json!({"fcm": settings}));
+        Self { tokens, fcm, fixture, account }
     }
 
     async fn with_token() -> Self {
         let google = Self::start().await;
-        google.tokens.next(grant("ya29.first"));
+        google.tokens.enqueue(grant("ya29.first"));
         google
     }
 
     async fn push(&self) -> Outcome {
-        self.world.push(Fcm, PHONE).await
+        self.fixture.push(Fcm, PHONE).await
     }
 
-    async fn told(&self, notification: &Notification) -> Value {
-        assert_eq!(self.world.tell(Fcm, PHONE, notification).await, Outcome::Delivered);
-        self.fcm.seen_one().json()["message"].take()
+    async fn deliver(&self, notification: &Notification) -> Value {
+        assert_eq!(self.fixture.push_notification(Fcm, PHONE, notification).await, Outcome::Delivered);
+        self.fcm.take_request().json()["message"].take()
     }
 }
 
-fn grant(token: &str) -> Answer {
-    Answer::new(200, json!({"access_token": token, "expires_in": 3599, "token_type": "Bearer"}))
+fn grant(token: &str) -> Reply {
+    Reply::new(200, json!({"access_token": token, "expires_in": 3599, "token_type": "Bearer"}))
 }
 
 /// An error in FCM's format.
-fn error(status: u16, code: &str, message: &str) -> Answer {
+fn error(status: u16, code: &str, message: &str) -> Reply {
     let detail = json!({"@type": "type.googleapis.com/google.firebase.fcm.v1.FcmError", "errorCode": code});
-    Answer::new(status, json!({"error": {"code": status, "message": message, "status": "…", "details": [detail]}}))
+    Reply::new(status, json!({"error": {"code": status, "message": message, "status": "…", "details": [detail]}}))
 }
 
 #[tokio::test]
@@ -66,10 +66,10 @@ async fn an_access_token_is_granted_for_a_signed_one() {
     let google = Google::with_token().await;
     assert_eq!(google.push().await, Outcome::Delivered);
 
-    let asked = google.tokens.seen_one();
-    assert_eq!((asked.method.clone(), asked.path.as_str()), (Method::POST, "/token"));
-    assert_eq!(asked.header("content-type"), "application/x-www-form-urlencoded");
-    let form = String::from_utf8(asked.body).unwrap();
+    let token_request = google.tokens.take_request();
+    assert_eq!((token_request.method.clone(), token_request.path.as_str()), (Method::POST, "/token"));
+    assert_eq!(token_request.header("content-type"), "application/x-www-form-urlencoded");
+    let form = String::from_utf8(token_request.body).unwrap();
     let form: HashMap<_, _> = form.split('&').map(|field| field.split_once('=').unwrap()).collect();
     assert_eq!(form["grant_type"], "urn%3Aietf%3Aparams%3Aoauth%3Agrant-type%3Ajwt-bearer");
 
@@ -86,7 +86,7 @@ async fn an_access_token_is_granted_for_a_signed_one() {
             "exp": START + 3600,
         })
     );
-    assert_eq!(google.fcm.seen_one().header("authorization"), "Bearer ya29.first");
+    assert_eq!(google.fcm.take_request().header("authorization"), "Bearer ya29.first");
 }
 
 #[tokio::test]
@@ -94,7 +94,7 @@ async fn a_message_replaces_the_conversations_last_one_on_each_system() {
     let google = Google::with_token().await;
     assert_eq!(google.push().await, Outcome::Delivered);
 
-    let request = google.fcm.seen_one();
+    let request = google.fcm.take_request();
     assert_eq!(request.path, "/v1/projects/example-project/messages:send");
     assert_eq!(request.header("content-type"), "application/json");
     assert_eq!(
@@ -126,7 +126,7 @@ async fn a_message_replaces_the_conversations_last_one_on_each_system() {
 #[tokio::test]
 async fn without_a_text_an_android_app_gets_data_only() {
     let google = Google::with_token().await;
-    let message = google.told(&without_text()).await;
+    let message = google.deliver(&without_text()).await;
     assert_eq!(message["notification"], Value::Null);
     assert_eq!(message["android"], json!({"priority": "HIGH", "ttl": "3600s"}));
     assert_eq!(message["webpush"], json!({"headers": {"TTL": "3600", "Urgency": "high"}}));
@@ -137,8 +137,8 @@ async fn without_a_text_an_android_app_gets_data_only() {
 #[tokio::test]
 async fn with_data_only_a_text_does_not_make_a_notification_message() {
     let google = Google::with_settings(json!({"dataOnly": true})).await;
-    google.tokens.next(grant("ya29.first"));
-    let message = google.told(&hello()).await;
+    google.tokens.enqueue(grant("ya29.first"));
+    let message = google.deliver(&hello()).await;
     assert!(!message.to_string().contains("notification"), "{message}");
     assert_eq!([&message["data"]["title"], &message["data"]["body"]], ["Bob", "hello"]);
     assert_eq!(message["apns"]["payload"]["aps"]["alert"], json!({"title": "Bob", "body": "hello"}));
@@ -147,10 +147,10 @@ async fn with_data_only_a_text_does_not_make_a_notification_message() {
 #[tokio::test]
 async fn a_badge_update_is_a_data_message_at_normal_priority() {
     let google = Google::with_settings(json!({"badges": true})).await;
-    google.tokens.next(grant("ya29.first"));
-    assert_eq!(google.world.badge(Fcm, PHONE).await, Some(Outcome::Delivered));
+    google.tokens.enqueue(grant("ya29.first"));
+    assert_eq!(google.fixture.badge(Fcm, PHONE).await, Some(Outcome::Delivered));
     assert_eq!(
-        google.fcm.seen_one().json()["message"],
+        google.fcm.take_request().json()["message"],
         json!({
             "token": PHONE,
             "data": {"type": "badge", "user": "alice", "unread": "2"},
@@ -164,48 +164,49 @@ async fn a_badge_update_is_a_data_message_at_normal_priority() {
             },
         })
     );
-    assert_eq!(Google::start().await.world.badge(Fcm, PHONE).await, None);
+    assert_eq!(Google::start().await.fixture.badge(Fcm, PHONE).await, None);
 }
 
 #[tokio::test]
-async fn an_access_token_is_used_until_a_minute_before_its_end() {
+async fn an_access_token_is_used_until_a_minute_before_it_expires() {
     let google = Google::with_token().await;
     for after_s in [0, 1800, 3538] {
-        google.world.set_clock(after_s);
-        google.told(&hello()).await;
+        google.fixture.set_clock(after_s);
+        google.deliver(&hello()).await;
     }
-    assert_eq!(google.tokens.seen().len(), 1);
+    assert_eq!(google.tokens.take_requests().len(), 1);
 
-    google.tokens.next(grant("ya29.second"));
-    google.world.set_clock(3539);
+    google.tokens.enqueue(grant("ya29.second"));
+    google.fixture.set_clock(3539);
     google.push().await;
-    assert_eq!(google.tokens.seen().len(), 1);
-    assert_eq!(google.fcm.seen_one().header("authorization"), "Bearer ya29.second");
+    assert_eq!(google.tokens.take_requests().len(), 1);
+    assert_eq!(google.fcm.take_request().header("authorization"), "Bearer ya29.second");
 }
 
 #[tokio::test]
-async fn pushes_at_the_same_time_ask_for_one_access_token() {
+async fn concurrent_pushes_fetch_one_access_token() {
     let google = Google::with_token().await;
     let pushed = tokio::join!(google.push(), google.push(), google.push());
     assert_eq!(pushed, (Outcome::Delivered, Outcome::Delivered, Outcome::Delivered));
-    assert_eq!(google.tokens.seen().len(), 1);
+    assert_eq!(google.tokens.take_requests().len(), 1);
 }
 
 #[tokio::test]
 async fn a_revoked_access_token_is_replaced_once() {
-    let unauthenticated = || Answer::new(401, json!({"error": {"code": 401, "status": "UNAUTHENTICATED"}}));
+    let unauthenticated = || Reply::new(401, json!({"error": {"code": 401, "status": "UNAUTHENTICATED"}}));
     let google = Google::with_token().await;
-    google.fcm.next(unauthenticated());
-    google.tokens.next(grant("ya29.second"));
+    google.fcm.enqueue(unauthenticated());
+    google.tokens.enqueue(grant("ya29.second"));
     assert_eq!(google.push().await, Outcome::Delivered);
-    let used: Vec<_> = google.fcm.seen().iter().map(|seen| seen.header("authorization").to_owned()).collect();
+    let used: Vec<_> =
+        google.fcm.take_requests().iter().map(|request| request.header("authorization").to_owned()).collect();
     assert_eq!(used, ["Bearer ya29.first", "Bearer ya29.second"]);
 
-    google.tokens.next(grant("ya29.third"));
-    google.fcm.next(unauthenticated());
-    google.fcm.next(unauthenticated());
+    google.tokens.enqueue(grant("ya29.third"));
+    google.fcm.enqueue(unauthenticated());
+    google.fcm.enqueue(unauthenticated());
     assert_eq!(kind(&google.push().await), Kind::Refused);
-    assert_eq!(google.fcm.seen().len(), 2);
+    assert_eq!(google.fcm.take_requests().len(), 2);
 }
 
 #[tokio::test]
@@ -217,10 +218,10 @@ async fn each_error_of_fcm_has_its_outcome() {
         {"@type": "type.googleapis.com/google.firebase.fcm.v1.FcmError", "errorCode": "INVALID_ARGUMENT"}, violation]}});
 
     let google = Google::with_token().await;
-    for (answer, expected) in [
+    for (reply, expected) in [
         (error(404, "UNREGISTERED", "Requested entity was not found."), Kind::Gone),
         (error(400, "INVALID_ARGUMENT", not_a_token), Kind::Gone),
-        (Answer::new(400, bad_field), Kind::Gone),
+        (Reply::new(400, bad_field), Kind::Gone),
         (error(400, "INVALID_ARGUMENT", "Android message is too big"), Kind::Refused),
         // With another project's service account, every token gets this response, so none may be removed because of it.
         (error(403, "SENDER_ID_MISMATCH", "SenderId mismatch"), Kind::Refused),
@@ -231,12 +232,12 @@ async fn each_error_of_fcm_has_its_outcome() {
         (error(503, "UNAVAILABLE", "…").with("retry-after", 30), Kind::Later(Some(30))),
         (error(500, "INTERNAL", "Internal error encountered."), Kind::Later(None)),
         // This is not FCM's response: the URL is wrong, or a proxy responded.
-        (Answer::new(404, "<html>Not Found</html>"), Kind::Refused),
+        (Reply::new(404, "<html>Not Found</html>"), Kind::Refused),
     ] {
-        google.fcm.next(answer);
+        google.fcm.enqueue(reply);
         let outcome = google.push().await;
         assert_eq!(kind(&outcome), expected, "{outcome:?}");
-        assert_eq!(google.fcm.seen().len(), 1, "{outcome:?}");
+        assert_eq!(google.fcm.take_requests().len(), 1, "{outcome:?}");
     }
 }
 
@@ -244,13 +245,13 @@ async fn each_error_of_fcm_has_its_outcome() {
 async fn nothing_is_sent_without_an_access_token() {
     let google = Google::start().await;
     let invalid = json!({"error": "invalid_grant", "error_description": "Invalid JWT Signature."});
-    google.tokens.next(Answer::new(400, invalid));
+    google.tokens.enqueue(Reply::new(400, invalid));
     let Outcome::Refused { why } = google.push().await else { panic!("it is the operator's to repair") };
     assert!(why.contains("token_uri") && why.contains("Invalid JWT Signature"), "{why}");
 
-    for answer in [Answer::new(503, ""), Answer::new(200, "a captive portal")] {
-        google.tokens.next(answer);
+    for reply in [Reply::new(503, ""), Reply::new(200, "a captive portal")] {
+        google.tokens.enqueue(reply);
         assert_eq!(kind(&google.push().await), Kind::Later(None));
     }
-    assert!(google.fcm.seen().is_empty());
+    assert!(google.fcm.take_requests().is_empty());
 }

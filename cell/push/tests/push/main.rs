@@ -4,6 +4,7 @@
 mod apns;
 mod azure;
 mod fcm;
+mod fixture;
 mod keys;
 mod limits;
 mod moto;
@@ -14,4 +15,3 @@ mod settings;
 mod sns;
 mod web_push;
 mod webhook;
-mod world;

@@ -6,7 +6,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use cell_push::{Notification, Outcome, Provider, Text};
 use serde_json::{Value, json};
 
-use crate::world::{World, hello};
+use crate::fixture::{Fixture, hello};
 
 /// `sns_server.py`, which exits when its input is closed.
 struct Moto {
@@ -44,20 +44,24 @@ async fn sns_accepts_our_signature_and_reports_dead_endpoints() {
     let mut moto = Moto::start();
     let setup = moto.read();
     let endpoint = |name: &str| setup["endpoints"][name].as_str().unwrap();
-    let world = World::new(json!({"sns": setup["settings"]}));
+    let fixture = Fixture::new(json!({"sns": setup["settings"]}));
     let text = Text { title: "Zoë".into(), body: "1 + 1 = 2 & \"more\" 🦀".into() };
     let notification = Notification { text: Some(text.clone()), ..hello() };
 
     for name in ["android", "ios"] {
-        assert_eq!(world.tell(Provider::Sns, endpoint(name), &notification).await, Outcome::Delivered, "{name}");
+        assert_eq!(
+            fixture.push_notification(Provider::Sns, endpoint(name), &notification).await,
+            Outcome::Delivered,
+            "{name}"
+        );
     }
-    assert_eq!(world.badge(Provider::Sns, endpoint("ios")).await, Some(Outcome::Delivered));
+    assert_eq!(fixture.badge(Provider::Sns, endpoint("ios")).await, Some(Outcome::Delivered));
     for name in ["disabled", "deleted"] {
-        assert_eq!(world.push(Provider::Sns, endpoint(name)).await, Outcome::Gone, "{name}");
+        assert_eq!(fixture.push(Provider::Sns, endpoint(name)).await, Outcome::Gone, "{name}");
     }
     let mut wrong = setup["settings"].clone();
     wrong["secretAccessKey"] = json!("another secret");
-    let outcome = World::new(json!({"sns": wrong})).push(Provider::Sns, endpoint("android")).await;
+    let outcome = Fixture::new(json!({"sns": wrong})).push(Provider::Sns, endpoint("android")).await;
     assert!(matches!(&outcome, Outcome::Refused { why } if why.contains("SignatureDoesNotMatch")), "{outcome:?}");
 
     let received = moto.stop();

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex};
 use cell_push::{Outcome, Provider};
 use serde_json::{Value, json};
 
+use crate::fixture::Fixture;
 use crate::keys;
-use crate::server::{Answer, Server};
-use crate::world::World;
+use crate::server::{Reply, Server};
 
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
@@ -33,16 +33,16 @@ async fn a_removal_is_logged_with_the_user_and_the_reason_but_not_the_token() {
     let server = Server::start().await;
     let mut account: Value = serde_json::from_str(include_str!("service-account.json")).unwrap();
     account["token_uri"] = json!(server.url);
-    let world = World::new(json!({
+    let fixture = Fixture::new(json!({
         "apns": {"key": keys::elliptic().0, "keyId": "k", "teamId": "t", "topic": "a", "baseUrl": server.url},
         "fcm": {"serviceAccount": account, "baseUrl": server.url},
     }));
-    server.next(Answer::new(410, json!({"reason": "Unregistered"})));
-    server.next(Answer::new(200, json!({"access_token": "ya29", "expires_in": 3599})));
-    server.next(Answer::new(404, json!({"error": {"details": [{"errorCode": "UNREGISTERED"}]}})));
-    let notification = cell_push::Notification { user: "uninstaller".into(), ..crate::world::hello() };
+    server.enqueue(Reply::new(410, json!({"reason": "Unregistered"})));
+    server.enqueue(Reply::new(200, json!({"access_token": "ya29", "expires_in": 3599})));
+    server.enqueue(Reply::new(404, json!({"error": {"details": [{"errorCode": "UNREGISTERED"}]}})));
+    let notification = cell_push::Notification { user: "uninstaller".into(), ..crate::fixture::hello() };
     for provider in [Provider::Apns, Provider::Fcm] {
-        assert_eq!(world.tell(provider, "00fc13ad", &notification).await, Outcome::Gone);
+        assert_eq!(fixture.push_notification(provider, "00fc13ad", &notification).await, Outcome::Gone);
     }
 
     let text = String::from_utf8(log.0.lock().unwrap().clone()).unwrap();

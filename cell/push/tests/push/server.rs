@@ -17,18 +17,18 @@ const BODY_LEN_MAX: usize = 64 << 10;
 
 pub(crate) struct Server {
     pub(crate) url: String,
-    notes: Arc<Notes>,
+    shared: Arc<Shared>,
 }
 
 #[derive(Default)]
-struct Notes {
-    seen: Mutex<Vec<Seen>>,
+struct Shared {
+    requests: Mutex<Vec<RecordedRequest>>,
     /// The queued replies. Without one, the server replies with an empty 200.
-    answers: Mutex<VecDeque<Answer>>,
+    replies: Mutex<VecDeque<Reply>>,
 }
 
 /// One request.
-pub(crate) struct Seen {
+pub(crate) struct RecordedRequest {
     pub(crate) method: Method,
     pub(crate) path: String,
     pub(crate) query: Option<String>,
@@ -38,7 +38,7 @@ pub(crate) struct Seen {
 }
 
 #[derive(Clone)]
-pub(crate) struct Answer {
+pub(crate) struct Reply {
     status: u16,
     headers: Vec<(&'static str, String)>,
     body: String,
@@ -49,34 +49,34 @@ impl Server {
     pub(crate) async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let notes = Arc::new(Notes::default());
-        let router = Router::new().fallback(answer).with_state(notes.clone());
+        let shared = Arc::new(Shared::default());
+        let router = Router::new().fallback(handle).with_state(shared.clone());
         tokio::spawn(async move { axum::serve(listener, router).await });
-        Self { url, notes }
+        Self { url, shared }
     }
 
-    pub(crate) fn next(&self, answer: Answer) {
-        self.notes.answers.lock().unwrap().push_back(answer);
+    pub(crate) fn enqueue(&self, reply: Reply) {
+        self.shared.replies.lock().unwrap().push_back(reply);
     }
 
     /// The requests since the last call.
-    pub(crate) fn seen(&self) -> Vec<Seen> {
-        std::mem::take(&mut self.notes.seen.lock().unwrap())
+    pub(crate) fn take_requests(&self) -> Vec<RecordedRequest> {
+        std::mem::take(&mut self.shared.requests.lock().unwrap())
     }
 
     /// The only request since the last call.
     #[track_caller]
-    pub(crate) fn seen_one(&self) -> Seen {
-        let mut seen = self.seen();
-        assert_eq!(seen.len(), 1, "requests");
-        seen.remove(0)
+    pub(crate) fn take_request(&self) -> RecordedRequest {
+        let mut requests = self.take_requests();
+        assert_eq!(requests.len(), 1, "requests");
+        requests.remove(0)
     }
 }
 
-async fn answer(State(notes): State<Arc<Notes>>, request: Request) -> Response {
+async fn handle(State(shared): State<Arc<Shared>>, request: Request) -> Response {
     let (head, body) = request.into_parts();
     let body = to_bytes(body, BODY_LEN_MAX).await.unwrap().to_vec();
-    notes.seen.lock().unwrap().push(Seen {
+    shared.requests.lock().unwrap().push(RecordedRequest {
         method: head.method,
         path: head.uri.path().to_owned(),
         query: head.uri.query().map(str::to_owned),
@@ -84,20 +84,20 @@ async fn answer(State(notes): State<Arc<Notes>>, request: Request) -> Response {
         headers: head.headers,
         body,
     });
-    let answer = notes.answers.lock().unwrap().pop_front().unwrap_or_else(|| Answer::new(200, ""));
-    if answer.hangs {
+    let reply = shared.replies.lock().unwrap().pop_front().unwrap_or_else(|| Reply::new(200, ""));
+    if reply.hangs {
         // Everything is idle now, so the paused clock jumps to the next timeout.
         tokio::time::pause();
         return pending().await;
     }
-    let mut response = Response::builder().status(answer.status);
-    for (name, value) in answer.headers {
+    let mut response = Response::builder().status(reply.status);
+    for (name, value) in reply.headers {
         response = response.header(name, value);
     }
-    response.body(Body::from(answer.body)).unwrap()
+    response.body(Body::from(reply.body)).unwrap()
 }
 
-impl Seen {
+impl RecordedRequest {
     #[track_caller]
     pub(crate) fn header(&self, name: &str) -> &str {
         self.headers.get(name).unwrap_or_else(|| panic!("no header {name}")).to_str().unwrap()
@@ -109,7 +109,7 @@ impl Seen {
     }
 }
 
-impl Answer {
+impl Reply {
     pub(crate) fn new(status: u16, body: impl ToString) -> Self {
         Self { status, headers: Vec::new(), body: body.to_string(), hangs: false }
     }

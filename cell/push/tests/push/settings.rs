@@ -3,8 +3,8 @@
 use cell_push::{Provider, Settings, SettingsError};
 use serde_json::{Value, json};
 
+use crate::fixture::Fixture;
 use crate::keys;
-use crate::world::World;
 
 /// The minimal settings that enable all providers.
 fn complete() -> Value {
@@ -29,16 +29,16 @@ fn check(settings: Value) -> Result<(), SettingsError> {
 }
 
 #[test]
-fn the_least_settings_are_enough_for_all_providers() {
-    let world = World::new(complete());
+fn minimal_settings_enable_all_providers() {
+    let fixture = Fixture::new(complete());
     for provider in Provider::ALL {
-        assert!(world.pusher.supports(provider), "{provider}");
+        assert!(fixture.pusher.supports(provider), "{provider}");
     }
-    assert_eq!(world.pusher.web_push_public_key().map(str::len), Some(87));
+    assert_eq!(fixture.pusher.web_push_public_key().map(str::len), Some(87));
 }
 
 #[test]
-fn a_setting_that_cannot_work_is_named() {
+fn an_error_names_the_invalid_setting() {
     for (field, bad) in [
         ("fcm.baseUrl", "http://fcm.example"),
         ("fcm.serviceAccount.private_key", "-----BEGIN PRIVATE KEY-----"),
@@ -87,17 +87,17 @@ fn a_setting_that_cannot_work_is_named() {
 
 #[test]
 fn an_unknown_setting_is_an_error() {
-    for place in ["", "/fcm", "/apns", "/webPush", "/webhook", "/sns", "/azure", "/oneSignal"] {
+    for pointer in ["", "/fcm", "/apns", "/webPush", "/webhook", "/sns", "/azure", "/oneSignal"] {
         let mut settings = complete();
-        settings.pointer_mut(place).unwrap()["enabeld"] = json!(true);
-        assert!(serde_json::from_value::<Settings>(settings).is_err(), "{place}");
+        settings.pointer_mut(pointer).unwrap()["enabeld"] = json!(true);
+        assert!(serde_json::from_value::<Settings>(settings).is_err(), "{pointer}");
     }
 }
 
 #[test]
 fn secrets_are_not_shown() {
     let settings: Settings = serde_json::from_value(complete()).unwrap();
-    let shown = format!("{settings:?} {:?}", World::new(complete()).pusher);
+    let shown = format!("{settings:?} {:?}", Fixture::new(complete()).pusher);
     for secret in ["PRIVATE KEY", "a long and random text", "secret-path", "sns-secret", "azure-secret", "os-secret"] {
         assert!(!shown.contains(secret), "{secret}: {shown}");
     }

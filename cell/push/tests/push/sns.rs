@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use cell_push::{Address, AddressError, Notification, Outcome, Provider, Text};
 use serde_json::{Value, json};
 
-use crate::server::{Answer, Seen, Server};
-use crate::world::{Kind, World, hello, kind, without_text};
+use crate::fixture::{Fixture, Kind, hello, kind, without_text};
+use crate::server::{RecordedRequest, Reply, Server};
 
 pub(crate) const ANDROID: &str = "arn:aws:sns:eu-west-1:123456789012:app/GCM/chat";
 const IOS: &str = "arn:aws:sns:us-east-2:123456789012:app/APNS_SANDBOX/org.example.chat";
@@ -16,19 +16,19 @@ fn endpoint_of(application: &str) -> String {
     format!("{}/{ID}", application.replace(":app/", ":endpoint/"))
 }
 
-async fn start() -> (Server, World) {
+async fn start() -> (Server, Fixture) {
     let server = Server::start().await;
-    let world = World::new(json!({"sns": {
+    let fixture = Fixture::new(json!({"sns": {
         "accessKeyId": "AKID", "secretAccessKey": "secret", "applications": [ANDROID, IOS], "baseUrl": server.url,
     }}));
-    (server, world)
+    (server, fixture)
 }
 
 struct Publish(BTreeMap<String, String>);
 
 impl Publish {
-    fn of(seen: &Seen) -> Self {
-        Self(form_urlencoded::parse(&seen.body).into_owned().collect())
+    fn of(request: &RecordedRequest) -> Self {
+        Self(form_urlencoded::parse(&request.body).into_owned().collect())
     }
 
     fn payload_text(&self, platform: &str) -> String {
@@ -47,12 +47,12 @@ impl Publish {
 
 #[tokio::test]
 async fn an_android_endpoint_gets_an_fcm_v1_message() {
-    let (server, world) = start().await;
-    assert_eq!(world.push(Provider::Sns, &endpoint_of(ANDROID)).await, Outcome::Delivered);
+    let (server, fixture) = start().await;
+    assert_eq!(fixture.push(Provider::Sns, &endpoint_of(ANDROID)).await, Outcome::Delivered);
 
-    let seen = server.seen_one();
-    assert!(seen.header("authorization").contains("/eu-west-1/sns/aws4_request"));
-    let publish = Publish::of(&seen);
+    let request = server.take_request();
+    assert!(request.header("authorization").contains("/eu-west-1/sns/aws4_request"));
+    let publish = Publish::of(&request);
     assert_eq!(Vec::from_iter(publish.0.keys()), ["Action", "Message", "MessageStructure", "TargetArn", "Version"]);
     assert_eq!(publish.0["TargetArn"], endpoint_of(ANDROID));
     let message = &publish.payload("GCM")["fcmV1Message"]["message"];
@@ -63,12 +63,12 @@ async fn an_android_endpoint_gets_an_fcm_v1_message() {
 
 #[tokio::test]
 async fn an_apple_endpoint_gets_its_headers_as_attributes_in_its_own_region() {
-    let (server, world) = start().await;
-    world.push(Provider::Sns, &endpoint_of(IOS)).await;
+    let (server, fixture) = start().await;
+    fixture.push(Provider::Sns, &endpoint_of(IOS)).await;
 
-    let seen = server.seen_one();
-    assert!(seen.header("authorization").contains("/us-east-2/sns/aws4_request"));
-    let publish = Publish::of(&seen);
+    let request = server.take_request();
+    assert!(request.header("authorization").contains("/us-east-2/sns/aws4_request"));
+    let publish = Publish::of(&request);
     assert_eq!(publish.payload("APNS_SANDBOX")["aps"]["alert"], json!({"title": "Bob", "body": "hello"}));
     let expected = json!({
         "AWS.SNS.MOBILE.APNS.PUSH_TYPE": "alert", "AWS.SNS.MOBILE.APNS.PRIORITY": "10",
@@ -76,31 +76,31 @@ async fn an_apple_endpoint_gets_its_headers_as_attributes_in_its_own_region() {
     });
     assert_eq!(publish.attributes(), expected);
 
-    assert_eq!(world.badge(Provider::Sns, &endpoint_of(IOS)).await, Some(Outcome::Delivered));
-    let publish = Publish::of(&server.seen_one());
+    assert_eq!(fixture.badge(Provider::Sns, &endpoint_of(IOS)).await, Some(Outcome::Delivered));
+    let publish = Publish::of(&server.take_request());
     assert_eq!(publish.payload("APNS_SANDBOX")["aps"], json!({"badge": 2}));
     assert_eq!(publish.attributes()["AWS.SNS.MOBILE.APNS.PRIORITY"], "5");
 }
 
 #[tokio::test]
 async fn a_text_is_cut_to_the_platforms_limit_and_is_absent_unless_requested() {
-    let (server, world) = start().await;
+    let (server, fixture) = start().await;
     let long =
         Notification { text: Some(Text { title: "Bob".into(), body: "&TopicArn=é\"".repeat(2000) }), ..hello() };
     for (application, platform) in [(ANDROID, "GCM"), (IOS, "APNS_SANDBOX")] {
-        world.tell(Provider::Sns, &endpoint_of(application), &long).await;
-        let publish = Publish::of(&server.seen_one());
+        fixture.push_notification(Provider::Sns, &endpoint_of(application), &long).await;
+        let publish = Publish::of(&server.take_request());
         assert!((4090..=4096).contains(&publish.payload_text(platform).len()));
         assert!(!publish.0.contains_key("TopicArn"));
 
-        world.tell(Provider::Sns, &endpoint_of(application), &without_text()).await;
-        assert!(!Publish::of(&server.seen_one()).0["Message"].contains("Bob"));
+        fixture.push_notification(Provider::Sns, &endpoint_of(application), &without_text()).await;
+        assert!(!Publish::of(&server.take_request()).0["Message"].contains("Bob"));
     }
 }
 
 #[tokio::test]
 async fn a_token_names_one_endpoint_of_a_configured_application() {
-    let (server, world) = start().await;
+    let (server, fixture) = start().await;
     let endpoint = endpoint_of(ANDROID);
     for token in [
         "arn:aws:sns:eu-west-1:123456789012:everyone",
@@ -116,16 +116,16 @@ async fn a_token_names_one_endpoint_of_a_configured_application() {
     }
     for (ours, other) in [("/chat/", "/chat2/"), ("eu-west-1", "eu-west-2"), ("123456789012", "210987654321")] {
         let token = endpoint.replace(ours, other);
-        let accepted = world.pusher.accepts(&Address::parse(Provider::Sns, &token).unwrap());
+        let accepted = fixture.pusher.accepts(&Address::parse(Provider::Sns, &token).unwrap());
         assert!(matches!(accepted, Err(AddressError::ForeignApplication(_))), "{token}");
-        assert_eq!(kind(&world.push(Provider::Sns, &token).await), Kind::Refused);
+        assert_eq!(kind(&fixture.push(Provider::Sns, &token).await), Kind::Refused);
     }
-    assert!(server.seen().is_empty());
+    assert!(server.take_requests().is_empty());
 }
 
 #[tokio::test]
-async fn an_error_is_judged_by_its_code() {
-    let (server, world) = start().await;
+async fn an_error_is_classified_by_its_code() {
+    let (server, fixture) = start().await;
     let missing = "Invalid parameter: TargetArn Reason: No endpoint found for the target arn specified";
     for (status, code, message, expected) in [
         (400, "EndpointDisabled", "Endpoint is disabled", Kind::Gone),
@@ -139,11 +139,11 @@ async fn an_error_is_judged_by_its_code() {
         (500, "InternalError", "", Kind::Later(None)),
     ] {
         let error = format!("<Error><Type>Sender</Type><Code>{code}</Code><Message>{message}</Message></Error>");
-        server.next(Answer::new(status, format!("<ErrorResponse>{error}</ErrorResponse>")));
-        let outcome = world.push(Provider::Sns, &endpoint_of(ANDROID)).await;
+        server.enqueue(Reply::new(status, format!("<ErrorResponse>{error}</ErrorResponse>")));
+        let outcome = fixture.push(Provider::Sns, &endpoint_of(ANDROID)).await;
         assert_eq!(kind(&outcome), expected, "{code}");
         assert!(expected == Kind::Gone || format!("{outcome:?}").contains(&format!(": {code}:")), "{outcome:?}");
     }
-    server.next(Answer::new(404, "a proxy's page"));
-    assert_eq!(kind(&world.push(Provider::Sns, &endpoint_of(ANDROID)).await), Kind::Refused);
+    server.enqueue(Reply::new(404, "a proxy's page"));
+    assert_eq!(kind(&fixture.push(Provider::Sns, &endpoint_of(ANDROID)).await), Kind::Refused);
 }

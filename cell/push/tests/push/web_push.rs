@@ -12,9 +12,9 @@ use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::hmac;
 use serde_json::{Value, json};
 
+use crate::fixture::{Fixture, Kind, START, hello, kind, without_text};
 use crate::keys;
-use crate::server::{Answer, Seen, Server};
-use crate::world::{Kind, START, World, hello, kind, without_text};
+use crate::server::{RecordedRequest, Reply, Server};
 
 const AUTH: [u8; 16] = *b"sixteen secrets.";
 
@@ -22,17 +22,17 @@ const AUTH: [u8; 16] = *b"sixteen secrets.";
 struct Browser {
     service: Server,
     key: SecretKey,
-    world: World,
+    fixture: Fixture,
 }
 
 impl Browser {
     async fn start() -> Self {
-        let world = World::new(json!({"webPush": {
+        let fixture = Fixture::new(json!({"webPush": {
             "privateKey": URL_SAFE_NO_PAD.encode([7; 32]),
             "subject": "mailto:push@example.org",
             "allowedHosts": ["127.0.0.1"],
         }}));
-        Self { service: Server::start().await, key: SecretKey::from_slice(&[9; 32]).unwrap(), world }
+        Self { service: Server::start().await, key: SecretKey::from_slice(&[9; 32]).unwrap(), fixture }
     }
 
     fn subscription(&self) -> String {
@@ -40,12 +40,15 @@ impl Browser {
     }
 
     async fn push(&self) -> Outcome {
-        self.world.push(WebPush, &self.subscription()).await
+        self.fixture.push(WebPush, &self.subscription()).await
     }
 
-    async fn told(&self, notification: &Notification) -> Seen {
-        assert_eq!(self.world.tell(WebPush, &self.subscription(), notification).await, Outcome::Delivered);
-        self.service.seen_one()
+    async fn deliver(&self, notification: &Notification) -> RecordedRequest {
+        assert_eq!(
+            self.fixture.push_notification(WebPush, &self.subscription(), notification).await,
+            Outcome::Delivered
+        );
+        self.service.take_request()
     }
 
     /// Decrypts as RFC 8291 and RFC 8188 specify. HKDF is implemented by hand, independently of the sender's library.
@@ -87,7 +90,7 @@ fn hmac_sha256(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
 #[tokio::test]
 async fn only_the_browser_can_read_a_message() {
     let browser = Browser::start().await;
-    let request = browser.told(&hello()).await;
+    let request = browser.deliver(&hello()).await;
 
     assert_eq!(request.path, "/push/JzLQ3raZ");
     assert_eq!(request.header("content-encoding"), "aes128gcm");
@@ -104,28 +107,28 @@ async fn only_the_browser_can_read_a_message() {
             "text": {"title": "Bob", "body": "hello"},
         })
     );
-    let again = browser.told(&hello()).await;
+    let again = browser.deliver(&hello()).await;
     assert_ne!(request.body, again.body, "each message has keys of its own");
 
-    let request = browser.told(&without_text()).await;
+    let request = browser.deliver(&without_text()).await;
     assert_eq!(browser.read(&request.body)["text"], Value::Null);
 }
 
 #[tokio::test]
-async fn a_long_text_is_cut_to_what_every_push_service_takes() {
+async fn a_long_text_is_truncated_to_the_size_that_every_push_service_accepts() {
     let browser = Browser::start().await;
     let text = Some(Text { title: "Bob".into(), body: "é".repeat(5000) });
-    let request = browser.told(&Notification { text, ..hello() }).await;
+    let request = browser.deliver(&Notification { text, ..hello() }).await;
     assert!((4094..=4096).contains(&request.body.len()), "{} bytes", request.body.len());
     assert!(browser.read(&request.body)["text"]["body"].as_str().unwrap().ends_with("é…"));
 }
 
 #[tokio::test]
-async fn the_push_service_knows_the_sender_by_the_key_that_the_browser_got() {
+async fn the_sender_authenticates_with_the_key_that_the_browser_subscribed_with() {
     let browser = Browser::start().await;
-    let request = browser.told(&hello()).await;
+    let request = browser.deliver(&hello()).await;
 
-    let public_key = browser.world.pusher.web_push_public_key().unwrap();
+    let public_key = browser.fixture.pusher.web_push_public_key().unwrap();
     let (token, key) = request.header("authorization").strip_prefix("vapid t=").unwrap().split_once(", k=").unwrap();
     assert_eq!(key, public_key);
     let key = keys::elliptic_public(&URL_SAFE_NO_PAD.decode(key).unwrap());
@@ -136,17 +139,17 @@ async fn the_push_service_knows_the_sender_by_the_key_that_the_browser_got() {
 #[tokio::test]
 async fn messages_are_not_collapsible_and_share_one_token() {
     let browser = Browser::start().await;
-    let first = browser.told(&hello()).await;
+    let first = browser.deliver(&hello()).await;
     assert!(!first.headers.contains_key("topic"));
-    browser.world.set_clock(3600);
-    assert_eq!(browser.told(&hello()).await.header("authorization"), first.header("authorization"));
+    browser.fixture.set_clock(3600);
+    assert_eq!(browser.deliver(&hello()).await.header("authorization"), first.header("authorization"));
 }
 
 #[tokio::test]
 async fn a_browser_gets_no_badge_update() {
     let browser = Browser::start().await;
-    assert_eq!(browser.world.badge(WebPush, &browser.subscription()).await, None);
-    assert!(browser.service.seen().is_empty());
+    assert_eq!(browser.fixture.badge(WebPush, &browser.subscription()).await, None);
+    assert!(browser.service.take_requests().is_empty());
 }
 
 fn default_settings() -> Value {
@@ -155,10 +158,10 @@ fn default_settings() -> Value {
 
 #[test]
 fn by_default_only_the_browsers_push_services_can_be_registered() {
-    let (world, key) = (World::new(default_settings()), SecretKey::from_slice(&[9; 32]).unwrap());
+    let (fixture, key) = (Fixture::new(default_settings()), SecretKey::from_slice(&[9; 32]).unwrap());
     let is_accepted = |host: &str| {
         let address = Address::parse(WebPush, &subscription(&format!("https://{host}/x"), &key)).unwrap();
-        world.pusher.accepts(&address).is_ok()
+        fixture.pusher.accepts(&address).is_ok()
     };
     for host in ["fcm.googleapis.com", "jmt17.google.com", "wns2-par02p.notify.windows.com", "web.push.apple.com"] {
         assert!(is_accepted(host), "{host}");
@@ -174,32 +177,32 @@ async fn a_proxy_is_asked_only_for_allowed_hosts() {
     let mut settings = default_settings();
     settings["webPush"]["allowedHosts"] = json!(["allowed.test"]);
     let proxies = Proxies::from_variables(|name| (name == "HTTPS_PROXY").then(|| proxy.url.clone()));
-    let world = World::with_proxies(settings, proxies);
-    assert_eq!(kind(&world.push(WebPush, &subscription("https://internal.test/", &key)).await), Kind::Refused);
-    assert!(proxy.seen().is_empty());
+    let fixture = Fixture::with_proxies(settings, proxies);
+    assert_eq!(kind(&fixture.push(WebPush, &subscription("https://internal.test/", &key)).await), Kind::Refused);
+    assert!(proxy.take_requests().is_empty());
 
-    proxy.next(Answer::new(502, ""));
-    assert_eq!(kind(&world.push(WebPush, &subscription("https://allowed.test/", &key)).await), Kind::Later(None));
-    assert_eq!(proxy.seen_one().header("host"), "allowed.test:443");
+    proxy.enqueue(Reply::new(502, ""));
+    assert_eq!(kind(&fixture.push(WebPush, &subscription("https://allowed.test/", &key)).await), Kind::Later(None));
+    assert_eq!(proxy.take_request().header("host"), "allowed.test:443");
 }
 
 #[tokio::test]
 async fn each_status_of_a_push_service_has_its_outcome() {
     let browser = Browser::start().await;
-    for (answer, expected) in [
-        (Answer::new(201, ""), Kind::Delivered),
-        (Answer::new(202, ""), Kind::Delivered),
-        (Answer::new(404, ""), Kind::Gone),
-        (Answer::new(410, "push subscription has unsubscribed or expired."), Kind::Gone),
-        (Answer::new(400, "bad request"), Kind::Refused),
-        (Answer::new(403, "the key in the authorization header is not the subscription's"), Kind::Refused),
-        (Answer::new(406, "").with("retry-after", 30), Kind::Later(Some(30))),
-        (Answer::new(413, ""), Kind::Refused),
-        (Answer::new(429, "").with("retry-after", 120), Kind::Later(Some(120))),
-        (Answer::new(429, ""), Kind::Later(None)),
-        (Answer::new(503, "").with("retry-after", "Tue, 14 Nov 2023 22:14:20 GMT"), Kind::Later(Some(60))),
+    for (reply, expected) in [
+        (Reply::new(201, ""), Kind::Delivered),
+        (Reply::new(202, ""), Kind::Delivered),
+        (Reply::new(404, ""), Kind::Gone),
+        (Reply::new(410, "push subscription has unsubscribed or expired."), Kind::Gone),
+        (Reply::new(400, "bad request"), Kind::Refused),
+        (Reply::new(403, "the key in the authorization header is not the subscription's"), Kind::Refused),
+        (Reply::new(406, "").with("retry-after", 30), Kind::Later(Some(30))),
+        (Reply::new(413, ""), Kind::Refused),
+        (Reply::new(429, "").with("retry-after", 120), Kind::Later(Some(120))),
+        (Reply::new(429, ""), Kind::Later(None)),
+        (Reply::new(503, "").with("retry-after", "Tue, 14 Nov 2023 22:14:20 GMT"), Kind::Later(Some(60))),
     ] {
-        browser.service.next(answer);
+        browser.service.enqueue(reply);
         let outcome = browser.push().await;
         assert_eq!(kind(&outcome), expected, "{outcome:?}");
     }
@@ -210,13 +213,13 @@ async fn a_subscription_cannot_lead_to_a_host_that_is_not_allowed() {
     let browser = Browser::start().await;
     let elsewhere = browser.service.url.replace("127.0.0.1", "localhost");
     let address = Address::parse(WebPush, &subscription(&elsewhere, &browser.key)).unwrap();
-    assert!(matches!(browser.world.pusher.accepts(&address), Err(AddressError::ForeignHost(_))));
-    assert_eq!(kind(&browser.world.pusher.push(&address, &hello(), browser.world.now()).await), Kind::Refused);
+    assert!(matches!(browser.fixture.pusher.accepts(&address), Err(AddressError::ForeignHost(_))));
+    assert_eq!(kind(&browser.fixture.pusher.push(&address, &hello(), browser.fixture.now()).await), Kind::Refused);
     let plain = Address::parse(WebPush, &subscription("http://10.0.0.1/", &browser.key));
     assert_eq!(plain, Err(AddressError::Endpoint));
 
     // An allowed service cannot redirect a push either.
-    browser.service.next(Answer::new(307, "").with("location", format!("{}/other", browser.service.url)));
+    browser.service.enqueue(Reply::new(307, "").with("location", format!("{}/other", browser.service.url)));
     assert_eq!(kind(&browser.push().await), Kind::Refused);
-    assert_eq!(browser.service.seen_one().path, "/push/JzLQ3raZ");
+    assert_eq!(browser.service.take_request().path, "/push/JzLQ3raZ");
 }

@@ -12,12 +12,12 @@ use serde_json::Value;
 /// The time at which each test starts, in Unix seconds.
 pub(crate) const START: u64 = 1_700_000_000;
 
-pub(crate) struct World {
+pub(crate) struct Fixture {
     pub(crate) pusher: Pusher,
     now_ms: AtomicU64,
 }
 
-impl World {
+impl Fixture {
     pub(crate) fn new(settings: Value) -> Self {
         Self::with_proxies(settings, Proxies::default())
     }
@@ -35,10 +35,15 @@ impl World {
     }
 
     pub(crate) async fn push(&self, provider: Provider, token: &str) -> Outcome {
-        self.tell(provider, token, &hello()).await
+        self.push_notification(provider, token, &hello()).await
     }
 
-    pub(crate) async fn tell(&self, provider: Provider, token: &str, notification: &Notification) -> Outcome {
+    pub(crate) async fn push_notification(
+        &self,
+        provider: Provider,
+        token: &str,
+        notification: &Notification,
+    ) -> Outcome {
         let address = Address::parse(provider, token).unwrap();
         // The future must be `Send`, because a server pushes from many tasks.
         let push: Pin<Box<dyn Future<Output = Outcome> + Send + '_>> =
