@@ -26,7 +26,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// A summary of the cell's state after one applied entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mark {
+pub struct AppliedState {
     pub index: u64,
     pub time: Timestamp,
     pub digest: u64,
@@ -45,7 +45,7 @@ pub struct Entries {
 /// The state file grows while this exists, because it cannot reuse the snapshot's pages.
 pub struct Snapshot {
     pub reader: SnapshotReader,
-    pub mark: Mark,
+    pub applied: AppliedState,
     /// The total size of all keys and values.
     pub bytes: u64,
 }
@@ -67,7 +67,7 @@ pub enum Error {
     Read(#[from] std::io::Error),
 }
 
-impl Mark {
+impl AppliedState {
     fn of(state: &State) -> Self {
         Self {
             index: state.applied_index(),
@@ -81,8 +81,8 @@ impl Mark {
 
 impl Replica {
     /// Summarizes the cell's state after the last applied entry.
-    pub fn mark(&self) -> Result<Mark, Error> {
-        self.read(Mark::of).ok_or(Error::Stopped)
+    pub fn applied_state(&self) -> Result<AppliedState, Error> {
+        self.read(AppliedState::of).ok_or(Error::Stopped)
     }
 
     /// Whether these entries are larger than `bytes`. Always false for a single entry.
@@ -102,7 +102,7 @@ impl Replica {
             return Ok(None);
         }
         let first_stamp = match entries.first().map(|entry| &entry.payload) {
-            Some(EntryPayload::Normal(record)) => Some(Batch::decode(&record.bytes).map_err(core_error)?.stamp),
+            Some(EntryPayload::Normal(encoded)) => Some(Batch::decode(&encoded.bytes).map_err(core_error)?.stamp),
             _ => None,
         };
         Ok(Some(Entries { bytes: entries.iter().map(encode_entry).collect(), first_stamp }))
@@ -117,7 +117,7 @@ impl Replica {
         let reader = machine.query(State::snapshot).ok_or(Error::Stopped)?;
         let describe = move || {
             let state = reader.state().map_err(core_error)?;
-            Ok(Snapshot { mark: Mark::of(&state), bytes: state.total_bytes(), reader })
+            Ok(Snapshot { applied: AppliedState::of(&state), bytes: state.total_bytes(), reader })
         };
         Ok(run_blocking(move || guarded(describe)).await?)
     }
@@ -133,8 +133,8 @@ impl Replica {
         let Some(running) = self.inner.running() else { return };
         running.is_closed.store(true, Ordering::Relaxed);
         // Commands keep their order, so this one is the last.
-        let (tell, applied) = oneshot::channel();
-        running.proposals.submit(NO_OP, move |outcome| drop(tell.send(outcome)));
+        let (sender, applied) = oneshot::channel();
+        running.proposals.submit(NO_OP, move |outcome| drop(sender.send(outcome)));
         if timeout(CLOSE_TIMEOUT, applied).await.is_err() {
             tracing::debug!("the last commands were not committed");
         }

@@ -51,8 +51,8 @@ pub fn check_entries(first: u64, entries: &[Bytes]) -> io::Result<()> {
         if entry.log_id.index != index {
             return Err(corrupt(format!("it has entry {} in place of entry {index}", entry.log_id.index)));
         }
-        if let EntryPayload::Normal(record) = &entry.payload {
-            record.take_batch().map_err(core_error)?;
+        if let EntryPayload::Normal(encoded) = &entry.payload {
+            encoded.take_batch().map_err(core_error)?;
         }
     }
     Ok(())

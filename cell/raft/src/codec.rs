@@ -8,7 +8,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use openraft::EntryPayload;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::types::{Entry, LeaderId, LogId, Membership, Record};
+use crate::types::{EncodedBatch, Entry, LeaderId, LogId, Membership};
 
 const FORMAT: u8 = 1;
 const BLANK: u8 = 0;
@@ -23,8 +23,8 @@ const CHECKSUM_LEN: usize = 8;
 pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
     match &entry.payload {
         EntryPayload::Blank => join(head(BLANK, entry), &[]),
-        EntryPayload::Normal(record) if record.stored.starts_with(&head(COMMANDS, entry)) => record.stored.clone(),
-        EntryPayload::Normal(record) => join(head(COMMANDS, entry), &record.bytes),
+        EntryPayload::Normal(encoded) if encoded.stored.starts_with(&head(COMMANDS, entry)) => encoded.stored.clone(),
+        EntryPayload::Normal(encoded) => join(head(COMMANDS, entry), &encoded.bytes),
         EntryPayload::Membership(membership) => join(head(MEMBERSHIP, entry), &encode_membership(membership)),
     }
 }
@@ -32,8 +32,8 @@ pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
 /// Encodes an entry and caches the result in it, so that all followers share one buffer.
 pub(crate) fn seal(entry: &mut Entry) -> Bytes {
     let stored = encode_entry(entry);
-    if let EntryPayload::Normal(record) = &mut entry.payload {
-        (record.bytes, record.stored) = (payload_of(&stored), stored.clone());
+    if let EntryPayload::Normal(encoded) = &mut entry.payload {
+        (encoded.bytes, encoded.stored) = (payload_of(&stored), stored.clone());
     }
     stored
 }
@@ -81,7 +81,7 @@ pub(crate) fn decode_entry(bytes: &Bytes) -> io::Result<Entry> {
     let payload = payload_of(bytes);
     let payload = match kind {
         BLANK => EntryPayload::Blank,
-        COMMANDS => EntryPayload::Normal(Record::within(bytes.clone(), payload)),
+        COMMANDS => EntryPayload::Normal(EncodedBatch::within(bytes.clone(), payload)),
         MEMBERSHIP => EntryPayload::Membership(decode_membership(&payload)?),
         _ => return Err(too_new("a log entry of an unknown kind")),
     };
@@ -134,16 +134,16 @@ pub(crate) fn decode_row<T: serde::de::DeserializeOwned>(row: &[u8]) -> io::Resu
 mod tests {
     use super::*;
 
-    fn entry(payload: EntryPayload<Record, Membership>) -> Entry {
+    fn entry(payload: EntryPayload<EncodedBatch, Membership>) -> Entry {
         Entry { log_id: LogId { leader_id: LeaderId { term: 3, node_id: 2 }, index: 70 }, payload }
     }
 
     fn commands() -> Entry {
-        entry(EntryPayload::Normal(Record::received(Bytes::from_static(b"commands"))))
+        entry(EntryPayload::Normal(EncodedBatch::received(Bytes::from_static(b"commands"))))
     }
 
     #[test]
-    fn an_entry_survives_its_bytes() {
+    fn an_entry_round_trips() {
         for payload in [
             EntryPayload::Blank,
             commands().payload,
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_under_another_id_are_encoded_anew() {
+    fn commands_under_another_id_are_encoded_again() {
         let mut entry = commands();
         seal(&mut entry);
         entry.log_id.index += 1;

@@ -12,7 +12,7 @@ pub enum Error {
     #[error("the bootstrap record must list each initial member once, in slot order")]
     NotInOrder,
     #[error("the bootstrap record names another cell, or this volume was already bootstrapped differently")]
-    FoundedOtherwise,
+    BootstrapConflict,
     #[error("invalid timing options: {0}")]
     Options(String),
     #[error("the replica has stopped: {0}")]
@@ -35,7 +35,7 @@ pub enum Unavailable {
 
 /// Why a cell's feature level was not raised.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NotRaised {
+pub enum RaiseLevelError {
     #[error("replica {replica} has not reported that it supports feature level {level}")]
     Unsupported { replica: ReplicaName, level: Level },
     #[error(transparent)]

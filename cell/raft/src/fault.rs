@@ -29,12 +29,12 @@ pub(crate) enum Fault {
 
 impl Fault {
     /// Classifies an I/O error as corruption (unreadable data) or a storage failure (everything else).
-    pub(crate) fn of_io(what: &str, error: &std::io::Error) -> Self {
-        let sentence = format!("{what}: {error}");
+    pub(crate) fn from_io(what: &str, error: &std::io::Error) -> Self {
+        let message = format!("{what}: {error}");
         match error.kind() {
-            _ if is_damage(error) => Self::Corrupt(sentence),
-            std::io::ErrorKind::StorageFull => Self::Storage(format!("the disk is full: {sentence}")),
-            _ => Self::Storage(sentence),
+            _ if is_damage(error) => Self::Corrupt(message),
+            std::io::ErrorKind::StorageFull => Self::Storage(format!("the disk is full: {message}")),
+            _ => Self::Storage(message),
         }
     }
 }
@@ -75,13 +75,13 @@ impl Faults {
     }
 
     pub(crate) async fn raised(&self) -> Fault {
-        let mut watching = self.0.subscribe();
-        let fault = watching.wait_for(Option::is_some).await.expect("the sender lives in self").clone();
+        let mut receiver = self.0.subscribe();
+        let fault = receiver.wait_for(Option::is_some).await.expect("the sender lives in self").clone();
         fault.expect("waited for")
     }
 
     /// Classifies an I/O error and raises the resulting fault.
     pub(crate) fn raise_io(&self, what: &str, error: &std::io::Error) {
-        self.raise(Fault::of_io(what, error));
+        self.raise(Fault::from_io(what, error));
     }
 }

@@ -3,12 +3,11 @@
 //! All external dependencies go through the [`seams`]: network, storage, runtime, randomness and the clock.
 
 pub mod archive;
+mod bootstrap;
 pub mod check;
 mod codec;
 mod error;
 mod fault;
-mod founding;
-pub mod leisure;
 mod lifecycle;
 pub mod load;
 mod log;
@@ -23,11 +22,12 @@ mod replica;
 pub mod runtime;
 pub mod seams;
 pub mod status;
+pub mod throttle;
 mod types;
 mod volume;
 
-pub use error::{Error, NotRaised, Unavailable};
-pub use founding::FoundingRecord;
+pub use bootstrap::BootstrapRecord;
+pub use error::{Error, RaiseLevelError, Unavailable};
 pub use machine::EffectSink;
 #[doc(hidden)]
 pub use network::fuzzing;

@@ -24,7 +24,7 @@ use crate::replica::Replica;
 use crate::runtime::run_blocking;
 use crate::seams::Volume;
 use crate::types::{Entry, position};
-use crate::volume::{Store, core_error, guarded, mark, open_database, remove_if_there, staged};
+use crate::volume::{Store, core_error, guarded, open_database, remove_if_exists, staged, write_marker};
 
 /// The first object of a base.
 pub fn encode_header(header: &SnapshotHeader) -> Vec<u8> {
@@ -153,7 +153,7 @@ impl Loader {
             self.content = Content::None;
             Ok(())
         })?;
-        remove_if_there(&*self.volume, &self.file())
+        remove_if_exists(&*self.volume, &self.file())
     }
 
     /// Loading must not make a replica on the same disk reject messages. Only a restore may use part of the reserve.
@@ -176,7 +176,7 @@ impl Loader {
         if let Some((era, _)) = self.staging {
             staged::remove_before(&*self.volume, era)?;
         }
-        remove_if_there(&*self.volume, &self.file())?;
+        remove_if_exists(&*self.volume, &self.file())?;
         open_database(&*self.volume, &self.file(), self.cache_bytes, |_| Ok(()))
     }
 
@@ -203,10 +203,10 @@ impl Replica {
 
     /// Describes this replica's state after its whole log, committed or not. It changes nothing and needs no quorum.
     pub async fn try_own_log(&self) -> io::Result<Loaded> {
-        let (Some(base), Some(machine)) = (self.inner.base(), self.inner.machine()) else {
+        let (Some(storage), Some(machine)) = (self.inner.storage(), self.inner.machine()) else {
             return Err(io::Error::new(io::ErrorKind::WouldBlock, "the volume is not open"));
         };
-        let store = base.store.clone();
+        let store = storage.store.clone();
         run_blocking(move || {
             guarded(|| {
                 let mut state = machine.read(State::scratch_copy).map_err(core_error)?;
@@ -222,7 +222,7 @@ impl Replica {
         let (loaded, volume) = (self.try_own_log().await?, self.inner.seams.volume.clone());
         run_blocking(move || {
             staged::remove_before(&*volume, era)?;
-            mark(&*volume, &staged::own_log_marker(era, id), "")
+            write_marker(&*volume, &staged::own_log_marker(era, id), "")
         })
         .await?;
         Ok(loaded)
@@ -260,8 +260,8 @@ fn apply_entry(state: &mut State, entry: &Entry, until: Timestamp) -> io::Result
     match &entry.payload {
         EntryPayload::Blank => state.note(at, None),
         EntryPayload::Membership(membership) => state.note(at, Some(encode_membership(membership))),
-        EntryPayload::Normal(record) => {
-            let batch = record.take_batch().map_err(core_error)?;
+        EntryPayload::Normal(encoded) => {
+            let batch = encoded.take_batch().map_err(core_error)?;
             if batch.stamp > until {
                 return Ok(false);
             }

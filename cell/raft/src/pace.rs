@@ -18,11 +18,11 @@ const INTERVAL_MAX: Duration = Duration::from_millis(20);
 /// clusters run side by side on saturated cores, 35 ms instead of 20 saved about 13% of the CPU per message and added
 /// about 9 ms to the median send. By calculation, 16 to 63 senders that each wait for their response get 29 per second
 /// instead of 50.
-const CROWD: usize = 16;
-const CROWD_INTERVAL_MAX: Duration = Duration::from_millis(35);
+const LARGE_BATCH: usize = 16;
+const LARGE_BATCH_INTERVAL_MAX: Duration = Duration::from_millis(35);
 
 /// The normal variation of latency on an idle machine.
-const HARMLESS: Duration = Duration::from_micros(1_500);
+const NORMAL_JITTER: Duration = Duration::from_micros(1_500);
 
 /// The interval, as a multiple of the queueing delay above that variation.
 const GAIN: u32 = 8;
@@ -35,41 +35,41 @@ const SMOOTHING: u32 = 16;
 const WINDOW_ENTRIES: u32 = 512;
 
 /// Estimates the queueing delay from the latency of recent entries.
-pub(crate) struct Pace {
+pub(crate) struct Pacer {
     /// The minimum latency in the previous window and in the current one.
-    least: [Duration; 2],
+    min_latency: [Duration; 2],
     in_window: u32,
     queueing: Duration,
 }
 
-impl Pace {
+impl Pacer {
     pub(crate) fn new() -> Self {
-        Self { least: [Duration::MAX; 2], in_window: 0, queueing: Duration::ZERO }
+        Self { min_latency: [Duration::MAX; 2], in_window: 0, queueing: Duration::ZERO }
     }
 
     /// Records the latency of an entry, from proposal to apply.
-    pub(crate) fn note(&mut self, took: Duration) {
+    pub(crate) fn record(&mut self, latency: Duration) {
         self.in_window = (self.in_window + 1) % WINDOW_ENTRIES;
-        let [last, this] = self.least;
-        self.least = if self.in_window == 0 { [this, took] } else { [last, this.min(took)] };
+        let [last, this] = self.min_latency;
+        self.min_latency = if self.in_window == 0 { [this, latency] } else { [last, this.min(latency)] };
         // The sample is capped, because one long stall does not predict the next entry.
-        let queueing = (took - self.least[0].min(self.least[1])).min(INTERVAL_MAX);
+        let queueing = (latency - self.min_latency[0].min(self.min_latency[1])).min(INTERVAL_MAX);
         self.queueing = (self.queueing * (SMOOTHING - 1) + queueing) / SMOOTHING;
     }
 
     /// Records an entry that [`cell_core::Command::is_bulk`], or that was queued behind one. Such entries are slow on
     /// an idle machine too, so they may lower the estimated queueing delay but never raise it. Otherwise the target of
     /// a move would mistake them for CPU saturation and delay every command by up to 35 ms.
-    pub(crate) fn note_bulk(&mut self, took: Duration) {
+    pub(crate) fn record_bulk(&mut self, latency: Duration) {
         let before = self.queueing;
-        self.note(took);
+        self.record(latency);
         self.queueing = self.queueing.min(before);
     }
 
     /// The time from proposing an entry with this many commands to proposing the next.
     pub(crate) fn interval(&self, commands: usize) -> Duration {
-        let max = if commands >= CROWD { CROWD_INTERVAL_MAX } else { INTERVAL_MAX };
-        (self.queueing.saturating_sub(HARMLESS) * GAIN).min(max)
+        let max = if commands >= LARGE_BATCH { LARGE_BATCH_INTERVAL_MAX } else { INTERVAL_MAX };
+        (self.queueing.saturating_sub(NORMAL_JITTER) * GAIN).min(max)
     }
 }
 
@@ -78,10 +78,10 @@ mod tests {
     use super::*;
 
     /// Builds a pacer from runs of `(entries, latency in milliseconds)`.
-    fn pace(runs: &[(u32, u64)]) -> Pace {
-        let mut pace = Pace::new();
+    fn pace(runs: &[(u32, u64)]) -> Pacer {
+        let mut pace = Pacer::new();
         for (count, ms) in runs {
-            (0..*count).for_each(|_| pace.note(Duration::from_millis(*ms)));
+            (0..*count).for_each(|_| pace.record(Duration::from_millis(*ms)));
         }
         pace
     }
@@ -91,23 +91,26 @@ mod tests {
     }
 
     #[test]
-    fn commands_gather_while_entries_queue_and_no_longer() {
+    fn commands_are_batched_only_while_entries_queue() {
         assert_eq!(interval(&[(10, 1), (30, 9)]), INTERVAL_MAX);
         assert_eq!(interval(&[(10, 1), (30, 9), (30, 1)]), Duration::ZERO);
     }
 
     #[test]
-    fn a_crowd_gathers_for_longer_only_where_entries_queue_for_long() {
+    fn a_large_batch_waits_longer_only_if_the_queueing_delay_is_long() {
         let (quiet, busy, full) = (pace(&[(40, 1)]), pace(&[(10, 1), (30, 4)]), pace(&[(10, 1), (30, 9)]));
-        assert_eq!(quiet.interval(CROWD), Duration::ZERO);
-        assert_eq!(busy.interval(CROWD), busy.interval(1));
-        assert_eq!([CROWD - 1, CROWD].map(|commands| full.interval(commands)), [INTERVAL_MAX, CROWD_INTERVAL_MAX]);
+        assert_eq!(quiet.interval(LARGE_BATCH), Duration::ZERO);
+        assert_eq!(busy.interval(LARGE_BATCH), busy.interval(1));
+        assert_eq!(
+            [LARGE_BATCH - 1, LARGE_BATCH].map(|commands| full.interval(commands)),
+            [INTERVAL_MAX, LARGE_BATCH_INTERVAL_MAX]
+        );
     }
 
     #[test]
-    fn rows_of_a_range_begin_no_wait_and_may_end_one() {
-        let after_bulk = |mut pace: Pace, ms| {
-            (0..40).for_each(|_| pace.note_bulk(Duration::from_millis(ms)));
+    fn bulk_entries_never_raise_the_interval_but_may_lower_it() {
+        let after_bulk = |mut pace: Pacer, ms| {
+            (0..40).for_each(|_| pace.record_bulk(Duration::from_millis(ms)));
             pace.interval(1)
         };
         assert_eq!(after_bulk(pace(&[(10, 1)]), 9), Duration::ZERO);
@@ -120,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_way_is_no_reason_to_wait_even_if_it_was_short_once() {
+    fn constant_high_latency_is_no_reason_to_wait_even_if_it_was_low_once() {
         assert_eq!(interval(&[(100, 12)]), Duration::ZERO);
         assert_eq!(interval(&[(10, 1), (3 * WINDOW_ENTRIES, 12)]), Duration::ZERO);
     }

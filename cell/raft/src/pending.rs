@@ -84,12 +84,12 @@ impl<T> Pending<T> {
 
     /// Removes stale commands from the front of those that have not overtaken.
     pub(crate) fn take_stale(&mut self, is_stale: impl Fn(&T) -> bool) -> impl Iterator<Item = T> {
-        let count = self.commands.range(self.ahead..).take_while(|(_, waits)| is_stale(waits)).count();
-        self.commands.drain(self.ahead..self.ahead + count).map(|(_, waits)| waits)
+        let count = self.commands.range(self.ahead..).take_while(|(_, waiter)| is_stale(waiter)).count();
+        self.commands.drain(self.ahead..self.ahead + count).map(|(_, waiter)| waiter)
     }
 
     pub(crate) fn take_all(&mut self) -> impl Iterator<Item = T> + use<T> {
-        std::mem::replace(self, Self::new()).commands.into_iter().map(|(_, waits)| waits)
+        std::mem::replace(self, Self::new()).commands.into_iter().map(|(_, waiter)| waiter)
     }
 }
 
@@ -140,12 +140,12 @@ mod tests {
     }
 
     #[test]
-    fn who_is_overtaken_gets_every_fourth_entry() {
+    fn overtaken_commands_get_every_fourth_entry() {
         assert_eq!(entries(20, 8), ["oooo", "oooo", "oooo", "....", "oooo", "oooo", "oooo", "...."]);
     }
 
     #[test]
-    fn nobody_waits_for_the_turn_of_those_who_were_refused() {
+    fn refused_commands_do_not_block_overtaking() {
         let mut pending = Pending::new();
         let large = send(ConversationId::direct(&alice(), &alice()), ENTRY_BYTES_MAX as usize);
         pending.extend(repeat_n((large.clone(), ()), 1));
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trickle_does_not_keep_out_what_needs_a_whole_entry() {
+    fn small_overtaking_commands_do_not_starve_a_large_one() {
         let to = ConversationId::direct(&alice(), &alice());
         let mut pending = Pending::new();
         pending.extend(repeat_n((send(to, ENTRY_BYTES_MAX as usize), '.'), 2));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn overtaking_goes_on_where_nobody_else_waits() {
+    fn overtaking_continues_while_nothing_else_is_queued() {
         assert_eq!(entries(0, 5), ["oooo"; 5]);
         assert_eq!(entries(1, 5), ["oooo", "oooo", "oooo", ".", "oooo"]);
     }

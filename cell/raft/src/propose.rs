@@ -30,9 +30,9 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::error::Unavailable;
 use crate::machine::Machine;
-use crate::pace::Pace;
+use crate::pace::Pacer;
 use crate::pending::{ENTRY_BYTES_MAX, ENTRY_EFFORT_MAX, Pending};
-use crate::types::{Record, TypeConfig};
+use crate::types::{EncodedBatch, TypeConfig};
 
 /// Entries in flight: enough to keep disk and network busy at once, few enough that load makes larger entries.
 const ENTRIES_IN_FLIGHT_MAX: usize = 2;
@@ -50,10 +50,10 @@ const WAIT_MAX: Duration = Duration::from_secs(4);
 
 /// The most bytes of overtaking deliveries, which is the most that five cells send at once. Further ones use the normal
 /// queue.
-const OVERTAKING_ROOM: usize = 16 << 20;
+const OVERTAKING_QUEUE_BYTES: usize = 16 << 20;
 
 /// The most bytes of move steps in each of their two lanes: four of the largest frames between processes.
-const STEPS_ROOM: usize = 32 << 20;
+const STEPS_QUEUE_BYTES: usize = 32 << 20;
 
 /// The [`Command::effort`] limit of an entry after [`crate::Replica::shrink_entries`], and how long it applies.
 ///
@@ -61,47 +61,47 @@ const STEPS_ROOM: usize = 32 << 20;
 /// about 6,000 rows per second, no faster than they changed, and never converged. As in QEMU's auto-converge, writers
 /// yield to the copy. The limit is temporary because a cell with a distant quorum needs large entries, and a move may
 /// take days.
-const GIVING_WAY_EFFORT: usize = 256;
-const GIVING_WAY: Duration = Duration::from_secs(3);
+const SMALL_ENTRY_EFFORT: usize = 256;
+const SMALL_ENTRY_PERIOD: Duration = Duration::from_secs(3);
 
 /// A queue of this many bytes is congested, however few commands it holds.
-const CROWD_BYTES: usize = 8 * ENTRY_BYTES_MAX as usize;
+const CONGESTED_BYTES: usize = 8 * ENTRY_BYTES_MAX as usize;
 
 /// A leader whose lease has just expired usually has it back after the next heartbeats.
 const LEASE_RETRY_MAX: Duration = Duration::from_secs(1);
 const LEASE_RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-type Answer = Result<Reply, Unavailable>;
+type Outcome = Result<Reply, Unavailable>;
 type Written = ClientWriteResult<TypeConfig>;
 
 /// The callback for a command's outcome. It is called exactly once, even if the proposer stops before the outcome is
 /// known.
-struct Asker(Option<Box<dyn FnOnce(Answer) + Send>>);
+struct Callback(Option<Box<dyn FnOnce(Outcome) + Send>>);
 
-impl Asker {
-    fn tell(mut self, answer: Answer) {
-        self.0.take().expect("told only here, once")(answer);
+impl Callback {
+    fn reply(mut self, outcome: Outcome) {
+        self.0.take().expect("told only here, once")(outcome);
     }
 }
 
-impl Drop for Asker {
+impl Drop for Callback {
     fn drop(&mut self) {
-        if let Some(tell) = self.0.take() {
-            tell(Err(Unavailable::Unknown));
+        if let Some(reply) = self.0.take() {
+            reply(Err(Unavailable::Unknown));
         }
     }
 }
 
 /// A queued command's callback, submission time and byte permit.
 struct Ticket {
-    asker: Asker,
+    callback: Callback,
     since: Instant,
-    _room: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Ticket {
-    fn tell(self, answer: Answer) {
-        self.asker.tell(answer);
+    fn reply(self, outcome: Outcome) {
+        self.callback.reply(outcome);
     }
 }
 
@@ -109,35 +109,35 @@ impl Ticket {
 #[derive(Clone)]
 struct Lane {
     queue: mpsc::Sender<(Command, Ticket)>,
-    room: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     bytes_max: usize,
 }
 
 impl Lane {
     fn new(bytes_max: usize) -> (Self, mpsc::Receiver<(Command, Ticket)>) {
         let (queue, waiting) = mpsc::channel(WAITING_MAX);
-        (Self { queue, room: Arc::new(Semaphore::new(bytes_max)), bytes_max }, waiting)
+        (Self { queue, permits: Arc::new(Semaphore::new(bytes_max)), bytes_max }, waiting)
     }
 
     /// Creates a lane that shares this queue but has its own byte limit.
-    fn beside(&self, bytes_max: usize) -> Self {
-        Self { queue: self.queue.clone(), room: Arc::new(Semaphore::new(bytes_max)), bytes_max }
+    fn sibling(&self, bytes_max: usize) -> Self {
+        Self { queue: self.queue.clone(), permits: Arc::new(Semaphore::new(bytes_max)), bytes_max }
     }
 
     /// The bytes of this lane's commands that are queued or in flight. Each command counts at least one.
     fn bytes(&self) -> usize {
-        self.bytes_max - self.room.available_permits()
+        self.bytes_max - self.permits.available_permits()
     }
 
-    fn submit(&self, command: Command, asker: Asker) {
+    fn submit(&self, command: Command, callback: Callback) {
         let weight = u32::try_from(command.weight().max(1)).unwrap_or(u32::MAX);
-        let Ok(room) = self.room.clone().try_acquire_many_owned(weight) else {
-            return asker.tell(Err(Unavailable::Overloaded));
+        let Ok(permit) = self.permits.clone().try_acquire_many_owned(weight) else {
+            return callback.reply(Err(Unavailable::Overloaded));
         };
-        match self.queue.try_send((command, Ticket { asker, since: Instant::now(), _room: room })) {
+        match self.queue.try_send((command, Ticket { callback, since: Instant::now(), _permit: permit })) {
             Ok(()) => {}
-            Err(TrySendError::Full((_, ticket))) => ticket.tell(Err(Unavailable::Overloaded)),
-            Err(TrySendError::Closed((_, ticket))) => ticket.tell(Err(Unavailable::NotLeader { leader: None })),
+            Err(TrySendError::Full((_, ticket))) => ticket.reply(Err(Unavailable::Overloaded)),
+            Err(TrySendError::Closed((_, ticket))) => ticket.reply(Err(Unavailable::NotLeader { leader: None })),
         }
     }
 }
@@ -145,76 +145,78 @@ impl Lane {
 /// The sending side of the proposer's queues.
 #[derive(Clone)]
 pub(crate) struct Proposals {
-    usual: Lane,
+    normal: Lane,
     /// The lane for deliveries while the normal one is congested.
     overtaking: Lane,
     /// The same two lanes for the steps of moves.
-    usual_steps: Lane,
+    normal_steps: Lane,
     overtaking_steps: Lane,
-    way: Way,
+    effort_limit: EffortLimit,
 }
 
 /// The time until which entries are kept small.
 #[derive(Clone)]
-struct Way(Arc<Mutex<Instant>>);
+struct EffortLimit(Arc<Mutex<Instant>>);
 
-impl Way {
+impl EffortLimit {
     fn until(&self) -> MutexGuard<'_, Instant> {
         self.0.lock().expect("no panic happens under this lock")
     }
 
     fn effort_max(&self) -> usize {
-        if Instant::now() < *self.until() { GIVING_WAY_EFFORT } else { ENTRY_EFFORT_MAX }
+        if Instant::now() < *self.until() { SMALL_ENTRY_EFFORT } else { ENTRY_EFFORT_MAX }
     }
 }
 
 impl Proposals {
-    pub(crate) fn new() -> (Self, Waiting) {
-        let (usual, in_usual) = Lane::new(WAITING_BYTES_MAX);
-        let (overtaking, in_overtaking) = Lane::new(OVERTAKING_ROOM);
-        let (usual_steps, overtaking_steps) = (usual.beside(STEPS_ROOM), overtaking.beside(STEPS_ROOM));
-        let way = Way(Arc::new(Mutex::new(Instant::now())));
-        let waiting = Waiting { usual: in_usual, overtaking: in_overtaking, way: way.clone() };
-        (Self { usual, overtaking, usual_steps, overtaking_steps, way }, waiting)
+    pub(crate) fn new() -> (Self, Queues) {
+        let (normal, normal_queue) = Lane::new(WAITING_BYTES_MAX);
+        let (overtaking, overtaking_queue) = Lane::new(OVERTAKING_QUEUE_BYTES);
+        let (normal_steps, overtaking_steps) =
+            (normal.sibling(STEPS_QUEUE_BYTES), overtaking.sibling(STEPS_QUEUE_BYTES));
+        let effort_limit = EffortLimit(Arc::new(Mutex::new(Instant::now())));
+        let waiting = Queues { normal: normal_queue, overtaking: overtaking_queue, effort_limit: effort_limit.clone() };
+        (Self { normal, overtaking, normal_steps, overtaking_steps, effort_limit }, waiting)
     }
 
     /// Queues a command, or refuses it immediately. `reply` is called once in either case.
-    pub(crate) fn submit(&self, command: Command, tell: impl FnOnce(Answer) + Send + 'static) {
-        self.lane_of(&command).submit(command, Asker(Some(Box::new(tell))));
+    pub(crate) fn submit(&self, command: Command, reply: impl FnOnce(Outcome) + Send + 'static) {
+        self.lane_of(&command).submit(command, Callback(Some(Box::new(reply))));
     }
 
     fn lane_of(&self, command: &Command) -> &Lane {
         if command.is_step_of_move() {
             // A step uses the same lane as the pending steps before it, so that it cannot pass them.
-            let overtakes = self.overtaking_steps.bytes() > 0 || (self.usual_steps.bytes() == 0 && self.is_crowded());
-            return if overtakes { &self.overtaking_steps } else { &self.usual_steps };
+            let overtakes =
+                self.overtaking_steps.bytes() > 0 || (self.normal_steps.bytes() == 0 && self.is_congested());
+            return if overtakes { &self.overtaking_steps } else { &self.normal_steps };
         }
-        let fits = || self.overtaking.room.available_permits() as u64 >= command.weight();
-        if command.is_delivery() && self.is_crowded() && fits() { &self.overtaking } else { &self.usual }
+        let fits = || self.overtaking.permits.available_permits() as u64 >= command.weight();
+        if command.is_delivery() && self.is_congested() && fits() { &self.overtaking } else { &self.normal }
     }
 
     /// As [`crate::Replica::shrink_entries`].
-    pub(crate) fn make_way(&self) {
-        *self.way.until() = Instant::now() + GIVING_WAY;
+    pub(crate) fn shrink_entries(&self) {
+        *self.effort_limit.until() = Instant::now() + SMALL_ENTRY_PERIOD;
     }
 
     /// Whether more commands are queued than fit into the next entries.
-    fn is_crowded(&self) -> bool {
-        WAITING_MAX - self.usual.queue.capacity() > ENTRY_EFFORT_MAX || self.usual.bytes() > CROWD_BYTES
+    fn is_congested(&self) -> bool {
+        WAITING_MAX - self.normal.queue.capacity() > ENTRY_EFFORT_MAX || self.normal.bytes() > CONGESTED_BYTES
     }
 }
 
 /// The receiving side of the proposer's queues.
-pub(crate) struct Waiting {
-    usual: mpsc::Receiver<(Command, Ticket)>,
+pub(crate) struct Queues {
+    normal: mpsc::Receiver<(Command, Ticket)>,
     overtaking: mpsc::Receiver<(Command, Ticket)>,
-    way: Way,
+    effort_limit: EffortLimit,
 }
 
 /// An entry that was submitted to openraft, or awaits a retry.
 struct Entry {
-    record: Record,
-    askers: Vec<Ticket>,
+    encoded: EncodedBatch,
+    tickets: Vec<Ticket>,
     first_try: Instant,
     /// Whether any of its commands [`Command::is_bulk`].
     is_bulk: bool,
@@ -223,16 +225,16 @@ struct Entry {
 /// Runs until it is dropped. `stamp` returns the log time for a new entry. While it returns `None`, commands are
 /// refused.
 pub(crate) async fn run(
-    waiting: Waiting,
+    waiting: Queues,
     raft: openraft::Raft<TypeConfig, Machine>,
     machine: Machine,
     stamp: impl Fn() -> Option<Timestamp>,
 ) {
-    let Waiting { mut usual, mut overtaking, way } = waiting;
+    let Queues { mut normal, mut overtaking, effort_limit } = waiting;
     let mut arrived = Vec::new();
     let mut pending = Pending::new();
     let mut is_urgent = false;
-    let (mut pace, mut next_at) = (Pace::new(), Instant::now());
+    let (mut pacer, mut next_at) = (Pacer::new(), Instant::now());
     let mut bulk_ended = Instant::now();
     let mut in_flight = FuturesOrdered::new();
     // Entries that openraft refused because the lease had expired, in order. They are retried before anything else.
@@ -246,38 +248,39 @@ pub(crate) async fn run(
                 in_flight.push_back(write(&raft, entry).await);
             }
         }
-        let may_propose =
-            refused.is_empty() && !pending.is_empty() && (is_urgent || may_go(in_flight.len(), &pending, next_at));
+        let may_propose = refused.is_empty()
+            && !pending.is_empty()
+            && (is_urgent || is_ready_to_propose(in_flight.len(), &pending, next_at));
         tokio::select! {
             // Outcomes come first: after a stall one of them may be a refusal, which a new entry would overtake.
             biased;
             Some((entry, written)) = in_flight.next(), if !in_flight.is_empty() => {
-                let took = entry.first_try.elapsed();
+                let latency = entry.first_try.elapsed();
                 let met_bulk = entry.is_bulk || entry.first_try < bulk_ended;
                 if entry.is_bulk {
                     bulk_ended = Instant::now();
                 }
                 let is_accepted = settle(entry, written, &mut refused);
                 if is_accepted {
-                    if met_bulk { pace.note_bulk(took) } else { pace.note(took) }
-                    refused.drain(..).for_each(|entry| answer_all(entry, &Unavailable::NotLeader { leader: None }));
+                    if met_bulk { pacer.record_bulk(latency) } else { pacer.record(latency) }
+                    refused.drain(..).for_each(|entry| fail_all(entry, &Unavailable::NotLeader { leader: None }));
                 }
             }
             () = ready(()), if may_propose => {
                 let Some(stamp) = stamp() else {
-                    pending.take_all().for_each(|ticket| ticket.tell(Err(Unavailable::NotLeader { leader: None })));
+                    pending.take_all().for_each(|ticket| ticket.reply(Err(Unavailable::NotLeader { leader: None })));
                     is_urgent = false;
                     continue;
                 };
                 refuse_stale(&mut pending);
                 if !pending.is_empty() {
-                    let entry = pack(&mut pending, way.effort_max(), stamp);
-                    next_at = entry.first_try + pace.interval(entry.askers.len());
+                    let entry = pack(&mut pending, effort_limit.effort_max(), stamp);
+                    next_at = entry.first_try + pacer.interval(entry.tickets.len());
                     in_flight.push_back(write(&raft, entry).await);
                 }
                 is_urgent &= !pending.is_empty();
             }
-            taken = usual.recv_many(&mut arrived, ENTRY_EFFORT_MAX), if pending.has_room() => {
+            taken = normal.recv_many(&mut arrived, ENTRY_EFFORT_MAX), if pending.has_room() => {
                 if taken == 0 {
                     return;
                 }
@@ -299,20 +302,20 @@ pub(crate) async fn run(
 }
 
 /// Whether the pending commands may be proposed now.
-fn may_go(in_flight: usize, pending: &Pending<Ticket>, next_at: Instant) -> bool {
+fn is_ready_to_propose(in_flight: usize, pending: &Pending<Ticket>, next_at: Instant) -> bool {
     (in_flight == 0 && next_at <= Instant::now()) || (in_flight < ENTRIES_IN_FLIGHT_MAX && pending.is_worth_an_entry())
 }
 
 fn refuse_stale(pending: &mut Pending<Ticket>) {
     let now = Instant::now();
     let stale = pending.take_stale(|ticket| now - ticket.since > WAIT_MAX);
-    stale.for_each(|ticket| ticket.tell(Err(Unavailable::Overloaded)));
+    stale.for_each(|ticket| ticket.reply(Err(Unavailable::Overloaded)));
 }
 
 fn pack(pending: &mut Pending<Ticket>, effort_max: usize, stamp: Timestamp) -> Entry {
-    let (commands, askers) = pending.pack(effort_max);
+    let (commands, tickets) = pending.pack(effort_max);
     let is_bulk = commands.iter().any(Command::is_bulk);
-    Entry { record: Record::proposed(Batch { stamp, commands }), askers, first_try: Instant::now(), is_bulk }
+    Entry { encoded: EncodedBatch::proposed(Batch { stamp, commands }), tickets, first_try: Instant::now(), is_bulk }
 }
 
 /// Submits the entry to openraft immediately, to keep the order. The returned future yields its outcome.
@@ -322,9 +325,9 @@ async fn write(
 ) -> impl Future<Output = (Entry, Option<Written>)> + use<> {
     let (responder, outcome) = ProgressResponder::complete_only();
     // If openraft has stopped, the responder is dropped, and the outcome is `None`.
-    let handed = raft.client_write_ff(entry.record.clone(), Some(responder)).await;
+    let submitted = raft.client_write_ff(entry.encoded.clone(), Some(responder)).await;
     async move {
-        match handed {
+        match submitted {
             Ok(()) => (entry, outcome.await.ok()),
             Err(_) => (entry, None),
         }
@@ -335,9 +338,9 @@ async fn write(
 fn settle(entry: Entry, written: Option<Written>, refused: &mut VecDeque<Entry>) -> bool {
     match written {
         Some(Ok(response)) => {
-            debug_assert_eq!(response.data.0.len(), entry.askers.len(), "one reply per command");
-            for (ticket, reply) in entry.askers.into_iter().zip(response.data.0) {
-                ticket.tell(Ok(reply));
+            debug_assert_eq!(response.data.0.len(), entry.tickets.len(), "one reply per command");
+            for (ticket, reply) in entry.tickets.into_iter().zip(response.data.0) {
+                ticket.reply(Ok(reply));
             }
             true
         }
@@ -347,20 +350,20 @@ fn settle(entry: Entry, written: Option<Written>, refused: &mut VecDeque<Entry>)
             if may_retry {
                 refused.push_back(entry);
             } else {
-                answer_all(entry, &Unavailable::NotLeader { leader: forward.leader_node.map(|node| node.replica) });
+                fail_all(entry, &Unavailable::NotLeader { leader: forward.leader_node.map(|node| node.replica) });
             }
             false
         }
         Some(Err(_)) | None => {
-            answer_all(entry, &Unavailable::Unknown);
+            fail_all(entry, &Unavailable::Unknown);
             true
         }
     }
 }
 
-fn answer_all(entry: Entry, error: &Unavailable) {
-    for ticket in entry.askers {
-        ticket.tell(Err(error.clone()));
+fn fail_all(entry: Entry, error: &Unavailable) {
+    for ticket in entry.tickets {
+        ticket.reply(Err(error.clone()));
     }
 }
 
@@ -378,31 +381,31 @@ mod tests {
         Command::StageRows(StageRows { source, attempt: Attempt::new(1), term: 1, rows: Vec::new(), progress })
     }
 
-    fn crowd(proposals: &Proposals) {
-        (0..=ENTRY_EFFORT_MAX).for_each(|_| proposals.submit(Command::RemoveEnded, drop));
+    fn congest(proposals: &Proposals) {
+        (0..=ENTRY_EFFORT_MAX).for_each(|_| proposals.submit(Command::RemoveExpired, drop));
     }
 
-    fn empty(queue: &mut mpsc::Receiver<(Command, Ticket)>) {
+    fn drain(queue: &mut mpsc::Receiver<(Command, Ticket)>) {
         while queue.try_recv().is_ok() {}
     }
 
     #[test]
-    fn a_step_of_a_move_overtakes_a_crowd_and_never_another_step() {
+    fn a_step_of_a_move_overtakes_a_congested_queue_but_never_another_step() {
         let (proposals, mut waiting) = Proposals::new();
-        let overtakes = |waiting: &Waiting| {
+        let overtakes = |waiting: &Queues| {
             let before = waiting.overtaking.len();
             proposals.submit(step(), drop);
             waiting.overtaking.len() > before
         };
         assert!(!overtakes(&waiting));
-        crowd(&proposals);
+        congest(&proposals);
         assert!(!overtakes(&waiting), "one is in the crowd");
-        empty(&mut waiting.usual);
-        crowd(&proposals);
+        drain(&mut waiting.normal);
+        congest(&proposals);
         assert!(overtakes(&waiting));
-        empty(&mut waiting.usual);
+        drain(&mut waiting.normal);
         assert!(overtakes(&waiting), "one may still wait for its turn there");
-        empty(&mut waiting.overtaking);
+        drain(&mut waiting.overtaking);
         assert!(!overtakes(&waiting));
     }
 }

@@ -20,21 +20,21 @@ const CONFIRM_MAX: Duration = Duration::from_secs(1);
 /// The most queued readers. More are refused immediately.
 const WAITING_MAX: usize = 16_384;
 
-type Answer = Result<(), Unavailable>;
+type Outcome = Result<(), Unavailable>;
 
 /// The queue of readers.
 #[derive(Clone)]
-pub(crate) struct Reads(mpsc::Sender<oneshot::Sender<Answer>>);
+pub(crate) struct Reads(mpsc::Sender<oneshot::Sender<Outcome>>);
 
 impl Reads {
-    pub(crate) fn new() -> (Self, mpsc::Receiver<oneshot::Sender<Answer>>) {
+    pub(crate) fn new() -> (Self, mpsc::Receiver<oneshot::Sender<Outcome>>) {
         let (queue, waiting) = mpsc::channel(WAITING_MAX);
         (Self(queue), waiting)
     }
 
-    pub(crate) fn submit(&self) -> Result<oneshot::Receiver<Answer>, Unavailable> {
-        let (answer, waiting) = oneshot::channel();
-        match self.0.try_send(answer) {
+    pub(crate) fn submit(&self) -> Result<oneshot::Receiver<Outcome>, Unavailable> {
+        let (sender, waiting) = oneshot::channel();
+        match self.0.try_send(sender) {
             Ok(()) => Ok(waiting),
             Err(mpsc::error::TrySendError::Full(_)) => Err(Unavailable::Overloaded),
             Err(mpsc::error::TrySendError::Closed(_)) => Err(Unavailable::NotLeader { leader: None }),
@@ -44,7 +44,7 @@ impl Reads {
 
 /// Runs until it is dropped.
 pub(crate) async fn run(
-    mut waiting: mpsc::Receiver<oneshot::Sender<Answer>>,
+    mut waiting: mpsc::Receiver<oneshot::Sender<Outcome>>,
     raft: openraft::Raft<TypeConfig, Machine>,
     lease: Duration,
 ) {
@@ -60,7 +60,7 @@ pub(crate) async fn run(
         }
         let confirmed =
             timeout(CONFIRM_MAX, raft.ensure_linearizable(LinearizerOption::new(Some(age_max), true))).await;
-        let answer = match confirmed {
+        let outcome = match confirmed {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)))) => {
                 Err(Unavailable::NotLeader { leader: forward.leader_node.map(|node| node.replica) })
@@ -69,7 +69,7 @@ pub(crate) async fn run(
         };
         for reader in readers.drain(..) {
             // The reader may have timed out.
-            drop(reader.send(answer.clone()));
+            drop(reader.send(outcome.clone()));
         }
     }
 }

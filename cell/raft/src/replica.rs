@@ -9,9 +9,9 @@ use cell_types::{Level, ReplicaName, Space, Timestamp};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 
-use crate::error::{Error, NotRaised, Unavailable};
-use crate::founding::FoundingRecord;
-use crate::lifecycle::{self, FoundOrder, Inner};
+use crate::bootstrap::BootstrapRecord;
+use crate::error::{Error, RaiseLevelError, Unavailable};
+use crate::lifecycle::{self, BootstrapRequest, Inner};
 use crate::machine::EffectSink;
 use crate::network;
 use crate::options::Options;
@@ -23,13 +23,13 @@ use crate::status::{Holdings, Lifecycle, Status};
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The most bootstrap requests that are queued while the lifecycle is between two runs.
-const ORDERS_MAX: usize = 16;
+const BOOTSTRAP_QUEUE_MAX: usize = 16;
 
 /// A cheap handle to this process' replica.
 #[derive(Clone)]
 pub struct Replica {
     pub(crate) inner: Arc<Inner>,
-    orders: mpsc::Sender<FoundOrder>,
+    bootstrap_requests: mpsc::Sender<BootstrapRequest>,
     stop: watch::Sender<bool>,
 }
 
@@ -51,10 +51,10 @@ impl Replica {
     fn launch(options: Options, seams: Seams, sink: Arc<dyn EffectSink>) -> Result<Self, Error> {
         options.raft_config().map_err(|e| Error::Options(e.to_string()))?;
         let inner = Arc::new(Inner::new(options, seams, sink));
-        let (orders, waiting) = mpsc::channel(ORDERS_MAX);
+        let (bootstrap_requests, waiting) = mpsc::channel(BOOTSTRAP_QUEUE_MAX);
         let (stop, stopped) = watch::channel(false);
         spawn(lifecycle::run(inner.clone(), waiting, stopped));
-        Ok(Self { inner, orders, stop })
+        Ok(Self { inner, bootstrap_requests, stop })
     }
 
     pub fn status(&self) -> watch::Receiver<Status> {
@@ -73,10 +73,10 @@ impl Replica {
 
     /// Bootstraps the cell with this replica as an initial member. It is idempotent, and succeeds only if the record
     /// lists this volume. The cell starts at `level`, which every initial member must support.
-    pub async fn found(&self, record: FoundingRecord, level: Level) -> Result<(), Error> {
+    pub async fn bootstrap(&self, record: BootstrapRecord, level: Level) -> Result<(), Error> {
         let (done, outcome) = oneshot::channel();
         let stopped = || Error::Stopped("it no longer accepts requests".to_owned());
-        self.orders.send(FoundOrder { record, level, done }).await.map_err(|_| stopped())?;
+        self.bootstrap_requests.send(BootstrapRequest { record, level, done }).await.map_err(|_| stopped())?;
         outcome.await.map_err(|_| stopped())?
     }
 
@@ -103,10 +103,10 @@ impl Replica {
     /// themselves.
     ///
     /// `reply` is called once, from the caller or the proposer's task, and must not block. There is no timeout.
-    pub fn submit(&self, command: Command, tell: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
+    pub fn submit(&self, command: Command, reply: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
         match self.inner.running() {
-            Some(running) => running.submit(command, tell),
-            None => tell(Err(Unavailable::NotLeader { leader: None })),
+            Some(running) => running.submit(command, reply),
+            None => reply(Err(Unavailable::NotLeader { leader: None })),
         }
     }
 
@@ -120,7 +120,7 @@ impl Replica {
         self.inner
             .running()
             .map(|running| running.level())
-            .or_else(|| Some(self.inner.base()?.level))
+            .or_else(|| Some(self.inner.storage()?.level))
             .unwrap_or(Level::INITIAL)
     }
 
@@ -129,7 +129,7 @@ impl Replica {
     }
 
     /// Raises the cell's feature level, as the leader. Idempotent.
-    pub async fn activate(&self, level: Level) -> Result<(), NotRaised> {
+    pub async fn activate(&self, level: Level) -> Result<(), RaiseLevelError> {
         self.inner.activate(level).await
     }
 
@@ -156,9 +156,9 @@ impl Replica {
 
     /// Keeps entries small for the next few seconds. A saturated process then applies fewer commands, and its other
     /// tasks, such as a move, run sooner. A process whose entries are already small is unaffected.
-    pub fn make_way(&self) {
+    pub fn shrink_entries(&self) {
         if let Some(running) = self.inner.running() {
-            running.proposals.make_way();
+            running.proposals.shrink_entries();
         }
     }
 
@@ -168,7 +168,7 @@ impl Replica {
         let running = self.inner.running().ok_or(Unavailable::NotLeader { leader: None })?;
         let waiting = running.reads.submit()?;
         match timeout(READ_TIMEOUT, waiting).await {
-            Ok(Ok(answer)) => answer,
+            Ok(Ok(outcome)) => outcome,
             // A read changes nothing, so it can be retried on any replica.
             Ok(Err(_)) | Err(_) => Err(Unavailable::NotLeader { leader: None }),
         }
@@ -184,9 +184,9 @@ impl Replica {
     /// lost.
     pub fn holdings(&self) -> Option<Holdings> {
         self.read(Holdings::of).unwrap_or_else(|| {
-            let mut holdings = self.inner.base()?.holdings.clone()?;
+            let mut holdings = self.inner.storage()?.holdings.clone()?;
             // A volume that is not confirmed may be another cell's.
-            holdings.transfers.is_retired = false;
+            holdings.transfers.is_decommissioned = false;
             Some(holdings)
         })
     }
@@ -220,23 +220,23 @@ impl Replica {
 
     /// Transfers leadership to a slot, or to the most caught-up voter, and waits until another leader is observed.
     /// Returns immediately if this replica is not the leader or there is no other candidate.
-    pub async fn hand_over(&self, to: Option<ReplicaName>) -> Result<(), Unavailable> {
-        self.inner.hand_over(to.as_ref()).await
+    pub async fn transfer_leadership(&self, to: Option<ReplicaName>) -> Result<(), Unavailable> {
+        self.inner.transfer_leadership(to.as_ref()).await
     }
 
     /// Writes a checkpoint, stops and closes the files. The caller should transfer leadership first.
     pub async fn shutdown(&self) {
         self.stop.send_replace(true);
         let mut status = self.status();
-        let ended = status.wait_for(|status| matches!(status.lifecycle, Lifecycle::Stopped | Lifecycle::Failed));
-        if ended.await.is_err() {
+        let stopped = status.wait_for(|status| matches!(status.lifecycle, Lifecycle::Stopped | Lifecycle::Failed));
+        if stopped.await.is_err() {
             tracing::debug!("the replica had already stopped");
         }
     }
 
     #[cfg(test)]
-    pub(crate) fn scrub_place(&self) -> Option<Vec<u8>> {
-        self.inner.base()?.store.scrub_place().unwrap()
+    pub(crate) fn scrub_position(&self) -> Option<Vec<u8>> {
+        self.inner.storage()?.store.scrub_position().unwrap()
     }
 
     /// Changes the applied state without a log entry, as a bug would.

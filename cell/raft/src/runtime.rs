@@ -114,7 +114,7 @@ where
 }
 
 /// Sleeps on a thread that runs blocking work.
-pub(crate) fn rest(time: Duration) {
+pub(crate) fn sleep_blocking(time: Duration) {
     #[expect(clippy::disallowed_methods, reason = "on a thread of blocking work, which runs no tasks")]
     std::thread::sleep(time);
 }

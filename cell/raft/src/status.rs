@@ -57,7 +57,7 @@ pub struct Status {
     /// voter.
     pub voter: bool,
     /// The cell's bootstrap entry is applied.
-    pub founded: bool,
+    pub bootstrapped: bool,
     /// Since this process started, it has either led and applied its log, or caught up with a leader and applied nearly
     /// everything. This is derived from counters, so it does not wake watchers.
     pub has_caught_up: bool,
@@ -125,7 +125,7 @@ pub struct MemberStatus {
     /// The number of entries that it has not acknowledged, or `None` before its first response.
     pub lag: Option<u64>,
     /// The time since its last tick.
-    pub heard: Option<Duration>,
+    pub last_contact: Option<Duration>,
 }
 
 impl Status {
@@ -136,8 +136,8 @@ impl Status {
     }
 
     /// Whether anything but counters has changed.
-    pub(crate) fn is_news_after(&self, known: &Self) -> bool {
-        let with_own_numbers = Self {
+    pub(crate) fn differs_beyond_counters(&self, known: &Self) -> bool {
+        let with_own_counters = Self {
             has_caught_up: self.has_caught_up,
             last_log: self.last_log,
             last_log_term: self.last_log_term,
@@ -150,13 +150,13 @@ impl Status {
             members: self.members.clone(),
             ..known.clone()
         };
-        *self != with_own_numbers
+        *self != with_own_counters
     }
 
     /// Whether the replica is running as a voter of a bootstrapped cell. It does not require a leader, which would
     /// change with every election.
     pub fn is_ready(&self) -> bool {
-        self.lifecycle == Lifecycle::Running && self.voter && self.founded
+        self.lifecycle == Lifecycle::Running && self.voter && self.bootstrapped
     }
 }
 
@@ -165,10 +165,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_no_news_and_everything_else_is() {
+    fn only_changes_beyond_counters_wake_watchers() {
         let known = Status { term: 3, applied: 7, ..Status::default() };
-        assert!(!Status { applied: 8, log_bytes: 100, ..known.clone() }.is_news_after(&known));
-        assert!(Status { term: 4, ..known.clone() }.is_news_after(&known));
-        assert!(Status { role: Role::Leader, applied: 8, ..known.clone() }.is_news_after(&known));
+        assert!(!Status { applied: 8, log_bytes: 100, ..known.clone() }.differs_beyond_counters(&known));
+        assert!(Status { term: 4, ..known.clone() }.differs_beyond_counters(&known));
+        assert!(Status { role: Role::Leader, applied: 8, ..known.clone() }.differs_beyond_counters(&known));
     }
 }

@@ -15,7 +15,7 @@ use crate::runtime::CellRuntime;
 openraft::declare_raft_types!(
     /// openraft's view of a cell.
     pub(crate) TypeConfig:
-        D = Record,
+        D = EncodedBatch,
         R = Replies,
         NodeId = u64,
         Node = Member,
@@ -47,14 +47,14 @@ impl Default for Member {
 /// The payload of a log entry: an encoded [`Batch`], shared by the log, the cache and the network. The proposing
 /// replica also keeps the decoded batch until it is applied.
 #[derive(Clone)]
-pub(crate) struct Record {
+pub(crate) struct EncodedBatch {
     pub(crate) bytes: Bytes,
     /// The whole entry that `bytes` are a part of, once it has been encoded or decoded; empty before.
     pub(crate) stored: Bytes,
     decoded: Option<Arc<Mutex<Option<Batch>>>>,
 }
 
-impl Record {
+impl EncodedBatch {
     pub(crate) fn proposed(batch: Batch) -> Self {
         Self { bytes: batch.encode(), stored: Bytes::new(), decoded: Some(Arc::new(Mutex::new(Some(batch)))) }
     }
@@ -69,36 +69,36 @@ impl Record {
 
     /// The batch, decoded now unless this replica proposed it.
     pub(crate) fn take_batch(&self) -> Result<Batch, cell_core::Error> {
-        let waiting = self.decoded.as_ref().and_then(|slot| slot.lock().expect("no panic under this lock").take());
-        waiting.map_or_else(|| Batch::decode(&self.bytes), Ok)
+        let cached = self.decoded.as_ref().and_then(|slot| slot.lock().expect("no panic under this lock").take());
+        cached.map_or_else(|| Batch::decode(&self.bytes), Ok)
     }
 }
 
-impl PartialEq for Record {
+impl PartialEq for EncodedBatch {
     fn eq(&self, other: &Self) -> bool {
         self.bytes == other.bytes
     }
 }
 
-impl fmt::Debug for Record {
+impl fmt::Debug for EncodedBatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.bytes.len())
     }
 }
 
-impl fmt::Display for Record {
+impl fmt::Display for EncodedBatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
 }
 
-impl Serialize for Record {
+impl Serialize for EncodedBatch {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.bytes.serialize(serializer)
     }
 }
 
-impl<'de> Deserialize<'de> for Record {
+impl<'de> Deserialize<'de> for EncodedBatch {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Bytes::deserialize(deserializer).map(Self::received)
     }

@@ -11,8 +11,8 @@ use cell_types::{NodeId, ReplicaName, VolumeId};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 
-use super::Base;
-use crate::network::{ASK_TIMEOUT, BootAnswer, Links, Request, Response};
+use super::Storage;
+use crate::network::{BootResponse, Links, REQUEST_TIMEOUT, Request, Response};
 use crate::options::Options;
 use crate::runtime::run_blocking;
 use crate::volume::{KnownBoot, Store};
@@ -24,10 +24,10 @@ const ROUND_PAUSE: Duration = Duration::from_millis(100);
 pub(super) enum Confirmation {
     Confirmed,
     RolledBack,
-    Stranger,
+    ForeignVolume,
     /// The voters that this volume knows have confirmed it, as a sole voter always does, but most of the cell's
     /// replicas know another volume.
-    Disowned,
+    Disputed,
 }
 
 /// Queries the peers until one of these holds:
@@ -39,7 +39,7 @@ pub(super) enum Confirmation {
 /// Every peer is queried at least once, because this volume may date from before the others became voters.
 pub(super) async fn confirm(
     links: &Links,
-    base: &Base,
+    storage: &Storage,
     node: NodeId,
     (options, voters): (&Options, &BTreeSet<ReplicaName>),
     last_log: u64,
@@ -47,35 +47,35 @@ pub(super) async fn confirm(
     let own = &options.replica;
     let others: BTreeSet<_> = voters.iter().chain(&options.peers).filter(|peer| *peer != own).collect();
     let needed = (voters.len() / 2 + 1).saturating_sub(usize::from(voters.contains(own)));
-    let (mut confirmed, mut estranged) = (BTreeSet::new(), BTreeSet::new());
+    let (mut confirmed, mut disputing) = (BTreeSet::new(), BTreeSet::new());
     loop {
-        let volume = base.store.identity.volume;
-        let question = Request::CheckBoot { node, volume, boot: base.boot(), start: base.start, last_log };
-        let question = &question;
-        let mut asked: FuturesUnordered<_> = others
+        let volume = storage.store.identity.volume;
+        let request = Request::CheckBoot { node, volume, boot: storage.boot(), start: storage.start, last_log };
+        let request = &request;
+        let mut pending: FuturesUnordered<_> = others
             .iter()
             .filter(|peer| !confirmed.contains(**peer))
-            .map(|peer| async move { (*peer, links.ask(peer, question, ASK_TIMEOUT).await) })
+            .map(|peer| async move { (*peer, links.request(peer, request, REQUEST_TIMEOUT).await) })
             .collect();
-        let mut heard = Vec::new();
-        while let Some((peer, answer)) = asked.next().await {
+        let mut confirmations = Vec::new();
+        while let Some((peer, answer)) = pending.next().await {
             match answer {
-                Ok(Response::Boot(BootAnswer::RolledBack)) => return Confirmation::RolledBack,
-                Ok(Response::Boot(BootAnswer::Stranger)) => drop(estranged.insert(peer.clone())),
+                Ok(Response::Boot(BootResponse::RolledBack)) => return Confirmation::RolledBack,
+                Ok(Response::Boot(BootResponse::ForeignVolume)) => drop(disputing.insert(peer.clone())),
                 _ if !voters.contains(peer) => {}
                 // The whole round is awaited: one peer that knows of a later start outweighs any number of
                 // confirmations.
-                Ok(Response::Boot(BootAnswer::Confirmed)) => heard.push(peer.clone()),
+                Ok(Response::Boot(BootResponse::Confirmed)) => confirmations.push(peer.clone()),
                 Ok(_) | Err(_) => {}
             }
         }
-        confirmed.extend(heard);
+        confirmed.extend(confirmations);
         if confirmed.len() >= needed {
             let replicas = others.len() + 1;
-            return if estranged.len() > replicas / 2 { Confirmation::Disowned } else { Confirmation::Confirmed };
+            return if disputing.len() > replicas / 2 { Confirmation::Disputed } else { Confirmation::Confirmed };
         }
-        if estranged.intersection(voters).count() > voters.len() / 2 {
-            return Confirmation::Stranger;
+        if disputing.intersection(voters).count() > voters.len() / 2 {
+            return Confirmation::ForeignVolume;
         }
         tokio::time::sleep(ROUND_PAUSE).await;
     }
@@ -87,21 +87,21 @@ pub(crate) async fn check(
     store: Arc<Store>,
     node: NodeId,
     committed: Option<VolumeId>,
-    said: KnownBoot,
-) -> std::io::Result<BootAnswer> {
-    if committed.is_some_and(|volume| volume != said.volume) {
-        return Ok(BootAnswer::Stranger);
+    claimed: KnownBoot,
+) -> std::io::Result<BootResponse> {
+    if committed.is_some_and(|volume| volume != claimed.volume) {
+        return Ok(BootResponse::ForeignVolume);
     }
     run_blocking(move || {
         let known = store.known_boot(node)?.filter(|known| committed.is_none_or(|volume| volume == known.volume));
-        Ok(match judge(known, said) {
+        Ok(match classify(known, claimed) {
             Verdict::Newer => {
-                store.set_known_boot(node, said)?;
-                BootAnswer::Confirmed
+                store.set_known_boot(node, claimed)?;
+                BootResponse::Confirmed
             }
-            Verdict::Known => BootAnswer::Confirmed,
-            Verdict::Behind => BootAnswer::RolledBack,
-            Verdict::Another => BootAnswer::Stranger,
+            Verdict::Known => BootResponse::Confirmed,
+            Verdict::Behind => BootResponse::RolledBack,
+            Verdict::OtherVolume => BootResponse::ForeignVolume,
         })
     })
     .await
@@ -114,15 +114,15 @@ enum Verdict {
     Known,
     Behind,
     /// The node ID belongs to another volume, and IDs are never reused.
-    Another,
+    OtherVolume,
 }
 
-fn judge(known: Option<KnownBoot>, said: KnownBoot) -> Verdict {
+fn classify(known: Option<KnownBoot>, claimed: KnownBoot) -> Verdict {
     match known {
         None => Verdict::Newer,
-        Some(known) if said.volume != known.volume => Verdict::Another,
-        Some(known) if said.boot > known.boot => Verdict::Newer,
-        Some(known) if said.start == known.start => Verdict::Known,
+        Some(known) if claimed.volume != known.volume => Verdict::OtherVolume,
+        Some(known) if claimed.boot > known.boot => Verdict::Newer,
+        Some(known) if claimed.start == known.start => Verdict::Known,
         Some(_) => Verdict::Behind,
     }
 }
@@ -137,26 +137,26 @@ mod tests {
         KnownBoot { volume: VolumeId::new(volume), boot: BootCount::new(boot), start }
     }
 
-    fn judged(boot: u64, number: u64) -> Verdict {
-        judge(Some(start(9, 5, 77)), start(9, boot, number))
+    fn classified(boot: u64, number: u64) -> Verdict {
+        classify(Some(start(9, 5, 77)), start(9, boot, number))
     }
 
     #[test]
-    fn a_later_start_is_taken_and_the_same_one_may_ask_again() {
-        assert_eq!(judge(None, start(9, 1, 1)), Verdict::Newer);
-        assert_eq!(judged(6, 78), Verdict::Newer);
-        assert_eq!(judged(5, 77), Verdict::Known);
-        assert_eq!(judged(4, 77), Verdict::Known);
+    fn a_later_start_is_accepted_and_the_same_one_may_ask_again() {
+        assert_eq!(classify(None, start(9, 1, 1)), Verdict::Newer);
+        assert_eq!(classified(6, 78), Verdict::Newer);
+        assert_eq!(classified(5, 77), Verdict::Known);
+        assert_eq!(classified(4, 77), Verdict::Known);
     }
 
     #[test]
     fn another_start_with_a_count_that_was_seen_before_is_a_rolled_back_volume() {
-        assert_eq!(judged(5, 78), Verdict::Behind);
-        assert_eq!(judged(2, 78), Verdict::Behind);
+        assert_eq!(classified(5, 78), Verdict::Behind);
+        assert_eq!(classified(2, 78), Verdict::Behind);
     }
 
     #[test]
-    fn another_volume_is_a_stranger_however_often_it_was_started() {
-        assert_eq!(judge(Some(start(9, 5, 77)), start(8, 50, 78)), Verdict::Another);
+    fn another_volume_is_foreign_whatever_its_boot_counter() {
+        assert_eq!(classify(Some(start(9, 5, 77)), start(8, 50, 78)), Verdict::OtherVolume);
     }
 }

@@ -19,12 +19,12 @@ use tokio::time::{Instant, sleep, timeout};
 use super::wipe;
 use super::{Inner, Running};
 use crate::machine::StateCopy;
-use crate::network::{ASK_TIMEOUT, Readiness, Request, Response};
+use crate::network::{REQUEST_TIMEOUT, Readiness, Request, Response};
 use crate::options::CAUGHT_UP_ENTRIES_MAX;
 use crate::runtime::run_blocking;
 use crate::status::Status;
 use crate::volume::Store;
-use crate::volume::{COMPACTING_FILE, STATE_FILE, remove_if_there};
+use crate::volume::{COMPACTING_FILE, STATE_FILE, remove_if_exists};
 
 /// The interval between checks of whether a compaction is due.
 const PERIOD: Duration = Duration::from_secs(30);
@@ -40,8 +40,8 @@ const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(900);
 
 /// The interval between queries to the other voters. Each replica adds its own offset, so that two claims do not keep
 /// colliding.
-const ASK_PERIOD: Duration = Duration::from_secs(1);
-const ASK_PERIOD_PER_ORDINAL: Duration = Duration::from_millis(130);
+const POLL_PERIOD: Duration = Duration::from_secs(1);
+const POLL_PERIOD_PER_ORDINAL: Duration = Duration::from_millis(130);
 
 /// A cell counts as degraded only after this time, so that an election does not abort hours of copying.
 const DEGRADED_MAX: Duration = Duration::from_secs(5);
@@ -104,7 +104,7 @@ pub(super) async fn run(inner: Arc<Inner>, store: Arc<Store>, running: Arc<Runni
         if !is_due && !compactor.is_requested() {
             continue;
         }
-        match take_turn(&inner, &running).await {
+        match acquire_claim(&inner, &running).await {
             Ok(()) => {
                 let began = inner.time();
                 let compacted = async {
@@ -119,12 +119,12 @@ pub(super) async fn run(inner: Arc<Inner>, store: Arc<Store>, running: Arc<Runni
                 } else {
                     paused_until = Instant::now() + PAUSE_AFTER_FAILURE;
                 }
-                compactor.end(compacted);
+                compactor.finish(compacted);
             }
-            Err(error) if compactor.is_requested() => compactor.end(Err(error)),
+            Err(error) if compactor.is_requested() => compactor.finish(Err(error)),
             Err(error) if is_stale => {
                 paused_until = Instant::now() + PAUSE_AFTER_FAILURE;
-                compactor.end(Err(error));
+                compactor.finish(Err(error));
             }
             Err(error) => tracing::debug!(%error, "postponing a compaction"),
         }
@@ -148,31 +148,32 @@ impl Sizes {
 }
 
 /// Acquires the claim, and waits for as long as another replica compacts.
-async fn take_turn(inner: &Inner, running: &Running) -> Result<(), Error> {
+async fn acquire_claim(inner: &Inner, running: &Running) -> Result<(), Error> {
     let mut healthy_at = Instant::now();
     loop {
         check_room(inner, running)?;
         running.compactor.has_claim.store(true, Ordering::SeqCst);
-        let Err(obstacle) = ask_voters(inner, running).await else { return Ok(()) };
+        let Err(obstacle) = poll_voters(inner, running).await else { return Ok(()) };
         running.compactor.has_claim.store(false, Ordering::SeqCst);
         match obstacle {
             Error::Busy(_) => healthy_at = Instant::now(),
             degraded if healthy_at.elapsed() > DEGRADED_MAX => return Err(degraded),
             _ => {}
         }
-        sleep(ASK_PERIOD + ASK_PERIOD_PER_ORDINAL * inner.options.replica.ordinal().unwrap_or(0)).await;
+        sleep(POLL_PERIOD + POLL_PERIOD_PER_ORDINAL * inner.options.replica.ordinal().unwrap_or(0)).await;
     }
 }
 
 /// A degraded voter is reported before a busy one.
-async fn ask_voters(inner: &Inner, running: &Running) -> Result<(), Error> {
+async fn poll_voters(inner: &Inner, running: &Running) -> Result<(), Error> {
     if !inner.readiness().is_healthy {
         return Err(Error::Degraded(inner.options.replica.clone()));
     }
     let membership = running.metrics().membership_config;
     let others = membership.voter_ids().filter(|id| *id != running.node.get());
     let others: Vec<_> = others.filter_map(|id| Some(&membership.get_node(&id)?.replica)).collect();
-    let answers = join_all(others.iter().map(|other| inner.links.ask(other, &Request::Readiness, ASK_TIMEOUT))).await;
+    let answers =
+        join_all(others.iter().map(|other| inner.links.request(other, &Request::Readiness, REQUEST_TIMEOUT))).await;
     let mut verdict = Ok(());
     for (other, answer) in others.into_iter().zip(answers) {
         match answer {
@@ -195,7 +196,7 @@ fn check_room(inner: &Inner, running: &Running) -> Result<(), Error> {
 }
 
 async fn compact(inner: &Inner, running: &Running) -> Result<Outcome, Error> {
-    running.compactor.note_copied(0, running.machine.read(State::total_bytes));
+    running.compactor.record_progress(0, running.machine.read(State::total_bytes));
     // The copy is of the last checkpoint, which may still have rows that were deleted since.
     running.machine.checkpoint().await?;
     let bytes_before = inner.allocated(STATE_FILE);
@@ -210,25 +211,25 @@ async fn compact(inner: &Inner, running: &Running) -> Result<Outcome, Error> {
     };
     let copied = copied.await;
     let volume = inner.seams.volume.clone();
-    if let Err(error) = run_blocking(move || remove_if_there(&*volume, COMPACTING_FILE)).await {
+    if let Err(error) = run_blocking(move || remove_if_exists(&*volume, COMPACTING_FILE)).await {
         tracing::error!(%error, "failed to remove {COMPACTING_FILE}; the next start removes it");
     }
     copied.map(|()| Outcome::Compacted { bytes_before, bytes_after: inner.allocated(STATE_FILE) })
 }
 
 async fn copy_all(inner: &Inner, running: &Running, copy: &mut StateCopy) -> Result<(), Error> {
-    let (mut asked_at, mut healthy_at) = (Instant::now(), Instant::now());
+    let (mut polled_at, mut healthy_at) = (Instant::now(), Instant::now());
     while !copy.step().await? {
-        running.compactor.note_copied(copy.bytes_done(), running.machine.read(State::total_bytes));
+        running.compactor.record_progress(copy.bytes_done(), running.machine.read(State::total_bytes));
         check_room(inner, running)?;
-        if asked_at.elapsed() >= ASK_PERIOD {
-            match ask_voters(inner, running).await {
+        if polled_at.elapsed() >= POLL_PERIOD {
+            match poll_voters(inner, running).await {
                 // The other replica has seen this one's claim, and withdraws its own.
                 Ok(()) | Err(Error::Busy(_)) => healthy_at = Instant::now(),
                 Err(degraded) if healthy_at.elapsed() > DEGRADED_MAX => return Err(degraded),
                 Err(_) => {}
             }
-            asked_at = Instant::now();
+            polled_at = Instant::now();
         }
         sleep(STEP_PAUSE).await;
     }
@@ -244,11 +245,11 @@ impl Compactor {
         self.progress().phase == Phase::Waiting
     }
 
-    fn note_copied(&self, bytes_done: u64, bytes_total: u64) {
+    fn record_progress(&self, bytes_done: u64, bytes_total: u64) {
         self.progress().phase = Phase::Copying { bytes_done: bytes_done.min(bytes_total), bytes_total };
     }
 
-    fn end(&self, result: Result<Outcome, Error>) {
+    fn finish(&self, result: Result<Outcome, Error>) {
         self.has_claim.store(false, Ordering::SeqCst);
         match &result {
             Ok(outcome) => tracing::info!(?outcome, "compacted the state file"),
@@ -286,8 +287,8 @@ impl Inner {
     /// What this replica answers to a peer that wants to compact.
     pub(super) fn readiness(&self) -> Readiness {
         let Some(running) = self.running() else { return Readiness { is_healthy: false, is_compacting: false } };
-        let voters_wanted = running.machine.read(|state| state.settings().voters);
-        let is_healthy = is_healthy(&self.status.borrow(), voters_wanted as usize);
+        let desired_voters = running.machine.read(|state| state.settings().voters);
+        let is_healthy = is_healthy(&self.status.borrow(), desired_voters as usize);
         Readiness { is_healthy, is_compacting: running.compactor.has_claim.load(Ordering::SeqCst) }
     }
 
@@ -308,11 +309,11 @@ impl Inner {
 }
 
 /// Only the leader knows the members, so its answer covers a learner that is being rebuilt.
-fn is_healthy(status: &Status, voters_wanted: usize) -> bool {
+fn is_healthy(status: &Status, desired_voters: usize) -> bool {
     let is_current = status.is_ready() && status.has_caught_up && !status.is_cut_off && !status.is_damaged;
     let mut members = status.members.iter();
     let all_keep_up = members.all(|member| member.voter && member.lag.is_some_and(|lag| lag <= LAG_ENTRIES_MAX));
-    is_current && all_keep_up && status.voters.len() >= voters_wanted
+    is_current && all_keep_up && status.voters.len() >= desired_voters
 }
 
 #[cfg(test)]

@@ -13,18 +13,18 @@ use tokio::time::sleep;
 
 use super::{Inner, Running};
 use crate::fault::Fault;
-use crate::network::{ASK_TIMEOUT, Request, Response};
+use crate::network::{REQUEST_TIMEOUT, Request, Response};
 
 /// A divergent replica is detected within this time, if there is traffic.
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// The number of retries, and their interval, while neither digest has a majority.
-const ASKED_AGAIN_MAX: usize = 5;
-const ASKED_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const RETRIES_MAX: usize = 5;
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Another voter's digest, and the leader's digest after the same entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Opinion {
+struct Comparison {
     index: u64,
     theirs: u64,
     own: u64,
@@ -35,9 +35,9 @@ enum Verdict {
     /// A majority has the leader's digest after this entry.
     Confirmed(CompareDigest),
     /// A majority differs from the leader. This is one of its members.
-    Outvoted(Opinion),
+    Outvoted(Comparison),
     /// Too few voters have responded.
-    Open,
+    Undecided,
 }
 
 /// Runs until it is dropped.
@@ -59,21 +59,21 @@ pub(super) fn own(running: &Running) -> Option<CompareDigest> {
 }
 
 async fn compare(inner: &Inner, running: &Running) {
-    let mut verdict = ask(inner, running).await;
-    for _ in 0..ASKED_AGAIN_MAX {
-        if verdict == Verdict::Open && running.voters().len() > 1 {
-            sleep(ASKED_AGAIN_AFTER).await;
-            verdict = ask(inner, running).await;
+    let mut verdict = poll_voters(inner, running).await;
+    for _ in 0..RETRIES_MAX {
+        if verdict == Verdict::Undecided && running.voters().len() > 1 {
+            sleep(RETRY_PAUSE).await;
+            verdict = poll_voters(inner, running).await;
         }
     }
     let compare = match verdict {
         Verdict::Confirmed(compare) => Some(compare),
-        Verdict::Outvoted(Opinion { index, theirs, own }) => {
+        Verdict::Outvoted(Comparison { index, theirs, own }) => {
             let error = cell_core::Error::Diverged { index, own, cells: theirs };
             return running.faults.raise(Fault::Diverged(error.to_string()));
         }
         // Replicas that differ must not continue together, even if it is unknown which is right.
-        Verdict::Open => own(running),
+        Verdict::Undecided => own(running),
     };
     if let Some(compare) = compare
         && let Err(error) = inner.propose(Command::CompareDigest(compare)).await
@@ -82,32 +82,37 @@ async fn compare(inner: &Inner, running: &Running) {
     }
 }
 
-async fn ask(inner: &Inner, running: &Running) -> Verdict {
+async fn poll_voters(inner: &Inner, running: &Running) -> Verdict {
     let membership = running.metrics().membership_config;
     let others = membership.voter_ids().filter(|id| *id != running.node.get());
-    let asked = others.filter_map(|id| membership.get_node(&id));
-    let opinions = join_all(asked.map(|voter| opinion(inner, running, &voter.replica))).await;
-    judge(opinions.into_iter().flatten().collect(), membership.voter_ids().count())
+    let voters = others.filter_map(|id| membership.get_node(&id));
+    let comparisons = join_all(voters.map(|voter| comparison(inner, running, &voter.replica))).await;
+    tally(comparisons.into_iter().flatten().collect(), membership.voter_ids().count())
 }
 
-async fn opinion(inner: &Inner, running: &Running, of: &ReplicaName) -> Option<Opinion> {
-    let answer = inner.links.ask(of, &Request::Digest, ASK_TIMEOUT).await;
+async fn comparison(inner: &Inner, running: &Running, peer: &ReplicaName) -> Option<Comparison> {
+    let answer = inner.links.request(peer, &Request::Digest, REQUEST_TIMEOUT).await;
     let Ok(Response::Digest(Some(CompareDigest { index, digest }))) = answer else { return None };
     // A follower may apply sooner than its leader.
-    running.raft.wait(Some(ASK_TIMEOUT)).applied_index_at_least(Some(index), "what a voter has applied").await.ok()?;
-    Some(Opinion { index, theirs: digest, own: running.machine.read(|state| state.digest_after(index))? })
+    running
+        .raft
+        .wait(Some(REQUEST_TIMEOUT))
+        .applied_index_at_least(Some(index), "what a voter has applied")
+        .await
+        .ok()?;
+    Some(Comparison { index, theirs: digest, own: running.machine.read(|state| state.digest_after(index))? })
 }
 
 /// `voters` includes the leader. A voter that agrees after an entry also agrees after all earlier ones, and one that
 /// differs also differs after all later ones.
-fn judge(opinions: Vec<Opinion>, voters: usize) -> Verdict {
-    let (mut agreeing, differing): (Vec<_>, Vec<_>) = opinions.into_iter().partition(|it| it.theirs == it.own);
-    agreeing.sort_by_key(|opinion| Reverse(opinion.index));
-    let last_needed = (voters / 2).checked_sub(1).and_then(|place| agreeing.get(place));
+fn tally(comparisons: Vec<Comparison>, voters: usize) -> Verdict {
+    let (mut agreeing, differing): (Vec<_>, Vec<_>) = comparisons.into_iter().partition(|it| it.theirs == it.own);
+    agreeing.sort_by_key(|comparison| Reverse(comparison.index));
+    let last_needed = (voters / 2).checked_sub(1).and_then(|position| agreeing.get(position));
     match last_needed {
-        Some(&Opinion { index, own, .. }) => Verdict::Confirmed(CompareDigest { index, digest: own }),
+        Some(&Comparison { index, own, .. }) => Verdict::Confirmed(CompareDigest { index, digest: own }),
         None if differing.len() > voters / 2 => Verdict::Outvoted(differing[0]),
-        None => Verdict::Open,
+        None => Verdict::Undecided,
     }
 }
 
@@ -115,28 +120,28 @@ fn judge(opinions: Vec<Opinion>, voters: usize) -> Verdict {
 mod tests {
     use super::*;
 
-    fn agrees(index: u64) -> Opinion {
-        Opinion { index, theirs: 7, own: 7 }
+    fn agrees(index: u64) -> Comparison {
+        Comparison { index, theirs: 7, own: 7 }
     }
 
-    fn differs(index: u64) -> Opinion {
-        Opinion { index, theirs: 8, own: 7 }
+    fn differs(index: u64) -> Comparison {
+        Comparison { index, theirs: 8, own: 7 }
     }
 
     #[test]
     fn the_last_entry_is_compared_that_a_majority_agrees_on() {
         let confirmed = |index| Verdict::Confirmed(CompareDigest { index, digest: 7 });
-        assert_eq!(judge(vec![agrees(4), agrees(9)], 3), confirmed(9));
-        assert_eq!(judge(vec![agrees(4), differs(9)], 3), confirmed(4));
-        assert_eq!(judge(vec![agrees(4), agrees(9), agrees(6)], 5), confirmed(6));
+        assert_eq!(tally(vec![agrees(4), agrees(9)], 3), confirmed(9));
+        assert_eq!(tally(vec![agrees(4), differs(9)], 3), confirmed(4));
+        assert_eq!(tally(vec![agrees(4), agrees(9), agrees(6)], 5), confirmed(6));
     }
 
     #[test]
     fn only_a_majority_outvotes_the_leader() {
-        assert_eq!(judge(vec![differs(4), differs(9)], 3), Verdict::Outvoted(differs(4)));
-        assert_eq!(judge(vec![differs(4)], 3), Verdict::Open);
-        assert_eq!(judge(vec![differs(4)], 2), Verdict::Open);
-        assert_eq!(judge(vec![differs(4), differs(4), agrees(4)], 5), Verdict::Open);
-        assert_eq!(judge(vec![], 3), Verdict::Open);
+        assert_eq!(tally(vec![differs(4), differs(9)], 3), Verdict::Outvoted(differs(4)));
+        assert_eq!(tally(vec![differs(4)], 3), Verdict::Undecided);
+        assert_eq!(tally(vec![differs(4)], 2), Verdict::Undecided);
+        assert_eq!(tally(vec![differs(4), differs(4), agrees(4)], 5), Verdict::Undecided);
+        assert_eq!(tally(vec![], 3), Verdict::Undecided);
     }
 }

@@ -9,7 +9,7 @@ use cell_types::{ReplicaName, Timestamp};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 
-use super::{Base, Running};
+use super::{Running, Storage};
 use crate::error::Unavailable;
 use crate::machine::{EffectSink, Machine};
 use crate::network::Links;
@@ -22,8 +22,8 @@ use crate::types::Metrics;
 const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The duration of one election.
-const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
-const HAND_OVER_ATTEMPTS: usize = 2;
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+const TRANSFER_ATTEMPTS: usize = 2;
 
 /// The state shared by a replica's components.
 pub(crate) struct Inner {
@@ -31,14 +31,14 @@ pub(crate) struct Inner {
     pub(crate) seams: Seams,
     pub(crate) sink: Arc<dyn EffectSink>,
     pub(crate) links: Links,
-    pub(super) room: super::room::Room,
+    pub(super) space_monitor: super::space::SpaceMonitor,
     pub(crate) status: watch::Sender<Status>,
     /// See [`crate::Replica::lost_commit`].
     pub(crate) lost_commit: watch::Sender<Option<String>>,
     /// See [`crate::Replica::report_pvc`].
     pub(crate) pvc: watch::Sender<Option<String>>,
     /// Set while the volume is open.
-    base: Mutex<Option<Arc<Base>>>,
+    storage: Mutex<Option<Arc<Storage>>>,
     /// Set while the volume is open, even before the start is confirmed.
     machine: Mutex<Option<Machine>>,
     /// Set while the replica takes part in Raft.
@@ -49,9 +49,9 @@ pub(crate) struct Inner {
     notes: Mutex<Vec<String>>,
 }
 
-pub(super) struct LentMachine<'a>(&'a Inner);
+pub(super) struct MachineGuard<'a>(&'a Inner);
 
-impl Drop for LentMachine<'_> {
+impl Drop for MachineGuard<'_> {
     fn drop(&mut self) {
         let machine = self.0.machine.lock().expect("no panic under this lock").take();
         // Drops the machine outside the lock.
@@ -63,14 +63,14 @@ impl Inner {
     pub(crate) fn new(options: Options, seams: Seams, sink: Arc<dyn EffectSink>) -> Self {
         Self {
             links: Links::new(seams.peers.clone()),
-            room: Default::default(),
+            space_monitor: Default::default(),
             options,
             seams,
             sink,
             status: watch::Sender::new(Status::default()),
             lost_commit: watch::Sender::new(None),
             pvc: watch::Sender::new(None),
-            base: Mutex::new(None),
+            storage: Mutex::new(None),
             machine: Mutex::new(None),
             running: Mutex::new(None),
             time: Mutex::new(None),
@@ -78,12 +78,12 @@ impl Inner {
         }
     }
 
-    pub(crate) fn base(&self) -> Option<Arc<Base>> {
-        self.base.lock().expect("no panic under this lock").clone()
+    pub(crate) fn storage(&self) -> Option<Arc<Storage>> {
+        self.storage.lock().expect("no panic under this lock").clone()
     }
 
-    pub(crate) fn set_base(&self, base: Option<Arc<Base>>) {
-        *self.base.lock().expect("no panic under this lock") = base;
+    pub(crate) fn set_storage(&self, storage: Option<Arc<Storage>>) {
+        *self.storage.lock().expect("no panic under this lock") = storage;
     }
 
     pub(crate) fn machine(&self) -> Option<Machine> {
@@ -92,9 +92,9 @@ impl Inner {
 
     /// Shares the machine until the guard is dropped. The state file then closes with the run, where a panic of redb is
     /// caught.
-    pub(super) fn lend_machine(&self, machine: &Machine) -> LentMachine<'_> {
+    pub(super) fn share_machine(&self, machine: &Machine) -> MachineGuard<'_> {
         *self.machine.lock().expect("no panic under this lock") = Some(machine.clone());
-        LentMachine(self)
+        MachineGuard(self)
     }
 
     pub(crate) fn running(&self) -> Option<Arc<Running>> {
@@ -106,8 +106,8 @@ impl Inner {
     }
 
     pub(crate) fn time(&self) -> Timestamp {
-        let told = *self.time.lock().expect("no panic under this lock");
-        told.map_or_else(|| self.seams.clock.now(), |(at, time)| time.plus(at.elapsed()))
+        let last_tick = *self.time.lock().expect("no panic under this lock");
+        last_tick.map_or_else(|| self.seams.clock.now(), |(at, time)| time.plus(at.elapsed()))
     }
 
     pub(crate) fn set_time(&self, time: Timestamp) {
@@ -118,8 +118,8 @@ impl Inner {
         self.notes.lock().expect("no panic under this lock").clone()
     }
 
-    pub(crate) fn note(&self, sentence: String) {
-        self.notes.lock().expect("no panic under this lock").push(sentence);
+    pub(crate) fn note(&self, message: String) {
+        self.notes.lock().expect("no panic under this lock").push(message);
     }
 
     pub(crate) fn clear_notes(&self) {
@@ -130,44 +130,44 @@ impl Inner {
         self.status.borrow().voter
     }
 
-    fn ask(&self, command: Command) -> Result<oneshot::Receiver<Result<Reply, Unavailable>>, Unavailable> {
+    fn submit(&self, command: Command) -> Result<oneshot::Receiver<Result<Reply, Unavailable>>, Unavailable> {
         let running = self.running().ok_or(Unavailable::NotLeader { leader: None })?;
-        let (tell, answer) = oneshot::channel();
+        let (sender, answer) = oneshot::channel();
         // The caller may have timed out.
-        running.submit(command, move |outcome| drop(tell.send(outcome)));
+        running.submit(command, move |outcome| drop(sender.send(outcome)));
         Ok(answer)
     }
 
     pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Unavailable> {
-        answered(self.ask(command)?, Instant::now() + PROPOSE_TIMEOUT).await
+        await_reply(self.submit(command)?, Instant::now() + PROPOSE_TIMEOUT).await
     }
 
     pub(crate) async fn propose_many(&self, commands: Vec<Command>) -> Vec<Result<Reply, Unavailable>> {
-        let submitted: Vec<_> = commands.into_iter().map(|command| self.ask(command)).collect();
+        let submitted: Vec<_> = commands.into_iter().map(|command| self.submit(command)).collect();
         let deadline = Instant::now() + PROPOSE_TIMEOUT;
         let mut answers = Vec::with_capacity(submitted.len());
         for waiting in submitted {
             answers.push(match waiting {
-                Ok(waiting) => answered(waiting, deadline).await,
+                Ok(waiting) => await_reply(waiting, deadline).await,
                 Err(error) => Err(error),
             });
         }
         answers
     }
 
-    pub(crate) async fn hand_over(&self, to: Option<&ReplicaName>) -> Result<(), Unavailable> {
+    pub(crate) async fn transfer_leadership(&self, to: Option<&ReplicaName>) -> Result<(), Unavailable> {
         let Some(running) = self.running() else { return Ok(()) };
         let (own, mut tried) = (running.node.get(), None);
-        for _ in 0..HAND_OVER_ATTEMPTS {
+        for _ in 0..TRANSFER_ATTEMPTS {
             let term = running.metrics().current_term;
-            let Some(next) = heir(&running, to, tried) else { return Ok(()) };
+            let Some(next) = successor(&running, to, tried) else { return Ok(()) };
             tried = Some(next);
             if running.raft.trigger().transfer_leader(next).await.is_err() {
                 return Err(Unavailable::Unknown);
             }
             // If the target does not take over, this replica may be elected again.
             let is_over = |now: &Metrics| now.current_leader.is_some_and(|id| id != own || now.current_term > term);
-            let over = running.raft.wait(Some(HAND_OVER_TIMEOUT)).metrics(is_over, "a leader is elected").await;
+            let over = running.raft.wait(Some(TRANSFER_TIMEOUT)).metrics(is_over, "a leader is elected").await;
             if over.is_ok_and(|now| now.current_leader != Some(own)) {
                 return Ok(());
             }
@@ -178,7 +178,7 @@ impl Inner {
 
 /// Chooses the next leader: the voter `to` if given, otherwise the most caught-up voter, preferably not `tried`. In an
 /// idle cell a dead voter is caught up too, so the most recent response breaks ties.
-fn heir(running: &Running, to: Option<&ReplicaName>, tried: Option<u64>) -> Option<u64> {
+fn successor(running: &Running, to: Option<&ReplicaName>, tried: Option<u64>) -> Option<u64> {
     let metrics = running.metrics();
     let replication = metrics.replication.as_ref().filter(|_| running.is_leader())?;
     let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
@@ -186,13 +186,13 @@ fn heir(running: &Running, to: Option<&ReplicaName>, tried: Option<u64>) -> Opti
         let mut members = metrics.membership_config.nodes();
         return members.find(|(id, member)| member.replica == *to && voters.contains(id)).map(|(id, _)| *id);
     }
-    let answered = |id| metrics.heartbeat.as_ref().and_then(|answers| answers.get(id).copied().flatten());
+    let last_response = |id| metrics.heartbeat.as_ref().and_then(|answers| answers.get(id).copied().flatten());
     let others = replication.iter().filter(|(id, _)| voters.contains(id) && **id != metrics.id);
-    let best = others.max_by_key(|(id, matched)| (tried != Some(**id), matched.map(|at| at.index), answered(*id)));
+    let best = others.max_by_key(|(id, matched)| (tried != Some(**id), matched.map(|at| at.index), last_response(*id)));
     best.map(|(id, _)| *id)
 }
 
-async fn answered(
+async fn await_reply(
     waiting: oneshot::Receiver<Result<Reply, Unavailable>>,
     deadline: Instant,
 ) -> Result<Reply, Unavailable> {

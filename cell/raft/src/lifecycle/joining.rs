@@ -7,10 +7,10 @@ use cell_types::Level;
 use cell_types::{NodeId, ReplicaName};
 use tokio::sync::{mpsc, oneshot};
 
-use super::Base;
+use super::Storage;
+use crate::bootstrap::BootstrapRecord;
 use crate::error::Error;
-use crate::founding::FoundingRecord;
-use crate::network::{ASK_TIMEOUT, JoinAnswer, Links, Request, Response};
+use crate::network::{JoinResponse, Links, REQUEST_TIMEOUT, Request, Response};
 use crate::options::Options;
 use crate::runtime::run_blocking;
 use crate::seams::Entropy;
@@ -20,27 +20,27 @@ use crate::seams::Entropy;
 const ROUND_PAUSE: Duration = Duration::from_secs(1);
 
 /// A bootstrap request, with the channel for its result.
-pub(crate) struct FoundOrder {
-    pub(crate) record: FoundingRecord,
+pub(crate) struct BootstrapRequest {
+    pub(crate) record: BootstrapRecord,
     pub(crate) level: Level,
     pub(crate) done: oneshot::Sender<Result<(), Error>>,
 }
 
 /// The node id that the record gives to this volume.
-fn founder(record: &FoundingRecord, options: &Options, base: &Base) -> Result<NodeId, Error> {
+fn initial_node_id(record: &BootstrapRecord, options: &Options, storage: &Storage) -> Result<NodeId, Error> {
     let is_ours =
         record.cluster == options.cluster && record.cell == options.cell && record.incarnation == options.incarnation;
     if !is_ours {
-        return Err(Error::FoundedOtherwise);
+        return Err(Error::BootstrapConflict);
     }
     // Node IDs follow this order, so two records that list the initial members differently would give one ID to two
     // volumes.
-    if !record.founders.is_sorted_by(|one, next| one.0 < next.0) {
+    if !record.initial_members.is_sorted_by(|one, next| one.0 < next.0) {
         return Err(Error::NotInOrder);
     }
-    let own = (options.replica.clone(), base.store.identity.volume);
-    let place = record.founders.iter().position(|founder| *founder == own).ok_or(Error::NotListed)?;
-    Ok(NodeId::new(place as u64 + 1))
+    let own = (options.replica.clone(), storage.store.identity.volume);
+    let position = record.initial_members.iter().position(|member| *member == own).ok_or(Error::NotListed)?;
+    Ok(NodeId::new(position as u64 + 1))
 }
 
 /// Stores a bootstrap request durably. This is idempotent. Returns `None` if the request is refused.
@@ -48,9 +48,13 @@ fn founder(record: &FoundingRecord, options: &Options, base: &Base) -> Result<No
 /// # Errors
 ///
 /// Fails if the volume fails. The state on disk is then unknown, and this process must exit.
-pub(super) async fn obey(order: FoundOrder, options: &Options, base: &Arc<Base>) -> std::io::Result<Option<NodeId>> {
-    let FoundOrder { record, level, done } = order;
-    let (answer, outcome) = match write_down(record, level, options, base).await {
+pub(super) async fn handle_bootstrap(
+    request: BootstrapRequest,
+    options: &Options,
+    storage: &Arc<Storage>,
+) -> std::io::Result<Option<NodeId>> {
+    let BootstrapRequest { record, level, done } = request;
+    let (answer, outcome) = match store_bootstrap(record, level, options, storage).await {
         Ok(Ok(node)) => (Ok(()), Ok(Some(node))),
         Ok(Err(refusal)) => (Err(refusal), Ok(None)),
         Err(error) => (Err(Error::Stopped(error.to_string())), Err(error)),
@@ -60,31 +64,31 @@ pub(super) async fn obey(order: FoundOrder, options: &Options, base: &Arc<Base>)
     outcome
 }
 
-async fn write_down(
-    record: FoundingRecord,
+async fn store_bootstrap(
+    record: BootstrapRecord,
     level: Level,
     options: &Options,
-    base: &Arc<Base>,
+    storage: &Arc<Storage>,
 ) -> std::io::Result<Result<NodeId, Error>> {
-    let node = match founder(&record, options, base) {
+    let node = match initial_node_id(&record, options, storage) {
         Ok(node) => node,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    let (base, level) = (base.clone(), level.min(options.level_supported));
-    let written = run_blocking(move || match base.store.founding()? {
+    let (storage, level) = (storage.clone(), level.min(options.level_supported));
+    let written = run_blocking(move || match storage.store.bootstrap_record()? {
         Some(known) => std::io::Result::Ok(known == record),
         // The volume has already joined the cell.
-        None if base.store.node()?.is_some_and(|own| own != node) => Ok(false),
+        None if storage.store.node()?.is_some_and(|own| own != node) => Ok(false),
         None => {
-            base.store.set_founding(&record, level, node)?;
+            storage.store.set_bootstrap_record(&record, level, node)?;
             Ok(true)
         }
     });
-    Ok(if written.await? { Ok(node) } else { Err(Error::FoundedOtherwise) })
+    Ok(if written.await? { Ok(node) } else { Err(Error::BootstrapConflict) })
 }
 
 /// How the wait for a node ID ended.
-pub(super) enum Given {
+pub(super) enum Assignment {
     Node(NodeId),
     /// The volume registered earlier but was absent for too long, and must rejoin as a new volume.
     Retired,
@@ -95,42 +99,42 @@ pub(super) async fn wait_for_node(
     options: &Options,
     entropy: &dyn Entropy,
     links: &Links,
-    base: &Arc<Base>,
-    orders: &mut mpsc::Receiver<FoundOrder>,
-    say: impl Fn(String),
-) -> std::io::Result<Given> {
+    storage: &Arc<Storage>,
+    requests: &mut mpsc::Receiver<BootstrapRequest>,
+    report: impl Fn(String),
+) -> std::io::Result<Assignment> {
     let mut leader: Option<ReplicaName> = None;
     loop {
         let peers: Vec<_> = leader.iter().chain(options.others()).cloned().collect();
         tokio::select! {
             biased;
-            Some(order) = orders.recv() => {
-                if let Some(node) = obey(order, options, base).await? {
-                    return Ok(Given::Node(node));
+            Some(request) = requests.recv() => {
+                if let Some(node) = handle_bootstrap(request, options, storage).await? {
+                    return Ok(Assignment::Node(node));
                 }
             }
-            answer = ask_round(options, links, base, &peers) => match answer {
-                Some(JoinAnswer::Registered(node)) => {
-                    let kept = base.clone();
+            answer = request_join(options, links, storage, &peers) => match answer {
+                Some(JoinResponse::Registered(node)) => {
+                    let kept = storage.clone();
                     run_blocking(move || kept.store.set_node(node)).await?;
-                    return Ok(Given::Node(node));
+                    return Ok(Assignment::Node(node));
                 }
-                Some(JoinAnswer::Retired) => return Ok(Given::Retired),
-                Some(JoinAnswer::NotLeader(hint)) => {
-                    say("waiting for the cell's leader".to_owned());
+                Some(JoinResponse::Retired) => return Ok(Assignment::Retired),
+                Some(JoinResponse::NotLeader(hint)) => {
+                    report("waiting for the cell's leader".to_owned());
                     // Retries immediately if a peer has named a new leader.
-                    let is_news = hint.is_some() && hint != leader;
+                    let is_new_leader = hint.is_some() && hint != leader;
                     leader = hint;
-                    if !is_news {
+                    if !is_new_leader {
                         pause(entropy).await;
                     }
                 }
-                Some(JoinAnswer::Refused(why)) => {
-                    say(format!("the cell rejected this replica's join request: {why}"));
+                Some(JoinResponse::Refused(why)) => {
+                    report(format!("the cell rejected this replica's join request: {why}"));
                     pause(entropy).await;
                 }
                 None => {
-                    say("empty volume: waiting for bootstrap; no peer knows the cell yet".to_owned());
+                    report("empty volume: waiting for bootstrap; no peer knows the cell yet".to_owned());
                     pause(entropy).await;
                 }
             }
@@ -144,12 +148,19 @@ async fn pause(entropy: &dyn Entropy) {
 }
 
 /// Returns the first useful response of one round. Peers that are empty themselves have none.
-async fn ask_round(options: &Options, links: &Links, base: &Base, peers: &[ReplicaName]) -> Option<JoinAnswer> {
-    let request = Request::Join { replica: options.replica.clone(), volume: base.store.identity.volume };
+async fn request_join(
+    options: &Options,
+    links: &Links,
+    storage: &Storage,
+    peers: &[ReplicaName],
+) -> Option<JoinResponse> {
+    let request = Request::Join { replica: options.replica.clone(), volume: storage.store.identity.volume };
     let mut hint = None;
     for peer in peers {
-        match links.ask(peer, &request, ASK_TIMEOUT).await {
-            Ok(Response::Join(JoinAnswer::NotLeader(leader))) => hint = Some(JoinAnswer::NotLeader(leader)).or(hint),
+        match links.request(peer, &request, REQUEST_TIMEOUT).await {
+            Ok(Response::Join(JoinResponse::NotLeader(leader))) => {
+                hint = Some(JoinResponse::NotLeader(leader)).or(hint)
+            }
             Ok(Response::Join(answer)) => return Some(answer),
             Ok(_) | Err(_) => {}
         }

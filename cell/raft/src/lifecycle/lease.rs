@@ -33,7 +33,7 @@ pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
                 ?lease,
                 "the other voters respond too slowly to renew the leader lease; transferring leadership"
             );
-            if let Err(error) = inner.hand_over(None).await {
+            if let Err(error) = inner.transfer_leadership(None).await {
                 tracing::warn!(%error, "failed to transfer leadership");
             }
         }

@@ -8,7 +8,7 @@ use cell_core::{Command, Rejection, Reply, State};
 use cell_types::{Level, NodeId};
 
 use super::{Inner, Running};
-use crate::error::{NotRaised, Unavailable};
+use crate::error::{RaiseLevelError, Unavailable};
 
 impl Running {
     pub(crate) fn level(&self) -> Level {
@@ -23,17 +23,17 @@ impl Running {
     }
 
     /// Every command enters the log through here.
-    pub(crate) fn submit(&self, command: Command, tell: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
+    pub(crate) fn submit(&self, command: Command, reply: impl FnOnce(Result<Reply, Unavailable>) + Send + 'static) {
         let needed = command.level();
         if self.is_closed.load(Ordering::Relaxed) {
-            tell(Err(Unavailable::NotLeader { leader: None }));
+            reply(Err(Unavailable::NotLeader { leader: None }));
         } else if needed == Level::INITIAL || needed <= self.level() {
-            self.proposals.submit(command, tell);
+            self.proposals.submit(command, reply);
         } else if self.is_leader() {
-            tell(Ok(Reply::Rejected(Rejection::NeedsLevel(needed))));
+            reply(Ok(Reply::Rejected(Rejection::NeedsLevel(needed))));
         } else {
             // A follower's level may just be stale.
-            tell(Err(Unavailable::NotLeader { leader: self.leader() }));
+            reply(Err(Unavailable::NotLeader { leader: self.leader() }));
         }
     }
 }
@@ -41,7 +41,7 @@ impl Running {
 impl Inner {
     /// The planner has seen that all processes support the level, but one may have been replaced since. Learners count: they
     /// apply the log too.
-    pub(crate) async fn activate(&self, level: Level) -> Result<(), NotRaised> {
+    pub(crate) async fn activate(&self, level: Level) -> Result<(), RaiseLevelError> {
         let running = self.running().ok_or(Unavailable::NotLeader { leader: None })?;
         if !running.is_leader() {
             return Err(Unavailable::NotLeader { leader: running.leader() }.into());
@@ -51,14 +51,16 @@ impl Inner {
         }
         let supports = |node: NodeId| match node == running.node {
             true => self.options.level_supported >= level,
-            false => running.heard.of(node).is_some_and(|heard| heard.is_recent() && heard.level_supported >= level),
+            false => {
+                running.peer_ticks.get(node).is_some_and(|heard| heard.is_recent() && heard.level_supported >= level)
+            }
         };
         let membership = running.metrics().membership_config;
         // The handshake admits no program that lacks the oldest level, so a member that is down does not delay that one.
         if level > Level::OLDEST
             && let Some((_, member)) = membership.nodes().find(|(id, _)| !supports(NodeId::new(**id)))
         {
-            return Err(NotRaised::Unsupported { replica: member.replica.clone(), level });
+            return Err(RaiseLevelError::Unsupported { replica: member.replica.clone(), level });
         }
         self.propose(Command::Activate(Activate { level })).await?;
         tracing::info!(%level, "raised the cell's feature level");

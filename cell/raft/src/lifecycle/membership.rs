@@ -19,11 +19,11 @@ const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
 /// A registered node, as the leader sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct ObservedNode {
     pub(crate) replica: ReplicaName,
     pub(crate) retired: bool,
     /// The time since the last contact, counted from this leader's election at the earliest.
-    pub(crate) silent: Duration,
+    pub(crate) silence: Duration,
     /// The node is a member and has nearly the whole log.
     pub(crate) is_caught_up: bool,
 }
@@ -33,12 +33,12 @@ pub(crate) struct Seen {
 pub(crate) struct View {
     pub(crate) me: NodeId,
     /// The desired number of voters.
-    pub(crate) wanted: usize,
+    pub(crate) desired_voters: usize,
     /// A joint change is half done.
     pub(crate) is_joint: bool,
     pub(crate) voters: BTreeSet<NodeId>,
     pub(crate) learners: BTreeSet<NodeId>,
-    pub(crate) registered: BTreeMap<NodeId, Seen>,
+    pub(crate) registered: BTreeMap<NodeId, ObservedNode>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,23 +68,25 @@ pub(crate) fn next_step(view: &View) -> Option<Step> {
 }
 
 impl View {
-    fn seen(&self, node: NodeId) -> Option<&Seen> {
+    fn observed(&self, node: NodeId) -> Option<&ObservedNode> {
         self.registered.get(&node)
     }
 
     fn is_retired(&self, node: NodeId) -> bool {
-        self.seen(node).is_none_or(|seen| seen.retired)
+        self.observed(node).is_none_or(|observed| observed.retired)
     }
 
     fn voter_of(&self, slot: &ReplicaName) -> Option<NodeId> {
-        self.voters.iter().copied().find(|node| self.seen(*node).is_some_and(|seen| seen.replica == *slot))
+        self.voters.iter().copied().find(|node| self.observed(*node).is_some_and(|observed| observed.replica == *slot))
     }
 
     /// Whether the voter in this slot, if there is one, may be replaced.
     fn is_open(&self, slot: &ReplicaName) -> bool {
         match self.voter_of(slot) {
-            None => self.voters.len() < self.wanted,
-            Some(voter) => voter != self.me && self.seen(voter).is_some_and(|seen| seen.silent >= DEAD_AFTER),
+            None => self.voters.len() < self.desired_voters,
+            Some(voter) => {
+                voter != self.me && self.observed(voter).is_some_and(|observed| observed.silence >= DEAD_AFTER)
+            }
         }
     }
 
@@ -95,10 +97,10 @@ impl View {
     /// A learner whose slot went to a later volume, or that lost its vote because the cell shrank.
     fn retire_replaced(&self) -> Option<Step> {
         let is_replaced = |node: NodeId| {
-            let Some(seen) = self.seen(node) else { return false };
-            match self.voter_of(&seen.replica) {
+            let Some(observed) = self.observed(node) else { return false };
+            match self.voter_of(&observed.replica) {
                 Some(voter) => voter > node,
-                None => self.voters.len() >= self.wanted,
+                None => self.voters.len() >= self.desired_voters,
             }
         };
         self.learners.iter().copied().find(|node| is_replaced(*node)).map(Step::Retire)
@@ -106,26 +108,30 @@ impl View {
 
     /// Removes surplus voters: silent ones first, then those in the last slots, and never the leader.
     fn shrink(&self) -> Option<Step> {
-        let surplus = self.voters.len().checked_sub(self.wanted).filter(|surplus| *surplus > 0)?;
+        let surplus = self.voters.len().checked_sub(self.desired_voters).filter(|surplus| *surplus > 0)?;
         let mut others: Vec<_> = self.voters.iter().copied().filter(|node| *node != self.me).collect();
         others.sort_by_key(|node| {
-            let seen = self.seen(*node);
-            let is_silent = seen.is_some_and(|seen| seen.silent >= DEAD_AFTER);
-            (!is_silent, std::cmp::Reverse(seen.map(|seen| slot_order(&seen.replica))))
+            let observed = self.observed(*node);
+            let is_silent = observed.is_some_and(|observed| observed.silence >= DEAD_AFTER);
+            (!is_silent, std::cmp::Reverse(observed.map(|observed| slot_order(&observed.replica))))
         });
-        let gone: BTreeSet<_> = others.into_iter().take(surplus).collect();
-        Some(Step::ChangeVoters(&self.voters - &gone))
+        let removed: BTreeSet<_> = others.into_iter().take(surplus).collect();
+        Some(Step::ChangeVoters(&self.voters - &removed))
     }
 
     fn promote(&self) -> Option<Step> {
         let mut voters = self.voters.clone();
         for node in &self.learners {
-            let Some(seen) = self.seen(*node).filter(|seen| !seen.retired && seen.is_caught_up) else { continue };
-            if seen.silent >= DEAD_AFTER || !self.is_open(&seen.replica) {
+            let Some(observed) = self.observed(*node).filter(|observed| !observed.retired && observed.is_caught_up)
+            else {
+                continue;
+            };
+            if observed.silence >= DEAD_AFTER || !self.is_open(&observed.replica) {
                 continue;
             }
             // If two volumes share a slot, only one becomes a voter.
-            let held = voters.iter().copied().find(|v| self.seen(*v).is_some_and(|s| s.replica == seen.replica));
+            let held =
+                voters.iter().copied().find(|v| self.observed(*v).is_some_and(|s| s.replica == observed.replica));
             match held {
                 Some(held) if self.voters.contains(&held) => {
                     voters.remove(&held);
@@ -134,7 +140,7 @@ impl View {
                     return Some(Step::ChangeVoters(voters));
                 }
                 Some(_) => {}
-                None if voters.len() < self.wanted => drop(voters.insert(*node)),
+                None if voters.len() < self.desired_voters => drop(voters.insert(*node)),
                 None => {}
             }
         }
@@ -145,26 +151,30 @@ impl View {
     fn add_learner(&self) -> Option<Step> {
         let is_member = |node: &NodeId| self.voters.contains(node) || self.learners.contains(node);
         let has_learner = |slot: &ReplicaName| {
-            self.learners
-                .iter()
-                .any(|node| self.seen(*node).is_some_and(|seen| seen.replica == *slot && seen.silent < DEAD_AFTER))
+            self.learners.iter().any(|node| {
+                self.observed(*node).is_some_and(|observed| observed.replica == *slot && observed.silence < DEAD_AFTER)
+            })
         };
-        let joins = |node: &NodeId, seen: &Seen| {
-            !seen.retired
+        let joins = |node: &NodeId, observed: &ObservedNode| {
+            !observed.retired
                 && !is_member(node)
-                && seen.silent < DEAD_AFTER
-                && self.is_open(&seen.replica)
-                && !has_learner(&seen.replica)
+                && observed.silence < DEAD_AFTER
+                && self.is_open(&observed.replica)
+                && !has_learner(&observed.replica)
         };
-        let newest = self.registered.iter().rev().find(|(node, seen)| joins(node, seen));
+        let newest = self.registered.iter().rev().find(|(node, observed)| joins(node, observed));
         newest.map(|(node, _)| Step::AddLearner(*node))
     }
 
     /// Retires a non-voter that has been silent for a long time. A live node sends a tick every second.
     fn retire_forgotten(&self) -> Option<Step> {
-        let is_forgotten =
-            |node: &NodeId, seen: &Seen| !seen.retired && !self.voters.contains(node) && seen.silent >= FORGOTTEN_AFTER;
-        self.registered.iter().find(|(node, seen)| is_forgotten(node, seen)).map(|(node, _)| Step::Retire(*node))
+        let is_forgotten = |node: &NodeId, observed: &ObservedNode| {
+            !observed.retired && !self.voters.contains(node) && observed.silence >= FORGOTTEN_AFTER
+        };
+        self.registered
+            .iter()
+            .find(|(node, observed)| is_forgotten(node, observed))
+            .map(|(node, _)| Step::Retire(*node))
     }
 }
 
@@ -188,7 +198,7 @@ mod tests {
     fn three() -> View {
         let mut view = View {
             me: NodeId::new(1),
-            wanted: 3,
+            desired_voters: 3,
             is_joint: false,
             voters: ids(&[1, 2, 3]),
             learners: ids(&[]),
@@ -201,20 +211,20 @@ mod tests {
     impl View {
         fn register(&mut self, node: u64, slot: u64) {
             let replica = format!("c0-{slot}").parse().unwrap();
-            let seen = Seen { replica, retired: false, silent: ALIVE, is_caught_up: true };
-            self.registered.insert(NodeId::new(node), seen);
+            let observed = ObservedNode { replica, retired: false, silence: ALIVE, is_caught_up: true };
+            self.registered.insert(NodeId::new(node), observed);
         }
 
-        fn node(&mut self, node: u64) -> &mut Seen {
+        fn node(&mut self, node: u64) -> &mut ObservedNode {
             self.registered.get_mut(&NodeId::new(node)).unwrap()
         }
 
-        fn silence(&mut self, node: u64, seconds: u64) {
-            self.node(node).silent = Duration::from_secs(seconds);
+        fn set_silence(&mut self, node: u64, seconds: u64) {
+            self.node(node).silence = Duration::from_secs(seconds);
         }
 
         /// Simulates the effect of a committed step.
-        fn take(&mut self, step: Step) {
+        fn apply(&mut self, step: Step) {
             match step {
                 Step::LeaveJoint => self.is_joint = false,
                 Step::AddLearner(node) => drop(self.learners.insert(node)),
@@ -233,28 +243,28 @@ mod tests {
             while let Some(step) = next_step(self) {
                 steps.push(step.clone());
                 assert!(steps.len() < 20, "it never settles: {steps:?}");
-                self.take(step);
+                self.apply(step);
             }
             steps
         }
     }
 
     #[test]
-    fn a_whole_cell_is_left_alone() {
+    fn a_healthy_cell_is_left_alone() {
         assert_eq!(next_step(&three()), None);
     }
 
     #[test]
     fn a_dead_voter_without_a_successor_stays_a_voter() {
         let mut view = three();
-        view.silence(3, 3600);
+        view.set_silence(3, 3600);
         assert_eq!(next_step(&view), None);
     }
 
     #[test]
     fn a_dead_voter_gives_its_slot_to_a_new_volume_in_one_joint_change() {
         let mut view = three();
-        view.silence(3, 10);
+        view.set_silence(3, 10);
         view.register(4, 2);
         let steps = view.settle();
         let new = NodeId::new(4);
@@ -272,14 +282,14 @@ mod tests {
         assert_eq!(next_step(&view), None);
         view.learners = ids(&[4]);
         assert_eq!(next_step(&view), None);
-        view.node(3).silent = Duration::from_millis(9_999);
+        view.node(3).silence = Duration::from_millis(9_999);
         assert_eq!(next_step(&view), None);
     }
 
     #[test]
     fn the_leader_never_replaces_itself() {
         let mut view = three();
-        view.silence(1, 100);
+        view.set_silence(1, 100);
         view.register(4, 0);
         assert_eq!(next_step(&view), None);
     }
@@ -287,7 +297,7 @@ mod tests {
     #[test]
     fn a_successor_waits_until_it_has_caught_up() {
         let mut view = three();
-        view.silence(3, 30);
+        view.set_silence(3, 30);
         view.register(4, 2);
         view.node(4).is_caught_up = false;
         assert_eq!(next_step(&view), Some(Step::AddLearner(NodeId::new(4))));
@@ -300,33 +310,33 @@ mod tests {
     #[test]
     fn a_successor_that_died_meanwhile_is_not_promoted_and_the_next_one_is_tried() {
         let mut view = three();
-        view.silence(3, 30);
+        view.set_silence(3, 30);
         view.register(4, 2);
         view.learners = ids(&[4]);
-        view.silence(4, 12);
+        view.set_silence(4, 12);
         view.register(5, 2);
         assert_eq!(next_step(&view), Some(Step::AddLearner(NodeId::new(5))));
     }
 
     #[test]
-    fn of_several_volumes_of_a_slot_the_newest_that_lives_is_taken() {
+    fn the_newest_live_volume_of_a_slot_is_added() {
         let mut view = three();
-        view.silence(3, 30);
+        view.set_silence(3, 30);
         view.register(4, 2);
         view.register(5, 2);
         view.register(6, 2);
-        view.silence(6, 20);
+        view.set_silence(6, 20);
         assert_eq!(next_step(&view), Some(Step::AddLearner(NodeId::new(5))));
     }
 
     #[test]
     fn two_dead_voters_are_replaced_one_after_the_other() {
         let mut view = three();
-        view.wanted = 5;
+        view.desired_voters = 5;
         view.voters = ids(&[1, 2, 3, 4, 5]);
         (4..=5).for_each(|n| view.register(n, n - 1));
-        view.silence(4, 30);
-        view.silence(5, 30);
+        view.set_silence(4, 30);
+        view.set_silence(5, 30);
         view.register(6, 3);
         view.register(7, 4);
         let changes: Vec<_> = view.settle().into_iter().filter(|step| matches!(step, Step::ChangeVoters(_))).collect();
@@ -338,7 +348,7 @@ mod tests {
     fn a_joint_change_that_an_earlier_leader_began_is_finished_first() {
         let mut view = three();
         view.is_joint = true;
-        view.silence(3, 30);
+        view.set_silence(3, 30);
         view.register(4, 2);
         assert_eq!(next_step(&view), Some(Step::LeaveJoint));
     }
@@ -353,13 +363,13 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_that_is_to_have_fewer_voters_lets_the_silent_and_the_last_slots_go() {
+    fn shrinking_removes_silent_voters_and_then_the_last_slots() {
         let mut view = three();
-        view.wanted = 5;
+        view.desired_voters = 5;
         view.voters = ids(&[1, 2, 3, 4, 5]);
         (4..=5).for_each(|n| view.register(n, n - 1));
-        view.wanted = 3;
-        view.silence(2, 20);
+        view.desired_voters = 3;
+        view.set_silence(2, 20);
         let steps = view.settle();
         assert_eq!(steps[0], Step::ChangeVoters(ids(&[1, 3, 4])));
         assert_eq!(view.voters, ids(&[1, 3, 4]));
@@ -371,7 +381,7 @@ mod tests {
     fn a_leader_in_the_last_slot_stays_when_the_cell_shrinks() {
         let mut view = three();
         view.me = NodeId::new(3);
-        view.wanted = 1;
+        view.desired_voters = 1;
         view.settle();
         assert_eq!(view.voters, ids(&[3]));
     }
@@ -379,11 +389,11 @@ mod tests {
     #[test]
     fn slots_are_ordered_by_their_number_not_by_their_text() {
         let mut view = three();
-        view.wanted = 1;
+        view.desired_voters = 1;
         view.register(4, 9);
         view.register(5, 10);
         view.voters = ids(&[1, 4, 5]);
-        view.wanted = 2;
+        view.desired_voters = 2;
         assert_eq!(next_step(&view), Some(Step::ChangeVoters(ids(&[1, 4]))));
     }
 
@@ -393,7 +403,7 @@ mod tests {
         view.register(4, 2);
         view.learners = ids(&[4]);
         view.node(4).retired = true;
-        view.silence(2, 30);
+        view.set_silence(2, 30);
         view.register(5, 1);
         assert_eq!(next_step(&view), Some(Step::Remove(NodeId::new(4))));
     }
@@ -401,14 +411,14 @@ mod tests {
     #[test]
     fn a_retired_volume_is_never_added_again() {
         let mut view = three();
-        view.silence(3, 30);
+        view.set_silence(3, 30);
         view.register(4, 2);
         view.node(4).retired = true;
         assert_eq!(next_step(&view), None);
     }
 
     #[test]
-    fn a_replacement_that_was_interrupted_after_the_joint_change_goes_on() {
+    fn a_replacement_that_was_interrupted_after_the_joint_change_resumes() {
         let mut view = three();
         view.register(4, 2);
         view.voters = ids(&[1, 2, 4]);
@@ -422,9 +432,9 @@ mod tests {
     fn a_volume_that_registered_and_went_away_is_retired_after_a_minute() {
         let mut view = three();
         view.register(4, 2);
-        view.silence(4, 59);
+        view.set_silence(4, 59);
         assert_eq!(next_step(&view), None);
-        view.silence(4, 60);
+        view.set_silence(4, 60);
         assert_eq!(next_step(&view), Some(Step::Retire(NodeId::new(4))));
     }
 

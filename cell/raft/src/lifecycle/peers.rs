@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::network::Tick;
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Heard {
+pub(crate) struct LastTick {
     pub(crate) at: Instant,
     pub(crate) boot: BootCount,
     /// The peer's clock when it sent the tick.
@@ -20,7 +20,7 @@ pub(crate) struct Heard {
     is_ahead: bool,
 }
 
-impl Heard {
+impl LastTick {
     /// A live replica sends a tick every second.
     pub(crate) fn is_recent(self) -> bool {
         self.at.elapsed() <= Duration::from_secs(3)
@@ -37,28 +37,28 @@ impl Heard {
 
 /// Has one entry for each node that has sent a tick in this run, so it stays small.
 #[derive(Debug, Default)]
-pub(crate) struct PeersHeard(Mutex<BTreeMap<NodeId, Heard>>);
+pub(crate) struct PeerTicks(Mutex<BTreeMap<NodeId, LastTick>>);
 
-impl PeersHeard {
+impl PeerTicks {
     /// `is_ahead`: see [`super::clock::is_outvoted`].
-    pub(crate) fn note(&self, tick: &Tick, is_ahead: bool) {
+    pub(crate) fn record(&self, tick: &Tick, is_ahead: bool) {
         let Some(node) = tick.node else { return };
-        let heard = Heard {
+        let last_tick = LastTick {
             at: Instant::now(),
             boot: tick.boot,
             clock: tick.clock,
             level_supported: tick.level_supported,
             is_ahead,
         };
-        self.0.lock().expect("no panic under this lock").insert(node, heard);
+        self.0.lock().expect("no panic under this lock").insert(node, last_tick);
     }
 
-    pub(crate) fn of(&self, node: NodeId) -> Option<Heard> {
+    pub(crate) fn get(&self, node: NodeId) -> Option<LastTick> {
         self.0.lock().expect("no panic under this lock").get(&node).copied()
     }
 
     /// For how long a node has been silent, counted from `since` at the earliest.
-    pub(crate) fn silent(&self, node: NodeId, since: Instant) -> Duration {
-        self.of(node).map_or(since, |heard| heard.at.max(since)).elapsed()
+    pub(crate) fn silence(&self, node: NodeId, since: Instant) -> Duration {
+        self.get(node).map_or(since, |last_tick| last_tick.at.max(since)).elapsed()
     }
 }

@@ -11,10 +11,10 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::{Base, End, Inner};
+use super::{Inner, RunOutcome, Storage};
 use crate::fault::{Fault, Faults};
 use crate::machine::Machine;
-use crate::network::{ASK_TIMEOUT, Request, Response};
+use crate::network::{REQUEST_TIMEOUT, Request, Response};
 use crate::runtime::run_blocking;
 use crate::status::{Lifecycle, Provenance};
 use crate::volume::{Binding, guarded};
@@ -30,10 +30,15 @@ pub(super) struct Accepted {
 }
 
 /// Waits until the volume is known to be the original, or until that no longer matters.
-pub(super) async fn settle(inner: &Arc<Inner>, base: &Arc<Base>, machine: &Machine) -> Result<Accepted, End> {
-    let failed =
-        |error: io::Error| super::verdict(inner, &crate::volume::Error::from_io("failed to read the log", error));
-    let (volume, options, store) = (inner.seams.volume.clone(), inner.options.clone(), base.store.clone());
+pub(super) async fn verify(
+    inner: &Arc<Inner>,
+    storage: &Arc<Storage>,
+    machine: &Machine,
+) -> Result<Accepted, RunOutcome> {
+    let failed = |error: io::Error| {
+        super::handle_volume_error(inner, &crate::volume::Error::from_io("failed to read the log", error))
+    };
+    let (volume, options, store) = (inner.seams.volume.clone(), inner.options.clone(), storage.store.clone());
     let read =
         move || Ok((store.binding()?, Binding::present(&*volume, &options)?, store.node()?, store.last_log_id()?));
     let (stored, mut present, node, logged) = run_blocking(move || guarded(read)).await.map_err(failed)?;
@@ -54,9 +59,11 @@ pub(super) async fn settle(inner: &Arc<Inner>, base: &Arc<Base>, machine: &Machi
             Provenance::Original => break,
             Provenance::Unverified if is_harmless => break,
             Provenance::Copy if is_harmless => {
-                return Err(End::unfit("it is a copy, and may have been rolled back".to_owned()));
+                return Err(RunOutcome::unusable("it is a copy, and may have been rolled back".to_owned()));
             }
-            Provenance::Foreign if is_harmless => return Err(End::unfit("it belongs to a foreign cluster".to_owned())),
+            Provenance::Foreign if is_harmless => {
+                return Err(RunOutcome::unusable("it belongs to a foreign cluster".to_owned()));
+            }
             _ => {}
         }
         tokio::select! {
@@ -67,13 +74,13 @@ pub(super) async fn settle(inner: &Arc<Inner>, base: &Arc<Base>, machine: &Machi
     }
     inner.status.send_modify(|status| (status.provenance, status.messages) = (Provenance::Original, inner.notes()));
     let mut accepted = Accepted { stored, present, is_harmless };
-    accepted.store(base).await.map_err(failed)?;
+    accepted.store(storage).await.map_err(failed)?;
     Ok(accepted)
 }
 
 impl Accepted {
     /// Records the PVC once the operator reports it. Runs until it is dropped.
-    pub(super) async fn follow(mut self, inner: Arc<Inner>, base: Arc<Base>, faults: Faults) {
+    pub(super) async fn track_pvc(mut self, inner: Arc<Inner>, storage: Arc<Storage>, faults: Faults) {
         let mut pvcs = inner.pvc.subscribe();
         loop {
             self.present.pvc.clone_from(&pvcs.borrow_and_update());
@@ -82,7 +89,7 @@ impl Accepted {
                 // The next start then waits for the operator.
                 (self.present.pvc, self.present.pod) = (self.stored.pvc.clone(), None);
             }
-            if let Err(error) = self.store(&base).await {
+            if let Err(error) = self.store(&storage).await {
                 return faults.raise_io("failed to record the volume's PVC", &error);
             }
             if is_copy {
@@ -94,12 +101,12 @@ impl Accepted {
         }
     }
 
-    async fn store(&mut self, base: &Base) -> io::Result<()> {
-        let renewed = self.stored.clone().renewed(&self.present);
-        if renewed != self.stored {
-            self.stored = renewed.clone();
-            let store = base.store.clone();
-            run_blocking(move || store.set_binding(&renewed)).await?;
+    async fn store(&mut self, storage: &Storage) -> io::Result<()> {
+        let updated = self.stored.clone().updated(&self.present);
+        if updated != self.stored {
+            self.stored = updated.clone();
+            let store = storage.store.clone();
+            run_blocking(move || store.set_binding(&updated)).await?;
         }
         Ok(())
     }
@@ -109,8 +116,8 @@ impl Accepted {
 /// majority of the cell's other volumes.
 async fn others_commit(inner: &Inner) {
     loop {
-        let asked = inner.options.others().map(|peer| inner.links.ask(peer, &Request::Commit, ASK_TIMEOUT));
-        if join_all(asked).await.iter().any(|answer| matches!(answer, Ok(Response::Committed))) {
+        let requests = inner.options.others().map(|peer| inner.links.request(peer, &Request::Commit, REQUEST_TIMEOUT));
+        if join_all(requests).await.iter().any(|answer| matches!(answer, Ok(Response::Committed))) {
             return;
         }
         sleep(ROUND_PAUSE).await;

@@ -10,8 +10,8 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use tokio::time::Instant;
 
-use super::peers::Heard;
-use super::{Base, Inner, Running};
+use super::peers::LastTick;
+use super::{Inner, Running, Storage};
 use crate::options::CAUGHT_UP_ENTRIES_MAX;
 use crate::runtime::run_blocking;
 use crate::status::{Lifecycle, MemberStatus, Provenance, Role, Status};
@@ -24,31 +24,31 @@ const PERIOD: Duration = Duration::from_millis(50);
 
 /// The period after such a change. Changes come in bursts, and openraft publishes one slightly before the related
 /// metrics.
-const PERIOD_OF_NEWS: Duration = Duration::from_millis(5);
+const PERIOD_AFTER_CHANGE: Duration = Duration::from_millis(5);
 
-pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running>) {
-    let mut news = running.raft.server_metrics();
+pub(super) async fn run(inner: Arc<Inner>, storage: Arc<Storage>, running: Arc<Running>) {
+    let mut server_metrics = running.raft.server_metrics();
     let mut has_old_files = true;
     let mut period = PERIOD;
-    let mut noticed = roles(&news.borrow_watched());
+    let mut last_roles = roles(&server_metrics.borrow_watched());
     loop {
-        let status = compose(&inner, &base, &running);
-        let is_back = status.voter && status.role != Role::Down && status.leader.is_some();
+        let status = compose(&inner, &storage, &running);
+        let has_recovered = status.voter && status.role != Role::Down && status.leader.is_some();
         inner.status.send_if_modified(|known| {
-            let is_news = status.is_news_after(known);
+            let has_changed = status.differs_beyond_counters(known);
             *known = status;
-            is_news
+            has_changed
         });
-        if is_back && has_old_files {
+        if has_recovered && has_old_files {
             has_old_files = false;
             inner.clear_notes();
-            remove_set_aside(&inner).await;
+            remove_quarantined(&inner).await;
         }
-        let changed = news.wait_until(|now| roles(now) != noticed);
+        let changed = server_metrics.wait_until(|now| roles(now) != last_roles);
         period = match tokio::time::timeout(period, changed).await {
             Ok(Ok(now)) => {
-                noticed = roles(&now);
-                PERIOD_OF_NEWS
+                last_roles = roles(&now);
+                PERIOD_AFTER_CHANGE
             }
             Ok(Err(_)) => return,
             Err(_) => PERIOD,
@@ -63,16 +63,16 @@ fn roles(metrics: &RaftServerMetrics<TypeConfig>) -> impl PartialEq + use<> {
 }
 
 /// The cell has committed this replica as a voter, so the quarantined files are not needed.
-async fn remove_set_aside(inner: &Inner) {
+async fn remove_quarantined(inner: &Inner) {
     let volume = inner.seams.volume.clone();
-    match run_blocking(move || volume::remove_set_aside(&*volume)).await {
+    match run_blocking(move || volume::remove_quarantined(&*volume)).await {
         Ok(0) => {}
         Ok(files) => tracing::info!(files, "this replica is a voter again; removed the quarantined files"),
         Err(error) => tracing::warn!(%error, "failed to remove quarantined files"),
     }
 }
 
-fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
+fn compose(inner: &Inner, storage: &Storage, running: &Running) -> Status {
     let metrics = running.metrics();
     let index = |id: Option<crate::types::LogId>| id.map_or(0, |id| id.index);
     // Only a committed membership counts, because a proposed one may still be rolled back.
@@ -91,8 +91,9 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
         ServerState::Shutdown => Role::Down,
     };
     let mut messages = inner.notes();
-    let hears = |id: u64| id == running.node.get() || running.heard.of(NodeId::new(id)).is_some_and(Heard::is_recent);
-    let cut_off = why_cut_off(&voters, metrics.current_leader, hears).filter(|_| voter);
+    let is_reachable =
+        |id: u64| id == running.node.get() || running.peer_ticks.get(NodeId::new(id)).is_some_and(LastTick::is_recent);
+    let cut_off = cut_off_reason(&voters, metrics.current_leader, is_reachable).filter(|_| voter);
     messages.extend(if voter { cut_off } else { Some("catching up; not a voter yet") }.map(str::to_owned));
     let is_damaged = running.is_damaged.load(Ordering::Relaxed);
     messages.extend(
@@ -100,26 +101,26 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
     );
     let (log_bytes, purged) = running.log.size();
     // If a replica with a large backlog became the leader, every send would wait for that backlog to be applied.
-    let is_level = metrics.cluster_committed.is_some_and(|committed| {
+    let is_caught_up = metrics.cluster_committed.is_some_and(|committed| {
         let has_applied = index(metrics.last_applied) + CAUGHT_UP_ENTRIES_MAX >= committed.index;
         has_applied && metrics.last_log_index >= Some(committed.index)
     });
     // Until then a restarted leader knows only its last checkpoint, and the planner would trust that stale state.
     let knows_its_term = metrics.last_applied.is_some_and(|id| id.leader_id.term == metrics.current_term);
-    let is_up_to_date = if role == Role::Leader { knows_its_term } else { is_level };
+    let is_up_to_date = if role == Role::Leader { knows_its_term } else { is_caught_up };
     Status {
         lifecycle: Lifecycle::Running,
         role,
         voter,
-        founded: running.machine.read(|state| state.identity().is_some()),
+        bootstrapped: running.machine.read(|state| state.identity().is_some()),
         has_caught_up: is_up_to_date || inner.status.borrow().has_caught_up,
         is_cut_off: cut_off.is_some(),
         is_damaged,
         term: metrics.current_term,
         leader: metrics.current_leader.as_ref().and_then(slot),
         node: Some(running.node),
-        volume: Some(base.store.identity.volume),
-        boot: Some(base.boot()),
+        volume: Some(storage.store.identity.volume),
+        boot: Some(storage.boot()),
         last_log: metrics.last_log_index.unwrap_or(0),
         last_log_term: running.raft.data_metrics().borrow_watched().last_log.map_or(0, |id| id.leader_id.term),
         provenance: Provenance::Original,
@@ -138,13 +139,13 @@ fn compose(inner: &Inner, base: &Base, running: &Running) -> Status {
 
 /// Why the replica is cut off, if it is. Its role and leader do not show this, because they persist until it learns of
 /// another leader.
-fn why_cut_off(voters: &[u64], leader: Option<u64>, hears: impl Fn(u64) -> bool) -> Option<&'static str> {
+fn cut_off_reason(voters: &[u64], leader: Option<u64>, is_reachable: impl Fn(u64) -> bool) -> Option<&'static str> {
     match leader {
         None => Some("no leader is known"),
-        Some(_) if voters.iter().filter(|id| hears(**id)).count() <= voters.len() / 2 => {
+        Some(_) if voters.iter().filter(|id| is_reachable(**id)).count() <= voters.len() / 2 => {
             Some("cannot reach a quorum of the cell")
         }
-        Some(leader) if !hears(leader) => Some("cannot reach the leader"),
+        Some(leader) if !is_reachable(leader) => Some("cannot reach the leader"),
         Some(_) => None,
     }
 }
@@ -162,7 +163,10 @@ fn members(running: &Running, metrics: &Metrics, voters: &[u64]) -> Vec<MemberSt
             voter: voters.contains(id),
             lag: matched.map(|id| last.saturating_sub(id.index)),
             // Whole seconds are precise enough.
-            heard: running.heard.of(node).map(|heard| Duration::from_secs((Instant::now() - heard.at).as_secs())),
+            last_contact: running
+                .peer_ticks
+                .get(node)
+                .map(|last_tick| Duration::from_secs((Instant::now() - last_tick.at).as_secs())),
         }
     };
     others.map(member).collect()
@@ -174,11 +178,11 @@ mod tests {
 
     #[test]
     fn a_replica_is_cut_off_without_its_leader_or_without_a_majority() {
-        let why = |leader, heard: &[u64]| why_cut_off(&[1, 2, 3, 4, 5], leader, |id| heard.contains(&id));
+        let why = |leader, reachable: &[u64]| cut_off_reason(&[1, 2, 3, 4, 5], leader, |id| reachable.contains(&id));
         assert_eq!(why(Some(1), &[1, 2, 3]), None);
         assert_eq!(why(Some(1), &[1, 2, 9]), Some("cannot reach a quorum of the cell"));
         assert_eq!(why(Some(1), &[2, 3, 4, 5]), Some("cannot reach the leader"));
         assert_eq!(why(None, &[1, 2, 3]), Some("no leader is known"));
-        assert_eq!(why_cut_off(&[1], Some(1), |id| id == 1), None);
+        assert_eq!(cut_off_reason(&[1], Some(1), |id| id == 1), None);
     }
 }

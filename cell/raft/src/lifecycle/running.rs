@@ -12,10 +12,10 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::compaction::Compactor;
-use super::peers::PeersHeard;
-use super::{Base, Inner, clock};
+use super::peers::PeerTicks;
+use super::{Inner, Storage, clock};
+use crate::bootstrap::BootstrapRecord;
 use crate::fault::{Fault, Faults};
-use crate::founding::FoundingRecord;
 use crate::log::Log;
 use crate::machine::Machine;
 use crate::network::{Network, RunEnd, SnapshotReceiver};
@@ -34,7 +34,7 @@ pub(crate) struct Running {
     pub(crate) log: Log,
     pub(crate) proposals: Proposals,
     pub(crate) reads: Reads,
-    pub(crate) heard: PeersHeard,
+    pub(crate) peer_ticks: PeerTicks,
     pub(crate) receiver: SnapshotReceiver,
     pub(crate) faults: Faults,
     /// The result of the last round of the scrub.
@@ -74,15 +74,15 @@ impl Running {
     /// Starts Raft on an open volume.
     pub(super) async fn start(
         inner: &Arc<Inner>,
-        base: &Arc<Base>,
+        storage: &Arc<Storage>,
         node: NodeId,
         machine: Machine,
         faults: Faults,
         tasks: &mut Tasks,
     ) -> Result<Arc<Self>, Fault> {
         let log = {
-            let (store, faults, bytes) = (base.store.clone(), faults.clone(), inner.options.log_cache_bytes);
-            Log::open(store, faults, bytes).await.map_err(|e| Fault::of_io("failed to open the log", &e))?
+            let (store, faults, bytes) = (storage.store.clone(), faults.clone(), inner.options.log_cache_bytes);
+            Log::open(store, faults, bytes).await.map_err(|e| Fault::from_io("failed to open the log", &e))?
         };
         let config = inner.options.raft_config().map_err(|e| Fault::Raft(e.to_string()))?;
         let (is_over, end) = watch::channel(false);
@@ -93,7 +93,7 @@ impl Running {
         let (proposals, waiting) = Proposals::new();
         let (reads, readers) = Reads::new();
         let receiver = SnapshotReceiver::new(inner.seams.volume.clone(), inner.options.state_cache_bytes);
-        let (heard, is_damaged) = (PeersHeard::default(), AtomicBool::new(false));
+        let (peer_ticks, is_damaged) = (PeerTicks::default(), AtomicBool::new(false));
         let running = Arc::new(Self {
             node,
             raft,
@@ -101,7 +101,7 @@ impl Running {
             log,
             proposals,
             reads,
-            heard,
+            peer_ticks,
             receiver,
             faults,
             is_damaged,
@@ -123,9 +123,9 @@ impl Running {
     }
 
     /// All initial members initialize Raft with the same voters. A node that is already initialized is left unchanged.
-    pub(super) async fn initialise(&self, record: &FoundingRecord) -> Result<(), Fault> {
+    pub(super) async fn initialise(&self, record: &BootstrapRecord) -> Result<(), Fault> {
         let members: BTreeMap<u64, Member> = (1..)
-            .zip(&record.founders)
+            .zip(&record.initial_members)
             .map(|(node, (replica, _))| (node, Member { replica: replica.clone() }))
             .collect();
         if !members.contains_key(&self.node.get()) {
@@ -180,12 +180,12 @@ impl Running {
 
     /// The estimated clocks of the other voters that have sent a tick.
     pub(crate) fn voters_clocks(&self) -> Vec<Timestamp> {
-        self.voters_clocks_but(None)
+        self.voters_clocks_except(None)
     }
 
-    pub(super) fn voters_clocks_but(&self, but: Option<NodeId>) -> Vec<Timestamp> {
-        let others = self.voters().into_iter().filter(|node| *node != self.node && Some(*node) != but);
-        others.filter_map(|node| self.heard.of(node)?.clock_now()).collect()
+    pub(super) fn voters_clocks_except(&self, except: Option<NodeId>) -> Vec<Timestamp> {
+        let others = self.voters().into_iter().filter(|node| *node != self.node && Some(*node) != except);
+        others.filter_map(|node| self.peer_ticks.get(node)?.clock_now()).collect()
     }
 
     /// The timestamp for a new entry, or `None` until the clocks of a majority are known. Log time never goes
@@ -207,8 +207,8 @@ impl Running {
     /// Returns when openraft has stopped by itself.
     pub(super) async fn stopped(&self) -> Fault {
         // This channel closes when openraft stops. The reason is available only after that.
-        let mut news = self.raft.server_metrics();
-        while news.changed().await.is_ok() {}
+        let mut server_metrics = self.raft.server_metrics();
+        while server_metrics.changed().await.is_ok() {}
         let running = self.metrics().running_state;
         let why = running.map_or_else(|fatal| fatal.to_string(), |()| "openraft exited".to_owned());
         // A local fault also stops openraft, and is then the real cause.
@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_task_that_panics_is_a_fault_and_one_that_is_ended_is_none() {
+    async fn a_task_that_panics_is_a_fault_but_an_aborted_one_is_not() {
         let faults = Faults::new();
         let mut tasks = Tasks::new(faults.clone());
         tasks.spawn(std::future::pending());

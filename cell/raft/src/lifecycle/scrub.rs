@@ -7,10 +7,10 @@ use std::time::Duration;
 use cell_types::NodeId;
 use futures_util::future::join_all;
 
-use super::{Base, Inner, Running, digests};
-use crate::network::{ASK_TIMEOUT, Request, Response};
+use super::{Inner, Running, Storage, digests};
+use crate::network::{REQUEST_TIMEOUT, Request, Response};
 use crate::runtime::run_blocking;
-use crate::volume::{SUSPECT_MARKER, core_error, guarded, remove_if_there};
+use crate::volume::{SUSPECT_MARKER, core_error, guarded, remove_if_exists};
 
 /// The interval between two rounds.
 const PERIOD: Duration = Duration::from_secs(if cfg!(test) { 60 } else { 3600 });
@@ -38,9 +38,9 @@ const TURNS: u64 = 5;
 
 /// Damage that only the scrub has hit stops this replica only when the cell can spare it. Until then it serves all
 /// other rows.
-pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running>) {
+pub(super) async fn run(inner: Arc<Inner>, storage: Arc<Storage>, running: Arc<Running>) {
     let is_suspect = || inner.seams.volume.exists(SUSPECT_MARKER);
-    let mut pause = match base.store.scrub_place().and_then(|place| Ok(place.is_some() || is_suspect()?)) {
+    let mut pause = match storage.store.scrub_position().and_then(|position| Ok(position.is_some() || is_suspect()?)) {
         Ok(true) => RESUME_AFTER,
         Ok(false) => PERIOD,
         Err(error) => return running.faults.raise_io("failed to read the place of the scrub", &error),
@@ -50,7 +50,8 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
         if let Err(error) = running.receiver.remove_abandoned().await {
             tracing::warn!(%error, "failed to remove an abandoned partial snapshot");
         }
-        let checked = round(&base, &running).await.and_then(|()| remove_if_there(&*inner.seams.volume, SUSPECT_MARKER));
+        let checked =
+            round(&storage, &running).await.and_then(|()| remove_if_exists(&*inner.seams.volume, SUSPECT_MARKER));
         running.is_damaged.store(checked.is_err(), Ordering::Relaxed);
         let Err(error) = checked else { continue };
         if error.kind() != std::io::ErrorKind::InvalidData || may_leave(&inner, &running).await {
@@ -78,19 +79,22 @@ async fn can_be_spared(inner: &Inner, running: &Running) -> bool {
     let own = digests::own(running).map_or(0, |own| own.index);
     tokio::time::sleep(BEHIND_MAX).await;
     let membership = running.metrics().membership_config;
-    let is_heard = |id: &u64| running.heard.of(NodeId::new(*id)).is_some_and(|heard| heard.at.elapsed() <= SILENCE_MAX);
-    let others = membership.voter_ids().filter(|id| *id != running.node.get()).filter(is_heard);
-    let asked = others.filter_map(|id| membership.get_node(&id));
-    let answers = join_all(asked.map(|voter| inner.links.ask(&voter.replica, &Request::Digest, ASK_TIMEOUT))).await;
-    let is_level = |answer: &Response| matches!(answer, Response::Digest(Some(theirs)) if theirs.index >= own);
-    answers.into_iter().flatten().filter(is_level).count() > membership.voter_ids().count() / 2
+    let is_reachable = |id: &u64| {
+        running.peer_ticks.get(NodeId::new(*id)).is_some_and(|last_tick| last_tick.at.elapsed() <= SILENCE_MAX)
+    };
+    let others = membership.voter_ids().filter(|id| *id != running.node.get()).filter(is_reachable);
+    let voters = others.filter_map(|id| membership.get_node(&id));
+    let answers =
+        join_all(voters.map(|voter| inner.links.request(&voter.replica, &Request::Digest, REQUEST_TIMEOUT))).await;
+    let is_caught_up = |answer: &Response| matches!(answer, Response::Digest(Some(theirs)) if theirs.index >= own);
+    answers.into_iter().flatten().filter(is_caught_up).count() > membership.voter_ids().count() / 2
 }
 
 /// Reads every row, and the core verifies the checksums. Each chunk comes from the newest checkpoint, because a round
 /// takes hours in a large cell, and holding one checkpoint would keep the file from reusing pages that later ones have
 /// freed.
-async fn round(base: &Arc<Base>, running: &Running) -> std::io::Result<()> {
-    let mut after = base.store.scrub_place()?;
+async fn round(storage: &Arc<Storage>, running: &Running) -> std::io::Result<()> {
+    let mut after = storage.store.scrub_position()?;
     let mut is_saved = after.is_some();
     for chunks in 1u64.. {
         let reader = running.machine.read(cell_core::State::snapshot).map_err(core_error)?;
@@ -98,8 +102,8 @@ async fn round(base: &Arc<Base>, running: &Running) -> std::io::Result<()> {
         after = run_blocking(read).await?.next;
         let saves = if after.is_some() { chunks.is_multiple_of(CHUNKS_PER_SAVE) } else { is_saved };
         if saves {
-            let (base, place) = (base.clone(), after.clone());
-            run_blocking(move || base.store.set_scrub_place(place.as_deref())).await?;
+            let (storage, position) = (storage.clone(), after.clone());
+            run_blocking(move || storage.store.set_scrub_position(position.as_deref())).await?;
             is_saved = true;
         }
         if after.is_none() {

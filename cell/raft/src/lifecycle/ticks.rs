@@ -10,9 +10,9 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::clock::{is_outvoted, median};
-use super::{Base, Inner, Running, answer};
+use super::{Inner, Running, Storage, handler};
 use crate::fault::Fault;
-use crate::network::{ASK_TIMEOUT, BootAnswer, Refusal, Request, Response, Tick};
+use crate::network::{BootResponse, REQUEST_TIMEOUT, Refusal, Request, Response, Tick};
 use crate::runtime::run_blocking;
 use crate::volume::KnownBoot;
 
@@ -22,7 +22,7 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// restarted in between.
 const COUNT_PERIOD: Duration = Duration::from_secs(60);
 
-pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running>) {
+pub(super) async fn run(inner: Arc<Inner>, storage: Arc<Storage>, running: Arc<Running>) {
     let mut timer = interval(PERIOD);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut counted = Instant::now();
@@ -30,19 +30,19 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
         timer.tick().await;
         if counted.elapsed() >= COUNT_PERIOD && !inner.options.is_alone() {
             counted = Instant::now();
-            let kept = base.clone();
-            let grown = run_blocking(move || kept.store.count_minute()).await;
-            match grown {
-                Ok(boot) => base.boot.store(boot.get(), std::sync::atomic::Ordering::Relaxed),
+            let kept = storage.clone();
+            let advanced = run_blocking(move || kept.store.advance_boot()).await;
+            match advanced {
+                Ok(boot) => storage.boot.store(boot.get(), std::sync::atomic::Ordering::Relaxed),
                 Err(error) => return running.faults.raise_io("failed to advance the boot counter", &error),
             }
         }
-        let request = Request::Tick(own(&inner, &base, Some(running.node)));
+        let request = Request::Tick(own_tick(&inner, &storage, Some(running.node)));
         let request = &request;
-        let mut asked: FuturesUnordered<_> =
-            inner.options.others().map(|peer| inner.links.ask(peer, request, ASK_TIMEOUT)).collect();
+        let mut pending: FuturesUnordered<_> =
+            inner.options.others().map(|peer| inner.links.request(peer, request, REQUEST_TIMEOUT)).collect();
         // Responses are handled as they arrive, because a newly started leader proposes nothing without them.
-        while let Some(answer) = asked.next().await {
+        while let Some(answer) = pending.next().await {
             let Ok(Response::Tick { tick, you_are_retired, you_are_rolled_back }) = answer else { continue };
             if you_are_retired {
                 return running.faults.raise(Fault::Removed);
@@ -50,16 +50,16 @@ pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running
             if you_are_rolled_back {
                 return running.faults.raise(Fault::RolledBack);
             }
-            hear(&inner, &running, &tick);
+            record_tick(&inner, &running, &tick);
         }
         set_time(&inner, &running);
     }
 }
 
-fn hear(inner: &Inner, running: &Running, tick: &Tick) {
-    let mut others = running.voters_clocks_but(tick.node);
+fn record_tick(inner: &Inner, running: &Running, tick: &Tick) {
+    let mut others = running.voters_clocks_except(tick.node);
     others.push(inner.seams.clock.now());
-    running.heard.note(tick, is_outvoted(tick.clock, &others));
+    running.peer_ticks.record(tick, is_outvoted(tick.clock, &others));
     set_time(inner, running);
 }
 
@@ -67,34 +67,34 @@ fn set_time(inner: &Inner, running: &Running) {
     inner.set_time(median(inner.seams.clock.now(), &running.voters_clocks()));
 }
 
-fn own(inner: &Inner, base: &Base, node: Option<NodeId>) -> Tick {
+fn own_tick(inner: &Inner, storage: &Storage, node: Option<NodeId>) -> Tick {
     Tick {
         node,
-        volume: base.store.identity.volume,
-        boot: base.boot(),
-        start: base.start,
+        volume: storage.store.identity.volume,
+        boot: storage.boot(),
+        start: storage.start,
         clock: inner.seams.clock.now(),
         level_supported: inner.options.level_supported,
     }
 }
 
 pub(super) async fn answer(inner: &Inner, tick: Tick) -> Result<Response, Refusal> {
-    let base = inner.base().ok_or(Refusal::NotRunning)?;
+    let storage = inner.storage().ok_or(Refusal::NotRunning)?;
     let running = inner.running();
     let (mut you_are_retired, mut you_are_rolled_back) = (false, false);
     if let (Some(running), Some(node)) = (&running, tick.node) {
-        hear(inner, running, &tick);
+        record_tick(inner, running, &tick);
         // Peers record the counter durably. This one may have been unreachable when the start was confirmed, and know
         // of a later one.
-        let said = KnownBoot { volume: tick.volume, boot: tick.boot, start: tick.start };
-        let compared = answer::compare(inner, &base, node, said).await;
+        let claimed = KnownBoot { volume: tick.volume, boot: tick.boot, start: tick.start };
+        let compared = handler::compare(inner, &storage, node, claimed).await;
         let verdict = compared.map_err(|error| Refusal::Failed(error.to_string()))?;
         // A retired node with the same ID in another cell of this name is irrelevant to the sender.
-        you_are_retired = is_retired(running, node) && !matches!(verdict, BootAnswer::Stranger);
-        you_are_rolled_back = matches!(verdict, BootAnswer::RolledBack);
+        you_are_retired = is_retired(running, node) && !matches!(verdict, BootResponse::ForeignVolume);
+        you_are_rolled_back = matches!(verdict, BootResponse::RolledBack);
     }
     let node = running.map(|running| running.node);
-    Ok(Response::Tick { tick: own(inner, &base, node), you_are_retired, you_are_rolled_back })
+    Ok(Response::Tick { tick: own_tick(inner, &storage, node), you_are_retired, you_are_rolled_back })
 }
 
 /// What was applied is committed: a retired node stays retired.

@@ -176,11 +176,11 @@ impl Cache {
     /// The last entry that can be purged while about `tail` bytes remain.
     pub(super) fn purgeable(&self, tail: u64) -> Option<u64> {
         let mut left = self.bytes_kept;
-        let can_go = |(_, len): &(u64, &u32)| {
+        let can_purge = |(_, len): &(u64, &u32)| {
             left -= u64::from(**len);
             left >= tail
         };
-        (self.first..).zip(&self.sizes).take_while(can_go).last().map(|(index, _)| index)
+        (self.first..).zip(&self.sizes).take_while(can_purge).last().map(|(index, _)| index)
     }
 }
 
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_durable_is_never_evicted() {
+    fn unflushed_entries_are_never_evicted() {
         let mut cache = filled(30, 10);
         assert_eq!(cache.read(0..10).1.len(), 10);
         cache.flushed(4, 0);
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_purge_past_the_end_leaves_an_empty_log_that_goes_on_after_it() {
+    fn a_purge_past_the_end_leaves_an_empty_log_that_continues_after_it() {
         let mut cache = filled(1000, 3);
         cache.purge(id(20));
         assert_eq!((cache.last(), cache.purged()), (Some(id(20)), Some(id(20))));
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_be_purged_leaves_the_tail() {
+    fn purging_leaves_the_tail() {
         let cache = filled(1000, 10);
         assert_eq!([1000, 35, 0].map(|tail| cache.purgeable(tail)), [None, Some(5), Some(9)]);
     }

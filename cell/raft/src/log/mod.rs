@@ -41,7 +41,7 @@ struct Shared {
     /// See [`Log::is_election_under_way`].
     election_ends_at: Mutex<Instant>,
     /// One permit for each KiB that may still be appended without a flush.
-    room: Arc<Semaphore>,
+    unflushed_permits: Arc<Semaphore>,
 }
 
 impl Log {
@@ -57,9 +57,9 @@ impl Log {
             Ok((vote, Cache::load(&loading, purged, cache_bytes_max)?))
         };
         let (vote, cached) = run_blocking(move || guarded(load)).await?;
-        let room = Arc::new(Semaphore::new(UNFLUSHED_KIB_MAX as usize));
+        let unflushed_permits = Arc::new(Semaphore::new(UNFLUSHED_KIB_MAX as usize));
         let (cached, vote, election_ends_at) = (Mutex::new(cached), Mutex::new(vote), Mutex::new(Instant::now()));
-        let shared = Arc::new(Shared { store, faults, cached, vote, election_ends_at, room });
+        let shared = Arc::new(Shared { store, faults, cached, vote, election_ends_at, unflushed_permits });
         let (writes, waiting) = mpsc::channel(WRITES_QUEUED_MAX);
         shared.faults.spawn(writer::run(shared.clone(), waiting));
         Ok(Self { shared, writes })

@@ -59,8 +59,10 @@ impl RaftLogStorage<TypeConfig> for Log {
             cached.truncations()
         };
         let kib = u32::try_from(bytes >> 10).unwrap_or(u32::MAX).clamp(1, UNFLUSHED_KIB_MAX);
-        let room = Semaphore::acquire_many_owned(Arc::clone(&self.shared.room), kib).await.map_err(|_| stopped())?;
-        self.write(Write::Append { rows, end, truncations, callback, room }).await
+        let permit = Semaphore::acquire_many_owned(Arc::clone(&self.shared.unflushed_permits), kib)
+            .await
+            .map_err(|_| stopped())?;
+        self.write(Write::Append { rows, end, truncations, callback, permit }).await
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {

@@ -26,7 +26,7 @@ pub(super) enum Write {
         end: u64,
         truncations: u64,
         callback: IOFlushed<TypeConfig>,
-        room: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
     },
     Vote {
         vote: Vote,
@@ -42,12 +42,12 @@ pub(super) enum Write {
 }
 
 /// The waiter to notify when a write is durable.
-enum Report {
+enum Completion {
     Appended {
         end: u64,
         truncations: u64,
         callback: IOFlushed<TypeConfig>,
-        room: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
     },
     /// A vote or a truncation.
     Done(oneshot::Sender<io::Result<()>>),
@@ -65,17 +65,17 @@ pub(super) async fn run(shared: Arc<Shared>, mut waiting: mpsc::Receiver<Write>)
     let mut group = Vec::new();
     while waiting.recv_many(&mut group, GROUP_MAX).await > 0 {
         let mut changes = Vec::new();
-        let reports: Vec<_> = group.drain(..).filter_map(|write| take_apart(write, &mut changes)).collect();
+        let completions: Vec<_> = group.drain(..).filter_map(|write| split_write(write, &mut changes)).collect();
         let store = shared.store.clone();
         let result = run_blocking(move || guarded(|| commit(&store, changes))).await;
         if let Err(error) = &result {
             shared.faults.raise_io("failed to write the log", error);
             // Closes the queue before reporting the error, so that no caller waits for a permit that never comes.
             waiting.close();
-            shared.room.close();
+            shared.unflushed_permits.close();
         }
-        for report in reports {
-            report.tell(&shared, &result);
+        for completion in completions {
+            completion.notify(&shared, &result);
         }
         if result.is_err() {
             return;
@@ -83,24 +83,24 @@ pub(super) async fn run(shared: Arc<Shared>, mut waiting: mpsc::Receiver<Write>)
     }
 }
 
-fn take_apart(write: Write, changes: &mut Vec<Change>) -> Option<Report> {
+fn split_write(write: Write, changes: &mut Vec<Change>) -> Option<Completion> {
     match write {
-        Write::Append { rows, end, truncations, callback, room } => {
+        Write::Append { rows, end, truncations, callback, permit } => {
             let index = end - rows.len() as u64;
             match changes.last_mut() {
                 _ if rows.is_empty() => {}
                 Some(Change::Append(first, before)) if *first + before.len() as u64 == index => before.extend(rows),
                 _ => changes.push(Change::Append(index, rows)),
             }
-            Some(Report::Appended { end, truncations, callback, room })
+            Some(Completion::Appended { end, truncations, callback, permit })
         }
         Write::Vote { vote, done } => {
             changes.push(Change::Vote(vote));
-            Some(Report::Done(done))
+            Some(Completion::Done(done))
         }
         Write::Truncate { keep, done } => {
             changes.push(Change::Truncate(keep));
-            Some(Report::Done(done))
+            Some(Completion::Done(done))
         }
         Write::Purge { upto } => {
             changes.push(Change::Purge(upto));
@@ -109,18 +109,18 @@ fn take_apart(write: Write, changes: &mut Vec<Change>) -> Option<Report> {
     }
 }
 
-impl Report {
-    fn tell(self, shared: &Shared, result: &io::Result<()>) {
+impl Completion {
+    fn notify(self, shared: &Shared, result: &io::Result<()>) {
         let result = match result {
             Ok(()) => Ok(()),
             Err(e) => Err(io::Error::new(e.kind(), e.to_string())),
         };
         match self {
-            Self::Appended { end, truncations, callback, room } => {
+            Self::Appended { end, truncations, callback, permit } => {
                 if result.is_ok() {
                     shared.cached().flushed(end, truncations);
                 }
-                drop(room);
+                drop(permit);
                 callback.io_completed(result);
             }
             // openraft may have been dropped while it waited.

@@ -17,7 +17,7 @@ use crate::codec::{decode_membership, encode_membership};
 use crate::types::{Entry, LogId, Replies, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
 
 /// After applying for this long, the task yields, because other tasks may share its thread.
-const TURN_MAX: Duration = Duration::from_millis(5);
+const YIELD_AFTER: Duration = Duration::from_millis(5);
 
 impl RaftStateMachine<TypeConfig> for Machine {
     type SnapshotData = Snapshot;
@@ -34,12 +34,12 @@ impl RaftStateMachine<TypeConfig> for Machine {
     {
         let mut since = Instant::now();
         while let Some((entry, responder)) = entries.try_next().await? {
-            self.wait_for_room().await?;
-            let replies = self.apply_entry(&entry).map_err(|error| self.broken(error))?;
+            self.wait_for_checkpoint().await?;
+            let replies = self.apply_entry(&entry).map_err(|error| self.raise_core_error(error))?;
             if let Some(responder) = responder {
                 responder.send(replies);
             }
-            if since.elapsed() >= TURN_MAX {
+            if since.elapsed() >= YIELD_AFTER {
                 yield_now().await;
                 since = Instant::now();
             }
@@ -73,7 +73,7 @@ impl Machine {
         let (replies, is_due_changed) = {
             // Decoding needs no lock.
             let batch = match &entry.payload {
-                EntryPayload::Normal(record) => Some(record.take_batch()?),
+                EntryPayload::Normal(encoded) => Some(encoded.take_batch()?),
                 _ => None,
             };
             if let Some(batch) = &batch {
@@ -92,8 +92,8 @@ impl Machine {
                     Vec::new()
                 }
             };
-            self.shared.press_checkpoint(&mut slot);
-            (replies, slot.note_unwritten(self.shared.limits))
+            self.shared.expedite_checkpoint(&mut slot);
+            (replies, slot.update_deadline(self.shared.limits))
         };
         if is_due_changed {
             self.shared.dirty.notify_one();

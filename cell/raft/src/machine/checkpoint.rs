@@ -11,10 +11,10 @@ use openraft::{RaftSnapshotBuilder, ServerState};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{Machine, Shared, Slot, Snapshot, Throttle};
-use crate::leisure::{at_leisure, give_way};
+use super::{Backpressure, Machine, Shared, Slot, Snapshot};
 use crate::log::Log;
 use crate::runtime::run_blocking;
+use crate::throttle::{pause_point, throttled};
 use crate::types::{LogId, Metrics, TypeConfig};
 use crate::volume::{core_error, guarded};
 
@@ -50,18 +50,18 @@ const STAGGER_STEPS: u32 = 5;
 
 /// Checkpoints that become due at shorter intervals are written at full speed. With a longer interval, the write may be
 /// throttled for half of the excess.
-const HASTY_PERIOD: Duration = Duration::from_secs(2);
+const UNTHROTTLED_PERIOD: Duration = Duration::from_secs(2);
 
 /// The delay from a checkpoint to one that converts the next part of an old file. The conversion waits while regular
 /// checkpoints become due sooner.
 const CONVERSION_PAUSE: Duration = Duration::from_secs(1);
 
 /// A snapshot trigger that has had no effect after this time was dropped by openraft.
-const TELL_AGAIN: Duration = Duration::from_secs(1);
+const TRIGGER_RETRY: Duration = Duration::from_secs(1);
 
 /// How often the leader checks whether a snapshot transfer still needs the log. Checking only after checkpoints is not
 /// enough: a move into this cell may be waiting for a shorter log, and then no checkpoint becomes due.
-const PINNED_LOOK_INTERVAL: Duration = Duration::from_secs(5);
+const PINNED_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The log kept for a slow follower may reach this multiple of a checkpoint plus the tail, however small the state is.
 const SLOW_LOG_MULTIPLE: u64 = 4;
@@ -131,8 +131,8 @@ async fn write(machine: &Machine, written: &Notify) {
         }
         // The write has its own task, which outlives this one. A stopping replica writes its final checkpoint after
         // that write completes.
-        let (writer, leisure) = (machine.clone(), machine.leisure());
-        let writing = machine.shared.faults.spawn(async move { writer.write_checkpoint(leisure).await });
+        let (writer, throttle_budget) = (machine.clone(), machine.throttle_budget());
+        let writing = machine.shared.faults.spawn(async move { writer.write_checkpoint(throttle_budget).await });
         if !matches!(writing.await, Ok(Ok(()))) {
             return;
         }
@@ -147,10 +147,10 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
         tokio::select! {
             biased;
             () = written.notified() => {}
-            () = sleep(PINNED_LOOK_INTERVAL), if is_pinned => {}
+            () = sleep(PINNED_POLL_INTERVAL), if is_pinned => {}
         }
         let Some(durable) = machine.durable() else { continue };
-        if !tell(raft, durable).await {
+        if !register_snapshot(raft, durable).await {
             return;
         }
         // Only a leader sends snapshots. A new leader sends its own, so the log after this one is not needed.
@@ -162,9 +162,9 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
         let replication = raft.metrics().borrow_watched().replication.clone().unwrap_or_default();
         let matched = |node| Some(replication.get(&node)?.as_ref()?.index);
         // A wipe must not purge entries that a follower needs to catch up.
-        let unwanted = machine.shared.unwanted.load(Ordering::Relaxed);
-        let unwanted = replication.keys().map(|node| matched(*node).unwrap_or(0)).fold(unwanted, u64::min);
-        let purgeable = log.purgeable(tail_bytes).max((unwanted > log.size().1).then_some(unwanted));
+        let purge_upto = machine.shared.purge_upto.load(Ordering::Relaxed);
+        let purge_upto = replication.keys().map(|node| matched(*node).unwrap_or(0)).fold(purge_upto, u64::min);
+        let purgeable = log.purgeable(tail_bytes).max((purge_upto > log.size().1).then_some(purge_upto));
         // The order matters: a transfer that completes between these two reads is counted twice instead of being
         // missed.
         let pinned_at = machine.pinned_index();
@@ -186,7 +186,7 @@ async fn purge(machine: &Machine, log: &Log, raft: &openraft::Raft<TypeConfig, M
 }
 
 /// Makes openraft register a durable checkpoint as its snapshot. Returns false if openraft has stopped.
-async fn tell(raft: &openraft::Raft<TypeConfig, Machine>, durable: LogId) -> bool {
+async fn register_snapshot(raft: &openraft::Raft<TypeConfig, Machine>, durable: LogId) -> bool {
     let mut metrics = raft.metrics();
     let is_known = |metrics: &Metrics| metrics.snapshot.is_some_and(|snapshot| snapshot >= durable);
     // openraft drops the trigger while it builds an older snapshot for a follower, so it is repeated until it takes
@@ -195,13 +195,13 @@ async fn tell(raft: &openraft::Raft<TypeConfig, Machine>, durable: LogId) -> boo
         if raft.trigger().snapshot().await.is_err() {
             return false;
         }
-        let noticed = async {
+        let notified = async {
             while !is_known(&metrics.borrow_watched()) {
                 metrics.changed().await?;
             }
             Ok::<_, openraft::async_runtime::watch::RecvError>(())
         };
-        if let Ok(Err(_)) = tokio::time::timeout(TELL_AGAIN, noticed).await {
+        if let Ok(Err(_)) = tokio::time::timeout(TRIGGER_RETRY, notified).await {
             return false;
         }
     }
@@ -218,24 +218,24 @@ impl Machine {
     /// Requests a purge up to this entry. It removes only entries that a checkpoint covers and that neither a follower
     /// nor the backup needs.
     pub(crate) fn request_purge(&self, upto: u64) {
-        self.shared.unwanted.fetch_max(upto, Ordering::Relaxed);
+        self.shared.purge_upto.fetch_max(upto, Ordering::Relaxed);
         self.shared.may_purge.notify_one();
     }
 
     /// Whether a follower that lacks this entry must get a snapshot instead.
-    pub(crate) fn is_given_up(&self, index: u64) -> bool {
+    pub(crate) fn needs_snapshot(&self, index: u64) -> bool {
         index < self.shared.first_to_send.load(Ordering::Relaxed)
     }
 
     async fn until_due(&self) {
         loop {
-            let noticed = self.shared.dirty.notified();
+            let notified = self.shared.dirty.notified();
             let due_at = self.slot().unwritten.map(|unwritten| unwritten.due_at);
             match due_at {
-                None => noticed.await,
+                None => notified.await,
                 Some(at) if at <= Instant::now() => return,
                 // The next iteration checks whether it is still due.
-                Some(at) => drop(tokio::time::timeout_at(at, noticed).await),
+                Some(at) => drop(tokio::time::timeout_at(at, notified).await),
             }
         }
     }
@@ -254,7 +254,7 @@ impl Machine {
     /// without bound.
     ///
     /// It must not wait for anything else, because openraft registers checkpoints on the task that applies entries.
-    pub(super) async fn wait_for_room(&self) -> io::Result<()> {
+    pub(super) async fn wait_for_checkpoint(&self) -> io::Result<()> {
         loop {
             let mut written = std::pin::pin!(self.shared.written.notified());
             // From here on, no completion of a checkpoint is missed.
@@ -265,7 +265,7 @@ impl Machine {
             let now = Instant::now();
             let (is_due, until) = {
                 let slot = self.slot();
-                (slot.is_due(self.shared.limits), slot.throttle.holds_until(now))
+                (slot.is_due(self.shared.limits), slot.backpressure.paused_until(now))
             };
             if !is_due && until.is_none() {
                 return Ok(());
@@ -289,28 +289,28 @@ impl Machine {
     }
 
     /// How long the due checkpoint may be throttled and still finish well before the next one is due.
-    fn leisure(&self) -> Duration {
+    fn throttle_budget(&self) -> Duration {
         let slot = self.slot();
         let age = slot.unwritten.map_or(Duration::ZERO, |unwritten| unwritten.since.elapsed());
         // Nothing waits for a checkpoint that is not full. The next one is merely a little larger.
-        if slot.is_due(self.shared.limits) { age.saturating_sub(HASTY_PERIOD) / 2 } else { age }
+        if slot.is_due(self.shared.limits) { age.saturating_sub(UNTHROTTLED_PERIOD) / 2 } else { age }
     }
 
-    async fn write_checkpoint(&self, leisure: Duration) -> io::Result<()> {
-        let _one_at_a_time = self.shared.writing.lock().await;
+    async fn write_checkpoint(&self, throttle_budget: Duration) -> io::Result<()> {
+        let _write_lock = self.shared.writing.lock().await;
         let (checkpoint, generation) = {
             let mut slot = self.slot();
             let Some(checkpoint) = slot.state.begin_checkpoint() else {
                 return Ok(());
             };
-            (slot.unwritten, slot.throttle) = (None, Throttle::default());
+            (slot.unwritten, slot.backpressure) = (None, Backpressure::default());
             (checkpoint, slot.generation)
         };
         let _writing = Writing::begin(&self.shared);
-        let (is_awaited, until) = (self.shared.is_awaited.clone(), Instant::now() + leisure);
-        let has_time = move || Instant::now() < until && !is_awaited.load(Ordering::Relaxed);
-        let write = move || checkpoint.write_in_steps(give_way).map_err(core_error);
-        let written = run_blocking(move || at_leisure(has_time, || guarded(write))).await;
+        let (is_awaited, until) = (self.shared.is_awaited.clone(), Instant::now() + throttle_budget);
+        let may_pause = move || Instant::now() < until && !is_awaited.load(Ordering::Relaxed);
+        let write = move || checkpoint.write_in_steps(pause_point).map_err(core_error);
+        let written = run_blocking(move || throttled(may_pause, || guarded(write))).await;
         let written = written.inspect_err(|e| self.shared.faults.raise_io("failed to write a checkpoint", e))?;
         let mut slot = self.slot();
         if slot.generation == generation {
@@ -341,7 +341,7 @@ impl Slot {
     }
 
     /// Updates the deadline of the next checkpoint after an entry was applied. Returns whether it changed.
-    pub(super) fn note_unwritten(&mut self, limits: Limits) -> bool {
+    pub(super) fn update_deadline(&mut self, limits: Limits) -> bool {
         let since = self.unwritten.map_or_else(Instant::now, |unwritten| unwritten.since);
         let age_max =
             limits.age_max(self.changed(limits), self.state.stats().rows_changed as u64, self.state.total_bytes());
@@ -353,11 +353,11 @@ impl Slot {
 impl Shared {
     /// Called after an entry was applied. Stops throttling the current checkpoint once the next one is half full,
     /// because the load has risen and `apply` would soon wait for it.
-    pub(super) fn press_checkpoint(&self, slot: &mut Slot) {
+    pub(super) fn expedite_checkpoint(&self, slot: &mut Slot) {
         let fullness = self.limits.fullness(slot.changed(self.limits));
         if fullness >= 0.5 && self.is_writing.load(Ordering::SeqCst) {
             self.is_awaited.store(true, Ordering::Relaxed);
-            slot.throttle.note_applied(fullness, Instant::now());
+            slot.backpressure.note_applied(fullness, Instant::now());
         }
     }
 }

@@ -2,11 +2,11 @@
 //! writes checkpoints.
 
 mod apply;
+mod backpressure;
 mod checkpoint;
 mod pin;
 mod rewrite;
 mod snapshot;
-mod throttle;
 mod trailing;
 mod unsent;
 
@@ -19,10 +19,10 @@ use tokio::sync::Notify;
 use crate::fault::{Fault, Faults};
 use crate::seams::Volume;
 use crate::types::LogId;
+use backpressure::Backpressure;
 pub(crate) use checkpoint::{Limits, run as run_checkpoints};
 pub(crate) use rewrite::StateCopy;
 pub(crate) use snapshot::{Incoming, Snapshot, meta as snapshot_meta};
-use throttle::Throttle;
 
 /// Receives the effects of applied entries. It is called on every replica right after each entry, with no lock held and
 /// from one task at a time. It must not block.
@@ -45,7 +45,7 @@ struct Shared {
     /// Entries before this index are not sent to followers. Their purge has been requested from openraft.
     first_to_send: AtomicU64,
     /// The entries up to this one are to be purged, however short the log is.
-    unwanted: AtomicU64,
+    purge_upto: AtomicU64,
     /// Signals that a checkpoint has been written or a purge has been requested.
     may_purge: Notify,
     /// Set when reading a snapshot fails, and cleared by the leader's maintenance task.
@@ -75,12 +75,12 @@ struct Slot {
     /// The timing of changes that are not in a checkpoint yet, if there are any.
     unwritten: Option<checkpoint::Unwritten>,
     /// Applies only while a checkpoint is being written.
-    throttle: Throttle,
+    backpressure: Backpressure,
 }
 
 impl Slot {
     fn new(state: State, generation: u64) -> Self {
-        Self { state, generation, unwritten: None, throttle: Throttle::default() }
+        Self { state, generation, unwritten: None, backpressure: Backpressure::default() }
     }
 }
 
@@ -99,7 +99,7 @@ impl Machine {
             trailing: Mutex::default(),
             unsent: Mutex::default(),
             first_to_send: AtomicU64::new(0),
-            unwanted: AtomicU64::new(0),
+            purge_upto: AtomicU64::new(0),
             may_purge: Notify::new(),
             is_unreadable: AtomicBool::new(false),
             writing: tokio::sync::Mutex::new(()),
@@ -140,17 +140,17 @@ impl Machine {
     fn slot(&self) -> MutexGuard<'_, Slot> {
         // A panic inside the core leaves an inconsistent state. The process must then exit, or it would appear healthy
         // while its tasks die here one by one.
-        let broken = |_: &_| self.shared.faults.raise(Fault::Panicked);
-        self.shared.slot.lock().inspect_err(broken).expect("the core does not panic")
+        let on_poison = |_: &_| self.shared.faults.raise(Fault::Panicked);
+        self.shared.slot.lock().inspect_err(on_poison).expect("the core does not panic")
     }
 
     /// Reads data that may be damaged. Damage raises a fault, which stops this replica, and the result is `None`.
     pub(crate) fn query<T>(&self, query: impl FnOnce(&State) -> Result<T, cell_core::Error>) -> Option<T> {
-        self.read(query).map_err(|error| self.broken(error)).ok()
+        self.read(query).map_err(|error| self.raise_core_error(error)).ok()
     }
 
     /// Raises the fault for an error of the core, which always means that this replica is broken.
-    fn broken(&self, error: cell_core::Error) -> std::io::Error {
+    fn raise_core_error(&self, error: cell_core::Error) -> std::io::Error {
         if let cell_core::Error::Diverged { .. } = &error {
             self.shared.faults.raise(Fault::Diverged(error.to_string()));
             return std::io::Error::other(error);

@@ -15,7 +15,7 @@ use super::trailing::Trailing;
 const PIN_MAX: Duration = Duration::from_secs(600);
 
 /// After this time without a chunk a transfer counts as interrupted: longer than one chunk may take.
-const SILENCE: Duration = Duration::from_secs(15);
+const STALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) struct Pin {
     reader: Arc<SnapshotReader>,
@@ -43,8 +43,8 @@ impl Machine {
         let mut pin = self.pin_slot();
         let same = pin.take().filter(|pin| Arc::ptr_eq(&pin.reader, reader));
         let mut bytes_by_node = same.map(|pin| pin.bytes_by_node).unwrap_or_default();
-        let taken = bytes_by_node.entry(node).or_default();
-        *taken = if is_first { bytes } else { *taken + bytes };
+        let accepted = bytes_by_node.entry(node).or_default();
+        *accepted = if is_first { bytes } else { *accepted + bytes };
         *pin = Some(Pin { reader: reader.clone(), used: Instant::now(), bytes_by_node });
     }
 
@@ -66,7 +66,8 @@ impl Machine {
     ///
     /// `purgeable` returns the last entry that is followed by the given number of log bytes.
     pub(super) fn unpin_if_outgrown(&self, purgeable: impl FnOnce(u64) -> Option<u64>) {
-        let is_outgrown = |pin: &mut Pin| pin.used.elapsed() > SILENCE && purgeable(pin.bytes_sent()) > pin.index();
+        let is_outgrown =
+            |pin: &mut Pin| pin.used.elapsed() > STALL_TIMEOUT && purgeable(pin.bytes_sent()) > pin.index();
         if let Some(pin) = self.pin_slot().take_if(is_outgrown) {
             tracing::info!(
                 bytes_sent = pin.bytes_sent(),

@@ -11,9 +11,9 @@ use tokio::time::Instant;
 
 use super::Machine;
 use crate::fault::Fault;
-use crate::leisure::at_leisure;
 use crate::runtime::run_blocking;
-use crate::volume::{COMPACTING_FILE, STATE_FILE, core_error, guarded, open_database, remove_if_there};
+use crate::throttle::throttled;
+use crate::volume::{COMPACTING_FILE, STATE_FILE, core_error, guarded, open_database, remove_if_exists};
 
 /// The size of the rows in one commit of the copy. Each commit also writes the allocator's state, so small ones waste
 /// writes.
@@ -21,7 +21,7 @@ const STEP_BYTES: usize = if cfg!(test) { 64 << 10 } else { 8 << 20 };
 
 /// A step is throttled only for this long. It also repeats what checkpoints wrote during the step before, so under heavy load
 /// throttled steps would grow longer without end.
-const STEP_LEISURE: Duration = Duration::from_millis(500);
+const STEP_THROTTLE_MAX: Duration = Duration::from_millis(500);
 
 /// A copy in progress. It must be consumed by [`StateCopy::switch`] or [`StateCopy::close`], because closing its file
 /// blocks.
@@ -38,7 +38,7 @@ impl Machine {
     pub(crate) async fn begin_copy(&self, cache_bytes: usize) -> io::Result<StateCopy> {
         let volume = self.shared.volume.clone();
         let create = move || {
-            remove_if_there(&*volume, COMPACTING_FILE)?;
+            remove_if_exists(&*volume, COMPACTING_FILE)?;
             open_database(&*volume, COMPACTING_FILE, cache_bytes, |_| Ok(()))
         };
         let database = run_blocking(create).await?;
@@ -53,10 +53,10 @@ impl StateCopy {
     /// Copies the next rows. Returns true when all rows are copied.
     pub(crate) async fn step(&mut self) -> io::Result<bool> {
         let mut rewrite = self.take()?;
-        let until = Instant::now() + STEP_LEISURE;
+        let until = Instant::now() + STEP_THROTTLE_MAX;
         let step = move || rewrite.step(STEP_BYTES).map(|is_complete| (rewrite, is_complete)).map_err(core_error);
         let (rewrite, is_complete) =
-            run_blocking(move || at_leisure(move || Instant::now() < until, || guarded(step))).await?;
+            run_blocking(move || throttled(move || Instant::now() < until, || guarded(step))).await?;
         self.rewrite = Some(rewrite);
         Ok(is_complete)
     }

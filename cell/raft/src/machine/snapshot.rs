@@ -12,7 +12,7 @@ use super::apply::stored_membership;
 use super::{Machine, Slot};
 use crate::runtime::run_blocking;
 use crate::types::{SnapshotMeta, TypeConfig, log_id};
-use crate::volume::{INCOMING_FILE, STATE_FILE, core_error, guarded, open_database, remove_if_there};
+use crate::volume::{INCOMING_FILE, STATE_FILE, core_error, guarded, open_database, remove_if_exists};
 
 /// A snapshot is copied within the process only at startup.
 const COPY_CHUNK_BYTES: usize = 1 << 20;
@@ -47,7 +47,7 @@ impl Machine {
 
     /// The last durable checkpoint, even if it is empty.
     pub(super) fn newest_snapshot(&self) -> io::Result<SnapshotOf<TypeConfig, Snapshot>> {
-        let reader = self.read(State::snapshot).map_err(|error| self.broken(error))?;
+        let reader = self.read(State::snapshot).map_err(|error| self.raise_core_error(error))?;
         outgoing(Arc::new(reader))
     }
 
@@ -100,7 +100,7 @@ impl Machine {
     async fn copy(&self, reader: Arc<SnapshotReader>) -> io::Result<Incoming> {
         let volume = self.shared.volume.clone();
         let copy = move || {
-            remove_if_there(&*volume, INCOMING_FILE)?;
+            remove_if_exists(&*volume, INCOMING_FILE)?;
             let header = reader.header().clone();
             let database = open_database(&*volume, INCOMING_FILE, COPY_CACHE_BYTES, |_| Ok(()))?;
             let mut writer = SnapshotWriter::create(database, header.clone()).map_err(core_error)?;

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 /// The log is not kept for a follower that has made no progress for this long. It may be down, and a move into this
 /// cell needs a short log.
-const STANDSTILL_MAX: Duration = Duration::from_secs(15);
+const STALL_MAX: Duration = Duration::from_secs(15);
 
 /// The limit on the total time to catch up, because a follower may be slower than the cell.
 const CATCH_UP_MAX: Duration = Duration::from_secs(600);
@@ -38,9 +38,9 @@ impl Trailing {
             if let Some(index) = matched(*node).filter(|index| *index > progress.index) {
                 (progress.index, progress.reached_at) = (index, Instant::now());
             }
-            let goes_on =
-                progress.reached_at.elapsed() <= STANDSTILL_MAX && progress.installed_at.elapsed() <= CATCH_UP_MAX;
-            goes_on && Some(progress.index) < purgeable
+            let is_progressing =
+                progress.reached_at.elapsed() <= STALL_MAX && progress.installed_at.elapsed() <= CATCH_UP_MAX;
+            is_progressing && Some(progress.index) < purgeable
         });
         self.0.values().map(|progress| progress.index).min()
     }

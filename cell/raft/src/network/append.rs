@@ -10,17 +10,17 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use super::frame::{Frame, decode, encode_append};
-use super::link::Wire;
-use super::message::Appended;
+use super::link::Multiplexer;
+use super::message::AppendResponse;
 use super::{APPEND_PROGRESS_TIMEOUT, APPENDS_IN_FLIGHT_BYTES_MAX, APPENDS_IN_FLIGHT_MAX, Error};
 use crate::machine::Machine;
 use crate::types::TypeConfig;
 
 /// Sends append requests and yields their responses concurrently, until either side stops.
 pub(super) struct Pipeline<S> {
-    wire: Arc<Wire>,
+    mux: Arc<Multiplexer>,
     session: u64,
-    answers: mpsc::Receiver<bytes::Bytes>,
+    responses: mpsc::Receiver<bytes::Bytes>,
     /// The ID of the target node.
     to: u64,
     machine: Machine,
@@ -39,15 +39,15 @@ impl<S> Pipeline<S>
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin,
 {
-    pub(super) fn open(wire: Arc<Wire>, to: u64, machine: Machine, input: S) -> Result<Self, Error> {
-        let (session, answers) = wire.open_session()?;
+    pub(super) fn open(mux: Arc<Multiplexer>, to: u64, machine: Machine, input: S) -> Result<Self, Error> {
+        let (session, responses) = mux.open_session()?;
         let (input, in_flight, bytes_in_flight) = (Some(input), VecDeque::new(), 0);
         let deadline = Instant::now() + APPEND_PROGRESS_TIMEOUT;
         let bytes_in_flight_max = 0;
         Ok(Self {
-            wire,
+            mux,
             session,
-            answers,
+            responses,
             to,
             machine,
             input,
@@ -61,7 +61,7 @@ where
     /// Returns the next response, or `None` after the response to the last request.
     pub(super) async fn next(&mut self) -> Option<Result<AppendResult<TypeConfig>, Error>> {
         loop {
-            let has_room = self.in_flight.len() < APPENDS_IN_FLIGHT_MAX
+            let has_capacity = self.in_flight.len() < APPENDS_IN_FLIGHT_MAX
                 && (self.bytes_in_flight < self.bytes_in_flight_max || self.in_flight.is_empty());
             let is_waiting = !self.in_flight.is_empty();
             let has_input = self.input.is_some();
@@ -72,10 +72,10 @@ where
             let next = poll_fn(|context| input.as_mut().expect("guarded").poll_next_unpin(context));
             tokio::select! {
                 biased;
-                answer = timeout_at(self.deadline, self.answers.recv()), if is_waiting => {
-                    return Some(self.answered(answer.map_err(|_| Error::TimedOut)));
+                response = timeout_at(self.deadline, self.responses.recv()), if is_waiting => {
+                    return Some(self.handle_response(response.map_err(|_| Error::TimedOut)));
                 }
-                request = next, if has_room && has_input => {
+                request = next, if has_capacity && has_input => {
                     match request {
                         None => self.input = None,
                         Some(request) => {
@@ -91,7 +91,7 @@ where
 
     async fn send(&mut self, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), Error> {
         // Heartbeats have no entries, and are still sent.
-        if request.entries.first().is_some_and(|entry| self.machine.is_given_up(entry.log_id.index)) {
+        if request.entries.first().is_some_and(|entry| self.machine.needs_snapshot(entry.log_id.index)) {
             return Err(Error::TooFarBehind);
         }
         let body = encode_append(request);
@@ -101,19 +101,22 @@ where
         self.bytes_in_flight += body.len();
         self.in_flight.push_back(body.len());
         let frame = Frame::Append { session: self.session, to: self.to, body };
-        timeout_at(self.deadline, self.wire.send(frame)).await.map_err(|_| Error::TimedOut)?
+        timeout_at(self.deadline, self.mux.send(frame)).await.map_err(|_| Error::TimedOut)?
     }
 
-    fn answered(&mut self, answer: Result<Option<bytes::Bytes>, Error>) -> Result<AppendResult<TypeConfig>, Error> {
-        let body = answer?.ok_or(Error::Broken)?;
+    fn handle_response(
+        &mut self,
+        response: Result<Option<bytes::Bytes>, Error>,
+    ) -> Result<AppendResult<TypeConfig>, Error> {
+        let body = response?.ok_or(Error::Broken)?;
         self.bytes_in_flight -= self.in_flight.pop_front().unwrap_or(0);
         self.bytes_in_flight_max = APPENDS_IN_FLIGHT_BYTES_MAX;
         self.deadline = Instant::now() + APPEND_PROGRESS_TIMEOUT;
         match decode(&body)? {
-            Appended::Ok(matching) => Ok(Ok(matching)),
-            Appended::Conflict(log_id) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
-            Appended::HigherVote(vote) => Ok(Err(AppendError::HigherVote(vote))),
-            Appended::Refused(refusal) => Err(Error::Refused(refusal)),
+            AppendResponse::Ok(matching) => Ok(Ok(matching)),
+            AppendResponse::Conflict(log_id) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
+            AppendResponse::HigherVote(vote) => Ok(Err(AppendError::HigherVote(vote))),
+            AppendResponse::Refused(refusal) => Err(Error::Refused(refusal)),
         }
     }
 }

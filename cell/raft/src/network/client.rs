@@ -109,8 +109,8 @@ impl RaftNetworkV2<TypeConfig> for Client {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
-        let mut answers = self.stream_append(stream::iter([request]), option).await?;
-        answers.next().await.unwrap_or_else(|| Err(rpc_error(Error::Broken)))
+        let mut responses = self.stream_append(stream::iter([request]), option).await?;
+        responses.next().await.unwrap_or_else(|| Err(rpc_error(Error::Broken)))
     }
 
     fn stream_append<'s, S>(
@@ -125,16 +125,16 @@ impl RaftNetworkV2<TypeConfig> for Client {
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         Box::pin(async move {
-            let wire = self.end.step(self.appends.connected()).await?;
-            let pipeline = Pipeline::open(wire, self.target, self.machine.clone(), input).map_err(rpc_error)?;
-            let answers = stream::unfold(Some((pipeline, &mut self.end)), |going| async move {
-                let (mut pipeline, end) = going?;
-                let answer = end.step(async { pipeline.next().await.transpose() }).await.transpose()?;
+            let mux = self.end.step(self.appends.connected()).await?;
+            let pipeline = Pipeline::open(mux, self.target, self.machine.clone(), input).map_err(rpc_error)?;
+            let responses = stream::unfold(Some((pipeline, &mut self.end)), |state| async move {
+                let (mut pipeline, end) = state?;
+                let response = end.step(async { pipeline.next().await.transpose() }).await.transpose()?;
                 // After any response but a success, the requests that followed it are void.
-                let rest = matches!(answer, Ok(Ok(_))).then_some((pipeline, end));
-                Some((answer, rest))
+                let rest = matches!(response, Ok(Ok(_))).then_some((pipeline, end));
+                Some((response, rest))
             });
-            Ok(answers.boxed())
+            Ok(responses.boxed())
         })
     }
 
@@ -143,7 +143,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
         request: VoteRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::Vote(request)).await? {
+        match self.request(&Request::Vote(request)).await? {
             Response::Vote(response) => Ok(response),
             _ => Err(rpc_error(Error::Malformed)),
         }
@@ -154,7 +154,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
         request: VoteRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::PreVote(request)).await? {
+        match self.request(&Request::PreVote(request)).await? {
             Response::Vote(response) => Ok(response),
             _ => Err(rpc_error(Error::Malformed)),
         }
@@ -182,7 +182,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
         request: TransferLeaderRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::TransferLeader(request)).await? {
+        match self.request(&Request::TransferLeader(request)).await? {
             Response::TransferLeader(response) => Ok(response),
             _ => Err(rpc_error(Error::Malformed)),
         }
@@ -192,7 +192,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
 impl Client {
     /// Waits longer than openraft's suggested timeout, which is less than an election. A vote is answered only after an
     /// fsync, and a late one still counts.
-    async fn ask(&mut self, request: &Request) -> Result<Response, RPCError<TypeConfig>> {
+    async fn request(&mut self, request: &Request) -> Result<Response, RPCError<TypeConfig>> {
         self.end.step(self.small.request(self.target, request, APPEND_PROGRESS_TIMEOUT)).await
     }
 }

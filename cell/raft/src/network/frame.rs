@@ -98,14 +98,14 @@ pub(super) fn decode_append(mut bytes: Bytes) -> Result<AppendEntriesRequest<Typ
     while !bytes.is_empty() {
         entries.push(decode_entry(&part(&mut bytes)?).map_err(|_| Error::Malformed)?);
     }
-    if !follow_each_other(prev_log_id, &entries) {
+    if !are_consecutive(prev_log_id, &entries) {
         return Err(Error::Malformed);
     }
     Ok(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit })
 }
 
 /// Whether the entries are consecutive. openraft assumes so, and would acknowledge a gap and leave a hole in the log.
-fn follow_each_other(prev: Option<LogId>, entries: &[Entry]) -> bool {
+fn are_consecutive(prev: Option<LogId>, entries: &[Entry]) -> bool {
     let ids = || prev.into_iter().chain(entries.iter().map(|entry| entry.log_id));
     let is_first = prev.is_some() || entries.first().is_none_or(|entry| entry.log_id.index == 0);
     is_first && ids().zip(ids().skip(1)).all(|(one, next)| next.index == one.index + 1 && next > one)
@@ -127,26 +127,29 @@ mod tests {
     use openraft::EntryPayload;
 
     use super::*;
-    use crate::types::{LeaderId, Record};
+    use crate::types::{EncodedBatch, LeaderId};
 
     #[test]
-    fn an_append_survives_its_bytes() {
+    fn an_append_round_trips() {
         let id = |index| LogId { leader_id: LeaderId { term: 4, node_id: 1 }, index };
         let request = AppendEntriesRequest::<TypeConfig> {
             vote: Vote::new_committed(4, 1),
             prev_log_id: Some(id(6)),
             entries: vec![
                 Entry { log_id: id(7), payload: EntryPayload::Blank },
-                Entry { log_id: id(8), payload: EntryPayload::Normal(Record::received(Bytes::from_static(b"x"))) },
+                Entry {
+                    log_id: id(8),
+                    payload: EntryPayload::Normal(EncodedBatch::received(Bytes::from_static(b"x"))),
+                },
             ],
             leader_commit: Some(id(5)),
         };
-        let again = decode_append(encode_append(&request)).unwrap();
+        let decoded = decode_append(encode_append(&request)).unwrap();
         assert_eq!(
-            (again.vote, again.prev_log_id, again.leader_commit),
+            (decoded.vote, decoded.prev_log_id, decoded.leader_commit),
             (request.vote, request.prev_log_id, request.leader_commit)
         );
-        assert_eq!(again.entries, request.entries);
+        assert_eq!(decoded.entries, request.entries);
     }
 
     fn append(prev: Option<(u64, u64)>, entries: &[(u64, u64)]) -> Bytes {
@@ -160,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_that_do_not_follow_each_other_are_refused() {
+    fn non_consecutive_entries_are_refused() {
         for (prev, entries) in [
             (Some((4, 6)), &[(4, 8)][..]),
             (Some((4, 6)), &[(4, 7), (4, 9)]),
@@ -177,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_frame_is_malformed_not_a_panic() {
+    fn a_truncated_frame_is_malformed_not_a_panic() {
         let bytes = Frame::Append { session: 1, to: 2, body: Bytes::from_static(b"0123456789") }.encode();
         for len in 0..bytes.len() {
             if let Ok(Frame::Append { body, .. }) = Frame::decode(bytes.slice(..len)) {

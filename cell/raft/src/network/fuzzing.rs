@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::frame::{self, Frame};
-use super::message::Appended;
+use super::message::AppendResponse;
 use super::{Request, Response};
 use crate::codec::{decode_entry, decode_membership};
 
@@ -12,16 +12,16 @@ pub fn peer_frame(input: &[u8]) {
     let bytes = Bytes::copy_from_slice(input);
     drop(Frame::decode(bytes.clone()));
     drop(frame::decode_append(bytes));
-    drop((frame::decode::<Request>(input), frame::decode::<Response>(input), frame::decode::<Appended>(input)));
+    drop((frame::decode::<Request>(input), frame::decode::<Response>(input), frame::decode::<AppendResponse>(input)));
 }
 
 /// An entry of the Raft log, with its commands.
 pub fn log_entry(input: &[u8]) {
     drop(decode_membership(input));
-    if let Ok(openraft::EntryPayload::Normal(record)) =
+    if let Ok(openraft::EntryPayload::Normal(encoded)) =
         decode_entry(&Bytes::copy_from_slice(input)).map(|entry| entry.payload)
     {
-        drop(record.take_batch());
+        drop(encoded.take_batch());
     }
     cell_core::fuzzing::commands(input);
 }

@@ -12,8 +12,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::frame::{Frame, decode, encode, encode_append};
-use super::message::{Appended, JoinAnswer};
-use super::{BootAnswer, Readiness, Refusal, Request, Response, Tick};
+use super::message::{AppendResponse, JoinResponse};
+use super::{BootResponse, Readiness, Refusal, Request, Response, Tick};
 use crate::codec::{decode_membership, encode_membership};
 use crate::types::{LeaderId, LogId, Membership, Vote};
 
@@ -26,7 +26,7 @@ fn check<T: Serialize + DeserializeOwned>(value: &T, bytes: &[u8]) {
 }
 
 #[test]
-fn what_is_stored_has_its_bytes() {
+fn stored_types_keep_their_encoding() {
     check(&Vote::new_committed(4, 1), &[4, 1, 1]);
     check(&LAST, &[4, 1, 70]);
     let joint = Membership::new_with_defaults(vec![[1].into(), [2].into()], [3]);
@@ -36,11 +36,11 @@ fn what_is_stored_has_its_bytes() {
 }
 
 #[test]
-fn what_is_sent_has_its_bytes() {
+fn raft_messages_keep_their_encoding() {
     let (leader, candidate) = (Vote::new_committed(4, 1), Vote::new(5, 2));
     check(&Request::Vote(VoteRequest::new(candidate, Some(LAST))), &[0, 5, 2, 0, 1, 4, 1, 70, 0]);
-    let heir = VoteRequest { leadership_transfer_from: Some(leader), ..VoteRequest::new(candidate, None) };
-    check(&Request::Vote(heir), &[0, 5, 2, 0, 0, 1, 4, 1, 1]);
+    let successor = VoteRequest { leadership_transfer_from: Some(leader), ..VoteRequest::new(candidate, None) };
+    check(&Request::Vote(successor), &[0, 5, 2, 0, 0, 1, 4, 1, 1]);
     check(&Request::PreVote(VoteRequest::new(candidate, None)), &[1, 5, 2, 0, 0, 0]);
     check(&Request::TransferLeader(TransferLeaderRequest::new(leader, 2, Some(LAST))), &[2, 4, 1, 1, 2, 1, 4, 1, 70]);
     check(&Response::Vote(VoteResponse::new(candidate, Some(LAST), true)), &[0, 5, 2, 0, 1, 1, 4, 1, 70]);
@@ -48,13 +48,13 @@ fn what_is_sent_has_its_bytes() {
     let changed = TransferLeaderError::VoteChanged { expected: leader, actual: candidate };
     check(&Response::TransferLeader(Err(changed)), &[1, 1, 0, 4, 1, 1, 5, 2, 0]);
     check(&Response::SnapshotInstalled(SnapshotResponse::new(leader)), &[3, 4, 1, 1]);
-    check(&Appended::Ok(Some(LAST)), &[0, 1, 4, 1, 70]);
-    check(&Appended::Conflict(LAST), &[1, 4, 1, 70]);
-    check(&Appended::HigherVote(candidate), &[2, 5, 2, 0]);
+    check(&AppendResponse::Ok(Some(LAST)), &[0, 1, 4, 1, 70]);
+    check(&AppendResponse::Conflict(LAST), &[1, 4, 1, 70]);
+    check(&AppendResponse::HigherVote(candidate), &[2, 5, 2, 0]);
 }
 
 #[test]
-fn our_own_messages_have_their_bytes() {
+fn cell_messages_keep_their_encoding() {
     let (node, volume, boot) = (NodeId::new(2), VolumeId::new(3), BootCount::new(4));
     let with_volume = |before: &[u8], after: &[u8]| [before, b"\x2000000000000000000000000000000003", after].concat();
     let header = SnapshotHeader { id: 1, format: 2, applied: None, membership: None, digest: 3, rows: 4 };
@@ -78,12 +78,12 @@ fn our_own_messages_have_their_bytes() {
     check(&Response::Committed, &[11]);
 
     check(&Response::SnapshotAt { after: Some(vec![9]), is_complete: true }, &[2, 1, 1, 9, 1]);
-    check(&Response::Join(JoinAnswer::Registered(node)), &[4, 0, 2]);
-    check(&Response::Join(JoinAnswer::NotLeader(None)), &[4, 1, 0]);
-    check(&Response::Join(JoinAnswer::Retired), &[4, 2]);
-    check(&Response::Join(JoinAnswer::Refused("x".into())), b"\x04\x03\x01x");
+    check(&Response::Join(JoinResponse::Registered(node)), &[4, 0, 2]);
+    check(&Response::Join(JoinResponse::NotLeader(None)), &[4, 1, 0]);
+    check(&Response::Join(JoinResponse::Retired), &[4, 2]);
+    check(&Response::Join(JoinResponse::Refused("x".into())), b"\x04\x03\x01x");
     check(
-        &[BootAnswer::Confirmed, BootAnswer::RolledBack, BootAnswer::Stranger].map(Response::Boot),
+        &[BootResponse::Confirmed, BootResponse::RolledBack, BootResponse::ForeignVolume].map(Response::Boot),
         &[5, 0, 5, 1, 5, 2],
     );
     check(
@@ -94,11 +94,11 @@ fn our_own_messages_have_their_bytes() {
     check(&Response::Refused(Refusal::Failed("x".into())), b"\x07\x02\x01x");
     check(&Response::Digest(Some(CompareDigest { index: 3, digest: 4 })), &[8, 1, 3, 4]);
     check(&Response::Readiness(Readiness { is_healthy: true, is_compacting: false }), &[10, 1, 0]);
-    check(&Appended::Refused(Refusal::NotRunning), &[3, 1]);
+    check(&AppendResponse::Refused(Refusal::NotRunning), &[3, 1]);
 }
 
 #[test]
-fn frames_have_their_bytes() {
+fn frames_keep_their_encoding() {
     let vote = Vote::new_committed(4, 1);
     let append = AppendEntriesRequest { vote, prev_log_id: Some(LAST), entries: Vec::new(), leader_commit: None };
     assert_eq!(*encode_append(&append), [8, 0, 0, 0, 4, 1, 1, 1, 4, 1, 70, 0]);
@@ -124,7 +124,7 @@ fn the_frames_of_the_last_release_are_understood() {
             Frame::Request { body, .. } => released::is::<Request>(body),
             Frame::Response { body, .. } => released::is::<Response>(body),
             Frame::Append { body, .. } => encode_append(&super::frame::decode_append(body.clone()).unwrap()) == body,
-            Frame::Appended { body, .. } => released::is::<Appended>(body),
+            Frame::Appended { body, .. } => released::is::<AppendResponse>(body),
         };
         is_same && frame.encode() == bytes
     };

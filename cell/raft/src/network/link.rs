@@ -39,7 +39,12 @@ impl Links {
     }
 
     /// Sends a request to the node that holds a slot.
-    pub(crate) async fn ask(&self, to: &ReplicaName, request: &Request, within: Duration) -> Result<Response, Error> {
+    pub(crate) async fn request(
+        &self,
+        to: &ReplicaName,
+        request: &Request,
+        within: Duration,
+    ) -> Result<Response, Error> {
         self.to(to, Channel::Heartbeat).request(0, request, within).await
     }
 }
@@ -48,77 +53,77 @@ pub(crate) struct Link {
     to: ReplicaName,
     channel: Channel,
     peers: Arc<dyn Peers>,
-    current: tokio::sync::Mutex<Option<Arc<Wire>>>,
+    current: tokio::sync::Mutex<Option<Arc<Multiplexer>>>,
     outstanding: Semaphore,
 }
 
 impl Link {
     /// Sends a request and waits for its response. A `to` of 0 addresses any node that holds the slot.
     pub(super) async fn request(&self, to: u64, request: &Request, within: Duration) -> Result<Response, Error> {
-        let ask = async {
-            let _room = self.outstanding.acquire().await.map_err(|_| Error::Broken)?;
-            let wire = self.connected().await?;
-            let body = wire.ask(to, frame::encode(request)).await?;
+        let exchange = async {
+            let _permit = self.outstanding.acquire().await.map_err(|_| Error::Broken)?;
+            let mux = self.connected().await?;
+            let body = mux.request(to, frame::encode(request)).await?;
             frame::decode(&body)
         };
-        match tokio::time::timeout(within, ask).await.map_err(|_| Error::TimedOut)?? {
+        match tokio::time::timeout(within, exchange).await.map_err(|_| Error::TimedOut)?? {
             Response::Refused(refusal) => Err(Error::Refused(refusal)),
             response => Ok(response),
         }
     }
 
     /// Returns the live connection, and connects if there is none.
-    pub(super) async fn connected(&self) -> Result<Arc<Wire>, Error> {
+    pub(super) async fn connected(&self) -> Result<Arc<Multiplexer>, Error> {
         let mut current = self.current.lock().await;
-        if let Some(wire) = current.as_ref().filter(|wire| !wire.outgoing.is_closed() && !wire.is_broken()) {
-            return Ok(wire.clone());
+        if let Some(mux) = current.as_ref().filter(|mux| !mux.outgoing.is_closed() && !mux.is_broken()) {
+            return Ok(mux.clone());
         }
         let unreachable = |why: String| Error::Unreachable(format!("{} ({})", self.to, self.channel), why);
         let connection = tokio::time::timeout(CONNECT_TIMEOUT, self.peers.connect(&self.to, self.channel))
             .await
             .map_err(|_| unreachable("timed out".to_owned()))?
             .map_err(|e| unreachable(e.to_string()))?;
-        let wire = Wire::start(connection);
-        *current = Some(wire.clone());
-        Ok(wire)
+        let mux = Multiplexer::start(connection);
+        *current = Some(mux.clone());
+        Ok(mux)
     }
 }
 
 /// One connection, shared by all requests and sessions that await responses on it.
-pub(super) struct Wire {
+pub(super) struct Multiplexer {
     outgoing: mpsc::Sender<Bytes>,
-    waiting: Mutex<Option<Waiting>>,
+    waiting: Mutex<Option<Waiters>>,
 }
 
 #[derive(Default)]
-struct Waiting {
+struct Waiters {
     next: u64,
     // Ordered, so that a broken connection wakes its waiters in a deterministic order.
-    answers: BTreeMap<u64, oneshot::Sender<Bytes>>,
+    responses: BTreeMap<u64, oneshot::Sender<Bytes>>,
     sessions: BTreeMap<u64, mpsc::Sender<Bytes>>,
 }
 
-impl Wire {
+impl Multiplexer {
     pub(super) fn start(connection: Connection) -> Arc<Self> {
         let Connection { outgoing, mut incoming } = connection;
-        let wire = Arc::new(Self { outgoing, waiting: Mutex::new(Some(Waiting::default())) });
-        let held = Arc::downgrade(&wire);
+        let mux = Arc::new(Self { outgoing, waiting: Mutex::new(Some(Waiters::default())) });
+        let weak = Arc::downgrade(&mux);
         spawn(async move {
             while let Some(bytes) = incoming.recv().await {
-                let Some(wire) = held.upgrade() else { return };
-                if wire.take(bytes).is_err() {
+                let Some(mux) = weak.upgrade() else { return };
+                if mux.dispatch(bytes).is_err() {
                     break;
                 }
             }
-            if let Some(wire) = held.upgrade() {
+            if let Some(mux) = weak.upgrade() {
                 // Every waiter sees its channel close.
-                drop(wire.waiting().take());
+                drop(mux.waiting().take());
             }
         });
-        wire
+        mux
     }
 
-    fn waiting(&self) -> std::sync::MutexGuard<'_, Option<Waiting>> {
+    fn waiting(&self) -> std::sync::MutexGuard<'_, Option<Waiters>> {
         self.waiting.lock().expect("no panic under this lock")
     }
 
@@ -126,20 +131,20 @@ impl Wire {
         self.waiting().is_none()
     }
 
-    fn take(&self, bytes: Bytes) -> Result<(), Error> {
+    fn dispatch(&self, bytes: Bytes) -> Result<(), Error> {
         let mut waiting = self.waiting();
         let waiting = waiting.as_mut().ok_or(Error::Broken)?;
         match Frame::decode(bytes)? {
             Frame::Response { id, body } => {
                 // There is no waiter if the request timed out.
-                if let Some(answer) = waiting.answers.remove(&id) {
-                    drop(answer.send(body));
+                if let Some(sender) = waiting.responses.remove(&id) {
+                    drop(sender.send(body));
                 }
             }
             Frame::Appended { session, body } => {
                 // A session's channel holds all its responses, so a failure means that the session is closed or
                 // misused.
-                if waiting.sessions.get(&session).is_some_and(|answers| answers.try_send(body).is_err()) {
+                if waiting.sessions.get(&session).is_some_and(|responses| responses.try_send(body).is_err()) {
                     waiting.sessions.remove(&session);
                 }
             }
@@ -148,16 +153,16 @@ impl Wire {
         Ok(())
     }
 
-    async fn ask(self: &Arc<Self>, to: u64, body: Bytes) -> Result<Bytes, Error> {
-        let (answer, waiting) = oneshot::channel();
+    async fn request(self: &Arc<Self>, to: u64, body: Bytes) -> Result<Bytes, Error> {
+        let (sender, waiting) = oneshot::channel();
         let id = {
             let mut waiting = self.waiting();
             let waiting = waiting.as_mut().ok_or(Error::Broken)?;
             waiting.next += 1;
-            waiting.answers.insert(waiting.next, answer);
+            waiting.responses.insert(waiting.next, sender);
             waiting.next
         };
-        let _forget = Forget { wire: self.clone(), id };
+        let _guard = RequestGuard { mux: self.clone(), id };
         self.send(Frame::Request { id, to, body }).await?;
         waiting.await.map_err(|_| Error::Broken)
     }
@@ -168,26 +173,26 @@ impl Wire {
 
     /// Opens a session of appends, and returns its ID and its responses.
     pub(super) fn open_session(&self) -> Result<(u64, mpsc::Receiver<Bytes>), Error> {
-        let (sender, answers) = mpsc::channel(APPENDS_IN_FLIGHT_MAX + 1);
+        let (sender, responses) = mpsc::channel(APPENDS_IN_FLIGHT_MAX + 1);
         let mut waiting = self.waiting();
         let waiting = waiting.as_mut().ok_or(Error::Broken)?;
         waiting.next += 1;
-        waiting.sessions.retain(|_, answers| !answers.is_closed());
+        waiting.sessions.retain(|_, responses| !responses.is_closed());
         waiting.sessions.insert(waiting.next, sender);
-        Ok((waiting.next, answers))
+        Ok((waiting.next, responses))
     }
 }
 
 /// Removes the waiter of a request when the request is dropped.
-struct Forget {
-    wire: Arc<Wire>,
+struct RequestGuard {
+    mux: Arc<Multiplexer>,
     id: u64,
 }
 
-impl Drop for Forget {
+impl Drop for RequestGuard {
     fn drop(&mut self) {
-        if let Some(waiting) = self.wire.waiting().as_mut() {
-            waiting.answers.remove(&self.id);
+        if let Some(waiting) = self.mux.waiting().as_mut() {
+            waiting.responses.remove(&self.id);
         }
     }
 }

@@ -72,8 +72,8 @@ pub(crate) enum Response {
         is_complete: bool,
     },
     SnapshotInstalled(SnapshotResponse<TypeConfig>),
-    Join(JoinAnswer),
-    Boot(BootAnswer),
+    Join(JoinResponse),
+    Boot(BootResponse),
     /// The responder's own tick, and whether the sender's node ID has left the cell permanently.
     Tick {
         tick: Tick,
@@ -99,7 +99,7 @@ pub(crate) struct Readiness {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum JoinAnswer {
+pub(crate) enum JoinResponse {
     Registered(NodeId),
     /// The leader to ask instead, if it is known.
     NotLeader(Option<ReplicaName>),
@@ -110,13 +110,13 @@ pub(crate) enum JoinAnswer {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum BootAnswer {
+pub(crate) enum BootResponse {
     /// No later start is known, and this one is remembered durably.
     Confirmed,
     /// A later start of the same node is known: the volume was rolled back.
     RolledBack,
     /// The node ID belongs to another volume. The sender's volume is from another cell with the same name.
-    Stranger,
+    ForeignVolume,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
@@ -131,7 +131,7 @@ pub(crate) enum Refusal {
 
 /// The response to an append frame.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Appended {
+pub(crate) enum AppendResponse {
     Ok(Option<LogId>),
     Conflict(LogId),
     HigherVote(Vote),

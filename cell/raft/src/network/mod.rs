@@ -14,7 +14,7 @@ mod snapshot;
 
 pub(crate) use client::{Network, RunEnd};
 pub(crate) use link::Links;
-pub(crate) use message::{BootAnswer, JoinAnswer, Readiness, Refusal, Request, Response, Tick};
+pub(crate) use message::{BootResponse, JoinResponse, Readiness, Refusal, Request, Response, Tick};
 pub(crate) use server::{Handler, serve};
 pub(crate) use snapshot::Receiver as SnapshotReceiver;
 
@@ -41,7 +41,7 @@ const SNAPSHOT_CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 const SNAPSHOT_INSTALL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The timeout of requests that are not part of Raft.
-pub(crate) const ASK_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The most concurrent requests on one link. openraft has a handful, and a join is one.
 const REQUESTS_MAX: usize = 256;

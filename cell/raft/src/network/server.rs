@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep};
 
 use super::frame::{self, Frame};
-use super::message::Appended;
+use super::message::AppendResponse;
 use super::{APPENDS_IN_FLIGHT_MAX, REQUESTS_MAX, Refusal, Request, Response};
 use crate::machine::Machine;
 use crate::runtime::spawn;
@@ -25,7 +25,7 @@ type Raft = openraft::Raft<TypeConfig, Machine>;
 const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
 
 /// The longest delay of an append. A leader that gets no response for 3 s releases its log, and then sends a snapshot.
-const HELD_MAX: Duration = Duration::from_secs(1);
+const DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// Handles requests from peers.
 pub(crate) trait Handler: Send + Sync + 'static {
@@ -38,27 +38,27 @@ pub(crate) trait Handler: Send + Sync + 'static {
     /// Whether the leader's log lacks an entry that this replica has applied. Such an append is refused.
     fn contradicts(&self, append: &AppendEntriesRequest<TypeConfig>) -> bool;
 
-    fn answer(&self, from: &ReplicaName, to: u64, request: Request) -> impl Future<Output = Response> + Send;
+    fn handle(&self, from: &ReplicaName, to: u64, request: Request) -> impl Future<Output = Response> + Send;
 }
 
 /// Serves a connection until it breaks.
 pub(crate) async fn serve<H: Handler>(handler: Arc<H>, from: ReplicaName, connection: Connection) {
     let Connection { outgoing, mut incoming } = connection;
-    let room = Arc::new(Semaphore::new(REQUESTS_MAX));
+    let permits = Arc::new(Semaphore::new(REQUESTS_MAX));
     let mut session: Option<Session> = None;
     while let Some(bytes) = incoming.recv().await {
         match Frame::decode(bytes) {
             Ok(Frame::Request { id, to, body }) => {
-                let Ok(room) = room.clone().acquire_owned().await else { return };
+                let Ok(permits) = permits.clone().acquire_owned().await else { return };
                 let (handler, from, outgoing) = (handler.clone(), from.clone(), outgoing.clone());
                 spawn(async move {
-                    let answer = match frame::decode(&body) {
-                        Ok(request) => handler.answer(&from, to, request).await,
+                    let response = match frame::decode(&body) {
+                        Ok(request) => handler.handle(&from, to, request).await,
                         Err(error) => Response::Refused(Refusal::Failed(error.to_string())),
                     };
                     // The peer may have disconnected.
-                    drop(outgoing.send(Frame::Response { id, body: frame::encode(&answer) }.encode()).await);
-                    drop(room);
+                    drop(outgoing.send(Frame::Response { id, body: frame::encode(&response) }.encode()).await);
+                    drop(permits);
                 });
             }
             Ok(Frame::Append { session: id, to, body }) => {
@@ -89,26 +89,26 @@ impl Session {
         let raft = handler.raft(to);
         let outgoing = outgoing.clone();
         spawn(async move {
-            let say = |answer: Appended| {
-                let frame = Frame::Appended { session: id, body: frame::encode(&answer) }.encode();
+            let respond = |response: AppendResponse| {
+                let frame = Frame::Appended { session: id, body: frame::encode(&response) }.encode();
                 outgoing.send(frame)
             };
             let raft = match raft {
                 Ok(raft) => raft,
-                Err(refusal) => return drop(say(Appended::Refused(refusal)).await),
+                Err(refusal) => return drop(respond(AppendResponse::Refused(refusal)).await),
             };
             let input = stream::unfold((handler, waiting), |(handler, mut waiting)| async move {
                 Some((next_append(&*handler, &mut waiting).await?, (handler, waiting)))
             });
-            let mut answers = Box::pin(raft.stream_append(input));
-            while let Some(answer) = answers.next().await {
-                let answer = match answer {
-                    Ok(Ok(matching)) => Appended::Ok(matching),
-                    Ok(Err(AppendError::Conflict { log_id, .. })) => Appended::Conflict(log_id),
-                    Ok(Err(AppendError::HigherVote(vote))) => Appended::HigherVote(vote),
-                    Err(fatal) => Appended::Refused(Refusal::Failed(fatal.to_string())),
+            let mut responses = Box::pin(raft.stream_append(input));
+            while let Some(response) = responses.next().await {
+                let response = match response {
+                    Ok(Ok(matching)) => AppendResponse::Ok(matching),
+                    Ok(Err(AppendError::Conflict { log_id, .. })) => AppendResponse::Conflict(log_id),
+                    Ok(Err(AppendError::HigherVote(vote))) => AppendResponse::HigherVote(vote),
+                    Err(fatal) => AppendResponse::Refused(Refusal::Failed(fatal.to_string())),
                 };
-                if say(answer).await.is_err() {
+                if respond(response).await.is_err() {
                     return;
                 }
             }
@@ -133,7 +133,7 @@ async fn next_append(
 ) -> Option<AppendEntriesRequest<TypeConfig>> {
     let append = waiting.recv().await.filter(|append| !handler.contradicts(append))?;
     let since = Instant::now();
-    while !append.entries.is_empty() && handler.has_backlog() && since.elapsed() < HELD_MAX {
+    while !append.entries.is_empty() && handler.has_backlog() && since.elapsed() < DELAY_MAX {
         if waiting.is_closed() {
             // The leader has abandoned this session.
             return None;

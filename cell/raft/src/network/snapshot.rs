@@ -14,7 +14,7 @@ use crate::machine::{Incoming, Machine};
 use crate::runtime::run_blocking;
 use crate::seams::Volume;
 use crate::types::{TypeConfig, Vote};
-use crate::volume::{INCOMING_FILE, core_error, guarded, open_database, remove_if_there};
+use crate::volume::{INCOMING_FILE, core_error, guarded, open_database, remove_if_exists};
 
 /// Small relative to memory and the frame limit, but large enough to amortize a round trip.
 const CHUNK_BYTES_MAX: usize = 1 << 20;
@@ -69,30 +69,30 @@ pub(crate) struct Receiver {
     cache_bytes: usize,
     writer: tokio::sync::Mutex<Option<SnapshotWriter>>,
     /// An offer or a chunk has arrived since the last check for an abandoned snapshot.
-    is_wanted: AtomicBool,
+    is_active: AtomicBool,
 }
 
 impl Receiver {
     pub(crate) fn new(volume: Arc<dyn Volume>, cache_bytes: usize) -> Self {
-        Self { volume, cache_bytes, writer: tokio::sync::Mutex::new(None), is_wanted: AtomicBool::new(false) }
+        Self { volume, cache_bytes, writer: tokio::sync::Mutex::new(None), is_active: AtomicBool::new(false) }
     }
 
     /// Begins receiving a snapshot, or resumes if a part of the same one exists.
     pub(crate) async fn offer(&self, header: SnapshotHeader) -> io::Result<Response> {
         let mut slot = self.writer.lock().await;
-        self.is_wanted.store(true, Ordering::Relaxed);
+        self.is_active.store(true, Ordering::Relaxed);
         let current = slot.take();
         let (volume, cache_bytes) = (self.volume.clone(), self.cache_bytes);
         let writer = run_blocking(move || guarded(|| begin(&*volume, cache_bytes, current, header))).await?;
         let after = writer.after().map(<[u8]>::to_vec);
-        let answer = Response::SnapshotAt { after, is_complete: writer.is_complete() };
+        let response = Response::SnapshotAt { after, is_complete: writer.is_complete() };
         *slot = Some(writer);
-        Ok(answer)
+        Ok(response)
     }
 
     pub(crate) async fn chunk(&self, bytes: Bytes) -> io::Result<Response> {
         let mut slot = self.writer.lock().await;
-        self.is_wanted.store(true, Ordering::Relaxed);
+        self.is_active.store(true, Ordering::Relaxed);
         let mut writer = slot.take().ok_or_else(|| io::Error::other("no snapshot was offered"))?;
         let write = move || {
             let chunk = Chunk::decode(&bytes).map_err(core_error)?;
@@ -101,9 +101,9 @@ impl Receiver {
         };
         let writer = run_blocking(move || guarded(write)).await?;
         let after = writer.after().map(<[u8]>::to_vec);
-        let answer = Response::SnapshotAt { after, is_complete: writer.is_complete() };
+        let response = Response::SnapshotAt { after, is_complete: writer.is_complete() };
         *slot = Some(writer);
-        Ok(answer)
+        Ok(response)
     }
 
     /// Verifies the received snapshot. Nothing else is received until the guard is dropped, because installing renames
@@ -123,7 +123,7 @@ impl Receiver {
     /// and the next leader's log was sufficient. The file can be as large as the state.
     pub(crate) async fn remove_abandoned(&self) -> io::Result<()> {
         let mut slot = self.writer.lock().await;
-        if self.is_wanted.swap(false, Ordering::Relaxed) {
+        if self.is_active.swap(false, Ordering::Relaxed) {
             return Ok(());
         }
         let writer = slot.take();
@@ -135,7 +135,7 @@ impl Receiver {
     /// of [`Self::finish`].
     pub(crate) async fn remove_unused(&self) -> io::Result<()> {
         let volume = self.volume.clone();
-        run_blocking(move || remove_if_there(&*volume, INCOMING_FILE)).await
+        run_blocking(move || remove_if_exists(&*volume, INCOMING_FILE)).await
     }
 }
 
@@ -150,12 +150,12 @@ fn begin(
     }
     if volume.exists(INCOMING_FILE)? {
         // On any error, the transfer starts over.
-        let found = guarded(|| {
+        let resumable = guarded(|| {
             let database = open_database(volume, INCOMING_FILE, cache_bytes, |_| Ok(()))?;
             let resumed = SnapshotWriter::resume(database).map_err(core_error)?;
             Ok(resumed.ok().filter(|writer| *writer.header() == header))
         });
-        if let Ok(Some(writer)) = found {
+        if let Ok(Some(writer)) = resumable {
             return Ok(writer);
         }
         volume.remove(INCOMING_FILE)?;
@@ -178,20 +178,20 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_that_does_not_go_on_is_removed_at_the_second_look() {
+    fn a_stalled_snapshot_is_removed_at_the_second_check() {
         run(|| async {
             let volume = MemoryVolume::default();
             let receiver = Receiver::new(Arc::new(volume.clone()), 1 << 20);
             receiver.offer(snapshot().header().clone()).await.unwrap();
-            for is_there in [true, false] {
+            for exists in [true, false] {
                 receiver.remove_abandoned().await.unwrap();
-                assert_eq!(volume.exists(INCOMING_FILE).unwrap(), is_there);
+                assert_eq!(volume.exists(INCOMING_FILE).unwrap(), exists);
             }
         });
     }
 
     #[test]
-    fn a_part_from_before_at_which_the_store_panics_is_begun_anew() {
+    fn an_earlier_partial_snapshot_that_makes_the_store_panic_is_restarted() {
         run(|| async {
             let volume = MemoryVolume::default();
             let receiver = || Receiver::new(Arc::new(volume.clone()), 1 << 20);

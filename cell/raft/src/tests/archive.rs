@@ -1,22 +1,22 @@
 //! What a backup reads from the leader.
 
-use super::{World, run};
+use super::{Fixture, run};
 use crate::archive::Unsent;
 
 #[test]
 fn unsent_entries_are_kept_up_to_a_limit() {
     for (bytes_max, are_kept) in [(1 << 30, true), (1 << 20, false)] {
         run(|| async move {
-            let mut world = World::founded(1).await;
-            let after = world.replica(0).mark().unwrap().index;
-            world.replica(0).keep_unsent(Some(Unsent { after, bytes_max }));
+            let mut fixture = Fixture::bootstrapped(1).await;
+            let after = fixture.replica(0).applied_state().unwrap().index;
+            fixture.replica(0).keep_unsent(Some(Unsent { after, bytes_max }));
             for _ in 0..8 {
-                world.send_many(400, 3500).await;
+                fixture.send_many(400, 3500).await;
             }
-            world.until(0, "the log is purged", |status| status.purged >= after).await;
+            fixture.until(0, "the log is purged", |status| status.purged >= after).await;
 
-            let last = world.replica(0).mark().unwrap().index;
-            let entries = world.replica(0).entries(after + 1..=last).await.unwrap();
+            let last = fixture.replica(0).applied_state().unwrap().index;
+            let entries = fixture.replica(0).entries(after + 1..=last).await.unwrap();
             assert_eq!(entries.map(|entries| entries.bytes.len() as u64), are_kept.then_some(last - after));
         });
     }
@@ -25,22 +25,22 @@ fn unsent_entries_are_kept_up_to_a_limit() {
 #[test]
 fn every_snapshot_of_an_idle_cell_has_its_own_index() {
     run(|| async {
-        let world = World::founded(1).await;
-        let (first, second) = (world.replica(0).snapshot_now().await, world.replica(0).snapshot_now().await);
+        let fixture = Fixture::bootstrapped(1).await;
+        let (first, second) = (fixture.replica(0).snapshot_now().await, fixture.replica(0).snapshot_now().await);
         let (first, second) = (first.unwrap(), second.unwrap());
-        assert!(first.mark.index < second.mark.index);
-        assert_eq!(second.mark, world.replica(0).mark().unwrap());
-        assert_eq!(second.mark.digest, second.reader.header().digest);
+        assert!(first.applied.index < second.applied.index);
+        assert_eq!(second.applied, fixture.replica(0).applied_state().unwrap());
+        assert_eq!(second.applied.digest, second.reader.header().digest);
     });
 }
 
 #[test]
-fn a_checkpoint_whose_caller_has_gone_does_not_prevent_later_ones() {
+fn a_cancelled_checkpoint_does_not_prevent_later_ones() {
     run(|| async {
-        let world = World::founded(1).await;
-        assert_eq!(futures_util::FutureExt::now_or_never(world.replica(0).checkpoint()), None);
+        let fixture = Fixture::bootstrapped(1).await;
+        assert_eq!(futures_util::FutureExt::now_or_never(fixture.replica(0).checkpoint()), None);
 
-        let snapshot = world.replica(0).snapshot_now().await.unwrap();
-        assert_eq!(snapshot.mark, world.replica(0).mark().unwrap());
+        let snapshot = fixture.replica(0).snapshot_now().await.unwrap();
+        assert_eq!(snapshot.applied, fixture.replica(0).applied_state().unwrap());
     });
 }

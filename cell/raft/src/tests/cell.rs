@@ -12,12 +12,12 @@ use tokio::time::Instant;
 
 use super::{MemoryVolume, Net, Process, process};
 use crate::seams::{Clock, Entropy};
-use crate::{EffectSink, FoundingRecord, Options, Replica, Role, Seams, Status, Unavailable};
+use crate::{BootstrapRecord, EffectSink, Options, Replica, Role, Seams, Status, Unavailable};
 
 /// The timeout of every wait, in virtual time.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(crate) struct World {
+pub(crate) struct Fixture {
     pub(crate) net: Net,
     pub(crate) slots: Vec<Slot>,
     messages: u128,
@@ -27,7 +27,7 @@ pub(crate) struct Slot {
     pub(crate) name: ReplicaName,
     pub(crate) volume: MemoryVolume,
     pub(crate) clock: Arc<SkewedClock>,
-    pub(crate) sink: Arc<Collected>,
+    pub(crate) sink: Arc<CollectingSink>,
     pub(crate) process: Option<(Process, Replica)>,
     pub(crate) cluster: ClusterId,
     pub(crate) incarnation: Incarnation,
@@ -68,9 +68,9 @@ impl Entropy for Random {
 }
 
 #[derive(Default)]
-pub(crate) struct Collected(pub(crate) Mutex<Vec<Effect>>);
+pub(crate) struct CollectingSink(pub(crate) Mutex<Vec<Effect>>);
 
-impl EffectSink for Collected {
+impl EffectSink for CollectingSink {
     fn applied(&self, effects: Vec<Effect>) {
         self.0.lock().unwrap().extend(effects);
     }
@@ -99,7 +99,7 @@ pub(crate) fn sized_message(number: u128, len: usize) -> Command {
     })
 }
 
-impl World {
+impl Fixture {
     pub(crate) fn new(replicas: u32) -> Self {
         let cell: CellName = "c0".parse().unwrap();
         let slots = (0..replicas).map(|n| Slot::new(ReplicaName::in_cell(&cell, n))).collect();
@@ -111,45 +111,45 @@ impl World {
     }
 
     /// Creates a bootstrapped cell in which every replica is a voter.
-    pub(crate) async fn founded(replicas: u32) -> Self {
-        let mut world = Self::new(replicas);
+    pub(crate) async fn bootstrapped(replicas: u32) -> Self {
+        let mut fixture = Self::new(replicas);
         for n in 0..replicas as usize {
-            world.start(n).await;
+            fixture.start(n).await;
         }
-        world.found(replicas).await;
+        fixture.bootstrap(replicas).await;
         for n in 0..replicas as usize {
-            world.until(n, "it is ready", |status| status.is_ready() && status.leader.is_some()).await;
+            fixture.until(n, "it is ready", |status| status.is_ready() && status.leader.is_some()).await;
         }
-        world
+        fixture
     }
 
-    pub(crate) async fn found(&self, voters: u32) {
+    pub(crate) async fn bootstrap(&self, voters: u32) {
         let record = self.record(voters);
         for n in 0..voters as usize {
-            self.replica(n).found(record.clone(), Level::NEWEST).await.unwrap();
+            self.replica(n).bootstrap(record.clone(), Level::NEWEST).await.unwrap();
         }
     }
 
-    pub(crate) fn record(&self, voters: u32) -> FoundingRecord {
-        let founders = self.slots.iter().take(voters as usize);
-        FoundingRecord {
+    pub(crate) fn record(&self, voters: u32) -> BootstrapRecord {
+        let initial_members = self.slots.iter().take(voters as usize);
+        BootstrapRecord {
             cluster: "test".parse().unwrap(),
             cell: "c0".parse().unwrap(),
             incarnation: Incarnation::new(1),
-            founders: founders.map(|slot| (slot.name.clone(), slot.volume_id())).collect(),
+            initial_members: initial_members.map(|slot| (slot.name.clone(), slot.volume_id())).collect(),
             voters,
             ranges: vec![(KeyRange::ALL, Epoch::new(1))],
         }
     }
 
-    pub(crate) fn founding(&self) -> cell_core::record::Found {
+    pub(crate) fn bootstrap_command(&self) -> cell_core::record::Bootstrap {
         let slots = (1..).zip(&self.slots);
-        cell_core::record::Found {
+        cell_core::record::Bootstrap {
             cluster: "test".parse().unwrap(),
             cell: "c0".parse().unwrap(),
             incarnation: Incarnation::new(1),
             ranges: vec![(KeyRange::ALL, Epoch::new(1))],
-            founders: slots
+            initial_members: slots
                 .map(|(n, slot)| (slot.name.clone(), slot.volume_id(), cell_types::NodeId::new(n)))
                 .collect(),
             voters: 3,
@@ -190,18 +190,18 @@ impl World {
         self.replica(n).status().borrow().clone()
     }
 
-    pub(crate) async fn until(&self, n: usize, what: &str, is_so: impl Fn(&Status) -> bool) -> Status {
+    pub(crate) async fn until(&self, n: usize, what: &str, condition: impl Fn(&Status) -> bool) -> Status {
         let what = format!("{} is there: {what}", self.slots[n].name);
-        self.eventually(&what, |world| is_so(&world.status(n))).await;
+        self.eventually(&what, |fixture| condition(&fixture.status(n))).await;
         self.status(n)
     }
 
-    pub(crate) async fn eventually(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
+    pub(crate) async fn eventually(&self, what: &str, condition: impl Fn(&Self) -> bool) {
         let began = Instant::now();
-        while !is_so(self) {
+        while !condition(self) {
             let running = self.slots.iter().filter_map(|slot| slot.process.as_ref());
-            let said = || running.map(|process| process.1.status().borrow().clone()).collect::<Vec<_>>();
-            assert!(began.elapsed() < PATIENCE, "waited in vain until {what}: {:#?}", said());
+            let statuses = || running.map(|process| process.1.status().borrow().clone()).collect::<Vec<_>>();
+            assert!(began.elapsed() < TIMEOUT, "waited in vain until {what}: {:#?}", statuses());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
@@ -209,7 +209,7 @@ impl World {
     /// Waits for a leader that a quorum follows, and returns its slot.
     pub(crate) async fn leader(&self) -> usize {
         let began = Instant::now();
-        while began.elapsed() < PATIENCE {
+        while began.elapsed() < TIMEOUT {
             let running: Vec<_> = (0..self.slots.len()).filter(|n| self.slots[*n].process.is_some()).collect();
             let leader = running.iter().copied().find(|n| {
                 self.status(*n).role == Role::Leader && self.status(*n).leader.as_ref() == Some(&self.slots[*n].name)
@@ -239,7 +239,7 @@ impl World {
 
     pub(crate) async fn commit(&self, command: Command) -> u64 {
         let began = Instant::now();
-        while began.elapsed() < PATIENCE {
+        while began.elapsed() < TIMEOUT {
             let leader = self.leader().await;
             match self.replica(leader).propose(command.clone()).await {
                 Ok(Reply::Sent { cseq, .. }) => return cseq.get(),
@@ -266,7 +266,7 @@ impl World {
     }
 
     /// Waits until all running replicas have applied the whole log, and compares their digests.
-    pub(crate) async fn agree(&self) {
+    pub(crate) async fn converge(&self) {
         let leader = self.leader().await;
         // The status can be older than the reply to the last proposal.
         let last = self.status(leader).last_log.max(self.replica(leader).read(|state| state.applied_index()).unwrap());
@@ -274,10 +274,10 @@ impl World {
         for n in &running {
             self.until(*n, "it has applied everything", |status| status.applied >= last).await;
         }
-        let seen: Vec<_> =
+        let digests: Vec<_> =
             running.iter().map(|n| self.replica(*n).read(|s| (s.applied().0, s.digest())).unwrap()).collect();
         // Maintenance entries may be applied in between, so only equal positions must have equal digests.
-        for pair in seen.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
+        for pair in digests.windows(2).filter(|pair| pair[0].0 == pair[1].0) {
             assert_eq!(pair[0], pair[1]);
         }
     }
@@ -315,8 +315,8 @@ impl Slot {
             NONCE.fetch_add(1, std::sync::atomic::Ordering::Relaxed),
         )
             .hash(&mut hasher);
-        let who = (self.cluster.clone(), "c0".parse().unwrap(), self.incarnation);
-        let mut options = Options::new(who, self.name.clone(), names);
+        let identity = (self.cluster.clone(), "c0".parse().unwrap(), self.incarnation);
+        let mut options = Options::new(identity, self.name.clone(), names);
         options.recover = self.recover;
         let claim = Claim { range: KeyRange::ALL, cell: options.cell.clone(), epoch: Epoch::new(1) };
         options.recover_claims = vec![claim];

@@ -8,9 +8,9 @@ use cell_types::Body;
 use cell_types::compaction::{Compaction, Outcome, Phase};
 use tokio::time::sleep;
 
-use super::snapshots::rot;
+use super::snapshots::corrupt_state;
 use super::volume::Moment;
-use super::{Random, World, message, run};
+use super::{Fixture, Random, message, run};
 use crate::seams::{Entropy, Volume};
 use crate::status::Lifecycle;
 use crate::volume::COMPACTING_FILE;
@@ -20,8 +20,8 @@ const FIRST_MID: u128 = 1 << 64;
 
 /// A cell with enough rows for some dozen steps, and the commands that delete its messages. The bodies are random, so that they
 /// take space even when compressed.
-async fn filled(replicas: u32) -> (World, Vec<Command>) {
-    let (world, random) = (World::founded(replicas).await, Random::default());
+async fn filled(replicas: u32) -> (Fixture, Vec<Command>) {
+    let (fixture, random) = (Fixture::bootstrapped(replicas).await, Random::default());
     let send = |number| {
         let Command::Send(send) = message(FIRST_MID + number) else { unreachable!() };
         let text: String = (0..250).map(|_| format!("{:016x}", random.u64())).collect();
@@ -31,15 +31,15 @@ async fn filled(replicas: u32) -> (World, Vec<Command>) {
         let Ok(Reply::Sent { conversation, cseq, .. }) = reply else { panic!("{reply:?}") };
         Command::Amend(Amend { by: "alice".parse().unwrap(), conversation, cseq, change: AmendKind::Delete })
     };
-    let replies = world.replica(world.leader().await).propose_many((0..300).map(send).collect()).await;
-    world.agree().await;
+    let replies = fixture.replica(fixture.leader().await).propose_many((0..300).map(send).collect()).await;
+    fixture.converge().await;
     for n in 0..replicas as usize {
-        assert!(world.replica(n).checkpoint().await);
+        assert!(fixture.replica(n).checkpoint().await);
     }
-    (world, replies.into_iter().map(delete).collect())
+    (fixture, replies.into_iter().map(delete).collect())
 }
 
-impl World {
+impl Fixture {
     fn compaction(&self, n: usize) -> Compaction {
         self.replica(n).compaction().unwrap()
     }
@@ -47,11 +47,11 @@ impl World {
     async fn start_copying(&self, n: usize) {
         self.replica(n).compact().unwrap();
         let has_begun = |phase| matches!(phase, Phase::Copying { bytes_done: 1.., .. });
-        self.eventually("the copy has begun", |world| has_begun(world.compaction(n).phase)).await;
+        self.eventually("the copy has begun", |fixture| has_begun(fixture.compaction(n).phase)).await;
     }
 
     async fn outcome(&self, n: usize) -> Outcome {
-        self.eventually("the compaction has ended", |world| world.compaction(n).phase == Phase::Idle).await;
+        self.eventually("the compaction has ended", |fixture| fixture.compaction(n).phase == Phase::Idle).await;
         assert!(!self.has_copy(n));
         self.compaction(n).last.unwrap()
     }
@@ -89,7 +89,7 @@ impl World {
     }
 
     async fn assert_same_rows(&self) {
-        self.agree().await;
+        self.converge().await;
         let first = self.rows(0).await;
         for n in 1..self.slots.len() {
             assert!(self.rows(n).await == first, "replica {n} differs");
@@ -100,90 +100,90 @@ impl World {
 #[test]
 fn what_is_written_and_deleted_during_the_copy_is_in_the_new_file() {
     run(|| async {
-        let (mut world, mut deletions) = filled(3).await;
-        let leader = world.leader().await;
-        let term = world.status(leader).term;
-        world.start_copying(leader).await;
+        let (mut fixture, mut deletions) = filled(3).await;
+        let leader = fixture.leader().await;
+        let term = fixture.status(leader).term;
+        fixture.start_copying(leader).await;
         let mut changes = 0;
-        while world.compaction(leader).phase != Phase::Idle {
-            world.send().await;
-            world.delete(deletions.pop().into_iter().collect()).await;
-            assert!(world.replica(leader).checkpoint().await);
+        while fixture.compaction(leader).phase != Phase::Idle {
+            fixture.send().await;
+            fixture.delete(deletions.pop().into_iter().collect()).await;
+            assert!(fixture.replica(leader).checkpoint().await);
             changes += 1;
             sleep(Duration::from_millis(10)).await;
         }
         assert!(changes > 5, "{changes}");
-        assert!(matches!(world.outcome(leader).await, Outcome::Compacted { .. }));
-        assert_eq!(world.status(leader).term_led(), Some(term));
+        assert!(matches!(fixture.outcome(leader).await, Outcome::Compacted { .. }));
+        assert_eq!(fixture.status(leader).term_led(), Some(term));
 
-        world.send().await;
-        world.assert_same_rows().await;
-        world.restart(leader).await;
-        world.assert_same_rows().await;
+        fixture.send().await;
+        fixture.assert_same_rows().await;
+        fixture.restart(leader).await;
+        fixture.assert_same_rows().await;
     });
 }
 
 #[test]
 fn after_deletions_every_replica_shrinks_by_itself_one_at_a_time_and_only_once() {
     run(|| async {
-        let (world, deletions) = filled(3).await;
+        let (fixture, deletions) = filled(3).await;
         sleep(Duration::from_secs(100)).await;
-        assert_eq!([0, 1, 2].map(|n| world.compaction(n).ended()), [0; 3], "nothing is free yet");
-        let before = world.compaction(0).file_bytes;
+        assert_eq!([0, 1, 2].map(|n| fixture.compaction(n).ended()), [0; 3], "nothing is free yet");
+        let before = fixture.compaction(0).file_bytes;
 
-        world.delete(deletions).await;
+        fixture.delete(deletions).await;
         for _ in 0..200 * 50 {
-            assert!((0..3).filter(|n| world.has_copy(*n)).count() <= 1);
+            assert!((0..3).filter(|n| fixture.has_copy(*n)).count() <= 1);
             sleep(Duration::from_millis(20)).await;
         }
-        for Compaction { completed, failed, file_bytes, .. } in [0, 1, 2].map(|n| world.compaction(n)) {
+        for Compaction { completed, failed, file_bytes, .. } in [0, 1, 2].map(|n| fixture.compaction(n)) {
             assert_eq!((completed, failed), (1, 0));
             assert!(file_bytes < before, "{file_bytes} of {before}");
         }
-        world.assert_same_rows().await;
+        fixture.assert_same_rows().await;
     });
 }
 
 #[test]
 fn requests_to_all_replicas_take_turns() {
     run(|| async {
-        let (world, _) = filled(3).await;
-        assert!((0..3).all(|n| world.replica(n).compact().is_some()));
-        let is_done = |world: &World| {
-            assert!((0..3).filter(|n| world.has_copy(*n)).count() <= 1);
-            (0..3).all(|n| world.compaction(n).completed == 1)
+        let (fixture, _) = filled(3).await;
+        assert!((0..3).all(|n| fixture.replica(n).compact().is_some()));
+        let is_done = |fixture: &Fixture| {
+            assert!((0..3).filter(|n| fixture.has_copy(*n)).count() <= 1);
+            (0..3).all(|n| fixture.compaction(n).completed == 1)
         };
-        world.eventually("all are compacted", is_done).await;
+        fixture.eventually("all are compacted", is_done).await;
     });
 }
 
 #[test]
 fn a_degraded_cell_compacts_only_once_it_has_recovered() {
     run(|| async {
-        let (mut world, deletions) = filled(3).await;
-        world.kill(2);
-        world.delete(deletions).await;
+        let (mut fixture, deletions) = filled(3).await;
+        fixture.kill(2);
+        fixture.delete(deletions).await;
         sleep(Duration::from_secs(150)).await;
-        assert_eq!([0, 1].map(|n| world.compaction(n).ended()), [0; 2]);
-        world.replica(0).compact().unwrap();
-        assert!(world.failure(0).await.contains("the cell is degraded"));
+        assert_eq!([0, 1].map(|n| fixture.compaction(n).ended()), [0; 2]);
+        fixture.replica(0).compact().unwrap();
+        assert!(fixture.failure(0).await.contains("the cell is degraded"));
 
-        world.start(2).await;
+        fixture.start(2).await;
         sleep(Duration::from_secs(150)).await;
-        assert_eq!([0, 1, 2].map(|n| world.compaction(n).completed), [1; 3]);
+        assert_eq!([0, 1, 2].map(|n| fixture.compaction(n).completed), [1; 3]);
     });
 }
 
 #[test]
 fn losing_another_replica_aborts_the_copy() {
     run(|| async {
-        let (mut world, _) = filled(3).await;
-        let leader = world.leader().await;
-        world.start_copying(leader).await;
+        let (mut fixture, _) = filled(3).await;
+        let leader = fixture.leader().await;
+        fixture.start_copying(leader).await;
         // A slow disk makes the copy last longer than an election.
-        world.slots[leader].process.as_ref().unwrap().0.set_disk_delay(Duration::from_millis(500));
-        world.kill((leader + 1) % 3);
-        assert!(world.failure(leader).await.contains("the cell is degraded"));
+        fixture.slots[leader].process.as_ref().unwrap().0.set_disk_delay(Duration::from_millis(500));
+        fixture.kill((leader + 1) % 3);
+        assert!(fixture.failure(leader).await.contains("the cell is degraded"));
     });
 }
 
@@ -191,30 +191,30 @@ fn losing_another_replica_aborts_the_copy() {
 const CRASHES: [Option<Moment>; 3] = [None, Some(Moment::Before), Some(Moment::After)];
 
 /// Cuts the power of a single replica that is copying, and starts it again.
-async fn crash(world: &mut World, at_rename: Option<Moment>) {
-    assert!(world.has_copy(0));
+async fn crash(fixture: &mut Fixture, at_rename: Option<Moment>) {
+    assert!(fixture.has_copy(0));
     if let Some(moment) = at_rename {
-        world.slots[0].volume.cut_power_at_rename(COMPACTING_FILE, moment);
-        world.until(0, "it has stopped", |status| status.lifecycle == Lifecycle::Failed).await;
+        fixture.slots[0].volume.cut_power_at_rename(COMPACTING_FILE, moment);
+        fixture.until(0, "it has stopped", |status| status.lifecycle == Lifecycle::Failed).await;
     }
-    world.restart(0).await;
-    world.leader().await;
+    fixture.restart(0).await;
+    fixture.leader().await;
 }
 
 #[test]
 fn a_single_replica_keeps_every_row_wherever_the_power_fails() {
     for moment in CRASHES {
         run(|| async {
-            let (mut world, _) = filled(1).await;
-            world.start_copying(0).await;
-            world.send().await;
-            let rows = world.rows(0).await;
-            crash(&mut world, moment).await;
-            assert!(world.rows(0).await == rows, "{moment:?}");
+            let (mut fixture, _) = filled(1).await;
+            fixture.start_copying(0).await;
+            fixture.send().await;
+            let rows = fixture.rows(0).await;
+            crash(&mut fixture, moment).await;
+            assert!(fixture.rows(0).await == rows, "{moment:?}");
 
-            world.replica(0).compact().unwrap();
-            assert!(matches!(world.outcome(0).await, Outcome::Compacted { .. }));
-            assert!(world.rows(0).await == rows, "{moment:?}");
+            fixture.replica(0).compact().unwrap();
+            assert!(matches!(fixture.outcome(0).await, Outcome::Compacted { .. }));
+            assert!(fixture.rows(0).await == rows, "{moment:?}");
         });
     }
 }
@@ -223,11 +223,11 @@ fn a_single_replica_keeps_every_row_wherever_the_power_fails() {
 fn what_was_only_in_the_log_is_replayed_on_whichever_file_survives() {
     for moment in CRASHES {
         run(|| async {
-            let (mut world, _) = filled(1).await;
-            world.start_copying(0).await;
-            let cseq = world.send().await;
-            crash(&mut world, moment).await;
-            let retried = world.replica(0).propose(message(1)).await;
+            let (mut fixture, _) = filled(1).await;
+            fixture.start_copying(0).await;
+            let cseq = fixture.send().await;
+            crash(&mut fixture, moment).await;
+            let retried = fixture.replica(0).propose(message(1)).await;
             assert!(matches!(retried, Ok(Reply::Sent { again: true, cseq: first, .. }) if first.get() == cseq));
         });
     }
@@ -236,56 +236,56 @@ fn what_was_only_in_the_log_is_replayed_on_whichever_file_survives() {
 #[test]
 fn a_disk_that_fills_up_aborts_the_copy_and_the_replica_keeps_serving() {
     run(|| async {
-        let (mut world, _) = filled(1).await;
-        let (volume, rows) = (world.slots[0].volume.clone(), world.rows(0).await);
-        world.start_copying(0).await;
+        let (mut fixture, _) = filled(1).await;
+        let (volume, rows) = (fixture.slots[0].volume.clone(), fixture.rows(0).await);
+        fixture.start_copying(0).await;
         volume.fill_up_for(Some(COMPACTING_FILE));
-        assert!(world.failure(0).await.contains("failed to copy"));
+        assert!(fixture.failure(0).await.contains("failed to copy"));
 
         volume.fill_up_for(None);
-        world.start_copying(0).await;
+        fixture.start_copying(0).await;
         volume.leave_free(0);
-        assert!(world.failure(0).await.contains("no room"));
+        assert!(fixture.failure(0).await.contains("no room"));
 
         volume.leave_free(0);
-        world.replica(0).compact().unwrap();
-        assert!(world.failure(0).await.contains("no room"));
-        assert!(world.rows(0).await == rows);
-        assert_eq!((world.compaction(0).failed, world.status(0).lifecycle), (3, Lifecycle::Running));
-        world.send().await;
+        fixture.replica(0).compact().unwrap();
+        assert!(fixture.failure(0).await.contains("no room"));
+        assert!(fixture.rows(0).await == rows);
+        assert_eq!((fixture.compaction(0).failed, fixture.status(0).lifecycle), (3, Lifecycle::Running));
+        fixture.send().await;
     });
 }
 
 #[test]
-fn a_damaged_row_is_not_copied_into_a_file_that_looks_whole() {
+fn a_damaged_row_is_not_copied_into_a_file_that_appears_intact() {
     run(|| async {
-        let (mut world, _) = filled(1).await;
-        world.kill(0);
-        world.slots[0].is_large = true;
-        rot(&world, 0);
-        world.start(0).await;
-        world.leader().await;
-        world.replica(0).compact().unwrap();
-        assert!(world.failure(0).await.contains("failed to copy"));
+        let (mut fixture, _) = filled(1).await;
+        fixture.kill(0);
+        fixture.slots[0].is_large = true;
+        corrupt_state(&fixture, 0);
+        fixture.start(0).await;
+        fixture.leader().await;
+        fixture.replica(0).compact().unwrap();
+        assert!(fixture.failure(0).await.contains("failed to copy"));
     });
 }
 
 #[test]
 fn no_file_holds_a_deleted_body_after_a_compaction() {
     run(|| async {
-        let world = World::founded(3).await;
+        let fixture = Fixture::bootstrapped(3).await;
         let Command::Send(send) = message(FIRST_MID) else { unreachable!() };
         let send = Command::Send(SendMessage { body: Body::from_checked("\"q7Zx-secret-K2\"".into()), ..send });
-        let sent = world.replica(world.leader().await).propose(send).await;
+        let sent = fixture.replica(fixture.leader().await).propose(send).await;
         let Ok(Reply::Sent { conversation, cseq, .. }) = sent else { panic!("{sent:?}") };
         let delete =
             Command::Amend(Amend { by: "alice".parse().unwrap(), conversation, cseq, change: AmendKind::Delete });
-        world.delete(vec![delete]).await;
+        fixture.delete(vec![delete]).await;
         let sweep = Command::Sweep(cell_core::record::Sweep { from: Vec::new(), entities_max: 256 });
-        world.replica(world.leader().await).propose(sweep).await.unwrap();
-        world.agree().await;
+        fixture.replica(fixture.leader().await).propose(sweep).await.unwrap();
+        fixture.converge().await;
         let holds = |n: usize| {
-            let volume = &world.slots[n].volume;
+            let volume = &fixture.slots[n].volume;
             volume.list().unwrap().iter().any(|name| {
                 let file = volume.open(name).unwrap();
                 let mut bytes = vec![0; file.len().unwrap() as usize];
@@ -295,8 +295,8 @@ fn no_file_holds_a_deleted_body_after_a_compaction() {
         };
         for n in 0..3 {
             assert!(holds(n));
-            world.replica(n).compact().unwrap();
-            assert!(matches!(world.outcome(n).await, Outcome::Compacted { .. }));
+            fixture.replica(n).compact().unwrap();
+            assert!(matches!(fixture.outcome(n).await, Outcome::Compacted { .. }));
             assert!(!holds(n));
         }
     });

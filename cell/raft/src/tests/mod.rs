@@ -13,14 +13,14 @@ mod divergence;
 mod failures;
 mod large_files;
 mod levels;
-mod life;
+mod lifecycle;
 mod overload;
 mod recovery;
 mod slow_links;
 mod snapshots;
 mod suite;
 
-pub(crate) use cell::{Random, World, message, run};
+pub(crate) use cell::{Fixture, Random, message, run};
 pub(crate) use net::Net;
 pub(crate) use process::Process;
 pub(crate) use volume::MemoryVolume;

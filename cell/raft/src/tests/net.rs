@@ -25,14 +25,14 @@ struct State {
     bulk_frames: Option<usize>,
     bulk_carried: usize,
     hidden: Option<ReplicaName>,
-    deaf: Option<ReplicaName>,
+    blackholed: Option<ReplicaName>,
     loses_ticks: bool,
-    slow: Option<(ReplicaName, Slowness)>,
+    slow: Option<(ReplicaName, Delay)>,
 }
 
 /// The delay of each connection, in one direction.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Slowness {
+pub(crate) struct Delay {
     pub(crate) latency: Duration,
     pub(crate) per_megabyte: Duration,
 }
@@ -89,13 +89,13 @@ impl Net {
     }
 
     /// Drops everything sent to this replica without breaking a connection, as with a machine that has lost power.
-    pub(crate) fn deafen(&self, name: ReplicaName) {
-        self.state().deaf = Some(name);
+    pub(crate) fn blackhole(&self, name: ReplicaName) {
+        self.state().blackholed = Some(name);
     }
 
     /// Delays all traffic from and to this replica.
-    pub(crate) fn slow_down(&self, name: ReplicaName, slowness: Slowness) {
-        self.state().slow = Some((name, slowness));
+    pub(crate) fn slow_down(&self, name: ReplicaName, delay: Delay) {
+        self.state().slow = Some((name, delay));
     }
 
     /// Drops all ticks, so that no replica learns another's clock.
@@ -136,9 +136,9 @@ impl Net {
         true
     }
 
-    fn slowness(&self, from: &ReplicaName, to: &ReplicaName) -> Slowness {
+    fn delay(&self, from: &ReplicaName, to: &ReplicaName) -> Delay {
         let state = self.state();
-        state.slow.as_ref().filter(|(slow, _)| slow == from || slow == to).map_or_else(Slowness::default, |slow| slow.1)
+        state.slow.as_ref().filter(|(slow, _)| slow == from || slow == to).map_or_else(Delay::default, |slow| slow.1)
     }
 
     /// Carries frames in one direction until the link is cut or either end is closed.
@@ -148,7 +148,7 @@ impl Net {
         from: mpsc::Receiver<Bytes>,
         to: mpsc::Sender<Bytes>,
     ) {
-        let (mut changed, mut from) = (self.changed.subscribe(), dated(from));
+        let (mut changed, mut from) = (self.changed.subscribe(), timestamped(from));
         loop {
             tokio::select! {
                 biased;
@@ -159,11 +159,11 @@ impl Net {
                 }
                 frame = from.recv() => {
                     let Some((sent_at, frame)) = frame else { return };
-                    let Slowness { latency, per_megabyte } = self.slowness(&link.0, &link.1);
+                    let Delay { latency, per_megabyte } = self.delay(&link.0, &link.1);
                     let takes = Duration::from_micros(200) + per_megabyte.mul_f64(frame.len() as f64 / 1e6);
                     sleep_until((Instant::now() + takes).max(sent_at + latency)).await;
                     let is_lost_tick = self.state().loses_ticks && is_tick(frame.clone());
-                    if is_lost_tick || self.state().deaf.as_ref() == Some(&link.1) {
+                    if is_lost_tick || self.state().blackholed.as_ref() == Some(&link.1) {
                         continue;
                     }
                     if !self.carry(link.2) || to.send(frame).await.is_err() {
@@ -176,8 +176,8 @@ impl Net {
 }
 
 /// Adds the send time to each frame. Closing either end closes the other.
-fn dated(mut frames: mpsc::Receiver<Bytes>) -> mpsc::Receiver<(Instant, Bytes)> {
-    let (to, dated) = mpsc::channel(PEER_FRAMES_QUEUED_MAX);
+fn timestamped(mut frames: mpsc::Receiver<Bytes>) -> mpsc::Receiver<(Instant, Bytes)> {
+    let (to, timestamped) = mpsc::channel(PEER_FRAMES_QUEUED_MAX);
     tokio::spawn(async move {
         loop {
             let frame = tokio::select! {
@@ -191,7 +191,7 @@ fn dated(mut frames: mpsc::Receiver<Bytes>) -> mpsc::Receiver<(Instant, Bytes)> 
             }
         }
     });
-    dated
+    timestamped
 }
 
 struct Dialler {

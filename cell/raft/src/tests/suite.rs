@@ -13,7 +13,7 @@ use openraft::testing::log::{StoreBuilder, Suite};
 use tokio::time::advance;
 
 use super::MemoryVolume;
-use super::cell::Collected;
+use super::cell::CollectingSink;
 use crate::fault::Faults;
 use crate::log::Log;
 use crate::machine::{Limits, Machine};
@@ -38,7 +38,7 @@ impl StoreBuilder<TypeConfig, Log, Machine, ()> for Builder {
             level: cell_types::Level::NEWEST,
         };
         let volume: Arc<dyn Volume> = Arc::new(volume);
-        Ok(((), log, Machine::new(state, Arc::new(Collected::default()), faults, volume, limits)))
+        Ok(((), log, Machine::new(state, Arc::new(CollectingSink::default()), faults, volume, limits)))
     }
 }
 

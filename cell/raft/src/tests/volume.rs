@@ -82,7 +82,7 @@ impl MemoryVolume {
         self.disk().files.iter().map(|(name, file)| (name.clone(), file.lock().unwrap().clone())).collect()
     }
 
-    pub(crate) fn put_back(&self, files: BTreeMap<String, Vec<u8>>) {
+    pub(crate) fn restore(&self, files: BTreeMap<String, Vec<u8>>) {
         self.disk().files = files.into_iter().map(|(name, bytes)| (name, Arc::new(Mutex::new(bytes)))).collect();
     }
 
@@ -97,8 +97,8 @@ impl MemoryVolume {
 
     /// Opens the volume's `log.redb`, and creates it if it is missing.
     pub(crate) fn log_database(&self) -> redb::Database {
-        let who = ("test".parse().unwrap(), "c0".parse().unwrap(), cell_types::Incarnation::new(1));
-        let options = crate::Options::new(who, "c0-0".parse().unwrap(), vec![]);
+        let identity = ("test".parse().unwrap(), "c0".parse().unwrap(), cell_types::Incarnation::new(1));
+        let options = crate::Options::new(identity, "c0-0".parse().unwrap(), vec![]);
         let fill = |database: &redb::Database| Store::fill(database, &options, cell_types::VolumeId::new(1));
         open_database(self, LOG_FILE, 1 << 20, fill).unwrap()
     }
@@ -180,7 +180,7 @@ impl Handle {
     }
 }
 
-fn place(offset: u64, len: usize) -> std::ops::Range<usize> {
+fn span(offset: u64, len: usize) -> std::ops::Range<usize> {
     let start = usize::try_from(offset).unwrap();
     start..start + len
 }
@@ -194,7 +194,7 @@ impl StorageBackend for Handle {
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         self.check(false)?;
         let file = self.file.lock().unwrap();
-        let bytes = file.get(place(offset, out.len())).ok_or(io::ErrorKind::UnexpectedEof)?;
+        let bytes = file.get(span(offset, out.len())).ok_or(io::ErrorKind::UnexpectedEof)?;
         out.copy_from_slice(bytes);
         Ok(())
     }
@@ -222,7 +222,7 @@ impl StorageBackend for Handle {
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.check(true)?;
         let mut file = self.file.lock().unwrap();
-        let bytes = file.get_mut(place(offset, data.len())).ok_or(io::ErrorKind::UnexpectedEof)?;
+        let bytes = file.get_mut(span(offset, data.len())).ok_or(io::ErrorKind::UnexpectedEof)?;
         bytes.copy_from_slice(data);
         Ok(())
     }

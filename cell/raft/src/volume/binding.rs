@@ -47,7 +47,7 @@ impl Binding {
     }
 
     /// The binding to store next. The earlier PVC is kept until the operator has reported one to this pod.
-    pub(crate) fn renewed(self, present: &Self) -> Self {
+    pub(crate) fn updated(self, present: &Self) -> Self {
         let cluster_uid = present.cluster_uid.or(self.cluster_uid);
         let (pvc, pod) =
             if present.pvc.is_some() { (present.pvc.clone(), present.pod.clone()) } else { (self.pvc, self.pod) };
@@ -89,6 +89,6 @@ mod tests {
     fn a_pod_is_recorded_only_with_the_pvc_that_was_reported_to_it() {
         let (stored, new_pod) = (binding("a", "1", Some("pvc"), "pod"), binding("a", "1", None, "new pod"));
 
-        assert_eq!(stored.renewed(&new_pod).provenance(&new_pod), Provenance::Unverified);
+        assert_eq!(stored.updated(&new_pod).provenance(&new_pod), Provenance::Unverified);
     }
 }

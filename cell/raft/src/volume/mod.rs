@@ -4,21 +4,21 @@
 //! metadata. `state.redb` belongs to the core. A database that exists is complete, because it is created under a
 //! temporary name and then renamed.
 
-mod aside;
 mod binding;
 mod database;
 mod entries;
 mod format_1;
 mod open;
+mod quarantine;
 mod recover;
 pub(crate) mod staged;
 mod store;
 
-pub(crate) use aside::{make_room, mark, remove_if_there, remove_set_aside, set_aside};
 pub(crate) use binding::Binding;
 pub use database::open_database;
 pub(crate) use database::{CHECK_ON_OPEN_LEN_MAX, guarded, storage_error};
 pub(crate) use open::{Opened, core_error, open};
+pub(crate) use quarantine::{quarantine, reclaim_space, remove_if_exists, remove_quarantined, write_marker};
 pub(crate) use store::{KnownBoot, Store};
 
 use cell_types::{Incarnation, VolumeId};

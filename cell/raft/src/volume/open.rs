@@ -3,9 +3,9 @@
 use cell_core::State;
 use cell_types::{Era, VolumeId};
 
-use super::aside::{marked, remove_if_there};
 use super::database::open_checking_up_to;
-use super::recover::{is_named, take_own_log, take_staged};
+use super::quarantine::{read_marker, remove_if_exists};
+use super::recover::{is_recovery_volume, recover_from_own_log, recover_from_staged};
 use super::store::Identity;
 use super::{
     CHECK_MARKER, COMPACTING_FILE, CORRUPT_MARKER, DIVERGED_MARKER, ENTRIES_FILE, Error, FORMAT, LOG_FILE, STATE_FILE,
@@ -28,15 +28,15 @@ pub(crate) struct Opened {
 /// Opens the volume, creating what an empty one lacks. Blocks.
 pub(crate) fn open(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -> Result<Opened, Error> {
     // This comes first, because the file may be what has filled the disk.
-    remove_if_there(volume, COMPACTING_FILE)?;
-    take_staged(volume, options)?;
-    let opened = open_checked(volume, entropy, options).map_err(|error| judge(error, volume, options))?;
+    remove_if_exists(volume, COMPACTING_FILE)?;
+    recover_from_staged(volume, options)?;
+    let opened = open_checked(volume, entropy, options).map_err(|error| reclassify(error, volume, options))?;
     staged::remove_unused(volume, Era::of_incarnation(options.incarnation))?;
     Ok(opened)
 }
 
 /// Reclassifies damage and divergence according to the volume's role in a restore.
-fn judge(error: Error, volume: &dyn Volume, options: &Options) -> Error {
+fn reclassify(error: Error, volume: &dyn Volume, options: &Options) -> Error {
     // `None` if the damage hides which volume this is.
     let identity = || {
         options.recover?;
@@ -45,12 +45,12 @@ fn judge(error: Error, volume: &dyn Volume, options: &Options) -> Error {
     };
     match error {
         // The volume must not be quarantined, because no other replica has the data.
-        Error::Corrupt(damage) if identity().is_some_and(|found| is_named(&found, options)) => {
+        Error::Corrupt(damage) if identity().is_some_and(|found| is_recovery_volume(&found, options)) => {
             Error::NotRecoverable(damage)
         }
         // The restore has decided which replica is right.
         Error::Diverged(_) => {
-            let replaced = identity().filter(|found| !is_named(found, options));
+            let replaced = identity().filter(|found| !is_recovery_volume(found, options));
             replaced.and_then(|found| check_identity(&found, options).err()).unwrap_or(error)
         }
         other => other,
@@ -58,10 +58,10 @@ fn judge(error: Error, volume: &dyn Volume, options: &Options) -> Error {
 }
 
 fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -> Result<Opened, Error> {
-    if let Some(reason) = marked(volume, DIVERGED_MARKER)? {
+    if let Some(reason) = read_marker(volume, DIVERGED_MARKER)? {
         return Err(Error::Diverged(reason));
     }
-    if let Some(reason) = marked(volume, CORRUPT_MARKER)? {
+    if let Some(reason) = read_marker(volume, CORRUPT_MARKER)? {
         return Err(Error::Corrupt(reason));
     }
     let has_log = volume.exists(LOG_FILE)?;
@@ -74,7 +74,7 @@ fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -
     }
     if !has_log && volume.exists(STATE_FILE)? {
         // Either the file was never used or both other files are lost. In both cases it cannot be used.
-        let name = super::set_aside(volume)?;
+        let name = super::quarantine(volume)?;
         tracing::warn!(%name, "quarantined a state file that has no log");
     }
     let mut checked_bytes_max = options.checked_bytes_max;
@@ -91,7 +91,7 @@ fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -
     }
     let state = open_checking_up_to(checked_bytes_max, volume, STATE_FILE, options.state_cache_bytes, |_| Ok(()))
         .map_err(|e| Error::from_io(STATE_FILE, e))?;
-    remove_if_there(volume, CHECK_MARKER)?;
+    remove_if_exists(volume, CHECK_MARKER)?;
     let id = VolumeId::new(entropy.u128());
     let log = open_database(volume, LOG_FILE, LOG_PAGES_BYTES, |database| Store::fill(database, options, id))
         .map_err(|e| Error::from_io(LOG_FILE, e))?;
@@ -100,8 +100,8 @@ fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -
         return Err(Error::Newer { found });
     }
     let identity = Store::identity(&log).map_err(|e| Error::from_io(LOG_FILE, e))?;
-    let is_left = is_named(&identity, options);
-    if !is_left {
+    let is_recovery_source = is_recovery_volume(&identity, options);
+    if !is_recovery_source {
         check_identity(&identity, options)?;
     }
     // The state is checked before the log, because opening the log writes to it, and a volume that is too new must stay
@@ -119,20 +119,20 @@ fn open_checked(volume: &dyn Volume, entropy: &dyn Entropy, options: &Options) -
     let store = guarded(|| Store::open(volume, log, entropy.u64(), options.log_growth_bytes()))
         .map_err(|e| Error::from_io(&format!("{ENTRIES_FILE} or its metadata in {LOG_FILE}"), e))?;
     check_state(&state, &store)?;
-    if is_left {
-        take_own_log(volume, store, state, options)?;
+    if is_recovery_source {
+        recover_from_own_log(volume, store, state, options)?;
         return open_checked(volume, entropy, options);
     }
     if let Some(found) = state.identity().map(|cell| cell.incarnation).filter(|found| *found > identity.incarnation) {
         return Err(Error::HalfRecovered { found, volume: identity.volume });
     }
-    guarded(|| drop_overtaken_log(&state, &store)).map_err(|e| Error::from_io(ENTRIES_FILE, e))?;
+    guarded(|| purge_stale_log(&state, &store)).map_err(|e| Error::from_io(ENTRIES_FILE, e))?;
     Ok(Opened { store, state })
 }
 
 /// Purges a log that ends before the state, as after a crash between installing a snapshot and purging. openraft does that itself, but
 /// compares terms first: it overlooks a log whose last entries are of a later term and were never committed.
-fn drop_overtaken_log(state: &State, store: &Store) -> std::io::Result<()> {
+fn purge_stale_log(state: &State, store: &Store) -> std::io::Result<()> {
     let Some(durable) = state.durable().0.map(log_id) else { return Ok(()) };
     if store.last_log_id()?.is_some_and(|last| last.index < durable.index && last > durable) {
         store.purge(&durable)?;
@@ -191,7 +191,7 @@ mod tests {
     use crate::types::{Entry, LeaderId, position};
 
     #[test]
-    fn a_log_of_a_later_term_that_ends_before_the_state_goes_on_behind_the_state() {
+    fn a_log_of_a_later_term_that_ends_before_the_state_continues_after_the_state() {
         let id = |term, index| LogId { leader_id: LeaderId { term, node_id: 1 }, index };
         let append = |store: &Store, log_id: LogId| {
             store.append(log_id.index, &[encode_entry(&Entry { log_id, payload: EntryPayload::Blank })])

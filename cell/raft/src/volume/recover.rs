@@ -11,7 +11,7 @@ use cell_types::{BootCount, Era, NodeId, VolumeId};
 use super::database::open_checking_up_to;
 use super::open::LOG_PAGES_BYTES;
 use super::store::{EraStart, Identity};
-use super::{ENTRIES_FILE, Error, LOG_FILE, STATE_FILE, Store, core_error, guarded, open_database, set_aside, staged};
+use super::{ENTRIES_FILE, Error, LOG_FILE, STATE_FILE, Store, core_error, guarded, open_database, quarantine, staged};
 use crate::codec::encode_membership;
 use crate::load::apply_own_log;
 use crate::options::Options;
@@ -23,13 +23,13 @@ use crate::types::{Member, Membership, Vote, log_id};
 const ENTRIES_PER_ERA: u64 = 1_000_000;
 
 /// Whether the restore names this volume, and the volume has not entered the new era yet.
-pub(super) fn is_named(found: &Identity, options: &Options) -> bool {
+pub(super) fn is_recovery_volume(found: &Identity, options: &Options) -> bool {
     let before = Identity { incarnation: found.incarnation, ..Identity::of(found.volume, options) };
     options.recover == Some(found.volume) && found.incarnation < options.incarnation && *found == before
 }
 
 /// If a state is staged for this era and volume, quarantines the volume's files and installs that state.
-pub(super) fn take_staged(volume: &dyn Volume, options: &Options) -> Result<(), Error> {
+pub(super) fn recover_from_staged(volume: &dyn Volume, options: &Options) -> Result<(), Error> {
     let Some(id) = options.recover else { return Ok(()) };
     let file = staged::state_file(Era::of_incarnation(options.incarnation), id);
     if !volume.exists(&file)? {
@@ -44,7 +44,7 @@ pub(super) fn take_staged(volume: &dyn Volume, options: &Options) -> Result<(), 
         Error::Corrupt(damage) => Error::NotRecoverable(damage),
         other => other,
     })?;
-    let quarantined = set_aside(volume)?;
+    let quarantined = quarantine(volume)?;
     let fill = |log: &redb::Database| Store::fill(log, options, id).and_then(|()| start.write(log));
     guarded(|| open_database(volume, LOG_FILE, LOG_PAGES_BYTES, fill).map(drop))?;
     volume.rename(&file, STATE_FILE)?;
@@ -54,7 +54,7 @@ pub(super) fn take_staged(volume: &dyn Volume, options: &Options) -> Result<(), 
 
 /// Recovers a named volume that has no staged state. This requires its marker, which confirms that the volume's own
 /// files are the right ones.
-pub(super) fn take_own_log(
+pub(super) fn recover_from_own_log(
     volume: &dyn Volume,
     store: Store,
     mut state: State,
@@ -84,7 +84,7 @@ fn begin_era(state: &mut State, volume: VolumeId, voted_term: u64, options: &Opt
     let era = u64::from(Era::of_incarnation(incarnation).get());
     let term = (state.applied().0.map_or(0, |last| last.term).max(voted_term) + 1).max(era);
     let at = LogPosition { term, node, index: (state.applied_index() + 1).max(era * ENTRIES_PER_ERA) };
-    state.note(at, Some(encode_membership(&alone(node, options)?)));
+    state.note(at, Some(encode_membership(&single_voter(node, options)?)));
     state.write_checkpoint().map_err(core_error)?;
 
     let registered = state.registry().iter().find(|known| known.node == node);
@@ -97,7 +97,7 @@ fn begin_era(state: &mut State, volume: VolumeId, voted_term: u64, options: &Opt
     })
 }
 
-fn alone(node: NodeId, options: &Options) -> io::Result<Membership> {
+fn single_voter(node: NodeId, options: &Options) -> io::Result<Membership> {
     let member = Member { replica: options.replica.clone() };
     let nodes = std::collections::BTreeMap::from([(node.get(), member)]);
     Membership::new(vec![[node.get()].into()], nodes).map_err(io::Error::other)

@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use super::entries::{EXTENTS, Entries};
 use super::{Binding, FORMAT, format_1, storage_error};
+use crate::bootstrap::BootstrapRecord;
 use crate::codec::{decode_row, encode_row};
-use crate::founding::FoundingRecord;
 use crate::options::Options;
 use crate::seams::Volume;
 use crate::types::{Entry, LogId, Membership, Vote};
@@ -185,18 +185,18 @@ impl Store {
     }
 
     /// Increments the boot counter after a minute of running, which makes every earlier copy of the volume stale.
-    pub(crate) fn count_minute(&self) -> io::Result<BootCount> {
+    pub(crate) fn advance_boot(&self) -> io::Result<BootCount> {
         let boot = BootCount::new(self.get::<BootCount>("boot")?.map_or(1, |boot| boot.get() + 1));
         self.put("boot", &boot)?;
         Ok(boot)
     }
 
     /// The key after which an unfinished round of the scrub continues.
-    pub(crate) fn scrub_place(&self) -> io::Result<Option<Vec<u8>>> {
+    pub(crate) fn scrub_position(&self) -> io::Result<Option<Vec<u8>>> {
         Ok(self.get("scrub")?.flatten())
     }
 
-    pub(crate) fn set_scrub_place(&self, after: Option<&[u8]>) -> io::Result<()> {
+    pub(crate) fn set_scrub_position(&self, after: Option<&[u8]>) -> io::Result<()> {
         self.put("scrub", &after)
     }
 
@@ -217,20 +217,20 @@ impl Store {
         self.put("node", &node)
     }
 
-    pub(crate) fn founding(&self) -> io::Result<Option<FoundingRecord>> {
+    pub(crate) fn bootstrap_record(&self) -> io::Result<Option<BootstrapRecord>> {
         self.get("founding")
     }
 
     /// Writes the record and the node ID atomically. An initial member without its node ID would answer no peer's boot
     /// check.
-    pub(crate) fn set_founding(&self, record: &FoundingRecord, level: Level, node: NodeId) -> io::Result<()> {
+    pub(crate) fn set_bootstrap_record(&self, record: &BootstrapRecord, level: Level, node: NodeId) -> io::Result<()> {
         let mut rows = vec![("founding", encode_row(record)), ("node", encode_row(&node))];
         rows.extend((level > Level::INITIAL).then(|| ("founding_level", encode_row(&level))));
         put_rows(&self.database, &rows)
     }
 
     /// The feature level at which the cell is to be bootstrapped.
-    pub(crate) fn founding_level(&self) -> io::Result<Level> {
+    pub(crate) fn bootstrap_level(&self) -> io::Result<Level> {
         Ok(self.get("founding_level")?.unwrap_or_default())
     }
 

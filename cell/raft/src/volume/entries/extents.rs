@@ -20,7 +20,7 @@ const LONG_FILE_MULTIPLE: u64 = 512;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Extent {
     /// The byte range in the file.
-    pub(super) place: Range<u64>,
+    pub(super) span: Range<u64>,
     /// Unique to each extent, so that frames left by an earlier extent fail their checksum.
     pub(super) salt: u64,
     /// Index of its first entry.
@@ -43,7 +43,7 @@ impl Extents {
     /// Closes the open extent, if there is one, before this index and offset. The rest of its span becomes free.
     pub(super) fn close(&mut self, end: u64, offset: u64) {
         if let Some(open) = self.0.last_mut().filter(|last| last.is_open()) {
-            (open.end, open.place.end) = (Some(end), offset);
+            (open.end, open.span.end) = (Some(end), offset);
         }
     }
 
@@ -60,9 +60,9 @@ impl Extents {
 
     /// The first bytes from `from` on that hold no entry, at most `len_max`. An open extent counts up to `offset`.
     pub(super) fn next_gap(&self, mut from: u64, len_max: u64, offset: u64, file_len: u64) -> Option<Range<u64>> {
-        let used = |extent: &Extent| extent.place.start..if extent.is_open() { offset } else { extent.place.end };
+        let used = |extent: &Extent| extent.span.start..if extent.is_open() { offset } else { extent.span.end };
         let mut used: Vec<_> = self.0.iter().map(used).collect();
-        used.sort_unstable_by_key(|place| place.start);
+        used.sort_unstable_by_key(|span| span.start);
         for next in used.into_iter().chain(std::iter::once(file_len..file_len)) {
             if next.start > from {
                 return Some(from..next.start.min(from + len_max));
@@ -74,10 +74,10 @@ impl Extents {
 
     /// Returns the first free span for a frame of `len` bytes and later frames. If there is none, the span extends the
     /// file to a multiple of `growth`.
-    pub(super) fn find_room(&self, len: u64, file_len: u64, growth: u64) -> Range<u64> {
+    pub(super) fn allocate(&self, len: u64, file_len: u64, growth: u64) -> Range<u64> {
         let (gap_min, taken_max) = (growth / GAP_PART_MIN, growth * TAKEN_MULTIPLE_MAX);
-        let mut taken: Vec<_> = self.0.iter().map(|extent| extent.place.clone()).collect();
-        taken.sort_unstable_by_key(|place| place.start);
+        let mut taken: Vec<_> = self.0.iter().map(|extent| extent.span.clone()).collect();
+        taken.sort_unstable_by_key(|span| span.start);
         let mut start = 0;
         for next in taken.into_iter().chain(std::iter::once(file_len..0)) {
             if next.start >= start + len.max(gap_min) {
@@ -94,27 +94,27 @@ impl Extents {
 mod tests {
     use super::*;
 
-    fn room(taken: &[(u64, u64)], len: u64, file_len: u64) -> Range<u64> {
-        let extent = |&(start, end): &(u64, u64)| Extent { place: start..end, salt: 0, first: 0, end: Some(1) };
-        Extents(taken.iter().map(extent).collect()).find_room(len, file_len, 1_000)
+    fn allocated(taken: &[(u64, u64)], len: u64, file_len: u64) -> Range<u64> {
+        let extent = |&(start, end): &(u64, u64)| Extent { span: start..end, salt: 0, first: 0, end: Some(1) };
+        Extents(taken.iter().map(extent).collect()).allocate(len, file_len, 1_000)
     }
 
     #[test]
     fn the_first_gap_that_is_large_enough_is_taken() {
         let taken = [(3_000, 4_000), (8, 1_000)];
-        assert_eq!(room(&taken, 8, 99_000), 1_000..3_000);
-        assert_eq!(room(&taken, 3_000, 99_000), 4_000..12_000);
+        assert_eq!(allocated(&taken, 8, 99_000), 1_000..3_000);
+        assert_eq!(allocated(&taken, 3_000, 99_000), 4_000..12_000);
     }
 
     #[test]
     fn without_a_gap_the_file_grows() {
-        assert_eq!(room(&[], 8, 0), 0..1_000);
-        assert_eq!(room(&[(0, 992)], 16, 1_000), 992..2_000);
+        assert_eq!(allocated(&[], 8, 0), 0..1_000);
+        assert_eq!(allocated(&[(0, 992)], 16, 1_000), 992..2_000);
     }
 
     #[test]
     fn a_long_file_grows_by_more() {
-        let growth = |file_len| room(&[(0, file_len)], 8, file_len).end - file_len;
+        let growth = |file_len| allocated(&[(0, file_len)], 8, file_len).end - file_len;
         assert_eq!([500_000, 1_100_000, 90_000_000].map(growth), [1_000, 3_000, 8_000]);
     }
 }

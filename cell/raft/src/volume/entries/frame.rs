@@ -29,16 +29,16 @@ pub(super) fn len(entries: &[Bytes]) -> u64 {
 }
 
 /// Encodes a frame for a span of the file, padded with zeros to its end. Also returns the span of each entry.
-pub(super) fn encode(entries: &[Bytes], salt: u64, place: Range<u64>) -> (Vec<u8>, Vec<Range<u64>>) {
-    assert!(place.start + len(entries) <= place.end, "the frame fits its place");
-    let (offset, padded_len) = (place.start, (place.end - place.start) as usize);
+pub(super) fn encode(entries: &[Bytes], salt: u64, span: Range<u64>) -> (Vec<u8>, Vec<Range<u64>>) {
+    assert!(span.start + len(entries) <= span.end, "the frame fits its place");
+    let (offset, padded_len) = (span.start, (span.end - span.start) as usize);
     let mut frame = Vec::with_capacity(padded_len);
     frame.resize(HEAD_LEN, 0);
-    let mut places = Vec::with_capacity(entries.len());
+    let mut spans = Vec::with_capacity(entries.len());
     for entry in entries {
         frame.extend_from_slice(&length(entry));
         let start = offset + frame.len() as u64;
-        places.push(start..start + entry.len() as u64);
+        spans.push(start..start + entry.len() as u64);
         frame.extend_from_slice(entry);
     }
     let seed = salt.wrapping_add(offset);
@@ -48,7 +48,7 @@ pub(super) fn encode(entries: &[Bytes], salt: u64, place: Range<u64>) -> (Vec<u8
     let sum = head_checksum(&head[..12], seed);
     head[12..].copy_from_slice(&sum);
     frame.resize(padded_len, 0);
-    (frame, places)
+    (frame, spans)
 }
 
 /// Returns the spans of an extent's entries, and the offset after its last frame. `bytes` is the whole extent.
@@ -56,20 +56,20 @@ pub(super) fn encode(entries: &[Bytes], salt: u64, place: Range<u64>) -> (Vec<u8
 /// Only the last frame of an open extent may be torn, and then it was never acknowledged. Any other invalid frame is
 /// damage.
 pub(super) fn scan(extent: &Extent, bytes: &[u8]) -> io::Result<(Vec<Range<u64>>, u64)> {
-    let offset = |at: usize| extent.place.start + at as u64;
+    let offset = |at: usize| extent.span.start + at as u64;
     let seed = |at: usize| extent.salt.wrapping_add(offset(at));
-    let (mut places, mut at) = (Vec::new(), 0);
+    let (mut spans, mut at) = (Vec::new(), 0);
     while let Some(body) = whole_body(&bytes[at..], seed(at)) {
         let (mut rest, end) = (body, at + HEAD_LEN + body.len());
         while let Some((length, more)) = rest.split_first_chunk() {
             let length = u32::from_le_bytes(*length) as usize;
             rest = more.get(length..).ok_or_else(|| corrupt("an entry is longer than its frame"))?;
-            places.push(offset(end - more.len())..offset(end - rest.len()));
+            spans.push(offset(end - more.len())..offset(end - rest.len()));
         }
         at = end.next_multiple_of(ALIGNMENT).min(bytes.len());
     }
     let is_whole = match extent.end {
-        Some(end) => extent.first + places.len() as u64 >= end,
+        Some(end) => extent.first + spans.len() as u64 >= end,
         // An extent is recorded only once its first frame is durable, and no frame is written before the previous one
         // is durable.
         None => {
@@ -80,8 +80,8 @@ pub(super) fn scan(extent: &Extent, bytes: &[u8]) -> io::Result<(Vec<Range<u64>>
     if !is_whole {
         return Err(corrupt(format!("the frame at byte {} is damaged", offset(at))));
     }
-    places.truncate(extent.end.map_or(usize::MAX, |end| (end - extent.first) as usize));
-    Ok((places, offset(at)))
+    spans.truncate(extent.end.map_or(usize::MAX, |end| (end - extent.first) as usize));
+    Ok((spans, offset(at)))
 }
 
 fn whole_body(bytes: &[u8], seed: u64) -> Option<&[u8]> {
@@ -113,7 +113,7 @@ mod tests {
 
     /// An extent that starts at entry 10.
     fn extent(salt: u64, end: Option<u64>) -> Extent {
-        Extent { place: START..START + 256, salt, first: 10, end }
+        Extent { span: START..START + 256, salt, first: 10, end }
     }
 
     /// Three frames of 32 bytes, with one entry each and no padding.
@@ -125,17 +125,17 @@ mod tests {
     }
 
     fn count(extent: &Extent, bytes: &[u8]) -> Option<usize> {
-        scan(extent, bytes).ok().map(|(places, _)| places.len())
+        scan(extent, bytes).ok().map(|(spans, _)| spans.len())
     }
 
     #[test]
     fn a_frame_is_as_documented_and_its_entries_are_found_where_they_were_put() {
         let entries = [Bytes::from("ab"), Bytes::from("c")];
-        let (frame, places) = encode(&entries, 7, START..START + len(&entries));
+        let (frame, spans) = encode(&entries, 7, START..START + len(&entries));
         let hex: String = frame.iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, "0b000000728764e9a0a4db330f4f3d4a02000000616201000000630000000000");
-        assert_eq!((len(&entries), &places), (32, &vec![84..86, 90..91]));
-        assert_eq!(scan(&extent(7, None), &frame).unwrap(), (places, 96));
+        assert_eq!((len(&entries), &spans), (32, &vec![84..86, 90..91]));
+        assert_eq!(scan(&extent(7, None), &frame).unwrap(), (spans, 96));
     }
 
     #[test]
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_behind_a_truncation_do_not_count() {
+    fn entries_after_a_truncation_do_not_count() {
         assert_eq!(count(&extent(7, Some(12)), &written(7)), Some(2));
     }
 }

@@ -39,7 +39,7 @@ pub(super) struct Entries {
     /// Locked for every change.
     tail: Mutex<Tail>,
     /// Locked while the file is read, because a span that is removed from it may be overwritten.
-    kept: Mutex<Kept>,
+    live: Mutex<LiveEntries>,
 }
 
 /// Where the next frame goes.
@@ -57,9 +57,9 @@ struct Tail {
 
 /// The spans of the durable, unpurged entries, from the index `first` on.
 #[derive(Debug, Default)]
-struct Kept {
+struct LiveEntries {
     first: u64,
-    places: VecDeque<Range<u64>>,
+    spans: VecDeque<Range<u64>>,
 }
 
 impl Entries {
@@ -77,10 +77,10 @@ impl Entries {
         file.sync_data()?;
         let first = read::<LogId>(database, "purged")?.map(|purged| purged.index + 1);
         let first = first.or(extents.0.first().map(|extent| extent.first)).unwrap_or(0);
-        let mut kept = Kept { first, places: VecDeque::new() };
+        let mut live = LiveEntries { first, spans: VecDeque::new() };
         let mut tail = Tail { extents, index: 0, offset: 0, salt, has_failed: false };
         for extent in &tail.extents.0 {
-            (tail.index, tail.offset) = kept.load(&*file, extent)?;
+            (tail.index, tail.offset) = live.load(&*file, extent)?;
         }
         // Pieces of a torn frame may follow the last frame of an open extent. The next write there could complete it,
         // so the extent is closed to exclude that space.
@@ -88,20 +88,20 @@ impl Entries {
             tail.close();
             put_rows(database, &[tail.row()])?;
         }
-        Ok(Self { file, growth, tail: Mutex::new(tail), kept: Mutex::new(kept) })
+        Ok(Self { file, growth, tail: Mutex::new(tail), live: Mutex::new(live) })
     }
 
     /// Appends encoded entries durably. `first` is the index of the first one, and must follow the last retained entry,
     /// if there is one.
     pub(super) fn append(&self, database: &Database, first: u64, mut entries: &[Bytes]) -> io::Result<()> {
         self.change(|tail| {
-            self.kept().go_on_with(first)?;
+            self.live().continue_at(first)?;
             while !entries.is_empty() {
                 let frame;
                 (frame, entries) = entries.split_at(fit_one_frame(entries, 2 * self.growth));
-                let index = self.kept().end();
-                let places = self.write(database, tail, index, frame)?;
-                self.kept().places.extend(places);
+                let index = self.live().end();
+                let spans = self.write(database, tail, index, frame)?;
+                self.live().spans.extend(spans);
             }
             Ok(())
         })
@@ -111,7 +111,7 @@ impl Entries {
     /// then not be mistaken for a torn write.
     pub(super) fn truncate(&self, database: &Database, keep: u64) -> io::Result<()> {
         self.change(|tail| {
-            self.kept().truncate(keep);
+            self.live().truncate(keep);
             tail.close();
             tail.extents.truncate(keep);
             put_rows(database, &[tail.row()])
@@ -121,7 +121,7 @@ impl Entries {
     /// Durably removes the entries up to and including this one, which may lie beyond the last.
     pub(super) fn purge(&self, database: &Database, upto: &LogId) -> io::Result<()> {
         self.change(|tail| {
-            self.kept().purge(upto.index + 1);
+            self.live().purge(upto.index + 1);
             tail.close();
             tail.extents.purge(upto.index + 1);
             put_rows(database, &[tail.row(), ("purged", encode_row(upto))])
@@ -144,16 +144,16 @@ impl Entries {
 
     /// Reads the retained entries of a range.
     pub(super) fn read(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
-        let kept = self.kept();
-        let indexes = range.start.max(kept.first)..range.end.min(kept.end());
-        let places: Vec<_> = indexes.clone().map(|index| &kept.places[(index - kept.first) as usize]).collect();
-        let mut entries = Vec::with_capacity(places.len());
+        let live = self.live();
+        let indexes = range.start.max(live.first)..range.end.min(live.end());
+        let spans: Vec<_> = indexes.clone().map(|index| &live.spans[(index - live.first) as usize]).collect();
+        let mut entries = Vec::with_capacity(spans.len());
         // Each read goes to the disk, so adjacent entries share one.
-        for run in places.chunk_by(|one, next| (one.end..one.end + LOG_BLOCK_LEN as u64).contains(&next.start)) {
+        for run in spans.chunk_by(|one, next| (one.end..one.end + LOG_BLOCK_LEN as u64).contains(&next.start)) {
             let start = run[0].start;
-            let bytes = read_place(&*self.file, &(start..run[run.len() - 1].end))?;
-            for place in run {
-                entries.push(decode_at(indexes.start + entries.len() as u64, &slice(&bytes, start, place))?);
+            let bytes = read_span(&*self.file, &(start..run[run.len() - 1].end))?;
+            for span in run {
+                entries.push(decode_at(indexes.start + entries.len() as u64, &slice(&bytes, start, span))?);
             }
         }
         Ok(entries)
@@ -161,13 +161,13 @@ impl Entries {
 
     /// The index of the first retained entry, and the size of each.
     pub(super) fn sizes(&self) -> (u64, Vec<u64>) {
-        let kept = self.kept();
-        (kept.first, kept.places.iter().map(|place| place.end - place.start).collect())
+        let live = self.live();
+        (live.first, live.spans.iter().map(|span| span.end - span.start).collect())
     }
 
     /// The index after the last entry that is kept or was purged.
     pub(super) fn end(&self) -> u64 {
-        self.kept().end()
+        self.live().end()
     }
 
     /// Writes one frame, into the open extent if it fits there.
@@ -179,23 +179,23 @@ impl Entries {
         entries: &[Bytes],
     ) -> io::Result<Vec<Range<u64>>> {
         let len = frame::len(entries);
-        let fits = |last: &Extent| last.is_open() && tail.offset + len <= last.place.end;
+        let fits = |last: &Extent| last.is_open() && tail.offset + len <= last.span.end;
         let begins_extent = !tail.extents.0.last().is_some_and(fits);
         let mut grown_to = 0;
         if begins_extent {
             tail.close();
             let file_len = self.file.len()?;
-            let place = tail.extents.find_room(len, file_len, self.growth);
-            if place.end > file_len {
-                self.file.set_len(place.end)?;
-                grown_to = place.end;
+            let span = tail.extents.allocate(len, file_len, self.growth);
+            if span.end > file_len {
+                self.file.set_len(span.end)?;
+                grown_to = span.end;
             }
-            tail.begin(place, first);
+            tail.begin(span, first);
         }
         let extent = tail.extents.0.last().expect("one is open");
         // Zeros fill the rest of the block, which would otherwise have to be read first, and all newly added space.
-        let end = (tail.offset + len).next_multiple_of(LOG_BLOCK_LEN as u64).min(extent.place.end).max(grown_to);
-        let (frame, places) = frame::encode(entries, extent.salt, tail.offset..end);
+        let end = (tail.offset + len).next_multiple_of(LOG_BLOCK_LEN as u64).min(extent.span.end).max(grown_to);
+        let (frame, spans) = frame::encode(entries, extent.salt, tail.offset..end);
         self.file.write(tail.offset, &frame)?;
         if !is_planted(Planted::AckBeforeFsync) || begins_extent {
             self.file.sync_data()?;
@@ -204,7 +204,7 @@ impl Entries {
             put_rows(database, &[tail.row()])?;
         }
         (tail.index, tail.offset) = (first + entries.len() as u64, tail.offset + len);
-        Ok(places)
+        Ok(spans)
     }
 
     fn change(&self, change: impl FnOnce(&mut Tail) -> io::Result<()>) -> io::Result<()> {
@@ -217,8 +217,8 @@ impl Entries {
         change(&mut tail).inspect_err(|_| tail.has_failed = true)
     }
 
-    fn kept(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().expect("no panic under this lock")
+    fn live(&self) -> MutexGuard<'_, LiveEntries> {
+        self.live.lock().expect("no panic under this lock")
     }
 }
 
@@ -227,9 +227,9 @@ impl Tail {
         self.extents.close(self.index, self.offset);
     }
 
-    fn begin(&mut self, place: Range<u64>, first: u64) {
-        (self.index, self.offset) = (first, place.start);
-        self.extents.0.push(Extent { place, salt: self.salt, first, end: None });
+    fn begin(&mut self, span: Range<u64>, first: u64) {
+        (self.index, self.offset) = (first, span.start);
+        self.extents.0.push(Extent { span, salt: self.salt, first, end: None });
         // The salt is hashed instead of incremented, because offsets are added to it.
         self.salt = xxh3_64(&self.salt.to_le_bytes());
     }
@@ -239,28 +239,28 @@ impl Tail {
     }
 }
 
-impl Kept {
+impl LiveEntries {
     fn end(&self) -> u64 {
-        self.first + self.places.len() as u64
+        self.first + self.spans.len() as u64
     }
 
     /// Loads the next extent, and returns the index and the offset after it.
     fn load(&mut self, file: &dyn StorageBackend, extent: &Extent) -> io::Result<(u64, u64)> {
-        let bytes = read_place(file, &extent.place)?;
-        let (places, offset) = frame::scan(extent, &bytes)?;
-        let (end, start) = (extent.first + places.len() as u64, extent.place.start);
-        for (index, place) in (extent.first..).zip(places).skip(self.first.saturating_sub(extent.first) as usize) {
+        let bytes = read_span(file, &extent.span)?;
+        let (spans, offset) = frame::scan(extent, &bytes)?;
+        let (end, start) = (extent.first + spans.len() as u64, extent.span.start);
+        for (index, span) in (extent.first..).zip(spans).skip(self.first.saturating_sub(extent.first) as usize) {
             if index != self.end() {
                 return Err(corrupt(format!("found log entry {index}, expected {}", self.end())));
             }
-            decode_at(index, &slice(&bytes, start, &place))?;
-            self.places.push_back(place);
+            decode_at(index, &slice(&bytes, start, &span))?;
+            self.spans.push_back(span);
         }
         Ok((end, offset))
     }
 
-    fn go_on_with(&mut self, index: u64) -> io::Result<()> {
-        if self.places.is_empty() {
+    fn continue_at(&mut self, index: u64) -> io::Result<()> {
+        if self.spans.is_empty() {
             self.first = index;
         }
         if index != self.end() {
@@ -270,11 +270,11 @@ impl Kept {
     }
 
     fn truncate(&mut self, keep: u64) {
-        self.places.truncate(keep.saturating_sub(self.first) as usize);
+        self.spans.truncate(keep.saturating_sub(self.first) as usize);
     }
 
     fn purge(&mut self, first: u64) {
-        self.places.drain(..(first.clamp(self.first, self.end()) - self.first) as usize);
+        self.spans.drain(..(first.clamp(self.first, self.end()) - self.first) as usize);
         self.first = self.first.max(first);
     }
 }
@@ -290,15 +290,15 @@ fn fit_one_frame(entries: &[Bytes], len_max: u64) -> usize {
     entries.iter().take_while(fits).count().max(1)
 }
 
-fn read_place(file: &dyn StorageBackend, place: &Range<u64>) -> io::Result<Bytes> {
-    let mut bytes = vec![0; (place.end - place.start) as usize];
-    file.read(place.start, &mut bytes)?;
+fn read_span(file: &dyn StorageBackend, span: &Range<u64>) -> io::Result<Bytes> {
+    let mut bytes = vec![0; (span.end - span.start) as usize];
+    file.read(span.start, &mut bytes)?;
     Ok(bytes.into())
 }
 
 /// Slices a span of the file out of `bytes`, which were read from the offset `start`.
-fn slice(bytes: &Bytes, start: u64, place: &Range<u64>) -> Bytes {
-    bytes.slice((place.start - start) as usize..(place.end - start) as usize)
+fn slice(bytes: &Bytes, start: u64, span: &Range<u64>) -> Bytes {
+    bytes.slice((span.start - start) as usize..(span.end - start) as usize)
 }
 
 fn decode_at(index: u64, bytes: &Bytes) -> io::Result<Entry> {

@@ -7,13 +7,13 @@ use redb::TableDefinition;
 use super::*;
 use crate::codec::encode_entry;
 use crate::tests::MemoryVolume;
-use crate::types::{LeaderId, Record, Vote};
+use crate::types::{EncodedBatch, LeaderId, Vote};
 use crate::volume::{FORMAT, LOG_FILE, Store, open_database};
 
 const SECTOR_LEN: usize = 512;
 
 fn entry(term: u64, index: u64, len: usize) -> Entry {
-    let payload = EntryPayload::Normal(Record::received(vec![index as u8; len].into()));
+    let payload = EntryPayload::Normal(EncodedBatch::received(vec![index as u8; len].into()));
     Entry { log_id: LogId { leader_id: LeaderId { term, node_id: 1 }, index }, payload }
 }
 
@@ -26,7 +26,7 @@ fn all(store: &Store) -> Vec<Entry> {
 }
 
 /// The entries that a new process reads after this one was killed.
-fn found_again(volume: &MemoryVolume) -> io::Result<Vec<Entry>> {
+fn entries_after_restart(volume: &MemoryVolume) -> io::Result<Vec<Entry>> {
     volume.cut_power();
     volume.store(99).map(|store| all(&store))
 }
@@ -39,7 +39,7 @@ fn three_appends() -> (MemoryVolume, Store) {
 }
 
 #[test]
-fn what_was_purged_makes_room() {
+fn purged_space_is_reused() {
     let volume = MemoryVolume::default();
     let store = volume.store(0).unwrap();
     for index in 0..2_000 {
@@ -53,11 +53,11 @@ fn what_was_purged_makes_room() {
 }
 
 #[test]
-fn after_an_orderly_end_damage_to_the_last_entry_is_noticed() {
+fn after_an_orderly_shutdown_damage_to_the_last_entry_is_noticed() {
     let (volume, store) = three_appends();
     store.seal().unwrap();
     volume.damage(ENTRIES_FILE, |bytes| bytes[400] ^= 1);
-    assert_eq!(found_again(&volume).unwrap_err().kind(), io::ErrorKind::InvalidData);
+    assert_eq!(entries_after_restart(&volume).unwrap_err().kind(), io::ErrorKind::InvalidData);
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn what_a_killed_process_wrote_counts_only_once_it_is_synced() {
 }
 
 #[test]
-fn damage_to_the_last_commit_is_no_way_back_to_the_one_before() {
+fn damage_to_the_last_commit_does_not_revert_to_the_previous_one() {
     let (volume, store) = three_appends();
     let vote = Vote::new(0x1234_5678, 3);
     store.set_vote(&vote).unwrap();
@@ -97,17 +97,17 @@ fn a_removal_that_is_cut_off_leaves_the_log_as_it_was() {
         assert!(remove(&store).is_err());
         volume.fail_syncs(false);
         assert!(append(&store, &[entry(2, store.last_log() + 1, 100)]).is_err(), "the room is not free yet");
-        assert_eq!(found_again(&volume).unwrap(), before);
+        assert_eq!(entries_after_restart(&volume).unwrap(), before);
     }
 }
 
 #[test]
-fn a_file_that_is_short_or_gone_is_no_shorter_log() {
+fn a_truncated_or_missing_file_is_damage_and_not_a_shorter_log() {
     let (volume, _store) = three_appends();
     volume.damage(ENTRIES_FILE, |bytes| bytes.truncate(200));
-    assert_eq!(found_again(&volume).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+    assert_eq!(entries_after_restart(&volume).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
     volume.remove(ENTRIES_FILE).unwrap();
-    assert_eq!(found_again(&volume).unwrap_err().kind(), io::ErrorKind::InvalidData);
+    assert_eq!(entries_after_restart(&volume).unwrap_err().kind(), io::ErrorKind::InvalidData);
 }
 
 #[test]
@@ -135,7 +135,7 @@ fn a_volume_of_format_1_keeps_its_entries_whatever_an_earlier_attempt_has_left()
     drop(database);
     assert_eq!(all(&volume.store(1).unwrap()), entries);
     assert_eq!(Store::format(&volume.log_database()).unwrap(), FORMAT);
-    assert_eq!(found_again(&volume).unwrap(), entries);
+    assert_eq!(entries_after_restart(&volume).unwrap(), entries);
 }
 
 #[derive(Debug, Clone)]
@@ -173,11 +173,11 @@ fn tear(volume: &MemoryVolume, bits: u64, write: impl FnOnce()) {
         new.copy_from_slice(old);
     }
     files.insert(LOG_FILE.to_owned(), before[LOG_FILE].clone());
-    volume.put_back(files);
+    volume.restore(files);
 }
 
 #[test]
-fn a_torn_entry_is_not_made_whole_by_the_next_one_in_its_place() {
+fn a_torn_entry_is_not_completed_by_the_next_write_at_its_offset() {
     let (volume, mut store) = three_appends();
     let before = all(&store);
     for (term, sectors) in [(2, !0b100), (3, 0b100)] {
@@ -229,6 +229,6 @@ proptest! {
             prop_assert_eq!(&all(&store), &model);
             prop_assert_eq!(store.last_log(), (first + model.len() as u64).saturating_sub(1));
         }
-        prop_assert_eq!(found_again(&volume).unwrap(), model);
+        prop_assert_eq!(entries_after_restart(&volume).unwrap(), model);
     }
 }

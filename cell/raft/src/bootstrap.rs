@@ -5,12 +5,12 @@ use serde::{Deserialize, Serialize};
 
 /// The parameters of a cell's bootstrap. The planner writes them once, by compare-and-swap.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundingRecord {
+pub struct BootstrapRecord {
     pub cluster: ClusterId,
     pub cell: CellName,
     pub incarnation: Incarnation,
     /// Slots and volumes, sorted by slot name. Node IDs are assigned in this order, from 1.
-    pub founders: Vec<(ReplicaName, VolumeId)>,
+    pub initial_members: Vec<(ReplicaName, VolumeId)>,
     /// The desired number of voters.
     pub voters: u32,
     /// The cell's initial ranges. The first cell owns the whole key space at epoch 1, and later cells start with
@@ -18,10 +18,10 @@ pub struct FoundingRecord {
     pub ranges: Vec<(KeyRange, Epoch)>,
 }
 
-impl FoundingRecord {
+impl BootstrapRecord {
     /// The volume of an initial member, or `None` for a node that joined later.
     pub(crate) fn volume_of(&self, node: NodeId) -> Option<VolumeId> {
-        let place = usize::try_from(node.get()).ok()?.checked_sub(1)?;
-        self.founders.get(place).map(|(_, volume)| *volume)
+        let index = usize::try_from(node.get()).ok()?.checked_sub(1)?;
+        self.initial_members.get(index).map(|(_, volume)| *volume)
     }
 }

@@ -10,10 +10,10 @@ use crate::seams::Volume;
 const PREFIX: &str = "set-aside-";
 
 /// Renames every file of the volume to `set-aside-<n>.<name>`. The next open finds an empty volume.
-pub(crate) fn set_aside(volume: &dyn Volume) -> io::Result<String> {
+pub(crate) fn quarantine(volume: &dyn Volume) -> io::Result<String> {
     let number = numbers(volume)?.max().unwrap_or(0) + 1;
     // A partial snapshot has no diagnostic value.
-    remove_if_there(volume, INCOMING_FILE)?;
+    remove_if_exists(volume, INCOMING_FILE)?;
     // The log is renamed last: as long as it exists, an interrupted quarantine is repeated.
     for name in [STATE_FILE, ENTRIES_FILE, LOG_FILE] {
         if volume.exists(name)? {
@@ -22,17 +22,17 @@ pub(crate) fn set_aside(volume: &dyn Volume) -> io::Result<String> {
     }
     // The markers have served their purpose.
     for name in [CORRUPT_MARKER, DIVERGED_MARKER] {
-        remove_if_there(volume, name)?;
+        remove_if_exists(volume, name)?;
     }
     Ok(format!("{PREFIX}{number}"))
 }
 
-pub(crate) fn remove_if_there(volume: &dyn Volume, name: &str) -> io::Result<()> {
+pub(crate) fn remove_if_exists(volume: &dyn Volume, name: &str) -> io::Result<()> {
     if volume.exists(name)? { volume.remove(name) } else { Ok(()) }
 }
 
 /// Removes the quarantined files, which are not needed once the replica has rejoined its cell.
-pub(crate) fn remove_set_aside(volume: &dyn Volume) -> io::Result<usize> {
+pub(crate) fn remove_quarantined(volume: &dyn Volume) -> io::Result<usize> {
     let names: Vec<_> = volume.list()?.into_iter().filter(|name| name.starts_with(PREFIX)).collect();
     for name in &names {
         volume.remove(name)?;
@@ -41,24 +41,24 @@ pub(crate) fn remove_set_aside(volume: &dyn Volume) -> io::Result<usize> {
 }
 
 /// Removes the quarantined files early if a state of their size would not fit beside them. Returns how many it has removed.
-pub(crate) fn make_room(volume: &dyn Volume) -> io::Result<usize> {
+pub(crate) fn reclaim_space(volume: &dyn Volume) -> io::Result<usize> {
     let Some(space) = volume.space() else { return Ok(0) };
     let names = volume.list()?.into_iter().filter(|name| name.starts_with(PREFIX));
     let bytes: u64 = names.filter_map(|name| volume.allocated_bytes(&name)).sum();
     if (Space { used_bytes: space.used_bytes + bytes, ..space }).is_nearly_full() {
-        remove_set_aside(volume)
+        remove_quarantined(volume)
     } else {
         Ok(0)
     }
 }
 
 /// Writes a marker file durably, for the next start.
-pub(crate) fn mark(volume: &dyn Volume, marker: &str, reason: &str) -> io::Result<()> {
+pub(crate) fn write_marker(volume: &dyn Volume, marker: &str, reason: &str) -> io::Result<()> {
     super::create_file(volume, marker, reason.as_bytes())
 }
 
 /// Returns the reason in a marker file, if the file exists.
-pub(super) fn marked(volume: &dyn Volume, marker: &str) -> io::Result<Option<String>> {
+pub(super) fn read_marker(volume: &dyn Volume, marker: &str) -> io::Result<Option<String>> {
     if !volume.exists(marker)? {
         return Ok(None);
     }

@@ -12,45 +12,45 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::runtime::rest;
+use crate::runtime::sleep_blocking;
 
 /// The working time between two sleeps, which bounds how long other work is delayed.
 const SLICE: Duration = Duration::from_millis(1);
 
 /// The length of a sleep, as a multiple of the preceding slice. Slices take longer on a busy machine.
-const REST_PER_WORK: u32 = 4;
+const SLEEP_PER_WORK: u32 = 4;
 
 /// Bounds the time until the work notices that a task is waiting for it.
-const REST_MAX: Duration = Duration::from_millis(10);
+const SLEEP_MAX: Duration = Duration::from_millis(10);
 
-struct Leisure {
-    lasts: Box<dyn Fn() -> bool>,
-    works_since: Instant,
+struct Throttle {
+    may_pause: Box<dyn Fn() -> bool>,
+    slice_start: Instant,
 }
 
 thread_local! {
     /// This cannot be an argument: half of the work is file I/O, which is called through redb.
-    static LEISURE: RefCell<Option<Leisure>> = const { RefCell::new(None) };
+    static THROTTLE: RefCell<Option<Throttle>> = const { RefCell::new(None) };
 }
 
 /// Runs `work`, which must not panic. It sleeps at each [`pause_point`] while `may_pause` returns true.
-pub(crate) fn at_leisure<T>(lasts: impl Fn() -> bool + 'static, work: impl FnOnce() -> T) -> T {
-    LEISURE.set(Some(Leisure { lasts: Box::new(lasts), works_since: Instant::now() }));
-    let done = work();
-    LEISURE.set(None);
-    done
+pub(crate) fn throttled<T>(may_pause: impl Fn() -> bool + 'static, work: impl FnOnce() -> T) -> T {
+    THROTTLE.set(Some(Throttle { may_pause: Box::new(may_pause), slice_start: Instant::now() }));
+    let result = work();
+    THROTTLE.set(None);
+    result
 }
 
 /// Marks a safe place to sleep for up to 10 ms. Does nothing outside of [`throttled`].
-pub fn give_way() {
-    LEISURE.with_borrow_mut(|leisure| {
-        let Some(Leisure { lasts, works_since }) = leisure else { return };
-        let worked = works_since.elapsed();
+pub fn pause_point() {
+    THROTTLE.with_borrow_mut(|throttle| {
+        let Some(Throttle { may_pause, slice_start }) = throttle else { return };
+        let worked = slice_start.elapsed();
         if worked >= SLICE {
-            if lasts() {
-                rest((worked * REST_PER_WORK).min(REST_MAX));
+            if may_pause() {
+                sleep_blocking((worked * SLEEP_PER_WORK).min(SLEEP_MAX));
             }
-            *works_since = Instant::now();
+            *slice_start = Instant::now();
         }
     });
 }
@@ -60,20 +60,20 @@ mod tests {
     use super::*;
 
     /// Returns the shortest of many measurements, because a busy machine can prolong any of them.
-    fn rest_after_a_slice() -> Duration {
+    fn sleep_after_a_slice() -> Duration {
         let once = |_| {
-            rest(SLICE);
+            sleep_blocking(SLICE);
             let since = Instant::now();
-            give_way();
+            pause_point();
             since.elapsed()
         };
         (0..20).map(once).min().unwrap()
     }
 
     #[test]
-    fn only_work_that_has_time_rests() {
-        assert!(at_leisure(|| false, rest_after_a_slice) < SLICE);
-        assert!(at_leisure(|| true, rest_after_a_slice) >= SLICE * REST_PER_WORK);
-        assert!(rest_after_a_slice() < SLICE, "the thread's next work may be the log's");
+    fn only_throttled_work_that_may_pause_sleeps() {
+        assert!(throttled(|| false, sleep_after_a_slice) < SLICE);
+        assert!(throttled(|| true, sleep_after_a_slice) >= SLICE * SLEEP_PER_WORK);
+        assert!(sleep_after_a_slice() < SLICE, "the thread's next work may be the log's");
     }
 }

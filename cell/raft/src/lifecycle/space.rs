@@ -13,17 +13,17 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::{Inner, Running};
-use crate::network::{ASK_TIMEOUT, Request, Response};
+use crate::network::{REQUEST_TIMEOUT, Request, Response};
 
 /// The interval between queries to the followers.
 const PERIOD: Duration = Duration::from_secs(2);
 
 /// How long a measurement of the leader's own volume is cached. It is checked for every message.
-const MEASURED_FOR: Duration = Duration::from_millis(20);
+const CACHE_TTL: Duration = Duration::from_millis(20);
 
 /// What the leader knows of its cell's volumes.
 #[derive(Debug, Default)]
-pub(crate) struct Room {
+pub(crate) struct SpaceMonitor {
     own_is_full: Mutex<Option<(Instant, bool)>>,
     majority_is_full: AtomicBool,
 }
@@ -38,13 +38,13 @@ impl Inner {
 
     /// See [`crate::Replica::is_full`].
     pub(crate) fn is_full(&self) -> bool {
-        let own = || self.room.own_is_full.lock().expect("no panic under this lock");
-        let known = own().filter(|(at, _)| at.elapsed() < MEASURED_FOR);
+        let own = || self.space_monitor.own_is_full.lock().expect("no panic under this lock");
+        let known = own().filter(|(at, _)| at.elapsed() < CACHE_TTL);
         let (_, is_full) = known.unwrap_or_else(|| {
             let measured = (Instant::now(), self.space().is_some_and(Space::is_full));
             *own().insert(measured)
         });
-        is_full || self.room.majority_is_full.load(Ordering::Relaxed)
+        is_full || self.space_monitor.majority_is_full.load(Ordering::Relaxed)
     }
 }
 
@@ -52,9 +52,9 @@ pub(super) async fn run(inner: Arc<Inner>, running: Arc<Running>) {
     loop {
         sleep(PERIOD).await;
 
-        let asks = inner.status.borrow().term_led().is_some();
-        let is_full = asks && check_followers(&inner, &running).await;
-        inner.room.majority_is_full.store(is_full, Ordering::Relaxed);
+        let should_poll = inner.status.borrow().term_led().is_some();
+        let is_full = should_poll && check_followers(&inner, &running).await;
+        inner.space_monitor.majority_is_full.store(is_full, Ordering::Relaxed);
     }
 }
 
@@ -64,7 +64,8 @@ async fn check_followers(inner: &Inner, running: &Running) -> bool {
     let others = membership.voter_ids().filter(|id| *id != running.node.get());
     let followers: Vec<_> = others.filter_map(|id| Some(&membership.get_node(&id)?.replica)).collect();
     let answers =
-        join_all(followers.iter().map(|follower| inner.links.ask(follower, &Request::Space, ASK_TIMEOUT))).await;
+        join_all(followers.iter().map(|follower| inner.links.request(follower, &Request::Space, REQUEST_TIMEOUT)))
+            .await;
     let spaces: Vec<_> = (followers.iter().zip(answers))
         .filter_map(|(follower, answer)| match answer {
             Ok(Response::Space(Some(space))) => Some((*follower, space)),
@@ -72,10 +73,10 @@ async fn check_followers(inner: &Inner, running: &Running) -> bool {
         })
         .collect();
     let majority = membership.voter_ids().count() / 2 + 1;
-    let roomy: Vec<_> = spaces.iter().filter(|(_, space)| !space.is_nearly_full()).collect();
-    if roomy.len() >= majority && inner.space().is_some_and(Space::is_full) {
+    let with_space: Vec<_> = spaces.iter().filter(|(_, space)| !space.is_nearly_full()).collect();
+    if with_space.len() >= majority && inner.space().is_some_and(Space::is_full) {
         tracing::warn!("this replica's volume is full; transferring the leadership");
-        if let Err(error) = inner.hand_over(Some(roomy[0].0)).await {
+        if let Err(error) = inner.transfer_leadership(Some(with_space[0].0)).await {
             tracing::debug!(%error, "failed to transfer the leadership; will retry");
         }
     }

@@ -9,11 +9,11 @@ use cell_types::{NodeId, ReplicaName, VolumeId};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
 
-use super::{Base, Inner, Running, boot, digests, ticks};
+use super::{Inner, Running, Storage, boot, digests, ticks};
 use crate::archive::NO_OP;
 use crate::error::Unavailable;
 use crate::machine::{Snapshot, snapshot_meta};
-use crate::network::{BootAnswer, Handler, JoinAnswer, Refusal, Request, Response};
+use crate::network::{BootResponse, Handler, JoinResponse, Refusal, Request, Response};
 use crate::status::Provenance;
 use crate::types::{TypeConfig, Vote};
 use crate::volume::KnownBoot;
@@ -62,8 +62,8 @@ impl Handler for Inner {
         true
     }
 
-    async fn answer(&self, from: &ReplicaName, to: u64, request: Request) -> Response {
-        let answered = match request {
+    async fn handle(&self, from: &ReplicaName, to: u64, request: Request) -> Response {
+        let response = match request {
             Request::Join { replica, volume } => Ok(Response::Join(join(self, from, replica, volume).await)),
             Request::CheckBoot { node, volume, boot, start, last_log } => {
                 check_boot(self, node, KnownBoot { volume, boot, start }, last_log).await
@@ -75,7 +75,7 @@ impl Handler for Inner {
             Request::Commit => commit(self).await,
             request => to_raft(self, to, request).await,
         };
-        answered.unwrap_or_else(Response::Refused)
+        response.unwrap_or_else(Response::Refused)
     }
 }
 
@@ -84,7 +84,7 @@ fn failed(error: impl std::fmt::Display) -> Refusal {
 }
 
 /// The leader keeps retrying, but only this replica knows the cause, so it is logged here.
-fn not_received(error: std::io::Error) -> Refusal {
+fn snapshot_refusal(error: std::io::Error) -> Refusal {
     if error.kind() == std::io::ErrorKind::StorageFull {
         tracing::error!(%error, "not enough disk space to receive a snapshot: free up space, or empty this replica's volume");
     }
@@ -107,8 +107,8 @@ async fn to_raft(inner: &Inner, to: u64, request: Request) -> Result<Response, R
         Request::TransferLeader(request) => {
             raft.handle_transfer_leader(request).await.map(Response::TransferLeader).map_err(failed)
         }
-        Request::OfferSnapshot(header) => running.receiver.offer(header).await.map_err(not_received),
-        Request::SnapshotChunk(bytes) => running.receiver.chunk(bytes).await.map_err(not_received),
+        Request::OfferSnapshot(header) => running.receiver.offer(header).await.map_err(snapshot_refusal),
+        Request::SnapshotChunk(bytes) => running.receiver.chunk(bytes).await.map_err(snapshot_refusal),
         Request::InstallSnapshot { vote, snapshot } => install(&running, vote, snapshot).await,
         Request::Join { .. }
         | Request::CheckBoot { .. }
@@ -121,7 +121,7 @@ async fn to_raft(inner: &Inner, to: u64, request: Request) -> Result<Response, R
 }
 
 async fn install(running: &Running, vote: Vote, snapshot: u64) -> Result<Response, Refusal> {
-    let (incoming, _nothing_else_comes_in) = running.receiver.finish(snapshot).await.map_err(not_received)?;
+    let (incoming, _receive_guard) = running.receiver.finish(snapshot).await.map_err(snapshot_refusal)?;
     let meta = snapshot_meta(&incoming.header).map_err(failed)?;
     let snapshot = openraft::alias::SnapshotOf::<TypeConfig, Snapshot> { meta, snapshot: Snapshot::Received(incoming) };
     let installed = running.raft.install_full_snapshot(vote, snapshot).await.map_err(failed)?;
@@ -138,9 +138,9 @@ async fn commit(inner: &Inner) -> Result<Response, Refusal> {
 }
 
 /// Checks a peer's boot counter. Only an original volume with a node ID has records that can be trusted.
-async fn check_boot(inner: &Inner, node: NodeId, said: KnownBoot, last_log: u64) -> Result<Response, Refusal> {
-    let base = inner.base().ok_or(Refusal::NotRunning)?;
-    if !has_node(&base).map_err(failed)? || inner.status.borrow().provenance != Provenance::Original {
+async fn check_boot(inner: &Inner, node: NodeId, claimed: KnownBoot, last_log: u64) -> Result<Response, Refusal> {
+    let storage = inner.storage().ok_or(Refusal::NotRunning)?;
+    if !has_node(&storage).map_err(failed)? || inner.status.borrow().provenance != Provenance::Original {
         return Err(Refusal::NotRunning);
     }
     // The committed boot counter counts too, because a replica that joined after that start has no record of its own. A
@@ -148,30 +148,37 @@ async fn check_boot(inner: &Inner, node: NodeId, said: KnownBoot, last_log: u64)
     let reported = inner.running().and_then(|running| {
         running.machine.read(|state| state.registry().iter().find(|known| known.node == node).map(|known| known.boot))
     });
-    let committed = volume_of(inner, &base, node).map_err(failed)?;
+    let committed = volume_of(inner, &storage, node).map_err(failed)?;
     // A damaged header rolls the store back to the previous commit, so the log can be shorter than what was
     // acknowledged.
     let is_shorter =
         inner.running().is_some_and(|running| running.acknowledged(node).is_some_and(|upto| last_log < upto));
-    if is_shorter && committed == Some(said.volume) {
-        return Ok(Response::Boot(BootAnswer::RolledBack));
+    if is_shorter && committed == Some(claimed.volume) {
+        return Ok(Response::Boot(BootResponse::RolledBack));
     }
-    if reported.is_some_and(|reported| reported >= said.boot) && committed == Some(said.volume) {
-        return Ok(Response::Boot(BootAnswer::RolledBack));
+    if reported.is_some_and(|reported| reported >= claimed.boot) && committed == Some(claimed.volume) {
+        return Ok(Response::Boot(BootResponse::RolledBack));
     }
     // The counter advances only after the start is confirmed, and a confirmed start does not ask again. So this is a
     // copy that was taken before the confirmation.
-    let known = base.store.known_boot(node).map_err(failed)?;
-    if known.is_some_and(|known| known.volume == said.volume && known.start == said.start && known.boot > said.boot) {
-        return Ok(Response::Boot(BootAnswer::RolledBack));
+    let known = storage.store.known_boot(node).map_err(failed)?;
+    if known.is_some_and(|known| {
+        known.volume == claimed.volume && known.start == claimed.start && known.boot > claimed.boot
+    }) {
+        return Ok(Response::Boot(BootResponse::RolledBack));
     }
-    compare(inner, &base, node, said).await.map(Response::Boot).map_err(failed)
+    compare(inner, &storage, node, claimed).await.map(Response::Boot).map_err(failed)
 }
 
 /// Compares a peer's start with this volume's record of it, and updates the record.
-pub(super) async fn compare(inner: &Inner, base: &Base, node: NodeId, said: KnownBoot) -> std::io::Result<BootAnswer> {
-    let committed = volume_of(inner, base, node)?;
-    let compared = boot::check(base.store.clone(), node, committed, said).await;
+pub(super) async fn compare(
+    inner: &Inner,
+    storage: &Storage,
+    node: NodeId,
+    claimed: KnownBoot,
+) -> std::io::Result<BootResponse> {
+    let committed = volume_of(inner, storage, node)?;
+    let compared = boot::check(storage.store.clone(), node, committed, claimed).await;
     if let (Err(error), Some(running)) = (&compared, inner.running()) {
         // The store rejects all further writes, so the peer would wait for its answer indefinitely.
         running.faults.raise_io("failed to record a peer's boot counter", error);
@@ -181,42 +188,42 @@ pub(super) async fn compare(inner: &Inner, base: &Base, node: NodeId, said: Know
 
 /// The volume that the cell has committed for a node, as far as this replica knows. It never changes, so an old
 /// checkpoint and the bootstrap record are as reliable as the newest state.
-pub(super) fn volume_of(inner: &Inner, base: &Base, node: NodeId) -> std::io::Result<Option<VolumeId>> {
+pub(super) fn volume_of(inner: &Inner, storage: &Storage, node: NodeId) -> std::io::Result<Option<VolumeId>> {
     let find = |registry: &[Registered]| registry.iter().find(|known| known.node == node).map(|known| known.volume);
     let applied = inner.running().and_then(|running| running.machine.read(|state| find(state.registry())));
-    Ok(match applied.or_else(|| find(&base.registry)) {
+    Ok(match applied.or_else(|| find(&storage.registry)) {
         Some(volume) => Some(volume),
-        None => base.store.founding()?.and_then(|record| record.volume_of(node)),
+        None => storage.store.bootstrap_record()?.and_then(|record| record.volume_of(node)),
     })
 }
 
-fn has_node(base: &Base) -> std::io::Result<bool> {
-    base.store.node().map(|node| node.is_some())
+fn has_node(storage: &Storage) -> std::io::Result<bool> {
+    storage.store.node().map(|node| node.is_some())
 }
 
 /// Assigns a node ID to an empty volume, or redirects it to the leader.
-async fn join(inner: &Inner, from: &ReplicaName, replica: ReplicaName, volume: VolumeId) -> JoinAnswer {
+async fn join(inner: &Inner, from: &ReplicaName, replica: ReplicaName, volume: VolumeId) -> JoinResponse {
     let Some(running) = inner.running() else {
-        return JoinAnswer::NotLeader(None);
+        return JoinResponse::NotLeader(None);
     };
     if !running.is_leader() {
-        return JoinAnswer::NotLeader(running.leader());
+        return JoinResponse::NotLeader(running.leader());
     }
     if *from != replica {
-        return JoinAnswer::Refused(format!("{from} may not join as {replica}"));
+        return JoinResponse::Refused(format!("{from} may not join as {replica}"));
     }
     let known = running.machine.read(|state| {
         state.registry().iter().find(|known| known.volume == volume && !known.retired).map(|known| known.node)
     });
     if let Some(node) = known {
-        return JoinAnswer::Registered(node);
+        return JoinResponse::Registered(node);
     }
     match inner.propose(Command::RegisterVolume(RegisterVolume { replica, volume })).await {
-        Ok(Reply::Registered { node }) => JoinAnswer::Registered(node),
-        Ok(Reply::Rejected(Rejection::NodeRetired)) => JoinAnswer::Retired,
-        Ok(Reply::Rejected(rejection)) => JoinAnswer::Refused(rejection.to_string()),
-        Ok(_) => JoinAnswer::Refused("unexpected reply to the join request".to_owned()),
-        Err(Unavailable::NotLeader { leader }) => JoinAnswer::NotLeader(leader),
-        Err(error) => JoinAnswer::Refused(error.to_string()),
+        Ok(Reply::Registered { node }) => JoinResponse::Registered(node),
+        Ok(Reply::Rejected(Rejection::NodeRetired)) => JoinResponse::Retired,
+        Ok(Reply::Rejected(rejection)) => JoinResponse::Refused(rejection.to_string()),
+        Ok(_) => JoinResponse::Refused("unexpected reply to the join request".to_owned()),
+        Err(Unavailable::NotLeader { leader }) => JoinResponse::NotLeader(leader),
+        Err(error) => JoinResponse::Refused(error.to_string()),
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::record::{Activate, Found, ReportBoot, RetireNode};
+use cell_core::record::{Activate, Bootstrap, ReportBoot, RetireNode};
 use cell_core::stored::Registered;
 use cell_core::{Command, Reply};
 use cell_types::{Level, NodeId};
@@ -13,9 +13,9 @@ use futures_util::future::join_all;
 use openraft::ChangeMembers;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
-use super::membership::{Seen, Step, View, next_step};
-use super::{Base, Inner, Running, clock};
-use crate::founding::FoundingRecord;
+use super::membership::{ObservedNode, Step, View, next_step};
+use super::{Inner, Running, Storage, clock};
+use crate::bootstrap::BootstrapRecord;
 use crate::options::CAUGHT_UP_ENTRIES_MAX;
 use crate::types::{Member, Metrics};
 
@@ -29,48 +29,49 @@ const CLOCK_GRACE: Duration = Duration::from_secs(3);
 
 /// The minimum interval between leadership transfers because of a damaged snapshot. The next leader's may be damaged
 /// too, and each transfer delays writes.
-const GIVE_WAY_PERIOD: Duration = Duration::from_secs(60);
+const TRANSFER_INTERVAL_MIN: Duration = Duration::from_secs(60);
 
-struct Duties {
+struct Maintenance {
     inner: Arc<Inner>,
-    base: Arc<Base>,
+    storage: Arc<Storage>,
     running: Arc<Running>,
     /// When this leader first saw each registered node. Silence is measured from then at the earliest.
     known_since: BTreeMap<NodeId, Instant>,
     ahead_since: Option<Instant>,
-    gave_way: Option<Instant>,
+    transferred_at: Option<Instant>,
 }
 
 /// Runs until it is dropped.
-pub(super) async fn run(inner: Arc<Inner>, base: Arc<Base>, running: Arc<Running>) {
+pub(super) async fn run(inner: Arc<Inner>, storage: Arc<Storage>, running: Arc<Running>) {
     let mut timer = interval(PERIOD);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut duties = Duties { inner, base, running, known_since: BTreeMap::new(), ahead_since: None, gave_way: None };
+    let mut maintenance =
+        Maintenance { inner, storage, running, known_since: BTreeMap::new(), ahead_since: None, transferred_at: None };
     let mut was_leader = false;
     loop {
         timer.tick().await;
-        let is_leader = duties.running.is_leader();
+        let is_leader = maintenance.running.is_leader();
         if is_leader && !was_leader {
-            duties.known_since.clear();
-            duties.ahead_since = None;
+            maintenance.known_since.clear();
+            maintenance.ahead_since = None;
         }
         was_leader = is_leader;
-        if is_leader && timeout(STEP_TIMEOUT, duties.round()).await.is_err() {
+        if is_leader && timeout(STEP_TIMEOUT, maintenance.round()).await.is_err() {
             tracing::warn!("a cell maintenance step timed out; will retry");
         }
     }
 }
 
-impl Duties {
+impl Maintenance {
     async fn round(&mut self) {
-        let is_founded = self.running.machine.read(|state| state.identity().is_some());
-        if !is_founded {
-            return self.found().await;
+        let is_bootstrapped = self.running.machine.read(|state| state.identity().is_some());
+        if !is_bootstrapped {
+            return self.bootstrap().await;
         }
-        let may_give_way = self.gave_way.is_none_or(|at| at.elapsed() >= GIVE_WAY_PERIOD);
-        if self.running.machine.take_unreadable() && may_give_way {
-            self.gave_way = Some(Instant::now());
-            match self.inner.hand_over(None).await {
+        let may_transfer = self.transferred_at.is_none_or(|at| at.elapsed() >= TRANSFER_INTERVAL_MIN);
+        if self.running.machine.take_unreadable() && may_transfer {
+            self.transferred_at = Some(Instant::now());
+            match self.inner.transfer_leadership(None).await {
                 Ok(()) => return,
                 Err(error) => tracing::warn!(%error, "failed to transfer leadership after a snapshot read error"),
             }
@@ -90,12 +91,12 @@ impl Duties {
         }
     }
 
-    async fn found(&self) {
-        let Ok(Some(record)) = self.base.store.founding() else { return };
-        let Ok(level) = self.base.store.founding_level() else { return };
+    async fn bootstrap(&self) {
+        let Ok(Some(record)) = self.storage.store.bootstrap_record() else { return };
+        let Ok(level) = self.storage.store.bootstrap_level() else { return };
         let raise = (level > Level::INITIAL).then_some(Command::Activate(Activate { level }));
         // Usually one entry. If only the first is committed, the planner raises the level as it does after an upgrade.
-        let commands = [Command::Found(found(record))].into_iter().chain(raise);
+        let commands = [Command::Bootstrap(bootstrap_command(record))].into_iter().chain(raise);
         join_all(commands.map(|command| self.propose("bootstrap", command))).await;
     }
 
@@ -103,9 +104,9 @@ impl Duties {
         let registered = self.running.machine.read(|state| state.registry().to_vec());
         for known in registered.into_iter().filter(|known| !known.retired) {
             let boot = if known.node == self.running.node {
-                Some(self.base.boot())
+                Some(self.storage.boot())
             } else {
-                self.running.heard.of(known.node).map(|heard| heard.boot)
+                self.running.peer_ticks.get(known.node).map(|heard| heard.boot)
             };
             if let Some(boot) = boot.filter(|boot| *boot > known.boot) {
                 self.propose("report boot counter", Command::ReportBoot(ReportBoot { node: known.node, boot })).await;
@@ -131,8 +132,8 @@ impl Duties {
                 return self.propose("retire", Command::RetireNode(RetireNode { node })).await;
             }
             Step::AddLearner(node) => {
-                let Some(seen) = view.registered.get(&node) else { return };
-                let member = Member { replica: seen.replica.clone() };
+                let Some(observed) = view.registered.get(&node) else { return };
+                let member = Member { replica: observed.replica.clone() };
                 (ChangeMembers::AddNodes([(node.get(), member)].into()), true)
             }
             // Any further change of voters leaves the joint configuration. This one has no other effect.
@@ -156,30 +157,30 @@ impl Duties {
             .flatten()
             .filter_map(|(id, matched)| Some((*id, matched.as_ref()?.index)))
             .collect();
-        let (registry, wanted) = self.running.machine.read(|s| (s.registry().to_vec(), s.settings().voters));
+        let (registry, desired_voters) = self.running.machine.read(|s| (s.registry().to_vec(), s.settings().voters));
         let now = Instant::now();
         self.known_since =
             registry.iter().map(|known| (known.node, *self.known_since.get(&known.node).unwrap_or(&now))).collect();
-        let seen = |known: Registered| {
+        let observe = |known: Registered| {
             let is_me = known.node == self.running.node;
-            let silent = if is_me { Duration::ZERO } else { self.silent(metrics, known.node) };
+            let silence = if is_me { Duration::ZERO } else { self.silence(metrics, known.node) };
             let is_caught_up =
                 matched.get(&known.node.get()).is_some_and(|at| last - at.min(&last) <= CAUGHT_UP_ENTRIES_MAX);
-            (known.node, Seen { replica: known.replica, retired: known.retired, silent, is_caught_up })
+            (known.node, ObservedNode { replica: known.replica, retired: known.retired, silence, is_caught_up })
         };
         View {
             me: self.running.node,
-            wanted: wanted as usize,
+            desired_voters: desired_voters as usize,
             is_joint: membership.get_joint_config().len() > 1,
             voters: membership.voter_ids().map(NodeId::new).collect(),
             learners: membership.non_write_voter_ids().map(NodeId::new).collect(),
-            registered: registry.into_iter().map(seen).collect(),
+            registered: registry.into_iter().map(observe).collect(),
         }
     }
 
     /// How long a node has been silent. Both ticks and Raft responses count as contact.
-    fn silent(&self, metrics: &Metrics, node: NodeId) -> Duration {
-        let by_ticks = self.running.heard.silent(node, self.known_since[&node]);
+    fn silence(&self, metrics: &Metrics, node: NodeId) -> Duration {
+        let by_ticks = self.running.peer_ticks.silence(node, self.known_since[&node]);
         let acked = metrics.heartbeat.as_ref().and_then(|acked| acked.get(&node.get()).copied().flatten());
         acked.map_or(by_ticks, |at| openraft::Instant::elapsed(&at.into_inner()).min(by_ticks))
     }
@@ -193,15 +194,16 @@ impl Duties {
         if since.elapsed() >= CLOCK_GRACE {
             tracing::error!("this machine's clock is more than 5 s ahead of the other voters; transferring leadership");
             self.ahead_since = None;
-            if let Err(error) = self.inner.hand_over(None).await {
+            if let Err(error) = self.inner.transfer_leadership(None).await {
                 tracing::warn!(%error, "failed to transfer leadership");
             }
         }
     }
 }
 
-fn found(record: FoundingRecord) -> Found {
-    let FoundingRecord { cluster, cell, incarnation, ranges, founders, voters } = record;
-    let founders = (1..).zip(founders).map(|(node, (replica, volume))| (replica, volume, NodeId::new(node))).collect();
-    Found { cluster, cell, incarnation, ranges, founders, voters }
+fn bootstrap_command(record: BootstrapRecord) -> Bootstrap {
+    let BootstrapRecord { cluster, cell, incarnation, ranges, initial_members, voters } = record;
+    let initial_members =
+        (1..).zip(initial_members).map(|(node, (replica, volume))| (replica, volume, NodeId::new(node))).collect();
+    Bootstrap { cluster, cell, incarnation, ranges, initial_members, voters }
 }
