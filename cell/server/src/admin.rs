@@ -6,23 +6,23 @@ use std::sync::Arc;
 use crate::assembly::Assembly;
 use crate::backup::{Backups, Refused};
 use crate::capacity_monitor::CapacityMonitor;
-use crate::gossip::Board;
+use crate::gossip::DescriptorSet;
 use crate::health::ReplicaHealth;
 use crate::home::Home;
 use crate::mover::Progress;
 use crate::os::key_files::KeyFiles;
 use crate::os::process;
-use crate::peers::Standing;
+use crate::peers::FencingState;
 use crate::ranges::{self, Ranges};
 use crate::restore::{self, Restorer};
 use cell_admin::{
-    Admin, CellIdentity, Durability, Found, HandOver, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status,
-    StoredCluster,
+    Admin, Bootstrap, CellIdentity, Durability, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status,
+    StoredCluster, TransferLeadership,
 };
 use cell_core::stored::Setting;
 use cell_core::{Command, Rejection, Reply};
 use cell_gateway::token::JwtKeys;
-use cell_raft::{FoundingRecord, NotRaised, Provenance, Replica, Unavailable};
+use cell_raft::{BootstrapRecord, Provenance, RaiseLevelError, Replica, Unavailable};
 use cell_types::compaction::Compaction;
 use cell_types::restore::{CopiedVolume, LoadSource, Loaded, RestoreStep};
 use cell_types::{
@@ -41,13 +41,13 @@ pub struct ReplicaAdmin {
     replica: Replica,
     health: Arc<ReplicaHealth>,
     home: Arc<Home>,
-    board: Arc<Board>,
+    descriptors: Arc<DescriptorSet>,
     ranges: Ranges,
     moves: Arc<Progress>,
     token_keys: JwtKeys,
     backups: Arc<Backups>,
     restorer: Arc<Restorer>,
-    standing: Arc<Standing>,
+    fencing: Arc<FencingState>,
     key_files: Option<KeyFiles>,
     capacity: Option<Arc<CapacityMonitor>>,
 }
@@ -55,21 +55,22 @@ pub struct ReplicaAdmin {
 impl ReplicaAdmin {
     /// Creates the admin API of the named replica, which `assembly` runs.
     pub fn new(identity: CellIdentity, replica_name: ReplicaName, assembly: &Assembly) -> Self {
-        let Assembly { replica, health, home, board, ranges, moves, token_keys, backups, restorer, standing, .. } =
-            assembly.clone();
+        let Assembly {
+            replica, health, home, descriptors, ranges, moves, token_keys, backups, restorer, fencing, ..
+        } = assembly.clone();
         Self {
             identity,
             replica_name,
             replica,
             health,
             home,
-            board,
+            descriptors,
             ranges,
             moves,
             token_keys,
             backups,
             restorer,
-            standing,
+            fencing,
             key_files: None,
             capacity: None,
         }
@@ -92,9 +93,9 @@ impl ReplicaAdmin {
         loads
     }
 
-    fn outranked(&self, ranges: &[cell_core::stored::OwnedRange]) -> Vec<Claim> {
+    fn superseding_claims(&self, ranges: &[cell_core::stored::OwnedRange]) -> Vec<Claim> {
         let own = ranges.iter().map(|&(range, epoch)| Claim { range, cell: self.identity.cell.clone(), epoch });
-        own.flat_map(|own| self.board.rivals(&own)).collect()
+        own.flat_map(|own| self.descriptors.superseding_claims(&own)).collect()
     }
 
     fn durability(&self, status: &cell_raft::Status) -> Durability {
@@ -108,7 +109,7 @@ impl ReplicaAdmin {
             restore: self.restorer.restore_status(),
             load: self.restorer.load_status(),
             backup: self.backups.status(),
-            rolled_back: self.standing.rolled_back(),
+            rolled_back: self.fencing.rolled_back(),
         }
     }
 }
@@ -125,11 +126,11 @@ impl Admin for ReplicaAdmin {
         let holdings = self.replica.holdings();
         let voters_wanted = holdings.as_ref().and_then(|holdings| ReplicaCount::try_from(holdings.voters).ok());
         let (ranges, transfers) = holdings.map(|holdings| (holdings.ranges, holdings.transfers)).unwrap_or_default();
-        let leads = status.role == cell_raft::Role::Leader;
+        let is_leader = status.role == cell_raft::Role::Leader;
         let lacks_token_keys = self.token_keys.is_empty();
         let keyless = lacks_token_keys.then(|| NO_TOKEN_KEYS.to_owned());
         let contested = self.home.meters.has_contested_ranges().then(|| CONTESTED.to_owned());
-        let halted = self.standing.why_halted();
+        let halted = self.fencing.why_halted();
         let keys = self.key_files.as_ref().map(KeyFiles::loaded);
         let durability = self.durability(&status);
         Status {
@@ -141,17 +142,17 @@ impl Admin for ReplicaAdmin {
             role: role(status.role),
             leader: status.leader,
             raft_term: status.term,
-            loads: if leads { self.loads(&ranges) } else { Vec::new() },
-            measuring: leads && self.home.is_measuring(),
+            loads: if is_leader { self.loads(&ranges) } else { Vec::new() },
+            measuring: is_leader && self.home.is_measuring(),
             moves: self.moves.of(&transfers),
-            arrived: if leads { self.moves.arrived() } else { Vec::new() },
-            took_too_long: if leads { self.moves.took_too_long() } else { Vec::new() },
-            outranked: if contested.is_some() { self.outranked(&ranges) } else { Vec::new() },
-            receives: transfers.incoming.iter().map(|incoming| incoming.range).collect(),
-            retired: transfers.is_retired,
+            arrived: if is_leader { self.moves.arrived() } else { Vec::new() },
+            cutover_timed_out: if is_leader { self.moves.took_too_long() } else { Vec::new() },
+            outranked: if contested.is_some() { self.superseding_claims(&ranges) } else { Vec::new() },
+            incoming: transfers.incoming.iter().map(|incoming| incoming.range).collect(),
+            decommissioned: transfers.is_decommissioned,
             ranges: ranges.into_iter().map(|(range, epoch)| OwnedRange { range, epoch }).collect(),
             voters: status.voters.into_iter().collect::<BTreeSet<_>>(),
-            voters_wanted,
+            desired_voters: voters_wanted,
             log_index: status.last_log,
             committed_index: status.committed,
             applied_index: status.applied,
@@ -162,7 +163,7 @@ impl Admin for ReplicaAdmin {
             damaged: status.is_damaged,
             level: self.replica.level(),
             level_supported: self.replica.level_supported(),
-            catching_up: !status.has_caught_up || (status.is_cut_off && !leads),
+            catching_up: !status.has_caught_up || (status.is_cut_off && !is_leader),
             messages: status
                 .messages
                 .into_iter()
@@ -185,20 +186,20 @@ impl Admin for ReplicaAdmin {
         self.replica.report_pvc(uid);
     }
 
-    async fn found(&self, found: Found) -> Result<(), Refusal> {
-        let record = FoundingRecord {
+    async fn bootstrap(&self, request: Bootstrap) -> Result<(), Refusal> {
+        let record = BootstrapRecord {
             cluster: self.identity.cluster.clone(),
             cell: self.identity.cell.clone(),
             incarnation: self.identity.incarnation,
-            founders: found.founders.into_iter().collect(),
-            voters: found.voters.get(),
-            ranges: found.ranges.into_iter().map(|OwnedRange { range, epoch }| (range, epoch)).collect(),
+            initial_members: request.initial_members.into_iter().collect(),
+            voters: request.voters.get(),
+            ranges: request.ranges.into_iter().map(|OwnedRange { range, epoch }| (range, epoch)).collect(),
         };
-        self.replica.found(record, found.level).await.map_err(|error| Refusal::Conflict(error.to_string()))
+        self.replica.bootstrap(record, request.level).await.map_err(|error| Refusal::Conflict(error.to_string()))
     }
 
-    async fn hand_over(&self, hand_over: HandOver) -> Result<(), Refusal> {
-        self.replica.hand_over(hand_over.to).await.map_err(|error| unavailable(&error))
+    async fn transfer_leadership(&self, request: TransferLeadership) -> Result<(), Refusal> {
+        self.replica.transfer_leadership(request.to).await.map_err(|error| unavailable(&error))
     }
 
     async fn set_voters(&self, set: SetVoters) -> Result<(), Refusal> {
@@ -207,29 +208,29 @@ impl Admin for ReplicaAdmin {
 
     async fn activate(&self, level: Level) -> Result<(), Refusal> {
         self.replica.activate(level).await.map_err(|error| match error {
-            NotRaised::Unavailable(error) => unavailable(&error),
-            unsupported @ NotRaised::Unsupported { .. } => Refusal::Unavailable(unsupported.to_string()),
+            RaiseLevelError::Unavailable(error) => unavailable(&error),
+            unsupported @ RaiseLevelError::Unsupported { .. } => Refusal::Unavailable(unsupported.to_string()),
         })
     }
 
     async fn split(&self, at: PlacementKey) -> Result<(), Refusal> {
-        self.ranges.split(at).await.map_err(refused)
+        self.ranges.split(at).await.map_err(range_refusal)
     }
 
     async fn merge(&self, at: PlacementKey) -> Result<(), Refusal> {
-        self.ranges.merge(at).await.map_err(refused)
+        self.ranges.merge(at).await.map_err(range_refusal)
     }
 
     async fn move_range(&self, move_range: MoveRange) -> Result<(), Refusal> {
-        self.ranges.move_range(move_range.range, move_range.to).await.map_err(refused)
+        self.ranges.move_range(move_range.range, move_range.to).await.map_err(range_refusal)
     }
 
-    async fn take_back(&self, range: KeyRange) -> Result<(), Refusal> {
-        self.ranges.take_back(range).await.map_err(refused)
+    async fn abort_move(&self, range: KeyRange) -> Result<(), Refusal> {
+        self.ranges.abort_move(range).await.map_err(range_refusal)
     }
 
-    async fn retire(&self) -> Result<(), Refusal> {
-        self.ranges.retire().await.map_err(refused)
+    async fn decommission(&self) -> Result<(), Refusal> {
+        self.ranges.decommission().await.map_err(range_refusal)
     }
 
     async fn restore_step(&self, era: Era, step: RestoreStep) -> Result<(), Refusal> {
@@ -287,14 +288,14 @@ fn not_restorable(error: restore::Error) -> Refusal {
     if error.is_retryable() { Refusal::Unavailable(error.to_string()) } else { Refusal::Conflict(error.to_string()) }
 }
 
-fn not_started(refused: Refused) -> Refusal {
-    match refused {
+fn not_started(range_refusal: Refused) -> Refusal {
+    match range_refusal {
         Refused::NotLeader => Refusal::NotLeader { leader: None },
-        Refused::Off | Refused::Store(_) => Refusal::Conflict(refused.to_string()),
+        Refused::Off | Refused::Store(_) => Refusal::Conflict(range_refusal.to_string()),
     }
 }
 
-fn refused(error: ranges::Error) -> Refusal {
+fn range_refusal(error: ranges::Error) -> Refusal {
     match error {
         ranges::Error::Unavailable(error) => unavailable(&error),
         ranges::Error::Rejected(Rejection::RangeBusy) => Refusal::Unavailable(Rejection::RangeBusy.to_string()),

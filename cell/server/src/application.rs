@@ -41,23 +41,23 @@ pub struct Files {
     pub redirect: bool,
     /// `None` if the store is a folder.
     pub bucket: Option<Bucket>,
-    pub custody: Arc<Custody>,
+    pub lifecycle: Arc<FileLifecycle>,
 }
 
 /// The state that decides when a replica may delete an attachment, and the uploads that it still has to back up.
 #[derive(Default)]
-pub struct Custody {
+pub struct FileLifecycle {
     cluster: Option<(ClusterId, watch::Receiver<Option<u128>>)>,
     /// How long an external backup can restore an attachment.
-    pub(crate) backup_reach: Option<Duration>,
-    uncopied: Mutex<VecDeque<Uncopied>>,
+    pub(crate) backup_retention: Option<Duration>,
+    uncopied: Mutex<VecDeque<UncopiedUpload>>,
     /// Why the cluster may not delete files, as of the leader's last check.
     pub(crate) foreign: Mutex<Option<String>>,
 }
 
 /// An upload that the backup lacks.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Uncopied {
+pub(crate) struct UncopiedUpload {
     pub(crate) object: Object,
     pub(crate) len: u64,
     pub(crate) since: Instant,
@@ -73,17 +73,21 @@ impl Files {
         self.bucket.clone().map_or(Attachments::Copied, Attachments::Bucket)
     }
 
-    pub(crate) fn note_uploaded(&self, object: Object, len: u64) {
-        let mut uncopied = self.custody.uncopied();
-        if self.bucket.is_none() && self.custody.backup_reach.is_some() && uncopied.len() < UNCOPIED_MAX {
-            uncopied.push_back(Uncopied { object, len, since: Instant::now() });
+    pub(crate) fn record_upload(&self, object: Object, len: u64) {
+        let mut uncopied = self.lifecycle.uncopied();
+        if self.bucket.is_none() && self.lifecycle.backup_retention.is_some() && uncopied.len() < UNCOPIED_MAX {
+            uncopied.push_back(UncopiedUpload { object, len, since: Instant::now() });
         }
     }
 }
 
-impl Custody {
-    pub(crate) fn new(cluster: ClusterId, uid: watch::Receiver<Option<u128>>, backup_reach: Option<Duration>) -> Self {
-        Self { cluster: Some((cluster, uid)), backup_reach, ..Self::default() }
+impl FileLifecycle {
+    pub(crate) fn new(
+        cluster: ClusterId,
+        uid: watch::Receiver<Option<u128>>,
+        backup_retention: Option<Duration>,
+    ) -> Self {
+        Self { cluster: Some((cluster, uid)), backup_retention, ..Self::default() }
     }
 
     /// `None` while the cluster has no uid.
@@ -93,7 +97,7 @@ impl Custody {
     }
 
     /// The uploads that the backup lacks, oldest first.
-    pub(crate) fn uncopied(&self) -> MutexGuard<'_, VecDeque<Uncopied>> {
+    pub(crate) fn uncopied(&self) -> MutexGuard<'_, VecDeque<UncopiedUpload>> {
         self.uncopied.lock().expect("no panic under this lock")
     }
 }
@@ -118,11 +122,11 @@ pub struct Subscription {
 /// A configured address of the backend. Production signs each request as Standard Webhooks specifies.
 pub trait Endpoint: Send + Sync + 'static {
     /// Posts once and follows no redirect. Any HTTP status is a response. The error contains no secret.
-    fn post(&self, post: Post) -> BoxFuture<'_, Result<Posted, String>>;
+    fn post(&self, post: PostRequest) -> BoxFuture<'_, Result<PostResponse, String>>;
 }
 
 #[derive(Debug, Clone)]
-pub struct Post {
+pub struct PostRequest {
     /// The `webhook-id`: visible ASCII without a full stop.
     pub id: String,
     pub content_type: &'static str,
@@ -133,7 +137,7 @@ pub struct Post {
 }
 
 #[derive(Debug, Clone)]
-pub struct Posted {
+pub struct PostResponse {
     pub status: u16,
     pub retry_after: Option<Duration>,
     pub body: Bytes,

@@ -19,22 +19,22 @@ use crate::accounts::{self, Accounts};
 use crate::application::Application;
 use crate::backend::Services;
 use crate::backup::{self, Backups, Stores};
-use crate::calls::{self, Caller, Room};
+use crate::calls::{self, Caller, CopyAdmission};
 use crate::delivery::Dispatcher;
-use crate::gossip::{self, Board, Contacts};
+use crate::gossip::{self, Contacts, DescriptorSet};
 use crate::health::ReplicaHealth;
-use crate::home::{self, Home, HomeSlot, Keys};
+use crate::home::{self, Home, HomeSlot, KeyGenerator};
 use crate::meters::Meters;
 use crate::mover::{self, MoveRate, Progress};
-use crate::peers::{Accepted, Belonging, Mesh, Purpose, Standing};
+use crate::peers::{Accepted, FencingState, LocalIdentity, Mesh, Purpose};
 use crate::pieces::Pieces;
-use crate::pushes::{Carrier, Pushes};
+use crate::pushes::{PushTransport, Pushes};
 use crate::ranges::Ranges;
 use crate::restore::Restorer;
 use crate::rpc::Router;
 use crate::subscriptions::{self, Subscriptions};
 use crate::transfer::{self, Transfers};
-use crate::uplink::{Arrivals, OwnCell, SessionServer, Uplink};
+use crate::uplink::{Inbound, OwnCell, SessionServer, Uplink};
 use crate::{cut_off, grant, halt, stop, vital};
 
 /// The last entry stays in the log regardless of its length. The longest entry is a batch of rows from a range move.
@@ -48,7 +48,7 @@ pub struct Machine {
     pub clock: Arc<dyn Clock>,
     pub entropy: Arc<dyn Entropy>,
     /// Sends push notifications to offline users, if configured.
-    pub carrier: Option<Arc<dyn Carrier>>,
+    pub push_transport: Option<Arc<dyn PushTransport>>,
     pub stores: Stores,
     pub application: Application,
 }
@@ -62,7 +62,7 @@ pub struct Limits {
 
 /// Settings that concern other cells.
 #[derive(Debug, Clone)]
-pub struct Neighbours {
+pub struct CrossCellOptions {
     /// The replicas through which this process discovers all others. Empty for the first cell.
     pub seeds: Vec<ReplicaName>,
     /// The copy rate of ranges that move out of this cell.
@@ -77,14 +77,14 @@ pub struct Assembly {
     pub home: Arc<Home>,
     pub health: Arc<ReplicaHealth>,
     pub meters: Arc<Meters>,
-    pub board: Arc<Board>,
+    pub descriptors: Arc<DescriptorSet>,
     pub ranges: Ranges,
     /// The progress of ranges that move out of this cell.
     pub moves: Arc<Progress>,
     pub backups: Arc<Backups>,
     pub restorer: Arc<Restorer>,
     /// Whether this cell is fenced or rolled back.
-    pub standing: Arc<Standing>,
+    pub fencing: Arc<FencingState>,
     pub pieces: Arc<Pieces>,
     /// Executes requests of the server API.
     pub backend: Arc<dyn Backend>,
@@ -103,38 +103,38 @@ impl Assembly {
     pub async fn start(
         options: cell_raft::Options,
         limits: Limits,
-        belonging: Belonging,
+        identity: LocalIdentity,
         rules: JwtRules,
-        neighbours: Neighbours,
+        cross_cell: CrossCellOptions,
         machine: Machine,
     ) -> Result<Self, cell_raft::Error> {
-        let Machine { wire, volume, clock, entropy, carrier, stores, application } = machine;
+        let Machine { wire, volume, clock, entropy, push_transport, stores, application } = machine;
         let (cell, slots) = (options.cell.clone(), options.peers.clone());
         // About twice the size of the log when checkpoints keep up.
         let log_bytes_max = 2 * (options.checkpoint_bytes + options.log_tail_bytes) + ENTRY_LEN_MAX;
-        let room = Room { log_bytes_max };
-        let mesh = Mesh::new(wire, belonging);
-        let standing = mesh.standing().clone();
-        halt::recall(&standing, volume.clone()).await;
+        let admission = CopyAdmission { log_bytes_max };
+        let mesh = Mesh::new(wire, identity);
+        let fencing = mesh.fencing().clone();
+        halt::check_recorded_rollback(&fencing, volume.clone()).await;
         let seams =
             Seams { volume: volume.clone(), peers: mesh.clone(), clock: clock.clone(), entropy: entropy.clone() };
         let slot = Arc::new(HomeSlot::default());
         let replica = Replica::start(options, seams, slot.clone()).await?;
-        let (meters, board) = (Arc::new(Meters::default()), Arc::new(Board::default()));
-        vital::spawn(halt_on_lost_commit(replica.clone(), standing.clone()));
-        let pieces = Pieces::start(mesh.clone(), board.clone(), slots.clone(), volume.clone());
+        let (meters, descriptors) = (Arc::new(Meters::default()), Arc::new(DescriptorSet::default()));
+        vital::spawn(halt_on_lost_commit(replica.clone(), fencing.clone()));
+        let pieces = Pieces::start(mesh.clone(), descriptors.clone(), slots.clone(), volume.clone());
         let kept_for_backups = stores.backup.is_some().then(|| pieces.clone());
-        let router = Router::new(replica.clone(), board.clone(), mesh.clone());
+        let router = Router::new(replica.clone(), descriptors.clone(), mesh.clone());
         let parts = backup::Parts {
             router: router.clone(),
             files: application.files.clone(),
-            cluster: mesh.belonging().cluster.clone(),
+            cluster: mesh.identity().cluster.clone(),
             cell: cell.clone(),
             replica: replica.clone(),
-            board: board.clone(),
+            descriptors: descriptors.clone(),
             pieces: pieces.clone(),
             entropy: entropy.clone(),
-            standing: standing.clone(),
+            fencing: fencing.clone(),
         };
         let restorer =
             Restorer::start(replica.clone(), stores.sources(&parts), pieces.clone(), application.subscriptions.clone());
@@ -150,13 +150,13 @@ impl Assembly {
             application: application.clone(),
         };
         let home = Home::new(parts, limits.home, &slot);
-        let caller = Caller { replica: replica.clone(), board: board.clone(), mesh: mesh.clone() };
+        let caller = Caller { replica: replica.clone(), descriptors: descriptors.clone(), mesh: mesh.clone() };
         let dispatcher = Dispatcher::start(caller.clone(), home.cell_changes());
-        home.employ(dispatcher.clone());
-        if let Some(carrier) = carrier {
-            home.push_by(Pushes::start(replica.clone(), carrier, meters.clone(), router.clone()));
+        home.set_dispatcher(dispatcher.clone());
+        if let Some(push_transport) = push_transport {
+            home.set_pushes(Pushes::start(replica.clone(), push_transport, meters.clone(), router.clone()));
         }
-        let cluster = mesh.belonging().cluster.to_string();
+        let cluster = mesh.identity().cluster.to_string();
         let accounts = Accounts::start(accounts::Parts {
             replica: replica.clone(),
             home: home.clone(),
@@ -169,8 +169,8 @@ impl Assembly {
             replica: replica.clone(),
             home: home.clone(),
             router: router.clone(),
-            board: board.clone(),
-            standing: standing.clone(),
+            descriptors: descriptors.clone(),
+            fencing: fencing.clone(),
             entropy: entropy.clone(),
             cluster,
             configured: application.subscriptions,
@@ -178,25 +178,26 @@ impl Assembly {
         let backend =
             Services { router: router.clone(), home: home.clone(), accounts, subscriptions: subscriptions.clone() }
                 .start();
-        let sessions = SessionServer::new(home.clone(), replica.clone(), cell.clone(), board.clone(), standing.clone());
-        vital::spawn(take_peers(
+        let sessions =
+            SessionServer::new(home.clone(), replica.clone(), cell.clone(), descriptors.clone(), fencing.clone());
+        vital::spawn(dispatch_peers(
             mesh.listen(),
             caller.clone(),
-            room,
+            admission,
             sessions.clone(),
             home.clone(),
             pieces.clone(),
             router,
         ));
 
-        let arrivals = Arrivals::new(meters.clone(), clock.clone(), board.clone());
+        let arrivals = Inbound::new(meters.clone(), clock.clone(), descriptors.clone());
         let own = OwnCell { replica: replica.clone(), home: home.clone(), server: sessions };
         let parts = clients::Parts {
             cell: Some(cell),
             view: Arc::new(replica.clone()),
             key_changes: home.keyring_changes(),
-            board: board.clone(),
-            uplink: Uplink::new(Some(own), board.clone(), mesh.clone(), arrivals),
+            descriptors: descriptors.clone(),
+            uplink: Uplink::new(Some(own), descriptors.clone(), mesh.clone(), arrivals),
             transfers: transfers.clone(),
             entropy: entropy.clone(),
         };
@@ -204,38 +205,43 @@ impl Assembly {
         let gateway = clients::start(limits.gateway, rules, parts);
         let served = gateway.clone();
         vital::spawn(cut_off::watch(replica.status(), cut_off::of_replica, move |within| {
-            served.send_elsewhere(within)
+            served.redirect_clients(within)
         }));
-        let siblings: Vec<_> = slots.iter().filter(|slot| **slot != mesh.belonging().replica).cloned().collect();
+        let siblings: Vec<_> = slots.iter().filter(|slot| **slot != mesh.identity().replica).cloned().collect();
         vital::spawn(gossip::watch_rollback(
             replica.clone(),
-            board.clone(),
+            descriptors.clone(),
             mesh.clone(),
             siblings.clone(),
             entropy.clone(),
         ));
-        gossip::follow(replica.clone(), slots, board.clone(), mesh.clone(), meters.clone(), home.cell_changes());
-        home.start_chores(Keys::new(entropy.clone(), !neighbours.seeds.is_empty()));
+        gossip::follow(replica.clone(), slots, descriptors.clone(), mesh.clone(), meters.clone(), home.cell_changes());
+        home.start_background_tasks(KeyGenerator::new(entropy.clone(), !cross_cell.seeds.is_empty()));
         let moves = Arc::new(Progress::default());
-        mover::start(caller, home.clone(), moves.clone(), neighbours.move_rate, kept_for_backups);
-        vital::spawn(gossip::exchange(board.clone(), mesh, Contacts { seeds: neighbours.seeds, siblings }, entropy));
+        mover::start(caller, home.clone(), moves.clone(), cross_cell.move_rate, kept_for_backups);
+        vital::spawn(gossip::exchange(
+            descriptors.clone(),
+            mesh,
+            Contacts { seeds: cross_cell.seeds, siblings },
+            entropy,
+        ));
 
         let health = ReplicaHealth::new(replica.clone());
-        health.serves(&gateway);
-        halt::start(standing.clone(), volume.clone(), health.clone(), gateway.clone());
-        let ranges = Ranges::new(replica.clone(), board.clone());
+        health.attach_gateway(&gateway);
+        halt::start(fencing.clone(), volume.clone(), health.clone(), gateway.clone());
+        let ranges = Ranges::new(replica.clone(), descriptors.clone());
         Ok(Self {
             replica,
             gateway,
             home,
             health,
             meters,
-            board,
+            descriptors,
             ranges,
             moves,
             backups,
             restorer,
-            standing,
+            fencing,
             pieces,
             backend,
             subscriptions,
@@ -254,38 +260,38 @@ impl Assembly {
 }
 
 /// Committed entries that are missing from the cell's log prove a rollback.
-async fn halt_on_lost_commit(replica: Replica, standing: Arc<Standing>) {
+async fn halt_on_lost_commit(replica: Replica, fencing: Arc<FencingState>) {
     let mut lost = replica.lost_commit();
     if let Some(why) = lost.wait_for(Option::is_some).await.ok().and_then(|why| why.clone()) {
-        standing.roll_back(why);
+        fencing.roll_back(why);
     }
 }
 
 /// Dispatches each incoming peer connection to the service for its purpose.
-async fn take_peers(
+async fn dispatch_peers(
     mut accepted: mpsc::Receiver<Accepted>,
     caller: Caller,
-    room: Room,
+    admission: CopyAdmission,
     sessions: Arc<SessionServer>,
     home: Arc<Home>,
     pieces: Arc<Pieces>,
     router: Arc<Router>,
 ) {
-    let Caller { replica, board, mesh } = caller;
+    let Caller { replica, descriptors, mesh } = caller;
     while let Some(Accepted { from, purpose, connection }) = accepted.recv().await {
         match purpose {
             Purpose::Raft(channel) => replica.serve(from.replica, channel, connection),
             Purpose::Sessions => sessions.serve(from, connection),
             Purpose::Commands => {
-                let (replica, board, caller) = (replica.clone(), board.clone(), from.replica.clone());
-                let serving = calls::serve(replica, board, room.clone(), home.clone(), caller, connection);
-                spawn(mesh.standing().clone().until_severed(from, serving));
+                let (replica, descriptors, caller) = (replica.clone(), descriptors.clone(), from.replica.clone());
+                let serving = calls::serve(replica, descriptors, admission.clone(), home.clone(), caller, connection);
+                spawn(mesh.fencing().clone().until_severed(from, serving));
             }
-            Purpose::Gossip => drop(spawn(gossip::answer(board.clone(), mesh.clone(), from, connection))),
+            Purpose::Gossip => drop(spawn(gossip::serve(descriptors.clone(), mesh.clone(), from, connection))),
             Purpose::Backup => drop(spawn(pieces.clone().serve(from, connection))),
-            Purpose::Api => drop(spawn(mesh.standing().clone().until_severed(from, router.clone().serve(connection)))),
+            Purpose::Api => drop(spawn(mesh.fencing().clone().until_severed(from, router.clone().serve(connection)))),
             Purpose::Grant => {
-                spawn(mesh.standing().clone().until_severed(from, grant::serve(replica.clone(), connection)));
+                spawn(mesh.fencing().clone().until_severed(from, grant::serve(replica.clone(), connection)));
             }
         }
     }

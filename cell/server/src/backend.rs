@@ -33,13 +33,13 @@ impl Services {
 impl Backend for Services {
     fn call(&self, request: Request) -> BoxFuture<'_, Outcome> {
         match request {
-            Request::Conversation(id, _) | Request::File(id, _) => Box::pin(self.router.ask(id.home(), request)),
+            Request::Conversation(id, _) | Request::File(id, _) => Box::pin(self.router.call(id.home(), request)),
             Request::Import(ref import) | Request::ImportFiles(ref import, _) => {
-                Box::pin(self.router.ask(import.conversation.home(), request))
+                Box::pin(self.router.call(import.conversation.home(), request))
             }
             Request::User(user, op) => Box::pin(self.accounts.call(user, op)),
             Request::Events(op) => Box::pin(self.subscriptions.call(op)),
-            Request::Tail(ref tail) => Box::pin(self.router.ask(tail.conversation.home(), request)),
+            Request::Tail(ref tail) => Box::pin(self.router.call(tail.conversation.home(), request)),
         }
     }
 

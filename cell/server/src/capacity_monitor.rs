@@ -27,7 +27,7 @@ const SETTLING: Duration = Duration::from_secs(40);
 const BUFFERS_PERCENT: u64 = 60;
 
 /// The resource limits of a process.
-pub(crate) struct Allowance {
+pub(crate) struct ResourceLimits {
     pub(crate) connections_max: usize,
     /// Threads that run tasks.
     pub(crate) workers: usize,
@@ -51,31 +51,31 @@ struct Sample {
     at: Instant,
     cpu: Option<Duration>,
     entries: u64,
-    leads: bool,
+    is_leader: bool,
     ranges: Vec<OwnedRange>,
     bytes: u64,
 }
 
 impl CapacityMonitor {
-    pub(crate) fn new(assembly: &Assembly, allowance: &Allowance) -> Arc<Self> {
-        let workers = allowance.workers as f64;
-        let quota = known("the CPU limit", process::cpu_limit(Path::new(process::CGROUP))).flatten();
+    pub(crate) fn new(assembly: &Assembly, limits: &ResourceLimits) -> Arc<Self> {
+        let workers = limits.workers as f64;
+        let quota = ok_or_warn("the CPU limit", process::cpu_limit(Path::new(process::CGROUP))).flatten();
         let throughput = Throughput::new(quota.map_or(workers, |cores| cores.min(workers)));
-        let memory = allowance.memory_limit.or_else(|| known("the machine's memory", process::machine_memory()));
-        let buffers = Budget::new(allowance.memory_limit, None).memory_bytes() / 100 * BUFFERS_PERCENT;
+        let memory = limits.memory_limit.or_else(|| ok_or_warn("the machine's memory", process::machine_memory()));
+        let buffers = Budget::new(limits.memory_limit, None).memory_bytes() / 100 * BUFFERS_PERCENT;
         // The budget has a minimum, which may exceed a tiny limit.
         let for_sessions = |memory: u64| memory - buffers.min(memory / 100 * BUFFERS_PERCENT);
         Arc::new(Self {
             replica: assembly.replica.clone(),
             home: assembly.home.clone(),
-            connections_max: NonZeroU32::new(u32::try_from(allowance.connections_max).unwrap_or(u32::MAX)),
+            connections_max: NonZeroU32::new(u32::try_from(limits.connections_max).unwrap_or(u32::MAX)),
             session_memory_bytes: memory.map(for_sessions).and_then(NonZeroU64::new),
             trends: Mutex::new(Trends { throughput, growth: Growth::default() }),
         })
     }
 
     pub(crate) fn report(&self) -> CapacityReport {
-        let busiest = self.home.traffic.busiest().filter(|_| self.leads());
+        let busiest = self.home.traffic.busiest().filter(|_| self.is_leader());
         let trends = self.trends();
         CapacityReport {
             messages_per_s_max: NonZeroU32::new(trends.throughput.entries_per_s_max()),
@@ -97,14 +97,14 @@ impl CapacityMonitor {
                 ranges_since = next.at;
             }
             let elapsed = next.at - last.at;
-            self.home.traffic.fade(elapsed);
+            self.home.traffic.decay(elapsed);
             let mut trends = self.trends();
             // A follower's entries cost less, so its CPU time is not used for the estimate.
-            let cpu = next.cpu.zip(last.cpu).filter(|_| last.leads && next.leads);
+            let cpu = next.cpu.zip(last.cpu).filter(|_| last.is_leader && next.is_leader);
             let cpu = cpu.map_or(Duration::ZERO, |(now, before)| now.saturating_sub(before));
-            trends.throughput.note(Work { elapsed, cpu, entries: next.entries - last.entries });
+            trends.throughput.record(Work { elapsed, cpu, entries: next.entries - last.entries });
             if next.at - ranges_since > SETTLING {
-                trends.growth.note(next.bytes as f64 - last.bytes as f64, elapsed);
+                trends.growth.record(next.bytes as f64 - last.bytes as f64, elapsed);
             }
             last = next;
         }
@@ -119,11 +119,18 @@ impl CapacityMonitor {
             )
         });
         let (ranges, bytes) = data.unwrap_or_default();
-        let cpu = if had_cpu { known("the CPU time", process::cpu_time()) } else { process::cpu_time().ok() };
-        Sample { at: Instant::now(), cpu, entries: self.home.traffic.entries(), leads: self.leads(), ranges, bytes }
+        let cpu = if had_cpu { ok_or_warn("the CPU time", process::cpu_time()) } else { process::cpu_time().ok() };
+        Sample {
+            at: Instant::now(),
+            cpu,
+            entries: self.home.traffic.entries(),
+            is_leader: self.is_leader(),
+            ranges,
+            bytes,
+        }
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.replica.status().borrow().role == Role::Leader
     }
 
@@ -132,6 +139,6 @@ impl CapacityMonitor {
     }
 }
 
-fn known<T>(what: &str, read: io::Result<T>) -> Option<T> {
+fn ok_or_warn<T>(what: &str, read: io::Result<T>) -> Option<T> {
     read.inspect_err(|error| tracing::warn!(%error, "failed to read {what}; the reported capacity ignores it")).ok()
 }

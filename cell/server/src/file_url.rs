@@ -58,8 +58,8 @@ impl FileUrls {
     /// Nothing in `url` is interpreted before its signature is verified. A URL that names no user counts against its
     /// conversation's share.
     pub(crate) fn verify(&self, method: &Method, url: &str, now: Timestamp) -> Result<(FileKey, PlacementKey), Error> {
-        let (signed, shown) = url.rsplit_once("&sig=").ok_or(Error::Signature)?;
-        let matches = |secret: &String| signature(secret, method, signed).as_bytes().ct_eq(shown.as_bytes()).into();
+        let (signed, presented) = url.rsplit_once("&sig=").ok_or(Error::Signature)?;
+        let matches = |secret: &String| signature(secret, method, signed).as_bytes().ct_eq(presented.as_bytes()).into();
         if !(self.secrets)().iter().any(matches) {
             return Err(Error::Signature);
         }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cell_admin::{
-    Admin, CellIdentity, Durability, Found, HandOver, MoveRange, OperatorTerm, Refusal, SetVoters, Status,
-    StoredCluster,
+    Admin, Bootstrap, CellIdentity, Durability, MoveRange, OperatorTerm, Refusal, SetVoters, Status, StoredCluster,
+    TransferLeadership,
 };
 use cell_types::compaction::Compaction;
 use cell_types::restore::{LoadSource, Loaded, RestoreStep};
@@ -68,12 +68,12 @@ impl Admin for GatewayAdmin {
             measuring: false,
             moves: Vec::new(),
             arrived: Vec::new(),
-            took_too_long: Vec::new(),
+            cutover_timed_out: Vec::new(),
             outranked: Vec::new(),
-            receives: Vec::new(),
-            retired: false,
+            incoming: Vec::new(),
+            decommissioned: false,
             voters: BTreeSet::new(),
-            voters_wanted: None,
+            desired_voters: None,
             log_index: 0,
             committed_index: 0,
             applied_index: 0,
@@ -87,15 +87,15 @@ impl Admin for GatewayAdmin {
     }
 
     refuse! {
-        found(Found) -> ();
-        hand_over(HandOver) -> ();
+        bootstrap(Bootstrap) -> ();
+        transfer_leadership(TransferLeadership) -> ();
         set_voters(SetVoters) -> ();
         activate(Level) -> ();
         split(PlacementKey) -> ();
         merge(PlacementKey) -> ();
         move_range(MoveRange) -> ();
-        take_back(KeyRange) -> ();
-        retire() -> ();
+        abort_move(KeyRange) -> ();
+        decommission() -> ();
         restore_step(Era, RestoreStep) -> ();
         inspect(LoadSource) -> Loaded;
         load(Era, LoadSource) -> ();

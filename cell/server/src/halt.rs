@@ -12,7 +12,7 @@ use cell_raft::seams::Volume;
 use cell_types::Incarnation;
 
 use crate::health::ReplicaHealth;
-use crate::peers::Standing;
+use crate::peers::FencingState;
 use crate::vital;
 
 /// The incarnation on the first line, then the reason.
@@ -22,34 +22,34 @@ const RECORD: &str = "rolled-back";
 const RECORD_LEN_MAX: u64 = 4_096;
 
 /// Clients disconnect at a random moment within this time.
-const GO_WITHIN: Duration = Duration::from_secs(1);
+const RECONNECT_WITHIN: Duration = Duration::from_secs(1);
 
 /// Halts a process whose volume records a rollback of its incarnation. It runs before anything is served.
-pub(crate) async fn recall(standing: &Standing, volume: Arc<dyn Volume>) {
-    let incarnation = standing.incarnation();
+pub(crate) async fn check_recorded_rollback(fencing: &FencingState, volume: Arc<dyn Volume>) {
+    let incarnation = fencing.incarnation();
     match run_blocking(move || read(&*volume, incarnation)).await {
-        Ok(Some(why)) => standing.roll_back(why),
+        Ok(Some(why)) => fencing.roll_back(why),
         Ok(None) => {}
         Err(error) => tracing::error!(%error, file = RECORD, "failed to read whether this cell was rolled back"),
     }
 }
 
 pub(crate) fn start(
-    standing: Arc<Standing>,
+    fencing: Arc<FencingState>,
     volume: Arc<dyn Volume>,
     health: Arc<ReplicaHealth>,
     gateway: Arc<Gateway>,
 ) {
-    let watched = standing.clone();
+    let watched = fencing.clone();
     vital::spawn(async move {
         watched.halted().await;
         let why = watched.why_halted().expect("a halt is never lifted");
         tracing::error!(%why, "this replica stops serving clients, deliveries and range moves");
-        health.halts(why);
-        gateway.drain(GO_WITHIN);
+        health.set_halted(why);
+        gateway.drain(RECONNECT_WITHIN);
     });
     vital::spawn(async move {
-        let (why, incarnation) = (standing.until_rolled_back().await, standing.incarnation());
+        let (why, incarnation) = (fencing.until_rolled_back().await, fencing.incarnation());
         if let Err(error) = run_blocking(move || write(&*volume, incarnation, &why)).await {
             tracing::error!(%error, file = RECORD, "failed to record that this cell was rolled back");
         }
@@ -85,9 +85,9 @@ mod tests {
     fn a_record_counts_only_for_its_incarnation() {
         let folder = tempfile::tempdir().unwrap();
         let volume = FolderVolume::open(folder.path()).unwrap();
-        let recalled = || [1, 1_800_000_000].map(|number| read(&volume, Incarnation::new(number)).unwrap());
-        assert_eq!(recalled(), [None, None]);
+        let recorded = || [1, 1_800_000_000].map(|number| read(&volume, Incarnation::new(number)).unwrap());
+        assert_eq!(recorded(), [None, None]);
         write(&volume, Incarnation::new(1), "the log is too short").unwrap();
-        assert_eq!(recalled(), [Some("the log is too short".into()), None]);
+        assert_eq!(recorded(), [Some("the log is too short".into()), None]);
     }
 }

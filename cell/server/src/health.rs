@@ -18,7 +18,7 @@ pub trait Health: Send + Sync + 'static {
     fn ready(&self) -> Result<(), String>;
 
     /// Records that the process was asked to exit. It is never ready again.
-    fn stops(&self);
+    fn set_stopping(&self);
 }
 
 /// A replica is ready once it is a voter and can serve as a gateway. Readiness does not require a leader, because an
@@ -36,14 +36,14 @@ impl ReplicaHealth {
     }
 
     /// Registers the gateway, which then accepts clients and serves `/readyz` as the metrics port does.
-    pub fn serves(self: &Arc<Self>, gateway: &Arc<Gateway>) {
+    pub fn attach_gateway(self: &Arc<Self>, gateway: &Arc<Gateway>) {
         assert!(self.gateway.set(gateway.clone()).is_ok(), "a process has one gateway");
         let health = Arc::downgrade(self);
         gateway.set_readiness(move || health.upgrade().ok_or("the replica has stopped")?.ready());
     }
 
     /// Records that the process is fenced or rolled back. It stays live, and is never ready again.
-    pub(crate) fn halts(&self, why: String) {
+    pub(crate) fn set_halted(&self, why: String) {
         self.halted.get_or_init(|| why);
     }
 
@@ -91,7 +91,7 @@ impl Health for ReplicaHealth {
         }
     }
 
-    fn stops(&self) {
+    fn set_stopping(&self) {
         self.stopping.store(true, Ordering::Relaxed);
     }
 }

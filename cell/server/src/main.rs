@@ -40,14 +40,14 @@ fn main() -> anyhow::Result<()> {
         None => {
             let options = cell_server::Options::from_arg_matches(&matches)?;
             let data = options.data.clone();
-            cell_server::run(options).map_err(|error| last_words(&error, &data))
+            cell_server::run(options).map_err(|error| termination_message(&error, &data))
         }
     }
 }
 
 /// Formats the error as one line with the volume's free space. Kubernetes keeps that line and the operator reads it,
 /// because a process that has exited cannot report whether it needs more space.
-fn last_words(error: &anyhow::Error, data: &Path) -> anyhow::Error {
+fn termination_message(error: &anyhow::Error, data: &Path) -> anyhow::Error {
     let space = cell_backup::files::space(data).map(|space| format!(" ({space})")).unwrap_or_default();
     anyhow::anyhow!("{error:#}{space}")
 }

@@ -26,8 +26,8 @@ pub struct Meters {
     commit: Histogram,
     delivery: Histogram,
     events: Counter<u64, AtomicU64>,
-    copies_differ: Counter<u64, AtomicU64>,
-    moves_given_up: Counter<u64, AtomicU64>,
+    copy_mismatches: Counter<u64, AtomicU64>,
+    moves_aborted: Counter<u64, AtomicU64>,
     sweeps: Counter<u64, AtomicU64>,
     ranges_contested: Gauge,
     pushes: Family<PushLabels, Counter>,
@@ -66,8 +66,8 @@ impl Default for Meters {
             commit: Histogram::new(LATENCY_BUCKETS),
             delivery: Histogram::new(LATENCY_BUCKETS),
             events: Counter::default(),
-            copies_differ: Counter::default(),
-            moves_given_up: Counter::default(),
+            copy_mismatches: Counter::default(),
+            moves_aborted: Counter::default(),
             sweeps: Counter::default(),
             ranges_contested: Gauge::default(),
             pushes: Family::default(),
@@ -91,11 +91,11 @@ impl Meters {
         );
         let differ = "Range moves aborted because the copy failed verification against the source. Both the source \
             and the target count each failure";
-        registry.register("range_copies_differ", differ, self.copies_differ.clone());
+        registry.register("range_copies_differ", differ, self.copy_mismatches.clone());
         registry.register(
             "moves_given_up",
             "Range moves out of this cell that failed and were rolled back while this replica was the leader",
-            self.moves_given_up.clone(),
+            self.moves_aborted.clone(),
         );
         let sweeps = "Retention sweeps that this replica completed as the leader. A sweep scans all users and \
             conversations of the cell for expired data";
@@ -146,14 +146,14 @@ impl Meters {
         self.hook_calls.get_or_create(&HookLabels { outcome: HOOK_OVERFLOW }).inc();
     }
 
-    pub(crate) fn hook_waits(&self) -> HookWait {
+    pub(crate) fn start_hook_wait(&self) -> HookWait {
         self.hook_waiting.inc();
         HookWait(self.hook_waiting.clone())
     }
 
     /// Starts to time a write to the log.
-    pub fn commit_begins(self: &Arc<Self>) -> Commit {
-        Commit { meters: self.clone(), since: Instant::now() }
+    pub fn start_commit(self: &Arc<Self>) -> CommitTimer {
+        CommitTimer { meters: self.clone(), since: Instant::now() }
     }
 
     pub fn events_sent(&self, events: usize) {
@@ -166,18 +166,18 @@ impl Meters {
     }
 
     /// Counts a range whose copy failed verification, in this cell or another.
-    pub fn copy_differs(&self) {
-        self.copies_differ.inc();
+    pub fn count_copy_mismatch(&self) {
+        self.copy_mismatches.inc();
     }
 
     /// The number of failed verifications since the process started.
-    pub fn copies_differed(&self) -> u64 {
-        self.copies_differ.get()
+    pub fn copy_mismatches(&self) -> u64 {
+        self.copy_mismatches.get()
     }
 
     /// Counts a move whose copy or cutover failed, so that the range stays.
-    pub fn move_given_up(&self) {
-        self.moves_given_up.inc();
+    pub fn count_aborted_move(&self) {
+        self.moves_aborted.inc();
     }
 
     /// Sets the number of ranges that this leader serves although they have a later owner.
@@ -222,13 +222,13 @@ impl Drop for HookWait {
 }
 
 /// Times a write that is in flight.
-pub struct Commit {
+pub struct CommitTimer {
     meters: Arc<Meters>,
     since: Instant,
 }
 
-impl Commit {
-    pub fn ends(self) {
+impl CommitTimer {
+    pub fn finish(self) {
         let took: Duration = self.since.elapsed();
         self.meters.commit.observe(took.as_secs_f64());
     }

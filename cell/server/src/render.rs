@@ -2,7 +2,7 @@
 
 use cell_api::model::Raw;
 use cell_core::stored::Message;
-use cell_core::view::{ConversationSummary, History, HistoryPage, OwnSettings, With};
+use cell_core::view::{ConversationSummary, Counterpart, History, HistoryPage, OwnSettings};
 use cell_protocol::write_server::write_page;
 use cell_protocol::{OwnView, PageMore, PeerView};
 use cell_types::ConversationId;
@@ -56,8 +56,8 @@ pub(crate) fn message_view(conversation: ConversationId, message: Message) -> ce
 pub(crate) fn conversation_view(summary: ConversationSummary) -> cell_protocol::Conversation {
     let mut view = cell_protocol::Conversation::new(summary.id);
     match summary.with {
-        With::User(user) => view.with = Some(user),
-        With::Group { name, members } => (view.name, view.members) = (Some(name), Some(members)),
+        Counterpart::User(user) => view.with = Some(user),
+        Counterpart::Group { name, members } => (view.name, view.members) = (Some(name), Some(members)),
     }
     let OwnSettings { blocked, mute_until, archived } = summary.own;
     view.own = OwnView { blocked, mute_until, archived };

@@ -19,10 +19,10 @@ use tonic::service::Routes;
 
 use self::common::{Common, Running};
 use crate::admin::ReplicaAdmin;
-use crate::application::{Application, Custody, Files};
-use crate::assembly::{Assembly, Limits, Machine, Neighbours};
+use crate::application::{Application, FileLifecycle, Files};
+use crate::assembly::{Assembly, CrossCellOptions, Limits, Machine};
 use crate::budget::Budget;
-use crate::capacity_monitor::{Allowance, CapacityMonitor};
+use crate::capacity_monitor::{CapacityMonitor, ResourceLimits};
 use crate::mover::MoveRate;
 use crate::ops::{Scrape, logs};
 use crate::options::{CommonOptions, GatewayOptions, Options};
@@ -33,8 +33,8 @@ use crate::os::key_files::KeyFiles;
 use crate::os::volume::FolderVolume;
 use crate::os::wire::TcpWire;
 use crate::os::{listen, process, signals, stores, watchdog};
-use crate::peers::Belonging;
-use crate::pushes::Carrier;
+use crate::peers::LocalIdentity;
+use crate::pushes::PushTransport;
 use crate::users::ReplicaUsers;
 use crate::{home, traces, vital};
 
@@ -43,7 +43,7 @@ const HEARTBEATS_PER_ELECTION: u32 = 3;
 
 /// Open files that are reserved for the store, peers, planners and probes, and at most a quarter of all. Clients never
 /// get them.
-const FILES_KEPT: usize = 256;
+const FILES_RESERVED: usize = 256;
 
 const PANICKED: &str = "a critical task panicked; this is a bug, please report it with this log";
 
@@ -75,7 +75,7 @@ fn run_process(
     let _traces = traces::start(&options.cluster, cell, name);
     watchdog::watch_panics();
     let result = run_logged(serve, &logs);
-    watchdog::watch_end(i32::from(result.is_err()));
+    watchdog::watch_exit(i32::from(result.is_err()));
     result
 }
 
@@ -109,9 +109,9 @@ fn workers() -> usize {
 /// sockets serve to ask further clients to retry.
 fn share_of_clients(connections_max: usize, files_max: u64) -> (usize, usize) {
     let files_max = usize::try_from(files_max).unwrap_or(usize::MAX);
-    let kept = FILES_KEPT.min(files_max / 4);
-    let sockets_max = files_max - kept;
-    let connections = connections_max.min(sockets_max - kept / 4);
+    let reserved = FILES_RESERVED.min(files_max / 4);
+    let sockets_max = files_max - reserved;
+    let connections = connections_max.min(sockets_max - reserved / 4);
     if connections < connections_max {
         tracing::info!(
             connections,
@@ -129,7 +129,7 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
     let api = options.api.settings().map(|settings| ApiPort::open(settings, key_files, files_max)).transpose()?;
     let files_max = files_max - api.as_ref().map_or(0, ApiPort::files_max);
 
-    let belonging = Belonging {
+    let identity = LocalIdentity {
         cluster: options.common.cluster.clone(),
         cell: options.cell.clone(),
         incarnation: options.incarnation,
@@ -141,8 +141,9 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
     let uid_file = options.backup.backup_uid_file.clone().unwrap_or_else(|| beside_token("backup-uid"));
     let uids = stores::follow_uid(&uid_file, key_files);
     let uid = *uids.borrow();
-    let custody = Arc::new(Custody::new(options.common.cluster.clone(), uids, options.backup.reach()));
-    let files = common.files.clone().map(|files| Files { custody, ..files });
+    let lifecycle =
+        Arc::new(FileLifecycle::new(options.common.cluster.clone(), uids, options.backup.external_retention()));
+    let files = common.files.clone().map(|files| Files { lifecycle, ..files });
     let settings =
         ClusterSettings { attachments: files.as_ref().map(Files::attachments), ..ClusterSettings::default() };
     let settings =
@@ -151,14 +152,14 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
     let application = Application { files, ..options.application.application(key_files, issuer)? };
     vital::spawn(key_files.clone().watch());
     let volume = Arc::new(FolderVolume::open(&options.data)?);
-    crate::os::abort::note_on(&volume);
+    crate::os::abort::install_hook(&volume);
     let budget = budget(&volume);
     let machine = Machine {
         wire: Arc::new(TcpWire::new(peer_port, &options.peers, &options.seeds, security.clone())),
         volume,
         clock: Arc::new(SystemClock),
         entropy: Arc::new(SystemEntropy),
-        carrier: common.pusher.clone().map(|pusher| pusher as Arc<dyn Carrier>),
+        push_transport: common.pusher.clone().map(|pusher| pusher as Arc<dyn PushTransport>),
         stores,
         application,
     };
@@ -169,23 +170,26 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
         user_daily_mb: options.user_daily_mb,
     };
     let limits = Limits { gateway: common.gateway_options(files_max, budget), home };
-    let allowance =
-        Allowance { connections_max: limits.gateway.connections_max, workers: workers(), memory_limit: memory_limit() };
+    let resources = ResourceLimits {
+        connections_max: limits.gateway.connections_max,
+        workers: workers(),
+        memory_limit: memory_limit(),
+    };
     // One list may be given to every cell of a cluster.
     let others = options.seeds.iter().filter(|seed| seed.replica.cell().as_ref() != Some(&options.cell));
-    let neighbours = Neighbours {
+    let cross_cell = CrossCellOptions {
         seeds: others.map(|seed| seed.replica.clone()).collect(),
         move_rate: options
             .move_rate_mb
-            .map_or(MoveRate::Considerate, |rate| MoveRate::Fixed(rate.saturating_mul(1_000_000))),
+            .map_or(MoveRate::Adaptive, |rate| MoveRate::Fixed(rate.saturating_mul(1_000_000))),
     };
     let assembly =
-        Assembly::start(replica_options(&options, budget, uid), limits, belonging, rules, neighbours, machine).await?;
+        Assembly::start(replica_options(&options, budget, uid), limits, identity, rules, cross_cell, machine).await?;
     common.profiles.attach(&assembly.backend);
     let Assembly { replica, gateway, health, home, .. } = assembly.clone();
     vital::spawn(home.replicate_settings(options.keep_direct_days, options.keep_group_days, budget.backlog_rows()));
 
-    let capacity = CapacityMonitor::new(&assembly, &allowance);
+    let capacity = CapacityMonitor::new(&assembly, &resources);
     vital::spawn(capacity.clone().run());
     let api_metrics = ApiMetrics::default();
     let api =
@@ -204,14 +208,14 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
 
     let mut status = replica.status();
     tokio::select! {
-        asked = signals::asked_to_end() => {
-            tracing::info!(signal = asked?, "shutting down");
+        signal = signals::shutdown_signal() => {
+            tracing::info!(signal = signal?, "shutting down");
             accepting.abort();
             if let Some(api) = api {
                 api.stop().await;
             }
-            if crate::stop::is_retired(&replica) {
-                spawn(end_modestly(assembly.gateway.clone()));
+            if crate::stop::is_decommissioned(&replica) {
+                spawn(lower_priority_after_drain(assembly.gateway.clone()));
             }
             assembly.stop().await;
             tracing::info!("shutdown complete");
@@ -222,7 +226,7 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
             // Never retried here. The process's supervisor restarts it from its durable state.
             anyhow::bail!(why)
         }
-        why = assembly.standing.superseded() => anyhow::bail!(why),
+        why = assembly.fencing.superseded() => anyhow::bail!(why),
         () = vital::panicked() => anyhow::bail!(PANICKED),
     }
 }
@@ -231,8 +235,8 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
 /// free their memory at once, which can delay other cells on the same machine; at nice 5, three replicas weigh about as
 /// much as one. The measured gain is small. The checkpoint cannot be skipped: a replica restarted alone might not know
 /// that its cell is retired.
-async fn end_modestly(gateway: Arc<cell_gateway::Gateway>) {
-    gateway.emptied().await;
+async fn lower_priority_after_drain(gateway: Arc<cell_gateway::Gateway>) {
+    gateway.wait_until_empty().await;
     if let Err(error) = process::lower_priority() {
         tracing::warn!(%error, "failed to lower the process priority for shutdown");
     }
@@ -255,14 +259,14 @@ fn budget(volume: &FolderVolume) -> Budget {
 fn replica_options(options: &Options, budget: Budget, cluster_uid: Option<u128>) -> cell_raft::Options {
     let identity = (options.common.cluster.clone(), options.cell.clone(), options.incarnation);
     let slots = options.peers.iter().map(|peer| peer.replica.clone()).collect();
-    let mut made = cell_raft::Options::new(identity, options.replica.clone(), slots);
-    budget.limit_replica(&mut made);
-    (made.cluster_uid, made.pod) = (cluster_uid, crate::os::volume::pod_identity());
-    made.recover = options.recover;
-    made.recover_claims.clone_from(&options.recover_claims);
-    made.heartbeat = Duration::from_millis(options.heartbeat_ms);
-    made.election = (made.heartbeat * HEARTBEATS_PER_ELECTION, made.heartbeat * HEARTBEATS_PER_ELECTION * 2);
-    made
+    let mut raft = cell_raft::Options::new(identity, options.replica.clone(), slots);
+    budget.limit_replica(&mut raft);
+    (raft.cluster_uid, raft.pod) = (cluster_uid, crate::os::volume::pod_identity());
+    raft.recover = options.recover;
+    raft.recover_claims.clone_from(&options.recover_claims);
+    raft.heartbeat = Duration::from_millis(options.heartbeat_ms);
+    raft.election = (raft.heartbeat * HEARTBEATS_PER_ELECTION, raft.heartbeat * HEARTBEATS_PER_ELECTION * 2);
+    raft
 }
 
 fn admin_routes(
@@ -297,10 +301,10 @@ fn with_push_settings<T>(file: &Path, make: impl FnOnce(Settings) -> Result<T, S
 
 /// serde quotes a value that it does not expect, and here that may be a key.
 fn without_value(error: serde_json::Error) -> anyhow::Error {
-    let said = error.to_string();
-    match said.rsplit_once(", expected ").filter(|_| said.starts_with("invalid ")) {
+    let message = error.to_string();
+    match message.rsplit_once(", expected ").filter(|_| message.starts_with("invalid ")) {
         Some((_, expected)) => anyhow::anyhow!("expected {expected}"),
-        None => anyhow::anyhow!(said),
+        None => anyhow::anyhow!(message),
     }
 }
 
@@ -312,8 +316,11 @@ mod tests {
     fn a_key_in_the_wrong_place_is_not_repeated() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, r#"{"webPush": "hush, expected hush"}"#).unwrap();
-        let said = format!("{:#}", check_push(file.path()).unwrap_err());
-        assert!(said.contains("expected struct") && said.contains("line 1") && !said.contains("hush"), "{said}");
+        let message = format!("{:#}", check_push(file.path()).unwrap_err());
+        assert!(
+            message.contains("expected struct") && message.contains("line 1") && !message.contains("hush"),
+            "{message}"
+        );
     }
 
     #[test]

@@ -70,7 +70,7 @@ impl std::fmt::Debug for SignIn {
 }
 
 impl Site for Website {
-    fn answer(&self, request: &Request<'_>) -> Option<Response> {
+    fn respond(&self, request: &Request<'_>) -> Option<Response> {
         match (request.method, request.path, &self.sign_in) {
             // Reports whether a name is enough to sign in.
             ("GET", "/v1/token", Some(_)) if !request.is_proxied => {
@@ -97,7 +97,7 @@ impl Site for Website {
 }
 
 #[derive(Deserialize)]
-struct Wanted {
+struct SignInRequest {
     user: UserId,
 }
 
@@ -128,7 +128,7 @@ impl From<Refusal> for Response {
 
 impl SignIn {
     fn token(&self, body: &[u8]) -> Result<String, Refusal> {
-        let Wanted { user } = serde_json::from_slice(body)
+        let SignInRequest { user } = serde_json::from_slice(body)
             .map_err(|_| Refusal::new(400, "expected {\"user\":\"NAME\"} with a valid name"))?;
         let now = Duration::from_millis(self.clock.now().as_millis());
         match self.issuer.sign(&user, now.as_secs(), TOKEN_TTL) {
@@ -212,13 +212,13 @@ mod tests {
             is_proxied: false,
             body: body.as_bytes(),
         };
-        site().answer(&request).unwrap().status
+        site().respond(&request).unwrap().status
     }
 
     #[test]
     fn the_page_is_served_with_a_strict_policy() {
         let get = |path| {
-            site().answer(&Request { method: "GET", path, host: None, origin: None, is_proxied: false, body: b"" })
+            site().respond(&Request { method: "GET", path, host: None, origin: None, is_proxied: false, body: b"" })
         };
         let page = get("/").unwrap();
         assert!(page.body.starts_with(b"<!doctype html>") || page.body.starts_with(b"<!DOCTYPE html>"));
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn only_this_machine_s_own_page_signs_people_in() {
+    fn only_the_local_page_signs_users_in() {
         let alice = r#"{"user":"alice"}"#;
         assert_eq!(sign_in("127.0.0.1:8080", Some("http://127.0.0.1:8080"), alice), 200);
         assert_eq!(sign_in("localhost:8080", None, alice), 200);
@@ -246,12 +246,12 @@ mod tests {
 
     #[test]
     fn there_is_no_sign_in_through_a_proxy() {
-        let ask = |method| {
+        let request = |method| {
             let (host, body) = (Some("127.0.0.1:8080"), br#"{"user":"alice"}"#);
-            site().answer(&Request { method, path: "/v1/token", host, origin: None, is_proxied: true, body })
+            site().respond(&Request { method, path: "/v1/token", host, origin: None, is_proxied: true, body })
         };
-        assert_eq!(ask("POST").unwrap().status, 403);
-        assert_eq!(ask("GET"), None, "so the page asks for a token");
+        assert_eq!(request("POST").unwrap().status, 403);
+        assert_eq!(request("GET"), None, "so the page asks for a token");
     }
 
     #[test]
@@ -265,8 +265,8 @@ mod tests {
             body: b"{}",
         };
         let site = Website::new(None, None, Arc::default());
-        assert_eq!(site.answer(&request), None);
-        assert_eq!(site.answer(&Request { path: "/v1/profile", ..request }), None);
+        assert_eq!(site.respond(&request), None);
+        assert_eq!(site.respond(&Request { path: "/v1/profile", ..request }), None);
     }
 
     #[test]
@@ -274,7 +274,7 @@ mod tests {
         let site = Website::new(None, Some("http://s3.example:9000"), Arc::default());
         let policy = |host, is_proxied| {
             let request = Request { method: "GET", path: "/", host: Some(host), origin: None, is_proxied, body: b"" };
-            let headers = site.answer(&request).unwrap().headers;
+            let headers = site.respond(&request).unwrap().headers;
             headers.into_iter().find(|(name, _)| *name == "Content-Security-Policy").unwrap().1
         };
         assert!(policy("127.0.0.1:8080", false).contains("connect-src 'self' ws: wss: http:;"));
@@ -287,7 +287,7 @@ mod tests {
     fn a_profile_change_needs_what_a_sign_in_needs_and_valid_fields() {
         let (host, body) = (Some("localhost:8080"), br#"{"user":"alice","name":"Alice"}"#);
         let own = Request { method: "POST", path: "/v1/profile", host, origin: None, is_proxied: false, body };
-        let status = |request| site().answer(&request).unwrap().status;
+        let status = |request| site().respond(&request).unwrap().status;
         assert_eq!(status(Request { origin: Some("https://other.example"), ..own }), 403);
         assert_eq!(status(Request { host: Some("other.example"), ..own }), 403);
         assert_eq!(status(Request { is_proxied: true, ..own }), 403);

@@ -12,13 +12,13 @@ use tokio::time::{sleep, timeout};
 use crate::health::Health;
 
 /// Another voter takes over within an election timeout. A cell of one replica has no voter to transfer leadership to.
-const HAND_OVER_MAX: Duration = Duration::from_secs(2);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Clients are asked to disconnect at a random moment within this time.
-const GO_AWAY_WITHIN: Duration = Duration::from_secs(3);
+const DISCONNECT_WITHIN: Duration = Duration::from_secs(3);
 
 /// The time limit for the last client to disconnect.
-const GO_AWAY_MAX: Duration = Duration::from_secs(4);
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The time to write and sync a checkpoint's worth of rows.
 const FLUSH_MAX: Duration = Duration::from_secs(3);
@@ -33,12 +33,12 @@ const LAST_CLIENT_MAX: Duration = Duration::from_secs(2);
 /// Prepares a planned shutdown: transfers leadership and disconnects clients, `rate` per second on average. It takes
 /// their number divided by `rate`, plus at most 7 s. The replica keeps voting, and never accepts clients again.
 pub(crate) async fn drain(health: &dyn Health, gateway: &Gateway, replica: Option<&Replica>, rate: NonZeroU32) {
-    health.stops();
-    hand_over(replica).await;
+    health.set_stopping();
+    transfer_leadership(replica).await;
     sleep(BALANCER_DELAY).await;
     let within = Duration::from_secs(gateway.sessions() as u64) / rate.get();
     tracing::info!(clients = gateway.sessions(), ?within, "draining clients before a planned shutdown");
-    send_away(gateway, within, within + LAST_CLIENT_MAX).await;
+    disconnect_clients(gateway, within, within + LAST_CLIENT_MAX).await;
 }
 
 /// Shuts this process down within 10 s. The client port is closed already. `flush` runs once no client can add
@@ -49,9 +49,9 @@ pub(crate) async fn gracefully(
     replica: Option<&Replica>,
     flush: impl Future<Output = ()>,
 ) {
-    health.stops();
-    hand_over(replica).await;
-    send_away(gateway, GO_AWAY_WITHIN, GO_AWAY_MAX).await;
+    health.set_stopping();
+    transfer_leadership(replica).await;
+    disconnect_clients(gateway, DISCONNECT_WITHIN, DISCONNECT_TIMEOUT).await;
     gateway.shutdown();
     if let Some(replica) = replica
         && timeout(FLUSH_MAX, flush.then(|()| replica.shutdown())).await.is_err()
@@ -62,24 +62,24 @@ pub(crate) async fn gracefully(
 }
 
 /// Whether the replica's cell is decommissioned.
-pub(crate) fn is_retired(replica: &Replica) -> bool {
-    replica.read(|state| state.transfers().is_retired) == Some(true)
+pub(crate) fn is_decommissioned(replica: &Replica) -> bool {
+    replica.read(|state| state.transfers().is_decommissioned) == Some(true)
 }
 
-async fn hand_over(replica: Option<&Replica>) {
+async fn transfer_leadership(replica: Option<&Replica>) {
     // A decommissioned cell needs no leader, and its other replicas exit at the same time. The last one would wait for
     // them in vain.
-    let Some(replica) = replica.filter(|replica| !is_retired(replica)) else { return };
-    match timeout(HAND_OVER_MAX, replica.hand_over(None)).await {
+    let Some(replica) = replica.filter(|replica| !is_decommissioned(replica)) else { return };
+    match timeout(TRANSFER_TIMEOUT, replica.transfer_leadership(None)).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::warn!(%error, "failed to transfer leadership"),
         Err(_) => tracing::warn!("leadership transfer timed out"),
     }
 }
 
-async fn send_away(gateway: &Gateway, within: Duration, limit: Duration) {
+async fn disconnect_clients(gateway: &Gateway, within: Duration, limit: Duration) {
     gateway.drain(within);
-    if timeout(limit, gateway.emptied()).await.is_err() {
+    if timeout(limit, gateway.wait_until_empty()).await.is_err() {
         tracing::warn!(
             connections = gateway.counters().connections,
             "some clients did not disconnect before the drain deadline"

@@ -74,7 +74,7 @@ impl TokenKey {
                 let revoked_at = rotation.borrow_and_update().revoked_at();
                 if revoked_at > std::mem::replace(&mut last, revoked_at) {
                     tracing::info!("the token key was revoked; disconnecting all clients, which need new tokens");
-                    gateway.send_elsewhere(DISCONNECT_WITHIN);
+                    gateway.redirect_clients(DISCONNECT_WITHIN);
                 }
             }
         }

@@ -15,7 +15,7 @@ use crate::vital;
 
 /// The keys are also polled, because a snapshot installs keys without an effect, and a key begins to sign at a set
 /// time.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The clocks of one cluster differ by less than this.
 const CLOCK_BEHIND_MAX: Duration = Duration::from_secs(1);
@@ -48,7 +48,7 @@ pub(crate) fn follow(
             if began.is_some_and(|began| began.elapsed() >= LEARNED_WITHIN) {
                 keyring.complete();
             }
-            let ended = timeout(LOOK_INTERVAL, async {
+            let is_closed = timeout(POLL_INTERVAL, async {
                 tokio::select! {
                     biased;
                     changed = changes.changed() => changed.is_err(),
@@ -56,7 +56,7 @@ pub(crate) fn follow(
                 }
             });
             // A timeout is treated like a change.
-            if ended.await == Ok(true) {
+            if is_closed.await == Ok(true) {
                 return;
             }
         }

@@ -6,7 +6,7 @@
 use cell_gateway::home::{HomeCommand, HomeError, TraceId};
 use cell_gateway::traces::{CommandSpan, Tracer};
 use cell_protocol::{Answer, ErrorCode, Operation};
-use cell_traces::{Exporting, Parent, Service, Span};
+use cell_traces::{ExportGuard, Parent, Service, Span};
 use cell_types::{CellName, ClusterId, ReplicaName};
 
 /// At 10,000 commands per second, a cell then exports 300 spans per second.
@@ -15,7 +15,7 @@ const SAMPLE_RATIO_DEFAULT: f64 = 0.01;
 const OUTCOME: &str = "chatcells.outcome";
 
 /// Starts exporting if the environment names a collector.
-pub(crate) fn start(cluster: &ClusterId, cell: &CellName, replica: &ReplicaName) -> Option<Exporting> {
+pub(crate) fn start(cluster: &ClusterId, cell: &CellName, replica: &ReplicaName) -> Option<ExportGuard> {
     let attributes = vec![
         ("chatcells.cluster", cluster.to_string()),
         ("chatcells.cell", cell.to_string()),
@@ -54,7 +54,7 @@ impl Drop for GatewaySpan {
 }
 
 /// The span from the arrival at the home cell to the answer. Requests that a gateway makes by itself have no trace.
-pub(crate) fn at_home(trace: TraceId, command: &HomeCommand) -> Option<Span> {
+pub(crate) fn home_span(trace: TraceId, command: &HomeCommand) -> Option<Span> {
     match command {
         HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. } | HomeCommand::Admit { .. } => None,
         _ => Span::forwarded(key(trace), "home"),
@@ -63,12 +63,12 @@ pub(crate) fn at_home(trace: TraceId, command: &HomeCommand) -> Option<Span> {
 
 /// The span that begins when the scheduler lets the command run. For a write, it ends once that is durable on a quorum
 /// and applied.
-pub(crate) fn of_execution(home: Option<Parent>, command: &HomeCommand) -> Option<Span> {
+pub(crate) fn execution_span(home: Option<Parent>, command: &HomeCommand) -> Option<Span> {
     Span::child(home?, if command.is_query() { "read" } else { "commit" })
 }
 
 /// Wraps `answer` so that it ends the span first.
-pub(crate) fn ending(
+pub(crate) fn end_on_answer(
     span: Option<Span>,
     answer: impl FnOnce(Result<Answer, HomeError>),
 ) -> impl FnOnce(Result<Answer, HomeError>) {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cell_admin::files::{CheckedFiles, Orphans};
-use cell_admin::users::{DeadPush, ErasedConversation, ErasedPart, Found, Page, Person, Undelivered};
+use cell_admin::users::{DeadPush, ErasedConversation, ErasedPart, Page, SearchResults, Undelivered, UserDetails};
 use cell_admin::{CellIdentity, Refusal, Users};
 use cell_core::Rejection;
 use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
@@ -37,7 +37,7 @@ impl Users for ReplicaUsers {
         self.data.revoke_tokens(user, device).await.map_err(refusal)
     }
 
-    async fn describe_user(&self, user: UserId, after: Option<ConversationId>) -> Result<Person, Refusal> {
+    async fn describe_user(&self, user: UserId, after: Option<ConversationId>) -> Result<UserDetails, Refusal> {
         self.data.describe_user(user, after).await.map_err(refusal)
     }
 
@@ -45,7 +45,7 @@ impl Users for ReplicaUsers {
         self.data.list_undelivered(user, from).await.map_err(refusal)
     }
 
-    async fn search_conversations(&self, user: UserId, from: ConversationId) -> Result<Found, Refusal> {
+    async fn search_conversations(&self, user: UserId, from: ConversationId) -> Result<SearchResults, Refusal> {
         self.data.search_conversations(user, from).await.map_err(refusal)
     }
 
@@ -97,7 +97,7 @@ fn refusal(error: Error) -> Refusal {
         Error::Unavailable(error) => unavailable(error),
         Error::Stopped
         | Error::Home(_)
-        | Error::Rejected(Rejection::NotOwner | Rejection::NotFounded | Rejection::Backlog) => {
+        | Error::Rejected(Rejection::NotOwner | Rejection::NotBootstrapped | Rejection::Backlog) => {
             Refusal::Unavailable(error.to_string())
         }
         Error::NoteMissing(_) => Refusal::Conflict(format!("{error}; run the command again")),

@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_panic_is_told_and_a_return_is_not() {
+    async fn a_panic_is_reported_and_a_return_is_not() {
         spawn(async {}).await.unwrap();
         assert_eq!(panicked().now_or_never(), None);
         spawn(async { panic!("a bug") }).await.unwrap_err();

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cell_admin::users::{BackupNote, ErasedConversation, ErasedPart, Leaders, Page, Person, Undelivered};
+use cell_admin::users::{BackupNote, ErasedConversation, ErasedPart, Leaders, Page, Undelivered, UserDetails};
 use cell_api::Failure;
 use cell_api::op::{Request, UserOp, UserStep};
 use cell_protocol::ErrorCode;
@@ -15,9 +15,9 @@ use crate::rpc::Router;
 pub(super) struct Cluster(pub(super) Arc<Router>);
 
 impl Cluster {
-    async fn ask<T: DeserializeOwned>(&self, user: &UserId, step: UserStep) -> Result<T, Failure> {
+    async fn call_step<T: DeserializeOwned>(&self, user: &UserId, step: UserStep) -> Result<T, Failure> {
         let op = UserOp::Step(step);
-        self.0.ask(op.placement(user), Request::User(user.clone(), op)).await?.parse()
+        self.0.call(op.placement(user), Request::User(user.clone(), op)).await?.parse()
     }
 }
 
@@ -29,23 +29,23 @@ impl Leaders for Cluster {
     }
 
     async fn revoke_tokens(&mut self, user: &UserId) -> Result<BackupNote, Failure> {
-        self.ask(user, UserStep::Revoke).await
+        self.call_step(user, UserStep::Revoke).await
     }
 
-    async fn describe_user(&mut self, user: &UserId, after: Option<ConversationId>) -> Result<Person, Failure> {
-        self.ask(user, UserStep::Describe { after }).await
+    async fn describe_user(&mut self, user: &UserId, after: Option<ConversationId>) -> Result<UserDetails, Failure> {
+        self.call_step(user, UserStep::Describe { after }).await
     }
 
     async fn list_undelivered(&mut self, user: &UserId, from: PlacementKey) -> Result<Undelivered, Failure> {
-        self.ask(user, UserStep::Undelivered { from }).await
+        self.call_step(user, UserStep::Undelivered { from }).await
     }
 
     async fn list_messages(&mut self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Failure> {
-        self.ask(user, UserStep::Messages { of, after }).await
+        self.call_step(user, UserStep::Messages { of, after }).await
     }
 
     async fn list_members(&mut self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Failure> {
-        self.ask(user, UserStep::Members { of, after }).await
+        self.call_step(user, UserStep::Members { of, after }).await
     }
 
     async fn erase_conversations(
@@ -54,16 +54,16 @@ impl Leaders for Cluster {
         parts: &[(ConversationId, Cseq)],
     ) -> Result<Vec<ErasedPart>, Failure> {
         let steps: Vec<_> =
-            parts.iter().map(|&(of, after)| self.ask(user, UserStep::EraseConversation { of, after })).collect();
+            parts.iter().map(|&(of, after)| self.call_step(user, UserStep::EraseConversation { of, after })).collect();
         try_join_all(steps).await
     }
 
     async fn erase_user(&mut self, user: &UserId, of: &[ErasedConversation]) -> Result<BackupNote, Failure> {
         if of.is_empty() {
-            return self.ask(user, UserStep::EraseUser).await;
+            return self.call_step(user, UserStep::EraseUser).await;
         }
         let forget = |&ErasedConversation { conversation, incarnation, eseq, cseq }| {
-            self.ask::<BackupNote>(user, UserStep::Forget { conversation, incarnation, eseq, cseq })
+            self.call_step::<BackupNote>(user, UserStep::Forget { conversation, incarnation, eseq, cseq })
         };
         try_join_all(of.iter().map(forget).collect::<Vec<_>>()).await.map(|_| BackupNote::Stored)
     }
@@ -71,7 +71,7 @@ impl Leaders for Cluster {
 
 #[cfg(test)]
 mod tests {
-    use cell_admin::users::{PersonsCompany, PersonsConversation, Rest};
+    use cell_admin::users::{Counterpart, Remainder, UserConversation};
     use cell_types::{Audience, Eseq, Timestamp};
 
     use super::*;
@@ -97,8 +97,8 @@ mod tests {
         let hex = |op| data_encoding::HEXLOWER.encode(&postcard::to_stdvec(&op).unwrap());
         let mut lines: Vec<_> = ops.map(hex).collect();
 
-        let with = PersonsCompany::User(bob);
-        let known = PersonsConversation {
+        let with = Counterpart::User(bob);
+        let known = UserConversation {
             conversation,
             with,
             head: cseq,
@@ -107,7 +107,7 @@ mod tests {
             mute_until: at,
             archived: true,
         };
-        let person = Person {
+        let person = UserDetails {
             devices: vec![("phone".parse().unwrap(), at)],
             shown_to: Audience::Contacts,
             profile: Some("{}".into()),
@@ -115,7 +115,7 @@ mod tests {
             conversations: vec![known],
             next: Some(of),
         };
-        let rest = Rest::Nothing(ErasedConversation { conversation, incarnation, eseq, cseq });
+        let rest = Remainder::Nothing(ErasedConversation { conversation, incarnation, eseq, cseq });
         let responses = [
             serde_json::to_string(&person),
             serde_json::to_string(&Undelivered { conversations: vec![of], next: Some(PlacementKey::new(5)) }),

@@ -4,16 +4,16 @@
 use std::sync::Arc;
 
 use cell_admin::users::{
-    DeadPush, ErasedConversation, ErasedPart, Found, Page, Person, PersonsCompany, PersonsConversation, Rest,
-    Undelivered,
+    Counterpart, DeadPush, ErasedConversation, ErasedPart, Page, Remainder, SearchResults, Undelivered,
+    UserConversation, UserDetails,
 };
 use cell_api::model;
 use cell_backup::{Note, NoteKind};
 use cell_core::record::ErasureCommand;
 use cell_core::record::{EraseConversation, EraseUser, ErasedUpto, ForgetConversation, ReplayPushes, RevokeTokens};
 use cell_core::stored::{Message, Profile, ProfileFields};
-use cell_core::view::{OwnSettings, With};
-use cell_core::{Attachment, Command, Erased, Rejection, Reply, Said, State};
+use cell_core::view::{Counterpart, OwnSettings};
+use cell_core::{Attachment, Command, Erased, Rejection, Reply, SentMessages, State};
 
 use cell_gateway::token::CLOCK_SKEW_MAX;
 use cell_raft::{Replica, Unavailable};
@@ -66,7 +66,7 @@ impl UserData {
     pub(crate) async fn revoke_tokens(&self, user: UserId, device: Option<DeviceId>) -> Result<Timestamp, Error> {
         let skew_millis = u64::try_from(CLOCK_SKEW_MAX.as_millis()).expect("some seconds");
         let revoke = RevokeTokens { user: user.clone(), device: device.clone(), skew_millis };
-        let before = match self.ask(Command::RevokeTokens(revoke)).await? {
+        let before = match self.propose(Command::RevokeTokens(revoke)).await? {
             Reply::Revoked { before } => before,
             other => return Err(Error::Unexpected(Box::new(other))),
         };
@@ -75,13 +75,17 @@ impl UserData {
         Ok(before)
     }
 
-    pub(crate) async fn describe_user(&self, user: UserId, after: Option<ConversationId>) -> Result<Person, Error> {
-        let cell_core::Person { devices, shown_to, profile, banned_until, conversations, next } =
-            self.read(|state| state.person(&user, after)).await?;
-        let profile = profile.map(|stored| serde_json::to_string(&shown_profile(user, stored)));
+    pub(crate) async fn describe_user(
+        &self,
+        user: UserId,
+        after: Option<ConversationId>,
+    ) -> Result<UserDetails, Error> {
+        let cell_core::UserOverview { devices, shown_to, profile, banned_until, conversations, next } =
+            self.read(|state| state.user_overview(&user, after)).await?;
+        let profile = profile.map(|stored| serde_json::to_string(&render_profile(user, stored)));
         let profile = profile.transpose().expect("a profile is plain data");
         let conversations = conversations.into_iter().map(conversation).collect();
-        Ok(Person { devices, shown_to, profile, banned_until, conversations, next })
+        Ok(UserDetails { devices, shown_to, profile, banned_until, conversations, next })
     }
 
     pub(crate) async fn list_undelivered(&self, user: UserId, from: PlacementKey) -> Result<Undelivered, Error> {
@@ -99,26 +103,31 @@ impl UserData {
         if self.read(|state| Ok(Ok(state.level()))).await? < Level::ACCOUNT_RECORDS {
             return Ok(false);
         }
-        let asked = self.home.router.ask_record(user, cell_api::op::RecordOp::RevokedBefore);
-        let before: Timestamp = asked.await.map_err(Error::Home)?;
+        let request = self.home.router.call_record(user, cell_api::op::RecordOp::RevokedBefore);
+        let before: Timestamp = request.await.map_err(Error::Home)?;
         let is_recent = before > self.replica.time().minus(cell_core::FENCE_LIFETIME);
         let last_revoked = before.minus(std::time::Duration::from_millis(1));
         if is_recent && self.replica.read(|state| state.is_fenced(user, last_revoked)) != Some(true) {
-            self.ask(ErasureCommand::Fence(user.clone(), before).into()).await?;
+            self.propose(ErasureCommand::Fence(user.clone(), before).into()).await?;
         }
         Ok(is_recent)
     }
 
     /// The cutoff time of a repeated erasure. Below feature level 7 there is none, and a repeated erasure deletes
     /// everything.
-    async fn repeats(&self, before: Option<Timestamp>) -> Result<Option<Timestamp>, Error> {
+    async fn repeat_cutoff(&self, before: Option<Timestamp>) -> Result<Option<Timestamp>, Error> {
         let Some(before) = before else { return Ok(None) };
         self.read(|state| Ok(Ok((state.level() >= Level::ACCOUNT_RECORDS).then_some(before)))).await
     }
 
-    pub(crate) async fn search_conversations(&self, user: UserId, from: ConversationId) -> Result<Found, Error> {
-        let cell_core::Searched { conversations, next } = self.read(|state| state.search(&user, from)).await?;
-        Ok(Found { conversations: conversations.into_iter().map(conversation).collect(), next })
+    pub(crate) async fn search_conversations(
+        &self,
+        user: UserId,
+        from: ConversationId,
+    ) -> Result<SearchResults, Error> {
+        let cell_core::ConversationScan { conversations, next } =
+            self.read(|state| state.find_conversations(&user, from)).await?;
+        Ok(SearchResults { conversations: conversations.into_iter().map(conversation).collect(), next })
     }
 
     pub(crate) async fn list_messages(
@@ -137,7 +146,7 @@ impl UserData {
         of: ConversationId,
         after: Option<u64>,
     ) -> Result<Page, Error> {
-        let members = self.read(|state| Ok(if_there(state.exported_members(&user, of, after)?))).await?;
+        let members = self.read(|state| Ok(if_exists(state.exported_members(&user, of, after)?))).await?;
         let members = members.unwrap_or(cell_core::Page { items: Vec::new(), next: None });
         let next = members.next;
         Ok(Page { frame: convert::frame(convert::members(of, members)), next })
@@ -151,15 +160,15 @@ impl UserData {
         before: Option<Timestamp>,
     ) -> Result<ErasedPart, Error> {
         let erase = EraseConversation { user, conversation: of, after };
-        let command = match self.repeats(before).await? {
+        let command = match self.repeat_cutoff(before).await? {
             Some(before) => ErasureCommand::RepeatInConversation(erase, before).into(),
             None => Command::EraseConversation(erase),
         };
-        match self.ask(command).await? {
+        match self.propose(command).await? {
             Reply::Erased(Erased { next, messages, reactions, upto }) => {
                 let ErasedUpto { incarnation, eseq, cseq } = upto;
                 let erased = ErasedConversation { conversation: of, incarnation, eseq, cseq };
-                Ok(ErasedPart { messages, reactions, rest: next.map_or(Rest::Nothing(erased), Rest::After) })
+                Ok(ErasedPart { messages, reactions, rest: next.map_or(Remainder::Nothing(erased), Remainder::After) })
             }
             other => Err(Error::Unexpected(Box::new(other))),
         }
@@ -177,15 +186,15 @@ impl UserData {
             let upto = ErasedUpto { incarnation, eseq, cseq };
             Command::ForgetConversation(ForgetConversation { user: user.clone(), conversation, upto })
         };
-        for forgotten in self.replica.propose_many(conversations.into_iter().map(forget).collect()).await {
-            done(forgotten)?;
+        for result in self.replica.propose_many(conversations.into_iter().map(forget).collect()).await {
+            into_result(result)?;
         }
-        let (erase, before) = (EraseUser { user: user.clone() }, self.repeats(before).await?);
+        let (erase, before) = (EraseUser { user: user.clone() }, self.repeat_cutoff(before).await?);
         let command = match before {
             Some(before) => ErasureCommand::RepeatAtHome(erase, before).into(),
             None => Command::EraseUser(erase),
         };
-        while self.ask(command.clone()).await? == Reply::GoesOn {}
+        while self.propose(command.clone()).await? == Reply::InProgress {}
         if is_last_step {
             let read = |state: &State| Ok(state.erased_before(&user)?.map(|recorded| (state.log_time(), recorded)));
             let (now, recorded) = self.replica.query(read).ok_or(Error::NOT_LEADER)??;
@@ -202,14 +211,14 @@ impl UserData {
     pub(crate) async fn dead_pushes(&self, user: UserId) -> Result<Vec<DeadPush>, Error> {
         let dead = self.read(|state| state.dead_pushes(&user)).await?;
         let push = |dead: cell_core::stored::DeadPush| {
-            let cell_core::stored::DeadPush { device, conversation, at, why, .. } = dead;
+            let cell_core::stored::DeadPush { device, conversation, at, reason: why, .. } = dead;
             DeadPush { device, conversation, at, why: why.into() }
         };
         Ok(dead.into_iter().map(push).collect())
     }
 
     pub(crate) async fn replay_pushes(&self, user: UserId) -> Result<(), Error> {
-        self.ask(Command::ReplayPushes(ReplayPushes { user })).await.map(drop)
+        self.propose(Command::ReplayPushes(ReplayPushes { user })).await.map(drop)
     }
 
     /// Makes a restore repeat a change that is already applied.
@@ -220,8 +229,8 @@ impl UserData {
         })
     }
 
-    async fn ask(&self, command: Command) -> Result<Reply, Error> {
-        done(self.replica.propose(command).await)
+    async fn propose(&self, command: Command) -> Result<Reply, Error> {
+        into_result(self.replica.propose(command).await)
     }
 
     /// Performs a linearizable read.
@@ -234,7 +243,7 @@ impl UserData {
     }
 }
 
-fn done(outcome: Result<Reply, Unavailable>) -> Result<Reply, Error> {
+fn into_result(outcome: Result<Reply, Unavailable>) -> Result<Reply, Error> {
     match outcome? {
         Reply::Rejected(rejection) => Err(rejection.into()),
         reply => Ok(reply),
@@ -242,10 +251,10 @@ fn done(outcome: Result<Reply, Unavailable>) -> Result<Reply, Error> {
 }
 
 /// Maps `NoSuchConversation` to `None`: the user is not a member, or the conversation does not exist.
-fn if_there<T>(found: Result<T, Rejection>) -> Result<Option<T>, Rejection> {
-    match found {
+fn if_exists<T>(result: Result<T, Rejection>) -> Result<Option<T>, Rejection> {
+    match result {
         Err(Rejection::NoSuchConversation) => Ok(None),
-        found => found.map(Some),
+        result => result.map(Some),
     }
 }
 
@@ -259,7 +268,7 @@ fn messages(
     after: Cseq,
 ) -> Result<Result<Page, Rejection>, cell_core::Error> {
     let (mut page, with_body) = match page_of_messages(state, user, of, after)? {
-        Ok(found) => found,
+        Ok(loaded) => loaded,
         Err(rejection) => return Ok(Err(rejection)),
     };
     let mut files = if after == Cseq::ZERO { state.unattached_files(user, of)? } else { Vec::new() };
@@ -267,7 +276,7 @@ fn messages(
     if !files.is_empty() {
         // The frame is a JSON object whose bodies must stay as they are, so it is extended as text.
         let rest = page.frame.trim_end().strip_suffix('}').expect("a frame is an object");
-        page.frame = format!(r#"{rest},"files":{}}}"#, Value::from_iter(files.iter().map(shown_file)));
+        page.frame = format!(r#"{rest},"files":{}}}"#, Value::from_iter(files.iter().map(render_file)));
     }
     Ok(Ok(page))
 }
@@ -280,22 +289,22 @@ fn page_of_messages(
     after: Cseq,
 ) -> Result<Result<(Page, Vec<Cseq>), Rejection>, cell_core::Error> {
     let with_body = |messages: &[Message]| messages.iter().filter(|it| it.body.is_some()).map(|it| it.cseq).collect();
-    let page = |mut said: Said| {
+    let page = |mut sent: SentMessages| {
         // Each message can add ten files to the page.
-        if said.messages.len() > PAGE_LEN {
-            said.messages.truncate(PAGE_LEN);
-            said.next = said.messages.last().map(|last| last.cseq);
+        if sent.messages.len() > PAGE_LEN {
+            sent.messages.truncate(PAGE_LEN);
+            sent.next = sent.messages.last().map(|last| last.cseq);
         }
         (
-            Page { frame: convert::frame(convert::said(of, &said)), next: said.next.map(Cseq::get) },
-            with_body(&said.messages),
+            Page { frame: convert::frame(convert::sent_messages(of, &sent)), next: sent.next.map(Cseq::get) },
+            with_body(&sent.messages),
         )
     };
-    if let Some(said) = state.said_before_joining(user, of, after, PAGE_BYTES_MAX)?.transpose() {
-        return Ok(said.map(page));
+    if let Some(sent) = state.sent_before_joining(user, of, after, PAGE_BYTES_MAX)?.transpose() {
+        return Ok(sent.map(page));
     }
     let visible = state.stored_history(user, of, after, PAGE_LEN, PAGE_BYTES_MAX)?;
-    if let Some(history) = if_there(visible).transpose() {
+    if let Some(history) = if_exists(visible).transpose() {
         return Ok(history.map(|history| {
             let next = history.messages.last().filter(|_| history.more_after).map(|last| last.cseq.get());
             let with_body = with_body(&history.messages);
@@ -308,36 +317,36 @@ fn page_of_messages(
             )
         }));
     }
-    let said = if_there(state.said(user, of, after, PAGE_BYTES_MAX)?);
-    Ok(said.map(|said| page(said.unwrap_or(Said { messages: Vec::new(), next: None }))))
+    let sent = if_exists(state.sent_messages(user, of, after, PAGE_BYTES_MAX)?);
+    Ok(sent.map(|sent| page(sent.unwrap_or(SentMessages { messages: Vec::new(), next: None }))))
 }
 
-fn shown_file(Attachment { conversation, file, uploader, message, info }: &Attachment) -> Value {
+fn render_file(Attachment { conversation, file, uploader, message, info }: &Attachment) -> Value {
     let FileInfo { name, size, reserved_at, content } = info;
-    let mut shown =
+    let mut rendered =
         json!({"conv": conversation, "file": file, "from": uploader, "name": name, "size": size, "ts": reserved_at});
     if let Some(cseq) = message {
-        shown["cseq"] = cseq.get().into();
+        rendered["cseq"] = cseq.get().into();
     }
     if let Some(content) = content {
-        shown["type"] = content.media_type.as_str().into();
-        shown["sha256"] = data_encoding::HEXLOWER.encode(&content.sha256).into();
+        rendered["type"] = content.media_type.as_str().into();
+        rendered["sha256"] = data_encoding::HEXLOWER.encode(&content.sha256).into();
     }
-    shown
+    rendered
 }
 
-pub(super) fn shown_profile(user: UserId, stored: Profile) -> model::Profile {
+pub(super) fn render_profile(user: UserId, stored: Profile) -> model::Profile {
     let ProfileFields { name, avatar, data } = stored.fields;
     model::Profile { user, rev: stored.revision, name, avatar, data: data.as_ref().map(model::raw) }
 }
 
-fn conversation(known: cell_core::PersonsConversation) -> PersonsConversation {
-    let with = match known.with {
-        Some(With::User(user)) => PersonsCompany::User(user),
-        Some(With::Group { name, members }) => PersonsCompany::Group { name, members },
-        None => PersonsCompany::Left,
+fn conversation(stored: cell_core::ConversationOverview) -> UserConversation {
+    let with = match stored.with {
+        Some(Counterpart::User(user)) => Counterpart::User(user),
+        Some(Counterpart::Group { name, members }) => Counterpart::Group { name, members },
+        None => Counterpart::Left,
     };
-    let OwnSettings { blocked, mute_until, archived } = known.own;
-    let (conversation, head, read) = (known.id, known.head, known.read);
-    PersonsConversation { conversation, with, head, read, blocked, mute_until, archived }
+    let OwnSettings { blocked, mute_until, archived } = stored.own;
+    let (conversation, head, read) = (stored.id, stored.head, stored.read);
+    UserConversation { conversation, with, head, read, blocked, mute_until, archived }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_admin::users::{Ending, Erased, Erasure};
+use cell_admin::users::{Erased, Erasure, ErasureOutcome};
 use cell_api::Failure;
 use cell_core::record::{Account, AccountChange};
 use cell_core::{Command, ErasureState, Reply};
@@ -44,8 +44,8 @@ pub(super) async fn run(replica: Replica, router: Arc<Router>) {
     let mut jobs = BTreeMap::<UserId, oneshot::Sender<()>>::new();
     loop {
         sleep(CHECK_PERIOD).await;
-        let leads = replica.status().borrow().term_led().is_some();
-        let running = if leads { replica.query(|state| state.running_erasures(JOBS_MAX)) } else { None };
+        let is_leader = replica.status().borrow().term_led().is_some();
+        let running = if is_leader { replica.query(|state| state.running_erasures(JOBS_MAX)) } else { None };
         let running = running.unwrap_or_default();
         jobs.retain(|user, job| running.contains(user) && !job.is_closed());
         for user in running {
@@ -80,12 +80,12 @@ async fn pass(replica: &Replica, router: Arc<Router>, user: &UserId) -> Result<(
         return Ok(());
     };
     let mut erasure = Erasure::new(user, Cluster(router));
-    erasure.shut_out(replica.time().since(since), || Ok(())).await?;
+    erasure.lock_out(replica.time().since(since), || Ok(())).await?;
     match erasure.erase_all(|_| Ok(())).await? {
         // Messages that others sent since the last round are newer than the request, so they are kept like all later
         // ones.
-        Ending::Empty | Ending::KeptArriving => {}
-        Ending::CellMissed(failure) => return Err(failure.into()),
+        ErasureOutcome::Empty | ErasureOutcome::KeptArriving => {}
+        ErasureOutcome::CellUnreachable(failure) => return Err(failure.into()),
     }
     if let Some(why) = erasure.missing_note() {
         return Err(Error::NoteMissing(why.to_owned()));

@@ -21,8 +21,8 @@ impl Accounts {
         let (name, at, cluster) = (self.cluster.clone(), self.replica.time(), Cluster(self.router.clone()));
         let producer = async move {
             let mut export = Export::new(name, &user, at, cluster, Chunks(sender));
-            let written = match export.listed().await {
-                Ok(()) => export.end().await,
+            let written = match export.add_listed().await {
+                Ok(()) => export.finish().await,
                 Err(failure) => Err(failure),
             };
             // The same channel keeps the failure behind the lines that precede it.

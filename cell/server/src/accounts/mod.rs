@@ -57,6 +57,6 @@ impl Accounts {
 
     /// Executes a request from any replica.
     pub(crate) async fn call(&self, user: UserId, op: UserOp) -> Outcome {
-        self.router.ask(op.placement(&user), Request::User(user, op)).await
+        self.router.call(op.placement(&user), Request::User(user, op)).await
     }
 }

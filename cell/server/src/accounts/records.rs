@@ -27,8 +27,8 @@ impl Accounts {
         loop {
             let expected = self.home.read_confirmed(|state| state.push_owner(address)).await?;
             match &expected {
-                Some(present) if *present == owner => return Ok(()),
-                Some(previous) => self.router.tell_record(previous, RecordOp::ReleasePush(address.clone())).await?,
+                Some(current) if *current == owner => return Ok(()),
+                Some(previous) => self.router.update_record(previous, RecordOp::ReleasePush(address.clone())).await?,
                 None => {}
             }
             self.change(address, AccountChange::OwnPush { expected, owner: owner.clone() }).await?;

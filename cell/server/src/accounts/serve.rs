@@ -14,7 +14,7 @@ use cell_raft::Unavailable;
 use cell_types::{Timestamp, UserId};
 
 use super::Accounts;
-use super::data::{Error, shown_profile};
+use super::data::{Error, render_profile};
 use crate::home::backend::refusal;
 use crate::render;
 
@@ -22,7 +22,7 @@ impl Accounts {
     pub(crate) async fn serve(&self, user: UserId, op: UserOp) -> Outcome {
         match op {
             UserOp::SetProfile { name, avatar, data } => {
-                self.home.check_room()?;
+                self.home.check_space()?;
                 self.change(&user, AccountChange::SetProfile(ProfileFields { name, avatar, data })).await?;
                 self.profile(user).await
             }
@@ -59,20 +59,20 @@ impl Accounts {
 
     async fn profile(&self, user: UserId) -> Outcome {
         let stored = self.home.read_confirmed(|state| state.profile(&user)).await?;
-        Ok(Json::of(&shown_profile(user, stored)))
+        Ok(Json::of(&render_profile(user, stored)))
     }
 
     async fn profiles(&self, first: UserId, others: Vec<UserId>) -> Outcome {
         let read = |state: &State| {
-            let mut found = match state.profile(&first)? {
-                Ok(stored) => vec![shown_profile(first, stored)],
+            let mut profiles = match state.profile(&first)? {
+                Ok(stored) => vec![render_profile(first, stored)],
                 Err(rejection) => return Ok(Err(rejection)),
             };
             for user in others {
                 // The caller asks another cell for a user who is not served here.
-                found.extend(state.profile(&user)?.ok().map(|stored| shown_profile(user, stored)));
+                profiles.extend(state.profile(&user)?.ok().map(|stored| render_profile(user, stored)));
             }
-            Ok(Ok(found))
+            Ok(Ok(profiles))
         };
         Ok(Json::of(&self.home.read_confirmed(read).await?))
     }
@@ -98,7 +98,7 @@ impl Accounts {
     async fn step(&self, user: UserId, step: UserStep) -> Result<Json, Error> {
         let data = &self.data;
         Ok(match step {
-            UserStep::Revoke => noted(data.revoke_tokens(user, None).await)?,
+            UserStep::Revoke => note_outcome(data.revoke_tokens(user, None).await)?,
             UserStep::Describe { after } => Json::of(&data.describe_user(user, after).await?),
             UserStep::Undelivered { from } => Json::of(&data.list_undelivered(user, from).await?),
             UserStep::Messages { of, after } => Json::of(&data.list_messages(user, of, after).await?),
@@ -106,16 +106,16 @@ impl Accounts {
             UserStep::EraseConversation { of, after } => {
                 Json::of(&data.erase_conversation(user, of, after, None).await?)
             }
-            UserStep::Forget { conversation, incarnation, eseq, cseq } => noted(
+            UserStep::Forget { conversation, incarnation, eseq, cseq } => note_outcome(
                 data.erase_user(user, vec![ErasedConversation { conversation, incarnation, eseq, cseq }], None).await,
             )?,
-            UserStep::EraseUser => noted(data.erase_user(user, Vec::new(), None).await)?,
+            UserStep::EraseUser => note_outcome(data.erase_user(user, Vec::new(), None).await)?,
         })
     }
 }
 
 /// An erasure continues when a backup note cannot be stored, and handles the missing note at its end.
-fn noted<T>(outcome: Result<T, Error>) -> Result<Json, Error> {
+fn note_outcome<T>(outcome: Result<T, Error>) -> Result<Json, Error> {
     match outcome {
         Ok(_) => Ok(Json::of(&BackupNote::Stored)),
         Err(error @ Error::NoteMissing(_)) => Ok(Json::of(&BackupNote::Missing(error.to_string()))),

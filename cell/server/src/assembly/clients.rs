@@ -10,7 +10,7 @@ use cell_types::CellName;
 use tokio::sync::watch;
 
 use crate::cell_view::CellView;
-use crate::gossip::{Board, OtherKeys};
+use crate::gossip::{DescriptorSet, OtherKeys};
 use crate::transfer::Transfers;
 use crate::uplink::Uplink;
 use crate::{tokens, vital};
@@ -21,7 +21,7 @@ pub(super) struct Parts {
     pub(super) view: Arc<dyn CellView>,
     /// Increments when the view's signing keys may have changed.
     pub(super) key_changes: watch::Receiver<u64>,
-    pub(super) board: Arc<Board>,
+    pub(super) descriptors: Arc<DescriptorSet>,
     pub(super) uplink: Arc<Uplink>,
     pub(super) transfers: Option<Arc<Transfers>>,
     pub(super) entropy: Arc<dyn Entropy>,
@@ -29,10 +29,10 @@ pub(super) struct Parts {
 
 /// Starts the gateway with its keys and its links to leaders.
 pub(super) fn start(limits: cell_gateway::Options, rules: JwtRules, parts: Parts) -> Arc<Gateway> {
-    let Parts { cell, view, key_changes, board, uplink, transfers, entropy } = parts;
+    let Parts { cell, view, key_changes, descriptors, uplink, transfers, entropy } = parts;
     let limits = cell_gateway::Options { transfers: transfers.map(|transfers| transfers as _), ..limits };
     let keyring = Keyring::new();
-    tokens::follow(view.clone(), keyring.clone(), OtherKeys::new(board, cell), key_changes);
+    tokens::follow(view.clone(), keyring.clone(), OtherKeys::new(descriptors, cell), key_changes);
     let (for_level, for_joining) = (view.clone(), view.clone());
     let seams = cell_gateway::Seams {
         level: Arc::new(move || for_level.level()),

@@ -11,14 +11,14 @@ use cell_types::ReplicaName;
 use super::clients;
 use crate::application::Files;
 use crate::cut_off::{self, CUT_OFF_MAX};
-use crate::gossip::{self, Board};
+use crate::gossip::{self, DescriptorSet};
 use crate::grant::{Contact, Grants};
 use crate::health::{self, Health};
 use crate::meters::Meters;
-use crate::peers::{Belonging, Mesh};
+use crate::peers::{LocalIdentity, Mesh};
 use crate::rpc::Router;
 use crate::transfer::{self, Transfers};
-use crate::uplink::{Arrivals, Uplink};
+use crate::uplink::{Inbound, Uplink};
 use crate::{stop, vital};
 
 /// The machine's resources that a gateway uses.
@@ -34,7 +34,7 @@ pub struct GatewayMachine {
 /// A running gateway process, as its ports and its shutdown need it.
 pub struct GatewayAssembly {
     pub gateway: Arc<Gateway>,
-    pub board: Arc<Board>,
+    pub descriptors: Arc<DescriptorSet>,
     pub(crate) meters: Arc<Meters>,
     pub(crate) grants: Arc<Grants>,
     pub(crate) token_keys: JwtKeys,
@@ -46,38 +46,40 @@ impl GatewayAssembly {
     /// Starts everything that needs no port of its own. The gateway discovers all replicas through `seeds`.
     pub fn start(
         limits: cell_gateway::Options,
-        belonging: Belonging,
+        identity: LocalIdentity,
         rules: JwtRules,
         seeds: Vec<ReplicaName>,
         machine: GatewayMachine,
     ) -> Arc<Self> {
         let GatewayMachine { wire, clock, entropy, files } = machine;
         let token_keys = rules.keys().clone();
-        let (mesh, grants) = (Mesh::new(wire, belonging), Grants::new(clock.clone()));
-        let (meters, board) = (Arc::new(Meters::default()), Arc::new(Board::default()));
-        let arrivals = Arrivals::new(meters.clone(), clock, board.clone());
+        let (mesh, grants) = (Mesh::new(wire, identity), Grants::new(clock.clone()));
+        let (meters, descriptors) = (Arc::new(Meters::default()), Arc::new(DescriptorSet::default()));
+        let arrivals = Inbound::new(meters.clone(), clock, descriptors.clone());
         let transfers = files.map(|files| {
-            let router = Router::of_gateway(grants.clone(), board.clone(), mesh.clone());
+            let router = Router::of_gateway(grants.clone(), descriptors.clone(), mesh.clone());
             Transfers::new(transfer::Parts { files, router, view: grants.clone(), entropy: entropy.clone() })
         });
         let parts = clients::Parts {
             cell: None,
             view: grants.clone(),
             key_changes: grants.key_changes(),
-            board: board.clone(),
-            uplink: Uplink::new(None, board.clone(), mesh.clone(), arrivals),
+            descriptors: descriptors.clone(),
+            uplink: Uplink::new(None, descriptors.clone(), mesh.clone(), arrivals),
             transfers: transfers.clone(),
             entropy: entropy.clone(),
         };
         let gateway = clients::start(limits, rules, parts);
         let served = gateway.clone();
-        vital::spawn(cut_off::watch(grants.contact(), Contact::why_lost, move |within| served.send_elsewhere(within)));
-        vital::spawn(grants.clone().follow(mesh.clone(), board.clone(), seeds.clone(), entropy.clone()));
-        vital::spawn(gossip::pull(board.clone(), mesh, seeds, entropy));
+        vital::spawn(cut_off::watch(grants.contact(), Contact::why_lost, move |within| {
+            served.redirect_clients(within)
+        }));
+        vital::spawn(grants.clone().follow(mesh.clone(), descriptors.clone(), seeds.clone(), entropy.clone()));
+        vital::spawn(gossip::pull(descriptors.clone(), mesh, seeds, entropy));
 
         let this = Arc::new(Self {
             gateway,
-            board,
+            descriptors,
             meters,
             grants,
             token_keys,
@@ -107,13 +109,13 @@ impl Health for GatewayAssembly {
             return Err(health::STOPPING.into());
         }
         self.grants.why_none_within(CUT_OFF_MAX).map_or(Ok(()), Err)?;
-        if self.board.count() == 0 {
+        if self.descriptors.count() == 0 {
             return Err("waiting for the cell descriptors".into());
         }
         if self.gateway.is_ready() { Ok(()) } else { Err(health::NO_SIGNING_KEY.into()) }
     }
 
-    fn stops(&self) {
+    fn set_stopping(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
     }
 }

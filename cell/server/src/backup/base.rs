@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep};
 
 use super::error::Error;
 use super::leader::{Leader, RETRY_PAUSE, TICK};
-use super::ledger::{Base, Position, Present, Task};
+use super::ledger::{Base, CellSummary, Position, Task};
 use super::session::{Session, state_after};
 
 const CHUNK_BYTES: usize = 8 << 20;
@@ -48,16 +48,16 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
 /// Why a base is due, if one is. A decommissioned cell has nothing left to restore.
 fn occasion(leader: &Leader) -> Option<String> {
     let (replica, time) = (&leader.parts.replica, leader.parts.replica.time());
-    let present = replica.read(|state| {
-        let present = Present { time, level: state.level(), state_bytes: state.total_bytes() };
-        (!state.transfers().is_retired).then_some(present)
+    let current = replica.read(|state| {
+        let current = CellSummary { time, level: state.level(), state_bytes: state.total_bytes() };
+        (!state.transfers().is_decommissioned).then_some(current)
     })??;
-    leader.ledger().base_occasion(present).map(str::to_owned)
+    leader.ledger().base_occasion(current).map(str::to_owned)
 }
 
 async fn write(leader: &Leader, session: &Session) -> Result<Base, Error> {
     let snapshot = Arc::new(leader.parts.replica.snapshot_now().await?);
-    let mark = snapshot.mark.clone();
+    let mark = snapshot.applied.clone();
     let name = session.writer.base(mark.index, mark.time);
     let chunks = write_chunks(leader, session, &name, snapshot).await?;
     super::copies::caught_up(leader).await;

@@ -13,7 +13,7 @@ use super::error::Error;
 use super::leader::{Leader, RETRY_PAUSE, TICK};
 use super::ledger::Task;
 use super::session::Session;
-use crate::application::{Files, Uncopied};
+use crate::application::{Files, UncopiedUpload};
 use crate::home::trash;
 use crate::restore::Uploads;
 
@@ -55,7 +55,7 @@ pub(super) fn folder<'a>(parts: &'a Parts, session: &Session) -> Option<&'a File
 /// A lower bound on the upload times of the files that the backup lacks.
 pub(super) fn oldest_uncopied(leader: &Leader) -> Option<Instant> {
     let files = leader.parts.files.as_ref().filter(|_| leader.parts.replica.level() >= Level::CLUSTER_BACKUPS)?;
-    let uploaded = files.custody.uncopied().front().map(|upload| upload.since);
+    let uploaded = files.lifecycle.uncopied().front().map(|upload| upload.since);
     uploaded.into_iter().chain(leader.ledger().comparing_since).min()
 }
 
@@ -69,20 +69,20 @@ pub(super) async fn caught_up(leader: &Leader) {
 
 pub(super) async fn copy_uploaded(parts: &Parts, session: &Session) -> Result<(), Error> {
     let Some(files) = folder(parts, session) else { return Ok(()) };
-    let next = || files.custody.uncopied().front().copied();
-    while let Some(Uncopied { object, len, .. }) = next() {
+    let next = || files.lifecycle.uncopied().front().copied();
+    while let Some(UncopiedUpload { object, len, .. }) = next() {
         copy(session, files, object, len).await?;
         // A flush may have copied it at the same time.
-        files.custody.uncopied().pop_front_if(|front| front.object == object);
+        files.lifecycle.uncopied().pop_front_if(|front| front.object == object);
     }
     Ok(())
 }
 
 async fn copy_missing(leader: &Leader, session: &Session, files: &Files) -> Result<(), Error> {
-    let (_, whole) = session.copies().list().await?;
+    let (_, complete) = session.copies().list().await?;
     let mut uploads = Uploads::of_replica(&leader.parts.replica);
     while let Some(page) = uploads.next().await.map_err(|_| cell_raft::archive::Error::Stopped)? {
-        for (object, len) in page.into_iter().filter(|(object, _)| !whole.contains(object)) {
+        for (object, len) in page.into_iter().filter(|(object, _)| !complete.contains(object)) {
             copy(session, files, object, len).await?;
             // A base waits for this copy, and `backup now` expects to see progress.
             leader.ledger().base_progress.iter_mut().for_each(|progress| progress.add(len));
@@ -112,5 +112,6 @@ async fn expire(parts: &Parts, session: &Session, files: &Files) -> Result<(), t
             }
         }
     }
-    trash::empty(&parts.replica, &parts.router, copies.trash(), files.custody.backup_reach.unwrap_or_default()).await
+    trash::empty(&parts.replica, &parts.router, copies.trash(), files.lifecycle.backup_retention.unwrap_or_default())
+        .await
 }

@@ -15,7 +15,7 @@ pub(super) async fn run(parts: &Parts, config: &Settings) -> Result<(), Error> {
         let status = status.borrow();
         (status.term, status.node)
     };
-    let era = parts.replica.read(era_if_ready).flatten().filter(|_| !parts.standing.is_halted());
+    let era = parts.replica.read(era_if_ready).flatten().filter(|_| !parts.fencing.is_halted());
     let Some((era, node)) = era.zip(node) else { return Ok(()) };
     let session = Session::new(parts, config, Writer { cell: parts.cell.clone(), era: era.get().into(), term, node })?;
     session.check_claim().await?;
@@ -27,7 +27,7 @@ pub(super) async fn run(parts: &Parts, config: &Settings) -> Result<(), Error> {
 
 async fn store_entries(parts: &Parts, session: &Session) -> Result<(), Error> {
     let (replica, Writer { cell, era, .. }) = (&parts.replica, &session.writer);
-    let (catalog, mark) = (session.newest().await?, replica.mark()?);
+    let (catalog, mark) = (session.newest().await?, replica.applied_state()?);
     let Some(tip) = catalog.tip(cell, *era).filter(|_| catalog.highest_era(cell) == Some(*era)) else { return Ok(()) };
     let (first, stored) = (tip.index() + 1, read_tip(&session.source, tip.clone()).await?);
     if first > mark.index {

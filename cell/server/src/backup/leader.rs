@@ -43,16 +43,17 @@ pub(super) struct Leader {
 /// Runs for as long as the replica does.
 pub(super) async fn follow_terms(backups: Arc<Backups>, settings: Settings) {
     let mut status = backups.parts.replica.status();
-    let led = |status: &Status| status.term_led().zip(status.node).filter(|_| status.founded);
+    let leadership = |status: &Status| status.term_led().zip(status.node).filter(|_| status.bootstrapped);
     let has_claimed = AtomicBool::new(false);
     loop {
-        let elected = status.wait_for(|status| led(status).is_some()).await.ok().and_then(|status| led(&status));
+        let elected =
+            status.wait_for(|status| leadership(status).is_some()).await.ok().and_then(|status| leadership(&status));
         let Some((term, node)) = elected else { return };
         let leader = Arc::new(Leader::new(backups.parts.clone(), settings.clone()));
         backups.set_leader(Some(leader.clone()));
         tokio::select! {
             biased;
-            _ = status.wait_for(|status| led(status) != elected) => {}
+            _ = status.wait_for(|status| leadership(status) != elected) => {}
             never = Box::pin(leader.lead_until_halted(term, node, &has_claimed)) => match never {},
         }
         backups.set_leader(None);
@@ -105,14 +106,14 @@ impl Leader {
     /// A cell that is rolled back or fenced writes nothing more.
     async fn lead_until_halted(&self, term: u64, node: NodeId, has_claimed: &AtomicBool) -> Infallible {
         let halted = async {
-            while self.parts.standing.why_halted().is_none() {
+            while self.parts.fencing.why_halted().is_none() {
                 sleep(TICK).await;
             }
         };
         tokio::select! {
             biased;
             () = halted => {}
-            why = self.lead(term, node, has_claimed) => self.parts.standing.roll_back(why),
+            why = self.presumed(term, node, has_claimed) => self.parts.fencing.roll_back(why),
         }
         self.close();
         std::future::pending().await
@@ -122,11 +123,11 @@ impl Leader {
     fn close(&self) {
         self.session.send_replace(None);
         self.parts.replica.keep_unsent(None);
-        self.parts.pieces.note_stored(Vec::new());
+        self.parts.pieces.set_stored(Vec::new());
     }
 
     /// Returns only when it detects a rollback, with the evidence.
-    async fn lead(&self, term: u64, node: NodeId, has_claimed: &AtomicBool) -> String {
+    async fn presumed(&self, term: u64, node: NodeId, has_claimed: &AtomicBool) -> String {
         let era = loop {
             match self.parts.replica.read(era_if_ready).flatten() {
                 Some(era) => break era,
@@ -162,9 +163,9 @@ impl Leader {
         self.session.send_replace(Some(session.clone()));
         tokio::select! {
                     biased;
-                    ended = Box::pin(log::run(self, session)) => ended,
-                    ended = Box::pin(survey::run(self, session)) => ended,
-                    ended = self.watch_key(session) => ended,
+                    result = Box::pin(log::run(self, session)) => result,
+                    result = Box::pin(survey::run(self, session)) => result,
+                    result = self.watch_key(session) => result,
         never = Box::pin(settings::run(self, session)) => match never {},
         never = Box::pin(copies::run(self, session)) => match never {},
         never = Box::pin(base::run(self, session)) => match never {},
@@ -185,7 +186,7 @@ impl Leader {
     async fn publish_ranges(&self) -> Infallible {
         loop {
             let ranges = self.ledger().restorable_ranges();
-            self.parts.pieces.note_stored(ranges);
+            self.parts.pieces.set_stored(ranges);
             sleep(TICK).await;
         }
     }

@@ -40,7 +40,7 @@ pub(super) enum Task {
 
 /// A defect of the newest chain. A new base fixes each kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Flaw {
+pub(super) enum Defect {
     /// The stored log does not continue a base. Nothing has been restorable since this instant.
     Unchained(Instant),
     /// An object cannot be read.
@@ -61,7 +61,7 @@ pub(super) struct Placement {
 
 /// The cell's current state, as far as it determines whether a base is due.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Present {
+pub(super) struct CellSummary {
     pub(super) time: Timestamp,
     pub(super) level: Level,
     pub(super) state_bytes: u64,
@@ -89,7 +89,7 @@ pub(super) struct Ledger {
     /// The index of the last stored entry, and the ranges that the cell owned after it.
     ranges: (u64, Vec<OwnedRange>),
     /// Each defect has the applied index at which it was detected. Only a base after that entry fixes it.
-    flaws: Vec<(u64, Flaw)>,
+    defects: Vec<(u64, Defect)>,
     problems: BTreeMap<Task, (BackupProblem, String)>,
     /// A lower bound on the time at which any entry missing from the stored log was applied.
     pub(super) unsent_since: Option<Instant>,
@@ -123,7 +123,7 @@ impl Ledger {
     /// Continues the log after this entry, without the entries before it.
     pub(super) fn skip_to(&mut self, position: Position, now: Instant) {
         self.log = position;
-        self.add_flaw(position.index, Flaw::Unchained(self.unsent_since.unwrap_or(now)));
+        self.add_defect(position.index, Defect::Unchained(self.unsent_since.unwrap_or(now)));
     }
 
     pub(super) fn add_log(&mut self, end: Position, bytes: u64) {
@@ -135,16 +135,16 @@ impl Ledger {
     pub(super) fn add_base(&mut self, base: Base) {
         (self.base, self.log_bytes, self.placement) = (Some(base), 0, None);
         self.restorable_from.get_or_insert(base.at.time);
-        self.flaws.retain(|(found_at, _)| *found_at >= base.at.index);
+        self.defects.retain(|(detected_at, _)| *detected_at >= base.at.index);
         self.advance();
     }
 
     /// Keeps one defect of each kind. A repeated break keeps the start time of the first.
-    pub(super) fn add_flaw(&mut self, applied: u64, flaw: Flaw) {
-        let same_kind = |known: &Flaw| std::mem::discriminant(known) == std::mem::discriminant(&flaw);
-        match self.flaws.iter_mut().find(|(_, known)| same_kind(known)) {
-            Some((found_at, _)) => *found_at = applied,
-            None => self.flaws.push((applied, flaw)),
+    pub(super) fn add_defect(&mut self, applied: u64, defect: Defect) {
+        let same_kind = |known: &Defect| std::mem::discriminant(known) == std::mem::discriminant(&defect);
+        match self.defects.iter_mut().find(|(_, known)| same_kind(known)) {
+            Some((detected_at, _)) => *detected_at = applied,
+            None => self.defects.push((applied, defect)),
         }
     }
 
@@ -184,24 +184,24 @@ impl Ledger {
     }
 
     pub(super) fn problem(&self) -> Option<(BackupProblem, String)> {
-        let damage = self.flaws.iter().find_map(|(_, flaw)| match flaw {
-            Flaw::Broken(why) | Flaw::DamagedPiece(why) => Some((BackupProblem::Damaged, why.clone())),
-            Flaw::Unchained(_) | Flaw::Misplaced(_) => None,
+        let damage = self.defects.iter().find_map(|(_, defect)| match defect {
+            Defect::Broken(why) | Defect::DamagedPiece(why) => Some((BackupProblem::Damaged, why.clone())),
+            Defect::Unchained(_) | Defect::Misplaced(_) => None,
         });
         self.problems.values().next().cloned().or(damage)
     }
 
     /// Why a new base is due, if it is.
-    pub(super) fn base_occasion(&self, present: Present) -> Option<&str> {
+    pub(super) fn base_occasion(&self, current: CellSummary) -> Option<&str> {
         let Some(base) = self.base else { return Some("the store has no base of this era") };
-        match self.flaws.first() {
-            Some((_, Flaw::Unchained(_))) => Some("the stored log does not reach the present"),
-            Some((_, Flaw::Broken(why) | Flaw::DamagedPiece(why))) => Some(why),
-            Some((_, Flaw::Misplaced(why))) => Some(why),
+        match self.defects.first() {
+            Some((_, Defect::Unchained(_))) => Some("the stored log does not reach the present"),
+            Some((_, Defect::Broken(why) | Defect::DamagedPiece(why))) => Some(why),
+            Some((_, Defect::Misplaced(why))) => Some(why),
             None if self.requests.base_after >= Some(base.at.index) => Some("it was requested"),
-            None if present.level > base.level => Some("the feature level was raised"),
-            None if present.time.since(base.at.time) >= BASE_AGE_MAX => Some("the base is a day old"),
-            None if self.log_bytes > LOG_BYTES_MIN.max(present.state_bytes / 2) => {
+            None if current.level > base.level => Some("the feature level was raised"),
+            None if current.time.since(base.at.time) >= BASE_AGE_MAX => Some("the base is a day old"),
+            None if self.log_bytes > LOG_BYTES_MIN.max(current.state_bytes / 2) => {
                 Some("the log has outgrown the base")
             }
             None => None,
@@ -209,8 +209,8 @@ impl Ledger {
     }
 
     pub(super) fn status(&self, now: Instant) -> BackupStatus {
-        let unchained = self.flaws.iter().filter_map(|(_, flaw)| match flaw {
-            Flaw::Unchained(since) => Some(*since),
+        let unchained = self.defects.iter().filter_map(|(_, defect)| match defect {
+            Defect::Unchained(since) => Some(*since),
             _ => None,
         });
         let lag = unchained.chain(self.unsent_since).min().map_or(Duration::ZERO, |since| now.duration_since(since));
@@ -231,7 +231,7 @@ impl Ledger {
     }
 
     fn is_broken(&self) -> bool {
-        self.flaws.iter().any(|(_, flaw)| matches!(flaw, Flaw::Unchained(_) | Flaw::Broken(_)))
+        self.defects.iter().any(|(_, defect)| matches!(defect, Defect::Unchained(_) | Defect::Broken(_)))
     }
 
     fn advance(&mut self) {
@@ -245,7 +245,8 @@ impl Ledger {
 mod tests {
     use super::*;
 
-    const PRESENT: Present = Present { time: Timestamp::from_millis(99_000), level: Level::OLDEST, state_bytes: 0 };
+    const CURRENT: CellSummary =
+        CellSummary { time: Timestamp::from_millis(99_000), level: Level::OLDEST, state_bytes: 0 };
 
     fn at(index: u64) -> Position {
         Position { index, time: Timestamp::from_millis(index * 1_000) }
@@ -270,46 +271,46 @@ mod tests {
 
         let status = ledger.status(start + Duration::from_secs(7));
         assert_eq!((status.stored_until, status.lag_ms, ledger.intact_end()), (Some(at(20).time), 7_000, None));
-        assert!(ledger.base_occasion(PRESENT).is_some());
+        assert!(ledger.base_occasion(CURRENT).is_some());
 
         ledger.add_base(base(35));
-        assert_eq!((ledger.intact_end(), ledger.base_occasion(PRESENT)), (Some(at(40)), None));
+        assert_eq!((ledger.intact_end(), ledger.base_occasion(CURRENT)), (Some(at(40)), None));
         assert_eq!(ledger.status(start + Duration::from_secs(8)).lag_ms, 0);
     }
 
     #[test]
     fn a_damaged_piece_is_reported_and_needs_a_base_but_the_chain_continues() {
         let mut ledger = intact();
-        ledger.add_flaw(20, Flaw::DamagedPiece("a piece".into()));
+        ledger.add_defect(20, Defect::DamagedPiece("a piece".into()));
         ledger.add_log(at(21), 1);
         assert_eq!(ledger.problem(), Some((BackupProblem::Damaged, "a piece".into())));
-        assert_eq!((ledger.intact_end(), ledger.base_occasion(PRESENT)), (Some(at(21)), Some("a piece")));
+        assert_eq!((ledger.intact_end(), ledger.base_occasion(CURRENT)), (Some(at(21)), Some("a piece")));
 
         ledger.add_base(base(22));
         assert_eq!((ledger.intact_end(), ledger.problem()), (Some(at(22)), None));
     }
 
     #[test]
-    fn a_base_that_began_before_a_request_does_not_answer_it() {
+    fn a_base_that_began_before_a_request_does_not_satisfy_it() {
         let mut ledger = intact();
         ledger.requests.base_after = Some(30);
         ledger.add_base(base(30));
-        assert_eq!(ledger.base_occasion(PRESENT), Some("it was requested"));
+        assert_eq!(ledger.base_occasion(CURRENT), Some("it was requested"));
         ledger.add_base(base(31));
-        assert_eq!(ledger.base_occasion(PRESENT), None);
+        assert_eq!(ledger.base_occasion(CURRENT), None);
     }
 
     #[test]
     fn a_base_is_due_daily_after_an_upgrade_and_when_the_log_outgrows_half_the_state() {
         let mut ledger = intact();
-        assert_eq!(ledger.base_occasion(PRESENT), None);
-        assert!(ledger.base_occasion(Present { time: at(10).time.plus(BASE_AGE_MAX), ..PRESENT }).is_some());
+        assert_eq!(ledger.base_occasion(CURRENT), None);
+        assert!(ledger.base_occasion(CellSummary { time: at(10).time.plus(BASE_AGE_MAX), ..CURRENT }).is_some());
 
         ledger.add_log(at(21), LOG_BYTES_MIN + 1);
-        assert!(ledger.base_occasion(PRESENT).is_some());
-        assert_eq!(ledger.base_occasion(Present { state_bytes: 3 * LOG_BYTES_MIN, ..PRESENT }), None);
+        assert!(ledger.base_occasion(CURRENT).is_some());
+        assert_eq!(ledger.base_occasion(CellSummary { state_bytes: 3 * LOG_BYTES_MIN, ..CURRENT }), None);
 
         ledger.add_base(Base { level: Level::default(), ..base(22) });
-        assert_eq!(ledger.base_occasion(PRESENT), Some("the feature level was raised"));
+        assert_eq!(ledger.base_occasion(CURRENT), Some("the feature level was raised"));
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use cell_backup::{Log, State};
 use cell_raft::Replica;
-use cell_raft::archive::{Entries, Mark};
+use cell_raft::archive::{AppliedState, Entries};
 use cell_types::Timestamp;
 use tokio::time::{Instant, sleep};
 
@@ -35,7 +35,7 @@ const HEARTBEAT_MARGIN: Duration = Duration::from_secs(2);
 #[derive(Clone)]
 struct Batch {
     first: u64,
-    last: Mark,
+    last: AppliedState,
     /// No entry of the batch was applied before this instant.
     since: Instant,
     is_closed: bool,
@@ -64,20 +64,20 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Result<Infallible
     let writer = LogWriter { leader, session, unsent: Mutex::new(unsent) };
     tokio::select! {
         biased;
-        ended = writer.keep_cutting() => ended,
-        ended = writer.keep_sending() => ended,
+        result = writer.keep_cutting() => result,
+        result = writer.keep_sending() => result,
     }
 }
 
 /// The entries from `first` to `last`. `None` if the log does not have them any more, or they do not fit into one
 /// object.
-pub(super) async fn entries(replica: &Replica, first: u64, last: &Mark) -> Result<Option<Entries>, Error> {
+pub(super) async fn entries(replica: &Replica, first: u64, last: &AppliedState) -> Result<Option<Entries>, Error> {
     let fits = !replica.entries_exceed(first..=last.index, OBJECT_BYTES_MAX);
     Ok(if fits { replica.entries(first..=last.index).await? } else { None })
 }
 
 /// `before` is the log time of the preceding entry.
-pub(super) fn first_time(entries: &Entries, before: Timestamp, last: &Mark) -> Timestamp {
+pub(super) fn first_time(entries: &Entries, before: Timestamp, last: &AppliedState) -> Timestamp {
     entries.first_stamp.map_or(before, |stamp| stamp.max(before)).min(last.time)
 }
 
@@ -92,7 +92,7 @@ impl LogWriter<'_> {
     /// Adds the newly applied entries to the last batch, or to a new one.
     fn cut(&self) -> Result<(), Error> {
         let replica = &self.leader.parts.replica;
-        let (mark, mut unsent) = (replica.mark()?, self.unsent());
+        let (mark, mut unsent) = (replica.applied_state()?, self.unsent());
         let since = std::mem::replace(&mut unsent.cut_at, Instant::now());
         if mark.index > unsent.index {
             let first = std::mem::replace(&mut unsent.index, mark.index) + 1;
@@ -145,7 +145,7 @@ impl LogWriter<'_> {
 
     /// Breaks the chain, and continues from the last applied entry.
     fn skip(&self) -> Result<(), Error> {
-        let Mark { index, time, .. } = self.leader.parts.replica.mark()?;
+        let AppliedState { index, time, .. } = self.leader.parts.replica.applied_state()?;
         tracing::warn!(index, "the log no longer has the entries that the backup lacks; writing a new base");
         *self.unsent() = Unsent { batches: VecDeque::new(), index, cut_at: Instant::now() };
         self.leader.ledger().skip_to(Position { index, time }, Instant::now());
@@ -161,7 +161,7 @@ impl LogWriter<'_> {
             return Ok(false);
         }
         let is_confirmed = replica.read_index().await.is_ok();
-        let mark = replica.mark()?;
+        let mark = replica.applied_state()?;
         if !is_confirmed || mark.index != stored.index {
             return Ok(false);
         }

@@ -22,7 +22,7 @@ mod flush;
 mod leader;
 mod ledger;
 mod log;
-mod lookout;
+mod probe;
 mod resume;
 mod session;
 mod settings;
@@ -31,7 +31,7 @@ mod survey;
 mod tests;
 pub(crate) mod verify;
 
-pub(crate) use self::lookout::store_use;
+pub(crate) use self::probe::store_use;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -47,8 +47,8 @@ use tokio::time::{Instant, timeout};
 
 use self::leader::Leader;
 use crate::application::Files;
-use crate::gossip::Board;
-use crate::peers::Standing;
+use crate::gossip::DescriptorSet;
+use crate::peers::FencingState;
 use crate::pieces::Pieces;
 use crate::restore::{OpenSource, Source, SourceKind, Sources};
 use crate::rpc::Router;
@@ -76,7 +76,7 @@ pub struct Stores {
 
 #[derive(Clone)]
 pub struct Settings {
-    pub store: Place,
+    pub store: Destination,
     pub key: CurrentKey,
     /// The cluster-wide settings, which a folder or a bucket holds besides the cells.
     pub cluster: watch::Receiver<ClusterSettings>,
@@ -88,7 +88,7 @@ pub struct Settings {
 }
 
 #[derive(Clone)]
-pub enum Place {
+pub enum Destination {
     /// A folder or a bucket, which serves only the cluster with this uid.
     External { store: Arc<dyn Store>, uid: u128 },
     /// Pieces on the volumes of other cells.
@@ -113,10 +113,10 @@ pub(crate) struct Parts {
     pub(crate) cluster: ClusterId,
     pub(crate) cell: CellName,
     pub(crate) replica: Replica,
-    pub(crate) board: Arc<Board>,
+    pub(crate) descriptors: Arc<DescriptorSet>,
     pub(crate) pieces: Arc<Pieces>,
     pub(crate) entropy: Arc<dyn Entropy>,
-    pub(crate) standing: Arc<Standing>,
+    pub(crate) fencing: Arc<FencingState>,
     pub(crate) router: Arc<Router>,
     pub(crate) files: Option<Files>,
 }
@@ -128,7 +128,7 @@ pub struct Backups {
     leader: Mutex<Option<Arc<Leader>>>,
     /// Set at each election, and cleared when the process begins to stop as a follower.
     has_led: AtomicBool,
-    sighting: Mutex<lookout::Sighting>,
+    observation: Mutex<probe::Observation>,
 }
 
 impl Backups {
@@ -138,12 +138,12 @@ impl Backups {
             settings: settings.clone(),
             leader: Mutex::default(),
             has_led: AtomicBool::new(false),
-            sighting: Mutex::default(),
+            observation: Mutex::default(),
         });
         if let Some(settings) = settings {
-            if let Place::External { store, uid } = settings.store.clone() {
+            if let Destination::External { store, uid } = settings.store.clone() {
                 let cluster = ClusterFile { cluster: backups.parts.cluster.clone(), uid };
-                vital::spawn(lookout::run(backups.clone(), store, cluster));
+                vital::spawn(probe::run(backups.clone(), store, cluster));
             }
             vital::spawn(leader::follow_terms(backups.clone(), settings));
         }
@@ -161,21 +161,21 @@ impl Backups {
 
     /// What the folder or bucket holds, if this replica is empty and has read it.
     pub fn store_use(&self) -> Option<StoreUse> {
-        self.sighting().store_use.clone()
+        self.observation().store_use.clone()
     }
 
     /// For a copied volume: the last log index in the folder or bucket, or zero without one.
     pub fn stored_end(&self) -> Result<u64, String> {
         let is_external =
-            self.settings.as_ref().is_some_and(|settings| matches!(settings.store, Place::External { .. }));
+            self.settings.as_ref().is_some_and(|settings| matches!(settings.store, Destination::External { .. }));
         let unread = || if is_external { Err("it has not been read yet".to_owned()) } else { Ok(0) };
-        self.sighting().stored_end.clone().unwrap_or_else(unread)
+        self.observation().stored_end.clone().unwrap_or_else(unread)
     }
 
     /// Starts a new base. It is stored when the status has a `base_index` above the returned number.
     pub fn request_base(&self) -> Result<u64, Refused> {
         let leader = self.requestable()?;
-        let applied = self.parts.replica.mark().map_err(|_| Refused::NotLeader)?.index;
+        let applied = self.parts.replica.applied_state().map_err(|_| Refused::NotLeader)?.index;
         leader.ledger().requests.base_after = Some(applied);
         Ok(applied)
     }
@@ -191,7 +191,7 @@ impl Backups {
 
     /// Stores the note of an erasure or a revocation that is already applied. With backups off, there is nothing to do.
     pub async fn note(&self, note: Note) -> Result<(), Refused> {
-        if self.check_on().is_err() {
+        if self.check_enabled().is_err() {
             return Ok(());
         }
         let leader = self.leader().ok_or(Refused::NotLeader)?;
@@ -207,9 +207,9 @@ impl Backups {
 
     /// Commits an entry, so that the backup of an idle cell extends to the moment of the shutdown.
     pub(crate) async fn begin_stop(&self) {
-        let leads = self.leader().is_some();
-        self.has_led.store(leads, Ordering::Relaxed);
-        if leads && !matches!(timeout(STAMP_TIMEOUT, self.parts.replica.stamp_log()).await, Ok(Ok(()))) {
+        let is_leader = self.leader().is_some();
+        self.has_led.store(is_leader, Ordering::Relaxed);
+        if is_leader && !matches!(timeout(STAMP_TIMEOUT, self.parts.replica.stamp_log()).await, Ok(Ok(()))) {
             tracing::debug!("failed to commit an entry at the start of the shutdown");
         }
     }
@@ -227,12 +227,12 @@ impl Backups {
         tracing::warn!(%error, "stopping before the last changes are in the backup store");
     }
 
-    fn sighting(&self) -> std::sync::MutexGuard<'_, lookout::Sighting> {
-        self.sighting.lock().expect("no panic under this lock")
+    fn observation(&self) -> std::sync::MutexGuard<'_, probe::Observation> {
+        self.observation.lock().expect("no panic under this lock")
     }
 
     fn requestable(&self) -> Result<Arc<Leader>, Refused> {
-        self.check_on()?;
+        self.check_enabled()?;
         let leader = self.leader().ok_or(Refused::NotLeader)?;
         if let Some((BackupProblem::StoreInUse, why)) = leader.ledger().problem() {
             return Err(Refused::Store(why));
@@ -240,7 +240,7 @@ impl Backups {
         Ok(leader)
     }
 
-    fn check_on(&self) -> Result<(), Refused> {
+    fn check_enabled(&self) -> Result<(), Refused> {
         match self.settings {
             None => Err(Refused::Off),
 
@@ -261,8 +261,8 @@ impl Backups {
 impl Stores {
     /// The stores as a restore reads them.
     pub(crate) fn sources(&self, parts: &Parts) -> Sources {
-        let (own, of_process) = (self.backup.clone(), parts.clone());
-        let backup = Arc::new(move || own.as_ref().map(|settings| settings.source(&of_process)).transpose());
+        let (own, process_parts) = (self.backup.clone(), parts.clone());
+        let backup = Arc::new(move || own.as_ref().map(|settings| settings.source(&process_parts)).transpose());
         let other = self.restore.clone().unwrap_or_else(|| Arc::new(|| Ok(None)));
         Sources { backup, other, takes_over: self.takes_over, files: parts.files.clone() }
     }
@@ -273,11 +273,11 @@ impl Settings {
     fn source(&self, parts: &Parts) -> Result<Source, String> {
         let key = self.key.borrow().clone()?;
         Ok(match &self.store {
-            Place::External { store, uid } => {
+            Destination::External { store, uid } => {
                 let kind = SourceKind::Own(ClusterFile { cluster: parts.cluster.clone(), uid: *uid });
                 Source { store: store.clone(), key, kind }
             }
-            Place::Cells => Source { store: Arc::new(parts.cells_store()), key, kind: SourceKind::Cells },
+            Destination::Cells => Source { store: Arc::new(parts.cells_store()), key, kind: SourceKind::Cells },
         })
     }
 }

@@ -19,7 +19,7 @@ use super::survey;
 /// After a restart, a listing of the store `cells` is incomplete until gossip has discovered the other cells' replicas.
 const GOSSIP_WAIT_MAX: Duration = Duration::from_secs(5);
 
-struct Continued {
+struct ResumePoint {
     chain: Chain,
     done: Done,
     /// The state after the chain's last entry.
@@ -30,14 +30,14 @@ struct Continued {
 pub(super) async fn resume(leader: &Leader, session: &Session) -> Result<(), Error> {
     let (replica, writer) = (&leader.parts.replica, &session.writer);
     while session.cells.is_some()
-        && !leader.parts.board.unheard_owners().is_empty()
+        && !leader.parts.descriptors.undiscovered_owners().is_empty()
         && leader.elected_at.elapsed() < GOSSIP_WAIT_MAX
     {
         sleep(TICK).await;
     }
     let catalog = session.newest().await?;
     replica.read_index().await.map_err(archive::Error::from)?;
-    check_position(&catalog, writer, replica.mark()?.index)?;
+    check_position(&catalog, writer, replica.applied_state()?.index)?;
 
     // Pieces on volumes that remain unavailable must not prevent a new base on the other volumes.
     let has_waited = session.cells.is_some() && leader.elected_at.elapsed() > leader.settings.replace_after;
@@ -48,12 +48,12 @@ pub(super) async fn resume(leader: &Leader, session: &Session) -> Result<(), Err
         }
         continued => continued?,
     };
-    let mark = replica.mark()?;
+    let mark = replica.applied_state()?;
     let mut ledger = leader.ledger();
     ledger.restart();
-    survey::note_sizes(&mut ledger, &catalog, &leader.parts);
+    survey::record_sizes(&mut ledger, &catalog, &leader.parts);
     match continued {
-        Some(Continued { chain, done, tip }) => {
+        Some(ResumePoint { chain, done, tip }) => {
             ledger.add_ranges(chain.last_index, &tip);
             let base =
                 Base { at: Position { index: chain.base.index, time: chain.base.time }, level: done.state.level };
@@ -83,7 +83,7 @@ fn check_position(catalog: &Catalog, Writer { cell, era, .. }: &Writer, applied:
 }
 
 /// The newest chain, if it is complete and known to be this cell's history.
-async fn continuable(leader: &Leader, session: &Session, catalog: &Catalog) -> Result<Option<Continued>, Error> {
+async fn continuable(leader: &Leader, session: &Session, catalog: &Catalog) -> Result<Option<ResumePoint>, Error> {
     let Writer { cell, era, .. } = &session.writer;
     let Some(tip) = catalog.tip(cell, *era) else { return Ok(None) };
     let chain = catalog.chain(cell, Target::Newest).ok().filter(|chain| chain.base.writer.era == *era);
@@ -97,7 +97,7 @@ async fn continuable(leader: &Leader, session: &Session, catalog: &Catalog) -> R
     let Some(chain) = chain else { return Ok(None) };
     let name = chain.base.clone();
     let done = read(&session.source, &name.done(), move |key, bytes| Done::open(key, &name, &bytes)).await?;
-    Ok((done.chunks == chain.chunks).then_some(Continued { chain, done, tip: state }))
+    Ok((done.chunks == chain.chunks).then_some(ResumePoint { chain, done, tip: state }))
 }
 
 /// Compares digests. A replica remembers only the latest ones, and none after a restart; then the entries of the last log

@@ -10,12 +10,12 @@ use cell_backup::{
     Catalog, CellsStore, Done, Key, Log, Note, OwnedRange, Salt, State, Writer, catalog, cell_prefix, cluster, seal,
 };
 use cell_raft::Replica;
-use cell_raft::archive::Mark;
+use cell_raft::archive::AppliedState;
 use cell_raft::runtime::run_blocking;
 use cell_raft::seams::Entropy;
 
 use super::error::Error;
-use super::{Parts, Place, Settings};
+use super::{Destination, Parts, Settings};
 use crate::restore::{Source, SourceKind};
 
 /// With the store `cells`, every object is a file on up to nine volumes, and every check lists them all. So a log object
@@ -39,7 +39,7 @@ impl Session {
         Ok(Self {
             writer,
             source: settings.source(parts).map_err(Error::Key)?,
-            cells: matches!(settings.store, Place::Cells).then(|| parts.cells_store()),
+            cells: matches!(settings.store, Destination::Cells).then(|| parts.cells_store()),
             reading: tokio::sync::Mutex::default(),
             replica: parts.replica.clone(),
             entropy: parts.entropy.clone(),
@@ -109,7 +109,7 @@ impl Session {
 
     pub(super) async fn put_note(&self, note: Note) -> Result<(), Error> {
         let number = self.notes.fetch_add(1, Ordering::Relaxed);
-        let name = self.writer.note(self.replica.mark()?.index, note.time, number);
+        let name = self.writer.note(self.replica.applied_state()?.index, note.time, number);
         let path = name.to_string();
         let sealed = self.seal(move |key, salt| Ok(note.seal(key, &name, salt)?)).await?;
         Ok(self.source.store.put(&path, sealed).await?)
@@ -153,7 +153,7 @@ pub(crate) async fn read_tip(source: &Source, tip: Tip) -> Result<State, Error> 
     }
 }
 
-pub(super) fn state_after(mark: &Mark) -> State {
+pub(super) fn state_after(mark: &AppliedState) -> State {
     let ranges = mark.ranges.iter().map(|&(range, epoch)| OwnedRange { range, epoch }).collect();
     State { level: mark.level, time: mark.time, digest: mark.digest.into(), ranges }
 }

@@ -46,8 +46,8 @@ pub(super) async fn store(
         return Ok(None);
     }
     let stored = read(session).await?;
-    let present = settings.cluster.borrow().clone();
-    let mut next = present.clone();
+    let current = settings.cluster.borrow().clone();
+    let mut next = current.clone();
     // The kubelet may not have delivered the file yet.
     if let Some(stored) = stored.as_ref().filter(|_| next.spec.is_none()) {
         (next.spec, next.secrets) = (stored.spec.clone(), stored.secrets.clone());
@@ -56,7 +56,7 @@ pub(super) async fn store(
         let (source, now) = (&session.source, parts.replica.time());
         next.write(&*source.store, &source.key, &parts.cell, now, session.salt()).await?;
     }
-    Ok(Some(present))
+    Ok(Some(current))
 }
 
 /// Damaged settings count as none, so that they are replaced.

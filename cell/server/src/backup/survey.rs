@@ -16,7 +16,7 @@ pub(super) use self::pieces::needed_holders;
 use super::Parts;
 use super::error::Error;
 use super::leader::{Leader, RETRY_PAUSE};
-use super::ledger::{Base, Flaw, Ledger, Task};
+use super::ledger::{Base, Defect, Ledger, Task};
 use super::session::Session;
 
 /// The interval of one small read, by which even an idle cell notices that its store is unreachable, empty or claimed
@@ -30,7 +30,7 @@ const PIECES_PERIOD_MIN: Duration = Duration::from_secs(2);
 const PERIOD_MAX: Duration = Duration::from_secs(3_600);
 
 /// A change of either value makes a listing due at once.
-type Circumstances = (Option<Base>, Vec<Holder>);
+type ListingInputs = (Option<Base>, Vec<Holder>);
 
 struct Survey<'a> {
     leader: &'a Leader,
@@ -39,7 +39,7 @@ struct Survey<'a> {
     claim_due_at: Instant,
     listing_due_at: Instant,
     shared_due_at: Instant,
-    listed_under: Option<Circumstances>,
+    last_inputs: Option<ListingInputs>,
 }
 
 /// Returns if the store has been deleted or has stopped belonging to this cluster.
@@ -52,7 +52,7 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Result<Infallible
         claim_due_at: now + CLAIM_PERIOD,
         listing_due_at: now,
         shared_due_at: now + PERIOD_MIN,
-        listed_under: None,
+        last_inputs: None,
     };
     loop {
         match survey.step().await {
@@ -73,12 +73,12 @@ impl Survey<'_> {
             self.claim_due_at = Instant::now() + CLAIM_PERIOD;
         }
         let holders = session.cells.as_ref().map(|_| leader.parts.pieces.holders()).unwrap_or_default();
-        let circumstances = Some((leader.ledger().base(), holders));
-        if Instant::now() >= self.listing_due_at || circumstances != self.listed_under || self.pieces.is_due() {
+        let inputs = Some((leader.ledger().base(), holders));
+        if Instant::now() >= self.listing_due_at || inputs != self.last_inputs || self.pieces.is_due() {
             let objects = u32::try_from(self.list().await?).unwrap_or(u32::MAX);
             let period_min = if session.cells.is_some() { PIECES_PERIOD_MIN } else { PERIOD_MIN };
             self.listing_due_at = Instant::now() + (PERIOD_PER_OBJECT * objects).clamp(period_min, PERIOD_MAX);
-            self.listed_under = circumstances;
+            self.last_inputs = inputs;
         }
         if Instant::now() >= self.shared_due_at {
             // A failure is not retried at once, because this step lists the whole store.
@@ -99,14 +99,14 @@ impl Survey<'_> {
             (ledger.base(), ledger.intact_end())
         };
         let listing = session.catalog().await?;
-        note_sizes(&mut leader.ledger(), &listing.catalog, &leader.parts);
-        let flaw = match end.map(|end| listing.catalog.chain(&leader.parts.cell, Target::At(end.time))) {
+        record_sizes(&mut leader.ledger(), &listing.catalog, &leader.parts);
+        let defect = match end.map(|end| listing.catalog.chain(&leader.parts.cell, Target::At(end.time))) {
             Some(Ok(chain)) => self.pieces.check(leader, session, &chain).await?,
-            Some(Err(error)) => Some(Flaw::Broken(error.to_string())),
+            Some(Err(error)) => Some(Defect::Broken(error.to_string())),
             None => None,
         };
-        if let Some(flaw) = flaw {
-            add_flaw(leader, base, flaw);
+        if let Some(defect) = defect {
+            add_defect(leader, base, defect);
         }
         let expired = retention::expire(leader, session, &listing.catalog).await?;
         merging::merge(leader, session, &listing.catalog, &expired).await?;
@@ -115,14 +115,14 @@ impl Survey<'_> {
 }
 
 /// Records a defect in the chain of `base`. A newer base fixes it, even one that is already being written.
-pub(super) fn add_flaw(leader: &Leader, base: Option<Base>, flaw: Flaw) {
+pub(super) fn add_defect(leader: &Leader, base: Option<Base>, defect: Defect) {
     let mut ledger = leader.ledger();
     if let Some(base) = base.filter(|base| ledger.base() == Some(*base)) {
-        ledger.add_flaw(base.at.index, flaw);
+        ledger.add_defect(base.at.index, defect);
     }
 }
 
-pub(super) fn note_sizes(ledger: &mut Ledger, catalog: &Catalog, parts: &Parts) {
+pub(super) fn record_sizes(ledger: &mut Ledger, catalog: &Catalog, parts: &Parts) {
     if let Some(own) = catalog.summary(&parts.cluster).cells.into_iter().find(|cell| cell.name == parts.cell) {
         (ledger.bytes, ledger.restorable_from) = (own.bytes, own.restorable_from.or(ledger.restorable_from));
     }

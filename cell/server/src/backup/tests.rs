@@ -10,18 +10,18 @@ use cell_core::Command;
 use cell_core::record::{Recipient, SendMessage};
 use cell_gateway::token::{JwtKeys, JwtRules};
 use cell_raft::seams::{Clock, Connection, Wire};
-use cell_raft::{FoundingRecord, Options};
+use cell_raft::{BootstrapRecord, Options};
 use cell_types::restore::{BackupProblem, BackupStatus};
 use cell_types::{Body, Epoch, Incarnation, KeyRange, Level, MessageId, ReplicaName, Timestamp};
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
-use super::{Place, Settings, Stores};
-use crate::assembly::{Assembly, Limits, Machine, Neighbours};
+use super::{Destination, Settings, Stores};
+use crate::assembly::{Assembly, CrossCellOptions, Limits, Machine};
 use crate::mover::MoveRate;
 use crate::os::entropy::SystemEntropy;
 use crate::os::volume::FolderVolume;
-use crate::peers::Belonging;
+use crate::peers::LocalIdentity;
 use crate::users::ReplicaUsers;
 
 const UID: u128 = 1;
@@ -63,17 +63,17 @@ async fn assemble(machine: Machine) -> Assembly {
     let (CellIdentity { cluster, cell, incarnation }, replica) =
         (IDENTITY.clone(), "c0-0".parse::<ReplicaName>().unwrap());
     let options = Options::new((cluster.clone(), cell.clone(), incarnation), replica.clone(), vec![replica.clone()]);
-    let belonging = Belonging { cluster, cell, incarnation, replica, token: "token".into() };
+    let identity = LocalIdentity { cluster, cell, incarnation, replica, token: "token".into() };
     let rules = JwtRules::new(JwtKeys::published(), None, None);
-    let neighbours = Neighbours { seeds: Vec::new(), move_rate: MoveRate::Considerate };
-    Box::pin(Assembly::start(options, Limits::default(), belonging, rules, neighbours, machine)).await.unwrap()
+    let cross_cell = CrossCellOptions { seeds: Vec::new(), move_rate: MoveRate::Adaptive };
+    Box::pin(Assembly::start(options, Limits::default(), identity, rules, cross_cell, machine)).await.unwrap()
 }
 
 impl Cell {
     async fn bootstrap(store: &MemoryStore, uid: u128) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let settings = Settings {
-            store: Place::External { store: Arc::new(store.clone()), uid },
+            store: Destination::External { store: Arc::new(store.clone()), uid },
             key: tokio::sync::watch::channel(Ok(Arc::new(Key::from_bytes([7; 32])))).1,
             cluster: tokio::sync::watch::channel(Default::default()).1,
             interval: Duration::from_secs(1),
@@ -85,17 +85,17 @@ impl Cell {
             volume: Arc::new(FolderVolume::open(folder.path()).unwrap()),
             clock: Arc::new(PausedClock(Instant::now())),
             entropy: Arc::new(SystemEntropy),
-            carrier: None,
+            push_transport: None,
             stores: Stores { backup: Some(settings), ..Stores::default() },
             application: Default::default(),
         };
         let assembly = assemble(machine.clone()).await;
         let CellIdentity { cluster, cell, incarnation } = IDENTITY.clone();
-        let founders = vec![("c0-0".parse().unwrap(), assembly.replica.status().borrow().volume.unwrap())];
+        let initial_members = vec![("c0-0".parse().unwrap(), assembly.replica.status().borrow().volume.unwrap())];
         let ranges = vec![(KeyRange::ALL, Epoch::new(1))];
-        let record = FoundingRecord { cluster, cell, incarnation, founders, voters: 1, ranges };
-        assembly.replica.found(record, Level::NEWEST).await.unwrap();
-        assembly.replica.status().wait_for(|status| status.founded).await.unwrap();
+        let record = BootstrapRecord { cluster, cell, incarnation, initial_members, voters: 1, ranges };
+        assembly.replica.bootstrap(record, Level::NEWEST).await.unwrap();
+        assembly.replica.status().wait_for(|status| status.bootstrapped).await.unwrap();
         Self { assembly, machine, store: store.clone(), _folder: folder }
     }
 
@@ -118,7 +118,7 @@ impl Cell {
             re: None,
         };
         self.assembly.replica.propose(Command::Send(send)).await.unwrap();
-        self.assembly.replica.mark().unwrap().time
+        self.assembly.replica.applied_state().unwrap().time
     }
 
     async fn send_and_store(&self, mid: u128) -> BackupStatus {
@@ -161,7 +161,7 @@ async fn entries_are_stored_within_two_seconds_and_an_idle_cell_writes_heartbeat
     sleep(Duration::from_secs(150)).await;
 
     let (chain, status) = (cell.chain().await, cell.assembly.backups.status().unwrap());
-    assert_eq!(chain.last_index, cell.assembly.replica.mark().unwrap().index);
+    assert_eq!(chain.last_index, cell.assembly.replica.applied_state().unwrap().index);
     assert_eq!((chain.heartbeats.len(), Some(chain.stored_until), status.lag_ms), (2, status.stored_until, 0));
     assert_eq!(cell.verify().await, [""; 0]);
 }
@@ -194,7 +194,7 @@ async fn after_a_restart_the_same_chain_continues() {
     cell.until(|status| status.base_at.is_some()).await;
     cell.send_and_store(2).await;
     assert_eq!((cell.chain().await.base, cell.verify().await), (base, Vec::new()));
-    assert_eq!(cell.assembly.standing.rolled_back(), None);
+    assert_eq!(cell.assembly.fencing.rolled_back(), None);
 }
 
 #[tokio::test(start_paused = true)]
@@ -212,7 +212,7 @@ async fn a_cell_that_is_behind_its_backup_or_differs_from_it_stops_and_writes_no
         newer.store.set_fault(None);
         sleep(Duration::from_secs(5)).await;
 
-        let why = older.assembly.standing.rolled_back().unwrap();
+        let why = older.assembly.fencing.rolled_back().unwrap();
         assert!(why.contains(evidence), "{why}");
         assert_eq!(newer.store.objects(), objects);
     }
@@ -226,7 +226,7 @@ async fn a_store_of_another_cluster_is_left_alone() {
     let other = Cell::bootstrap(&owner.store, UID + 1).await;
     other.until(has(BackupProblem::StoreInUse)).await;
     assert!(other.assembly.backups.request_base().is_err());
-    assert_eq!((owner.store.objects(), other.assembly.standing.rolled_back()), (objects, None));
+    assert_eq!((owner.store.objects(), other.assembly.fencing.rolled_back()), (objects, None));
 }
 
 #[tokio::test(start_paused = true)]

@@ -15,13 +15,13 @@ use cell_types::restore::{BackupProgress, Verification};
 use cell_types::{CellName, Level};
 use tokio::time::{Instant, sleep};
 
-use self::attachments::Kept;
+use self::attachments::AttachmentStore;
 use super::error::Error;
 use super::leader::{Leader, TICK};
-use super::ledger::Flaw;
+use super::ledger::Defect;
 use super::session::{Session, read};
 pub(crate) use super::session::{list, read_tip};
-use super::survey::add_flaw;
+use super::survey::add_defect;
 use crate::restore::{self, File, Source, Uploads, load_chain, read_chain};
 
 const PERIOD: Duration = Duration::from_secs(24 * 3_600);
@@ -41,7 +41,7 @@ type Progress<'a> = &'a (dyn Fn(u64, u64) + Send + Sync);
 pub(crate) struct Findings {
     pub(crate) problems: Vec<String>,
     /// Set if a new base would help. It does not help if the store is unreachable.
-    flaw: Option<Flaw>,
+    defect: Option<Defect>,
     chain: Option<Chain>,
 }
 
@@ -50,18 +50,18 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
     let mut due_at = Instant::now() + FIRST_AFTER;
     loop {
         sleep(TICK).await;
-        let (number, answered, base) = {
+        let (number, completed, base) = {
             let ledger = leader.ledger();
             (ledger.requests.verification, ledger.verification.as_ref().map_or(0, |last| last.number), ledger.base())
         };
-        if base.is_none() || (number == answered && Instant::now() < due_at) {
+        if base.is_none() || (number == completed && Instant::now() < due_at) {
             continue;
         }
-        let Findings { problems, flaw, .. } = verify_own(leader, session, number != answered).await;
+        let Findings { problems, defect, .. } = verify_own(leader, session, number != completed).await;
         leader.ledger().verify_progress = None;
         due_at = Instant::now() + if problems.is_empty() { PERIOD } else { AFTER_FAILURE };
-        if let Some(flaw) = flaw {
-            add_flaw(leader, base, flaw);
+        if let Some(defect) = defect {
+            add_defect(leader, base, defect);
         }
         if problems.is_empty() {
             tracing::info!("the backup is verified");
@@ -90,7 +90,7 @@ async fn verify_own(leader: &Leader, session: &Session, is_requested: bool) -> F
         Ok(report) => {
             for problem in report.problems {
                 let is_damaged = matches!(problem, Problem::Damaged { .. });
-                findings.add(problem.to_string(), is_damaged.then_some(Flaw::DamagedPiece));
+                findings.add(problem.to_string(), is_damaged.then_some(Defect::DamagedPiece));
             }
         }
         Err(error) => findings.add(error.to_string(), None),
@@ -106,8 +106,8 @@ pub(crate) async fn verify(source: &Source, cell: &CellName, loader: Loader, pro
         let base = read_tip(source, cell_backup::catalog::Tip::Base(chain.base.clone())).await;
         let settings =
             findings.check_settings(source, base.is_ok_and(|state| state.level >= Level::CLUSTER_BACKUPS)).await;
-        match settings.and_then(|settings| settings.attachments).map(|stored| Kept::open(source, &stored)) {
-            Some(Ok(kept)) => attachments::verify_loaded(&kept, Uploads::of_file(&file), &mut findings).await,
+        match settings.and_then(|settings| settings.attachments).map(|stored| AttachmentStore::open(source, &stored)) {
+            Some(Ok(location)) => attachments::verify_loaded(&location, Uploads::of_file(&file), &mut findings).await,
             Some(Err(error)) => findings.add(format!("failed to open the bucket of the attachments: {error}"), None),
             None => {}
         }
@@ -124,7 +124,7 @@ async fn verify_chain(source: &Source, cell: &CellName, file: Option<&File>, pro
             findings.check(source, &chain, file, progress).await;
             findings.chain = Some(chain);
         }
-        Ok(Err(error)) => findings.add(error.to_string(), Some(Flaw::Broken)),
+        Ok(Err(error)) => findings.add(error.to_string(), Some(Defect::Broken)),
         Err(error) => findings.add(error.to_string(), None),
     }
     findings
@@ -164,7 +164,7 @@ impl Findings {
             let Some(bad) = error.object().filter(|_| !is_access) else {
                 return self.add(error.to_string(), None);
             };
-            self.add(error.to_string(), Some(Flaw::Broken));
+            self.add(error.to_string(), Some(Defect::Broken));
             unread = chain.names().into_iter().filter(|name| name != bad).collect();
         }
         match list(source, NOTES_PREFIX).await {
@@ -177,7 +177,7 @@ impl Findings {
         for name in unread {
             let sealed_as = name.clone();
             if let Err(error) = read(source, &name, move |key, bytes| key.open(&sealed_as, &bytes)).await {
-                self.add(error.to_string(), error.is_damage().then_some(Flaw::Broken));
+                self.add(error.to_string(), error.is_damage().then_some(Defect::Broken));
                 if !error.is_damage() {
                     return;
                 }
@@ -185,8 +185,8 @@ impl Findings {
         }
     }
 
-    fn add(&mut self, problem: String, flaw: Option<fn(String) -> Flaw>) {
-        self.flaw = self.flaw.take().or_else(|| flaw.map(|flaw| flaw(problem.clone())));
+    fn add(&mut self, problem: String, defect: Option<fn(String) -> Defect>) {
+        self.defect = self.defect.take().or_else(|| defect.map(|defect| defect(problem.clone())));
         if self.problems.len() < PROBLEMS_MAX {
             self.problems.push(problem);
         }

@@ -12,10 +12,10 @@ use tokio::time::{sleep, timeout};
 use crate::application::Subscription;
 
 /// How long rows wait for space before their source has to retry. It is shorter than the caller's timeout.
-const ROOM_WITHIN: Duration = Duration::from_secs(2);
+const SPACE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The interval between checks for space.
-const ROOM_PAUSE: Duration = Duration::from_millis(20);
+const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// An incoming range's log time is adopted if it is at most this far ahead. This cell's log time then stalls for as
 /// long.
@@ -23,14 +23,14 @@ const AHEAD_MAX: Duration = Duration::from_secs(300);
 
 /// Admission control for the rows of a range that is being copied to this cell.
 #[derive(Clone)]
-pub(crate) struct Room {
+pub(crate) struct CopyAdmission {
     /// Each checkpoint shortens the log, but a fast copy can outpace the checkpoints.
     pub(crate) log_bytes_max: u64,
 }
 
-impl Room {
+impl CopyAdmission {
     /// Whether rows may be appended to the log, immediately or after a short wait.
-    pub(super) async fn is_there(&self, replica: &Replica) -> bool {
+    pub(super) async fn admit(&self, replica: &Replica) -> bool {
         let status = replica.status();
         let is_full = || {
             let (role, is_too_long) = {
@@ -39,12 +39,12 @@ impl Room {
             };
             role == Role::Leader && (is_too_long || is_nearly_full(replica))
         };
-        let room = async {
+        let space = async {
             while is_full() {
-                sleep(ROOM_PAUSE).await;
+                sleep(SPACE_POLL_INTERVAL).await;
             }
         };
-        timeout(ROOM_WITHIN, room).await.is_ok()
+        timeout(SPACE_WAIT_MAX, space).await.is_ok()
     }
 }
 
@@ -77,7 +77,7 @@ fn is_log_too_long(status: &Status, bytes_max: u64) -> bool {
 
 /// Log time never goes backwards. Without this check, a cell whose clocks were wrong once would spread that time with
 /// every range it sends, to all data of the target cell (ADR 0037).
-pub(super) fn keep_own_time(commands: &mut [Command], now: Timestamp) {
+pub(super) fn clamp_log_time(commands: &mut [Command], now: Timestamp) {
     if let Some(Command::InstallRange(install)) = commands.last_mut()
         && install.log_time > now.plus(AHEAD_MAX)
     {
@@ -103,17 +103,17 @@ mod tests {
     }
 
     #[test]
-    fn a_time_far_ahead_is_not_taken_over() {
+    fn a_time_far_ahead_is_not_adopted() {
         let install = |log_time| {
             let (source, attempt, epoch) = ("c1".parse().unwrap(), Attempt::new(1), Epoch::new(1));
             let (range, digest) = (KeyRange::ALL, Default::default());
             [Command::InstallRange(InstallRange { source, attempt, range, epoch, term: 1, digest, log_time, load: 0 })]
         };
         let now = Timestamp::from_millis(1_000);
-        for (brought, taken) in [(now.plus(AHEAD_MAX), now.plus(AHEAD_MAX)), (now.plus(2 * AHEAD_MAX), now)] {
-            let mut commands = install(brought);
-            keep_own_time(&mut commands, now);
-            assert_eq!(commands, install(taken));
+        for (incoming, adopted) in [(now.plus(AHEAD_MAX), now.plus(AHEAD_MAX)), (now.plus(2 * AHEAD_MAX), now)] {
+            let mut commands = install(incoming);
+            clamp_log_time(&mut commands, now);
+            assert_eq!(commands, install(adopted));
         }
     }
 }

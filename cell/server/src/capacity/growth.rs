@@ -5,7 +5,7 @@ use std::time::Duration;
 const DAY: Duration = Duration::from_hours(24);
 
 /// After this time a sample has a weight of 1/e. The daily cycle then changes the average by a few percent.
-const FADING: Duration = Duration::from_hours(72);
+const DECAY_TIME: Duration = Duration::from_hours(72);
 
 /// Sizes change only at checkpoints, which a quiet cell writes every 30 s.
 const MEASURED_MIN: Duration = Duration::from_secs(60);
@@ -18,8 +18,8 @@ pub(crate) struct Growth {
 
 impl Growth {
     /// Records that the data grew by `bytes` during `elapsed`, or shrank if `bytes` is negative.
-    pub(crate) fn note(&mut self, bytes: f64, elapsed: Duration) {
-        let factor = (-elapsed.div_duration_f64(FADING)).exp();
+    pub(crate) fn record(&mut self, bytes: f64, elapsed: Duration) {
+        let factor = (-elapsed.div_duration_f64(DECAY_TIME)).exp();
         self.bytes = self.bytes * factor + bytes;
         self.seconds = self.seconds * factor + elapsed.as_secs_f64();
     }
@@ -38,11 +38,11 @@ mod tests {
     #[test]
     fn growth_is_unknown_at_first_and_zero_while_the_data_shrinks() {
         let mut growth = Growth::default();
-        growth.note(50.0, Duration::from_secs(50));
+        growth.record(50.0, Duration::from_secs(50));
         assert_eq!(growth.bytes_per_day(), None);
-        growth.note(50.0, Duration::from_secs(50));
+        growth.record(50.0, Duration::from_secs(50));
         assert_eq!(growth.bytes_per_day(), Some(86_400));
-        growth.note(-500.0, Duration::from_secs(50));
+        growth.record(-500.0, Duration::from_secs(50));
         assert_eq!(growth.bytes_per_day(), Some(0));
     }
 
@@ -50,7 +50,7 @@ mod tests {
     fn day_and_night_average_out() {
         let mut growth = Growth::default();
         for hour in 0..24 * 14 {
-            growth.note(if hour % 24 < 12 { 2_000.0 } else { 0.0 }, Duration::from_hours(1));
+            growth.record(if hour % 24 < 12 { 2_000.0 } else { 0.0 }, Duration::from_hours(1));
             assert!(hour < 24 * 7 || (21_000..27_000).contains(&growth.bytes_per_day().unwrap()), "{growth:?}");
         }
     }

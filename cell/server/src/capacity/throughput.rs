@@ -34,12 +34,12 @@ pub(crate) struct Work {
 pub(crate) struct Throughput {
     cores: f64,
     age: Duration,
-    current: Evidence,
-    previous: Evidence,
+    current: WindowPeak,
+    previous: WindowPeak,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
-struct Evidence {
+struct WindowPeak {
     entries_per_s: f64,
     was_busy: bool,
 }
@@ -47,11 +47,11 @@ struct Evidence {
 impl Throughput {
     /// `cores` is the number of cores that the process's tasks may use.
     pub(crate) fn new(cores: f64) -> Self {
-        let none = Evidence::default();
+        let none = WindowPeak::default();
         Self { cores: cores.min(CORES_MAX), age: Duration::ZERO, current: none, previous: none }
     }
 
-    pub(crate) fn note(&mut self, Work { elapsed, cpu, entries }: Work) {
+    pub(crate) fn record(&mut self, Work { elapsed, cpu, entries }: Work) {
         self.age += elapsed;
         if self.age >= WINDOW {
             (self.age, self.previous) = (Duration::ZERO, std::mem::take(&mut self.current));
@@ -86,7 +86,7 @@ mod tests {
 
     fn limit(cores: f64, samples: &[Work]) -> u32 {
         let mut throughput = Throughput::new(cores);
-        samples.iter().for_each(|work| throughput.note(*work));
+        samples.iter().for_each(|work| throughput.record(*work));
         throughput.entries_per_s_max()
     }
 

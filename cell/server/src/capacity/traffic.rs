@@ -9,7 +9,7 @@ use cell_types::{Busiest, ConversationId, HotSpot, PlacementKey};
 const COUNTERS: usize = 32;
 
 /// After this time an entry has a weight of 1/e, as in the message rate of a range.
-const FADING: Duration = Duration::from_secs(30);
+const DECAY_TIME: Duration = Duration::from_secs(30);
 
 /// A user who is busy in one conversation has the same count. The conversation is reported unless the user is clearly busier.
 const USER_LEAD: f64 = 1.1;
@@ -27,12 +27,12 @@ struct Counts {
 }
 
 impl Traffic {
-    pub(crate) fn note(&self, user: PlacementKey, conversation: ConversationId) {
+    pub(crate) fn record(&self, user: PlacementKey, conversation: ConversationId) {
         let mut counts = self.lock();
         counts.entries += 1;
         counts.recent += 1.0;
-        counts.conversations.note(conversation);
-        counts.users.note(user);
+        counts.conversations.record(conversation);
+        counts.users.record(user);
     }
 
     /// All entries since the process started.
@@ -41,8 +41,8 @@ impl Traffic {
     }
 
     /// Decays the counts by the elapsed time.
-    pub(crate) fn fade(&self, elapsed: Duration) {
-        let (mut counts, factor) = (self.lock(), (-elapsed.div_duration_f64(FADING)).exp());
+    pub(crate) fn decay(&self, elapsed: Duration) {
+        let (mut counts, factor) = (self.lock(), (-elapsed.div_duration_f64(DECAY_TIME)).exp());
         counts.recent *= factor;
         counts.conversations.scale(factor);
         counts.users.scale(factor);
@@ -73,7 +73,7 @@ impl<K> Default for HeavyHitters<K> {
 }
 
 impl<K: Copy + Eq> HeavyHitters<K> {
-    fn note(&mut self, key: K) {
+    fn record(&mut self, key: K) {
         if let Some((_, count)) = self.0.iter_mut().find(|(known, _)| *known == key) {
             *count += 1.0;
             return;
@@ -106,10 +106,10 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_group_is_found_among_many_in_bounded_memory() {
+    fn a_busy_group_is_detected_among_many_in_bounded_memory() {
         let traffic = Traffic::default();
         for number in 1..=3_000 {
-            traffic.note(PlacementKey::new(number), group(if number % 5 < 3 { 0 } else { number }));
+            traffic.record(PlacementKey::new(number), group(if number % 5 < 3 { 0 } else { number }));
             assert!(traffic.lock().conversations.0.len() <= COUNTERS);
         }
         let Busiest { spot, permille } = traffic.busiest().unwrap();
@@ -118,16 +118,16 @@ mod tests {
     }
 
     #[test]
-    fn a_user_in_many_conversations_is_found_until_another_load_replaces_it() {
+    fn a_user_in_many_conversations_is_reported_until_another_load_replaces_it() {
         let (traffic, bot) = (Traffic::default(), PlacementKey::new(0));
         for number in 1..=500 {
-            [bot, PlacementKey::new(number)].into_iter().for_each(|user| traffic.note(user, group(number)));
+            [bot, PlacementKey::new(number)].into_iter().for_each(|user| traffic.record(user, group(number)));
         }
         assert_eq!(traffic.busiest().unwrap().spot, HotSpot::User(bot));
 
-        traffic.fade(Duration::from_mins(10));
+        traffic.decay(Duration::from_mins(10));
         assert_eq!(traffic.busiest(), None);
-        (0..20).for_each(|_| traffic.note(PlacementKey::new(7), group(0)));
+        (0..20).for_each(|_| traffic.record(PlacementKey::new(7), group(0)));
         assert_eq!(traffic.busiest(), Some(Busiest { spot: HotSpot::Conversation(group(0)), permille: 1_000 }));
     }
 }

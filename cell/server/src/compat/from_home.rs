@@ -101,7 +101,7 @@ impl From<FromHome> for FromHome6 {
                 session,
                 events.into_iter().map(|event| (event.useq, event.covers, downgrade_event(event.kind))).collect(),
             ),
-            FromHome::Answered { session, request, result } => {
+            FromHome::Response { session, request, result } => {
                 Self::Answered(session, request, result.map(downgrade_answer).map_err(downgrade_error))
             }
             _ => unreachable!("{SAME}"),
@@ -121,7 +121,7 @@ impl From<FromHome6> for FromHome {
                 Self::Events { session, events: events.collect() }
             }
             FromHome6::Answered(session, request, result) => {
-                Self::Answered { session, request, result: result.map(upgrade_answer).map_err(upgrade_error) }
+                Self::Response { session, request, result: result.map(upgrade_answer).map_err(upgrade_error) }
             }
             _ => unreachable!("{SAME}"),
         })

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cell_core::Command;
-use cell_core::record::TellHead;
+use cell_core::record::BroadcastHead;
 use cell_types::{ConversationId, Eseq};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until};
@@ -28,15 +28,15 @@ const REPEAT_WITHIN: Duration = Duration::from_secs(20);
 
 /// Groups with members to whom the current head has not been announced yet.
 #[derive(Default)]
-pub(super) struct Heads {
+pub(super) struct PendingHeads {
     groups: Mutex<BTreeSet<ConversationId>>,
-    has_some: Notify,
+    has_pending: Notify,
 }
 
-impl Heads {
-    pub(super) fn note(&self, group: ConversationId) {
+impl PendingHeads {
+    pub(super) fn insert(&self, group: ConversationId) {
         self.groups.lock().expect("no panic happens under this lock").insert(group);
-        self.has_some.notify_one();
+        self.has_pending.notify_one();
     }
 
     fn take(&self) -> BTreeSet<ConversationId> {
@@ -47,21 +47,21 @@ impl Heads {
 /// While the backlog is full, a group's rounds repeat indefinitely. Only rounds without new events are throttled,
 /// because a cell that is down must not delay the members in all other cells.
 #[derive(Default)]
-struct Repeats(BTreeMap<ConversationId, Round>);
+struct RoundThrottle(BTreeMap<ConversationId, Round>);
 
 struct Round {
-    of: Eseq,
-    again_at: Instant,
+    head: Eseq,
+    next_at: Instant,
 }
 
-impl Repeats {
+impl RoundThrottle {
     /// Whether a group may take its turn now. `begins` is the last event of a round that this turn starts, or `None` if
     /// the turn continues a round.
     fn admit(&mut self, group: ConversationId, begins: Option<Eseq>, now: Instant) -> bool {
         match (begins, self.0.get_mut(&group)) {
-            (Some(of), Some(last)) if last.of == of && now < last.again_at => return false,
-            (Some(of), _) => drop(self.0.insert(group, Round { of, again_at: now + PERIOD_FULL })),
-            (None, Some(round)) => round.again_at = (round.again_at + PERIOD_FULL).min(now + REPEAT_WITHIN),
+            (Some(head), Some(last)) if last.head == head && now < last.next_at => return false,
+            (Some(head), _) => drop(self.0.insert(group, Round { head, next_at: now + PERIOD_FULL })),
+            (None, Some(round)) => round.next_at = (round.next_at + PERIOD_FULL).min(now + REPEAT_WITHIN),
             (None, None) => {}
         }
         true
@@ -71,41 +71,41 @@ impl Repeats {
 impl Dispatcher {
     /// Runs until the process exits. A group is queued again by every entry after which some of its members still need
     /// an announcement.
-    pub(super) async fn tell_heads(self: Arc<Self>) {
-        let (replica, mut repeats) = (&self.caller.replica, Repeats::default());
+    pub(super) async fn announce_heads(self: Arc<Self>) {
+        let (replica, mut throttle) = (&self.caller.replica, RoundThrottle::default());
         loop {
-            self.heads.has_some.notified().await;
+            self.heads.has_pending.notified().await;
             let (is_full, now) = (replica.read(cell_core::State::is_backlog_full).unwrap_or_default(), Instant::now());
-            repeats.0.retain(|_, round| is_full && now < round.again_at);
-            let (running, mut ended) = mpsc::channel(1);
+            throttle.0.retain(|_, round| is_full && now < round.next_at);
+            let (running, mut completed) = mpsc::channel(1);
             for conversation in self.heads.take() {
                 if is_full {
                     let begins = replica.query(|state| state.heads_begin_with(conversation)).flatten();
-                    if !repeats.admit(conversation, begins, now) {
-                        self.heads.note(conversation);
+                    if !throttle.admit(conversation, begins, now) {
+                        self.heads.insert(conversation);
                         continue;
                     }
                 }
                 let commands = replica.query(|state| state.heads_per_turn(conversation));
-                (0..commands.unwrap_or_default()).for_each(|_| self.tell_head(conversation, running.clone()));
+                (0..commands.unwrap_or_default()).for_each(|_| self.announce_head(conversation, running.clone()));
             }
             drop(running);
             tokio::select! {
                 biased;
-                _ = ended.recv() => sleep_until(now + PERIOD_MIN).await,
+                _ = completed.recv() => sleep_until(now + PERIOD_MIN).await,
                 () = sleep_until(now + PERIOD_MAX) => {}
             }
         }
     }
 
     /// Drops `running` when the command has completed.
-    fn tell_head(self: &Arc<Self>, conversation: ConversationId, running: mpsc::Sender<()>) {
+    fn announce_head(self: &Arc<Self>, conversation: ConversationId, running: mpsc::Sender<()>) {
         let dispatcher = self.clone();
-        self.caller.replica.submit(Command::TellHead(TellHead { conversation }), move |outcome| {
+        self.caller.replica.submit(Command::BroadcastHead(BroadcastHead { conversation }), move |outcome| {
             drop(running);
             // After a cutover, the range's owner scans the range again.
-            if outcome.is_err() && dispatcher.leads() {
-                dispatcher.heads.note(conversation);
+            if outcome.is_err() && dispatcher.is_leader() {
+                dispatcher.heads.insert(conversation);
             }
         });
     }
@@ -119,10 +119,10 @@ mod tests {
 
     #[test]
     fn only_a_round_without_news_waits_and_for_longer_the_more_turns_it_has() {
-        let (mut repeats, start) = (Repeats::default(), Instant::now());
+        let (mut throttle, start) = (RoundThrottle::default(), Instant::now());
         let group = ConversationId::group(&"alice".parse().unwrap(), MessageId::from_u128(1));
         let mut admit = |(ms, begins): (_, Option<u64>)| {
-            repeats.admit(group, begins.map(Eseq::new), start + Duration::from_millis(ms))
+            throttle.admit(group, begins.map(Eseq::new), start + Duration::from_millis(ms))
         };
         assert_eq!([(0, Some(7)), (100, Some(7)), (200, Some(8))].map(&mut admit), [true, false, true]);
         assert_eq!([(300, None), (4_100, Some(8)), (4_200, Some(8))].map(&mut admit), [true, false, true]);

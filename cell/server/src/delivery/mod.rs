@@ -5,12 +5,12 @@
 //! cell's messages. No state here needs to be durable: a new leader scans the whole backlog.
 
 mod acks;
+mod batch;
 mod blockers;
+mod byte_budget;
 mod heads;
-mod pack;
 mod queue;
 mod rescan;
-mod room;
 mod run;
 
 pub(crate) use run::Dispatcher;

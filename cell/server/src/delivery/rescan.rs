@@ -14,7 +14,7 @@ use cell_types::{Era, KeyRange};
 use tokio::sync::watch;
 use tokio::task::yield_now;
 
-use super::run::{Dispatcher, LOOK_MAX, Target};
+use super::run::{Dispatcher, KEYS_PER_LOCK, Target};
 use crate::gossip::unserved_era;
 
 /// The leadership and the ranges as of the last update of the queues.
@@ -49,7 +49,7 @@ impl Ownership {
 impl Dispatcher {
     /// Runs until the process exits. `changes` signals changes of the cell's ranges, among other things.
     pub(super) async fn rescan(self: Arc<Self>, mut changes: watch::Receiver<u64>) {
-        let (mut status, mut moves) = (self.caller.replica.status(), self.caller.board.moves());
+        let (mut status, mut moves) = (self.caller.replica.status(), self.caller.descriptors.moves());
         let mut before = Ownership::default();
         loop {
             let term_led = status.borrow_and_update().term_led();
@@ -58,7 +58,7 @@ impl Dispatcher {
             let (ranges, unserved) = owned.unwrap_or_default();
             let now = Ownership { term_led, unserved, ranges };
             if now.term_led != before.term_led {
-                self.forget_all();
+                self.clear_all();
             }
             self.reroute(&self.take_moved()).await;
             if now != before {
@@ -71,13 +71,13 @@ impl Dispatcher {
                 }
                 before = now;
             }
-            let ended = tokio::select! {
+            let is_closed = tokio::select! {
                 biased;
                 changed = status.changed() => changed.is_err(),
                 changed = moves.changed() => changed.is_err(),
                 changed = changes.changed() => changed.is_err(),
             };
-            if ended {
+            if is_closed {
                 return;
             }
         }
@@ -87,9 +87,12 @@ impl Dispatcher {
     /// continue meanwhile.
     async fn read_records(self: &Arc<Self>, range: KeyRange) {
         let mut last = None;
-        while self.leads() {
-            let keys =
-                self.caller.replica.read(|state| state.due_keys_in(range, last.as_ref(), LOOK_MAX)).unwrap_or_default();
+        while self.is_leader() {
+            let keys = self
+                .caller
+                .replica
+                .read(|state| state.backlog_keys_in(range, last.as_ref(), KEYS_PER_LOCK))
+                .unwrap_or_default();
             let Some(newest) = keys.last().cloned() else { return };
             last = Some(newest);
             self.queue_due(&keys);
@@ -103,31 +106,31 @@ impl Dispatcher {
         if recipients.is_empty() {
             return;
         }
-        let (targets, ownerless) = self.take_routed_to(recipients);
+        let (targets, unroutable) = self.take_routed_to(recipients);
         for target in targets {
             self.requeue(&target).await;
         }
-        for keys in ownerless.chunks(LOOK_MAX) {
+        for keys in unroutable.chunks(KEYS_PER_LOCK) {
             self.queue_due(keys);
             yield_now().await;
         }
-        self.forget_ownerless_if_empty();
+        self.clear_unroutable_if_empty();
     }
 
     /// Keys in flight stay in flight, and are also queued for their new cell. That is safe because mailboxes
     /// deduplicate.
     async fn requeue(self: &Arc<Self>, target: &Target) {
-        let (mut waiting, under_way) = {
+        let (mut waiting, in_flight) = {
             let queue = target.queue();
-            (queue.waiting_len(), queue.under_way())
+            (queue.waiting_len(), queue.in_flight_keys())
         };
-        for keys in under_way.chunks(LOOK_MAX) {
+        for keys in in_flight.chunks(KEYS_PER_LOCK) {
             self.queue_due(keys);
             yield_now().await;
         }
         while waiting > 0 {
-            let count = waiting.min(LOOK_MAX);
-            let keys = target.queue().take_out(count);
+            let count = waiting.min(KEYS_PER_LOCK);
+            let keys = target.queue().take_oldest(count);
             self.queue_due(&keys);
             waiting -= count;
             yield_now().await;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_core::record::{Receipt, SettleParcels, TakeParcels};
-use cell_core::{Command, Due, DueKey, DueLook, State};
+use cell_core::record::{AckDeliveries, ApplyDeliveries, DeliveryAck};
+use cell_core::{BacklogKey, BacklogReader, Command, PendingDelivery, State};
 use cell_raft::Role;
 use cell_types::Backoff;
 use cell_types::planted::{Planted, is_planted};
@@ -14,25 +14,25 @@ use tokio::sync::{Notify, watch};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::heads::Heads;
-use super::pack::Pack;
-use super::queue::{CARRIERS, Lane, PARCELS_MAX, Queue};
-use super::room::Room;
-use crate::calls::{Caller, Line, SharedLines, Told};
+use super::batch::Batch;
+use super::byte_budget::ByteBudget;
+use super::heads::PendingHeads;
+use super::queue::{Lane, Queue, RECORDS_MAX, WORKERS};
+use crate::calls::{Caller, CellClient, ClientPool, CommandResult};
 use crate::vital;
 
 /// Keys per command while a cell does not respond. Packing all of them would delay `apply` needlessly for as long as
 /// the cell is down.
-const PARCELS_TO_PROBE: usize = 4;
+const PROBE_RECORDS: usize = 4;
 
 /// Keys that are read under one lock, for which `apply` waits. Each may need a row from disk.
-const PARCELS_PER_LOOK: usize = 64;
+const RECORDS_PER_READ: usize = 64;
 
 /// The bounds of the backoff between attempts while a cell accepts nothing.
 const RETRY: Backoff = Backoff { first: Duration::from_millis(10), max: Duration::from_secs(1) };
 
 /// Keys that are routed under one lock, in less than a millisecond.
-pub(super) const LOOK_MAX: usize = 250;
+pub(super) const KEYS_PER_LOCK: usize = 250;
 
 /// The most moved ranges that wait to be processed. More count as a move of the whole key space.
 const MOVED_MAX: usize = 1_024;
@@ -44,18 +44,18 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct Dispatcher {
     pub(super) caller: Caller,
     /// New keys that have not been routed yet.
-    noted: Mutex<Vec<DueKey>>,
-    has_noted: Notify,
+    unrouted: Mutex<Vec<BacklogKey>>,
+    has_unrouted: Notify,
     targets: Mutex<BTreeMap<CellName, Arc<Target>>>,
-    ownerless: Mutex<Option<Ownerless>>,
+    unroutable: Mutex<Option<Unroutable>>,
     moved: Mutex<Vec<KeyRange>>,
-    lines: SharedLines,
-    pub(super) heads: Heads,
+    clients: ClientPool,
+    pub(super) heads: PendingHeads,
 }
 
 /// The keys for users whose home cell is unknown, by the user's slice, and since when there have been any. This happens
 /// if the process started while that cell was down.
-type Ownerless = (Instant, BTreeMap<u16, BTreeSet<DueKey>>);
+type Unroutable = (Instant, BTreeMap<u16, BTreeSet<BacklogKey>>);
 
 /// The backlog for one cell.
 pub(crate) struct Backlog {
@@ -69,11 +69,11 @@ pub(crate) struct Backlog {
 
 /// How much of one command a cell accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Brought {
+enum Accepted {
     Some,
     /// The cell responded, but accepted nothing.
     Nothing,
-    NoAnswer,
+    NoResponse,
 }
 
 #[derive(Default)]
@@ -94,13 +94,13 @@ impl Target {
         self.queue.lock().expect("no panic happens under this lock")
     }
 
-    fn push(&self, key: DueKey) {
+    fn push(&self, key: BacklogKey) {
         self.queue().push(key);
-        self.call_a_carrier();
+        self.wake_worker();
     }
 
-    fn call_a_carrier(&self) {
-        if self.queue().may_go() {
+    fn wake_worker(&self) {
+        if self.queue().may_send() {
             self.has_more.notify_one();
         }
     }
@@ -109,26 +109,26 @@ impl Target {
 impl Dispatcher {
     /// `changes` signals changes of the cell's ranges, among other things.
     pub(crate) fn start(caller: Caller, changes: watch::Receiver<u64>) -> Arc<Self> {
-        let (noted, has_noted, targets) = (Mutex::default(), Notify::new(), Mutex::default());
-        let (ownerless, moved, lines, heads) = Default::default();
-        let dispatcher = Arc::new(Self { caller, noted, has_noted, targets, ownerless, moved, lines, heads });
-        let listening = Arc::downgrade(&dispatcher);
-        dispatcher.caller.board.listen(move |moved| {
-            if let Some(dispatcher) = listening.upgrade() {
-                dispatcher.note_moved(moved);
+        let (unrouted, has_unrouted, targets) = (Mutex::default(), Notify::new(), Mutex::default());
+        let (unroutable, moved, clients, heads) = Default::default();
+        let dispatcher = Arc::new(Self { caller, unrouted, has_unrouted, targets, unroutable, moved, clients, heads });
+        let weak = Arc::downgrade(&dispatcher);
+        dispatcher.caller.descriptors.listen(move |moved| {
+            if let Some(dispatcher) = weak.upgrade() {
+                dispatcher.record_moved(moved);
             }
         });
-        vital::spawn(dispatcher.clone().sort());
-        vital::spawn(dispatcher.clone().tell_heads());
+        vital::spawn(dispatcher.clone().route_keys());
+        vital::spawn(dispatcher.clone().announce_heads());
         vital::spawn(dispatcher.clone().rescan(changes));
         dispatcher
     }
 
     /// Submits a backlog key. It is called for every applied entry, on every replica, and never blocks.
-    pub(crate) fn note(&self, key: DueKey) {
-        if self.leads() {
-            self.noted().push(key);
-            self.has_noted.notify_one();
+    pub(crate) fn submit(&self, key: BacklogKey) {
+        if self.is_leader() {
+            self.unrouted().push(key);
+            self.has_unrouted.notify_one();
         }
     }
 
@@ -139,7 +139,7 @@ impl Dispatcher {
             Backlog { cell: Some(cell.clone()), waiting: queue.len(), stalled }
         };
         let mut backlogs: Vec<_> = self.targets().iter().map(backlog).collect();
-        if let Some((since, by_slice)) = &*self.ownerless() {
+        if let Some((since, by_slice)) = &*self.unroutable() {
             backlogs.push(Backlog {
                 cell: None,
                 waiting: by_slice.values().map(BTreeSet::len).sum(),
@@ -149,32 +149,32 @@ impl Dispatcher {
         backlogs
     }
 
-    pub(super) fn leads(&self) -> bool {
+    pub(super) fn is_leader(&self) -> bool {
         self.caller.replica.status().borrow().role == Role::Leader && !self.caller.is_halted()
     }
 
-    fn noted(&self) -> MutexGuard<'_, Vec<DueKey>> {
-        self.noted.lock().expect("no panic happens under this lock")
+    fn unrouted(&self) -> MutexGuard<'_, Vec<BacklogKey>> {
+        self.unrouted.lock().expect("no panic happens under this lock")
     }
 
     fn targets(&self) -> MutexGuard<'_, BTreeMap<CellName, Arc<Target>>> {
         self.targets.lock().expect("no panic happens under this lock")
     }
 
-    fn ownerless(&self) -> MutexGuard<'_, Option<Ownerless>> {
-        self.ownerless.lock().expect("no panic happens under this lock")
+    fn unroutable(&self) -> MutexGuard<'_, Option<Unroutable>> {
+        self.unroutable.lock().expect("no panic happens under this lock")
     }
 
     /// Deliveries, forwarded acks and queries about blocks share one connection to each cell.
-    pub(super) fn line(&self, cell: CellName) -> Line {
-        self.lines.line(&self.caller, cell)
+    pub(super) fn client(&self, cell: CellName) -> CellClient {
+        self.clients.client(&self.caller, cell)
     }
 
     fn moved(&self) -> MutexGuard<'_, Vec<KeyRange>> {
         self.moved.lock().expect("no panic happens under this lock")
     }
 
-    fn note_moved(&self, ranges: &[KeyRange]) {
+    fn record_moved(&self, ranges: &[KeyRange]) {
         let mut moved = self.moved();
         moved.extend(ranges);
         if moved.len() > MOVED_MAX {
@@ -189,44 +189,44 @@ impl Dispatcher {
 
     /// The queues that may have keys for recipients in these ranges, and the unroutable keys for such recipients. It
     /// holds the routing lock, so it sees every key that was routed with an earlier directory.
-    pub(super) fn take_routed_to(&self, recipients: &[KeyRange]) -> (Vec<Arc<Target>>, Vec<DueKey>) {
-        let (targets, mut unrouted) = (self.targets(), Vec::new());
+    pub(super) fn take_routed_to(&self, recipients: &[KeyRange]) -> (Vec<Arc<Target>>, Vec<BacklogKey>) {
+        let (targets, mut unroutable_keys) = (self.targets(), Vec::new());
         let slices = || recipients.iter().map(|range| range.start().slice()..=range.last().slice());
-        if let Some((_, by_slice)) = &mut *self.ownerless() {
+        if let Some((_, by_slice)) = &mut *self.unroutable() {
             slices().for_each(|slices| {
-                unrouted.extend(by_slice.extract_if(slices, |_, _| true).flat_map(|(_, keys)| keys))
+                unroutable_keys.extend(by_slice.extract_if(slices, |_, _| true).flat_map(|(_, keys)| keys))
             });
         }
         let is_affected = |target: &&Arc<Target>| slices().any(|slices| target.slices().range(slices).next().is_some());
-        (targets.values().filter(is_affected).cloned().collect(), unrouted)
+        (targets.values().filter(is_affected).cloned().collect(), unroutable_keys)
     }
 
-    pub(super) fn forget_ownerless_if_empty(&self) {
-        self.ownerless().take_if(|(_, by_slice)| by_slice.is_empty());
+    pub(super) fn clear_unroutable_if_empty(&self) {
+        self.unroutable().take_if(|(_, by_slice)| by_slice.is_empty());
     }
 
-    pub(super) fn forget_all(&self) {
+    pub(super) fn clear_all(&self) {
         self.targets().values().for_each(|target| target.queue().clear());
-        *self.ownerless() = None;
+        *self.unroutable() = None;
     }
 
     /// Puts each key into the queue of its recipient's home cell.
-    async fn sort(self: Arc<Self>) {
+    async fn route_keys(self: Arc<Self>) {
         loop {
-            self.has_noted.notified().await;
-            let keys = std::mem::take(&mut *self.noted());
-            keys.chunks(LOOK_MAX).for_each(|keys| self.queue_due(keys));
+            self.has_unrouted.notified().await;
+            let keys = std::mem::take(&mut *self.unrouted());
+            keys.chunks(KEYS_PER_LOCK).for_each(|keys| self.queue_due(keys));
         }
     }
 
     /// Queues those of the keys that have a backlog, by their recipients' current home cells. It does nothing unless
     /// this replica is the leader.
-    pub(super) fn queue_due(self: &Arc<Self>, keys: &[DueKey]) {
-        if !self.leads() {
+    pub(super) fn queue_due(self: &Arc<Self>, keys: &[BacklogKey]) {
+        if !self.is_leader() {
             return;
         }
-        keys.iter().filter_map(DueKey::group).for_each(|group| self.heads.note(group));
-        let homes = |state: &State| keys.iter().map(|key| state.due_home(key)).collect::<Result<Vec<_>, _>>();
+        keys.iter().filter_map(BacklogKey::group).for_each(|group| self.heads.insert(group));
+        let homes = |state: &State| keys.iter().map(|key| state.backlog_recipient(key)).collect::<Result<Vec<_>, _>>();
         for (key, home) in keys.iter().zip(self.caller.replica.query(homes).unwrap_or_default()) {
             if let Some(home) = home {
                 self.queue(key.clone(), home);
@@ -234,15 +234,15 @@ impl Dispatcher {
         }
     }
 
-    fn queue(self: &Arc<Self>, key: DueKey, home: PlacementKey) {
+    fn queue(self: &Arc<Self>, key: BacklogKey, home: PlacementKey) {
         let mut targets = self.targets();
-        let Some(cell) = self.caller.board.owner(home) else { return self.note_ownerless(key, home) };
+        let Some(cell) = self.caller.descriptors.owner(home) else { return self.add_unroutable(key, home) };
         let target = targets.entry(cell.clone()).or_insert_with(|| {
             let target = Arc::new(Target::default());
-            for _ in 0..CARRIERS {
-                vital::spawn(self.clone().carry(cell.clone(), target.clone()));
+            for _ in 0..WORKERS {
+                vital::spawn(self.clone().run_worker(cell.clone(), target.clone()));
             }
-            vital::spawn(self.clone().carry_refused(cell.clone(), target.clone()));
+            vital::spawn(self.clone().retry_refused(cell.clone(), target.clone()));
             target
         });
         target.slices().insert(home.slice());
@@ -250,19 +250,19 @@ impl Dispatcher {
     }
 
     /// The key is routed again when its recipient's range has a known owner.
-    fn note_ownerless(&self, key: DueKey, home: PlacementKey) {
-        let mut ownerless = self.ownerless();
-        if self.leads() {
-            let (_, by_slice) = ownerless.get_or_insert_with(|| (Instant::now(), BTreeMap::new()));
+    fn add_unroutable(&self, key: BacklogKey, home: PlacementKey) {
+        let mut unroutable = self.unroutable();
+        if self.is_leader() {
+            let (_, by_slice) = unroutable.get_or_insert_with(|| (Instant::now(), BTreeMap::new()));
             by_slice.entry(home.slice()).or_default().insert(key);
         }
     }
 
-    async fn carry(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
-        let mut line = self.line(cell.clone());
-        let (mut pause, mut parcels_max) = (RETRY.first, PARCELS_MAX);
+    async fn run_worker(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
+        let mut client = self.client(cell.clone());
+        let (mut pause, mut records_max) = (RETRY.first, RECORDS_MAX);
         loop {
-            let keys = target.queue().take(parcels_max);
+            let keys = target.queue().take(records_max);
             if keys.is_empty() {
                 let is_idle = timeout(IDLE_MAX, target.has_more.notified()).await.is_err();
                 if is_idle && self.remove_if_empty(&cell, &target) {
@@ -270,14 +270,14 @@ impl Dispatcher {
                 }
                 continue;
             }
-            let brought = self.attempt(&mut line, (&cell, &target), keys, Lane::Fresh).await;
-            target.queue().ends();
-            match brought {
+            let outcome = self.attempt(&mut client, (&cell, &target), keys, Lane::Fresh).await;
+            target.queue().finish_command();
+            match outcome {
                 None => yield_now().await,
-                Some(Brought::Some | Brought::Nothing) => (pause, parcels_max) = (RETRY.first, PARCELS_MAX),
-                Some(Brought::NoAnswer) => {
+                Some(Accepted::Some | Accepted::Nothing) => (pause, records_max) = (RETRY.first, RECORDS_MAX),
+                Some(Accepted::NoResponse) => {
                     sleep(pause).await;
-                    (pause, parcels_max) = (RETRY.after(pause), PARCELS_TO_PROBE);
+                    (pause, records_max) = (RETRY.after(pause), PROBE_RECORDS);
                 }
             }
         }
@@ -285,37 +285,37 @@ impl Dispatcher {
 
     /// Adds a worker under overload. A delivery queues in both cells and a send in only one, so the regular workers
     /// alone would deliver less than the cell acknowledges.
-    fn call_for_help(self: &Arc<Self>, cell: &CellName, target: &Arc<Target>) {
-        if target.queue().hire() {
-            vital::spawn(self.clone().help(cell.clone(), target.clone()));
+    fn scale_up(self: &Arc<Self>, cell: &CellName, target: &Arc<Target>) {
+        if target.queue().try_add_worker() {
+            vital::spawn(self.clone().run_extra_worker(cell.clone(), target.clone()));
         }
     }
 
     /// An extra worker, which runs for as long as commands are full and the other cell accepts them.
-    async fn help(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
-        let mut line = self.line(cell.clone());
+    async fn run_extra_worker(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
+        let mut client = self.client(cell.clone());
         tracing::debug!(%cell, "started an extra cross-cell delivery worker");
         loop {
             let keys = target.queue().take_if_behind();
             if keys.is_empty() {
                 break;
             }
-            let brought = self.attempt(&mut line, (&cell, &target), keys, Lane::Fresh).await;
-            target.queue().ends();
-            if brought != Some(Brought::Some) {
+            let outcome = self.attempt(&mut client, (&cell, &target), keys, Lane::Fresh).await;
+            target.queue().finish_command();
+            if outcome != Some(Accepted::Some) {
                 break;
             }
         }
-        target.queue().dismiss();
+        target.queue().remove_worker();
         tracing::debug!(%cell, "stopped an extra cross-cell delivery worker");
         // Keys that arrived meanwhile may have been waiting for this command to complete.
-        target.call_a_carrier();
+        target.wake_worker();
     }
 
     /// Retries the keys that a responsive cell has refused. That can last as long as a range stays frozen for a third
     /// cell that is down. It exits after the other workers.
-    async fn carry_refused(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
-        let mut line = self.line(cell.clone());
+    async fn retry_refused(self: Arc<Self>, cell: CellName, target: Arc<Target>) {
+        let mut client = self.client(cell.clone());
         while self.is_current(&cell, &target) {
             if timeout(IDLE_MAX, target.has_refused.notified()).await.is_err() {
                 continue;
@@ -323,16 +323,16 @@ impl Dispatcher {
             let mut pause = RETRY.first;
             loop {
                 sleep(pause).await;
-                let keys = target.queue().take_refused(PARCELS_MAX);
+                let keys = target.queue().take_refused(RECORDS_MAX);
                 if keys.is_empty() {
                     break;
                 }
-                pause = match self.attempt(&mut line, (&cell, &target), keys, Lane::Refused).await {
-                    None | Some(Brought::Some) => RETRY.first,
+                pause = match self.attempt(&mut client, (&cell, &target), keys, Lane::Refused).await {
+                    None | Some(Accepted::Some) => RETRY.first,
                     // Backs off slowly: most refusals are due to a cutover, and only the next attempt detects its end.
-                    Some(Brought::Nothing | Brought::NoAnswer) => (pause + pause / 4).min(RETRY.max),
+                    Some(Accepted::Nothing | Accepted::NoResponse) => (pause + pause / 4).min(RETRY.max),
                 };
-                target.call_a_carrier();
+                target.wake_worker();
             }
         }
     }
@@ -355,90 +355,95 @@ impl Dispatcher {
     /// nothing left to send.
     async fn attempt(
         self: &Arc<Self>,
-        line: &mut Line,
+        client: &mut CellClient,
         (cell, target): (&CellName, &Arc<Target>),
-        keys: Vec<DueKey>,
+        keys: Vec<BacklogKey>,
         lane: Lane,
-    ) -> Option<Brought> {
-        let (keys, take) = self.pack(cell, target, keys, lane).into_parts();
+    ) -> Option<Accepted> {
+        let (keys, take) = self.build_batch(cell, target, keys, lane).into_parts();
         // More keys may be waiting than fit into one command.
-        target.call_a_carrier();
-        self.call_for_help(cell, target);
+        target.wake_worker();
+        self.scale_up(cell, target);
         if keys.is_empty() {
             return None;
         }
-        let (brought, refused, back) = match self.bring(line, &keys, take).await {
-            None => (Brought::NoAnswer, Vec::new(), keys),
+        let (outcome, refused, released) = match self.send(client, &keys, take).await {
+            None => (Accepted::NoResponse, Vec::new(), keys),
             Some(receipts) => {
                 // A receipt for a conversation that the mailbox does not know yet has to wait for that conversation.
                 let mut receipts = receipts.into_iter();
-                let is_refused = |_: &DueKey| !matches!(receipts.next(), Some(Receipt::Upto(1..)));
-                let (refused, taken): (Vec<_>, Vec<_>) = keys.into_iter().partition(is_refused);
-                (if taken.is_empty() { Brought::Nothing } else { Brought::Some }, refused, taken)
+                let is_refused = |_: &BacklogKey| !matches!(receipts.next(), Some(DeliveryAck::Upto(1..)));
+                let (refused, accepted): (Vec<_>, Vec<_>) = keys.into_iter().partition(is_refused);
+                (if accepted.is_empty() { Accepted::Nothing } else { Accepted::Some }, refused, accepted)
             }
         };
-        target.queue().note_taken(brought == Brought::Some, Instant::now());
+        target.queue().record_outcome(outcome == Accepted::Some, Instant::now());
         if !refused.is_empty() {
             refused.into_iter().for_each(|key| target.queue().refuse(key, lane));
             target.has_refused.notify_one();
         }
-        back.iter().for_each(|key| target.queue().back(key.clone(), false));
-        self.queue_due(&back);
-        Some(brought)
+        released.iter().for_each(|key| target.queue().release(key.clone(), false));
+        self.queue_due(&released);
+        Some(outcome)
     }
 
     /// Builds the command for these keys, which is empty if all were settled meanwhile. Keys for users who have moved
     /// are put into their new cell's queue, because [`Self::rescan`] may take seconds to reach them.
-    fn pack(self: &Arc<Self>, cell: &CellName, target: &Target, keys: Vec<DueKey>, lane: Lane) -> Pack {
-        let mut pack = Pack::default();
-        let mut room = Room::new(keys.len());
-        let mut found = Vec::with_capacity(keys.len());
-        for keys in keys.chunks(PARCELS_PER_LOOK) {
-            let looked = self.caller.replica.query(|state| {
-                let mut look = DueLook::default();
+    fn build_batch(self: &Arc<Self>, cell: &CellName, target: &Target, keys: Vec<BacklogKey>, lane: Lane) -> Batch {
+        let mut batch = Batch::default();
+        let mut budget = ByteBudget::new(keys.len());
+        let mut results = Vec::with_capacity(keys.len());
+        for keys in keys.chunks(RECORDS_PER_READ) {
+            let outcome_of_read = self.caller.replica.query(|state| {
+                let mut reads = BacklogReader::default();
                 for key in keys {
                     // Keys that do not fit are left for the next command.
-                    let Some(bytes_max) = room.for_parcel(|| key.is_direct_outbox()) else {
-                        found.push(Err(()));
+                    let Some(bytes_max) = budget.for_record(|| key.is_direct_outbox()) else {
+                        results.push(Err(()));
                         continue;
                     };
-                    let due = state.due(key, bytes_max, &mut look)?;
-                    room.take(due.as_ref().map_or(0, Due::weight));
-                    if look.has_read_enough() {
-                        room.close();
+                    let due = state.pending_delivery(key, bytes_max, &mut reads)?;
+                    budget.take(due.as_ref().map_or(0, PendingDelivery::weight));
+                    if reads.has_read_enough() {
+                        budget.close();
                     }
-                    found.push(Ok(due));
+                    results.push(Ok(due));
                 }
                 Ok(())
             });
-            if looked.is_none() {
+            if outcome_of_read.is_none() {
                 break;
             }
         }
-        let (mut found, mut left_out) = (found.into_iter(), Vec::new());
+        let (mut results, mut overflow) = (results.into_iter(), Vec::new());
         for key in keys {
-            match found.next() {
-                Some(Ok(Some(due))) if self.caller.board.owns(cell, due.to.placement()) => pack.add(key, due),
+            match results.next() {
+                Some(Ok(Some(due))) if self.caller.descriptors.owns(cell, due.to.placement()) => batch.add(key, due),
                 Some(Ok(Some(due))) => {
-                    target.queue().back(key.clone(), false);
+                    target.queue().release(key.clone(), false);
                     self.queue(key, due.to.placement());
                 }
-                Some(Ok(None)) | None => target.queue().back(key, false),
-                Some(Err(())) => left_out.push(key),
+                Some(Ok(None)) | None => target.queue().release(key, false),
+                Some(Err(())) => overflow.push(key),
             }
         }
-        target.queue().leave_out(left_out, lane);
-        pack
+        target.queue().requeue_front(overflow, lane);
+        batch
     }
 
     /// The cell's receipt for each key, if it responds.
-    async fn bring(&self, line: &mut Line, keys: &[DueKey], take: TakeParcels) -> Option<Vec<Receipt>> {
+    async fn send(
+        &self,
+        client: &mut CellClient,
+        keys: &[BacklogKey],
+        take: ApplyDeliveries,
+    ) -> Option<Vec<DeliveryAck>> {
         if is_planted(Planted::DeliveredWhenSent) {
             let taken = keys.iter().map(|key| (key.clone(), u64::MAX)).collect();
-            self.caller.replica.submit(Command::SettleParcels(SettleParcels { taken }), |_| {});
+            self.caller.replica.submit(Command::AckDeliveries(AckDeliveries { acked: taken }), |_| {});
         }
-        let receipts = match line.call(vec![Command::TakeParcels(take)]).await.map(|mut told| told.pop()) {
-            Ok(Some(Told::Taken(receipts))) => receipts,
+        let receipts = match client.call(vec![Command::ApplyDeliveries(take)]).await.map(|mut results| results.pop()) {
+            Ok(Some(CommandResult::Taken(receipts))) => receipts,
             other => {
                 tracing::debug!(?other, "another cell did not accept a cross-cell delivery");
                 return None;
@@ -448,13 +453,13 @@ impl Dispatcher {
             .iter()
             .zip(&receipts)
             .filter_map(|(key, receipt)| match receipt {
-                Receipt::Upto(upto) => Some((key.clone(), *upto)),
-                Receipt::Elsewhere => None,
+                DeliveryAck::Upto(upto) => Some((key.clone(), *upto)),
+                DeliveryAck::NotOwner => None,
             })
             .collect();
         if !taken.is_empty() {
             // The outcome can be ignored: the next read of these keys shows whether they were settled.
-            drop(self.caller.replica.propose(Command::SettleParcels(SettleParcels { taken })).await);
+            drop(self.caller.replica.propose(Command::AckDeliveries(AckDeliveries { acked: taken })).await);
         }
         Some(receipts)
     }

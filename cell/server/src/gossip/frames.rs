@@ -8,7 +8,7 @@
 //! descriptors                       ──▶
 //! ```
 //!
-//! A replica of release 0.2.0 that has no state yet sends a `Question` with its versions and no [`Opening`]. It gets `News` and marks, and
+//! A replica of release 0.2.0 that has no state yet sends a `Request` with its versions and no [`Opening`]. It gets `News` and marks, and
 //! replies with descriptors and marks.
 
 use std::io;
@@ -22,21 +22,21 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::index::{Buckets, Hash};
-use super::marks::Mark;
-use super::{Card, Version};
-use crate::peers::take_if_there;
+use super::marks::CommitMark;
+use super::{Descriptor, Version};
+use crate::peers::take_optional;
 
-const ANSWER_MAX: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Question {
+pub(super) struct Request {
     pub(super) versions: Vec<(CellName, Version)>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct News {
+pub(super) struct Response {
     /// The descriptors that the caller lacks.
-    pub(super) cards: Vec<Card>,
+    pub(super) descriptors: Vec<Descriptor>,
     pub(super) versions: Vec<(CellName, Version)>,
 }
 
@@ -63,7 +63,7 @@ pub(super) struct Differences {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Repair {
     /// The descriptors that the caller lacks.
-    pub(super) cards: Vec<Card>,
+    pub(super) descriptors: Vec<Descriptor>,
     /// Cells of which the caller has a newer descriptor.
     pub(super) wanted: Vec<CellName>,
 }
@@ -71,7 +71,7 @@ pub(super) struct Repair {
 /// A message and its trailing fields.
 pub(super) struct Frame<T, Trailer = ()> {
     pub(super) message: T,
-    pub(super) marks: Vec<(CellName, Mark)>,
+    pub(super) marks: Vec<(CellName, CommitMark)>,
     pub(super) trailer: Option<Trailer>,
 }
 
@@ -83,15 +83,15 @@ pub(super) async fn send<T: Serialize>(connection: &Connection, message: &T) -> 
 pub(super) async fn receive<T: DeserializeOwned, Trailer: DeserializeOwned>(
     connection: &mut Connection,
 ) -> io::Result<Frame<T, Trailer>> {
-    let frame = timeout(ANSWER_MAX, connection.incoming.recv()).await?.ok_or(io::ErrorKind::UnexpectedEof)?;
+    let frame = timeout(RESPONSE_TIMEOUT, connection.incoming.recv()).await?.ok_or(io::ErrorKind::UnexpectedEof)?;
     let (message, rest) = postcard::take_from_bytes(&frame).map_err(io::Error::other)?;
-    let (marks, rest) = take_if_there(rest).map_err(io::Error::other)?;
-    Ok(Frame { message, marks, trailer: take_if_there(rest).map_err(io::Error::other)?.0 })
+    let (marks, rest) = take_optional(rest).map_err(io::Error::other)?;
+    Ok(Frame { message, marks, trailer: take_optional(rest).map_err(io::Error::other)?.0 })
 }
 
 /// The sender of the last frame waits here until the receiver has read that frame and closed the connection.
 pub(super) async fn closed(connection: &mut Connection) {
-    drop(timeout(ANSWER_MAX, connection.incoming.recv()).await);
+    drop(timeout(RESPONSE_TIMEOUT, connection.incoming.recv()).await);
 }
 
 #[cfg(test)]
@@ -104,20 +104,20 @@ mod tests {
 
     #[test]
     fn gossip_has_its_golden_bytes() {
-        let versions = vec![(Card::example(1).cell, Version(2, 3))];
-        assert_eq!(bytes(&Question { versions: versions.clone() }), b"\x01\x02c1\x02\x03");
-        let news = bytes(&News { cards: vec![Card::example(1)], versions });
-        assert_eq!(news, b"\x01\x02c1\x01\x01\x01\x04c1-0\0\0\0\0\x01\x02c1\x02\x03");
+        let versions = vec![(Descriptor::example(1).cell, Version(2, 3))];
+        assert_eq!(bytes(&Request { versions: versions.clone() }), b"\x01\x02c1\x02\x03");
+        let response = bytes(&Response { descriptors: vec![Descriptor::example(1)], versions });
+        assert_eq!(response, b"\x01\x02c1\x01\x01\x01\x04c1-0\0\0\0\0\x01\x02c1\x02\x03");
     }
 
     #[test]
     fn hashed_gossip_has_its_golden_bytes() {
-        let (cell, hash) = (Card::example(1).cell, *b"12345678");
+        let (cell, hash) = (Descriptor::example(1).cell, *b"12345678");
         assert_eq!(bytes(&Some(Opening { digest: hash })), b"\x0112345678");
         assert_eq!(bytes(&Some(Summary { level: Level::OLDEST, hashes: vec![hash] })), b"\x01\x06\x0112345678");
         let versions = vec![(cell.clone(), Version(2, 3))];
         assert_eq!(bytes(&Differences { buckets: Buckets(9), versions }), b"\x09\x01\x02c1\x02\x03");
-        assert_eq!(bytes(&Repair { cards: Vec::new(), wanted: vec![cell] }), b"\0\x01\x02c1");
+        assert_eq!(bytes(&Repair { descriptors: Vec::new(), wanted: vec![cell] }), b"\0\x01\x02c1");
     }
 
     #[test]
@@ -127,13 +127,13 @@ mod tests {
         fn holds<T: Serialize + DeserializeOwned, Trailer: Serialize + DeserializeOwned>(frame: &[u8]) -> bool {
             after::<T>(frame).is_some_and(|rest| {
                 rest.is_empty()
-                    || is::<Vec<(CellName, Mark)>>(rest)
-                    || is::<(Vec<(CellName, Mark)>, Option<Trailer>)>(rest)
+                    || is::<Vec<(CellName, CommitMark)>>(rest)
+                    || is::<(Vec<(CellName, CommitMark)>, Option<Trailer>)>(rest)
             })
         }
         assert_all("gossip > data", |frame| {
-            holds::<Question, Opening>(frame) || holds::<Differences, ()>(frame) || holds::<Vec<Card>, ()>(frame)
+            holds::<Request, Opening>(frame) || holds::<Differences, ()>(frame) || holds::<Vec<Descriptor>, ()>(frame)
         });
-        assert_all("gossip < data", |frame| holds::<News, Summary>(frame) || holds::<Repair, ()>(frame));
+        assert_all("gossip < data", |frame| holds::<Response, Summary>(frame) || holds::<Repair, ()>(frame));
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use cell_types::CellName;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::card::{Card, Version};
+use super::descriptor::{Descriptor, Version};
 
 /// At 1,000 cells, the hashes of all buckets take 512 bytes and the versions in one bucket about 200.
 const BUCKETS: usize = u64::BITS as usize;
@@ -45,23 +45,23 @@ impl Default for Index {
 
 impl Index {
     /// Replaces the entry of the descriptor's cell.
-    pub(super) fn insert(&mut self, card: &Card) {
-        let (cell, position, change) = (&card.cell, position(&card.cell), self.last_change() + 1);
-        let entry = Entry { position, cell: cell.clone(), version: card.version, change };
+    pub(super) fn insert(&mut self, descriptor: &Descriptor) {
+        let (cell, position, change) = (&descriptor.cell, position(&descriptor.cell), self.last_change() + 1);
+        let entry = Entry { position, cell: cell.clone(), version: descriptor.version, change };
         let hash = &mut self.hashes[bucket(position)];
         *hash ^= entry.hash();
         match self.entries.binary_search_by(|other| (other.position, &other.cell).cmp(&(position, cell))) {
-            Ok(place) => {
-                let before = std::mem::replace(&mut self.entries[place], entry);
+            Ok(index) => {
+                let before = std::mem::replace(&mut self.entries[index], entry);
                 *hash ^= before.hash();
                 self.changes.remove(&before.change);
             }
-            Err(place) => self.entries.insert(place, entry),
+            Err(index) => self.entries.insert(index, entry),
         }
         self.changes.insert(change, cell.clone());
-        match (self.place_on_ring(cell), card.is_retired) {
-            (Ok(place), true) => drop(self.ring.remove(place)),
-            (Err(place), false) => self.ring.insert(place, (position, cell.clone())),
+        match (self.index_on_ring(cell), descriptor.is_retired) {
+            (Ok(index), true) => drop(self.ring.remove(index)),
+            (Err(index), false) => self.ring.insert(index, (position, cell.clone())),
             (Ok(_), false) | (Err(_), true) => {}
         }
     }
@@ -96,23 +96,23 @@ impl Index {
     }
 
     /// The number of cells that are not decommissioned.
-    pub(super) fn living(&self) -> usize {
+    pub(super) fn active_count(&self) -> usize {
         self.ring.len()
     }
 
     /// The number of cells other than `own` that are not decommissioned.
     pub(super) fn others(&self, own: &CellName) -> usize {
-        self.ring.len() - usize::from(self.place_on_ring(own).is_ok())
+        self.ring.len() - usize::from(self.index_on_ring(own).is_ok())
     }
 
     /// The `nth` of the other cells that follow `own` on the ring. The count wraps around.
     pub(super) fn successor(&self, own: &CellName, nth: usize) -> Option<&CellName> {
-        let first = self.place_on_ring(own).map_or_else(|next| next, |place| place + 1);
+        let first = self.index_on_ring(own).map_or_else(|next| next, |index| index + 1);
         let nth = nth.checked_rem(self.others(own))?;
         Some(&self.ring[(first + nth) % self.ring.len()].1)
     }
 
-    fn place_on_ring(&self, cell: &CellName) -> Result<usize, usize> {
+    fn index_on_ring(&self, cell: &CellName) -> Result<usize, usize> {
         let wanted = (position(cell), cell);
         self.ring.binary_search_by(|(position, other)| (*position, other).cmp(&wanted))
     }
@@ -141,7 +141,7 @@ mod tests {
 
     fn index(numbers: impl Iterator<Item = usize>) -> Index {
         let mut index = Index::default();
-        numbers.for_each(|number| index.insert(&Card::example(number)));
+        numbers.for_each(|number| index.insert(&Descriptor::example(number)));
         index
     }
 
@@ -149,7 +149,7 @@ mod tests {
     fn hashes_depend_on_the_versions_and_not_on_their_history() {
         let (mut one, mut other) = (index(0..1_000), index((0..1_000).rev()));
         assert_eq!((one.digest(), one.differing(&other.hashes())), (other.digest(), Buckets(0)));
-        let changed = |count| Card { version: Version(1, count), ..Card::example(7) };
+        let changed = |count| Descriptor { version: Version(1, count), ..Descriptor::example(7) };
         one.insert(&changed(2));
         one.insert(&changed(3));
         assert_ne!(one.digest(), other.digest());
@@ -170,15 +170,15 @@ mod tests {
     }
 
     #[test]
-    fn the_successors_are_all_other_living_cells() {
+    fn the_successors_are_all_other_active_cells() {
         let mut index = index(0..5);
-        index.insert(&Card { is_retired: true, ..Card::example(3) });
-        let cells = |numbers: &[usize]| numbers.iter().map(|n| Card::example(*n).cell).collect::<BTreeSet<_>>();
+        index.insert(&Descriptor { is_retired: true, ..Descriptor::example(3) });
+        let cells = |numbers: &[usize]| numbers.iter().map(|n| Descriptor::example(*n).cell).collect::<BTreeSet<_>>();
         for (own, others) in [(1, &[0, 2, 4][..]), (3, &[0, 1, 2, 4]), (9, &[0, 1, 2, 4])] {
-            let own = Card::example(own).cell;
-            let found: BTreeSet<_> = (0..9).filter_map(|nth| index.successor(&own, nth).cloned()).collect();
-            assert_eq!((found, index.others(&own)), (cells(others), others.len()));
+            let own = Descriptor::example(own).cell;
+            let successors: BTreeSet<_> = (0..9).filter_map(|nth| index.successor(&own, nth).cloned()).collect();
+            assert_eq!((successors, index.others(&own)), (cells(others), others.len()));
         }
-        assert_eq!(Index::default().successor(&Card::example(0).cell, 0), None);
+        assert_eq!(Index::default().successor(&Descriptor::example(0).cell, 0), None);
     }
 }

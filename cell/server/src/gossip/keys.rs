@@ -6,12 +6,12 @@ use std::sync::Arc;
 use cell_types::{CellName, Timestamp};
 use tokio::sync::watch;
 
-use super::{Board, PublicKey};
+use super::{DescriptorSet, PublicKey};
 
 /// One reader's view of the keys in the descriptor set.
 pub struct OtherKeys {
-    board: Arc<Board>,
-    but: CellName,
+    descriptors: Arc<DescriptorSet>,
+    except: CellName,
     changes: watch::Receiver<u64>,
     keys: Vec<PublicKey>,
     scan: Option<Scan>,
@@ -28,9 +28,9 @@ struct Scan {
 
 impl OtherKeys {
     /// The keys of all cells except this process's own, if it has one. It is empty until the first [`Self::refresh`].
-    pub fn new(board: Arc<Board>, but: Option<CellName>) -> Self {
-        let but = but.unwrap_or_else(CellName::gateways);
-        Self { changes: board.key_changes.subscribe(), board, but, keys: Vec::new(), scan: None }
+    pub fn new(descriptors: Arc<DescriptorSet>, except: Option<CellName>) -> Self {
+        let except = except.unwrap_or_else(CellName::gateways);
+        Self { changes: descriptors.key_changes.subscribe(), descriptors, except, keys: Vec::new(), scan: None }
     }
 
     /// Returns whether [`Self::keys`] has changed. A decommissioned cell retires no keys, so expired ones are left out here.
@@ -42,7 +42,7 @@ impl OtherKeys {
         if self.scan.as_ref().is_some_and(holds) {
             return false;
         }
-        let all = self.board.keys(&self.but);
+        let all = self.descriptors.keys(&self.except);
         let (keys, expired): (Vec<_>, Vec<_>) = all.into_iter().partition(|key| now <= key.until);
         let (after, until) = (expired.iter().map(|key| key.until).max(), keys.iter().map(|key| key.until).min());
         self.scan = Some(Scan { changes, after, until });
@@ -64,15 +64,19 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::gossip::{Card, Version};
+    use crate::gossip::{Descriptor, Version};
 
     #[test]
     fn the_keys_follow_the_descriptors_and_the_time() {
-        let board = Arc::new(Board::default());
-        let mut others = OtherKeys::new(board.clone(), Some(Card::example(0).cell));
+        let descriptors = Arc::new(DescriptorSet::default());
+        let mut others = OtherKeys::new(descriptors.clone(), Some(Descriptor::example(0).cell));
         let publish = |number, count, id| {
             let keys = vec![PublicKey { id, public: [0; 32], until: Timestamp::from_millis(100) }];
-            board.take_cards(vec![Card { version: Version(1, count), keys, ..Card::example(number) }]);
+            descriptors.merge_descriptors(vec![Descriptor {
+                version: Version(1, count),
+                keys,
+                ..Descriptor::example(number)
+            }]);
         };
         let refresh = |others: &mut OtherKeys, millis| {
             (others.refresh(Timestamp::from_millis(millis)), others.keys().iter().map(|key| key.id).collect::<Vec<_>>())
@@ -84,7 +88,7 @@ mod tests {
         assert!(others.changed().now_or_never().is_none());
         publish(1, 3, 8);
         assert!(others.changed().now_or_never().is_some());
-        let seen = [2, 100, 101, 102, 100].map(|millis| refresh(&mut others, millis));
-        assert_eq!(seen, [(true, vec![8]), (false, vec![8]), (true, vec![]), (false, vec![]), (true, vec![8])]);
+        let observed = [2, 100, 101, 102, 100].map(|millis| refresh(&mut others, millis));
+        assert_eq!(observed, [(true, vec![8]), (false, vec![8]), (true, vec![]), (false, vec![]), (true, vec![8])]);
     }
 }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// An entry that a leader has applied. Among marks of the same cell, the greatest wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Mark {
+pub struct CommitMark {
     pub incarnation: Incarnation,
     pub index: u64,
     pub term: u64,
@@ -19,25 +19,25 @@ pub struct Mark {
 
 /// Kept in memory only.
 #[derive(Default)]
-pub(super) struct Marks {
-    by_cell: Mutex<BTreeMap<CellName, Mark>>,
-    has_heard: AtomicBool,
+pub(super) struct CommitMarks {
+    by_cell: Mutex<BTreeMap<CellName, CommitMark>>,
+    is_synced: AtomicBool,
     /// The last mark that this process wrote as a leader.
-    published: Mutex<Option<Mark>>,
+    published: Mutex<Option<CommitMark>>,
     /// The position in the rotation through the marks of third cells, which messages relay.
     turn: AtomicUsize,
 }
 
-impl Marks {
-    pub(super) fn all(&self) -> Vec<(CellName, Mark)> {
+impl CommitMarks {
+    pub(super) fn all(&self) -> Vec<(CellName, CommitMark)> {
         self.by_cell().iter().map(|(cell, mark)| (cell.clone(), *mark)).collect()
     }
 
-    pub(super) fn of(&self, cell: &CellName) -> Option<Mark> {
+    pub(super) fn of(&self, cell: &CellName) -> Option<CommitMark> {
         self.by_cell().get(cell).copied()
     }
 
-    pub(super) fn take(&self, marks: Vec<(CellName, Mark)>) {
+    pub(super) fn merge(&self, marks: Vec<(CellName, CommitMark)>) {
         let mut by_cell = self.by_cell();
         for (cell, mark) in marks {
             by_cell.entry(cell).and_modify(|known| *known = mark.max(*known)).or_insert(mark);
@@ -45,15 +45,15 @@ impl Marks {
     }
 
     /// Records that marks were merged from a process that would have this cell's latest mark.
-    pub(super) fn note_heard(&self) {
-        self.has_heard.store(true, Ordering::SeqCst);
+    pub(super) fn set_synced(&self) {
+        self.is_synced.store(true, Ordering::SeqCst);
     }
 
     /// Replaces this cell's mark, but only if the leader has `checked` it, and only after marks were received from
     /// another cell. Otherwise a cell that was rolled back could grow past its mark and overwrite the evidence.
-    pub(super) fn publish(&self, cell: &CellName, checked: Option<Mark>, mark: Mark) {
+    pub(super) fn publish(&self, cell: &CellName, checked: Option<CommitMark>, mark: CommitMark) {
         let mut by_cell = self.by_cell();
-        if self.has_heard.load(Ordering::SeqCst) && by_cell.get(cell).copied() == checked && checked < Some(mark) {
+        if self.is_synced.load(Ordering::SeqCst) && by_cell.get(cell).copied() == checked && checked < Some(mark) {
             by_cell.insert(cell.clone(), mark);
             *self.published() = Some(mark);
         }
@@ -70,11 +70,11 @@ impl Marks {
         (0..count).map(move |offset| first.wrapping_add(offset))
     }
 
-    fn published(&self) -> MutexGuard<'_, Option<Mark>> {
+    fn published(&self) -> MutexGuard<'_, Option<CommitMark>> {
         self.published.lock().expect("no panic happens under this lock")
     }
 
-    fn by_cell(&self) -> MutexGuard<'_, BTreeMap<CellName, Mark>> {
+    fn by_cell(&self) -> MutexGuard<'_, BTreeMap<CellName, CommitMark>> {
         self.by_cell.lock().expect("no panic happens under this lock")
     }
 }
@@ -83,17 +83,17 @@ impl Marks {
 mod tests {
     use super::*;
 
-    fn mark(index: u64) -> Mark {
-        Mark { incarnation: Incarnation::new(1), index, term: 2, author: 3 }
+    fn mark(index: u64) -> CommitMark {
+        CommitMark { incarnation: Incarnation::new(1), index, term: 2, author: 3 }
     }
 
     #[test]
     fn a_leader_overwrites_only_a_mark_that_it_has_checked() {
-        let (marks, cell) = (Marks::default(), "c0".parse::<CellName>().unwrap());
+        let (marks, cell) = (CommitMarks::default(), "c0".parse::<CellName>().unwrap());
         marks.publish(&cell, None, mark(900));
         assert_eq!(marks.of(&cell), None, "no other cell was heard yet");
-        marks.take(vec![(cell.clone(), mark(500)), (cell.clone(), mark(400))]);
-        marks.note_heard();
+        marks.merge(vec![(cell.clone(), mark(500)), (cell.clone(), mark(400))]);
+        marks.set_synced();
         marks.publish(&cell, None, mark(900));
         assert_eq!(marks.of(&cell), Some(mark(500)));
         marks.publish(&cell, Some(mark(500)), mark(900));

@@ -8,8 +8,8 @@
 //! The same messages carry committed log positions (`marks`), by which a cell detects a `rollback` of its volumes. In a
 //! large cluster a message holds only a few, and each cell keeps its latest position at its `witnesses`.
 
-mod board;
-mod card;
+mod descriptor;
+mod descriptor_set;
 mod exchange;
 mod frames;
 mod index;
@@ -23,13 +23,13 @@ mod witnesses;
 #[cfg(test)]
 mod tests;
 
-pub use board::Board;
-pub(crate) use board::Lead;
-pub(crate) use card::batches;
-pub use card::{Card, PublicKey, Version};
-pub use exchange::{answer, learn};
+pub(crate) use descriptor::batches;
+pub use descriptor::{Descriptor, PublicKey, Version};
+pub use descriptor_set::DescriptorSet;
+pub(crate) use descriptor_set::PresumedLeader;
+pub use exchange::{learn, serve};
 pub use keys::OtherKeys;
-pub use marks::Mark;
+pub use marks::CommitMark;
 pub(crate) use own::{follow, unserved_era};
 pub(crate) use rollback::watch as watch_rollback;
 pub use rounds::{Contacts, announce, pull, run as exchange};

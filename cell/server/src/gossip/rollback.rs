@@ -11,9 +11,9 @@ use cell_raft::seams::Entropy;
 use cell_types::ReplicaName;
 use tokio::time::{sleep, timeout};
 
-use super::Board;
-use super::exchange::talk;
-use super::marks::Mark;
+use super::DescriptorSet;
+use super::exchange::exchange_with;
+use super::marks::CommitMark;
 use crate::peers::Mesh;
 
 /// The interval between two marks of a leader.
@@ -28,81 +28,85 @@ const TERMS_MAX: usize = 1_024;
 /// Runs until the process exits.
 pub(crate) async fn watch(
     replica: Replica,
-    board: Arc<Board>,
+    descriptors: Arc<DescriptorSet>,
     mesh: Arc<Mesh>,
     siblings: Vec<ReplicaName>,
     entropy: Arc<dyn Entropy>,
 ) {
-    let (mut status, mut news) = (replica.status(), board.changes());
-    let mut judge = Judge::default();
-    while mesh.standing().rolled_back().is_none() {
-        judge.check(&replica, &board, &mesh, &*entropy).await;
-        let ended = timeout(MARK_INTERVAL, async {
+    let (mut status, mut changes) = (replica.status(), descriptors.changes());
+    let mut detector = Detector::default();
+    while mesh.fencing().rolled_back().is_none() {
+        detector.check(&replica, &descriptors, &mesh, &*entropy).await;
+        let is_closed = timeout(MARK_INTERVAL, async {
             tokio::select! {
-                changed = news.changed() => changed.is_err(),
+                changed = changes.changed() => changed.is_err(),
                 changed = status.changed() => changed.is_err(),
             }
         });
-        if ended.await == Ok(true) {
+        if is_closed.await == Ok(true) {
             return;
         }
     }
     loop {
         // The handshake reports the rollback.
         for sibling in &siblings {
-            spawn(talk(board.clone(), mesh.clone(), sibling.clone()));
+            spawn(exchange_with(descriptors.clone(), mesh.clone(), sibling.clone()));
         }
         sleep(REMIND_INTERVAL).await;
     }
 }
 
 #[derive(Default)]
-struct Judge {
+struct Detector {
     /// For each term, the first index that this process saw applied in it.
-    seen: BTreeMap<u64, u64>,
-    tenure: Option<Tenure>,
+    first_applied: BTreeMap<u64, u64>,
+    period: Option<LeaderPeriod>,
 }
 
 /// A period in which this process leads.
 #[derive(Clone, Copy)]
-struct Tenure {
+struct LeaderPeriod {
     term: u64,
     author: u64,
     /// The end of the log when the period began. Earlier leaders have committed nothing beyond it.
     log_end: u64,
 }
 
-impl Judge {
-    async fn check(&mut self, replica: &Replica, board: &Board, mesh: &Mesh, entropy: &dyn Entropy) {
+impl Detector {
+    async fn check(&mut self, replica: &Replica, descriptors: &DescriptorSet, mesh: &Mesh, entropy: &dyn Entropy) {
         let status = replica.status();
-        let (term, leads) = {
+        let (term, is_leader) = {
             let status = status.borrow();
             (status.term, status.term_led().is_some())
         };
         // An entry of an earlier term may belong to the state from before a restore.
         let Some(at) = applied(replica).filter(|at| at.term == term) else { return };
-        if self.seen.len() < TERMS_MAX {
-            self.seen.entry(term).or_insert(at.index);
+        if self.first_applied.len() < TERMS_MAX {
+            self.first_applied.entry(term).or_insert(at.index);
         }
-        if !leads {
+        if !is_leader {
             return;
         }
-        if self.tenure.is_none_or(|tenure| tenure.term != term) {
+        if self.period.is_none_or(|period| period.term != term) {
             let Some(confirmed) = confirm(replica, term).await else { return };
             let log_end = status.borrow().last_log.max(confirmed.index);
-            self.tenure = Some(Tenure { term, author: entropy.u64(), log_end });
+            self.period = Some(LeaderPeriod { term, author: entropy.u64(), log_end });
         }
-        let tenure = self.tenure.expect("it was just set");
-        let (cell, incarnation) = (&mesh.belonging().cell, mesh.belonging().incarnation);
-        let known = board.mark(cell);
-        match known.filter(|mark| mark.incarnation == incarnation && self.contradicts(tenure, mark)) {
-            None => board.publish_mark(cell, known, Mark { incarnation, index: at.index, term, author: tenure.author }),
+        let period = self.period.expect("it was just set");
+        let (cell, incarnation) = (&mesh.identity().cell, mesh.identity().incarnation);
+        let known = descriptors.mark(cell);
+        match known.filter(|mark| mark.incarnation == incarnation && self.contradicts(period, mark)) {
+            None => descriptors.publish_mark(
+                cell,
+                known,
+                CommitMark { incarnation, index: at.index, term, author: period.author },
+            ),
             // Leadership is confirmed after the mark was read, because a deposed leader also receives marks for entries
             // that it lacks.
-            Some(Mark { index, term: of_entry, .. }) => {
+            Some(CommitMark { index, term: entry_term, .. }) => {
                 if confirm(replica, term).await.is_some() {
-                    mesh.standing().roll_back(format!(
-                        "other cells know that {cell} committed log entry {index} in term {of_entry}, which its volumes lack"
+                    mesh.fencing().roll_back(format!(
+                        "other cells know that {cell} committed log entry {index} in term {entry_term}, which its volumes lack"
                     ));
                 }
             }
@@ -110,12 +114,12 @@ impl Judge {
     }
 
     /// Neither rule depends on how far the log has grown since. The second one also holds after a failover.
-    fn contradicts(&self, tenure: Tenure, mark: &Mark) -> bool {
-        let is_beyond = mark.author != tenure.author && mark.index > tenure.log_end;
-        let is_out_of_order = self.seen.iter().any(|(term, index)| {
+    fn contradicts(&self, period: LeaderPeriod, mark: &CommitMark) -> bool {
+        let is_beyond = mark.author != period.author && mark.index > period.log_end;
+        let is_out_of_order = self.first_applied.iter().any(|(term, index)| {
             (*term > mark.term && *index <= mark.index) || (*term < mark.term && *index >= mark.index)
         });
-        is_beyond || is_out_of_order || mark.term > tenure.term
+        is_beyond || is_out_of_order || mark.term > period.term
     }
 }
 
@@ -140,9 +144,9 @@ mod tests {
 
     /// This process followed in term 4 from entry 100, and leads in term 6 from entry 300.
     fn is_rolled_back((term, index, author): (u64, u64, u64)) -> bool {
-        let judge = Judge { seen: [(4, 100), (6, 300)].into(), tenure: None };
-        let tenure = Tenure { term: 6, author: OWN, log_end: 300 };
-        judge.contradicts(tenure, &Mark { incarnation: Incarnation::new(1), index, term, author })
+        let detector = Detector { first_applied: [(4, 100), (6, 300)].into(), period: None };
+        let period = LeaderPeriod { term: 6, author: OWN, log_end: 300 };
+        detector.contradicts(period, &CommitMark { incarnation: Incarnation::new(1), index, term, author })
     }
 
     #[test]
@@ -152,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_was_shorter_at_the_election_is_found_out_even_in_the_same_term() {
+    fn a_log_that_was_shorter_at_the_election_is_detected_even_in_the_same_term() {
         assert_eq!([(4, 301, OTHER), (6, 301, OTHER), (9, 200, OTHER)].map(is_rolled_back), [true; 3]);
     }
 

@@ -15,9 +15,9 @@ use cell_types::{CellName, ReplicaName};
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::Board;
-use super::exchange::talk;
-use super::marks::Mark;
+use super::DescriptorSet;
+use super::exchange::exchange_with;
+use super::marks::CommitMark;
 use crate::peers::Mesh;
 
 /// The most marks in one message, at about 20 bytes each. A cluster with no more cells than this needs no witnesses.
@@ -26,61 +26,67 @@ const MARKS_MAX: usize = 10;
 /// The last seconds of a cell's log are forgotten only if all processes of this many cells restart together with it.
 const WITNESS_CELLS: usize = 4;
 
-const VISIT_INTERVAL: Duration = Duration::from_secs(1);
+const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 
 /// While a process catches up on descriptors, each batch changes its witnesses. Querying them all would fetch the
 /// remaining descriptors many times.
 const SETTLED_AFTER: Duration = Duration::from_millis(200);
 
-pub(super) fn are_needed(board: &Board) -> bool {
-    board.living() + board.unheard_owners().len() > MARKS_MAX
+pub(super) fn are_needed(descriptors: &DescriptorSet) -> bool {
+    descriptors.active_count() + descriptors.undiscovered_owners().len() > MARKS_MAX
 }
 
 /// The marks for the next message between this cell and the peer's.
-pub(super) fn marks_for(board: &Board, own: &CellName, peer: Option<CellName>) -> Vec<(CellName, Mark)> {
-    let mut cells: BTreeSet<_> = peer.into_iter().chain([own.clone()]).filter(|cell| !board.has_ended(cell)).collect();
-    if board.others(own) < MARKS_MAX {
-        cells.extend(board.next_cells(own, MARKS_MAX));
+pub(super) fn marks_for(
+    descriptors: &DescriptorSet,
+    own: &CellName,
+    peer: Option<CellName>,
+) -> Vec<(CellName, CommitMark)> {
+    let mut cells: BTreeSet<_> =
+        peer.into_iter().chain([own.clone()]).filter(|cell| !descriptors.is_decommissioned(cell)).collect();
+    if descriptors.others(own) < MARKS_MAX {
+        cells.extend(descriptors.next_cells(own, MARKS_MAX));
     } else {
-        cells.extend(board.marks.next_turns(MARKS_MAX - 2).filter_map(|nth| board.other(own, nth)));
+        cells.extend(descriptors.marks.next_turns(MARKS_MAX - 2).filter_map(|nth| descriptors.other(own, nth)));
     }
-    cells.into_iter().filter_map(|cell| board.mark(&cell).map(|mark| (cell, mark))).collect()
+    cells.into_iter().filter_map(|cell| descriptors.mark(&cell).map(|mark| (cell, mark))).collect()
 }
 
 /// Runs until the process exits.
-pub(super) async fn visit(board: &Arc<Board>, mesh: &Arc<Mesh>) {
-    let own = &mesh.belonging().cell;
-    let ask = |witness: &ReplicaName| talk(board.clone(), mesh.clone(), witness.clone());
-    let (mut changes, mut surveyed, mut turn) = (board.changes(), Vec::new(), 0);
+pub(super) async fn sync(descriptors: &Arc<DescriptorSet>, mesh: &Arc<Mesh>) {
+    let own = &mesh.identity().cell;
+    let contact = |witness: &ReplicaName| exchange_with(descriptors.clone(), mesh.clone(), witness.clone());
+    let (mut changes, mut synced, mut turn) = (descriptors.changes(), Vec::new(), 0);
     loop {
-        let witnesses = of(board, own);
+        let witnesses = of(descriptors, own);
         if witnesses.is_empty() {
             changes.changed().await.expect("the board outlives this call");
             continue;
         }
-        if witnesses != surveyed {
+        if witnesses != synced {
             sleep(SETTLED_AFTER).await;
-            if of(board, own) != witnesses {
+            if of(descriptors, own) != witnesses {
                 continue;
             }
             // A witness also sends missing descriptors, which may change the set of witnesses.
-            if join_all(witnesses.iter().map(ask)).await.contains(&true) && of(board, own) == witnesses {
-                board.marks.note_heard();
-                surveyed = witnesses;
+            if join_all(witnesses.iter().map(contact)).await.contains(&true) && of(descriptors, own) == witnesses {
+                descriptors.marks.set_synced();
+                synced = witnesses;
             }
-        } else if board.marks.is_author(own) {
+        } else if descriptors.marks.is_author(own) {
             turn = (turn + 1) % witnesses.len();
-            spawn(ask(&witnesses[turn]));
+            spawn(contact(&witnesses[turn]));
         }
-        sleep(VISIT_INTERVAL).await;
+        sleep(SYNC_INTERVAL).await;
     }
 }
 
 /// The replicas of a cell's witnesses. Adjacent items belong to different cells.
-pub(super) fn of(board: &Board, cell: &CellName) -> Vec<ReplicaName> {
-    let cells = board.next_cells(cell, if are_needed(board) { WITNESS_CELLS } else { 0 });
-    let cards = cells.iter().filter_map(|cell| board.card(cell));
-    let mut replicas: Vec<_> = cards.flat_map(|card| card.replicas).map(|(replica, _)| replica).collect();
+pub(super) fn of(descriptors: &DescriptorSet, cell: &CellName) -> Vec<ReplicaName> {
+    let cells = descriptors.next_cells(cell, if are_needed(descriptors) { WITNESS_CELLS } else { 0 });
+    let witnesses = cells.iter().filter_map(|cell| descriptors.get(cell));
+    let mut replicas: Vec<_> =
+        witnesses.flat_map(|descriptor| descriptor.replicas).map(|(replica, _)| replica).collect();
     replicas.sort_by_key(ReplicaName::ordinal);
     replicas
 }

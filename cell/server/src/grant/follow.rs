@@ -12,17 +12,17 @@ use cell_types::{Level, ReplicaName, Timestamp};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::frames::{Answer, Denial, Grant};
+use super::frames::{Denial, Grant, Response};
 use crate::cell_view::CellView;
-use crate::gossip::Board;
-use crate::log_limit::Seldom;
+use crate::gossip::DescriptorSet;
+use crate::log_limit::LogLimiter;
 use crate::peers::{HandshakeError, Mesh, Purpose};
 
 /// The interval between requests. A fence or a new feature level reaches the gateway with this delay.
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// Also bounds how far the time in a grant can be behind when it arrives.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The pause before another replica is tried.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
@@ -40,7 +40,7 @@ enum Error {
     Closed,
     #[error("a restore has fenced it")]
     Fenced,
-    #[error("it did not answer within {ANSWER_MAX:?}")]
+    #[error("it did not answer within {RESPONSE_TIMEOUT:?}")]
     TimedOut,
     #[error("its answer is malformed: {0}")]
     Malformed(postcard::Error),
@@ -100,16 +100,16 @@ impl Grants {
     pub(crate) async fn follow(
         self: Arc<Self>,
         mesh: Arc<Mesh>,
-        board: Arc<Board>,
+        descriptors: Arc<DescriptorSet>,
         seeds: Vec<ReplicaName>,
         entropy: Arc<dyn Entropy>,
     ) {
-        let (started, failures) = (Instant::now(), Seldom::default());
-        while let Some(replica) = choose(&board, &seeds, &*entropy) {
-            let Err(error) = self.ask(&mesh, &replica).await;
+        let (started, failures) = (Instant::now(), LogLimiter::default());
+        while let Some(replica) = choose(&descriptors, &seeds, &*entropy) {
+            let Err(error) = self.poll_replica(&mesh, &replica).await;
             self.contact.send_modify(|contact| contact.failure = Some(format!("replica {replica}: {error}")));
             if let Some(why) = self.why_none_within(QUIET_FOR).filter(|_| started.elapsed() >= QUIET_FOR)
-                && let Some(left_out) = failures.left_out()
+                && let Some(left_out) = failures.admit()
             {
                 tracing::warn!(left_out, "{why}");
             }
@@ -117,20 +117,20 @@ impl Grants {
         }
     }
 
-    async fn ask(&self, mesh: &Mesh, replica: &ReplicaName) -> Result<Infallible, Error> {
-        let (mut connection, peer) = mesh.meet(replica, None, Purpose::Grant).await.map_err(not_connected)?;
+    async fn poll_replica(&self, mesh: &Mesh, replica: &ReplicaName) -> Result<Infallible, Error> {
+        let (mut connection, peer) = mesh.dial_peer(replica, None, Purpose::Grant).await.map_err(not_connected)?;
         loop {
-            let grant = timeout(ANSWER_MAX, request(&mut connection)).await.map_err(|_| Error::TimedOut)??;
-            if mesh.standing().is_fenced(&peer) {
+            let grant = timeout(RESPONSE_TIMEOUT, request(&mut connection)).await.map_err(|_| Error::TimedOut)??;
+            if mesh.fencing().is_fenced(&peer) {
                 return Err(Error::Fenced);
             }
-            grant.fences.iter().for_each(|(cell, era)| mesh.standing().fence(cell, *era));
-            self.keep(grant);
+            grant.fences.iter().for_each(|(cell, era)| mesh.fencing().fence(cell, *era));
+            self.store(grant);
             sleep(PERIOD).await;
         }
     }
 
-    fn keep(&self, grant: Grant) {
+    fn store(&self, grant: Grant) {
         let has_new_keys = self.signing_keys().as_ref() != Some(&grant.keys);
         self.contact.send_replace(Contact { latest: Some((Instant::now(), grant)), failure: None });
         if has_new_keys {
@@ -162,11 +162,11 @@ impl CellView for Grants {
 }
 
 /// Any replica of any cell, so that gateways spread over the cluster. Seeds count until their cells are known.
-fn choose(board: &Board, seeds: &[ReplicaName], entropy: &dyn Entropy) -> Option<ReplicaName> {
+fn choose(descriptors: &DescriptorSet, seeds: &[ReplicaName], entropy: &dyn Entropy) -> Option<ReplicaName> {
     let random = || usize::try_from(entropy.u64()).unwrap_or_default();
     let attempt = random();
-    let known = board.cells().into_iter().filter_map(|cell| Some(board.replica(&cell, attempt)?.0));
-    let unknown = seeds.iter().filter(|seed| !seed.cell().is_some_and(|cell| board.knows(&cell)));
+    let known = descriptors.cells().into_iter().filter_map(|cell| Some(descriptors.replica(&cell, attempt)?.0));
+    let unknown = seeds.iter().filter(|seed| !seed.cell().is_some_and(|cell| descriptors.knows(&cell)));
     let candidates: Vec<_> = known.chain(unknown.cloned()).collect();
     let candidates = if candidates.is_empty() { seeds } else { &candidates };
     candidates.get(random().checked_rem(candidates.len())?).cloned()
@@ -175,7 +175,7 @@ fn choose(board: &Board, seeds: &[ReplicaName], entropy: &dyn Entropy) -> Option
 async fn request(connection: &mut Connection) -> Result<Grant, Error> {
     connection.outgoing.send(Bytes::new()).await.map_err(|_| Error::Closed)?;
     let frame = connection.incoming.recv().await.ok_or(Error::Closed)?;
-    let grant = postcard::from_bytes::<Answer>(&frame).map_err(Error::Malformed)?.map_err(Error::Denied)?;
+    let grant = postcard::from_bytes::<Response>(&frame).map_err(Error::Malformed)?.map_err(Error::Denied)?;
     if grant.level > Level::NEWEST { Err(Error::TooNew(grant.level)) } else { Ok(grant) }
 }
 

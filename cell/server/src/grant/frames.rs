@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// Below this level, a cell may still be rolled back to a version without grants.
 pub(super) const LEVEL_MIN: Level = Level::OLDEST;
 
-pub(super) type Answer = Result<Grant, Denial>;
+pub(super) type Response = Result<Grant, Denial>;
 
 /// The state of one cell, as far as a gateway needs it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,30 +9,30 @@ use cell_raft::seams::Connection;
 use cell_types::{CellName, Era};
 use tokio::time::timeout;
 
-use super::frames::{Answer, Denial, Grant, LEVEL_MIN};
+use super::frames::{Denial, Grant, LEVEL_MIN, Response};
 use crate::cell_view::CellView;
 
 /// A gateway sends a request every second, so one that is silent for this long is presumed dead.
-const SILENCE_MAX: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs until the gateway closes the connection or falls silent.
 pub(crate) async fn serve(replica: Replica, Connection { outgoing, mut incoming }: Connection) {
     let mut sent_fences = BTreeMap::new();
-    let mut answer_next = async || {
+    let mut respond_next = async || {
         incoming.recv().await?;
-        let frame = postcard::to_stdvec(&answer(&replica, &mut sent_fences)).expect("a grant holds only plain data");
+        let frame = postcard::to_stdvec(&respond(&replica, &mut sent_fences)).expect("a grant holds only plain data");
         outgoing.send(frame.into()).await.ok()
     };
-    while timeout(SILENCE_MAX, answer_next()).await == Ok(Some(())) {}
+    while timeout(IDLE_TIMEOUT, respond_next()).await == Ok(Some(())) {}
 }
 
-fn answer(replica: &Replica, sent_fences: &mut BTreeMap<CellName, Era>) -> Answer {
+fn respond(replica: &Replica, sent_fences: &mut BTreeMap<CellName, Era>) -> Response {
     let is_current = {
         let status = replica.status();
         let status = status.borrow();
         status.is_ready() && status.has_caught_up && !status.is_cut_off
     };
-    let read = |state: &State| (state.level(), state.transfers().is_retired, state.fences());
+    let read = |state: &State| (state.level(), state.transfers().is_decommissioned, state.fences());
     let (level, is_retired, fences) = replica.read(read).filter(|_| is_current).ok_or(Denial::NoQuorum)?;
     if level < LEVEL_MIN {
         return Err(Denial::Level(level));

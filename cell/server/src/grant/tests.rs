@@ -12,9 +12,9 @@ use tokio::sync::{Mutex, mpsc, watch};
 use tokio::time::sleep;
 
 use super::Grants;
-use super::frames::{Answer, Denial, Grant};
+use super::frames::{Denial, Grant, Response};
 use crate::cell_view::CellView;
-use crate::peers::{Belonging, Mesh, Purpose};
+use crate::peers::{LocalIdentity, Mesh, Purpose};
 
 const SECOND: Duration = Duration::from_secs(1);
 const CELL_TIME: Timestamp = Timestamp::from_millis(9_000);
@@ -53,13 +53,13 @@ fn grant() -> Grant {
 }
 
 /// Starts a gateway whose only seed responds with the returned sender's value.
-fn start(first: Answer) -> (Arc<Grants>, Arc<Mesh>, watch::Sender<Answer>) {
+fn start(first: Response) -> (Arc<Grants>, Arc<Mesh>, watch::Sender<Response>) {
     let (dialled, waiting) = mpsc::channel(4);
     let machine = Arc::new(Machine(dialled, Mutex::new(waiting)));
-    let own = Belonging::of_gateway("local".parse().unwrap(), "gateway-0", "secret".into());
-    let seed = Belonging { cell: "c0".parse().unwrap(), replica: "c0-0".parse().unwrap(), ..own.clone() };
-    let (answer, seeds) = (watch::Sender::new(first), vec![seed.replica.clone()]);
-    let (mut accepted, script) = (Mesh::new(machine.clone(), seed).listen(), answer.subscribe());
+    let own = LocalIdentity::of_gateway("local".parse().unwrap(), "gateway-0", "secret".into());
+    let seed = LocalIdentity { cell: "c0".parse().unwrap(), replica: "c0-0".parse().unwrap(), ..own.clone() };
+    let (response, seeds) = (watch::Sender::new(first), vec![seed.replica.clone()]);
+    let (mut accepted, script) = (Mesh::new(machine.clone(), seed).listen(), response.subscribe());
     tokio::spawn(async move {
         while let Some(mut caller) = accepted.recv().await {
             assert!(caller.purpose == Purpose::Grant && caller.from.replica.is_gateway());
@@ -71,36 +71,36 @@ fn start(first: Answer) -> (Arc<Grants>, Arc<Mesh>, watch::Sender<Answer>) {
     });
     let (grants, mesh) = (Grants::new(machine.clone()), Mesh::new(machine.clone(), own));
     tokio::spawn(grants.clone().follow(mesh.clone(), Arc::default(), seeds, machine));
-    (grants, mesh, answer)
+    (grants, mesh, response)
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_gateway_takes_time_level_keys_and_fences_from_its_grant() {
-    let (grants, mesh, _answer) = start(Ok(grant()));
+    let (grants, mesh, _response) = start(Ok(grant()));
     sleep(SECOND / 2).await;
     assert_eq!((grants.time(), grants.level()), (CELL_TIME.plus(SECOND / 2), Level::OLDEST));
     assert_eq!(grants.signing_keys(), Some(grant().keys));
-    assert!(mesh.standing().refuses(&"c1".parse().unwrap(), Incarnation::FIRST));
+    assert!(mesh.fencing().refuses(&"c1".parse().unwrap(), Incarnation::FIRST));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_gateway_names_the_level_that_it_waits_for() {
-    let (grants, _, answer) = start(Err(Denial::Level(Level::new(4))));
+    let (grants, _, response) = start(Err(Denial::Level(Level::new(4))));
     sleep(SECOND).await;
     let why = grants.why_none_within(SECOND).unwrap();
     assert!(why.contains("c0-0: its cell is at feature level 4, and gateways need level 5"), "{why}");
     assert!(grants.is_joining() && grants.contact().borrow().why_lost().is_none());
 
-    answer.send_modify(|answer| *answer = Ok(grant()));
+    response.send_modify(|response| *response = Ok(grant()));
     sleep(SECOND).await;
     assert_eq!(grants.why_none_within(2 * SECOND), None);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_level_that_the_gateway_does_not_support_cuts_it_off() {
-    let (grants, _, answer) = start(Ok(grant()));
+    let (grants, _, response) = start(Ok(grant()));
     sleep(SECOND / 2).await;
-    answer.send_modify(|answer| *answer = Ok(Grant { level: Level::new(99), ..grant() }));
+    response.send_modify(|response| *response = Ok(Grant { level: Level::new(99), ..grant() }));
     sleep(SECOND).await;
     assert!(grants.contact().borrow().why_lost().unwrap().contains("feature level 99"));
     assert_eq!(grants.level(), Level::OLDEST);
@@ -108,9 +108,9 @@ async fn a_level_that_the_gateway_does_not_support_cuts_it_off() {
 
 #[tokio::test(start_paused = true)]
 async fn a_fenced_replica_is_not_followed() {
-    let (grants, mesh, _answer) = start(Ok(grant()));
+    let (grants, mesh, _response) = start(Ok(grant()));
     sleep(SECOND / 2).await;
-    mesh.standing().fence(&"c0".parse().unwrap(), Era::new(6));
+    mesh.fencing().fence(&"c0".parse().unwrap(), Era::new(6));
     sleep(3 * SECOND).await;
     // The gateway's next handshake has passed the fence on to the replica.
     let why = grants.why_none_within(3 * SECOND).unwrap();
@@ -119,7 +119,7 @@ async fn a_fenced_replica_is_not_followed() {
 
 #[test]
 fn grants_have_their_golden_bytes() {
-    let bytes = |answer: Answer| postcard::to_stdvec(&answer).unwrap();
+    let bytes = |response: Response| postcard::to_stdvec(&response).unwrap();
     let golden = [&[0, 0xa8, 0x46, 5, 1, 7][..], &[3; 32], &[4; 32], b"\x01\x02\x01\x02c1\x06"].concat();
     assert_eq!(bytes(Ok(grant())), golden);
     let denials = [Denial::Level(Level::new(4)), Denial::NoQuorum, Denial::NoKey, Denial::Retired];
@@ -129,5 +129,5 @@ fn grants_have_their_golden_bytes() {
 
 #[test]
 fn the_frames_of_the_last_release_are_understood() {
-    crate::released_frames::assert_all("grant < data", crate::released_frames::is::<Answer>);
+    crate::released_frames::assert_all("grant < data", crate::released_frames::is::<Response>);
 }

@@ -19,26 +19,26 @@ const PROFILES_WITHIN: Duration = Duration::from_secs(8);
 impl Home {
     /// In the order of `users`.
     pub(super) async fn profiles(&self, users: &[UserId]) -> Result<Vec<Profile>, Failure> {
-        let found = timeout(PROFILES_WITHIN, self.collect_profiles(users)).await.map_err(|_| {
+        let by_user = timeout(PROFILES_WITHIN, self.collect_profiles(users)).await.map_err(|_| {
             Failure::of(ErrorCode::Unavailable, "the home cell of one of these users is unavailable; retry later")
         })??;
-        Ok(users.iter().map(|user| found[user].clone()).collect())
+        Ok(users.iter().map(|user| by_user[user].clone()).collect())
     }
 
     /// Makes one call per cell. A user who has moved meanwhile is left for the next round.
     async fn collect_profiles(&self, users: &[UserId]) -> Result<BTreeMap<UserId, Profile>, Failure> {
-        let mut found = BTreeMap::new();
+        let mut by_user = BTreeMap::new();
         loop {
             let mut by_cell = BTreeMap::<_, BTreeSet<_>>::new();
-            for user in users.iter().filter(|user| !found.contains_key(*user)) {
+            for user in users.iter().filter(|user| !by_user.contains_key(*user)) {
                 by_cell.entry(self.router.owner(user.placement())).or_default().insert(user.clone());
             }
             if by_cell.is_empty() {
-                return Ok(found);
+                return Ok(by_user);
             }
             let calls: Vec<_> = by_cell.into_values().map(|users| self.profiles_in_cell(users)).collect();
             let profiles = try_join_all(calls).await?;
-            found.extend(profiles.into_iter().flatten().map(|profile| (profile.user.clone(), profile)));
+            by_user.extend(profiles.into_iter().flatten().map(|profile| (profile.user.clone(), profile)));
         }
     }
 
@@ -46,6 +46,6 @@ impl Home {
     async fn profiles_in_cell(&self, mut users: BTreeSet<UserId>) -> Result<Vec<Profile>, Failure> {
         let Some(first) = users.pop_first() else { return Ok(Vec::new()) };
         let op = UserOp::Profiles { others: users.into_iter().collect() };
-        self.router.ask(first.placement(), Request::User(first, op)).await?.parse()
+        self.router.call(first.placement(), Request::User(first, op)).await?.parse()
     }
 }

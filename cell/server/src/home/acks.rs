@@ -23,7 +23,7 @@ const STEPS_MAX: usize = 10;
 const DEVICES_PER_ROUND_MAX: usize = 2_000;
 
 /// The number of devices that justifies a separate entry.
-const WORTH_AN_ENTRY: usize = 200;
+const DEVICES_PER_ENTRY_MIN: usize = 200;
 
 /// Half a minute of rounds. There are fewer connections, but a client that acks without a connection can name any
 /// device.
@@ -49,7 +49,7 @@ struct Round {
 
 impl PendingAcks {
     /// Records that a device has everything up to `acked`, or is still connected.
-    pub(super) fn note(&mut self, user: &UserId, device: &DeviceId, acked: Useq) {
+    pub(super) fn record(&mut self, user: &UserId, device: &DeviceId, acked: Useq) {
         let known = self.devices.entry((user.clone(), device.clone())).or_insert(acked);
         *known = acked.max(*known);
     }
@@ -59,7 +59,7 @@ impl PendingAcks {
     pub(super) fn take(&mut self, now: Instant) -> (Vec<DeviceAck>, Instant) {
         let next = Round { began: now, devices: self.len().min(DEVICES_PER_ROUND_MAX), taken: 0 };
         let Round { began, devices, taken } = self.round.take().unwrap_or(next);
-        let steps = (devices / WORTH_AN_ENTRY).clamp(1, STEPS_MAX);
+        let steps = (devices / DEVICES_PER_ENTRY_MIN).clamp(1, STEPS_MAX);
         let end_of = |step: usize| began + ROUND * step as u32 / steps as u32;
         let step = (1..steps).find(|step| now < end_of(*step)).unwrap_or(steps);
         let due = devices * step / steps;
@@ -79,9 +79,9 @@ impl PendingAcks {
     }
 
     /// Requeues acks whose entry failed or was applied only in part, unless a later ack is waiting.
-    pub(super) fn put_back(&mut self, devices: Vec<DeviceAck>) {
+    pub(super) fn requeue(&mut self, devices: Vec<DeviceAck>) {
         for DeviceAck { user, device, acked } in devices {
-            self.note(&user, &device, acked);
+            self.record(&user, &device, acked);
         }
     }
 
@@ -114,7 +114,7 @@ mod tests {
         let (mut acks, mut entries, mut now) = (PendingAcks::default(), Vec::new(), Instant::now());
         let end = now + ROUND * rounds;
         while now < end {
-            users.iter().for_each(|user| acks.note(user, &device, Useq::new(1)));
+            users.iter().for_each(|user| acks.record(user, &device, Useq::new(1)));
             let (taken, next_at) = acks.take(now);
             entries.push(taken);
             now = next_at.max(now + writing);
@@ -133,12 +133,12 @@ mod tests {
     }
 
     #[test]
-    fn everybody_has_a_turn_though_others_ack_all_the_time() {
-        let mut seen = BTreeMap::new();
+    fn no_device_starves_while_others_ack_continuously() {
+        let mut counts = BTreeMap::new();
         for ack in entries(3 * DEVICES_PER_ROUND_MAX, 6, Duration::ZERO).into_iter().flatten() {
-            *seen.entry(ack.user).or_insert(0) += 1;
+            *counts.entry(ack.user).or_insert(0) += 1;
         }
-        assert!(seen.len() == 3 * DEVICES_PER_ROUND_MAX && seen.values().all(|count| *count == 2));
+        assert!(counts.len() == 3 * DEVICES_PER_ROUND_MAX && counts.values().all(|count| *count == 2));
     }
 
     #[test]
@@ -146,13 +146,13 @@ mod tests {
         let (user, device) = ("alice".parse().unwrap(), "phone".parse().unwrap());
         let mut acks = PendingAcks::default();
         for acked in [3, 9, 5] {
-            acks.note(&user, &device, Useq::new(acked));
+            acks.record(&user, &device, Useq::new(acked));
         }
         let (taken, _) = acks.take(Instant::now());
         assert_eq!(taken, [DeviceAck { user: user.clone(), device: device.clone(), acked: Useq::new(9) }]);
         assert_eq!(acks.len(), 0);
-        acks.note(&user, &device, Useq::new(10));
-        acks.put_back(taken);
+        acks.record(&user, &device, Useq::new(10));
+        acks.requeue(taken);
         assert_eq!(acks.take(Instant::now()).0[0].acked, Useq::new(10));
     }
 }

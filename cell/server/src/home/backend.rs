@@ -22,9 +22,9 @@ impl Home {
 
     /// Returns once the command is durable and applied. The reply is never [`Reply::Rejected`].
     pub(crate) async fn commit(&self, command: Command) -> Result<Reply, Failure> {
-        let commit = self.meters.commit_begins();
+        let commit = self.meters.start_commit();
         let outcome = self.replica.propose(command).await;
-        commit.ends();
+        commit.finish();
         match outcome {
             Ok(Reply::Rejected(rejection)) => Err(refusal(rejection)),
             Ok(reply) => Ok(reply),
@@ -33,13 +33,13 @@ impl Home {
     }
 
     /// Refuses a command that adds data while the volumes are nearly full.
-    pub(crate) fn check_room(&self) -> Result<(), Failure> {
-        if self.replica.is_full() && self.leads() { Err(failure(disk_full())) } else { Ok(()) }
+    pub(crate) fn check_space(&self) -> Result<(), Failure> {
+        if self.replica.is_full() && self.is_leader() { Err(failure(disk_full())) } else { Ok(()) }
     }
 }
 
 pub(crate) fn failure(error: HomeError) -> Failure {
-    let HomeError { code, retry_ms, message, elsewhere } = error;
+    let HomeError { code, retry_ms, message, is_misrouted: elsewhere } = error;
     Failure { retry_ms, elsewhere, ..Failure::of(code, message) }
 }
 

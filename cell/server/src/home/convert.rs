@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use cell_api::model::{Profile, Raw};
 use cell_core::stored::{Amendment, MailboxEntry, MailboxKind, Message};
-use cell_core::view::{ConversationPage, History, HistoryPage, Why};
-use cell_core::{Page, ReadUpto, Said};
+use cell_core::view::{ConversationPage, FreshReason, History, HistoryPage};
+use cell_core::{Page, ReadUpto, SentMessages};
 use cell_protocol::server::{MemberView, PageMore, ReceiptView};
 use cell_protocol::{
     Answer, Conversation, Event, EventKind, ProfileView, ServerFrame, Snapshot, WhyFresh, write_server,
@@ -67,7 +67,7 @@ fn event_kind(kind: &MailboxKind) -> EventKind {
         MailboxKind::Timer { conversation, ttl, by, ts } => {
             EventKind::Timer { conversation: *conversation, ttl: *ttl, by: by.clone(), ts: *ts }
         }
-        MailboxKind::Shown { to } => EventKind::Shown { to: *to },
+        MailboxKind::AudienceChanged { to } => EventKind::Shown { to: *to },
         MailboxKind::Notice(notice) => EventKind::Notice(notice.clone()),
         MailboxKind::WithData { group, data } => {
             let mut kind = event_kind(group);
@@ -183,12 +183,12 @@ pub(super) fn receipts(conversation: ConversationId, page: Page<ReadUpto>) -> An
     Answer::Receipts { conversation, receipts, next: next(page.next) }
 }
 
-pub(super) fn why(why: Why) -> WhyFresh {
+pub(super) fn why(why: FreshReason) -> WhyFresh {
     match why {
-        Why::New => WhyFresh::New,
-        Why::Trimmed => WhyFresh::Trimmed,
-        Why::Epoch => WhyFresh::Epoch,
-        Why::Ahead => WhyFresh::Ahead,
+        FreshReason::New => WhyFresh::New,
+        FreshReason::Trimmed => WhyFresh::Trimmed,
+        FreshReason::Epoch => WhyFresh::Epoch,
+        FreshReason::Ahead => WhyFresh::Ahead,
     }
 }
 
@@ -209,8 +209,8 @@ pub(crate) fn history(conversation: ConversationId, page: HistoryPage, history: 
 }
 
 /// A page of the messages that one user sent.
-pub(crate) fn said(conversation: ConversationId, said: &Said) -> Answer {
-    page(conversation, said.messages.clone(), PageMore::OneWay(said.next.is_some()))
+pub(crate) fn sent_messages(conversation: ConversationId, sent: &SentMessages) -> Answer {
+    page(conversation, sent.messages.clone(), PageMore::OneWay(sent.next.is_some()))
 }
 
 pub(super) fn page(conversation: ConversationId, messages: Vec<Message>, more: PageMore) -> Answer {
@@ -238,7 +238,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_the_heads_of_a_group_only_the_newest_is_shown() {
+    fn only_the_newest_head_of_a_group_is_sent() {
         let group = |mid| ConversationId::group(&"alice".parse().unwrap(), MessageId::from_u128(mid));
         let head = |useq, mid| {
             let kind = MailboxKind::Head { conversation: group(mid), cseq: Cseq::new(useq), eseq: Eseq::new(useq) };

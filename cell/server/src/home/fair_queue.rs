@@ -72,7 +72,7 @@ pub(super) struct FairQueue<J> {
     /// The last two distinct light users, newest first, and when they were seen.
     light: [Option<(UserId, Instant)>; 2],
     bytes: usize,
-    tidy_at: usize,
+    evict_at: usize,
 }
 
 struct Lane<J> {
@@ -109,14 +109,14 @@ impl<J> Lane<J> {
 
 impl<J> FairQueue<J> {
     pub(super) fn new() -> Self {
-        Self { users: HashMap::new(), listed: VecDeque::new(), light: [None, None], bytes: 0, tidy_at: KEPT_MIN }
+        Self { users: HashMap::new(), listed: VecDeque::new(), light: [None, None], bytes: 0, evict_at: KEPT_MIN }
     }
 
     /// Whether a command starts at once. Its work is then in flight until [`Self::end`].
     pub(super) fn try_start(&mut self, user: &UserId, work: u64, now: Instant) -> bool {
-        if self.users.len() >= self.tidy_at {
+        if self.users.len() >= self.evict_at {
             self.users.retain(|_, lane| lane.is_listed || lane.in_flight > 0 || lane.paid_at > now);
-            self.tidy_at = KEPT_MIN.max(2 * self.users.len());
+            self.evict_at = KEPT_MIN.max(2 * self.users.len());
         }
         let is_shared = self.has_light_user_beside(user, now);
         let lane = self.users.entry(user.clone()).or_insert_with(|| Lane::new(now));

@@ -60,11 +60,11 @@ impl Home {
         let by = Requester::Client { may_start_direct: self.application.permissions.start_direct };
         let reserve = ReserveFile { uploader, to, request, name, size, by };
         let key = FileKey { conversation: reserve.conversation(), file: reserve.file() };
-        let (home, commit) = (self.clone(), self.meters.commit_begins());
+        let (home, commit) = (self.clone(), self.meters.start_commit());
         self.replica.submit(FileCommand::Reserve(reserve).into(), move |outcome| {
-            commit.ends();
+            commit.finish();
             if !matches!(outcome, Ok(Reply::Reserved { again: false })) {
-                home.pacing.give_back(cost);
+                home.pacing.refund(cost);
             }
             answer(match outcome {
                 Ok(Reply::Rejected(rejection)) => Err(rejected(rejection)),
@@ -128,7 +128,7 @@ impl Home {
                 .await
             }
             FileOp::Send(message, attached) => {
-                self.check_room()?;
+                self.check_space()?;
                 self.send_for_backend(id, message, attached).await
             }
             FileOp::Link(file) => {
@@ -142,7 +142,7 @@ impl Home {
                 self.commit(FileCommand::Complete { conversation: id, file, content }.into()).await?;
                 let info: FileInfo = self.read_confirmed(|state| state.file(id, file, now)).await?;
                 if let Some(content) = &info.content {
-                    files.note_uploaded(
+                    files.record_upload(
                         Object { key: FileKey { conversation: id, file }, upload: content.upload },
                         info.size,
                     );
@@ -184,7 +184,7 @@ impl Home {
 
     async fn reserve_for_backend(&self, reserve: ReserveFile) -> Outcome {
         let files = self.store_for(reserve.size).map_err(failure)?;
-        self.check_room()?;
+        self.check_space()?;
         let (conv, file, share) = (reserve.conversation(), reserve.file(), self.share_of(&reserve.uploader));
         self.commit(FileCommand::Reserve(reserve).into()).await?;
         let signed = files.urls.upload(FileKey { conversation: conv, file }, share, self.replica.time());
@@ -216,13 +216,13 @@ fn inspect_all(
     ids: &[FileId],
     now: Timestamp,
 ) -> Result<Result<Vec<Option<FileInfo>>, Rejection>, cell_core::Error> {
-    let mut found = Vec::with_capacity(ids.len());
+    let mut infos = Vec::with_capacity(ids.len());
     for file in ids {
-        found.push(match state.file(id, *file, now)? {
+        infos.push(match state.file(id, *file, now)? {
             Ok(info) => Some(info),
             Err(Rejection::NoSuchFile) => None,
             Err(rejection) => return Ok(Err(rejection)),
         });
     }
-    Ok(Ok(found))
+    Ok(Ok(infos))
 }

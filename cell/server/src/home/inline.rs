@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use super::convert;
 use super::service::Home;
-use super::table::Place;
+use super::table::SessionKey;
 
 /// The session's other events wait as long, so this is little more than a round trip between busy cells.
 const FETCH_MAX: Duration = Duration::from_millis(50);
@@ -35,7 +35,7 @@ impl Announced {
     /// Returns the event after which the session lacks messages.
     pub(super) fn advance(&mut self, head: Head) -> Eseq {
         let known = self.0.iter().position(|(group, _)| *group == head.conversation);
-        let before = known.or((self.0.len() == GROUPS_MAX).then_some(0)).map(|place| self.0.remove(place));
+        let before = known.or((self.0.len() == GROUPS_MAX).then_some(0)).map(|index| self.0.remove(index));
         self.0.push((head.conversation, head.eseq));
         known.and(before).map_or(Eseq::new(head.eseq.get().saturating_sub(1)), |(_, eseq)| eseq)
     }
@@ -50,7 +50,7 @@ pub(super) struct Head {
 
 /// A session whose next event is a `head`.
 pub(super) struct Reader {
-    pub(super) place: Place,
+    pub(super) session_key: SessionKey,
     pub(super) user: UserKey,
     pub(super) useq: Useq,
     pub(super) after: Eseq,
@@ -94,7 +94,7 @@ impl Home {
         let tail = Tail { conversation: head.conversation, readers, after, upto: head.eseq };
         let page = match self.read_own_tail(&tail) {
             Some(page) => Some(page),
-            None => self.ask_for_tail(tail).await,
+            None => self.request_tail(tail).await,
         };
         match page {
             Some(Answer::Page { messages, .. }) => Some(messages),
@@ -111,8 +111,8 @@ impl Home {
         Some(convert::page(*conversation, messages, PageMore::OneWay(false)))
     }
 
-    async fn ask_for_tail(&self, tail: Tail) -> Option<Answer> {
-        let outcome = timeout(FETCH_MAX, self.router.ask(tail.conversation.home(), Request::Tail(tail))).await;
+    async fn request_tail(&self, tail: Tail) -> Option<Answer> {
+        let outcome = timeout(FETCH_MAX, self.router.call(tail.conversation.home(), Request::Tail(tail))).await;
         let Json(page) = outcome.ok()?.ok()?;
         match parse_server(str::from_utf8(&page).ok()?).ok()? {
             ServerFrame::Answer { answer, .. } => Some(answer),
@@ -122,19 +122,19 @@ impl Home {
 
     fn release(&self, head: Head, readers: &[Reader], messages: &[Message]) {
         let (mut inner, mut behind) = (self.lock(), Vec::new());
-        for Reader { place, useq, after, .. } in readers {
-            let Some(subscription) = inner.table.get_mut(*place) else { continue };
+        for Reader { session_key, useq, after, .. } in readers {
+            let Some(subscription) = inner.table.get_mut(*session_key) else { continue };
             // An ack may have caused the plain `head` to be sent meanwhile.
-            if subscription.hears(*useq) {
+            if subscription.on_appended(*useq) {
                 let kind = head.event(*after, messages);
-                subscription.sends(*useq, convert::head_len(&kind));
+                subscription.record_sent(*useq, convert::head_len(&kind));
                 self.meters.events_sent(1);
                 let events = vec![Event { useq: *useq, covers: 1, kind }];
-                subscription.outlet.push(FromHome::Events { session: place.1, events });
+                subscription.sink.push(FromHome::Events { session: session_key.1, events });
             }
-            behind.extend(subscription.wants_more().then_some(*place));
+            behind.extend(subscription.wants_more().then_some(*session_key));
         }
         drop(inner);
-        behind.into_iter().for_each(|place| self.catch_up(place));
+        behind.into_iter().for_each(|session_key| self.catch_up(session_key));
     }
 }

@@ -14,11 +14,11 @@ use cell_types::{Era, KeyRange, PlacementKey};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use super::missed::Missed;
-use super::outlet::LinkId;
+use super::reply_sink::LinkId;
 use super::service::Home;
 use super::subscription::Subscription;
-use super::table::Place;
+use super::table::SessionKey;
+use super::update_buffer::UpdateBuffer;
 
 /// The sessions that are processed before other tasks run: a millisecond or two of work.
 const SESSIONS_AT_A_TIME: usize = 256;
@@ -28,77 +28,77 @@ impl Home {
     pub fn drop_link(self: &Arc<Self>, link: LinkId) {
         let mut inner = self.lock();
         inner.presence.forget_link(link);
-        let (home, places) = (self.clone(), inner.table.end_link(link));
-        spawn(in_turn(places, move |place| drop(home.lock().table.remove(place))));
+        let (home, session_keys) = (self.clone(), inner.table.close_link(link));
+        spawn(for_each_yielding(session_keys, move |session_key| drop(home.lock().table.remove(session_key))));
     }
 
     /// Handles the loss of leadership. Sessions subscribe again at the new leader.
-    pub(super) fn abdicate(&self) {
+    pub(super) fn step_down(&self) {
         let mut inner = self.lock();
         inner.acks.clear();
-        inner.missed = Missed::default();
+        inner.updates = UpdateBuffer::default();
         // Covers a watcher whose request is being answered right now.
-        inner.tenure.begin(KeyRange::ALL, Instant::now());
+        inner.ownership.begin(KeyRange::ALL, Instant::now());
         // If this replica leads again already, watchers have returned by now. They are asked to watch again once it has
         // caught up.
-        if !self.leads() {
+        if !self.is_leader() {
             let presence = take(&mut inner.presence);
             spawn(run_blocking(move || drop(presence)));
         }
         // Sessions that subscribed meanwhile, because this replica leads again, also have to subscribe again.
-        spawn(in_turn(inner.table.drain(), send_away));
+        spawn(for_each_yielding(inner.table.drain(), redirect));
     }
 
     /// Redirects the sessions of ranges that have moved to their new home. Their watchers are redirected by the next
     /// presence pass.
-    pub(super) async fn let_go(self: Arc<Self>) {
+    pub(super) async fn evict_moved_sessions(self: Arc<Self>) {
         let mut changes = self.cell_changes();
         let mut before: Option<Vec<OwnedRange>> = None;
         while changes.changed().await.is_ok() {
             let Some(ranges) = self.replica.read(|state| state.ranges().to_vec()) else { continue };
             let continued = continued(&ranges, before.as_deref().unwrap_or_default());
-            let places = self.lock().table.places_in(&outside(&continued));
+            let session_keys = self.lock().table.sessions_in(&outside(&continued));
             let home = self.clone();
             // This also applies if the range is back by then, because subscribing again is harmless.
-            spawn(in_turn(places, move |place| {
-                let gone = home.lock().table.remove(place);
-                if let Some(gone) = gone {
-                    send_away((place, gone));
+            spawn(for_each_yielding(session_keys, move |session_key| {
+                let removed = home.lock().table.remove(session_key);
+                if let Some(removed) = removed {
+                    redirect((session_key, removed));
                 }
             }));
             // The range may have been split or merged since, or frozen before this process started. False positives are
             // harmless.
-            let was_taken_back = |(range, epoch): &&OwnedRange| {
+            let was_aborted = |(range, epoch): &&OwnedRange| {
                 before.as_ref().is_none_or(|before| {
                     before.iter().any(|(known, earlier)| known.overlaps(*range) && earlier < epoch)
                 })
             };
-            for (range, _) in ranges.iter().filter(was_taken_back) {
-                spawn(self.clone().go_on_after_freeze(*range));
+            for (range, _) in ranges.iter().filter(was_aborted) {
+                spawn(self.clone().resume_after_freeze(*range));
             }
             before = Some(ranges);
         }
     }
 
     /// Resumes a range whose move was aborted. Reads, watches, acks and pushes had no effect while it was frozen.
-    async fn go_on_after_freeze(self: Arc<Self>, range: KeyRange) {
+    async fn resume_after_freeze(self: Arc<Self>, range: KeyRange) {
         if let Some(pushes) = self.pushes() {
             pushes.scan(range);
         }
         // Sessions that tried to open meanwhile are about to retry.
-        self.lock().tenure.begin(range, Instant::now());
-        self.lock().presence.thaw(range);
-        let places = self.lock().table.places_in(&[range]);
-        in_turn(&places, |place| self.catch_up(*place)).await;
-        in_turn(places, |place| self.note_ack_unless_written(place)).await;
+        self.lock().ownership.begin(range, Instant::now());
+        self.lock().presence.unfreeze(range);
+        let session_keys = self.lock().table.sessions_in(&[range]);
+        for_each_yielding(&session_keys, |session_key| self.catch_up(*session_key)).await;
+        for_each_yielding(session_keys, |session_key| self.queue_ack_unless_written(session_key)).await;
     }
 
     /// Queuing the acks of all idle sessions would delay new acks for many seconds.
-    fn note_ack_unless_written(&self, place: Place) {
+    fn queue_ack_unless_written(&self, session_key: SessionKey) {
         let ack_of = |known: &mut Subscription| (known.user.clone(), known.device.clone(), known.acked());
-        let Some((user, device, acked)) = self.lock().table.get_mut(place).map(ack_of) else { return };
+        let Some((user, device, acked)) = self.lock().table.get_mut(session_key).map(ack_of) else { return };
         if !self.has_ack(&user, &device, acked) {
-            self.lock().acks.note(&user, &device, acked);
+            self.lock().acks.record(&user, &device, acked);
         }
     }
 }
@@ -123,11 +123,11 @@ pub(super) fn is_within(ranges: &[OwnedRange], key: PlacementKey) -> bool {
     ranges.iter().any(|(range, _)| range.contains(key))
 }
 
-fn send_away(((_, session), gone): (Place, Subscription)) {
-    gone.outlet.push(FromHome::NotNow { session });
+fn redirect(((_, session), removed): (SessionKey, Subscription)) {
+    removed.sink.push(FromHome::RetryLater { session });
 }
 
-async fn in_turn<T>(sessions: impl IntoIterator<Item = T>, mut each: impl FnMut(T)) {
+async fn for_each_yielding<T>(sessions: impl IntoIterator<Item = T>, mut each: impl FnMut(T)) {
     for (session, count) in sessions.into_iter().zip(1usize..) {
         each(session);
         if count.is_multiple_of(SESSIONS_AT_A_TIME) {
@@ -147,10 +147,10 @@ mod tests {
 
     #[test]
     fn sessions_outlast_a_new_epoch_but_not_a_new_era() {
-        let [taken_back, restored] = [0, 1].map(KeyRange::of_slice);
+        let [aborted, restored] = [0, 1].map(KeyRange::of_slice);
         let first = cell_types::Epoch::new(1);
-        let now = [(taken_back, first.next()), (restored, Era::new(1_800_000_000).epoch())];
-        assert_eq!(continued(&now, &[(taken_back, first), (restored, first)]), now[..1]);
+        let now = [(aborted, first.next()), (restored, Era::new(1_800_000_000).epoch())];
+        assert_eq!(continued(&now, &[(aborted, first), (restored, first)]), now[..1]);
     }
 
     #[test]
@@ -162,9 +162,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn other_tasks_run_while_a_crowd_leaves_and_nobody_is_left() {
+    async fn other_tasks_run_while_many_sessions_are_removed() {
         let left = Cell::new(0);
-        let mut leaving = pin!(in_turn(0..=2 * SESSIONS_AT_A_TIME, |_| left.set(left.get() + 1)));
+        let mut leaving = pin!(for_each_yielding(0..=2 * SESSIONS_AT_A_TIME, |_| left.set(left.get() + 1)));
         let mut steps = Vec::new();
         while poll!(leaving.as_mut()).is_pending() {
             steps.push(left.get());

@@ -14,10 +14,10 @@ use tokio::time::Instant;
 use super::peaks::{Peaks, Weights};
 
 /// After this time an entry has a weight of 1/e: short enough to follow users, and long enough to be stable.
-const FADING: Duration = Duration::from_secs(30);
+const DECAY_TIME: Duration = Duration::from_secs(30);
 
 /// The window for the current load. It is long enough to hold some hundred sampled keys.
-const LATELY: Duration = Duration::from_secs(3);
+const RECENT_WINDOW: Duration = Duration::from_secs(3);
 
 /// Older entries have a weight of a fiftieth, and are dropped.
 const AGE_MAX: Duration = Duration::from_secs(120);
@@ -39,7 +39,7 @@ const MEASURING: Duration = Duration::from_secs(15);
 const SETTLING: Duration = Duration::from_secs(8);
 
 /// The number of evenly spread keys that represent the expected load of an incoming range.
-const EXPECTED: u128 = 64;
+const SEED_KEYS: u128 = 64;
 
 /// The bytes by which a range grows with each mailbox entry, for messages of up to some hundred bytes.
 pub(super) const ENTRY_BYTES_MIN: usize = 500;
@@ -48,10 +48,10 @@ pub(super) const ENTRY_BYTES_MIN: usize = 500;
 const MIDDLE_MIN: usize = 64;
 
 #[derive(Default)]
-pub(super) struct Loads(Mutex<Known>);
+pub(super) struct Loads(Mutex<Inner>);
 
 #[derive(Default)]
-struct Known {
+struct Inner {
     entries: Sample,
     peaks: Peaks,
     /// When this leader took over from another one, and the ranges that the cell had then. It knows the whole history
@@ -61,73 +61,73 @@ struct Known {
 
 /// Keeps one in every `step` entries.
 struct Sample {
-    kept: VecDeque<Kept>,
-    noted: u64,
+    keys: VecDeque<SampledKey>,
+    count: u64,
     /// Halved and doubled with the load, so that the sample is neither small nor large.
     step: u32,
 }
 
-struct Kept {
+struct SampledKey {
     at: Instant,
     key: PlacementKey,
     /// The number of entries that it represents.
-    stands_for: f64,
+    weight: f64,
     /// The size of each of those entries.
     bytes: usize,
     /// The entries were not observed here, but represent the earlier load of an incoming range.
-    is_past: bool,
+    is_inherited: bool,
 }
 
 impl Default for Sample {
     fn default() -> Self {
-        Self { kept: VecDeque::new(), noted: 0, step: 1 }
+        Self { keys: VecDeque::new(), count: 0, step: 1 }
     }
 }
 
 impl Sample {
-    fn note(&mut self, key: PlacementKey, bytes: usize) {
-        self.noted += 1;
-        if self.noted.wrapping_mul(GOLDEN) > u64::MAX / u64::from(self.step) {
+    fn record(&mut self, key: PlacementKey, bytes: usize) {
+        self.count += 1;
+        if self.count.wrapping_mul(GOLDEN) > u64::MAX / u64::from(self.step) {
             return;
         }
         let at = Instant::now();
-        while self.kept.front().is_some_and(|oldest| at.duration_since(oldest.at) > AGE_MAX) {
-            self.kept.pop_front();
+        while self.keys.front().is_some_and(|oldest| at.duration_since(oldest.at) > AGE_MAX) {
+            self.keys.pop_front();
         }
-        if self.kept.len() >= SAMPLE_MAX {
+        if self.keys.len() >= SAMPLE_MAX {
             let mut is_odd = false;
-            self.kept.retain_mut(|kept| {
+            self.keys.retain_mut(|sampled| {
                 is_odd = !is_odd;
-                kept.stands_for *= 2.0;
+                sampled.weight *= 2.0;
                 is_odd
             });
             self.step *= 2;
-        } else if self.step > 1 && self.kept.len() < SAMPLE_MAX / 4 {
+        } else if self.step > 1 && self.keys.len() < SAMPLE_MAX / 4 {
             self.step /= 2;
         }
-        self.kept.push_back(Kept { at, key, stands_for: self.step.into(), bytes, is_past: false });
+        self.keys.push_back(SampledKey { at, key, weight: self.step.into(), bytes, is_inherited: false });
     }
 
     /// The current weight of each sampled key. Entries that were observed here before `since` are ignored.
     fn weights(&self, since: Option<Instant>) -> Weights {
         let now = Instant::now();
-        let fades = |kept: &Kept| kept.stands_for * (-(now - kept.at).div_duration_f64(FADING)).exp();
-        let counts = |kept: &&Kept| kept.is_past || since.is_none_or(|since| kept.at >= since);
-        self.kept.iter().filter(counts).map(|kept| (kept.key, fades(kept))).collect()
+        let decayed = |sampled: &SampledKey| sampled.weight * (-(now - sampled.at).div_duration_f64(DECAY_TIME)).exp();
+        let counts = |sampled: &&SampledKey| sampled.is_inherited || since.is_none_or(|since| sampled.at >= since);
+        self.keys.iter().filter(counts).map(|sampled| (sampled.key, decayed(sampled))).collect()
     }
 }
 
 impl Loads {
     /// Records a mailbox entry of `len` bytes for a user with this key.
-    pub(super) fn note(&self, key: PlacementKey, len: usize) {
-        self.lock().entries.note(key, len.max(ENTRY_BYTES_MIN));
+    pub(super) fn record(&self, key: PlacementKey, len: usize) {
+        self.lock().entries.record(key, len.max(ENTRY_BYTES_MIN));
     }
 
     /// Starts to measure as the leader, and discards what this replica observed as a follower. `ranges` had load under
     /// another leader.
     pub(super) fn take_over(&self, ranges: Vec<KeyRange>) {
         let taken_over = (!ranges.is_empty()).then(|| (Instant::now(), ranges));
-        *self.lock() = Known { taken_over, ..Known::default() };
+        *self.lock() = Inner { taken_over, ..Inner::default() };
     }
 
     pub(super) fn is_measuring(&self) -> bool {
@@ -135,59 +135,59 @@ impl Loads {
     }
 
     /// Seeds the load of an incoming range with its load in the source cell, in thousandths of an entry per second.
-    pub(super) fn expect(&self, range: KeyRange, load: u64) {
-        let mut known = self.lock();
+    pub(super) fn seed(&self, range: KeyRange, load: u64) {
+        let mut inner = self.lock();
         // The range may have been here a moment ago, and `load` covers that time too.
-        known.entries.kept.retain(|kept| !range.contains(kept.key));
+        inner.entries.keys.retain(|sampled| !range.contains(sampled.key));
         let at = Instant::now();
-        let step = range.len() / EXPECTED;
-        let stands_for = load as f64 / 1_000.0 * FADING.as_secs_f64() / EXPECTED as f64;
-        let places = (0..EXPECTED).map(|n| u128::from(range.start().get()) + step * n + step / 2);
-        let keys = places.map(|place| PlacementKey::new(u64::try_from(place).unwrap_or(u64::MAX)));
-        known.entries.kept.extend(keys.clone().map(|key| Kept {
+        let step = range.len() / SEED_KEYS;
+        let weight = load as f64 / 1_000.0 * DECAY_TIME.as_secs_f64() / SEED_KEYS as f64;
+        let positions = (0..SEED_KEYS).map(|n| u128::from(range.start().get()) + step * n + step / 2);
+        let keys = positions.map(|position| PlacementKey::new(u64::try_from(position).unwrap_or(u64::MAX)));
+        inner.entries.keys.extend(keys.clone().map(|key| SampledKey {
             at,
             key,
-            stands_for,
+            weight,
             bytes: ENTRY_BYTES_MIN,
-            is_past: true,
+            is_inherited: true,
         }));
-        known.peaks.replace(range, &keys.map(|key| (key, stands_for)).collect());
+        inner.peaks.replace(range, &keys.map(|key| (key, weight)).collect());
         // The source has measured the range for long enough, so its weight needs no correction.
-        if let Some((_, ranges)) = &mut known.taken_over {
+        if let Some((_, ranges)) = &mut inner.taken_over {
             ranges.retain(|taken| !taken.overlaps(range));
         }
     }
 
     /// Bytes per second, without the long average of [`Self::of`]. It sorts nothing.
     pub(super) fn growth(&self, range: KeyRange) -> u64 {
-        let (known, now) = (self.lock(), Instant::now());
-        let kept = known.entries.kept.iter().rev().take_while(|kept| now - kept.at <= LATELY);
-        let inside = kept.filter(|kept| !kept.is_past && range.contains(kept.key));
-        (inside.map(|kept| kept.stands_for * kept.bytes as f64).sum::<f64>() / LATELY.as_secs_f64()) as u64
+        let (inner, now) = (self.lock(), Instant::now());
+        let sampled = inner.entries.keys.iter().rev().take_while(|sampled| now - sampled.at <= RECENT_WINDOW);
+        let inside = sampled.filter(|sampled| !sampled.is_inherited && range.contains(sampled.key));
+        (inside.map(|sampled| sampled.weight * sampled.bytes as f64).sum::<f64>() / RECENT_WINDOW.as_secs_f64()) as u64
     }
 
     /// Thousandths of an entry per second, as in [`Self::of`].
     pub(super) fn rate(&self, range: KeyRange) -> u64 {
-        let known = self.lock();
-        known.rate(range, known.entries.weights(known.counts_since()).of(range))
+        let inner = self.lock();
+        inner.rate(range, inner.entries.weights(inner.counts_since()).of(range))
     }
 
     /// The loads of all ranges that the cell owns. Each call also updates their peaks. `sessions` are the keys of the
     /// connected users. `bytes` is left at 0, because the state provides it.
     pub(super) fn of(&self, ranges: &[OwnedRange], sessions: impl Iterator<Item = PlacementKey>) -> Vec<RangeLoad> {
-        let mut known = self.lock();
-        let weights = known.entries.weights(known.counts_since());
-        if !known.is_measuring() {
-            known.peaks.note(&weights, ranges);
+        let mut inner = self.lock();
+        let weights = inner.entries.weights(inner.counts_since());
+        if !inner.is_measuring() {
+            inner.peaks.record(&weights, ranges);
         }
-        let peak = known.peaks.highest(ranges);
+        let peak = inner.peaks.highest(ranges);
         let load = |&(range, epoch): &OwnedRange| {
             let inside = weights.inside(range);
             RangeLoad {
                 range,
                 epoch,
-                millimessages_per_s: known.rate(range, weights.of(range)),
-                peak_millimessages_per_s: (1_000.0 * peak.of(range) / FADING.as_secs_f64()) as u64,
+                millimessages_per_s: inner.rate(range, weights.of(range)),
+                peak_millimessages_per_s: (1_000.0 * peak.of(range) / DECAY_TIME.as_secs_f64()) as u64,
                 bytes: 0,
                 sessions: 0,
                 middle: middle(inside).filter(|middle| *middle > range.start()),
@@ -195,15 +195,15 @@ impl Loads {
         };
         let mut loads: Vec<_> = ranges.iter().map(load).collect();
         for key in sessions {
-            let place = loads.partition_point(|load| load.range.start() <= key);
-            if let Some(load) = place.checked_sub(1).and_then(|place| loads.get_mut(place)) {
+            let index = loads.partition_point(|load| load.range.start() <= key);
+            if let Some(load) = index.checked_sub(1).and_then(|index| loads.get_mut(index)) {
                 load.sessions += u32::from(load.range.contains(key));
             }
         }
         loads
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Known> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, Inner> {
         self.0.lock().expect("no panic happens under this lock")
     }
 }
@@ -223,7 +223,7 @@ fn middle(weights: &[(PlacementKey, f64)]) -> Option<PlacementKey> {
     weights.iter().find(reaches).map(|(key, _)| *key)
 }
 
-impl Known {
+impl Inner {
     fn is_measuring(&self) -> bool {
         self.taken_over.as_ref().is_some_and(|(at, _)| at.elapsed() < MEASURING)
     }
@@ -233,9 +233,9 @@ impl Known {
     fn rate(&self, range: KeyRange, weight: f64) -> u64 {
         let full = self.measured_since(range).map_or(1.0, |since| {
             let served = since.elapsed().max(SERVED_MIN);
-            1.0 - (-served.div_duration_f64(FADING)).exp()
+            1.0 - (-served.div_duration_f64(DECAY_TIME)).exp()
         });
-        (1_000.0 * weight / (FADING.as_secs_f64() * full)) as u64
+        (1_000.0 * weight / (DECAY_TIME.as_secs_f64() * full)) as u64
     }
 
     fn measured_since(&self, range: KeyRange) -> Option<Instant> {
@@ -269,7 +269,7 @@ mod tests {
     async fn serve(loads: &Loads, keys: &[(u64, u32)], seconds: u32) {
         for _ in 0..seconds * 10 {
             for (key, rate) in keys {
-                (0..rate / 10).for_each(|_| loads.note(PlacementKey::new(*key), 0));
+                (0..rate / 10).for_each(|_| loads.record(PlacementKey::new(*key), 0));
             }
             advance(Duration::from_millis(100)).await;
         }
@@ -282,22 +282,22 @@ mod tests {
         serve(&loads, &[(0x10, 1_000), (0x20, 2_000), (0x90, 1_000)], 60).await;
         let rates = rates(&loads, &["0-80", "80-100"]);
         assert!((2_900..3_100).contains(&rates[0]) && (950..1_050).contains(&rates[1]), "{rates:?}");
-        let found = loads.of(&[range("0-80")], [3, 4, 0x90].map(PlacementKey::new).into_iter());
-        assert_eq!((found[0].sessions, found[0].middle.map(PlacementKey::get)), (2, Some(0x20)));
+        let actual = loads.of(&[range("0-80")], [3, 4, 0x90].map(PlacementKey::new).into_iter());
+        assert_eq!((actual[0].sessions, actual[0].middle.map(PlacementKey::get)), (2, Some(0x20)));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_peak_is_that_of_the_ranges_that_are_left_and_is_forgotten_within_an_hour() {
+    async fn the_peak_covers_the_remaining_ranges_and_expires_within_an_hour() {
         let loads = Loads::default();
         let peaks = |ranges: &[&str]| -> Vec<u64> {
-            let found = loads.of(&ranges.iter().map(|text| range(text)).collect::<Vec<_>>(), std::iter::empty());
-            found.iter().map(|load| (load.peak_millimessages_per_s + 50_000) / 100_000 * 100).collect()
+            let actual = loads.of(&ranges.iter().map(|text| range(text)).collect::<Vec<_>>(), std::iter::empty());
+            actual.iter().map(|load| (load.peak_millimessages_per_s + 50_000) / 100_000 * 100).collect()
         };
         serve(&loads, &[(0x10, 1_000), (0x90, 100)], 180).await;
         assert_eq!(peaks(&["0-80", "80-100"]), [1_000, 100]);
         serve(&loads, &[(0x90, 300)], 180).await;
         assert_eq!(peaks(&["0-80", "80-100"]), [1_000, 100], "a lull");
-        loads.expect(range("100-200").0, 200_000);
+        loads.seed(range("100-200").0, 200_000);
         advance(Duration::from_mins(26)).await;
         assert_eq!(peaks(&["0-80", "80-100", "100-200"]), [1_000, 100, 200], "what came would have been there");
         assert_eq!(peaks(&["80-100"]), [100], "the busy range has left");
@@ -309,23 +309,23 @@ mod tests {
     async fn a_range_without_load_has_no_middle() {
         let loads = Loads::default();
         let has_middle = |text| loads.of(&[range(text)], std::iter::empty())[0].middle.is_some();
-        (0..1_000).for_each(|number| loads.note(PlacementKey::new(0x1000 + number), 0));
-        loads.expect("0-1000".parse().unwrap(), 0);
+        (0..1_000).for_each(|number| loads.record(PlacementKey::new(0x1000 + number), 0));
+        loads.seed("0-1000".parse().unwrap(), 0);
         assert_eq!([has_middle("0-1000"), has_middle("1000-2000")], [false, true]);
         advance(Duration::from_hours(7)).await;
         assert!(!has_middle("1000-2000"));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn when_people_come_to_a_new_cluster_its_first_cell_is_as_heavy_as_the_others() {
+    async fn the_first_cell_of_a_new_cluster_measures_the_same_load_as_the_others() {
         let (first, second) = (Loads::default(), Loads::default());
         first.take_over(Vec::new());
         advance(Duration::from_secs(1)).await;
         second.take_over(Vec::new());
-        second.expect("80-100".parse().unwrap(), 0);
+        second.seed("80-100".parse().unwrap(), 0);
         for _ in 0..1_000 {
-            first.note(PlacementKey::new(0x10), 0);
-            second.note(PlacementKey::new(0x90), 0);
+            first.record(PlacementKey::new(0x10), 0);
+            second.record(PlacementKey::new(0x90), 0);
             advance(Duration::from_millis(5)).await;
         }
         assert_eq!(rates(&first, &["0-80"]), rates(&second, &["80-100"]));
@@ -336,12 +336,12 @@ mod tests {
         let loads = Loads::default();
         loads.take_over(vec![range("0-80").0]);
         serve(&loads, &[(0x10, 1_000)], 60).await;
-        loads.expect("80-100".parse().unwrap(), 1_000_000);
-        let found = rates(&loads, &["0-80", "80-100"]);
-        assert!(found.iter().all(|rate| (950..1_050).contains(rate)), "{found:?}");
-        advance(FADING).await;
-        let found = rates(&loads, &["0-80", "80-100"]);
-        assert!(found[0].abs_diff(found[1]) < 70 && found[0] < 450, "{found:?}");
+        loads.seed("80-100".parse().unwrap(), 1_000_000);
+        let actual = rates(&loads, &["0-80", "80-100"]);
+        assert!(actual.iter().all(|rate| (950..1_050).contains(rate)), "{actual:?}");
+        advance(DECAY_TIME).await;
+        let actual = rates(&loads, &["0-80", "80-100"]);
+        assert!(actual[0].abs_diff(actual[1]) < 70 && actual[0] < 450, "{actual:?}");
     }
 
     #[tokio::test(start_paused = true)]
@@ -349,17 +349,17 @@ mod tests {
         let loads = Loads::default();
         serve(&loads, &[(0x10, 1_000)], 120).await;
         advance(Duration::from_secs(10)).await;
-        loads.expect("0-80".parse().unwrap(), 1_000_000);
-        let found = rates(&loads, &["0-80"]);
-        assert!((950..1_050).contains(&found[0]), "{found:?}");
+        loads.seed("0-80".parse().unwrap(), 1_000_000);
+        let actual = rates(&loads, &["0-80"]);
+        assert!((950..1_050).contains(&actual[0]), "{actual:?}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn after_a_failover_the_load_is_trusted_when_what_had_waited_counts_no_more() {
+    async fn after_a_failover_the_load_is_trusted_once_the_queued_work_is_ignored() {
         let loads = Loads::default();
         loads.take_over(vec![range("0-100").0]);
         // The work that queued up during forty seconds without a leader.
-        (0..40_000).for_each(|_| loads.note(PlacementKey::new(0x10), 0));
+        (0..40_000).for_each(|_| loads.record(PlacementKey::new(0x10), 0));
         serve(&loads, &[(0x10, 1_000)], 2).await;
         assert!(loads.is_measuring() && rates(&loads, &["0-100"])[0] > 1_800);
         while loads.is_measuring() {
@@ -372,15 +372,15 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_load_of_the_moment_follows_within_seconds_and_has_no_past() {
+    async fn growth_follows_within_seconds_and_ignores_inherited_load() {
         let (loads, lower) = (Loads::default(), range("0-80").0);
-        loads.expect(lower, 9_000_000);
+        loads.seed(lower, 9_000_000);
         assert_eq!(loads.growth(lower), 0);
         serve(&loads, &[(0x10, 1_000), (0x90, 500)], 4).await;
         assert_eq!(loads.growth(lower), 500_000);
-        advance(LATELY).await;
+        advance(RECENT_WINDOW).await;
         assert_eq!(loads.growth(lower), 0);
-        (0..30).for_each(|_| loads.note(PlacementKey::new(0x10), 60_000));
+        (0..30).for_each(|_| loads.record(PlacementKey::new(0x10), 60_000));
         assert_eq!(loads.growth(lower), 600_000, "long ones count for their bytes");
     }
 

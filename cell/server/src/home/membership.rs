@@ -11,7 +11,7 @@ use cell_raft::runtime::spawn;
 use cell_types::{ConversationId, ConversationKind, MemberChange, UserId};
 use tokio::time::{Instant, sleep};
 
-use super::pacing::Growing;
+use super::pacing::GrowthGuard;
 use super::refusal::{OVERLOADED_RETRY_MS, blocks_unknown, elsewhere};
 use super::service::Home;
 
@@ -25,12 +25,12 @@ impl Home {
         if verdict == Verdict::Refuse {
             return self.write(moderated(Screened::MakeGroup(make, Vec::new()), verdict), answer);
         }
-        let answer = holding(Some(self.pacing.grows(ConversationId::group(&make.maker, make.mid))), answer);
+        let answer = holding(Some(self.pacing.mark_growing(ConversationId::group(&make.creator, make.mid))), answer);
         let home = self.clone();
         spawn(async move {
-            match home.blockers(&make.maker, &make.users).await {
-                Ok(left_out) if left_out.is_empty() => home.write(Command::MakeGroup(make), answer),
-                Ok(left_out) => home.write(Command::MakeGroupWithout(make, left_out), answer),
+            match home.blockers(&make.creator, &make.users).await {
+                Ok(excluded) if excluded.is_empty() => home.write(Command::MakeGroup(make), answer),
+                Ok(excluded) => home.write(Command::MakeGroupWithout(make, excluded), answer),
                 Err(error) => answer(Err(error)),
             }
         });
@@ -45,7 +45,7 @@ impl Home {
         if first.change == MemberChange::Add {
             return self.add_members_with(first, verdict, answer);
         }
-        self.change_part(first, Terms::new(Verdict::Allow), answer);
+        self.change_part(first, ChangeParams::new(Verdict::Allow), answer);
     }
 
     fn add_members_with(
@@ -54,13 +54,13 @@ impl Home {
         verdict: Verdict,
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
-        let (id, terms) = (first.conversation, Terms::new(verdict));
-        let answer = holding(self.may_grow(&first.by, id).then(|| self.pacing.grows(id)), answer);
+        let (id, params) = (first.conversation, ChangeParams::new(verdict));
+        let answer = holding(self.may_grow(&first.by, id).then(|| self.pacing.mark_growing(id)), answer);
         let home = self.clone();
         // This also runs for a refused command, which may be the repeat of an accepted change that has parts left.
         spawn(async move {
             match home.blockers(&first.by, &first.users).await {
-                Ok(left_out) => home.change_part(first, Terms { left_out, ..terms }, answer),
+                Ok(excluded) => home.change_part(first, ChangeParams { excluded, ..params }, answer),
                 Err(error) => answer(Err(error)),
             }
         });
@@ -68,15 +68,15 @@ impl Home {
 
     /// The users in `among` who block `user`.
     pub(super) async fn blockers(&self, user: &UserId, among: &[UserId]) -> Result<Vec<UserId>, HomeError> {
-        let not_leading = || elsewhere("the cell is electing a leader");
-        if !self.leads() {
-            return Err(not_leading());
+        let not_leader = || elsewhere("the cell is electing a leader");
+        if !self.is_leader() {
+            return Err(not_leader());
         }
 
         match self.dispatcher.get() {
             Some(dispatcher) => match dispatcher.blockers(user, among).await {
                 Some(blockers) => Ok(blockers),
-                None => Err(if self.leads() { blocks_unknown() } else { not_leading() }),
+                None => Err(if self.is_leader() { blocks_unknown() } else { not_leader() }),
             },
             None => Ok(Vec::new()),
         }
@@ -92,21 +92,21 @@ impl Home {
     fn change_part(
         self: &Arc<Self>,
         change: ChangeMembers,
-        terms: Terms,
+        params: ChangeParams,
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
         let home = self.clone();
-        let Terms { left_out, verdict, until } = terms.clone();
+        let ChangeParams { excluded, verdict, until } = params.clone();
         let command = if verdict == Verdict::Refuse {
-            moderated(Screened::Add(change.clone(), left_out), verdict)
-        } else if left_out.is_empty() {
+            moderated(Screened::Add(change.clone(), excluded), verdict)
+        } else if excluded.is_empty() {
             Command::ChangeMembers(change.clone())
         } else {
-            Command::AddWithout(change.clone(), left_out)
+            Command::AddWithout(change.clone(), excluded)
         };
         self.write(command, move |outcome| match outcome {
             Ok(done) => match change.next_part() {
-                Some(next) => home.change_part(next, terms, answer),
+                Some(next) => home.change_part(next, params, answer),
                 None => answer(Ok(done)),
             },
             // The change has begun, and its client may have disconnected. A repeat would have to get every part through
@@ -114,7 +114,7 @@ impl Home {
             Err(HomeError { code: ErrorCode::SlowDown, .. }) if change.part > 0 && Instant::now() < until => {
                 spawn(async move {
                     sleep(Duration::from_millis(OVERLOADED_RETRY_MS)).await;
-                    home.change_part(change, terms, answer);
+                    home.change_part(change, params, answer);
                 });
             }
             refused => answer(refused),
@@ -124,16 +124,16 @@ impl Home {
 
 /// The parameters that all parts of a change share.
 #[derive(Clone)]
-struct Terms {
-    left_out: Vec<UserId>,
+struct ChangeParams {
+    excluded: Vec<UserId>,
     verdict: Verdict,
     /// Until this deadline, a later part that meets a full queue is retried.
     until: Instant,
 }
 
-impl Terms {
+impl ChangeParams {
     fn new(verdict: Verdict) -> Self {
-        Self { left_out: Vec::new(), verdict, until: Instant::now() + Duration::from_millis(ACCEPTED_FOR_MS) }
+        Self { excluded: Vec::new(), verdict, until: Instant::now() + Duration::from_millis(ACCEPTED_FOR_MS) }
     }
 }
 
@@ -142,7 +142,7 @@ fn moderated(command: Screened, verdict: Verdict) -> Command {
 }
 
 /// Until the answer, bodies for a growing group are charged as for the largest group.
-fn holding<T>(growing: Option<Arc<Growing>>, answer: impl FnOnce(T)) -> impl FnOnce(T) {
+fn holding<T>(growing: Option<Arc<GrowthGuard>>, answer: impl FnOnce(T)) -> impl FnOnce(T) {
     move |result| {
         drop(growing);
         answer(result);

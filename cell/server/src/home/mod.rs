@@ -4,7 +4,7 @@
 mod accounts;
 mod acks;
 pub(crate) mod backend;
-mod chores;
+mod background;
 pub(crate) mod convert;
 
 mod fair_queue;
@@ -16,9 +16,8 @@ mod keyring;
 mod leaving;
 mod loads;
 mod membership;
-mod missed;
 mod opening;
-mod outlet;
+mod ownership;
 mod pacing;
 mod peaks;
 mod pipeline;
@@ -26,6 +25,7 @@ mod presence;
 mod push_registration;
 mod quota;
 mod refusal;
+mod reply_sink;
 mod revoking;
 mod scheduler;
 mod search;
@@ -34,10 +34,10 @@ pub(crate) mod settings;
 mod subscription;
 mod sweeping;
 mod table;
-mod tenure;
+mod update_buffer;
 
-pub use keyring::Keys;
-pub use outlet::{LinkId, Outlet};
+pub use keyring::KeyGenerator;
+pub use reply_sink::{LinkId, ReplySink};
 pub(crate) use service::Parts;
 pub use service::{Home, HomeSlot, Limits, Stats};
 

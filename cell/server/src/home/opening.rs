@@ -2,22 +2,22 @@
 
 use std::sync::Arc;
 
-use cell_core::view::{Opening, Why};
+use cell_core::view::{FreshReason, SessionStart};
 use cell_core::{Admission, State};
-use cell_gateway::home::{FromHome, Open, OpenFrom, Opened, SessionId, Stay};
+use cell_gateway::home::{FromHome, Open, OpenFrom, Opened, SessionId, SubscriptionKind};
 use cell_protocol::WhyFresh;
 use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Cursor, Useq};
 
 use super::convert;
-use super::missed::Word;
-use super::outlet::{LinkId, Outlet};
 use super::pipeline::cost::READ;
+use super::reply_sink::{LinkId, ReplySink};
 use super::revoking::refusal;
 use super::service::Home;
 use super::subscription::{Subscriber, Subscription};
-use super::table::{Entered, Place};
+use super::table::{InsertOutcome, SessionKey};
+use super::update_buffer::DeviceUpdate;
 
 /// The most sessions that are opened concurrently. The others wait in order. After a failover, all 150,000 sessions of
 /// a large cell arrive within seconds. Without a limit they would overflow the queue of confirmed reads, and the tens
@@ -26,74 +26,76 @@ use super::table::{Entered, Place};
 pub(super) const OPENINGS_MAX: usize = 2_048;
 
 impl Home {
-    pub(super) fn open(self: &Arc<Self>, link: LinkId, outlet: &Arc<dyn Outlet>, open: Open) {
+    pub(super) fn open(self: &Arc<Self>, link: LinkId, sink: &Arc<dyn ReplySink>, open: Open) {
         // Checked first, so that the session cannot replace one with a valid token.
         let admission = self.admission(&open);
         match admission {
             None | Some(Admission::Admitted) => {}
-            Some(Admission::Revoked) => return outlet.push(FromHome::Revoked { session: open.session }),
+            Some(Admission::Revoked) => return sink.push(FromHome::Revoked { session: open.session }),
             Some(Admission::Banned | Admission::Erasing) => {
-                return drop(spawn(self.clone().confirm_refusal(outlet.clone(), open)));
+                return drop(spawn(self.clone().confirm_refusal(sink.clone(), open)));
             }
         }
-        let place: Place = (link, open.session);
+        let session_key: SessionKey = (link, open.session);
         let subscription = Subscription::opening(Subscriber {
             user: open.user.clone(),
             device: open.device.clone(),
-            stay: open.stay,
+            stay: open.kind,
             order: (open.hello_at, open.hello_nonce),
             attempt: open.attempt,
             issued_at: open.issued_at,
-            outlet: outlet.clone(),
+            sink: sink.clone(),
         });
         let (key, now) = (subscription.key, self.moment());
         let mut inner = self.lock();
-        match inner.table.enter(place, subscription) {
-            Entered::In { replaced } => {
+        match inner.table.insert(session_key, subscription) {
+            InsertOutcome::Inserted { replaced } => {
                 // Only the user's home cell knows who may see the user's presence.
                 if admission.is_some() {
-                    inner.presence.comes(&key, now);
+                    inner.presence.set_online(&key, now);
                 }
                 for ((_, session), older) in replaced {
                     // The same `hello` over another link is the same connection, whose gateway lost its link to this
                     // home.
                     if older.order != (open.hello_at, open.hello_nonce) {
-                        older.outlet.push(FromHome::Replaced { session });
+                        older.sink.push(FromHome::Replaced { session });
                     }
                 }
             }
-            Entered::TooLate => {
-                outlet.push(FromHome::Replaced { session: open.session });
+            InsertOutcome::TooLate => {
+                sink.push(FromHome::Replaced { session: open.session });
                 return;
             }
-            Entered::TooMany => {
-                outlet.push(FromHome::Crowded { session: open.session });
+            InsertOutcome::TooMany => {
+                sink.push(FromHome::TooManyConnections { session: open.session });
                 return;
             }
             // Its gateway has retried since, over another link, and gets its answer there.
-            Entered::Outdated => return,
+            InsertOutcome::Outdated => return,
         }
         drop(inner);
-        spawn(self.clone().finish_open(place, outlet.clone(), open));
+        spawn(self.clone().finish_open(session_key, sink.clone(), open));
     }
 
-    async fn finish_open(self: Arc<Self>, place: Place, outlet: Arc<dyn Outlet>, open: Open) {
-        let Ok(turn) = self.scheduler.turn(&open.user, READ).await else { return self.not_now(place, open.attempt) };
+    async fn finish_open(self: Arc<Self>, session_key: SessionKey, sink: Arc<dyn ReplySink>, open: Open) {
+        let Ok(turn) = self.scheduler.turn(&open.user, READ).await else {
+            return self.not_now(session_key, open.attempt);
+        };
         let _opening = self.openings.acquire().await.expect("the semaphore is never closed");
         // The session was closed or reopened while it waited. So the wait is bounded by the number of sessions.
-        if self.lock().table.get_mut(place).is_none_or(|now| now.attempt != open.attempt) {
+        if self.lock().table.get_mut(session_key).is_none_or(|now| now.attempt != open.attempt) {
             return;
         }
         if let Err(error) = self.confirm().await {
             tracing::debug!(%error, "failed to open a session: the cell is unavailable");
-            self.not_now(place, open.attempt);
+            self.not_now(session_key, open.attempt);
             return;
         }
         // Only an explicit result counts: a frozen range gives no verdict on tokens, and may be served again a moment
         // later.
-        let Some(admission) = self.admission(&open) else { return self.not_now(place, open.attempt) };
+        let Some(admission) = self.admission(&open) else { return self.not_now(session_key, open.attempt) };
         if let Some(refusal) = refusal(admission, open.session) {
-            return self.refuse(place, open.attempt, refusal);
+            return self.refuse(session_key, open.attempt, refusal);
         }
         let cursor = match open.from {
             OpenFrom::Nothing | OpenFrom::ForeignCursor => None,
@@ -105,21 +107,21 @@ impl Home {
             Some(Ok(opening)) => opening,
             Some(Err(rejection)) => {
                 tracing::debug!(%rejection, "session rejected");
-                self.not_now(place, open.attempt);
+                self.not_now(session_key, open.attempt);
                 return;
             }
             None => {
-                self.not_now(place, open.attempt);
+                self.not_now(session_key, open.attempt);
                 return;
             }
         };
         let written = self.written_ack(&open);
-        if let Opening::Fresh { snapshot, .. } = &opening {
+        if let SessionStart::Fresh { snapshot, .. } = &opening {
             turn.end(snapshot.conversations.iter().flat_map(|one| &one.last).map(convert::message_bytes).sum());
         }
         match plan(&open, opening) {
-            Plan::Open { opened, .. } if opened.fresh.is_some() && outlet.is_crowded() => {
-                self.not_now(place, open.attempt)
+            Plan::Open { opened, .. } if opened.fresh.is_some() && sink.is_congested() => {
+                self.not_now(session_key, open.attempt)
             }
             Plan::Open { opened, sent, acked } => {
                 // All sessions of a former home arrive at once, and their acks would delay new acks for many seconds.
@@ -127,33 +129,36 @@ impl Home {
                     matches!(open.from, OpenFrom::Sent { .. }) && self.has_ack(&open.user, &open.device, acked);
                 {
                     let mut inner = self.lock();
-                    let super::service::Inner { table, acks, missed, .. } = &mut *inner;
+                    let super::service::Inner { table, acks, updates, .. } = &mut *inner;
                     // The session was closed or replaced while it was opening, so no gateway waits for the answer.
-                    let Some(subscription) = table.get_mut(place).filter(|now| now.attempt == open.attempt) else {
+                    let Some(subscription) = table.get_mut(session_key).filter(|now| now.attempt == open.attempt)
+                    else {
                         return;
                     };
                     subscription.open_at(sent, acked, opened.head, open.unacked);
-                    if open.stay == Stay::Connection {
-                        let missed = missed.take(subscription.key, &open.device);
+                    if open.kind == SubscriptionKind::Connection {
+                        let updates = updates.take(subscription.key, &open.device);
                         // A new connection has stated its position and watches no user yet, so only a continued one
                         // gets the update.
                         if matches!(open.from, OpenFrom::Sent { .. }) {
-                            missed.after(Word { acked: written, watched: None }).tell(open.session, subscription);
+                            updates
+                                .merge(DeviceUpdate { acked: written, watched: None })
+                                .apply(open.session, subscription);
                         }
                     }
                     if !is_known || subscription.acked() > acked {
-                        acks.note(&subscription.user, &subscription.device, subscription.acked());
+                        acks.record(&subscription.user, &subscription.device, subscription.acked());
                     }
-                    subscription.outlet.push(FromHome::Opened(opened));
+                    subscription.sink.push(FromHome::Opened(opened));
                 }
-                self.catch_up(place);
+                self.catch_up(session_key);
             }
             Plan::Lost => {
                 let mut inner = self.lock();
-                if inner.table.get_mut(place).is_some_and(|now| now.attempt == open.attempt)
-                    && let Some(gone) = inner.table.remove(place)
+                if inner.table.get_mut(session_key).is_some_and(|now| now.attempt == open.attempt)
+                    && let Some(removed) = inner.table.remove(session_key)
                 {
-                    gone.outlet.push(FromHome::Trimmed { session: place.1 });
+                    removed.sink.push(FromHome::Trimmed { session: session_key.1 });
                 }
             }
         }
@@ -172,18 +177,18 @@ impl Home {
         (acked < written && written <= sent).then_some(written)
     }
 
-    fn not_now(&self, place: Place, attempt: u32) {
-        let (_, session): (LinkId, SessionId) = place;
-        self.refuse(place, attempt, FromHome::NotNow { session });
+    fn not_now(&self, session_key: SessionKey, attempt: u32) {
+        let (_, session): (LinkId, SessionId) = session_key;
+        self.refuse(session_key, attempt, FromHome::RetryLater { session });
     }
 
     /// Ends this attempt to open. A later attempt of the same session gets its own answer.
-    fn refuse(&self, place: Place, attempt: u32, refusal: FromHome) {
+    fn refuse(&self, session_key: SessionKey, attempt: u32, refusal: FromHome) {
         let mut inner = self.lock();
-        if inner.table.get_mut(place).is_some_and(|now| now.attempt == attempt)
-            && let Some(gone) = inner.table.remove(place)
+        if inner.table.get_mut(session_key).is_some_and(|now| now.attempt == attempt)
+            && let Some(removed) = inner.table.remove(session_key)
         {
-            gone.outlet.push(refusal);
+            removed.sink.push(refusal);
         }
     }
 }
@@ -199,14 +204,14 @@ enum Plan {
     Lost,
 }
 
-fn plan(open: &Open, opening: Opening) -> Plan {
+fn plan(open: &Open, opening: SessionStart) -> Plan {
     let (session, attempt) = (open.session, open.attempt);
     match (open.from, opening) {
-        (OpenFrom::Sent { sent, acked, .. }, Opening::Resumed { ep, head }) => {
+        (OpenFrom::Sent { sent, acked, .. }, SessionStart::Resumed { ep, head }) => {
             Plan::Open { opened: Opened { session, attempt, ep, head, fresh: None }, sent, acked }
         }
-        (OpenFrom::Sent { .. }, Opening::Fresh { .. }) => Plan::Lost,
-        (from, Opening::Resumed { ep, head }) => {
+        (OpenFrom::Sent { .. }, SessionStart::Fresh { .. }) => Plan::Lost,
+        (from, SessionStart::Resumed { ep, head }) => {
             // A resume implies an ack: the device has all entries up to its cursor.
             let mut useq = if let OpenFrom::Cursor(cursor) = from { cursor.useq } else { Useq::ZERO };
             if is_planted(Planted::ResumeSkipsOne) && useq < head {
@@ -217,9 +222,9 @@ fn plan(open: &Open, opening: Opening) -> Plan {
             }
             Plan::Open { opened: Opened { session, attempt, ep, head, fresh: None }, sent: useq, acked: useq }
         }
-        (from, Opening::Fresh { ep, head, why, snapshot, at, shown_to }) => {
+        (from, SessionStart::Fresh { ep, head, reason: why, snapshot, at, shown_to }) => {
             let why = match (from, why) {
-                (OpenFrom::ForeignCursor, Why::New) => WhyFresh::Epoch,
+                (OpenFrom::ForeignCursor, FreshReason::New) => WhyFresh::Epoch,
                 (_, why) => convert::why(why),
             };
             let fresh = Some((why, convert::snapshot(at, snapshot, shown_to)));
@@ -246,7 +251,7 @@ mod tests {
             hello_at: Timestamp::from_millis(1),
             hello_nonce: 0,
             attempt: 1,
-            stay: Stay::Connection,
+            kind: SubscriptionKind::Connection,
             from,
             unacked: Vec::new(),
             is_stream: false,
@@ -254,16 +259,17 @@ mod tests {
         }
     }
 
-    fn fresh(why: Why) -> Opening {
+    fn fresh(why: FreshReason) -> SessionStart {
         let snapshot = ConversationPage { conversations: Vec::new(), next: None, unread: 0 };
         let shown_to = Audience::default();
-        Opening::Fresh { ep: EP, head: Useq::new(9), why, snapshot, at: Useq::new(9), shown_to }
+        SessionStart::Fresh { ep: EP, head: Useq::new(9), reason: why, snapshot, at: Useq::new(9), shown_to }
     }
 
     #[test]
-    fn a_resume_goes_on_after_its_cursor_and_acks_it() {
+    fn a_resume_continues_after_its_cursor_and_acks_it() {
         let from = OpenFrom::Cursor(Cursor { ep: EP, useq: Useq::new(5) });
-        let Plan::Open { opened, sent, acked } = plan(&open(from), Opening::Resumed { ep: EP, head: Useq::new(9) })
+        let Plan::Open { opened, sent, acked } =
+            plan(&open(from), SessionStart::Resumed { ep: EP, head: Useq::new(9) })
         else {
             panic!("lost")
         };
@@ -271,8 +277,8 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_counts_as_acked_up_to_its_place() {
-        let Plan::Open { opened, sent, acked } = plan(&open(OpenFrom::Nothing), fresh(Why::New)) else {
+    fn a_snapshot_counts_as_acked_up_to_its_position() {
+        let Plan::Open { opened, sent, acked } = plan(&open(OpenFrom::Nothing), fresh(FreshReason::New)) else {
             panic!("lost")
         };
         assert_eq!((opened.fresh.unwrap().0, sent, acked), (WhyFresh::New, Useq::new(9), Useq::new(9)));
@@ -280,13 +286,15 @@ mod tests {
 
     #[test]
     fn a_cursor_that_no_server_made_is_of_another_epoch() {
-        let Plan::Open { opened, .. } = plan(&open(OpenFrom::ForeignCursor), fresh(Why::New)) else { panic!("lost") };
+        let Plan::Open { opened, .. } = plan(&open(OpenFrom::ForeignCursor), fresh(FreshReason::New)) else {
+            panic!("lost")
+        };
         assert_eq!(opened.fresh.unwrap().0, WhyFresh::Epoch);
     }
 
     #[test]
-    fn a_connection_that_cannot_go_on_where_it_was_starts_over() {
+    fn a_connection_that_cannot_continue_starts_over() {
         let from = OpenFrom::Sent { ep: EP, sent: Useq::new(5), acked: Useq::new(5) };
-        assert!(matches!(plan(&open(from), fresh(Why::Trimmed)), Plan::Lost));
+        assert!(matches!(plan(&open(from), fresh(FreshReason::Trimmed)), Plan::Lost));
     }
 }

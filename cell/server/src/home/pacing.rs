@@ -33,12 +33,12 @@ pub(super) struct Pacing {
     copies: Rates<UserKey>,
     free_bytes: usize,
     quota: Option<Mutex<DailyQuota>>,
-    growing: Mutex<HashMap<ConversationId, Weak<Growing>>>,
+    growing: Mutex<HashMap<ConversationId, Weak<GrowthGuard>>>,
 }
 
 /// A guard that is held while a command that creates a group or adds members is pending. The applied state does not
 /// show the group's size for the next command.
-pub(super) struct Growing;
+pub(super) struct GrowthGuard;
 
 /// The amounts that a command is charged.
 #[derive(Debug, Clone, Copy)]
@@ -97,19 +97,19 @@ impl Pacing {
         self.messages.is_some()
     }
 
-    pub(super) fn grows(&self, group: ConversationId) -> Arc<Growing> {
+    pub(super) fn mark_growing(&self, group: ConversationId) -> Arc<GrowthGuard> {
         let mut growing = self.growing.lock().expect("no panic happens under this lock");
         if growing.len() == growing.capacity() {
-            growing.retain(|_, kept| kept.strong_count() > 0);
+            growing.retain(|_, guard| guard.strong_count() > 0);
         }
-        let kept = growing.get(&group).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(Growing));
-        growing.insert(group, Arc::downgrade(&kept));
-        kept
+        let guard = growing.get(&group).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(GrowthGuard));
+        growing.insert(group, Arc::downgrade(&guard));
+        guard
     }
 
     pub(super) fn is_growing(&self, group: ConversationId) -> bool {
         let growing = self.growing.lock().expect("no panic happens under this lock");
-        growing.get(&group).is_some_and(|kept| kept.strong_count() > 0)
+        growing.get(&group).is_some_and(|guard| guard.strong_count() > 0)
     }
 
     /// Charges the cost.
@@ -119,7 +119,7 @@ impl Pacing {
     pub(super) fn take(&self, cost: Cost, now: Timestamp) -> Result<(), HomeError> {
         let now_ms = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
         cost.conversation.map_or(Ok(()), |conversation| self.take_message(conversation))?;
-        let undo = |copies| self.give_back(Cost { copies, bytes: 0, ..cost });
+        let undo = |copies| self.refund(Cost { copies, bytes: 0, ..cost });
         if cost.copies > 0 {
             self.copies.take_many(cost.writer, cost.copies, now_ms).map_err(|wait_ms| {
                 undo(0);
@@ -147,9 +147,9 @@ impl Pacing {
         taken.map_err(|wait_ms| too_fast(wait_ms, "message rate limit exceeded for this conversation; retry later"))
     }
 
-    pub(super) fn give_back_message(&self, conversation: ConversationId) {
+    pub(super) fn refund_message(&self, conversation: ConversationId) {
         if let Some(rates) = &self.messages {
-            rates.give_back(&conversation, 1);
+            rates.refund(&conversation, 1);
         }
     }
 
@@ -158,13 +158,13 @@ impl Pacing {
     }
 
     /// Refunds the cost of a command that had no effect.
-    pub(super) fn give_back(&self, cost: Cost) {
+    pub(super) fn refund(&self, cost: Cost) {
         if let Some(conversation) = cost.conversation {
-            self.give_back_message(conversation);
+            self.refund_message(conversation);
         }
-        self.copies.give_back(&cost.writer, cost.copies);
+        self.copies.refund(&cost.writer, cost.copies);
         if let Some(mut quota) = self.quota() {
-            quota.give_back(cost.writer, cost.bytes);
+            quota.refund(cost.writer, cost.bytes);
         }
     }
 }
@@ -200,7 +200,7 @@ mod tests {
         }
         tokio::time::advance(Duration::from_millis(wait_ms)).await;
         heavy().unwrap();
-        pacing.give_back(cost(&pacing, "alice", BODY_LEN_MAX, 256));
+        pacing.refund(cost(&pacing, "alice", BODY_LEN_MAX, 256));
         heavy().unwrap();
     }
 

@@ -48,34 +48,34 @@ impl Weights {
 #[derive(Default)]
 pub(super) struct Peaks {
     /// The peak of the previous window.
-    last: Weights,
-    this: Weights,
+    previous: Weights,
+    current: Weights,
     /// The start of the current window.
     began: Option<Instant>,
 }
 
 impl Peaks {
     /// Records the current load of the cell, which owns these ranges.
-    pub(super) fn note(&mut self, now: &Weights, owned: &[OwnedRange]) {
+    pub(super) fn record(&mut self, now: &Weights, owned: &[OwnedRange]) {
         let began = self.began.get_or_insert_with(Instant::now);
         // The loop runs more than once if there was no call for a long time.
         while began.elapsed() >= WINDOW {
             *began += WINDOW;
-            self.last = std::mem::take(&mut self.this);
+            self.previous = std::mem::take(&mut self.current);
         }
-        if now.of_all(owned) > self.this.of_all(owned) {
-            self.this.clone_from(now);
+        if now.of_all(owned) > self.current.of_all(owned) {
+            self.current.clone_from(now);
         }
     }
 
     /// Sets the load of an incoming range, which it is assumed to have had at the peaks too.
     pub(super) fn replace(&mut self, range: KeyRange, load: &Weights) {
-        for peak in [&mut self.last, &mut self.this] {
+        for peak in [&mut self.previous, &mut self.current] {
             *peak = peak.0.iter().filter(|(key, _)| !range.contains(*key)).chain(&load.0).copied().collect();
         }
     }
 
     pub(super) fn highest(&self, owned: &[OwnedRange]) -> &Weights {
-        if self.last.of_all(owned) > self.this.of_all(owned) { &self.last } else { &self.this }
+        if self.previous.of_all(owned) > self.current.of_all(owned) { &self.previous } else { &self.current }
     }
 }

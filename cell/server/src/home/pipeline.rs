@@ -29,7 +29,7 @@ use cell_types::{Timestamp, UserId};
 use tokio::time::timeout;
 
 use self::screen::Gate;
-use super::outlet::Outlet;
+use super::reply_sink::ReplySink;
 use super::service::Home;
 use crate::traces;
 
@@ -46,7 +46,7 @@ pub(super) type Respond = Box<dyn FnOnce(Result<Answer, HomeError>) + Send>;
 /// The session that sent a command.
 #[derive(Clone)]
 pub(super) struct Caller {
-    pub(super) outlet: Arc<dyn Outlet>,
+    pub(super) sink: Arc<dyn ReplySink>,
     pub(super) session: SessionId,
     pub(super) trace: TraceId,
     pub(super) user: UserId,
@@ -74,13 +74,13 @@ impl Home {
     }
 
     /// Awaits something outside this cell. If that takes long, it notifies the gateway, which would otherwise consider the cell down.
-    pub(super) async fn showing_life<T>(&self, caller: &Caller, work: impl Future<Output = T>) -> T {
+    pub(super) async fn with_keepalive<T>(&self, caller: &Caller, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         if let Ok(done) = timeout(WORKING_AFTER, &mut work).await {
             return done;
         }
-        if self.leads() && !self.replica.status().borrow().is_cut_off {
-            caller.outlet.push(FromHome::Working { session: caller.session });
+        if self.is_leader() && !self.replica.status().borrow().is_cut_off {
+            caller.sink.push(FromHome::Working { session: caller.session });
         }
         work.await
     }
@@ -88,13 +88,13 @@ impl Home {
 
 impl Job {
     fn new(caller: Caller, request: RequestId, command: HomeCommand) -> Self {
-        let (outlet, session, trace) = (caller.outlet.clone(), caller.session, caller.trace);
+        let (sink, session, trace) = (caller.sink.clone(), caller.session, caller.trace);
         tracing::debug!(%trace, "command received");
-        let span = traces::at_home(trace, &command);
+        let span = traces::home_span(trace, &command);
         let parent = span.as_ref().map(Span::as_parent);
-        let respond = traces::ending(span, move |result| {
+        let respond = traces::end_on_answer(span, move |result| {
             tracing::debug!(%trace, is_ok = result.is_ok(), "command completed");
-            outlet.push(FromHome::Answered { session, request, result });
+            sink.push(FromHome::Response { session, request, result });
         });
         Self { caller, command, span: parent, respond: Box::new(respond) }
     }

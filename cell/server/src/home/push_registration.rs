@@ -29,14 +29,14 @@ impl Home {
             return answer(Err(why));
         }
         let (home, RegisterPush { user, device, registration }) = (self.clone(), register.clone());
-        let (tell, written) = tokio::sync::oneshot::channel();
-        self.write(Command::RegisterPush(register), move |result| drop(tell.send(result)));
+        let (sender, written) = tokio::sync::oneshot::channel();
+        self.write(Command::RegisterPush(register), move |result| drop(sender.send(result)));
         spawn(async move {
             let mut result = written.await.unwrap_or_else(|_| Err(super::refusal::elsewhere(super::pipeline::STOPPED)));
             if let Some(registration) =
                 registration.filter(|_| result.is_ok() && home.replica.level() >= Level::ACCOUNT_RECORDS)
                 && let Err(failure) =
-                    home.showing_life(&caller, home.claim_push(&user, device, registration.account())).await
+                    home.with_keepalive(&caller, home.claim_push(&user, device, registration.account())).await
             {
                 let message =
                     format!("failed to take the push address from its previous owner; retry later: {failure}");
@@ -44,19 +44,19 @@ impl Home {
                     code: ErrorCode::Unavailable,
                     retry_ms: Some(RETRY_MS),
                     message,
-                    elsewhere: false,
+                    is_misrouted: false,
                 });
             }
             // Pushes that wait for a retry with the old token, or for the end of the old quiet hours, can be sent now.
             if let Some(pushes) = home.pushes() {
-                pushes.note([user.key()]);
+                pushes.schedule([user.key()]);
             }
             answer(result);
         });
     }
 
     async fn claim_push(&self, user: &UserId, device: DeviceId, address: UserId) -> Result<(), Failure> {
-        self.router.tell_record(&address, RecordOp::ClaimPush(user.clone())).await?;
+        self.router.update_record(&address, RecordOp::ClaimPush(user.clone())).await?;
         if self.replica.query(|state| state.is_push_confirmed(user.key(), &device)) != Some(true) {
             let change = AccountChange::ConfirmPush { device, address };
             self.commit(Command::Account(Account { user: user.clone(), change })).await?;
@@ -69,6 +69,11 @@ impl Home {
             Some(pushes) => pushes.check(registration),
             None => Err("push notifications are not configured on this cluster".to_owned()),
         };
-        checked.map_err(|message| HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, elsewhere: false })
+        checked.map_err(|message| HomeError {
+            code: ErrorCode::BadRequest,
+            retry_ms: None,
+            message,
+            is_misrouted: false,
+        })
     }
 }

@@ -44,7 +44,7 @@ impl DailyQuota {
         Ok(())
     }
 
-    pub(super) fn give_back(&mut self, user: UserKey, bytes: u64) {
+    pub(super) fn refund(&mut self, user: UserKey, bytes: u64) {
         self.used.entry(user).and_modify(|used| *used = used.saturating_sub(bytes));
     }
 }

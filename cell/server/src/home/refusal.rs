@@ -31,7 +31,7 @@ pub(super) fn unavailable(error: &Unavailable) -> HomeError {
             code: ErrorCode::SlowDown,
             retry_ms: Some(OVERLOADED_RETRY_MS),
             message: "the cell is overloaded; retry later".into(),
-            elsewhere: false,
+            is_misrouted: false,
         },
         Unavailable::NotLeader { .. } | Unavailable::Unknown => elsewhere("the cell is electing a leader"),
     }
@@ -39,27 +39,27 @@ pub(super) fn unavailable(error: &Unavailable) -> HomeError {
 
 /// This replica cannot serve the request, but another one can.
 pub(super) fn elsewhere(message: &str) -> HomeError {
-    HomeError { code: ErrorCode::Unavailable, retry_ms: None, message: message.into(), elsewhere: true }
+    HomeError { code: ErrorCode::Unavailable, retry_ms: None, message: message.into(), is_misrouted: true }
 }
 
 pub(super) fn disk_full() -> HomeError {
     let message = "the cell's disk is nearly full, so it accepts no new messages; retry later".into();
-    HomeError { code: ErrorCode::Unavailable, retry_ms: Some(DISK_FULL_RETRY_MS), message, elsewhere: false }
+    HomeError { code: ErrorCode::Unavailable, retry_ms: Some(DISK_FULL_RETRY_MS), message, is_misrouted: false }
 }
 
 pub(super) fn blocks_unknown() -> HomeError {
     let message =
         "a cell that must check these users is not responding, so they cannot be added yet; retry later".into();
-    HomeError { code: ErrorCode::Unavailable, retry_ms: Some(BACKLOG_RETRY_MS), message, elsewhere: false }
+    HomeError { code: ErrorCode::Unavailable, retry_ms: Some(BACKLOG_RETRY_MS), message, is_misrouted: false }
 }
 
 pub(super) fn too_fast(retry_ms: u64, why: &str) -> HomeError {
-    HomeError { code: ErrorCode::SlowDown, retry_ms: Some(retry_ms), message: why.to_owned(), elsewhere: false }
+    HomeError { code: ErrorCode::SlowDown, retry_ms: Some(retry_ms), message: why.to_owned(), is_misrouted: false }
 }
 
 /// The presented token has been revoked.
 pub(super) fn revoked() -> HomeError {
-    HomeError { code: ErrorCode::Token, retry_ms: None, message: "the token was revoked".into(), elsewhere: false }
+    HomeError { code: ErrorCode::Token, retry_ms: None, message: "the token was revoked".into(), is_misrouted: false }
 }
 
 pub(super) fn banned() -> HomeError {
@@ -72,7 +72,7 @@ pub(super) fn rejected(rejection: Rejection) -> HomeError {
         // `Vetoed`: the leader treated the command as a repeat, which it has ceased to be. Its next attempt is screened
         // again.
         Rejection::NotOwner | Rejection::Vetoed => (ErrorCode::Unavailable, None, true),
-        Rejection::NotFounded | Rejection::NeedsLevel(_) => (ErrorCode::Unavailable, None, false),
+        Rejection::NotBootstrapped | Rejection::NeedsLevel(_) => (ErrorCode::Unavailable, None, false),
         Rejection::NoSuchConversation | Rejection::NoSuchMessage | Rejection::NoSuchMember | Rejection::NoSuchFile => {
             (ErrorCode::NotFound, None, false)
         }
@@ -87,7 +87,7 @@ pub(super) fn rejected(rejection: Rejection) -> HomeError {
         // The remaining rejections concern commands of planners and other cells, which clients may not issue.
         _ => (ErrorCode::Denied, None, false),
     };
-    HomeError { code, retry_ms, message: rejection.to_string(), elsewhere }
+    HomeError { code, retry_ms, message: rejection.to_string(), is_misrouted: elsewhere }
 }
 
 #[cfg(test)]
@@ -95,10 +95,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_passes_by_itself_is_refused_with_a_time_to_come_back() {
+    fn temporary_rejections_have_a_retry_delay() {
         for rejection in [Rejection::Backlog, Rejection::GroupBusy, Rejection::JustRevoked] {
             let error = rejected(rejection);
-            assert!(error.code == ErrorCode::Unavailable && error.retry_ms.is_some() && !error.elsewhere, "{error:?}");
+            assert!(
+                error.code == ErrorCode::Unavailable && error.retry_ms.is_some() && !error.is_misrouted,
+                "{error:?}"
+            );
         }
     }
 }

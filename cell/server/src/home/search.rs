@@ -13,7 +13,7 @@ use std::time::Duration;
 use cell_api::op::{ConversationOp, Request, Search, SearchStep};
 use cell_api::{Failure, Json, Outcome, Problem, model};
 use cell_core::Rejection;
-use cell_core::scan::{Found, Room};
+use cell_core::scan::{PageLimits, ScanResult};
 use cell_core::stored::Message;
 use cell_gateway::home::HomeError;
 use cell_protocol::limits::{HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX};
@@ -26,9 +26,9 @@ use tokio::time::{Instant, timeout_at};
 use self::cursor::Position;
 use self::scan::{NEWEST, Query, WORK_MAX};
 use super::backend::failure;
-use super::outlet::until_there_is_room;
 use super::pipeline::cost::READ;
 use super::refusal::{rejected, unavailable};
+use super::reply_sink::wait_for_capacity;
 use super::service::Home;
 use crate::render;
 
@@ -42,10 +42,10 @@ const CONVERSATIONS_MAX: usize = 64;
 const STEPS_FOR: Duration = Duration::from_millis(500);
 
 /// Less than the 5 s after which another replica repeats its call.
-const ANSWER_WITHIN: Duration = Duration::from_millis(4_500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(4_500);
 
 /// A client's `search`.
-pub(super) struct Asked {
+pub(super) struct SearchRequest {
     pub(super) conversation: Option<ConversationRef>,
     pub(super) filter: SearchFilter,
     pub(super) cursor: Option<String>,
@@ -62,7 +62,7 @@ impl Home {
     pub(super) fn search(
         self: &Arc<Self>,
         caller: super::pipeline::Caller,
-        Asked { conversation, filter, cursor, limit }: Asked,
+        SearchRequest { conversation, filter, cursor, limit }: SearchRequest,
         answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
         let Ok(conversation) = conversation.transpose() else {
@@ -78,8 +78,8 @@ impl Home {
                     None => home.search_user(&user, search).await,
                 }
             };
-            let page = home.showing_life(&caller, searching).await;
-            if !until_there_is_room(&*caller.outlet).await {
+            let page = home.with_keepalive(&caller, searching).await;
+            if !wait_for_capacity(&*caller.sink).await {
                 return answer(Err(unavailable(&Unavailable::Overloaded)));
             }
             answer(page.map(Page::into_answer).map_err(for_client));
@@ -101,16 +101,17 @@ impl Home {
         Search { filter, cursor, limit }: Search,
     ) -> Result<Page, Failure> {
         let newest = cursor.map_or(Ok(NEWEST), |text| cursor::read_within(id, &text))?;
-        let query = Query { reader, filter, newest, room: Room { count: limit, bytes: PAGE_BYTES }, work: WORK_MAX };
-        let found = in_time(Instant::now(), self.find(id, query)).await?;
-        let messages = found.messages.into_iter().map(|message| (id, message)).collect();
-        Ok(Page { messages, next: found.next.map(|next| cursor::within(id, next)) })
+        let query =
+            Query { reader, filter, newest, room: PageLimits { count: limit, bytes: PAGE_BYTES }, work: WORK_MAX };
+        let matches = with_deadline(Instant::now(), self.find(id, query)).await?;
+        let messages = matches.messages.into_iter().map(|message| (id, message)).collect();
+        Ok(Page { messages, next: matches.next.map(|next| cursor::within(id, next)) })
     }
 
     async fn search_user(&self, user: &UserId, Search { filter, cursor, limit }: Search) -> Result<Page, Failure> {
         let began = Instant::now();
         let from = cursor.map(|text| cursor::read_across(user, &text)).transpose()?;
-        let positions = in_time(began, self.positions(user, from)).await?;
+        let positions = with_deadline(began, self.positions(user, from)).await?;
         let (mut page, mut count, mut bytes, mut work) = (Page::default(), limit, PAGE_BYTES, WORK_MAX);
         for (done, position) in positions.into_iter().enumerate() {
             let is_late = done > 0 && began.elapsed() >= STEPS_FOR;
@@ -120,7 +121,7 @@ impl Home {
             let Position { conversation, newest, .. } = position;
             let step = SearchStep::Messages { user: user.clone(), filter: filter.clone(), newest, count, bytes, work };
             let request = Request::Conversation(conversation, ConversationOp::SearchAs(step));
-            let found: Found = match in_time(began, self.router.ask(conversation.home(), request)).await {
+            let matches: ScanResult = match with_deadline(began, self.router.call(conversation.home(), request)).await {
                 Ok(response) => response.unpack()?,
                 // The user's list lags behind a removal.
                 Err(failure) if failure.problem == Problem::Protocol(ErrorCode::NotFound) => continue,
@@ -128,12 +129,12 @@ impl Home {
                 // The next request begins here, and reports the failure if it persists.
                 Err(_) => return Ok(page.continued_at(user, position)),
             };
-            page.messages.extend(found.messages.into_iter().map(|message| (conversation, message)));
-            if let Some(newest) = found.next {
+            page.messages.extend(matches.messages.into_iter().map(|message| (conversation, message)));
+            if let Some(newest) = matches.next {
                 return Ok(page.continued_at(user, Position { newest, ..position }));
             }
             count = limit.saturating_sub(u32::try_from(page.messages.len()).unwrap_or(u32::MAX));
-            (bytes, work) = (bytes.saturating_sub(found.bytes), work.saturating_sub(found.work));
+            (bytes, work) = (bytes.saturating_sub(matches.bytes), work.saturating_sub(matches.work));
         }
         Ok(page)
     }
@@ -142,9 +143,13 @@ impl Home {
     /// first.
     async fn positions(&self, user: &UserId, from: Option<Position>) -> Result<Vec<Position>, Failure> {
         let _turn = self.scheduler.turn(user, READ).await.map_err(failure)?;
-        let after = from.map(|from| from.place);
+        let after = from.map(|from| from.list_position);
         let listed = self.read_confirmed(|state| state.conversation_ids(user, after, CONVERSATIONS_MAX + 1)).await?;
-        let listed = listed.into_iter().map(|(place, conversation)| Position { place, conversation, newest: NEWEST });
+        let listed = listed.into_iter().map(|(list_position, conversation)| Position {
+            list_position,
+            conversation,
+            newest: NEWEST,
+        });
         Ok(from.into_iter().chain(listed).collect())
     }
 }
@@ -165,12 +170,12 @@ impl Page {
     }
 }
 
-async fn in_time<T>(began: Instant, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+async fn with_deadline<T>(began: Instant, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let late = "the home cell of a conversation did not finish its search in time; retry with the same cursor";
-    timeout_at(began + ANSWER_WITHIN, work).await.unwrap_or_else(|_| Err(Failure::of(ErrorCode::Unavailable, late)))
+    timeout_at(began + RESPONSE_TIMEOUT, work).await.unwrap_or_else(|_| Err(Failure::of(ErrorCode::Unavailable, late)))
 }
 
 fn for_client(Failure { problem, detail, retry_ms, elsewhere, .. }: Failure) -> HomeError {
     let code = if let Problem::Protocol(code) = problem { code } else { ErrorCode::Unavailable };
-    HomeError { code, retry_ms, message: detail, elsewhere }
+    HomeError { code, retry_ms, message: detail, is_misrouted: elsewhere }
 }

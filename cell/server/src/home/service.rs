@@ -9,7 +9,7 @@ use std::time::Duration;
 use cell_core::Effect;
 use cell_core::stored::OwnedRange;
 use cell_core::view::MailboxPage;
-use cell_gateway::home::{FromHome, HomeError, SessionId, Stay, ToHome};
+use cell_gateway::home::{FromHome, HomeError, SessionId, SubscriptionKind, ToHome};
 use cell_gateway::session::limits::HEARTBEAT_MS;
 use cell_protocol::{Answer, ErrorCode, Event};
 use cell_raft::{EffectSink, Replica, Unavailable};
@@ -20,17 +20,17 @@ use tokio::time::Instant;
 use super::acks::PendingAcks;
 use super::convert;
 use super::loads::{ENTRY_BYTES_MIN, Loads};
-use super::missed::{Missed, Word};
 use super::opening::OPENINGS_MAX;
-use super::outlet::{LinkId, Outlet};
+use super::ownership::OwnershipPeriods;
 use super::pacing::Pacing;
 use super::pipeline::Caller;
 use super::pipeline::screen::Moderation;
 use super::presence::{Connected, Moment, Presence};
 use super::refusal::{elsewhere, unavailable};
+use super::reply_sink::{LinkId, ReplySink};
 use super::scheduler::Scheduler;
-use super::table::{Place, Table};
-use super::tenure::Tenure;
+use super::table::{SessionKey, Table};
+use super::update_buffer::{DeviceUpdate, UpdateBuffer};
 use crate::application::Application;
 use crate::delivery::Dispatcher;
 use crate::meters::Meters;
@@ -62,7 +62,7 @@ pub struct Home {
     pub(super) loads: Loads,
     pub(crate) traffic: crate::capacity::Traffic,
     /// Held by the one reader that advances log time on behalf of all.
-    pub(super) sets_time: tokio::sync::Mutex<()>,
+    pub(super) advancing_time: tokio::sync::Mutex<()>,
     /// One permit for each session that is being opened.
     pub(super) openings: Semaphore,
     pub(super) pacing: Pacing,
@@ -92,11 +92,11 @@ pub(super) struct Inner {
     pub(super) table: Table,
     pub(super) acks: PendingAcks,
     pub(super) presence: Presence,
-    pub(super) tenure: Tenure,
+    pub(super) ownership: OwnershipPeriods,
     /// The users and conversations for which typing was reported in the current second. Commands over HTTP have no
     /// session that could track it.
     pub(super) typed: HashSet<(UserKey, ConversationId)>,
-    pub(super) missed: Missed,
+    pub(super) updates: UpdateBuffer,
     /// The last term in which this replica led and had applied all entries of its predecessors.
     pub(super) caught_up_in: Option<u64>,
 }
@@ -158,7 +158,7 @@ impl Home {
             pushes: OnceLock::new(),
             loads: Loads::default(),
             traffic: crate::capacity::Traffic::default(),
-            sets_time: tokio::sync::Mutex::default(),
+            advancing_time: tokio::sync::Mutex::default(),
             openings: Semaphore::new(OPENINGS_MAX),
             pacing: Pacing::new(limits),
             moderation: Moderation::default(),
@@ -174,12 +174,12 @@ impl Home {
     }
 
     /// Sets the dispatcher for cross-cell delivery.
-    pub(crate) fn employ(&self, dispatcher: Arc<Dispatcher>) {
+    pub(crate) fn set_dispatcher(&self, dispatcher: Arc<Dispatcher>) {
         assert!(self.dispatcher.set(dispatcher).is_ok(), "a home has one dispatcher");
     }
 
     /// Sets the service that sends push notifications to offline users.
-    pub(crate) fn push_by(&self, pushes: Arc<Pushes>) {
+    pub(crate) fn set_pushes(&self, pushes: Arc<Pushes>) {
         assert!(self.pushes.set(pushes).is_ok(), "a home has one way to push");
     }
 
@@ -218,27 +218,29 @@ impl Home {
     }
 
     /// Handles a message of a gateway's session, in the order of the link. Never blocks.
-    pub fn take(self: &Arc<Self>, link: LinkId, outlet: &Arc<dyn Outlet>, message: ToHome) {
+    pub fn handle(self: &Arc<Self>, link: LinkId, sink: &Arc<dyn ReplySink>, message: ToHome) {
         match message {
-            ToHome::Open(open) => self.open(link, outlet, open),
+            ToHome::Open(open) => self.open(link, sink, open),
             ToHome::Acknowledge { session, upto } => self.acknowledge((link, session), upto),
             ToHome::Command { session, trace, request, user, command, issued_at } => {
-                self.execute(Caller { outlet: outlet.clone(), session, trace, user, issued_at }, request, command);
+                self.execute(Caller { sink: sink.clone(), session, trace, user, issued_at }, request, command);
             }
             ToHome::Close { session } => {
                 let mut inner = self.lock();
-                if let Some(gone) = inner.table.remove((link, session)).filter(|gone| gone.stay == Stay::Poll) {
-                    inner.table.note_polled(gone.key, Instant::now() + POLLED_FOR);
+                if let Some(removed) =
+                    inner.table.remove((link, session)).filter(|removed| removed.stay == SubscriptionKind::Poll)
+                {
+                    inner.table.record_poll(removed.key, Instant::now() + POLLED_FOR);
                 }
             }
-            ToHome::Watch { session, user, by: Some(by) } => self.watch((link, session), outlet, user, &by),
+            ToHome::Watch { session, user, by: Some(by) } => self.watch((link, session), sink, user, &by),
             ToHome::Watch { session, user, by: None } => self.lock().presence.forget((link, session), &user.key()),
             ToHome::Typing { session, user, conversation } => {
-                let company = self.replica.query(|state| state.company(&user, conversation));
-                if let Some(to) = company.filter(|company| !company.is_empty())
+                let participants = self.replica.query(|state| state.signal_recipients(&user, conversation));
+                if let Some(to) = participants.filter(|participants| !participants.is_empty())
                     && self.lock().typed.insert((user.key(), conversation))
                 {
-                    outlet.push(FromHome::TellTyping { session, from: user, conversation, to });
+                    sink.push(FromHome::NotifyTyping { session, from: user, conversation, to });
                 }
             }
             ToHome::Inline { session } => {
@@ -246,10 +248,10 @@ impl Home {
                     subscription.inline.get_or_insert_default();
                 }
             }
-            ToHome::TellTyping { to, conversation, from } => {
+            ToHome::NotifyTyping { to, conversation, from } => {
                 self.lock().table.for_user(&to.key(), |(_, session), subscription| {
                     let from = from.clone();
-                    subscription.outlet.push(FromHome::Typing { session, conversation, from });
+                    subscription.sink.push(FromHome::Typing { session, conversation, from });
                 });
             }
         }
@@ -257,8 +259,11 @@ impl Home {
 
     /// Sends the sessions of a link whose congestion has ended the events that have waited in their mailboxes.
     pub fn catch_up_link(&self, link: LinkId) {
-        let places = self.lock().table.behind(link);
-        places.into_iter().filter(|place| self.lock().table.takes_turn(*place)).for_each(|place| self.catch_up(place));
+        let session_keys = self.lock().table.behind(link);
+        session_keys
+            .into_iter()
+            .filter(|session_key| self.lock().table.takes_turn(*session_key))
+            .for_each(|session_key| self.catch_up(session_key));
     }
 
     pub fn stats(&self) -> Stats {
@@ -277,105 +282,105 @@ impl Home {
         self.cell_changed.subscribe()
     }
 
-    fn watch(&self, place: Place, outlet: &Arc<dyn Outlet>, user: UserId, by: &UserId) {
+    fn watch(&self, session_key: SessionKey, sink: &Arc<dyn ReplySink>, user: UserId, by: &UserId) {
         let term_led = self.replica.status().borrow().term_led();
         let mut inner = self.lock();
         // Registered first: a block that is applied after the query must find this watcher.
-        inner.presence.hold((place, outlet.clone()), user.clone());
+        inner.presence.hold((session_key, sink.clone()), user.clone());
         // An entry that is not applied yet may contain a block. The watcher is asked to watch again after the catch-up.
         if term_led.is_none() || term_led != inner.caught_up_in {
             return;
         }
         drop(inner);
-        let known = self.replica.query(|state| {
+        let result = self.replica.query(|state| {
             // A bootstrap that is applied later would not make any watcher watch again.
             let is_here = state.identity().is_none() || state.owns(user.placement());
             Ok((is_here, state.shows_presence(&user, by)?, state.last_seen(&user)?))
         });
         // A former home does not know who may see the user, a home in a cutover may be a former one, and a stopping
         // replica has no result. In each case the watcher will watch again.
-        let Some((true, may_see, seen)) = known else { return };
+        let Some((true, may_see, seen)) = result else { return };
         let now = self.moment();
         let mut inner = self.lock();
         if !may_see {
-            return inner.presence.turn_away((place, outlet.clone()), user);
+            return inner.presence.deny((session_key, sink.clone()), user);
         }
         let key = user.key();
-        let until = inner.table.went_at(&key).max(inner.tenure.since(key.placement, now.instant));
+        let until = inner.table.disconnected_at(&key).max(inner.ownership.since(key.placement, now.instant));
         let connected =
             if inner.table.has(&key) { Connected::Now } else { until.map_or(Connected::LongAgo, Connected::Until) };
-        inner.presence.watch((place, outlet.clone()), user, (connected, seen), now);
+        inner.presence.watch((session_key, sink.clone()), user, (connected, seen), now);
     }
 
     pub(super) fn moment(&self) -> Moment {
         Moment { instant: Instant::now(), wall: self.replica.time() }
     }
 
-    fn acknowledge(self: &Arc<Self>, place: Place, upto: Useq) {
+    fn acknowledge(self: &Arc<Self>, session_key: SessionKey, upto: Useq) {
         let mut inner = self.lock();
         let Inner { table, acks, .. } = &mut *inner;
-        let Some(subscription) = table.get_mut(place) else { return };
-        if !subscription.acknowledges(upto) {
+        let Some(subscription) = table.get_mut(session_key) else { return };
+        if !subscription.record_ack(upto) {
             return;
         }
-        acks.note(&subscription.user, &subscription.device, subscription.acked());
+        acks.record(&subscription.user, &subscription.device, subscription.acked());
         let behind = subscription.wants_more();
         drop(inner);
         if behind {
-            self.catch_up(place);
+            self.catch_up(session_key);
         }
     }
 
     /// Applies an update that a device sent outside its connection, if it has one.
-    pub(super) fn tell_connection(
+    pub(super) fn update_connection(
         self: &Arc<Self>,
         user: &UserId,
         device: &DeviceId,
-        word: Word,
+        update: DeviceUpdate,
     ) -> Result<Answer, HomeError> {
         let key = user.key();
-        let is_here = self.leads() && self.replica.read(|state| state.owns(key.placement)) == Some(true);
+        let is_here = self.is_leader() && self.replica.read(|state| state.owns(key.placement)) == Some(true);
         let mut inner = self.lock();
-        let Inner { table, acks, missed, .. } = &mut *inner;
-        let Some((place, connection)) = table.connection_of(&key, device) else {
-            if word.acked.is_some() && acks.is_full() {
+        let Inner { table, acks, updates, .. } = &mut *inner;
+        let Some((session_key, connection)) = table.connection_of(&key, device) else {
+            if update.acked.is_some() && acks.is_full() {
                 return Err(unavailable(&Unavailable::Overloaded));
             }
             // The log accepts no ack beyond the mailbox's head. The ack follows its user to a new home, for clients
             // that do not wait for the answer.
-            word.acked.inspect(|upto| acks.note(user, device, *upto));
+            update.acked.inspect(|upto| acks.record(user, device, *upto));
             if !is_here {
                 return Err(elsewhere(NOT_AT_HOME));
             }
-            let is_kept = missed.keep(key, device, word, Instant::now());
-            return if is_kept { Ok(Answer::Done) } else { Err(unavailable(&Unavailable::Overloaded)) };
+            let is_buffered = updates.insert(key, device, update, Instant::now());
+            return if is_buffered { Ok(Answer::Done) } else { Err(unavailable(&Unavailable::Overloaded)) };
         };
-        if let Some(upto) = word.acked {
+        if let Some(upto) = update.acked {
             if !connection.was_sent(upto) {
                 // The next home may have sent it.
                 if !is_here {
                     return Err(elsewhere(NOT_AT_HOME));
                 }
                 let message = format!("event {upto} was not sent to this device");
-                return Err(HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, elsewhere: false });
+                return Err(HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, is_misrouted: false });
             }
-            acks.note(user, device, upto);
+            acks.record(user, device, upto);
         }
         // Merged with the buffered update, so that no older update can follow it.
-        word.after(missed.take(key, device)).tell(place.1, connection);
+        update.merge(updates.take(key, device)).apply(session_key.1, connection);
         drop(inner);
-        self.catch_up(place);
+        self.catch_up(session_key);
         Ok(Answer::Done)
     }
 
     /// Sends mailbox entries until the session has them all or its window is full.
-    pub(super) fn catch_up(&self, place: Place) {
+    pub(super) fn catch_up(&self, session_key: SessionKey) {
         loop {
             let (user, after, (entries_max, bytes_max)) = {
                 let mut inner = self.lock();
-                match inner.table.get_mut(place) {
+                match inner.table.get_mut(session_key) {
                     Some(subscription) if subscription.wants_more() => {
-                        (subscription.user.clone(), subscription.sent(), subscription.room())
+                        (subscription.user.clone(), subscription.sent(), subscription.capacity())
                     }
                     _ => return,
                 }
@@ -385,8 +390,8 @@ impl Home {
             let entries = match page {
                 Some(MailboxPage::Entries(entries)) => entries,
                 Some(MailboxPage::Trimmed) => {
-                    if let Some(gone) = self.lock().table.remove(place) {
-                        gone.outlet.push(FromHome::Trimmed { session: place.1 });
+                    if let Some(removed) = self.lock().table.remove(session_key) {
+                        removed.sink.push(FromHome::Trimmed { session: session_key.1 });
                     }
                     return;
                 }
@@ -397,7 +402,8 @@ impl Home {
                 return;
             }
             let mut inner = self.lock();
-            let Some(subscription) = inner.table.get_mut(place).filter(|subscription| subscription.sent() == after)
+            let Some(subscription) =
+                inner.table.get_mut(session_key).filter(|subscription| subscription.sent() == after)
             else {
                 // Another task sent entries meanwhile. Start over from the session's current position.
                 drop(inner);
@@ -405,7 +411,7 @@ impl Home {
             };
             let (mut events, mut covers) = (Vec::with_capacity(entries.len()), 1);
             for ((useq, entry), len) in entries.iter().zip(convert::frame_lens(&entries)) {
-                subscription.sends(*useq, len);
+                subscription.record_sent(*useq, len);
                 if len == 0 {
                     covers += 1;
                 } else {
@@ -414,14 +420,14 @@ impl Home {
                 }
             }
             self.meters.events_sent(events.len());
-            subscription.outlet.push(FromHome::Events { session: place.1, events });
+            subscription.sink.push(FromHome::Events { session: session_key.1, events });
         }
     }
 }
 
-pub(super) fn close_trimmed(table: &mut Table, place: Place) {
-    let (_, session): (LinkId, SessionId) = place;
-    if let Some(gone) = table.remove(place) {
-        gone.outlet.push(FromHome::Trimmed { session });
+pub(super) fn close_trimmed(table: &mut Table, session_key: SessionKey) {
+    let (_, session): (LinkId, SessionId) = session_key;
+    if let Some(removed) = table.remove(session_key) {
+        removed.sink.push(FromHome::Trimmed { session });
     }
 }

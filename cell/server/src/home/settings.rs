@@ -13,7 +13,7 @@ use super::service::Home;
 
 /// The intervals between comparisons of the cell's settings with this process's: normally, and while requests wait for
 /// the result.
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+const POLL_PERIOD: Duration = Duration::from_secs(1);
 const AWAITED_PERIOD: Duration = Duration::from_millis(20);
 
 pub(crate) const AWAITED: &str = "the cell is applying its settings";
@@ -41,7 +41,7 @@ impl Home {
                     .replica
                     .read(|state| state.identity().map(|_| state.settings()))
                     .flatten()
-                    .filter(|_| self.leads())
+                    .filter(|_| self.is_leader())
                 {
                     self.raise_to_oldest_level().await;
                     for setting in changes(&settings, direct, group) {
@@ -55,14 +55,14 @@ impl Home {
                 let is_awaited =
                     self.replica.read(|state| state.identity().is_none() || differs(&self, state)) != Some(false);
                 self.awaits_settings.store(is_awaited, Ordering::Relaxed);
-                tokio::time::sleep(if is_awaited { AWAITED_PERIOD } else { LOOK_PERIOD }).await;
+                tokio::time::sleep(if is_awaited { AWAITED_PERIOD } else { POLL_PERIOD }).await;
             }
         }
     }
 
     /// Whether this replica leads a cell whose settings are not in force yet.
     pub(crate) fn awaits_settings(&self) -> bool {
-        self.awaits_settings.load(Ordering::Relaxed) && self.leads()
+        self.awaits_settings.load(Ordering::Relaxed) && self.is_leader()
     }
 
     /// Data of an earlier release opens at its own level, at which this program does not serve.

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use cell_gateway::home::Stay;
+use cell_gateway::home::SubscriptionKind;
 use cell_protocol::limits::{WINDOW_BYTES_MAX, WINDOW_EVENTS_MAX};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{DeviceId, Timestamp, Useq, UserId, UserKey};
 
 use super::inline::Announced;
-use super::outlet::Outlet;
+use super::reply_sink::ReplySink;
 
 /// The time of a `hello`, and a random tie-breaker. Among two sessions of one device, the greater order wins.
 pub(super) type HelloOrder = (Timestamp, u64);
@@ -19,13 +19,13 @@ pub(super) struct Subscription {
     pub(super) user: UserId,
     pub(super) key: UserKey,
     pub(super) device: DeviceId,
-    pub(super) stay: Stay,
+    pub(super) stay: SubscriptionKind,
     pub(super) order: HelloOrder,
     /// The number of the session's attempt to open.
     pub(super) attempt: u32,
     /// When its token was issued.
     pub(super) issued_at: Timestamp,
-    pub(super) outlet: Arc<dyn Outlet>,
+    pub(super) sink: Arc<dyn ReplySink>,
     /// Set once the session has asked for messages along with `head`.
     pub(super) inline: Option<Box<Announced>>,
     /// Nothing is sent until the opening is answered.
@@ -45,17 +45,17 @@ pub(super) struct Subscription {
 pub(super) struct Subscriber {
     pub(super) user: UserId,
     pub(super) device: DeviceId,
-    pub(super) stay: Stay,
+    pub(super) stay: SubscriptionKind,
     pub(super) order: HelloOrder,
     pub(super) attempt: u32,
     pub(super) issued_at: Timestamp,
-    pub(super) outlet: Arc<dyn Outlet>,
+    pub(super) sink: Arc<dyn ReplySink>,
 }
 
 impl Subscription {
     /// A subscription that is not open yet. It tracks new entries meanwhile.
     pub(super) fn opening(subscriber: Subscriber) -> Self {
-        let Subscriber { user, device, stay, order, attempt, issued_at, outlet } = subscriber;
+        let Subscriber { user, device, stay, order, attempt, issued_at, sink } = subscriber;
         let key = user.key();
         Self {
             user,
@@ -65,7 +65,7 @@ impl Subscription {
             order,
             attempt,
             issued_at,
-            outlet,
+            sink,
             inline: None,
             open: false,
             sent: Useq::ZERO,
@@ -114,34 +114,34 @@ impl Subscription {
     }
 
     /// Records a new mailbox entry. Returns true if it is the next one and may be sent now.
-    pub(super) fn hears(&mut self, useq: Useq) -> bool {
+    pub(super) fn on_appended(&mut self, useq: Useq) -> bool {
         if is_planted(Planted::PushLostWhileBusy) && !self.unacked.is_empty() {
             return false;
         }
         self.known = self.known.max(useq);
-        self.open && useq == self.sent.next() && self.has_room()
+        self.open && useq == self.sent.next() && self.has_capacity()
     }
 
     /// Whether the mailbox has an entry that may be sent now.
     pub(super) fn wants_more(&self) -> bool {
-        self.open && self.sent < self.known && self.has_room()
+        self.open && self.sent < self.known && self.has_capacity()
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         if is_planted(Planted::WindowIgnored) {
             return true;
         }
-        self.unacked_events < WINDOW_EVENTS_MAX && self.unacked_bytes < WINDOW_BYTES_MAX && !self.outlet.is_crowded()
+        self.unacked_events < WINDOW_EVENTS_MAX && self.unacked_bytes < WINDOW_BYTES_MAX && !self.sink.is_congested()
     }
 
     /// How many entries, and about how many bytes, may be sent now.
-    pub(super) fn room(&self) -> (usize, usize) {
+    pub(super) fn capacity(&self) -> (usize, usize) {
         let events = WINDOW_EVENTS_MAX.saturating_sub(self.unacked_events);
         (usize::try_from(events).unwrap_or(usize::MAX), WINDOW_BYTES_MAX.saturating_sub(self.unacked_bytes))
     }
 
     /// Records that the next entry was sent, or skipped if its length is 0.
-    pub(super) fn sends(&mut self, useq: Useq, len: usize) {
+    pub(super) fn record_sent(&mut self, useq: Useq, len: usize) {
         debug_assert_eq!(useq, self.sent.next(), "entries are sent without gaps");
         self.sent = useq;
         self.known = self.known.max(useq);
@@ -151,7 +151,7 @@ impl Subscription {
     }
 
     /// Records that the device has everything up to `upto`. Returns true if that advances its ack.
-    pub(super) fn acknowledges(&mut self, upto: Useq) -> bool {
+    pub(super) fn record_ack(&mut self, upto: Useq) -> bool {
         let upto = if self.open { upto.min(self.sent) } else { upto };
         if upto <= self.acked {
             return false;
@@ -178,9 +178,9 @@ pub(super) mod tests {
 
     use super::*;
 
-    pub(in crate::home) struct Nowhere;
+    pub(in crate::home) struct NullSink;
 
-    impl Outlet for Nowhere {
+    impl ReplySink for NullSink {
         fn push(&self, _message: FromHome) {}
     }
 
@@ -188,11 +188,11 @@ pub(super) mod tests {
         Subscription::opening(Subscriber {
             user: "alice".parse().unwrap(),
             device: device.parse().unwrap(),
-            stay: Stay::Connection,
+            stay: SubscriptionKind::Connection,
             order: (Timestamp::from_millis(hello_at), 0),
             attempt: 1,
             issued_at: Timestamp::from_millis(hello_at),
-            outlet: Arc::new(Nowhere),
+            sink: Arc::new(NullSink),
         })
     }
 
@@ -203,26 +203,26 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_next_entry_is_sent_and_any_other_is_only_noted() {
+    fn the_next_entry_is_sent_and_any_other_is_only_recorded() {
         let mut session = open();
-        assert!(session.hears(Useq::new(11)));
-        session.sends(Useq::new(11), 100);
-        assert!(!session.hears(Useq::new(13)), "12 was not sent yet");
+        assert!(session.on_appended(Useq::new(11)));
+        session.record_sent(Useq::new(11), 100);
+        assert!(!session.on_appended(Useq::new(13)), "12 was not sent yet");
         assert!(session.wants_more());
     }
 
     #[test]
-    fn an_entry_waits_in_the_mailbox_while_the_way_is_crowded() {
-        struct Crowded;
-        impl Outlet for Crowded {
+    fn an_entry_waits_in_the_mailbox_while_the_sink_is_congested() {
+        struct CongestedSink;
+        impl ReplySink for CongestedSink {
             fn push(&self, _message: FromHome) {}
-            fn is_crowded(&self) -> bool {
+            fn is_congested(&self) -> bool {
                 true
             }
         }
-        let mut session = Subscription { outlet: Arc::new(Crowded), ..open() };
-        assert!(!session.hears(Useq::new(11)) && !session.wants_more());
-        session.outlet = Arc::new(Nowhere);
+        let mut session = Subscription { sink: Arc::new(CongestedSink), ..open() };
+        assert!(!session.on_appended(Useq::new(11)) && !session.wants_more());
+        session.sink = Arc::new(NullSink);
         assert!(session.wants_more());
     }
 
@@ -230,23 +230,23 @@ pub(super) mod tests {
     fn a_full_window_stops_sending_and_an_ack_opens_it() {
         let mut session = open();
         for useq in 11..=10 + WINDOW_EVENTS_MAX {
-            assert!(session.hears(Useq::new(useq)));
-            session.sends(Useq::new(useq), 10);
+            assert!(session.on_appended(Useq::new(useq)));
+            session.record_sent(Useq::new(useq), 10);
         }
         let next = Useq::new(11 + WINDOW_EVENTS_MAX);
-        assert!(!session.hears(next));
-        assert!(session.acknowledges(Useq::new(11)));
+        assert!(!session.on_appended(next));
+        assert!(session.record_ack(Useq::new(11)));
         assert!(session.wants_more());
-        assert_eq!(session.room().0, 1);
+        assert_eq!(session.capacity().0, 1);
     }
 
     #[test]
     fn bytes_fill_the_window_too_and_come_back_with_acks() {
         let mut session = open();
-        session.sends(Useq::new(11), WINDOW_BYTES_MAX);
-        assert!(!session.hears(Useq::new(12)));
-        session.acknowledges(Useq::new(11));
-        assert_eq!(session.room().1, WINDOW_BYTES_MAX);
+        session.record_sent(Useq::new(11), WINDOW_BYTES_MAX);
+        assert!(!session.on_appended(Useq::new(12)));
+        session.record_ack(Useq::new(11));
+        assert_eq!(session.capacity().1, WINDOW_BYTES_MAX);
     }
 
     #[test]
@@ -254,14 +254,14 @@ pub(super) mod tests {
         let mut session = subscription("phone", 1);
         session.open_at(Useq::new(2), Useq::new(1), Useq::new(5), vec![WINDOW_BYTES_MAX as u32]);
         assert!(!session.wants_more());
-        session.acknowledges(Useq::new(2));
+        session.record_ack(Useq::new(2));
         assert!(session.wants_more());
     }
 
     #[test]
-    fn an_entry_heard_while_opening_is_sent_after_it() {
+    fn an_entry_appended_while_opening_is_sent_afterwards() {
         let mut session = subscription("phone", 1);
-        assert!(!session.hears(Useq::new(5)));
+        assert!(!session.on_appended(Useq::new(5)));
         session.open_at(Useq::new(4), Useq::new(4), Useq::new(4), Vec::new());
         assert!(session.wants_more());
     }
@@ -276,18 +276,18 @@ pub(super) mod tests {
     #[test]
     fn an_ack_that_overtook_the_opening_counts() {
         let mut session = subscription("phone", 1);
-        assert!(session.acknowledges(Useq::new(7)));
+        assert!(session.record_ack(Useq::new(7)));
         session.open_at(Useq::new(9), Useq::new(2), Useq::new(9), vec![100; 7]);
-        assert_eq!((session.acked(), session.room().0), (Useq::new(7), WINDOW_EVENTS_MAX as usize - 2));
-        assert_eq!(session.room().1, WINDOW_BYTES_MAX - 200);
+        assert_eq!((session.acked(), session.capacity().0), (Useq::new(7), WINDOW_EVENTS_MAX as usize - 2));
+        assert_eq!(session.capacity().1, WINDOW_BYTES_MAX - 200);
     }
 
     #[test]
     fn acks_only_rise_and_never_pass_what_was_sent() {
         let mut session = open();
-        session.sends(Useq::new(11), 1);
-        assert!(session.acknowledges(Useq::new(99)));
+        session.record_sent(Useq::new(11), 1);
+        assert!(session.record_ack(Useq::new(99)));
         assert_eq!(session.acked(), Useq::new(11));
-        assert!(!session.acknowledges(Useq::new(3)));
+        assert!(!session.record_ack(Useq::new(3)));
     }
 }

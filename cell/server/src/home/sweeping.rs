@@ -38,9 +38,10 @@ impl Home {
     /// Starts a sweep, which removes deleted bodies from all mailboxes. In a small cell, the sweep is complete when
     /// this returns.
     pub(crate) async fn sweep_soon(&self) {
-        let (asked_at, mut last) = (Instant::now(), self.sweeps.last.subscribe());
+        let (requested_at, mut last) = (Instant::now(), self.sweeps.last.subscribe());
         self.sweeps.requested.notify_one();
-        let is_over = last.wait_for(|last| last.is_some_and(|(began, took)| began >= asked_at || took > AWAITED_MAX));
+        let is_over =
+            last.wait_for(|last| last.is_some_and(|(began, took)| began >= requested_at || took > AWAITED_MAX));
         // After the timeout, the sweep continues by itself.
         drop(tokio::time::timeout(AWAITED_MAX * (REST_MULTIPLE + 1), is_over).await);
     }
@@ -64,7 +65,7 @@ impl Home {
                 () = requested => {}
             }
             let began = Instant::now();
-            if !self.leads() {
+            if !self.is_leader() {
                 continue;
             }
             match walk(&mut from, |sweep| self.replica.propose(Command::Sweep(sweep))).await {
@@ -104,12 +105,12 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_sweep_leaves_time_to_others_and_goes_on_after_an_overload() {
+    async fn a_sweep_leaves_time_to_others_and_continues_after_an_overload() {
         let swept = |next: &[u8]| Ok(Reply::Swept { next: next.to_vec() });
         let answers = [(1, swept(&[1])), (200, swept(&[2])), (0, Err(Unavailable::Overloaded)), (1, swept(&[]))];
-        let (mut answers, mut asked, began) = (answers.into_iter(), Vec::new(), Instant::now());
+        let (mut answers, mut proposed, began) = (answers.into_iter(), Vec::new(), Instant::now());
         let propose = |sweep: Sweep| {
-            asked.push((began.elapsed().as_millis(), sweep.from));
+            proposed.push((began.elapsed().as_millis(), sweep.from));
             let (millis, answer) = answers.next().unwrap();
             async move {
                 sleep(Duration::from_millis(millis)).await;
@@ -117,6 +118,6 @@ mod tests {
             }
         };
         assert_eq!(walk(&mut Vec::new(), propose).await, Ok(()));
-        assert_eq!(asked, [(0, vec![]), (26, vec![1]), (426, vec![2]), (451, vec![2])]);
+        assert_eq!(proposed, [(0, vec![]), (26, vec![1]), (426, vec![2]), (451, vec![2])]);
     }
 }

@@ -11,40 +11,42 @@ use cell_core::transfer::Leftover;
 use cell_core::{Command, State};
 use tokio::time::sleep;
 
-use super::tools::{Tools, open_restore};
+use super::context::{MoverContext, open_restore};
 use crate::pieces::Pieces;
 
 /// The interval between queries to an owner.
-const ASK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What happens to a complete copy outside a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kept {
+pub(super) enum CopyRetention {
     /// The copy waits for [`release`].
-    Waits,
+    UntilBackedUp,
     /// The copy is removed, because backups are off.
-    Goes,
+    Discard,
 }
 
-impl Kept {
+impl CopyRetention {
     pub(super) fn next_to_remove(self, state: &State) -> Option<&Leftover> {
         let transfers = state.transfers();
-        let may_go = |left: &&Leftover| {
-            !transfers.kept.contains(&(left.range, left.epoch)) || (self == Self::Goes && open_restore(state).is_none())
+        let is_removable = |leftover: &&Leftover| {
+            !transfers.kept.contains(&(leftover.range, leftover.epoch))
+                || (self == Self::Discard && open_restore(state).is_none())
         };
-        transfers.leftovers.iter().find(may_go)
+        transfers.leftovers.iter().find(is_removable)
     }
 }
 
 /// Runs until the process exits. Removing the first row makes a copy an ordinary leftover on every replica.
-pub(super) async fn release(tools: Tools, pieces: Arc<Pieces>) {
-    let replica = &tools.caller.replica;
+pub(super) async fn release(context: MoverContext, pieces: Arc<Pieces>) {
+    let replica = &context.caller.replica;
     loop {
-        sleep(ASK_INTERVAL).await;
+        sleep(POLL_INTERVAL).await;
         let kept = replica.read(|state| open_restore(state).is_none().then(|| state.transfers().kept.clone()));
-        let Some(kept) = kept.flatten().filter(|_| tools.term().is_some()) else { continue };
+        let Some(kept) = kept.flatten().filter(|_| context.term().is_some()) else { continue };
         let ranges: Vec<_> = kept.iter().map(|(range, _)| *range).collect();
-        let owners: BTreeSet<_> = tools.caller.board.claims(&ranges).into_iter().map(|claim| claim.cell).collect();
+        let owners: BTreeSet<_> =
+            context.caller.descriptors.claims(&ranges).into_iter().map(|claim| claim.cell).collect();
         let mut stored = Vec::new();
         for owner in owners {
             stored.extend(pieces.stored_by(&owner).await);
@@ -73,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_copy_goes_only_when_all_its_keys_are_stored_at_a_later_epoch() {
+    fn a_copy_is_removed_only_when_all_its_keys_are_stored_at_a_later_epoch() {
         let at = |range: &str, epoch| (range.parse().unwrap(), Epoch::new(epoch));
         let copy = at("10-30", 4);
         assert!(is_replaced(copy, &[at("0-20", 5), at("20-30", 7)]));

@@ -28,9 +28,9 @@ pub(super) fn messages(rows: Vec<StagedRow>, progress: &CopyProgress, as_of: u64
     }
     let (count, mut progress) = (chunks.len(), progress.clone());
     let (mut messages, mut bytes) = (Vec::new(), MESSAGE_BYTES);
-    for (place, rows) in chunks.into_iter().enumerate() {
+    for (index, rows) in chunks.into_iter().enumerate() {
         progress.next += 1;
-        if place + 1 == count {
+        if index + 1 == count {
             progress.as_of = as_of;
         }
         if bytes >= MESSAGE_BYTES {

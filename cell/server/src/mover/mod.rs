@@ -2,17 +2,17 @@
 //! (`docs/concepts/sharding.md`). All durable state is in the logs of the source and the target, so a new leader
 //! continues from there.
 
+mod context;
 mod copy;
+mod cutover;
 mod drive;
-mod hand_over;
 mod kept;
 mod leftovers;
 mod messages;
-mod moment;
 mod progress;
 mod rate;
 mod read_ahead;
-mod tools;
+mod rounds;
 
 pub(crate) use drive::start;
 pub use progress::Progress;

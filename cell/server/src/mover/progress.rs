@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_core::transfer::{Outgoing, Transfers};
-use cell_types::{ArrivedMove, Attempt, Claim, KeyRange, MovePhase, MoveStatus};
+use cell_types::{Attempt, Claim, CompletedMove, KeyRange, MovePhase, MoveStatus};
 use tokio::time::Instant;
 
 /// An observer polls every few seconds, and tracks at most a thousand ranges at once.
@@ -16,12 +16,12 @@ const TOO_LONG_KEPT: Duration = Duration::from_secs(600);
 
 /// The progress of the moves that this process drives or has driven.
 #[derive(Debug, Default)]
-pub struct Progress(Mutex<Known>);
+pub struct Progress(Mutex<Inner>);
 
 #[derive(Debug, Default)]
-struct Known {
-    under_way: BTreeMap<Attempt, Copied>,
-    arrived: VecDeque<ArrivedMove>,
+struct Inner {
+    in_progress: BTreeMap<Attempt, Copied>,
+    arrived: VecDeque<CompletedMove>,
     took_too_long: Vec<(KeyRange, Instant)>,
 }
 
@@ -34,67 +34,67 @@ struct Copied {
 
 impl Progress {
     pub(super) fn set(&self, attempt: Attempt, permille: u32) {
-        self.known().under_way.entry(attempt).or_default().permille = permille;
+        self.inner().in_progress.entry(attempt).or_default().permille = permille;
     }
 
     pub(super) fn add_bytes(&self, attempt: Attempt, bytes: usize) {
-        self.known().under_way.entry(attempt).or_default().bytes += bytes as u64;
+        self.inner().in_progress.entry(attempt).or_default().bytes += bytes as u64;
     }
 
     pub(super) fn end(&self, attempt: Attempt) {
-        self.known().under_way.remove(&attempt);
+        self.inner().in_progress.remove(&attempt);
     }
 
     /// Call this before the range is released, so that an observer that sees the release also sees this record.
-    pub(super) fn arrive(&self, outgoing: &Outgoing, pause: Duration) {
-        let mut known = self.known();
-        known.arrived.truncate(ARRIVED_MAX - 1);
-        let bytes = known.under_way.get(&outgoing.attempt).map_or(0, |copied| copied.bytes);
+    pub(super) fn record_completed(&self, outgoing: &Outgoing, pause: Duration) {
+        let mut inner = self.inner();
+        inner.arrived.truncate(ARRIVED_MAX - 1);
+        let bytes = inner.in_progress.get(&outgoing.attempt).map_or(0, |copied| copied.bytes);
         let pause_ms = u32::try_from(pause.as_millis()).unwrap_or(u32::MAX);
-        let arrived = ArrivedMove { range: outgoing.range, epoch: outgoing.epoch.next(), bytes, pause_ms };
-        known.arrived.push_front(arrived);
+        let arrived = CompletedMove { range: outgoing.range, epoch: outgoing.epoch.next(), bytes, pause_ms };
+        inner.arrived.push_front(arrived);
     }
 
-    pub(super) fn take_too_long(&self, range: KeyRange) {
-        self.known().took_too_long.push((range, Instant::now()));
+    pub(super) fn record_too_slow(&self, range: KeyRange) {
+        self.inner().took_too_long.push((range, Instant::now()));
     }
 
     /// The ranges whose cutover has recently timed out.
     pub fn took_too_long(&self) -> Vec<KeyRange> {
-        let mut known = self.known();
-        known.took_too_long.retain(|(_, at)| at.elapsed() < TOO_LONG_KEPT);
-        known.took_too_long.iter().map(|(range, _)| *range).collect()
+        let mut inner = self.inner();
+        inner.took_too_long.retain(|(_, at)| at.elapsed() < TOO_LONG_KEPT);
+        inner.took_too_long.iter().map(|(range, _)| *range).collect()
     }
 
     /// The last completed moves, newest first.
-    pub fn arrived(&self) -> Vec<ArrivedMove> {
-        self.known().arrived.iter().copied().collect()
+    pub fn arrived(&self) -> Vec<CompletedMove> {
+        self.inner().arrived.iter().copied().collect()
     }
 
     /// Every unfinished move out of a cell. A move is finished when the last row of its range is removed.
     pub fn of(&self, transfers: &Transfers) -> Vec<MoveStatus> {
-        let known = self.known();
+        let inner = self.inner();
         let status = |outgoing: &Outgoing| MoveStatus {
             range: outgoing.range,
             to: outgoing.to.clone(),
             phase: if outgoing.is_frozen { MovePhase::HandingOver } else { MovePhase::Copying },
-            permille: match known.under_way.get(&outgoing.attempt) {
+            permille: match inner.in_progress.get(&outgoing.attempt) {
                 _ if outgoing.is_frozen => 1_000,
                 copied => copied.map_or(0, |copied| copied.permille),
             },
         };
-        let cleaning = transfers.leftovers.iter().filter_map(|left| {
+        let cleaning = transfers.leftovers.iter().filter_map(|leftover| {
             // If a later copy has displaced this one, only the keys of the later one have a concluded claim.
-            let owner = |claim: &&Claim| claim.range.overlaps(left.range);
+            let owner = |claim: &&Claim| claim.range.overlaps(leftover.range);
             let to = transfers.claims().iter().find(owner)?.cell.clone();
             // No row is removed yet while the copy is kept for the owner's backup or for a restore.
-            let permille = if transfers.kept.contains(&(left.range, left.epoch)) { 0 } else { 1_000 };
-            Some(MoveStatus { range: left.range, to, phase: MovePhase::CleaningUp, permille })
+            let permille = if transfers.kept.contains(&(leftover.range, leftover.epoch)) { 0 } else { 1_000 };
+            Some(MoveStatus { range: leftover.range, to, phase: MovePhase::CleaningUp, permille })
         });
         transfers.outgoing.iter().map(status).chain(cleaning).collect()
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn inner(&self) -> MutexGuard<'_, Inner> {
         self.0.lock().expect("no panic happens under this lock")
     }
 }
@@ -114,9 +114,9 @@ mod tests {
         transfers["leftovers"] = json!([Leftover { range: whole, epoch, after: Vec::new() }]);
         transfers["concluded"] =
             json!([Claim { range: "80-100".parse().unwrap(), cell: "c1".parse().unwrap(), epoch }]);
-        let shown = Progress::default().of(&serde_json::from_value(transfers).unwrap());
+        let statuses = Progress::default().of(&serde_json::from_value(transfers).unwrap());
         assert_eq!(
-            shown.iter().map(|one| (one.range, one.phase)).collect::<Vec<_>>(),
+            statuses.iter().map(|one| (one.range, one.phase)).collect::<Vec<_>>(),
             [(whole, MovePhase::CleaningUp)]
         );
     }

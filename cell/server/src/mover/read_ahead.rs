@@ -32,9 +32,9 @@ pub(super) struct ReadAhead {
 }
 
 impl ReadAhead {
-    pub(super) fn new(left: &Leftover, forgotten: u64) -> Self {
+    pub(super) fn new(leftover: &Leftover, forgotten: u64) -> Self {
         Self {
-            of: (left.range, left.epoch),
+            of: (leftover.range, leftover.epoch),
             after: Vec::new(),
             is_at_end: false,
             forgotten,
@@ -43,25 +43,25 @@ impl ReadAhead {
     }
 
     /// Whether this state still applies to the leftover. The count restarts when a snapshot is installed.
-    pub(super) fn is_for(&self, left: &Leftover, forgotten: u64) -> bool {
-        self.of == (left.range, left.epoch) && self.forgotten <= forgotten
+    pub(super) fn is_for(&self, leftover: &Leftover, forgotten: u64) -> bool {
+        self.of == (leftover.range, leftover.epoch) && self.forgotten <= forgotten
     }
 
     /// Reads as much as was removed since the last call.
-    pub(super) async fn keep_ahead(mut self, reader: RangeReader, left: &Leftover, forgotten: u64) -> Self {
-        self.note_removed(left.removed_upto(), forgotten);
+    pub(super) async fn keep_ahead(mut self, reader: RangeReader, leftover: &Leftover, forgotten: u64) -> Self {
+        self.record_removed(leftover.removed_upto(), forgotten);
         if !self.wants_more() {
             return self;
         }
-        let range = left.range;
+        let range = leftover.range;
         let step = move |after: &[u8]| {
-            let passed = reader.pass(range, after, STEP_BYTES);
+            let passed = reader.skip(range, after, STEP_BYTES);
             // `apply` will meet the same damage.
             passed
                 .inspect_err(|error| tracing::error!(%error, %range, "failed to read rows ahead of their removal"))
                 .ok()?
         };
-        run_blocking(move || self.read_on(step)).await
+        run_blocking(move || self.read_more(step)).await
     }
 
     /// The number of next rows that fit into about `bytes`, at least one. `None` if the remaining rows are fewer, or
@@ -74,7 +74,7 @@ impl ReadAhead {
         !self.is_at_end && self.step_ends.len() < STEPS_AHEAD
     }
 
-    fn note_removed(&mut self, upto: Vec<u8>, forgotten: u64) {
+    fn record_removed(&mut self, upto: Vec<u8>, forgotten: u64) {
         self.forgotten = forgotten;
         self.step_ends.retain(|end| *end > forgotten);
         if self.after < upto {
@@ -84,7 +84,7 @@ impl ReadAhead {
     }
 
     /// `step` behaves like [`RangeReader::pass`].
-    fn read_on(mut self, step: impl Fn(&[u8]) -> Option<(u64, Vec<u8>)>) -> Self {
+    fn read_more(mut self, step: impl Fn(&[u8]) -> Option<(u64, Vec<u8>)>) -> Self {
         while self.wants_more() {
             let Some((rows, last)) = step(&self.after) else { return Self { is_at_end: true, ..self } };
             self.after = last;
@@ -98,28 +98,28 @@ impl ReadAhead {
 mod tests {
     use super::*;
 
-    fn left() -> Leftover {
+    fn leftover() -> Leftover {
         Leftover { range: KeyRange::ALL, epoch: Epoch::new(1), after: Vec::new() }
     }
 
     /// Advances in a range of a hundred steps of ten rows, whose last keys are their numbers.
-    fn go_on(mut ahead: ReadAhead, after: u8, forgotten: u64) -> ReadAhead {
-        ahead.note_removed(vec![after], forgotten);
-        ahead.read_on(|after| (after[0] < 100).then(|| (10, vec![after[0] + 1])))
+    fn advance(mut ahead: ReadAhead, after: u8, forgotten: u64) -> ReadAhead {
+        ahead.record_removed(vec![after], forgotten);
+        ahead.read_more(|after| (after[0] < 100).then(|| (10, vec![after[0] + 1])))
     }
 
     #[test]
     fn reading_keeps_its_lead_also_within_one_large_conversation() {
-        let ahead = go_on(ReadAhead::new(&left(), 500), 0, 500);
+        let ahead = advance(ReadAhead::new(&leftover(), 500), 0, 500);
         assert_eq!((ahead.after[0], ahead.rows(0), ahead.rows(2 * STEP_BYTES + 1)), (32, Some(10), Some(30)));
-        let ahead = go_on(ahead, 0, 525);
+        let ahead = advance(ahead, 0, 525);
         assert_eq!((ahead.after[0], ahead.rows(1)), (34, Some(5)));
     }
 
     #[test]
-    fn who_was_overtaken_goes_on_where_the_removal_is() {
-        let ahead = go_on(go_on(ReadAhead::new(&left(), 0), 0, 0), 98, 5);
+    fn an_overtaken_reader_continues_where_the_removal_is() {
+        let ahead = advance(advance(ReadAhead::new(&leftover(), 0), 0, 0), 98, 5);
         assert_eq!([2, 3].map(|steps| ahead.rows(steps * STEP_BYTES)), [Some(20), None]);
-        assert_eq!([5, 4].map(|forgotten| ahead.is_for(&left(), forgotten)), [true, false]);
+        assert_eq!([5, 4].map(|forgotten| ahead.is_for(&leftover(), forgotten)), [true, false]);
     }
 }

@@ -13,7 +13,7 @@ use cell_admin::tls::Mode;
 use cell_gateway::Gateway;
 use cell_raft::Replica;
 
-use super::http::Seat;
+use super::http::EvictionProtection;
 use crate::health::Health;
 use crate::os::peer_security::PeerSecurity;
 use crate::stop;
@@ -30,7 +30,7 @@ pub(crate) struct Drainable {
 /// in the pod.
 pub(crate) fn route(process: Drainable, security: PeerSecurity) -> Router {
     let drain = move |Path(rate): Path<NonZeroU32>,
-                      Extension(seat): Extension<Seat>,
+                      Extension(protection): Extension<EvictionProtection>,
                       Extension(from): Extension<SocketAddr>,
                       headers: HeaderMap| async move {
         if security.tls().mode() == Mode::Require && !from.ip().to_canonical().is_loopback() {
@@ -39,10 +39,13 @@ pub(crate) fn route(process: Drainable, security: PeerSecurity) -> Router {
                 "while mutual TLS is required, only a loopback address may drain a replica\n",
             );
         }
-        if !headers.get(header::AUTHORIZATION).is_some_and(|shown| security.admin_token().matches(shown.as_bytes())) {
+        if !headers
+            .get(header::AUTHORIZATION)
+            .is_some_and(|presented| security.admin_token().matches(presented.as_bytes()))
+        {
             return (StatusCode::UNAUTHORIZED, "the cluster's peer token is required\n");
         }
-        seat.keep();
+        protection.enable();
         stop::drain(&*process.health, &process.gateway, process.replica.as_ref(), rate).await;
         (StatusCode::OK, "drained\n")
     };

@@ -32,16 +32,16 @@ const CONNECTIONS_MAX: usize = 64;
 
 /// Protects a connection from eviction. Each of its requests carries it.
 #[derive(Clone, Default)]
-pub(super) struct Seat(Arc<AtomicBool>);
+pub(super) struct EvictionProtection(Arc<AtomicBool>);
 
-impl Seat {
+impl EvictionProtection {
     /// Exempts this connection from eviction: it has presented the cluster's token, and closing it would cancel its
     /// request.
-    pub(super) fn keep(&self) {
+    pub(super) fn enable(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    fn is_kept(&self) -> bool {
+    fn is_enabled(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
@@ -66,15 +66,16 @@ pub async fn serve(listener: TcpListener, health: Arc<dyn Health>, scrape: Scrap
 async fn accept(mut listener: impl Listener<Addr = SocketAddr>, router: Router) {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEAD_WITHIN).max_buf_size(HEAD_LEN_MAX);
-    let mut open = VecDeque::<(Seat, JoinHandle<()>)>::new();
+    let mut open = VecDeque::<(EvictionProtection, JoinHandle<()>)>::new();
     loop {
         let (stream, from) = listener.accept().await;
-        let seat = Seat::default();
-        let service = TowerToHyperService::new(router.clone().layer(Extension(seat.clone())).layer(Extension(from)));
+        let protection = EvictionProtection::default();
+        let service =
+            TowerToHyperService::new(router.clone().layer(Extension(protection.clone())).layer(Extension(from)));
         let connection = http.serve_connection(TokioIo::new(stream), service);
         open.retain(|(_, task)| !task.is_finished());
         if open.len() >= CONNECTIONS_MAX {
-            let oldest = open.iter().position(|(seat, _)| !seat.is_kept()).unwrap_or(0);
+            let oldest = open.iter().position(|(protection, _)| !protection.is_enabled()).unwrap_or(0);
             open.remove(oldest).inspect(|(_, task)| task.abort());
         }
         let task = spawn(async move {
@@ -82,7 +83,7 @@ async fn accept(mut listener: impl Listener<Addr = SocketAddr>, router: Router) 
                 tracing::debug!(%error, "connection to the metrics port closed with an error");
             }
         });
-        open.push_back((seat, task));
+        open.push_back((protection, task));
         // Lets the new connection run before a burst of later ones evicts it.
         yield_now().await;
     }
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_new_connection_takes_the_place_of_the_oldest() {
+    async fn a_new_connection_evicts_the_oldest() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         tokio::spawn(accept(listener, Router::new().route("/", get(std::future::pending::<()>))));
@@ -138,26 +139,26 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_connection_that_keeps_its_seat_outlasts_a_crowd() {
+    async fn a_protected_connection_survives_a_burst() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let turns = Arc::new(tokio::sync::Barrier::new(2));
         let theirs = turns.clone();
-        let long = move |Extension(seat): Extension<Seat>| async move {
-            seat.keep();
+        let long = move |Extension(protection): Extension<EvictionProtection>| async move {
+            protection.enable();
             theirs.wait().await;
             theirs.wait().await;
         };
         tokio::spawn(accept(listener, Router::new().route("/long", get(long))));
-        let ask = async |path: &str| {
+        let request = async |path: &str| {
             let mut client = TcpStream::connect(address).await.unwrap();
             client.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).await.unwrap();
             client
         };
-        let (mut first, mut crowd) = (ask("/long").await, Vec::new());
+        let (mut first, mut crowd) = (request("/long").await, Vec::new());
         turns.wait().await;
         for _ in 0..=CONNECTIONS_MAX {
-            let mut client = ask("/other").await;
+            let mut client = request("/other").await;
             client.read_u8().await.unwrap();
             crowd.push(client);
         }

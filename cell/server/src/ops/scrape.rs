@@ -89,7 +89,7 @@ impl fmt::Debug for Clients {
 
 impl Collector for Clients {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let mut write = Write { encoder };
+        let mut write = MetricWriter { encoder };
         write.gateway(&self.gateway.counters())?;
         let is_keyless = u64::from(self.token_keys.is_empty());
         write.gauge(
@@ -137,7 +137,7 @@ impl fmt::Debug for Live {
 
 impl Collector for Live {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let mut write = Write { encoder };
+        let mut write = MetricWriter { encoder };
         let home = self.home.stats();
         write.gauge(
             "home_sessions",
@@ -220,7 +220,7 @@ impl Collector for Live {
                 frozen as u64,
             )?;
         }
-        if let Some(due) = self.replica.read(|state| state.due_len()) {
+        if let Some(due) = self.replica.read(|state| state.backlog_len()) {
             write.gauge(
                 "courier_due",
                 "Cross-cell delivery backlog for all destination cells in the replicated state, as the number of \
@@ -256,11 +256,11 @@ impl Collector for Live {
 }
 
 /// Helpers for each metric type, so that the lists of metrics contain only names and values.
-struct Write<'a> {
+struct MetricWriter<'a> {
     encoder: DescriptorEncoder<'a>,
 }
 
-impl Write<'_> {
+impl MetricWriter<'_> {
     fn gauge(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {
         let gauge = ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX));
         let encoder = self.encoder.encode_descriptor(name, help, None, gauge.metric_type())?;

@@ -10,7 +10,7 @@ use cell_backup::{ClusterSettings, Location, Store};
 use clap::{Args, value_parser};
 use tokio::sync::watch;
 
-use crate::backup::{Place, Settings, Stores};
+use crate::backup::{Destination, Settings, Stores};
 use crate::os::key_files::KeyFiles;
 use crate::os::stores::{follow_credentials, follow_key, read_key};
 use crate::restore::{OpenSource, Source, SourceKind};
@@ -67,7 +67,7 @@ pub struct BackupOptions {
 
 impl BackupOptions {
     /// How long an external backup can restore an attachment. `None` without such a backup.
-    pub(crate) fn reach(&self) -> Option<Duration> {
+    pub(crate) fn external_retention(&self) -> Option<Duration> {
         let is_external = matches!(self.backup_store, Some(Location::Folder(_) | Location::S3(_)));
         is_external.then(|| Duration::from_hours(24) * self.backup_keep_days)
     }
@@ -103,8 +103,8 @@ impl BackupOptions {
         cluster: watch::Receiver<ClusterSettings>,
     ) -> anyhow::Result<Settings> {
         let store = match location {
-            Location::Cells => Place::Cells,
-            location => Place::External {
+            Location::Cells => Destination::Cells,
+            location => Destination::External {
                 store: open(location, self.backup_credentials_dir.as_deref(), key_files)?,
                 uid: uid.context("--backup-uid-file must name a file with 32 hexadecimal digits")?,
             },

@@ -66,7 +66,7 @@ impl FileOptions {
             urls,
             redirect: self.files_redirect,
             bucket,
-            custody: Default::default(),
+            lifecycle: Default::default(),
         }))
     }
 

@@ -9,14 +9,14 @@ use super::volume::FolderVolume;
 const PANIC_IN_A_PANIC: &str = "panic in a destructor during cleanup";
 
 /// Installs a panic hook, so that an abort makes the next process verify this volume.
-pub fn note_on(volume: &Arc<FolderVolume>) {
+pub fn install_hook(volume: &Arc<FolderVolume>) {
     let (volume, usual) = (Arc::downgrade(volume), take_hook());
     set_hook(Box::new(move |panic| {
         // This comes first, because the process is terminated if it cannot report the panic.
         let volume = volume.upgrade().filter(|_| panic.payload_as_str() == Some(PANIC_IN_A_PANIC));
-        let noted = volume.map(|volume| cell_raft::check_at_next_start(&*volume));
+        let marked = volume.map(|volume| cell_raft::check_at_next_start(&*volume));
         usual(panic);
-        if let Some(Err(error)) = noted {
+        if let Some(Err(error)) = marked {
             // A log line would still be queued when the process exits.
             eprintln!("failed to mark the volume for verification after an abort: {error}");
         }
@@ -44,7 +44,7 @@ mod tests {
     fn an_abort_is_noted_and_no_other_panic() {
         if let Some(folder) = std::env::var_os(FOLDER) {
             let volume = Arc::new(FolderVolume::open(folder.as_ref()).unwrap());
-            note_on(&volume);
+            install_hook(&volume);
             assert!(std::panic::catch_unwind(|| drop(Panics)).is_err());
             assert!(!std::path::Path::new(&folder).join("check.marker").exists());
             let _both = (Panics, Panics);
@@ -52,7 +52,7 @@ mod tests {
         }
         let (folder, name) = (tempfile::tempdir().unwrap(), "an_abort_is_noted_and_no_other_panic");
         let mut again = Command::new(std::env::current_exe().unwrap());
-        let ended = again.arg(name).current_dir(&folder).env(FOLDER, folder.path()).output().unwrap();
-        assert!(folder.path().join("check.marker").exists(), "{ended:?}");
+        let output = again.arg(name).current_dir(&folder).env(FOLDER, folder.path()).output().unwrap();
+        assert!(folder.path().join("check.marker").exists(), "{output:?}");
     }
 }

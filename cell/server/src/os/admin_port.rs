@@ -57,15 +57,15 @@ async fn serve_connection(
     socket.set_nodelay(true)?;
     sockopt::set_socket_keepalive(&socket, true)?;
     sockopt::set_tcp_keepidle(&socket, PROBE_AFTER)?;
-    let Some((stream, terms)) = security.accept("admin", socket, from).await else { return Ok(()) };
-    let withdrawn = terms.withdrawn(&stream).boxed().shared();
+    let Some((stream, trust)) = security.accept("admin", socket, from).await else { return Ok(()) };
+    let revoked = trust.revoked(&stream).boxed().shared();
     let (mut stream, (mut near, far)) = (stream.boxed(), duplex(PIPE_LEN));
 
     let incoming = stream::iter([io::Result::Ok(far)]).chain(stream::pending());
-    let serving = Server::builder().add_routes(routes).serve_with_incoming_shutdown(incoming, withdrawn.clone());
+    let serving = Server::builder().add_routes(routes).serve_with_incoming_shutdown(incoming, revoked.clone());
     tokio::select! {
         copied = copy_bidirectional(&mut stream, &mut near) => copied.map(drop),
         Err(error) = serving => Err(io::Error::other(error)),
-        () = withdrawn.then(|()| sleep(CLOSE_WITHIN)) => Ok(()),
+        () = revoked.then(|()| sleep(CLOSE_WITHIN)) => Ok(()),
     }
 }

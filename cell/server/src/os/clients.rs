@@ -22,7 +22,7 @@ const IN_A_ROW_MAX: u32 = 16;
 
 /// A client whose machine acknowledges no data for this long is presumed dead. For a client that only reads, there is
 /// no other sign. It equals the idle timeout of other clients.
-const GONE_AFTER_MS: u32 = IDLE_MS as u32;
+const USER_TIMEOUT_MS: u32 = IDLE_MS as u32;
 
 /// Passes every connection to the gateway until the task is cancelled, through TLS if there is an acceptor.
 pub async fn accept(listener: TcpListener, tls: Option<Acceptor>, gateway: Arc<Gateway>) {
@@ -37,7 +37,7 @@ pub async fn accept(listener: TcpListener, tls: Option<Acceptor>, gateway: Arc<G
         match listener.accept().await {
             Ok((stream, peer)) => {
                 // Frames are coalesced already, so waiting for more would only add delay.
-                let ready = stream.set_nodelay(true).and_then(|()| Ok(set_tcp_user_timeout(&stream, GONE_AFTER_MS)?));
+                let ready = stream.set_nodelay(true).and_then(|()| Ok(set_tcp_user_timeout(&stream, USER_TIMEOUT_MS)?));
                 if let Err(error) = ready {
                     tracing::debug!(%error, "client disconnected before it was served");
                     continue;

@@ -79,12 +79,12 @@ impl StorageBackend for DirectFile {
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         let mut buffers = self.buffers();
-        for Window { start, within, of_data } in windows(offset, out.len()) {
+        for Window { start, within, data_range } in windows(offset, out.len()) {
             let blocks = aligned(&mut buffers.bytes, within.end);
             if self.read_blocks(start, blocks)? < within.end {
                 return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the file is shorter than expected"));
             }
-            out[of_data].copy_from_slice(&blocks[within]);
+            out[data_range].copy_from_slice(&blocks[within]);
         }
         Ok(())
     }
@@ -101,7 +101,7 @@ impl StorageBackend for DirectFile {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let Buffers { bytes, last_block } = &mut *self.buffers();
-        for Window { start, within, of_data } in windows(offset, data.len()) {
+        for Window { start, within, data_range } in windows(offset, data.len()) {
             let (blocks, known) = (aligned(bytes, within.end), last_block.take());
             let last = blocks.len() - BLOCK_LEN;
             for at in (0..=last).step_by(last.max(1)).filter(|at| *at < within.start || at + BLOCK_LEN > within.end) {
@@ -111,7 +111,7 @@ impl StorageBackend for DirectFile {
                     _ => drop(self.read_blocks(offset, block)?),
                 }
             }
-            blocks[within].copy_from_slice(&data[of_data]);
+            blocks[within].copy_from_slice(&data[data_range]);
             self.or_cached(|| self.file.write_all_at(blocks, start))?;
             *last_block = blocks.last_chunk().map(|contents| (start + last as u64, *contents));
         }
@@ -126,7 +126,7 @@ struct Window {
     /// The position of the caller's bytes, relative to `start`.
     within: Range<usize>,
     /// The position of those bytes in the caller's buffer.
-    of_data: Range<usize>,
+    data_range: Range<usize>,
 }
 
 fn windows(offset: u64, len: usize) -> impl Iterator<Item = Window> {
@@ -135,7 +135,8 @@ fn windows(offset: u64, len: usize) -> impl Iterator<Item = Window> {
         let at = offset + done as u64;
         let skipped = (at % BLOCK_LEN as u64) as usize;
         let part = (len - done).min(WINDOW_LEN - skipped);
-        let window = Window { start: at - skipped as u64, within: skipped..skipped + part, of_data: done..done + part };
+        let window =
+            Window { start: at - skipped as u64, within: skipped..skipped + part, data_range: done..done + part };
         done += part;
         (part > 0).then_some(window)
     })

@@ -46,9 +46,9 @@ impl Drain {
                 .header(header::AUTHORIZATION, format!("Bearer {token}"))
                 .body(String::new())
                 .with_context(|| format!("{} does not contain a valid token", peer_token.display()))?;
-            let answer =
+            let response =
                 runtime.block_on(async { Client::builder(TokioExecutor::new()).build_http().request(request).await });
-            status = answer.with_context(|| format!("failed to reach a replica at {metrics}"))?.status();
+            status = response.with_context(|| format!("failed to reach a replica at {metrics}"))?.status();
             if status != StatusCode::UNAUTHORIZED {
                 break;
             }

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use super::clock::SystemClock;
 use super::key_files::KeyFiles;
-use crate::application::{Endpoint, Post, Posted};
+use crate::application::{Endpoint, PostRequest, PostResponse};
 
 pub(crate) struct HttpEndpoint {
     client: Client,
@@ -44,7 +44,7 @@ impl HttpEndpoint {
 }
 
 impl Endpoint for HttpEndpoint {
-    fn post(&self, post: Post) -> BoxFuture<'_, Result<Posted, String>> {
+    fn post(&self, post: PostRequest) -> BoxFuture<'_, Result<PostResponse, String>> {
         Box::pin(async move {
             if self.keys.borrow().is_empty() {
                 return Err("the signing file is missing or malformed; the replica's log has the cause".into());
@@ -63,7 +63,7 @@ impl Endpoint for HttpEndpoint {
             let (head, body) = response.into_parts();
             let retry_after =
                 cell_outbound::retry_after(&head.headers, Duration::from_millis(SystemClock.now().as_millis()));
-            Ok(Posted { status: head.status.as_u16(), retry_after, body })
+            Ok(PostResponse { status: head.status.as_u16(), retry_after, body })
         })
     }
 }

@@ -14,11 +14,11 @@ use std::os::unix::fs::FileExt;
 use std::sync::{Mutex, MutexGuard};
 
 use bytes::Bytes;
-use cell_raft::leisure::give_way;
+use cell_raft::throttle::pause_point;
 use redb::StorageBackend;
 use rustix::io::{pwritev, retry_on_intr};
 
-use super::gathered::{Gathered, span};
+use super::write_buffer::{WriteBuffer, span};
 
 /// A checkpoint writes tens of megabytes. A single sync at its end would delay the log's syncs on the same disk, which
 /// users wait for, for its whole duration.
@@ -26,14 +26,14 @@ const UNSYNCED_BYTES_MAX: usize = 256 << 10;
 
 /// Beyond this, buffered data is written without waiting for a sync. It is 1.5 times what redb holds back of the state
 /// file and scatters at the end of a commit.
-const GATHERED_BYTES_MAX: usize = 48 << 20;
+const BUFFERED_BYTES_MAX: usize = 48 << 20;
 
 /// The file is written in place. The volume's lock excludes other processes, so the file itself takes no locks.
 #[derive(Debug)]
 pub(super) struct VolumeFile {
     file: File,
     /// Never held while waiting for the disk, because readers need it.
-    gathered: Mutex<Gathered>,
+    buffer: Mutex<WriteBuffer>,
     /// Held during every change, and holds the first failure. redb's readers write too, to free space in its cache, and
     /// ignore errors. The next commit would then count as durable without the pages that a failed sync has lost.
     writing: Mutex<Option<io::Error>>,
@@ -41,11 +41,11 @@ pub(super) struct VolumeFile {
 
 impl VolumeFile {
     pub(super) fn new(file: File) -> Self {
-        Self { file, gathered: Mutex::default(), writing: Mutex::default() }
+        Self { file, buffer: Mutex::default(), writing: Mutex::default() }
     }
 
-    fn gathered(&self) -> MutexGuard<'_, Gathered> {
-        self.gathered.lock().expect("no panic happens under this lock")
+    fn buffer(&self) -> MutexGuard<'_, WriteBuffer> {
+        self.buffer.lock().expect("no panic happens under this lock")
     }
 
     /// Runs one change at a time, and none after one has failed.
@@ -59,22 +59,22 @@ impl VolumeFile {
 
     /// Makes all buffered data durable. Syncing some of it early is harmless, because redb relies only on the order of
     /// its own syncs.
-    fn write_out(&self) -> io::Result<()> {
+    fn flush_buffer(&self) -> io::Result<()> {
         let mut unsynced = 0;
         loop {
-            let Some((offset, run)) = self.gathered().first_run(UNSYNCED_BYTES_MAX) else { break };
+            let Some((offset, run)) = self.buffer().first_run(UNSYNCED_BYTES_MAX) else { break };
             if unsynced >= UNSYNCED_BYTES_MAX {
                 sync(&self.file)?;
                 unsynced = 0;
             }
-            give_way();
+            pause_point();
             let run: Vec<_> = run.iter().map(|piece| IoSlice::new(piece)).collect();
             let written = retry_on_intr(|| pwritev(&self.file, &run, offset))?;
             if written == 0 {
                 return Err(io::ErrorKind::WriteZero.into());
             }
             // Removed only after the write, so that readers find the data in the buffer or in the file.
-            self.gathered().forget(offset..offset + written as u64);
+            self.buffer().remove(offset..offset + written as u64);
             unsynced += written;
         }
         sync(&self.file)
@@ -101,7 +101,7 @@ impl StorageBackend for VolumeFile {
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         // The buffer is read before the file. In the other order, data could leave the buffer after the file was read
         // without it.
-        let newer = self.gathered().within(span(offset, out));
+        let newer = self.buffer().within(span(offset, out));
         if newer.iter().map(|(_, part)| part.len()).sum::<usize>() < out.len() {
             self.file.read_exact_at(out, offset)?;
         }
@@ -113,21 +113,21 @@ impl StorageBackend for VolumeFile {
 
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.change(|| {
-            self.gathered().forget(len..u64::MAX);
+            self.buffer().remove(len..u64::MAX);
             self.file.set_len(len)
         })
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.change(|| self.write_out())
+        self.change(|| self.flush_buffer())
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        give_way();
+        pause_point();
         let data = Bytes::copy_from_slice(data);
         self.change(|| {
-            self.gathered().put(offset, data);
-            if self.gathered().bytes() >= GATHERED_BYTES_MAX { self.write_out() } else { Ok(()) }
+            self.buffer().put(offset, data);
+            if self.buffer().bytes() >= BUFFERED_BYTES_MAX { self.flush_buffer() } else { Ok(()) }
         })
     }
 }
@@ -151,11 +151,11 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_for_a_sync_is_bounded() {
-        let file = file_of(GATHERED_BYTES_MAX as u64);
+    fn the_write_buffer_is_bounded() {
+        let file = file_of(BUFFERED_BYTES_MAX as u64);
         let page = [7; 1 << 20];
-        (0..GATHERED_BYTES_MAX).step_by(page.len()).for_each(|offset| file.write(offset as u64, &page).unwrap());
-        assert_eq!(file.gathered().bytes(), 0);
+        (0..BUFFERED_BYTES_MAX).step_by(page.len()).for_each(|offset| file.write(offset as u64, &page).unwrap());
+        assert_eq!(file.buffer().bytes(), 0);
         assert!(on_disk(&file).chunks(page.len()).all(|written| written == page));
     }
 
@@ -163,7 +163,7 @@ mod tests {
     fn no_sync_succeeds_after_one_that_failed_in_a_write() {
         // This file accepts all writes and refuses to sync.
         let mut file = VolumeFile::new(File::options().write(true).open("/dev/null").unwrap());
-        let failed = file.write(0, &vec![7; GATHERED_BYTES_MAX]).unwrap_err();
+        let failed = file.write(0, &vec![7; BUFFERED_BYTES_MAX]).unwrap_err();
         file.file = tempfile::tempfile().unwrap();
         assert_eq!(file.sync_data().unwrap_err().kind(), failed.kind());
     }
@@ -177,7 +177,7 @@ mod tests {
         ) {
             let (file, mut model) = (file_of(64), vec![0; 64]);
             for (step, at, len, byte) in steps {
-                let place = at.min(model.len())..(at + len).min(model.len());
+                let range = at.min(model.len())..(at + len).min(model.len());
                 match step {
                     0 => {
                         file.sync_data().unwrap();
@@ -188,13 +188,13 @@ mod tests {
                         model.resize(at + len, 0);
                     }
                     2 | 3 => {
-                        let mut read = vec![byte; place.len()];
-                        file.read(place.start as u64, &mut read).unwrap();
-                        prop_assert_eq!(&read, &model[place]);
+                        let mut read = vec![byte; range.len()];
+                        file.read(range.start as u64, &mut read).unwrap();
+                        prop_assert_eq!(&read, &model[range]);
                     }
                     _ => {
-                        model[place.clone()].fill(byte);
-                        file.write(place.start as u64, &model[place]).unwrap();
+                        model[range.clone()].fill(byte);
+                        file.write(range.start as u64, &model[range]).unwrap();
                     }
                 }
             }

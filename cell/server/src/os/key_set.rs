@@ -92,16 +92,16 @@ pub async fn follow(set: KeySet, keys: JwtKeys, now: impl Fn() -> Timestamp) {
     let mut before = Bytes::new();
     loop {
         let next = match reader.read().await.and_then(|text| Ok((read_jwks(&text)?, text))) {
-            Ok((found, text)) => {
+            Ok((fetched, text)) => {
                 if text != before {
-                    tracing::info!(from = %reader.set, keys = found.len(), "loaded the token verification keys");
+                    tracing::info!(from = %reader.set, keys = fetched.len(), "loaded the token verification keys");
                 }
                 before = text;
-                keys.replace(found, now());
+                keys.replace(fetched, now());
                 if matches!(reader.set, KeySet::File(_)) { FILE_INTERVAL } else { URL_INTERVAL }
             }
             Err(error) => {
-                if matches!(error.downcast_ref(), Some(JwksError::Useless(_))) {
+                if matches!(error.downcast_ref(), Some(JwksError::NoUsableKey(_))) {
                     keys.withdraw();
                     before.clear();
                 }
@@ -185,9 +185,9 @@ fn parse_discovery(text: &[u8], issuer: &str, document: &Uri) -> anyhow::Result<
         issuer: String,
         jwks_uri: String,
     }
-    let found: Metadata = serde_json::from_slice(text).context("the response is not a discovery document")?;
-    ensure!(found.issuer == issuer, "the provider's issuer is {:?}, but {issuer:?} is configured", found.issuer);
-    let jwks_uri = http_url(&found.jwks_uri).ok().context("the jwks_uri is not an http or https URL")?;
+    let metadata: Metadata = serde_json::from_slice(text).context("the response is not a discovery document")?;
+    ensure!(metadata.issuer == issuer, "the provider's issuer is {:?}, but {issuer:?} is configured", metadata.issuer);
+    let jwks_uri = http_url(&metadata.jwks_uri).ok().context("the jwks_uri is not an http or https URL")?;
     ensure!(!is_downgrade(document, &jwks_uri), "the jwks_uri {jwks_uri} must use https, as the issuer does");
     Ok(jwks_uri)
 }

@@ -8,7 +8,7 @@ use tokio::net::{TcpListener, TcpSocket};
 
 /// The listen backlog. All clients of another replica may arrive at once, and a client that does not fit retries only
 /// after seconds. The kernel caps it (`net.core.somaxconn`, usually 4,096).
-const WAITING_MAX: u32 = 65_535;
+const BACKLOG: u32 = 65_535;
 
 /// The kubelet sets this variable in every container.
 const IN_A_POD: &str = "KUBERNETES_SERVICE_HOST";
@@ -40,5 +40,5 @@ fn bind(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpListener> {
     // Lingering connections of a former process must not block the port.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
-    socket.listen(WAITING_MAX)
+    socket.listen(BACKLOG)
 }

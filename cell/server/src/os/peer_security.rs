@@ -22,7 +22,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 
 use super::key_files::{Files, Key, KeyFiles};
-use crate::log_limit::Seldom;
+use crate::log_limit::LogLimiter;
 use crate::peers::PeerTokens;
 
 /// The time limit for a caller's first byte and its handshake, which may go through the port forwarding of a distant
@@ -36,7 +36,7 @@ pub struct PeerSecurity {
     admin_token: SharedToken,
     peer_tokens: PeerTokens,
     trust: watch::Sender<Trust>,
-    refusals: Arc<Seldom>,
+    refusals: Arc<LogLimiter>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -47,7 +47,7 @@ struct Trust {
 }
 
 /// The TLS settings and the trust under which one connection was opened.
-pub(super) struct Terms {
+pub(super) struct TrustSnapshot {
     pub(super) tls: Tls,
     withdrawals: u64,
     trust: watch::Receiver<Trust>,
@@ -95,21 +95,26 @@ impl PeerSecurity {
     }
 
     /// The current trust, for a connection that is opening.
-    pub(super) fn terms(&self) -> Terms {
+    pub(super) fn trust_snapshot(&self) -> TrustSnapshot {
         let trust = self.trust.subscribe();
         let Trust { tls, withdrawals } = trust.borrow().clone();
-        Terms { tls, withdrawals, trust }
+        TrustSnapshot { tls, withdrawals, trust }
     }
 
     /// Completes a connection to one of the two ports. `None` if the caller has disconnected or was refused, which is
     /// logged.
-    pub(super) async fn accept(&self, port: &str, socket: TcpStream, from: SocketAddr) -> Option<(Stream, Terms)> {
-        let terms = self.terms();
-        let accepted = tokio::time::timeout(ACCEPT_TIMEOUT, terms.tls.accept(socket)).await;
+    pub(super) async fn accept(
+        &self,
+        port: &str,
+        socket: TcpStream,
+        from: SocketAddr,
+    ) -> Option<(Stream, TrustSnapshot)> {
+        let snapshot = self.trust_snapshot();
+        let accepted = tokio::time::timeout(ACCEPT_TIMEOUT, snapshot.tls.accept(socket)).await;
         match accepted.map_err(io::Error::from).flatten() {
-            Ok(stream) => Some((stream?, terms)),
+            Ok(stream) => Some((stream?, snapshot)),
             Err(error) => {
-                if let Some(left_out) = self.refusals.left_out() {
+                if let Some(left_out) = self.refusals.admit() {
                     tracing::warn!(%error, %from, left_out, "refused a connection to the {port} port");
                 }
                 None
@@ -118,9 +123,9 @@ impl PeerSecurity {
     }
 }
 
-impl Terms {
+impl TrustSnapshot {
     /// Completes when this connection must be closed.
-    pub(super) fn withdrawn(self, stream: &Stream) -> impl Future<Output = ()> + use<> {
+    pub(super) fn revoked(self, stream: &Stream) -> impl Future<Output = ()> + use<> {
         let (Self { withdrawals, mut trust, .. }, is_plain) = (self, stream.is_plain());
         async move {
             let is_withdrawn =

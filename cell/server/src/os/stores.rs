@@ -41,7 +41,7 @@ pub(crate) fn follow_key(file: &Path, key_files: &KeyFiles) -> anyhow::Result<Cu
 /// only the calls to their store, so the process starts without them.
 pub(crate) fn follow_credentials(file: Option<&Path>, key_files: &KeyFiles) -> anyhow::Result<Credentials> {
     let key = SharedAccessKey::default();
-    let mut credentials = Credentials::from_env().following(key.clone());
+    let mut credentials = Credentials::from_env().with_shared_key(key.clone());
     let Some(file) = file else { return Ok(credentials) };
     for name in REGION_VARIABLES {
         match input::read_text(&file.with_file_name(name), input::SECRET_LEN_MAX) {

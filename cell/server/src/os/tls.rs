@@ -25,10 +25,10 @@ use tokio_rustls::{Accept, TlsAcceptor};
 use x509_cert::der::Decode;
 
 /// Certificates are renewed days before they expire.
-const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The key types that `ring` can sign with.
-const KEYS_TAKEN: &str = "the key must be unencrypted RSA (2,048 to 4,096 bits), ECDSA P-256 or P-384, or Ed25519";
+const SUPPORTED_KEYS: &str = "the key must be unencrypted RSA (2,048 to 4,096 bits), ECDSA P-256 or P-384, or Ed25519";
 
 /// The transport under TLS.
 type Socket = Rewound<TcpStream>;
@@ -64,7 +64,7 @@ impl Validity {
     }
 
     /// Why clients would refuse the certificate at this time.
-    fn flaw(self, now: Timestamp) -> Option<&'static str> {
+    fn problem(self, now: Timestamp) -> Option<&'static str> {
         let now = now.as_millis() / 1000;
         (now < self.start).then_some("it is not valid yet").or((now > self.end).then_some("it has expired"))
     }
@@ -123,12 +123,12 @@ impl Certificate {
     /// Reloads renewed certificates indefinitely. Invalid files are logged, and the last valid certificate stays in
     /// use.
     pub async fn follow(mut self, now: impl Fn() -> Timestamp) {
-        if let Some(flaw) = self.flaw(now()) {
+        if let Some(flaw) = self.problem(now()) {
             tracing::error!(file = %self.files.certificate.display(), "clients will reject the TLS certificate: {flaw}");
         }
         loop {
-            sleep(LOOK_INTERVAL).await;
-            match self.look(now()) {
+            sleep(RELOAD_INTERVAL).await;
+            match self.reload(now()) {
                 Ok(true) => {
                     tracing::info!(file = %self.files.certificate.display(), "reloaded the TLS certificate")
                 }
@@ -140,20 +140,20 @@ impl Certificate {
         }
     }
 
-    fn flaw(&self, now: Timestamp) -> Option<&'static str> {
-        self.validity.borrow().and_then(|validity| validity.flaw(now))
+    fn problem(&self, now: Timestamp) -> Option<&'static str> {
+        self.validity.borrow().and_then(|validity| validity.problem(now))
     }
 
     /// Returns whether there was a new certificate.
-    fn look(&mut self, now: Timestamp) -> io::Result<bool> {
+    fn reload(&mut self, now: Timestamp) -> io::Result<bool> {
         let texts = self.files.read()?;
         if self.texts == texts {
             return Ok(false);
         }
         let renewed = Arc::new(self.files.parse(&texts)?);
         let validity = Validity::of(&renewed);
-        if let (Some(flaw), None) = (validity.and_then(|validity| validity.flaw(now)), self.flaw(now)) {
-            return Err(wrong(&self.files.certificate, flaw.to_owned()));
+        if let (Some(flaw), None) = (validity.and_then(|validity| validity.problem(now)), self.problem(now)) {
+            return Err(invalid_file(&self.files.certificate, flaw.to_owned()));
         }
         self.validity.send_replace(validity);
         *self.current.0.write().unwrap_or_else(PoisonError::into_inner) = renewed;
@@ -174,23 +174,23 @@ impl CertificateFiles {
     fn parse(&self, (certificate, key): &(Vec<u8>, Vec<u8>)) -> io::Result<CertifiedKey> {
         let chain: Vec<_> = CertificateDer::pem_slice_iter(certificate)
             .collect::<Result<_, _>>()
-            .map_err(|error| wrong(&self.certificate, error.to_string()))?;
+            .map_err(|error| invalid_file(&self.certificate, error.to_string()))?;
         if chain.is_empty() {
-            return Err(wrong(&self.certificate, "the file contains no PEM certificate".to_owned()));
+            return Err(invalid_file(&self.certificate, "the file contains no PEM certificate".to_owned()));
         }
-        let key =
-            PrivateKeyDer::from_pem_slice(key).map_err(|error| wrong(&self.key, format!("{error}; {KEYS_TAKEN}")))?;
+        let key = PrivateKeyDer::from_pem_slice(key)
+            .map_err(|error| invalid_file(&self.key, format!("{error}; {SUPPORTED_KEYS}")))?;
         // Also checks that the key matches the certificate.
         CertifiedKey::from_der(chain, key, &cryptography()).map_err(|error| {
-            wrong(
+            invalid_file(
                 &self.key,
-                format!("the key cannot be used with {}: {error}; {KEYS_TAKEN}", self.certificate.display()),
+                format!("the key cannot be used with {}: {error}; {SUPPORTED_KEYS}", self.certificate.display()),
             )
         })
     }
 }
 
-fn wrong(file: &Path, why: String) -> io::Error {
+fn invalid_file(file: &Path, why: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{}: {why}", file.display()))
 }
 
@@ -256,7 +256,7 @@ impl SecureStream {
             begun => begun,
         };
         if let State::Handshake(handshake) = &mut self.0 {
-            match ready!(Pin::new(handshake).poll(cx)).unwrap_or_else(|ended| Err(ended.into())) {
+            match ready!(Pin::new(handshake).poll(cx)).unwrap_or_else(|join_error| Err(join_error.into())) {
                 Ok(stream) => self.0 = State::Open(stream),
                 Err(error) => {
                     tracing::debug!(%error, "client TLS handshake failed");
@@ -309,9 +309,9 @@ mod tests {
 
     /// Has no certificate, and records the thread on which one was requested.
     #[derive(Debug, Default)]
-    struct Asked(RwLock<Option<ThreadId>>);
+    struct ThreadRecorder(RwLock<Option<ThreadId>>);
 
-    impl ResolvesServerCert for Asked {
+    impl ResolvesServerCert for ThreadRecorder {
         fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
             *self.0.write().unwrap() = Some(current().id());
             None
@@ -326,14 +326,14 @@ mod tests {
 
     #[test]
     fn a_certificate_is_valid_from_its_first_second_to_its_last() {
-        let flaw = |seconds: u64| Validity { start: 10, end: 20 }.flaw(Timestamp::from_millis(seconds * 1000));
+        let flaw = |seconds: u64| Validity { start: 10, end: 20 }.problem(Timestamp::from_millis(seconds * 1000));
         assert_eq!([9, 10, 20, 21].map(flaw), [Some("it is not valid yet"), None, None, Some("it has expired")]);
     }
 
     #[tokio::test]
     async fn a_handshake_is_no_work_for_the_thread_that_reads() {
-        let asked = Arc::new(Asked::default());
-        let acceptor = Acceptor::start(asked.clone(), 1).unwrap();
+        let recorder = Arc::new(ThreadRecorder::default());
+        let acceptor = Acceptor::start(recorder.clone(), 1).unwrap();
         let (mut client, mut server) = connected(&acceptor).await;
         let config = ClientConfig::builder_with_provider(Arc::new(cryptography()));
         let config = config.with_safe_default_protocol_versions().unwrap();
@@ -343,12 +343,12 @@ mod tests {
         tls.write_tls(&mut hello).unwrap();
         client.write_all(&hello).await.unwrap();
         assert!(server.read_u8().await.is_err());
-        assert_ne!(asked.0.read().unwrap().unwrap(), current().id());
+        assert_ne!(recorder.0.read().unwrap().unwrap(), current().id());
     }
 
     #[tokio::test]
-    async fn a_silent_client_that_is_given_up_loses_its_socket() {
-        let acceptor = Acceptor::start(Arc::new(Asked::default()), 1).unwrap();
+    async fn a_silent_client_that_is_dropped_loses_its_socket() {
+        let acceptor = Acceptor::start(Arc::new(ThreadRecorder::default()), 1).unwrap();
         let (mut client, mut server) = connected(&acceptor).await;
         assert!(futures_util::poll!(std::pin::pin!(server.read_u8())).is_pending());
         drop(server);
@@ -357,7 +357,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_client_that_is_refused_loses_its_socket_while_the_threads_are_busy() {
-        let acceptor = Acceptor::start(Arc::new(Asked::default()), 1).unwrap();
+        let acceptor = Acceptor::start(Arc::new(ThreadRecorder::default()), 1).unwrap();
         let (_frees, freed) = std::sync::mpsc::channel::<()>();
         acceptor.threads.as_ref().unwrap().spawn(async move { freed.recv() });
         let (mut client, server) = connected(&acceptor).await;

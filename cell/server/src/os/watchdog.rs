@@ -17,13 +17,13 @@ const PANIC_CODE: i32 = 101;
 pub fn watch_panics() {
     let usual = take_hook();
     set_hook(Box::new(move |panic| {
-        let _until_told = arm(PANIC_CODE);
+        let _until_reported = arm(PANIC_CODE);
         usual(panic);
     }));
 }
 
 /// Ensures that the process exits with this code, even if it cannot write the reason.
-pub fn watch_end(code: i32) {
+pub fn watch_exit(code: i32) {
     std::mem::forget(arm(code));
 }
 

@@ -22,16 +22,16 @@ use tokio::time::{sleep, timeout};
 use tokio_util::codec::{FramedRead, FramedWrite, LengthDelimitedCodec};
 
 use super::entropy::SystemEntropy;
-use super::names::Names;
 use super::peer_address::PeerAddress;
-use super::peer_security::{PeerSecurity, Terms};
+use super::peer_security::{PeerSecurity, TrustSnapshot};
+use super::resolver::Resolver;
 
 /// A peer that does not answer a SYN within this time is treated as down. An election takes as long.
 const DIAL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A machine that has failed sends no notice. A connection to it breaks after this time, and the next dial finds the
 /// peer's current address, which changes on Kubernetes.
-const SILENCE_MAX: Duration = Duration::from_secs(5);
+const USER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The interval of TCP keepalive probes on an idle connection.
 const PROBE_EVERY: Duration = Duration::from_secs(2);
@@ -55,7 +55,7 @@ pub struct TcpWire {
     /// The addresses of this cell's replicas and of the seeds come from the flags, and all others from gossip.
     addresses: RwLock<BTreeMap<ReplicaName, String>>,
     own: BTreeSet<ReplicaName>,
-    names: Names,
+    resolver: Resolver,
     security: PeerSecurity,
 }
 
@@ -77,25 +77,25 @@ impl TcpWire {
     ) -> Self {
         let known = peers.iter().chain(seeds).map(|peer| (peer.replica.clone(), peer.address.clone())).collect();
         let own = peers.iter().map(|peer| peer.replica.clone()).collect();
-        Self { listener, addresses: RwLock::new(known), own, names: Names::default(), security }
+        Self { listener, addresses: RwLock::new(known), own, resolver: Resolver::default(), security }
     }
 
-    fn known(&self, of: &ReplicaName) -> Option<String> {
+    fn address_of(&self, of: &ReplicaName) -> Option<String> {
         self.addresses.read().expect("no panic happens under this lock").get(of).cloned()
     }
 }
 
 impl Wire for TcpWire {
     fn dial(&self, to: &ReplicaName) -> BoxFuture<'_, io::Result<Connection>> {
-        let address = self.known(to).ok_or_else(|| {
+        let address = self.address_of(to).ok_or_else(|| {
             io::Error::new(io::ErrorKind::NotFound, format!("no address is known for the replica {to}"))
         });
         Box::pin(async move {
-            let addresses = self.names.resolve(address?).await?;
-            let terms = self.security.terms();
-            let stream = timeout(OPEN_TIMEOUT, terms.tls.dial(|| connect(&addresses))).await??;
+            let addresses = self.resolver.resolve(address?).await?;
+            let trust = self.security.trust_snapshot();
+            let stream = timeout(OPEN_TIMEOUT, trust.tls.dial(|| connect(&addresses))).await??;
             let (connection, pumps) = Pumps::new();
-            spawn(pumps.run(stream, terms));
+            spawn(pumps.run(stream, trust));
             Ok(connection)
         })
     }
@@ -112,8 +112,8 @@ impl Wire for TcpWire {
                     accepted = Box::pin(security.accept("peer", socket, from)) => accepted,
                     () = pumps.read_out.closed() => None,
                 };
-                if let Some((stream, terms)) = accepted {
-                    pumps.run(stream, terms).await;
+                if let Some((stream, trust)) = accepted {
+                    pumps.run(stream, trust).await;
                 }
             });
             Ok(connection)
@@ -121,12 +121,12 @@ impl Wire for TcpWire {
     }
 
     fn address(&self, of: &ReplicaName) -> Option<String> {
-        self.known(of)
+        self.address_of(of)
     }
 
     fn learn(&self, of: &ReplicaName, address: &str) {
         // The addresses of this cell's replicas are fixed by the flags.
-        if !self.own.contains(of) && self.known(of).as_deref() != Some(address) {
+        if !self.own.contains(of) && self.address_of(of).as_deref() != Some(address) {
             let mut addresses = self.addresses.write().expect("no panic happens under this lock");
             addresses.insert(of.clone(), address.to_owned());
         }
@@ -147,8 +147,8 @@ impl Pumps {
     }
 
     /// Supervises one task per direction, so that waiting for a revocation costs nothing per frame.
-    async fn run(self, stream: Stream, terms: Terms) {
-        let withdrawn = terms.withdrawn(&stream).then(|()| sleep(CLOSE_WITHIN.mul_f64(random_fraction())));
+    async fn run(self, stream: Stream, trust: TrustSnapshot) {
+        let revoked = trust.revoked(&stream).then(|()| sleep(CLOSE_WITHIN.mul_f64(random_fraction())));
         let mut tasks = match stream {
             Stream::Plain(socket) => self.start(socket.into_split()),
             Stream::Tls(stream) => self.start(tokio::io::split(stream)),
@@ -156,7 +156,7 @@ impl Pumps {
         tokio::select! {
             // A panic of either task has been reported by the panic hook.
             _ = join_all(&mut tasks) => {}
-            () = withdrawn => tasks.iter().for_each(JoinHandle::abort),
+            () = revoked => tasks.iter().for_each(JoinHandle::abort),
         }
     }
 
@@ -193,7 +193,7 @@ async fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
 
 fn configure(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    let millis = u32::try_from(SILENCE_MAX.as_millis()).expect("some seconds");
+    let millis = u32::try_from(USER_TIMEOUT.as_millis()).expect("some seconds");
     sockopt::set_tcp_user_timeout(stream, millis)?;
     sockopt::set_socket_keepalive(stream, true)?;
     sockopt::set_tcp_keepidle(stream, PROBE_EVERY)?;

@@ -10,8 +10,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::standing::{Peer, Standing};
-use super::{PeerTokens, take_if_there};
+use super::fencing::{FencingState, Peer};
+use super::{PeerTokens, take_optional};
 
 /// Never changes, because every release refuses any other. Compatibility is expressed by the [`Levels`] that follow the greeting.
 const PEER_VERSION: u32 = 13;
@@ -104,7 +104,7 @@ pub enum Purpose {
 
 /// Follows the [`Levels`], where older versions ignore it.
 #[derive(Debug, Serialize, Deserialize)]
-struct Postscript {
+struct Trailer {
     /// The incarnation of the sender's cell.
     incarnation: Incarnation,
     /// The fence of the receiver's cell, as far as the sender knows.
@@ -115,7 +115,7 @@ struct Postscript {
 
 /// This process's identity, and the secret that proves it.
 #[derive(Debug, Clone)]
-pub struct Belonging {
+pub struct LocalIdentity {
     pub cluster: ClusterId,
     pub cell: CellName,
     pub incarnation: Incarnation,
@@ -136,7 +136,7 @@ struct Greeting {
     purpose: Purpose,
 }
 
-impl Belonging {
+impl LocalIdentity {
     /// The identity of a gateway without storage, which belongs to no real cell.
     pub fn of_gateway(cluster: ClusterId, name: &str, token: PeerTokens) -> Self {
         let (cell, replica) = (CellName::gateways(), ReplicaName::of_gateway(name));
@@ -146,7 +146,7 @@ impl Belonging {
     /// Performs the handshake on a connection that this process dialed.
     pub async fn introduce(
         &self,
-        standing: &Standing,
+        fencing: &FencingState,
         connection: &mut Connection,
         (to, incarnation): (&ReplicaName, Option<Incarnation>),
         purpose: Purpose,
@@ -160,62 +160,62 @@ impl Belonging {
             incarnation,
             purpose,
         };
-        send(connection, &greeting, Some(self.postscript(standing, to))).await?;
-        let (verdict, levels, postscript) = receive::<Result<(), Refusal>>(connection).await?;
-        let peer = self.hear(standing, to.clone(), levels, postscript);
+        send(connection, &greeting, Some(self.trailer(fencing, to))).await?;
+        let (verdict, levels, trailer) = receive::<Result<(), Refusal>>(connection).await?;
+        let peer = self.apply_trailer(fencing, to.clone(), levels, trailer);
         verdict.map_err(Error::Refused)?;
         levels.check()?;
-        self.admit(standing, &peer, purpose).map_err(Error::Refusing)?;
+        self.admit(fencing, &peer, purpose).map_err(Error::Refusing)?;
         Ok(peer)
     }
 
     /// Performs the handshake on a connection that this process accepted.
-    pub async fn receive(&self, standing: &Standing, connection: &mut Connection) -> Result<(Peer, Purpose), Error> {
-        let (greeting, levels, postscript) = receive::<Greeting>(connection).await?;
+    pub async fn receive(&self, fencing: &FencingState, connection: &mut Connection) -> Result<(Peer, Purpose), Error> {
+        let (greeting, levels, trailer) = receive::<Greeting>(connection).await?;
         if let Err(refusal) = self.check(&greeting) {
             send(connection, &Err::<(), _>(&refusal), None).await?;
             return Err(Error::Refusing(refusal));
         }
-        let peer = self.hear(standing, greeting.from, levels, postscript);
-        let verdict = self.admit(standing, &peer, greeting.purpose);
-        send(connection, &verdict, Some(self.postscript(standing, &peer.replica))).await?;
+        let peer = self.apply_trailer(fencing, greeting.from, levels, trailer);
+        let verdict = self.admit(fencing, &peer, greeting.purpose);
+        send(connection, &verdict, Some(self.trailer(fencing, &peer.replica))).await?;
         verdict.map_err(Error::Refusing)?;
         levels.check()?;
         Ok((peer, greeting.purpose))
     }
 
     /// Sessions and commands require that both ends may serve. The other purposes check the [`Peer`] themselves.
-    pub(super) fn admit(&self, standing: &Standing, peer: &Peer, purpose: Purpose) -> Result<(), Refusal> {
+    pub(super) fn admit(&self, fencing: &FencingState, peer: &Peer, purpose: Purpose) -> Result<(), Refusal> {
         match purpose {
             Purpose::Raft(_) | Purpose::Gossip | Purpose::Backup => Ok(()),
-            _ if standing.is_halted() => Err(Refusal::Halted { replica: self.replica.clone() }),
-            _ if standing.is_fenced(peer) => Err(Refusal::Fenced { replica: peer.replica.clone() }),
+            _ if fencing.is_halted() => Err(Refusal::Halted { replica: self.replica.clone() }),
+            _ if fencing.is_fenced(peer) => Err(Refusal::Fenced { replica: peer.replica.clone() }),
             Purpose::Sessions | Purpose::Commands | Purpose::Api | Purpose::Grant => Ok(()),
         }
     }
 
-    fn postscript(&self, standing: &Standing, to: &ReplicaName) -> Postscript {
+    fn trailer(&self, fencing: &FencingState, to: &ReplicaName) -> Trailer {
         let cell = to.cell();
-        Postscript {
+        Trailer {
             incarnation: self.incarnation,
-            fence: cell.as_ref().map_or(Era::ZERO, |cell| standing.fence_of(cell)),
-            rolled_back: standing.rolled_back().filter(|_| cell.as_ref() == Some(&self.cell)),
+            fence: cell.as_ref().map_or(Era::ZERO, |cell| fencing.fence_of(cell)),
+            rolled_back: fencing.rolled_back().filter(|_| cell.as_ref() == Some(&self.cell)),
         }
     }
 
-    fn hear(
+    fn apply_trailer(
         &self,
-        standing: &Standing,
+        fencing: &FencingState,
         replica: ReplicaName,
         Levels { newest, .. }: Levels,
-        postscript: Option<Postscript>,
+        trailer: Option<Trailer>,
     ) -> Peer {
-        let Some(Postscript { incarnation, fence, rolled_back }) = postscript else {
+        let Some(Trailer { incarnation, fence, rolled_back }) = trailer else {
             return Peer { replica, incarnation: Incarnation::new(0), newest };
         };
-        standing.fence(&self.cell, fence);
+        fencing.fence(&self.cell, fence);
         if let Some(why) = rolled_back.filter(|_| incarnation == self.incarnation) {
-            standing.roll_back(why);
+            fencing.roll_back(why);
         }
         Peer { replica, incarnation, newest }
     }
@@ -234,8 +234,8 @@ impl Belonging {
         if let Some(called) = greeting.incarnation.filter(|called| *called != self.incarnation) {
             return Err(Refusal::Incarnation { called, own: self.cell.clone(), ours: self.incarnation });
         }
-        let is_neighbour = greeting.from.cell().as_ref() == Some(&self.cell) && greeting.incarnation.is_some();
-        if matches!(greeting.purpose, Purpose::Raft(_)) && !is_neighbour {
+        let is_same_cell = greeting.from.cell().as_ref() == Some(&self.cell) && greeting.incarnation.is_some();
+        if matches!(greeting.purpose, Purpose::Raft(_)) && !is_same_cell {
             return Err(Refusal::Cell { from: greeting.from.clone(), own: self.cell.clone() });
         }
         // A port that another replica took over must not be mistaken for the old one.
@@ -246,17 +246,17 @@ impl Belonging {
     }
 }
 
-async fn send<T: Serialize>(connection: &Connection, message: &T, postscript: Option<Postscript>) -> Result<(), Error> {
-    let frame = postcard::to_stdvec(&(message, Levels::OURS, postscript)).expect("handshakes hold only plain data");
+async fn send<T: Serialize>(connection: &Connection, message: &T, trailer: Option<Trailer>) -> Result<(), Error> {
+    let frame = postcard::to_stdvec(&(message, Levels::OURS, trailer)).expect("handshakes hold only plain data");
     connection.outgoing.send(Bytes::from(frame)).await.map_err(|_| Error::Closed)
 }
 
-async fn receive<T: DeserializeOwned>(connection: &mut Connection) -> Result<(T, Levels, Option<Postscript>), Error> {
+async fn receive<T: DeserializeOwned>(connection: &mut Connection) -> Result<(T, Levels, Option<Trailer>), Error> {
     let frame = timeout(HANDSHAKE_TIMEOUT, connection.incoming.recv()).await.map_err(|_| Error::TimedOut)?;
     let frame = frame.ok_or(Error::Closed)?;
     let (message, rest) = postcard::take_from_bytes(&frame).map_err(Error::Malformed)?;
-    let (levels, rest) = take_if_there(rest).map_err(Error::Malformed)?;
-    Ok((message, levels, take_if_there(rest).map_err(Error::Malformed)?.0))
+    let (levels, rest) = take_optional(rest).map_err(Error::Malformed)?;
+    Ok((message, levels, take_optional(rest).map_err(Error::Malformed)?.0))
 }
 
 #[cfg(test)]
@@ -265,8 +265,8 @@ mod tests {
 
     use super::*;
 
-    fn belonging(replica: &str) -> Belonging {
-        Belonging {
+    fn identity(replica: &str) -> LocalIdentity {
+        LocalIdentity {
             cluster: "local".parse().unwrap(),
             cell: "c0".parse().unwrap(),
             incarnation: Incarnation::new(1),
@@ -275,8 +275,8 @@ mod tests {
         }
     }
 
-    fn standing(of: &Belonging) -> Standing {
-        Standing::new(of.cell.clone(), of.incarnation)
+    fn fencing(of: &LocalIdentity) -> FencingState {
+        FencingState::new(of.cell.clone(), of.incarnation)
     }
 
     fn pair() -> (Connection, Connection) {
@@ -284,26 +284,33 @@ mod tests {
         (Connection { outgoing: a.0, incoming: b.1 }, Connection { outgoing: b.0, incoming: a.1 })
     }
 
-    async fn meet(caller: Belonging, callee: Belonging) -> (Result<Peer, Error>, Result<(Peer, Purpose), Error>) {
+    async fn handshake(
+        caller: LocalIdentity,
+        callee: LocalIdentity,
+    ) -> (Result<Peer, Error>, Result<(Peer, Purpose), Error>) {
         let (mut here, mut there) = pair();
         let called = "c0-1".parse().unwrap();
         let (to, purpose) = ((&called, Some(caller.incarnation)), Purpose::Raft(Channel::Log));
-        let (ours, theirs) = (standing(&caller), standing(&callee));
+        let (ours, theirs) = (fencing(&caller), fencing(&callee));
         tokio::join!(caller.introduce(&ours, &mut here, to, purpose), callee.receive(&theirs, &mut there))
     }
 
     /// Whether both ends accept the connection.
-    async fn connects(caller: &(Belonging, Standing), callee: &(Belonging, Standing), purpose: Purpose) -> bool {
+    async fn connects(
+        caller: &(LocalIdentity, FencingState),
+        callee: &(LocalIdentity, FencingState),
+        purpose: Purpose,
+    ) -> bool {
         let (mut here, mut there) = pair();
         let introduced = caller.0.introduce(&caller.1, &mut here, (&callee.0.replica, None), purpose);
         matches!(tokio::join!(introduced, callee.0.receive(&callee.1, &mut there)), (Ok(_), Ok(_)))
     }
 
-    fn process(replica: &str, incarnation: Incarnation) -> (Belonging, Standing) {
-        let own = belonging(replica);
-        let own = Belonging { cell: own.replica.cell().unwrap(), incarnation, ..own };
-        let standing = standing(&own);
-        (own, standing)
+    fn process(replica: &str, incarnation: Incarnation) -> (LocalIdentity, FencingState) {
+        let own = identity(replica);
+        let own = LocalIdentity { cell: own.replica.cell().unwrap(), incarnation, ..own };
+        let fencing = fencing(&own);
+        (own, fencing)
     }
 
     #[tokio::test]
@@ -332,15 +339,15 @@ mod tests {
 
     #[tokio::test]
     async fn two_replicas_of_one_cell_learn_each_others_purpose() {
-        let (introduced, received) = meet(belonging("c0-0"), belonging("c0-1")).await;
+        let (introduced, received) = handshake(identity("c0-0"), identity("c0-1")).await;
         introduced.unwrap();
         let peer = Peer { replica: "c0-0".parse().unwrap(), incarnation: Incarnation::new(1), newest: Level::NEWEST };
         assert_eq!(received.unwrap(), (peer, Purpose::Raft(Channel::Log)));
     }
 
     #[tokio::test]
-    async fn a_stranger_is_refused_and_told_why() {
-        type Change = fn(&mut Belonging);
+    async fn a_foreign_caller_is_refused_with_the_reason() {
+        type Change = fn(&mut LocalIdentity);
         type Expected = fn(&Refusal) -> bool;
         let strangers: [(Change, Expected); 4] = [
             (|b| b.token = "guess!".into(), |r| *r == Refusal::Token),
@@ -349,9 +356,9 @@ mod tests {
             (|b| b.replica = "c1-0".parse().unwrap(), |r| matches!(r, Refusal::Cell { .. })),
         ];
         for (change, expected) in strangers {
-            let mut caller = belonging("c0-0");
+            let mut caller = identity("c0-0");
             change(&mut caller);
-            let (introduced, received) = meet(caller, belonging("c0-1")).await;
+            let (introduced, received) = handshake(caller, identity("c0-1")).await;
             assert!(matches!(introduced, Err(Error::Refused(refusal)) if expected(&refusal)));
             assert!(matches!(received, Err(Error::Refusing(refusal)) if expected(&refusal)));
         }
@@ -363,23 +370,23 @@ mod tests {
     async fn greeted_with(frame: Vec<u8>) -> (Result<(Peer, Purpose), Error>, Bytes) {
         let (mut here, mut there) = pair();
         here.outgoing.send(frame.into()).await.unwrap();
-        let own = belonging("c0-1");
-        (own.receive(&standing(&own), &mut there).await, here.incoming.recv().await.unwrap())
+        let own = identity("c0-1");
+        (own.receive(&fencing(&own), &mut there).await, here.incoming.recv().await.unwrap())
     }
 
     #[tokio::test]
     async fn levels_only_follow_the_handshake_of_the_first_release() {
-        let (received, answer) = greeted_with(FIRST_GREETING.to_vec()).await;
+        let (received, response) = greeted_with(FIRST_GREETING.to_vec()).await;
         assert_eq!(received.unwrap().1, Purpose::Raft(Channel::Log));
         // The levels, and a trailer: incarnation 1, no fence, not rolled back.
         let appended: &[u8] = &[6, u8::try_from(Level::NEWEST.get()).unwrap(), 1, 1, 0, 0];
-        assert_eq!(answer, [&[0], appended].concat());
+        assert_eq!(response, [&[0], appended].concat());
 
         let (mut here, mut there) = pair();
         there.outgoing.send(Bytes::from_static(&[0])).await.unwrap();
         let to = (&"c0-1".parse().unwrap(), Some(Incarnation::new(1)));
-        let own = belonging("c0-0");
-        own.introduce(&standing(&own), &mut here, to, Purpose::Raft(Channel::Log)).await.unwrap();
+        let own = identity("c0-0");
+        own.introduce(&fencing(&own), &mut here, to, Purpose::Raft(Channel::Log)).await.unwrap();
         assert_eq!(there.incoming.recv().await.unwrap(), [FIRST_GREETING, appended].concat());
     }
 
@@ -392,17 +399,17 @@ mod tests {
 
     #[tokio::test]
     async fn a_call_that_reaches_another_slot_is_refused() {
-        let (introduced, _) = meet(belonging("c0-0"), belonging("c0-2")).await;
+        let (introduced, _) = handshake(identity("c0-0"), identity("c0-2")).await;
         assert!(matches!(introduced, Err(Error::Refused(Refusal::Name { .. }))));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_silent_peer_is_given_up() {
+    async fn a_silent_peer_times_out() {
         let (mut here, _there) = pair();
         let called = "c0-1".parse().unwrap();
-        let own = belonging("c0-0");
+        let own = identity("c0-0");
         assert!(matches!(
-            own.introduce(&standing(&own), &mut here, (&called, None), Purpose::Sessions).await,
+            own.introduce(&fencing(&own), &mut here, (&called, None), Purpose::Sessions).await,
             Err(Error::TimedOut)
         ));
     }
@@ -411,8 +418,8 @@ mod tests {
     fn the_frames_of_the_last_release_are_understood() {
         use crate::released_frames::{assert_all, is};
         for purpose in ["raft", "sessions", "commands", "gossip", "backup", "api", "grant"] {
-            assert_all(&format!("{purpose} > handshake"), is::<(Greeting, Levels, Option<Postscript>)>);
-            assert_all(&format!("{purpose} < handshake"), is::<(Result<(), Refusal>, Levels, Option<Postscript>)>);
+            assert_all(&format!("{purpose} > handshake"), is::<(Greeting, Levels, Option<Trailer>)>);
+            assert_all(&format!("{purpose} < handshake"), is::<(Result<(), Refusal>, Levels, Option<Trailer>)>);
         }
     }
 }

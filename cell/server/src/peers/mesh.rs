@@ -11,9 +11,9 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::sleep;
 
-use super::handshake::{Belonging, Error, Purpose, Refusal};
-use super::standing::{Peer, Standing};
-use crate::log_limit::Seldom;
+use super::fencing::{FencingState, Peer};
+use super::handshake::{Error, LocalIdentity, Purpose, Refusal};
+use crate::log_limit::LogLimiter;
 use crate::vital;
 
 /// The most concurrent incoming handshakes. A cell has few peers, so any further callers are outsiders.
@@ -40,20 +40,20 @@ pub struct Accepted {
 /// This process's connections to the cluster's other processes.
 pub struct Mesh {
     wire: Arc<dyn Wire>,
-    belonging: Belonging,
-    standing: Arc<Standing>,
-    not_taken: Seldom,
+    identity: LocalIdentity,
+    fencing: Arc<FencingState>,
+    handshake_failures: LogLimiter,
 }
 
 impl Mesh {
-    pub fn new(wire: Arc<dyn Wire>, belonging: Belonging) -> Arc<Self> {
-        let standing = Arc::new(Standing::new(belonging.cell.clone(), belonging.incarnation));
-        Arc::new(Self { wire, belonging, standing, not_taken: Seldom::default() })
+    pub fn new(wire: Arc<dyn Wire>, identity: LocalIdentity) -> Arc<Self> {
+        let fencing = Arc::new(FencingState::new(identity.cell.clone(), identity.incarnation));
+        Arc::new(Self { wire, identity, fencing, handshake_failures: LogLimiter::default() })
     }
 
     /// Dials a replica of this cell for a purpose.
     pub async fn dial(&self, to: &ReplicaName, purpose: Purpose) -> io::Result<Connection> {
-        self.dial_cell(to, Some(self.belonging.incarnation), purpose).await
+        self.dial_cell(to, Some(self.identity.incarnation), purpose).await
     }
 
     /// Dials a replica of any cell, whose incarnation the caller may know.
@@ -63,11 +63,11 @@ impl Mesh {
         incarnation: Option<Incarnation>,
         purpose: Purpose,
     ) -> io::Result<Connection> {
-        Ok(self.meet(to, incarnation, purpose).await?.0)
+        Ok(self.dial_peer(to, incarnation, purpose).await?.0)
     }
 
     /// Like [`Self::dial_cell`], and also returns the peer's identity.
-    pub(crate) async fn meet(
+    pub(crate) async fn dial_peer(
         &self,
         to: &ReplicaName,
         incarnation: Option<Incarnation>,
@@ -75,13 +75,13 @@ impl Mesh {
     ) -> io::Result<(Connection, Peer)> {
         if let Some(incarnation) = incarnation {
             let expected = Peer { replica: to.clone(), incarnation, newest: cell_types::Level::NEWEST };
-            self.belonging.admit(&self.standing, &expected, purpose).map_err(io::Error::other)?;
+            self.identity.admit(&self.fencing, &expected, purpose).map_err(io::Error::other)?;
         }
         // During a rotation, a peer may not have loaded the new value yet.
-        for token in self.belonging.token.values() {
-            let belonging = Belonging { token: token.as_str().into(), ..self.belonging.clone() };
+        for token in self.identity.token.values() {
+            let identity = LocalIdentity { token: token.as_str().into(), ..self.identity.clone() };
             let mut connection = self.wire.dial(to).await?;
-            match belonging.introduce(&self.standing, &mut connection, (to, incarnation), purpose).await {
+            match identity.introduce(&self.fencing, &mut connection, (to, incarnation), purpose).await {
                 Err(Error::Refused(Refusal::Token)) => {}
                 peer => return Ok((connection, peer.map_err(io::Error::other)?)),
             }
@@ -89,16 +89,16 @@ impl Mesh {
         Err(io::Error::other(Error::Refused(Refusal::Token)))
     }
 
-    pub fn standing(&self) -> &Arc<Standing> {
-        &self.standing
+    pub fn fencing(&self) -> &Arc<FencingState> {
+        &self.fencing
     }
 
     pub(crate) fn wire(&self) -> &dyn Wire {
         &*self.wire
     }
 
-    pub(crate) fn belonging(&self) -> &Belonging {
-        &self.belonging
+    pub(crate) fn identity(&self) -> &LocalIdentity {
+        &self.identity
     }
 
     /// Starts accepting. The channel yields every connection whose caller has proved that it belongs to the cluster.
@@ -133,7 +133,7 @@ impl Mesh {
                     // The halt was logged when it began, and callers keep trying until the restore.
                     Err(Error::Refusing(Refusal::Halted { .. })) => {}
                     Err(error) => {
-                        if let Some(left_out) = mesh.not_taken.left_out() {
+                        if let Some(left_out) = mesh.handshake_failures.admit() {
                             tracing::warn!(%error, left_out, "incoming peer handshake failed");
                         }
                     }
@@ -144,15 +144,15 @@ impl Mesh {
     }
 
     async fn receive(&self, mut connection: Connection, mut is_full: watch::Receiver<bool>) -> Result<Accepted, Error> {
-        let gives_way = async {
+        let evicted = async {
             sleep(GREETS_WITHIN).await;
             // An error means that the listener has stopped, which also justifies closing the connection.
             drop(is_full.wait_for(|is_full| *is_full).await);
         };
         let (from, purpose) = tokio::select! {
             biased;
-            received = self.belonging.receive(&self.standing, &mut connection) => received?,
-            () = gives_way => return Err(Error::TimedOut),
+            received = self.identity.receive(&self.fencing, &mut connection) => received?,
+            () = evicted => return Err(Error::TimedOut),
         };
         Ok(Accepted { from, purpose, connection })
     }
@@ -191,12 +191,12 @@ mod tests {
         let (dialled, waiting) = mpsc::channel(4_096);
         let (cluster, cell, incarnation) = ("local".parse().unwrap(), "c0".parse().unwrap(), Incarnation::new(1));
         let replica = ReplicaName::in_cell(&cell, 0);
-        let belonging = Belonging { cluster, cell, incarnation, replica: replica.clone(), token: "secret".into() };
-        (Mesh::new(Arc::new(Port(dialled, Mutex::new(waiting))), belonging), replica)
+        let identity = LocalIdentity { cluster, cell, incarnation, replica: replica.clone(), token: "secret".into() };
+        (Mesh::new(Arc::new(Port(dialled, Mutex::new(waiting))), identity), replica)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_peer_gets_through_behind_a_thousand_who_say_nothing() {
+    async fn a_peer_connects_behind_a_thousand_silent_callers() {
         let (mesh, name) = mesh();
         let mut accepted = mesh.listen();
         let _silent: Vec<_> = futures_util::future::join_all((0..1_000).map(|_| mesh.wire().dial(&name))).await;
@@ -223,19 +223,19 @@ mod tests {
     async fn a_caller_tries_each_value_of_its_token() {
         let (callee, name) = mesh();
         let _accepted = callee.listen();
-        let caller = Mesh::new(callee.wire.clone(), Belonging { token: "new".into(), ..callee.belonging.clone() });
+        let caller = Mesh::new(callee.wire.clone(), LocalIdentity { token: "new".into(), ..callee.identity.clone() });
         let refused = caller.dial(&name, Purpose::Gossip).await.unwrap_err();
         assert!(refused.to_string().contains("token is wrong"), "{refused}");
-        caller.belonging.token.replace(vec!["new".into(), "secret".into()]);
+        caller.identity.token.replace(vec!["new".into(), "secret".into()]);
         caller.dial(&name, Purpose::Gossip).await.unwrap();
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_peer_is_waited_for_while_there_is_room() {
+    async fn a_slow_peer_is_waited_for_while_slots_are_free() {
         let (mesh, name) = mesh();
         let _accepted = mesh.listen();
         let mut connection = mesh.wire().dial(&name).await.unwrap();
         sleep(10 * GREETS_WITHIN).await;
-        mesh.belonging.introduce(&mesh.standing, &mut connection, (&name, None), Purpose::Gossip).await.unwrap();
+        mesh.identity.introduce(&mesh.fencing, &mut connection, (&name, None), Purpose::Gossip).await.unwrap();
     }
 }

@@ -13,8 +13,8 @@ impl PeerTokens {
         std::mem::replace(&mut *self.0.write().unwrap_or_else(PoisonError::into_inner), values)
     }
 
-    pub(crate) fn accepts(&self, shown: &str) -> bool {
-        self.values().iter().any(|value| same_secret(shown, value))
+    pub(crate) fn accepts(&self, presented: &str) -> bool {
+        self.values().iter().any(|value| same_secret(presented, value))
     }
 
     pub(crate) fn values(&self) -> Vec<String> {

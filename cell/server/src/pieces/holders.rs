@@ -41,11 +41,11 @@ impl Pieces {
     /// Waits for gossip to discover the holders, and probes them all. A replica that may have no state calls it before
     /// it reads the store `cells`.
     pub async fn discover(&self) -> Result<(), Cause> {
-        let own = &self.mesh.belonging().cell;
-        let knows_another = || self.board.cells().iter().any(|cell| cell != own);
-        let mut changes = self.board.changes();
-        let complete =
-            changes.wait_for(|_| knows_another() && self.board.unheard_owners().iter().all(|cell| cell == own));
+        let own = &self.mesh.identity().cell;
+        let knows_another = || self.descriptors.cells().iter().any(|cell| cell != own);
+        let mut changes = self.descriptors.changes();
+        let complete = changes
+            .wait_for(|_| knows_another() && self.descriptors.undiscovered_owners().iter().all(|cell| cell == own));
         // A cell that stays undiscovered is down, and the erasure code may compensate for its pieces.
         if timeout(DISCOVERED_WITHIN, complete).await.is_err() && !knows_another() {
             return Err(Cause::Unreachable("this replica has not heard of another cell".into()));
@@ -61,19 +61,19 @@ impl Pieces {
         request: Request,
         body: Bytes,
     ) -> Result<(Response, Bytes), Cause> {
-        if *to == self.mesh.belonging().replica {
-            return self.answer(request, body).await;
+        if *to == self.mesh.identity().replica {
+            return self.handle(request, body).await;
         }
-        let asked =
+        let exchange =
             async { wire::exchange(self.mesh.dial_cell(to, None, Purpose::Backup).await?, &request, body).await };
-        let answered = asked.await.map_err(|error| {
+        let response = exchange.await.map_err(|error| {
             self.outages.lock().insert(to.clone(), Instant::now());
             Cause::Unreachable(format!("{to}: {error}"))
         })?;
         self.outages.lock().remove(to);
-        match answered {
+        match response {
             (Response::Failed(cause), _) => Err(cause),
-            answered => Ok(answered),
+            response => Ok(response),
         }
     }
 
@@ -85,8 +85,8 @@ impl Pieces {
 
     /// Every replica with its cell, and whether that cell is decommissioned.
     fn replicas(&self) -> Vec<(CellName, ReplicaName, bool)> {
-        let own = &self.mesh.belonging().cell;
-        let others = self.board.replicas().into_iter().filter(|(cell, ..)| cell != own);
+        let own = &self.mesh.identity().cell;
+        let others = self.descriptors.replicas().into_iter().filter(|(cell, ..)| cell != own);
         others.chain(self.slots.iter().map(|slot| (own.clone(), slot.clone(), false))).collect()
     }
 

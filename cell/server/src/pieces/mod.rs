@@ -7,7 +7,7 @@
 //! ```
 
 mod holders;
-mod shelf;
+mod local;
 mod stored;
 mod wire;
 
@@ -21,10 +21,10 @@ use cell_raft::seams::{Connection, Volume};
 use cell_types::{CellName, ReplicaName};
 
 use self::holders::Outages;
-use self::shelf::Shelf;
-use self::stored::Stored;
+use self::local::LocalPieces;
+use self::stored::StoredRanges;
 use self::wire::{Request, Response};
-use crate::gossip::Board;
+use crate::gossip::DescriptorSet;
 use crate::peers::{Mesh, Peer};
 use crate::vital;
 
@@ -32,35 +32,41 @@ use crate::vital;
 pub struct Pieces {
     this: Weak<Self>,
     mesh: Arc<Mesh>,
-    board: Arc<Board>,
+    descriptors: Arc<DescriptorSet>,
     /// The replicas of this cell, which has no descriptor before it is restored.
     slots: Vec<ReplicaName>,
-    shelf: Arc<Shelf>,
+    local: Arc<LocalPieces>,
     outages: Outages,
-    stored: Stored,
+    stored: StoredRanges,
 }
 
 impl Pieces {
     /// Also starts the daily check of this replica's pieces.
-    pub fn start(mesh: Arc<Mesh>, board: Arc<Board>, slots: Vec<ReplicaName>, volume: Arc<dyn Volume>) -> Arc<Self> {
-        let (shelf, outages, stored) = (Arc::new(Shelf::new(volume)), Outages::default(), Stored::default());
-        vital::spawn(shelf.clone().check_daily());
-        Arc::new_cyclic(|this| Self { this: this.clone(), mesh, board, slots, shelf, outages, stored })
+    pub fn start(
+        mesh: Arc<Mesh>,
+        descriptors: Arc<DescriptorSet>,
+        slots: Vec<ReplicaName>,
+        volume: Arc<dyn Volume>,
+    ) -> Arc<Self> {
+        let (local, outages, stored) =
+            (Arc::new(LocalPieces::new(volume)), Outages::default(), StoredRanges::default());
+        vital::spawn(local.clone().check_daily());
+        Arc::new_cyclic(|this| Self { this: this.clone(), mesh, descriptors, slots, local, outages, stored })
     }
 
     /// Sets the ranges that this cell's backup can restore. There are none if it has no complete chain.
-    pub fn note_stored(&self, ranges: Vec<OwnedRange>) {
-        self.stored.note(ranges);
+    pub fn set_stored(&self, ranges: Vec<OwnedRange>) {
+        self.stored.set(ranges);
     }
 
     /// The ranges according to gossip, which knows them even if the cell has lost its volumes.
     pub(crate) fn ranges_of_own_cell(&self) -> Vec<cell_types::KeyRange> {
-        self.board.ranges_of(&self.mesh.belonging().cell)
+        self.descriptors.ranges_of(&self.mesh.identity().cell)
     }
 
     /// The ranges that a cell's backup has held for ten seconds. There are none if its leader does not respond.
     pub(crate) async fn stored_by(&self, cell: &CellName) -> Vec<OwnedRange> {
-        let Some((leader, _)) = self.board.replica(cell, 0) else { return Vec::new() };
+        let Some((leader, _)) = self.descriptors.replica(cell, 0) else { return Vec::new() };
         match self.request(&leader, Request::Stored, Bytes::new()).await {
             Ok((Response::Stored(ranges), _)) => ranges,
             other => {
@@ -75,12 +81,12 @@ impl Pieces {
         let served = async {
             let (request, body) = wire::receive(&mut connection, wire::FRAME_WITHIN).await?;
             let is_write = matches!(request, Request::Put { .. } | Request::Delete { .. });
-            let answered = if is_write && self.mesh.standing().is_fenced(&from) {
+            let result = if is_write && self.mesh.fencing().is_fenced(&from) {
                 Err(Cause::Denied(format!("{} is fenced by a restore", from.replica)))
             } else {
-                self.answer(request, body).await
+                self.handle(request, body).await
             };
-            let (response, body) = answered.unwrap_or_else(|cause| (Response::Failed(cause), Bytes::new()));
+            let (response, body) = result.unwrap_or_else(|cause| (Response::Failed(cause), Bytes::new()));
             wire::send(&connection, &response, body).await?;
             wire::closed(&mut connection).await;
             Ok::<_, std::io::Error>(())
@@ -90,23 +96,23 @@ impl Pieces {
         }
     }
 
-    async fn answer(&self, request: Request, body: Bytes) -> Result<(Response, Bytes), Cause> {
-        let (shelf, bare) = (self.shelf.clone(), |response| (response, Bytes::new()));
+    async fn handle(&self, request: Request, body: Bytes) -> Result<(Response, Bytes), Cause> {
+        let (local, bare) = (self.local.clone(), |response| (response, Bytes::new()));
         Ok(match request {
             Request::Ping => bare(Response::Done),
-            Request::Stored if self.mesh.standing().is_halted() => bare(Response::Stored(Vec::new())),
+            Request::Stored if self.mesh.fencing().is_halted() => bare(Response::Stored(Vec::new())),
             Request::Stored => bare(Response::Stored(self.stored.settled())),
-            Request::Get { object } => (Response::Done, run_blocking(move || shelf.get(&object)).await?),
+            Request::Get { object } => (Response::Done, run_blocking(move || local.get(&object)).await?),
             Request::Put { object } => {
-                run_blocking(move || shelf.put(&object, &body)).await?;
+                run_blocking(move || local.put(&object, &body)).await?;
                 bare(Response::Done)
             }
             Request::Delete { object } => {
-                run_blocking(move || shelf.delete(&object)).await?;
+                run_blocking(move || local.delete(&object)).await?;
                 bare(Response::Done)
             }
             Request::List { prefix, after } => {
-                let (pieces, next) = run_blocking(move || shelf.list(&prefix, &after, wire::PAGE_LEN)).await?;
+                let (pieces, next) = run_blocking(move || local.list(&prefix, &after, wire::PAGE_LEN)).await?;
                 bare(Response::Listed { pieces, next })
             }
         })

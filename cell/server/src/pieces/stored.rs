@@ -12,12 +12,12 @@ const SETTLED_AFTER: Duration = Duration::from_secs(10);
 
 /// The changes of the last ten seconds, and the one before them.
 #[derive(Default)]
-pub(super) struct Stored(Mutex<Changes>);
+pub(super) struct StoredRanges(Mutex<Changes>);
 
 type Changes = VecDeque<(Instant, Vec<OwnedRange>)>;
 
-impl Stored {
-    pub(super) fn note(&self, ranges: Vec<OwnedRange>) {
+impl StoredRanges {
+    pub(super) fn set(&self, ranges: Vec<OwnedRange>) {
         let mut changes = self.changes();
         if ranges.is_empty() {
             changes.clear();
@@ -53,10 +53,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_range_counts_ten_seconds_after_it_was_stored_and_until_the_chain_breaks() {
-        let (stored, ranges) = (Stored::default(), [0, 1].map(|slice| (KeyRange::of_slice(slice), Epoch::new(2))));
+        let (stored, ranges) =
+            (StoredRanges::default(), [0, 1].map(|slice| (KeyRange::of_slice(slice), Epoch::new(2))));
         let mut counts = Vec::new();
         for count in [1, 2, 2, 2, 0] {
-            stored.note(ranges[..count].to_vec());
+            stored.set(ranges[..count].to_vec());
             counts.push(stored.settled().len());
             advance(SETTLED_AFTER / 2).await;
         }

@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::shelf::PIECE_LEN_MAX;
+use super::local::PIECE_LEN_MAX;
 
 /// Pieces in one response. With the longest names and defects, they still fit into a frame.
 pub(super) const PAGE_LEN: usize = 5_000;
@@ -67,12 +67,12 @@ pub(super) async fn exchange(
     request: &Request,
     body: Bytes,
 ) -> io::Result<(Response, Bytes)> {
-    let patience = match request {
+    let time_limit = match request {
         Request::List { .. } => PAGE_WITHIN,
         _ => FRAME_WITHIN + Duration::from_secs((body.len() / BODY_FRAME_LEN) as u64),
     };
     send(&connection, request, body).await?;
-    receive(&mut connection, patience).await
+    receive(&mut connection, time_limit).await
 }
 
 pub(super) async fn send(connection: &Connection, message: &impl Serialize, mut body: Bytes) -> io::Result<()> {
@@ -87,9 +87,9 @@ pub(super) async fn send(connection: &Connection, message: &impl Serialize, mut 
 /// `time_limit` applies to the first frame.
 pub(super) async fn receive<T: DeserializeOwned>(
     connection: &mut Connection,
-    patience: Duration,
+    time_limit: Duration,
 ) -> io::Result<(T, Bytes)> {
-    let head = next_frame(connection, patience).await?;
+    let head = next_frame(connection, time_limit).await?;
     let (message, len): (T, usize) = postcard::from_bytes(&head).map_err(io::Error::other)?;
     if len > PIECE_LEN_MAX {
         return Err(io::Error::other(format!("a piece has at most {PIECE_LEN_MAX} bytes, not {len}")));
@@ -106,8 +106,8 @@ pub(super) async fn closed(connection: &mut Connection) {
     drop(timeout(PAGE_WITHIN, connection.incoming.recv()).await);
 }
 
-async fn next_frame(connection: &mut Connection, patience: Duration) -> io::Result<Bytes> {
-    Ok(timeout(patience, connection.incoming.recv()).await?.ok_or(io::ErrorKind::UnexpectedEof)?)
+async fn next_frame(connection: &mut Connection, time_limit: Duration) -> io::Result<Bytes> {
+    Ok(timeout(time_limit, connection.incoming.recv()).await?.ok_or(io::ErrorKind::UnexpectedEof)?)
 }
 
 #[cfg(test)]

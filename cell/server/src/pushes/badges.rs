@@ -8,10 +8,10 @@ use cell_core::stored::MailboxKind;
 use cell_types::{DeviceId, Notice, UserKey};
 use tokio::time::Instant;
 
-use super::waiting::Waiting;
+use super::check_queue::CheckQueue;
 
 /// A user who reads several conversations in a row causes one update.
-const GATHER: Duration = Duration::from_secs(2);
+const DEBOUNCE: Duration = Duration::from_secs(2);
 
 /// The most users that are checked in one round, and the most updates in flight.
 const UPDATES_MAX: usize = 256;
@@ -22,9 +22,9 @@ const KNOWN_MAX: usize = 200_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Badges {
-    waiting: Waiting,
+    waiting: CheckQueue,
     shown: HashMap<(UserKey, DeviceId), u64>,
-    under_way: usize,
+    in_flight: usize,
 }
 
 /// Whether a new mailbox entry can lower its user's count. A `Message` can too, if it is the user's own reply, but
@@ -42,17 +42,17 @@ pub(crate) fn may_lower_unread(entry: &MailboxKind) -> bool {
 }
 
 impl Badges {
-    pub(super) fn note(&mut self, user: UserKey, now: Instant) {
-        self.waiting.note(user, now + GATHER);
+    pub(super) fn schedule(&mut self, user: UserKey, now: Instant) {
+        self.waiting.schedule(user, now + DEBOUNCE);
     }
 
     /// The users to check now.
     pub(super) fn take(&mut self, now: Instant, has_device: impl Fn(UserKey) -> bool) -> Vec<UserKey> {
-        self.waiting.take(now, UPDATES_MAX.saturating_sub(self.under_way), has_device).0
+        self.waiting.take(now, UPDATES_MAX.saturating_sub(self.in_flight), has_device).0
     }
 
     /// Records that a push has sent this count to a device.
-    pub(super) fn shows(&mut self, user: UserKey, device: &DeviceId, unread: u64) {
+    pub(super) fn record_shown(&mut self, user: UserKey, device: &DeviceId, unread: u64) {
         if self.shown.len() >= KNOWN_MAX {
             self.shown.clear();
         }
@@ -63,15 +63,15 @@ impl Badges {
     pub(super) fn begin_lowering(&mut self, user: UserKey, device: &DeviceId, unread: u64) -> bool {
         let is_needed = self.shown.get(&(user, device.clone())).is_none_or(|shown| *shown > unread);
         if is_needed {
-            self.shows(user, device, unread);
-            self.under_way += 1;
+            self.record_shown(user, device, unread);
+            self.in_flight += 1;
         }
         is_needed
     }
 
     /// The update may have begun before the state was reset.
     pub(super) fn end_lowering(&mut self) {
-        self.under_way = self.under_way.saturating_sub(1);
+        self.in_flight = self.in_flight.saturating_sub(1);
     }
 }
 
@@ -85,7 +85,7 @@ mod tests {
     fn a_device_is_updated_once_for_each_lower_count() {
         let (mut badges, user, phone) =
             (Badges::default(), "bob".parse::<UserId>().unwrap().key(), "phone".parse().unwrap());
-        badges.shows(user, &phone, 3);
+        badges.record_shown(user, &phone, 3);
         assert_eq!(
             [3, 4, 1, 1, 0].map(|unread| badges.begin_lowering(user, &phone, unread)),
             [false, false, true, false, true]

@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use cell_api::Failure;
 use cell_api::op::{ConversationOp, Request, SearchStep};
-use cell_core::scan::{Found, Mention, Mentions};
-use cell_core::view::{MutedGroup, PushNews};
+use cell_core::scan::{Mention, Mentions, ScanResult};
+use cell_core::view::{MutedGroup, PushItem};
 use cell_protocol::{ErrorCode, SearchFilter};
 use cell_raft::Replica;
 use cell_types::{ConversationId, UserId, UserKey};
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
 
-use super::plan::NEWS_FOR;
+use super::plan::MESSAGE_AGE_MAX;
 use crate::rpc::Router;
 
 /// The most that a user's other notifications wait for one call.
@@ -62,7 +62,7 @@ impl MentionFinder {
     }
 
     /// The user's newest mention in the group, if it is unread and some device does not have it.
-    pub(super) async fn news(&self, user: &UserId, group: &MutedGroup) -> Result<Option<PushNews>, Unknown> {
+    pub(super) async fn news(&self, user: &UserId, group: &MutedGroup) -> Result<Option<PushItem>, Unknown> {
         let (key, shared) = (user.key(), self.index(group));
         let indexed = self.newest(&mut *shared.lock().await, key, group).await?;
         let Some(indexed) = indexed.filter(|mention| self.as_news(key, group, *mention).is_some()) else {
@@ -76,21 +76,21 @@ impl MentionFinder {
         let filter = SearchFilter { mentions: Some(user.clone()), ..SearchFilter::default() };
         let (user, newest, work) = (user.clone(), indexed.cseq, FALLBACK_WORK);
         let step = SearchStep::Messages { user, filter, newest, count: 1, bytes: 0, work };
-        let found = self.ask::<Found>(group.conversation, step).await;
+        let result = self.query::<ScanResult>(group.conversation, step).await;
         let mut index = shared.lock().await;
-        let message = found.inspect_err(|_| index.skip())?.messages.pop();
+        let message = result.inspect_err(|_| index.skip())?.messages.pop();
         let mention = message.as_ref().map(|message| Mention { cseq: message.cseq, ts: message.ts });
         if index.mentions.newest.get(&key) == Some(&indexed) {
             index.mentions.newest.remove(&key);
             index.mentions.newest.extend(mention.map(|mention| (key, mention)));
         }
         drop(index);
-        Ok(mention.and_then(|mention| self.as_news(key, group, mention)).map(|news| PushNews { message, ..news }))
+        Ok(mention.and_then(|mention| self.as_news(key, group, mention)).map(|news| PushItem { message, ..news }))
     }
 
-    fn as_news(&self, user: UserKey, group: &MutedGroup, mention: Mention) -> Option<PushNews> {
-        let is_recent = self.replica.time().since(mention.ts) < NEWS_FOR;
-        is_recent.then(|| self.replica.query(|state| state.mention_news(user, group, mention)))??
+    fn as_news(&self, user: UserKey, group: &MutedGroup, mention: Mention) -> Option<PushItem> {
+        let is_recent = self.replica.time().since(mention.ts) < MESSAGE_AGE_MAX;
+        is_recent.then(|| self.replica.query(|state| state.mention_push(user, group, mention)))??
     }
 
     /// Extends the index to the head that the user's mailbox knows.
@@ -99,8 +99,9 @@ impl MentionFinder {
             if index.is_skipped() {
                 return Err(Unknown);
             }
-            let step = SearchStep::Mentions { after: index.mentions.upto, since: self.replica.time().minus(NEWS_FOR) };
-            let Mentions { upto, newest } = self.ask(group.conversation, step).await.inspect_err(|_| index.skip())?;
+            let step =
+                SearchStep::Mentions { after: index.mentions.upto, since: self.replica.time().minus(MESSAGE_AGE_MAX) };
+            let Mentions { upto, newest } = self.query(group.conversation, step).await.inspect_err(|_| index.skip())?;
             let before = index.mentions.newest.len();
             index.mentions.newest.extend(newest);
             index.mentions.upto = upto.max(group.head);
@@ -110,10 +111,10 @@ impl MentionFinder {
     }
 
     /// A group that was deleted, or that the user has left, has no mentions.
-    async fn ask<T: DeserializeOwned + Default>(&self, id: ConversationId, step: SearchStep) -> Result<T, Unknown> {
+    async fn query<T: DeserializeOwned + Default>(&self, id: ConversationId, step: SearchStep) -> Result<T, Unknown> {
         let request = Request::Conversation(id, ConversationOp::SearchAs(step));
-        match timeout(LOOKUP_WITHIN, async { self.router.ask(id.home(), request).await?.unpack() }).await {
-            Ok(Ok(found)) => Ok(found),
+        match timeout(LOOKUP_WITHIN, async { self.router.call(id.home(), request).await?.unpack() }).await {
+            Ok(Ok(response)) => Ok(response),
             Ok(Err(Failure { problem: cell_api::Problem::Protocol(ErrorCode::NotFound), .. })) => Ok(T::default()),
             failed => {
                 let error = failed.ok().and_then(Result::err);

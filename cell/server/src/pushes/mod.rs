@@ -6,17 +6,17 @@
 //! retries are in memory and bounded. A failing provider delays only its own devices.
 
 mod badges;
-mod carrier;
+mod check_queue;
 mod mentions;
 mod pace;
+mod permits;
 mod plan;
 mod retry;
 mod scans;
 mod senders;
 mod service;
-mod turns;
-mod waiting;
+mod transport;
 
 pub(crate) use badges::may_lower_unread;
-pub use carrier::Carrier;
 pub(crate) use service::Pushes;
+pub use transport::PushTransport;

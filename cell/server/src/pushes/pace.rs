@@ -13,24 +13,24 @@ const PERIOD: Duration = Duration::from_secs(225);
 
 /// When each subscription has its whole burst again.
 #[derive(Default)]
-pub(super) struct Pace(HashMap<Box<str>, Instant>);
+pub(super) struct RateLimiter(HashMap<Box<str>, Instant>);
 
-impl Pace {
+impl RateLimiter {
     /// Counts a notification. The error is the time at which one may be sent.
     pub(super) fn take(&mut self, to: &PushRegistration, now: Instant) -> Result<(), Instant> {
         if &*to.provider != "onesignal" {
             return Ok(());
         }
         if self.0.len() == self.0.capacity() {
-            self.0.retain(|_, rested_at| *rested_at > now);
+            self.0.retain(|_, refilled_at| *refilled_at > now);
         }
-        let rested_at = self.0.entry(to.token.clone()).or_insert(now);
-        let owed = rested_at.saturating_duration_since(now);
+        let refilled_at = self.0.entry(to.token.clone()).or_insert(now);
+        let owed = refilled_at.saturating_duration_since(now);
         let wait = owed.saturating_sub(PERIOD * (BURST - 1));
         if !wait.is_zero() {
             return Err(now + wait);
         }
-        *rested_at = now + owed + PERIOD;
+        *refilled_at = now + owed + PERIOD;
         Ok(())
     }
 }
@@ -47,11 +47,11 @@ mod tests {
             shows_text: false,
             quiet: None,
         };
-        let (mut pace, start) = (Pace::default(), Instant::now());
+        let (mut limiter, start) = (RateLimiter::default(), Instant::now());
         let sent: Vec<u64> =
-            (0..3_600).filter(|s| pace.take(&to("onesignal"), start + Duration::from_secs(*s)).is_ok()).collect();
+            (0..3_600).filter(|s| limiter.take(&to("onesignal"), start + Duration::from_secs(*s)).is_ok()).collect();
         assert_eq!(sent[..7], [0, 1, 2, 3, 4, 225, 450]);
         assert!(sent.windows(10).all(|ten| ten[9] - ten[0] > 900));
-        assert!((0..100).all(|_| pace.take(&to("fcm"), start).is_ok()));
+        assert!((0..100).all(|_| limiter.take(&to("fcm"), start).is_ok()));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cell_core::content;
 use cell_core::stored::Message;
 use cell_core::stored::PushDevice;
-use cell_core::view::{PushNews, PushesDue, With};
+use cell_core::view::{Counterpart, PendingPushes, PushItem};
 use cell_push::{Notification, Origin, Sender, Text};
 use cell_types::push::DAY_MINUTES;
 use cell_types::{Timestamp, Useq, UserId};
@@ -17,7 +17,7 @@ pub(super) const GRACE: Duration = Duration::from_secs(4);
 const READ_WITHIN: Duration = Duration::from_secs(10);
 
 /// Older messages cause no notification, because users do not want to be woken for them.
-pub(super) const NEWS_FOR: Duration = Duration::from_secs(24 * 3600);
+pub(super) const MESSAGE_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 
 /// The text that a device shows for a message that is not text.
 const NO_TEXT: &str = "New message";
@@ -29,46 +29,46 @@ const SYSTEM_TITLE: &str = "System message";
 #[derive(Debug, PartialEq)]
 pub(super) enum Plan<'a> {
     /// Send these notifications in order. After the last one, the device has been notified of everything up to `upto`.
-    Tell { news: Vec<(&'a PushNews, Notification)>, upto: Useq },
+    Notify { news: Vec<(&'a PushItem, Notification)>, upto: Useq },
     /// Send nothing for this long.
-    Quiet(Duration),
+    Wait(Duration),
 }
 
 /// How long an ack may still take, if the user had everything until recently. A check that an earlier message caused
 /// may see a new one. A message that is dated far in the future gets no further wait.
-pub(super) fn grace_left(due: &PushesDue, now: Timestamp) -> Option<Duration> {
+pub(super) fn grace_left(due: &PendingPushes, now: Timestamp) -> Option<Duration> {
     let since = due.since.filter(|since| *since <= now.plus(GRACE))?;
     Some(since.plus(GRACE).since(now)).filter(|left| !left.is_zero())
 }
 
-pub(super) fn plan<'a>(due: &'a PushesDue, device: &PushDevice, now: Timestamp) -> Plan<'a> {
+pub(super) fn plan<'a>(due: &'a PendingPushes, device: &PushDevice, now: Timestamp) -> Plan<'a> {
     let minutes = now.as_millis() / 60_000 % u64::from(DAY_MINUTES);
     let minute = u16::try_from(minutes).expect("a day has fewer minutes");
     if let Some(left) = device.registration.quiet.and_then(|quiet| quiet.minutes_left(minute)) {
-        return Plan::Quiet(Duration::from_secs(60 * u64::from(left)));
+        return Plan::Wait(Duration::from_secs(60 * u64::from(left)));
     }
-    let is_news = |news: &&PushNews| news.useq > device.told && now.since(news.at) < NEWS_FOR;
-    let held = due.news.iter().filter(is_news).find_map(|news| Some((news.useq, time_to_read(due, news, now)?)));
+    let needs_push = |news: &&PushItem| news.useq > device.notified && now.since(news.at) < MESSAGE_AGE_MAX;
+    let held = due.items.iter().filter(needs_push).find_map(|news| Some((news.useq, time_to_read(due, news, now)?)));
     let upto = held.map_or(due.head, |(useq, _)| Useq::new(useq.get() - 1));
-    let ready = due.news.iter().filter(is_news).filter(|news| news.useq <= upto);
+    let ready = due.items.iter().filter(needs_push).filter(|news| news.useq <= upto);
     let news: Vec<_> = ready.map(|news| (news, notification(due, device, news, now))).collect();
     match held {
-        Some((_, left)) if news.is_empty() => Plan::Quiet(left),
-        _ => Plan::Tell { news, upto },
+        Some((_, left)) if news.is_empty() => Plan::Wait(left),
+        _ => Plan::Notify { news, upto },
     }
 }
 
 /// How much longer a message may be read on the device that has it. An open tab acks by itself, even if no user is
 /// watching it.
-fn time_to_read(due: &PushesDue, news: &PushNews, now: Timestamp) -> Option<Duration> {
+fn time_to_read(due: &PendingPushes, news: &PushItem, now: Timestamp) -> Option<Duration> {
     let left = news.unread_since.plus(READ_WITHIN).since(now);
     (news.useq <= due.acked && !left.is_zero() && left <= 2 * READ_WITHIN).then_some(left)
 }
 
-fn notification(due: &PushesDue, device: &PushDevice, news: &PushNews, now: Timestamp) -> Notification {
+fn notification(due: &PendingPushes, device: &PushDevice, news: &PushItem, now: Timestamp) -> Notification {
     let text = device.registration.shows_text.then(|| text(news, sender(news).map(UserId::as_str)));
     // A message that arrived late from another cell expires sooner than its notification would.
-    let ends = quotable(news).filter(|_| text.is_some()).and_then(|message| message.exp);
+    let expires_at = quotable(news).filter(|_| text.is_some()).and_then(|message| message.exp);
     Notification {
         // Members of a group may use the same device IDs.
         id: format!("{}.{}.{:016x}.{}", news.conversation, news.cseq, due.user.placement().get(), device.device),
@@ -77,31 +77,33 @@ fn notification(due: &PushesDue, device: &PushDevice, news: &PushNews, now: Time
         origin: text.as_ref().and_then(|_| origin(news)),
         text,
         unread: u32::try_from(due.unread).unwrap_or(u32::MAX),
-        ttl: NEWS_FOR.saturating_sub(now.since(news.at)).min(ends.map_or(NEWS_FOR, |ends| ends.since(now))),
+        ttl: MESSAGE_AGE_MAX
+            .saturating_sub(now.since(news.at))
+            .min(expires_at.map_or(MESSAGE_AGE_MAX, |expires_at| expires_at.since(now))),
     }
 }
 
 /// A provider keeps the text for a device that is off, and would show it after the message has expired.
-fn quotable(news: &PushNews) -> Option<&Message> {
-    news.message.as_ref().filter(|message| message.exp.is_none_or(|exp| exp.since(message.ts) >= NEWS_FOR))
+fn quotable(news: &PushItem) -> Option<&Message> {
+    news.message.as_ref().filter(|message| message.exp.is_none_or(|exp| exp.since(message.ts) >= MESSAGE_AGE_MAX))
 }
 
-fn is_system(news: &PushNews) -> bool {
+fn is_system(news: &PushItem) -> bool {
     news.message.as_ref().is_some_and(|message| message.flags.system)
 }
 
 /// `None` for a system message. It is also `None` in a large group, whose members' mailboxes hold no messages, unless
 /// the user is mentioned.
-pub(super) fn sender(news: &PushNews) -> Option<&UserId> {
+pub(super) fn sender(news: &PushItem) -> Option<&UserId> {
     match &news.with {
         _ if is_system(news) => None,
-        With::User(user) => Some(user),
-        With::Group { .. } => news.message.as_ref().map(|message| &message.sender),
+        Counterpart::User(user) => Some(user),
+        Counterpart::Group { .. } => news.message.as_ref().map(|message| &message.sender),
     }
 }
 
 /// The origin without the sender's profile.
-fn origin(news: &PushNews) -> Option<Origin> {
+fn origin(news: &PushItem) -> Option<Origin> {
     if is_system(news) {
         return Some(Origin::System);
     }
@@ -109,22 +111,22 @@ fn origin(news: &PushNews) -> Option<Origin> {
 }
 
 /// Adds the sender's profile to a notification that has a text.
-pub(super) fn show_profile(notification: &mut Notification, news: &PushNews, profile: Sender) {
+pub(super) fn show_profile(notification: &mut Notification, news: &PushItem, profile: Sender) {
     let name = profile.name.as_deref().filter(|name| !name.trim().is_empty());
     notification.text = Some(text(news, Some(name.unwrap_or(&profile.user))));
     notification.origin = Some(Origin::User(profile));
 }
 
-fn text(news: &PushNews, sender: Option<&str>) -> Text {
-    let words = quotable(news).and_then(|message| content::text(message.body.as_ref()?.as_bytes()));
-    let words = words.filter(|words| !words.is_empty());
+fn text(news: &PushItem, sender: Option<&str>) -> Text {
+    let message_text = quotable(news).and_then(|message| content::text(message.body.as_ref()?.as_bytes()));
+    let message_text = message_text.filter(|message_text| !message_text.is_empty());
     let title = match &news.with {
-        With::Group { name, .. } => name,
-        With::User(_) => sender.unwrap_or(SYSTEM_TITLE),
+        Counterpart::Group { name, .. } => name,
+        Counterpart::User(_) => sender.unwrap_or(SYSTEM_TITLE),
     };
-    let body = match (&news.with, sender, words) {
-        (With::Group { .. }, Some(sender), Some(words)) => format!("{sender}: {words}"),
-        (_, _, words) => words.as_deref().unwrap_or(NO_TEXT).to_owned(),
+    let body = match (&news.with, sender, message_text) {
+        (Counterpart::Group { .. }, Some(sender), Some(message_text)) => format!("{sender}: {message_text}"),
+        (_, _, message_text) => message_text.as_deref().unwrap_or(NO_TEXT).to_owned(),
     };
     Text { title: title.to_owned(), body }
 }
@@ -138,12 +140,12 @@ mod tests {
     const HOUR: Duration = Duration::from_secs(3600);
     const MIDNIGHT: Timestamp = Timestamp::from_millis(1_790_035_200_000);
 
-    fn device(told: u64, shows_text: bool, quiet: Option<QuietHours>) -> PushDevice {
+    fn device(notified: u64, shows_text: bool, quiet: Option<QuietHours>) -> PushDevice {
         let registration = PushRegistration { provider: "fcm".into(), token: "x".into(), shows_text, quiet };
-        PushDevice { device: "phone".parse().unwrap(), registration, told: Useq::new(told) }
+        PushDevice { device: "phone".parse().unwrap(), registration, notified: Useq::new(notified) }
     }
 
-    fn news(useq: u64, body: &str) -> PushNews {
+    fn news(useq: u64, body: &str) -> PushItem {
         let conversation = ConversationId::direct(&"alice".parse().unwrap(), &"bob".parse().unwrap());
         let message = Message {
             cseq: Cseq::new(useq),
@@ -158,8 +160,8 @@ mod tests {
             flags: cell_core::stored::MessageFlags::default(),
             exp: None,
         };
-        let with = With::User("alice".parse().unwrap());
-        PushNews {
+        let with = Counterpart::User("alice".parse().unwrap());
+        PushItem {
             conversation,
             with,
             useq: Useq::new(useq),
@@ -170,41 +172,41 @@ mod tests {
         }
     }
 
-    fn due(news: Vec<PushNews>) -> PushesDue {
-        PushesDue {
+    fn due(news: Vec<PushItem>) -> PendingPushes {
+        PendingPushes {
             user: "bob".parse().unwrap(),
             devices: Vec::new(),
             head: Useq::new(99),
             acked: Useq::ZERO,
             since: None,
             unread: 7,
-            news,
+            items: news,
             muted: Vec::new(),
         }
     }
 
-    fn told_texts(plan: Plan<'_>) -> Vec<Option<Text>> {
-        let Plan::Tell { news: told, .. } = plan else { panic!("{plan:?}") };
-        told.into_iter().map(|(_, notification)| notification.text).collect()
+    fn planned_texts(plan: Plan<'_>) -> Vec<Option<Text>> {
+        let Plan::Notify { news: notified, .. } = plan else { panic!("{plan:?}") };
+        notified.into_iter().map(|(_, notification)| notification.text).collect()
     }
 
     #[test]
-    fn a_device_is_told_what_it_does_not_know_and_only_what_it_may() {
+    fn a_device_is_notified_of_new_messages_with_text_only_if_allowed() {
         let due =
             due(vec![news(3, "\"old\""), news(5, "\"hello\""), news(6, r#"{"text":"hi","x":1}"#), news(7, "[1]")]);
         let text = |body: &str| Some(Text { title: "alice".into(), body: body.into() });
         assert_eq!(
-            told_texts(plan(&due, &device(3, true, None), MIDNIGHT)),
+            planned_texts(plan(&due, &device(3, true, None), MIDNIGHT)),
             [text("hello"), text("hi"), text(NO_TEXT)]
         );
-        assert_eq!(told_texts(plan(&due, &device(3, false, None), MIDNIGHT)), [None, None, None]);
+        assert_eq!(planned_texts(plan(&due, &device(3, false, None), MIDNIGHT)), [None, None, None]);
     }
 
-    fn in_group(news: PushNews) -> PushNews {
-        PushNews { with: With::Group { name: "Trip".into(), members: 3 }, ..news }
+    fn in_group(news: PushItem) -> PushItem {
+        PushItem { with: Counterpart::Group { name: "Trip".into(), members: 3 }, ..news }
     }
 
-    fn shown(news: &PushNews, profile: Option<Sender>) -> (String, Option<Origin>) {
+    fn shown(news: &PushItem, profile: Option<Sender>) -> (String, Option<Origin>) {
         let mut notification = notification(&due(Vec::new()), &device(0, true, None), news, MIDNIGHT);
         profile.into_iter().for_each(|profile| show_profile(&mut notification, news, profile));
         let Text { title, body } = notification.text.unwrap();
@@ -231,30 +233,31 @@ mod tests {
 
     #[test]
     fn what_another_device_has_is_pushed_once_it_has_stayed_unread() {
-        let (due, phone) = (PushesDue { acked: Useq::new(5), ..due(vec![news(5, "1")]) }, device(0, false, None));
-        assert_eq!(plan(&due, &phone, MIDNIGHT.plus(GRACE)), Plan::Quiet(READ_WITHIN - GRACE));
-        assert_eq!(told_texts(plan(&due, &phone, MIDNIGHT.plus(READ_WITHIN))), [None]);
+        let (due, phone) = (PendingPushes { acked: Useq::new(5), ..due(vec![news(5, "1")]) }, device(0, false, None));
+        assert_eq!(plan(&due, &phone, MIDNIGHT.plus(GRACE)), Plan::Wait(READ_WITHIN - GRACE));
+        assert_eq!(planned_texts(plan(&due, &phone, MIDNIGHT.plus(READ_WITHIN))), [None]);
     }
 
     #[test]
     fn no_provider_keeps_a_text_for_longer_than_its_message_stays() {
-        let ending_after = |hours: u32| {
+        let expiring_after = |hours: u32| {
             let mut news = news(5, "\"4711\"");
             news.message.as_mut().unwrap().exp = Some(MIDNIGHT.plus(HOUR * hours));
             news
         };
-        let told = told_texts(plan(&due(vec![ending_after(23), ending_after(24)]), &device(0, true, None), MIDNIGHT));
-        assert_eq!(told.into_iter().map(|text| text.unwrap().body).collect::<Vec<_>>(), [NO_TEXT, "4711"]);
+        let notified =
+            planned_texts(plan(&due(vec![expiring_after(23), expiring_after(24)]), &device(0, true, None), MIDNIGHT));
+        assert_eq!(notified.into_iter().map(|text| text.unwrap().body).collect::<Vec<_>>(), [NO_TEXT, "4711"]);
 
         let now = MIDNIGHT.plus(HOUR * 10);
-        let late = PushNews { at: now, ..ending_after(24) };
+        let late = PushItem { at: now, ..expiring_after(24) };
         let kept = |shows_text| notification(&due(Vec::new()), &device(0, shows_text, None), &late, now).ttl;
-        assert_eq!([true, false].map(kept), [HOUR * 14, NEWS_FOR], "it came late from another cell");
+        assert_eq!([true, false].map(kept), [HOUR * 14, MESSAGE_AGE_MAX], "it came late from another cell");
     }
 
     #[test]
     fn every_message_has_its_time_for_an_ack_but_not_by_a_wrong_clock() {
-        let left = |since| grace_left(&PushesDue { since, ..due(Vec::new()) }, MIDNIGHT.plus(GRACE));
+        let left = |since| grace_left(&PendingPushes { since, ..due(Vec::new()) }, MIDNIGHT.plus(GRACE));
         assert_eq!(left(Some(MIDNIGHT.plus(GRACE / 4))), Some(GRACE / 4));
         assert_eq!([None, Some(MIDNIGHT), Some(MIDNIGHT.plus(HOUR))].map(left), [None; 3]);
     }
@@ -266,11 +269,11 @@ mod tests {
     }
 
     #[test]
-    fn quiet_hours_are_waited_for_and_yesterdays_news_is_none() {
+    fn quiet_hours_defer_a_push_and_old_messages_cause_none() {
         let (night, due) = (Some(QuietHours { from_min: 1_320, to_min: 420 }), due(vec![news(5, "1")]));
         let at = |hours: u32| plan(&due, &device(0, true, night), MIDNIGHT.plus(HOUR * hours));
-        assert_eq!(at(1), Plan::Quiet(HOUR * 6));
-        assert_eq!(told_texts(at(7)).len(), 1);
-        assert!(told_texts(plan(&due, &device(0, true, None), MIDNIGHT.plus(HOUR * 24))).is_empty());
+        assert_eq!(at(1), Plan::Wait(HOUR * 6));
+        assert_eq!(planned_texts(at(7)).len(), 1);
+        assert!(planned_texts(plan(&due, &device(0, true, None), MIDNIGHT.plus(HOUR * 24))).is_empty());
     }
 }

@@ -21,27 +21,33 @@ pub(super) struct Retry {
     pub(super) at: Instant,
     token: Box<str>,
     /// The device had been notified of everything up to here when the push failed.
-    told: Useq,
+    notified: Useq,
 }
 
 impl Retry {
     /// Schedules a retry after `failures` earlier failures. `retry_after` is the pause that the provider requests.
-    pub(super) fn new(user: UserKey, device: PushDevice, failures: u32, asked: Option<Duration>, now: Instant) -> Self {
+    pub(super) fn new(
+        user: UserKey,
+        device: PushDevice,
+        failures: u32,
+        retry_after: Option<Duration>,
+        now: Instant,
+    ) -> Self {
         let pause = cell_types::Backoff { first: RETRY_FIRST, max: RETRY_MAX }.delay(failures);
-        let seed = (user, &device.device, &device.registration.token, device.told, failures);
-        let at = now + asked.unwrap_or_default().max(pause) + jitter(pause, seed);
-        Self { failures: failures + 1, at, token: device.registration.token, told: device.told }
+        let seed = (user, &device.device, &device.registration.token, device.notified, failures);
+        let at = now + retry_after.unwrap_or_default().max(pause) + jitter(pause, seed);
+        Self { failures: failures + 1, at, token: device.registration.token, notified: device.notified }
     }
 
     /// A push that was not attempted, and so does not count as another failure.
     pub(super) fn postponed(device: PushDevice, failures: u32, at: Instant) -> Self {
-        Self { failures, at, token: device.registration.token, told: device.told }
+        Self { failures, at, token: device.registration.token, notified: device.notified }
     }
 
     /// Whether this push is still the device's next. It is not if the device has a new token, its user has acked, or
     /// another cell notified it while the range was there.
     pub(super) fn is_for(&self, device: &PushDevice) -> bool {
-        self.token == device.registration.token && device.told <= self.told
+        self.token == device.registration.token && device.notified <= self.notified
     }
 }
 
@@ -58,17 +64,17 @@ mod tests {
 
     use super::*;
 
-    fn phone(token: &str, told: u64) -> PushDevice {
+    fn phone(token: &str, notified: u64) -> PushDevice {
         let registration =
             PushRegistration { provider: "webhook".into(), token: token.into(), shows_text: true, quiet: None };
-        PushDevice { device: "phone".parse().unwrap(), registration, told: Useq::new(told) }
+        PushDevice { device: "phone".parse().unwrap(), registration, notified: Useq::new(notified) }
     }
 
     /// The shortest and the longest pause of 200 devices, in whole seconds.
-    fn pauses(failures: u32, asked_s: Option<u64>) -> [u64; 2] {
-        let (now, asked) = (Instant::now(), asked_s.map(Duration::from_secs));
+    fn pauses(failures: u32, retry_after_s: Option<u64>) -> [u64; 2] {
+        let (now, retry_after) = (Instant::now(), retry_after_s.map(Duration::from_secs));
         let pause = |token: u32| {
-            (Retry::new(UserKey::FIRST, phone(&token.to_string(), 0), failures, asked, now).at - now).as_secs()
+            (Retry::new(UserKey::FIRST, phone(&token.to_string(), 0), failures, retry_after, now).at - now).as_secs()
         };
         [(0..200).map(pause).min().unwrap(), (0..200).map(pause).max().unwrap()]
     }

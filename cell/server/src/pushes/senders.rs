@@ -53,9 +53,9 @@ impl Senders {
     }
 
     async fn fetch(&self, user: &UserId, cell: Option<CellName>) -> Option<Sender> {
-        let ask =
-            async { self.router.ask(user.placement(), Request::User(user.clone(), UserOp::Profile)).await?.parse() };
-        match timeout(LOOKUP_WITHIN, ask).await {
+        let request =
+            async { self.router.call(user.placement(), Request::User(user.clone(), UserOp::Profile)).await?.parse() };
+        match timeout(LOOKUP_WITHIN, request).await {
             Ok(Ok(Profile { name, avatar, .. })) => Some(Sender { user: user.to_string(), name, avatar }),
             failed => {
                 tracing::debug!(?failed, "failed to fetch a sender's profile; notifications show the user ID");

@@ -68,7 +68,7 @@ impl<'a> Uploads<'a> {
 }
 
 /// Copies the files of a loaded state from the backup, unless the store has them.
-pub(super) async fn bring_back(reader: &Reader, file: &File, files: &Files) -> Result<(), Error> {
+pub(super) async fn restore_files(reader: &Reader, file: &File, files: &Files) -> Result<(), Error> {
     let copies = Copies { store: reader.source.store.clone(), key: reader.source.key.clone() };
     let (mut uploads, store, mut missing) = (Uploads::of_file(file), &*files.store, 0_u64);
     while let Some(page) = uploads.next().await? {
@@ -76,7 +76,7 @@ pub(super) async fn bring_back(reader: &Reader, file: &File, files: &Files) -> R
             let restore = || async {
                 // An interrupted attempt leaves a shorter object.
                 let is_whole = match len.checked_sub(1) {
-                    Some(last) => files.reads(object, last..len).await,
+                    Some(last) => files.is_readable(object, last..len).await,
                     None => store.exists(object).await?,
                 };
                 match if is_whole { Ok(()) } else { copies.restore(store, object, len).await } {
@@ -84,7 +84,7 @@ pub(super) async fn bring_back(reader: &Reader, file: &File, files: &Files) -> R
                     restored => Ok(restored?),
                 }
             };
-            match retry(reader.patience, restore).await {
+            match retry(reader.retry_for, restore).await {
                 // The file was uploaded at the last moment, or its copy is damaged. No message should be lost because
                 // of that.
                 Err(
@@ -108,13 +108,13 @@ pub(super) async fn bring_back(reader: &Reader, file: &File, files: &Files) -> R
 
 /// Decides who owns the file store of a cluster that is restored from the backup of `source`. It inherits a store that
 /// it shares with that cluster only if it `replaces` that cluster.
-pub(super) async fn settle_owner(
+pub(super) async fn assign_owner(
     files: &Files,
     source: &ClusterFile,
     stored: Option<&Attachments>,
     replaces: bool,
 ) -> Result<(), Error> {
-    let (Some(cluster), records) = (files.custody.cluster(), files.store.records()) else { return Ok(()) };
+    let (Some(cluster), records) = (files.lifecycle.cluster(), files.store.records()) else { return Ok(()) };
     let is_shared = files.bucket.as_ref().is_some_and(|own| match stored {
         Some(Attachments::Bucket(stored)) => own.has_same_name(stored),
         Some(Attachments::Copied) => false,
@@ -134,7 +134,7 @@ pub(super) async fn settle_owner(
 }
 
 impl Files {
-    async fn reads(&self, object: Object, range: std::ops::Range<u64>) -> bool {
+    async fn is_readable(&self, object: Object, range: std::ops::Range<u64>) -> bool {
         use futures_util::TryStreamExt;
         let read = async { self.store.get(object, range).await?.try_for_each(async |_| Ok(())).await };
         read.await.is_ok()

@@ -34,7 +34,7 @@ pub(super) struct Plan {
 
 /// Checks the key, the feature level, the chains and the time. It needs no cluster and changes nothing.
 pub async fn check_store(source: &Source, at: Option<Timestamp>) -> Result<StoreContents, Error> {
-    let reader = Reader { source: source.clone(), patience: Duration::ZERO };
+    let reader = Reader { source: source.clone(), retry_for: Duration::ZERO };
     let ClusterFile { cluster, .. } = ClusterFile::read(&*source.store).await?;
     let catalog = reader.catalog("").await?;
     let plans = plan_cluster(&reader, &catalog, at, Level::NEWEST).await?;

@@ -23,7 +23,7 @@ const CHUNKS_AHEAD: usize = 4;
 const LOGS_AHEAD: usize = 16;
 
 /// A verification survives a short outage of the store.
-const VERIFY_PATIENCE: Duration = Duration::from_secs(10);
+const VERIFY_RETRY_FOR: Duration = Duration::from_secs(10);
 
 /// Receives the bytes loaded so far, and those of the whole chain.
 pub(super) type Progress<'a> = &'a (dyn Fn(u64, u64) + Send + Sync);
@@ -35,12 +35,12 @@ pub(crate) async fn load_chain(
     file: &File,
     progress: Progress<'_>,
 ) -> Result<(), Error> {
-    replay(&Reader { source: source.clone(), patience: VERIFY_PATIENCE }, chain, file, progress).await
+    replay(&Reader { source: source.clone(), retry_for: VERIFY_RETRY_FOR }, chain, file, progress).await
 }
 
 /// Like [`load_chain`] without a file: every object is decrypted and decoded, and must continue its predecessor.
 pub(crate) async fn read_chain(source: &Source, chain: &Chain, progress: Progress<'_>) -> Result<(), Error> {
-    let reader = Reader { source: source.clone(), patience: VERIFY_PATIENCE };
+    let reader = Reader { source: source.clone(), retry_for: VERIFY_RETRY_FOR };
     let mut count = counter(chain, progress);
     let (done, header) = (read_done(&reader, chain).await?, read_header(&reader, chain).await?);
     let mut base = BaseCheck::begin(&header).map_err(|error| Error::of_object(chain.base.chunk(1), error))?;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use cell_core::{BacklogMark, Command, DueKey, Reply, State};
+use cell_core::{BacklogKey, BacklogMark, Command, Reply, State};
 use cell_raft::Replica;
 use cell_types::Era;
 use cell_types::restore::RestoreStage;
@@ -21,9 +21,9 @@ const MARKS_MAX: usize = 512;
 /// Runs until it is dropped.
 pub(super) async fn run(replica: Replica) {
     loop {
-        let goes_on = match next_command(&replica).await {
+        let has_more = match next_command(&replica).await {
             Some(command) => match replica.propose(command).await {
-                Ok(reply) => reply == Reply::GoesOn,
+                Ok(reply) => reply == Reply::InProgress,
                 Err(error) => {
                     tracing::debug!(%error, "a step of the resync failed; will retry");
                     false
@@ -31,7 +31,7 @@ pub(super) async fn run(replica: Replica) {
             },
             None => false,
         };
-        if !goes_on {
+        if !has_more {
             sleep(IDLE_PAUSE).await;
         }
     }
@@ -40,9 +40,9 @@ pub(super) async fn run(replica: Replica) {
 async fn next_command(replica: &Replica) -> Option<Command> {
     match stage_led(replica)? {
         // The other half of the backlog is for clients' messages.
-        (era, RestoreStage::Resyncing | RestoreStage::Sweeping) => {
-            replica.read(|state| state.due_len() <= state.backlog_limit() / 2)?.then_some(Command::WalkRestored(era))
-        }
+        (era, RestoreStage::Resyncing | RestoreStage::Sweeping) => replica
+            .read(|state| state.backlog_len() <= state.backlog_limit() / 2)?
+            .then_some(Command::WalkRestored(era)),
         (era, RestoreStage::Delivering) => until_delivered(replica, era).await.map(|()| Command::EndResync(era)),
         _ => None,
     }
@@ -57,9 +57,9 @@ fn stage_led(replica: &Replica) -> Option<(Era, RestoreStage)> {
 /// Passes through the backlog once, and waits until each row is delivered as far as it was due. The backlog of a busy cell is
 /// never empty. `None` if the leadership or the restore has ended meanwhile.
 async fn until_delivered(replica: &Replica, era: Era) -> Option<()> {
-    let mut after: Option<DueKey> = None;
+    let mut after: Option<BacklogKey> = None;
     loop {
-        let keys = replica.read(|state| state.due_keys(after.as_ref(), MARKS_MAX))?;
+        let keys = replica.read(|state| state.backlog_keys(after.as_ref(), MARKS_MAX))?;
         let Some(last) = keys.last().cloned() else { return Some(()) };
         after = Some(last);
         let mut marks: Vec<_> = replica.query(|state| keys.into_iter().map(|key| state.backlog_mark(key)).collect())?;

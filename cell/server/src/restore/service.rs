@@ -25,10 +25,10 @@ use crate::pieces::Pieces;
 use crate::vital;
 
 /// A load fails when the store has been unreachable for this long.
-const LOAD_PATIENCE: Duration = Duration::from_secs(60);
+const LOAD_RETRY_FOR: Duration = Duration::from_secs(60);
 
 /// A load that needs the store only for its notes reports after this long that it lacks them.
-const NOTES_PATIENCE: Duration = Duration::from_secs(10);
+const NOTES_RETRY_FOR: Duration = Duration::from_secs(10);
 
 pub struct Restorer {
     replica: Replica,
@@ -134,14 +134,14 @@ impl Restorer {
     }
 
     async fn stage(&self, era: Era, volume: VolumeId, source: LoadSource, file: &File) -> Result<Loaded, Error> {
-        let plan = self.plan(source, LOAD_PATIENCE).await?;
+        let plan = self.plan(source, LOAD_RETRY_FOR).await?;
         let Some((reader, Plan { chain, expected })) = plan else {
             let loaded = match source {
                 LoadSource::Replica => self.replica.stage_own_log(era, volume).await.map_err(Error::OwnLog)?,
                 _ => file.with(Loader::stage).await.map_err(Error::Volume)?,
             };
             let is_own = matches!(source, LoadSource::Replica | LoadSource::Nothing);
-            return Ok(if is_own { self.complete(source, loaded, NOTES_PATIENCE).await } else { loaded });
+            return Ok(if is_own { self.complete(source, loaded, NOTES_RETRY_FOR).await } else { loaded });
         };
         let stored = match reader.settings().await {
             // The settings only locate the attachments, and a cell must not stay lost because of them.
@@ -155,10 +155,10 @@ impl Restorer {
         replay(&reader, &chain, file, &progress).await?;
         if matches!(source, LoadSource::OtherStore { .. }) {
             file.with(Loader::forget_signing_keys).await.map_err(Error::Volume)?;
-            retry(LOAD_PATIENCE, || self.inherit_stores(&reader, stored.as_ref())).await?;
+            retry(LOAD_RETRY_FOR, || self.inherit_stores(&reader, stored.as_ref())).await?;
         }
         if let (Some(files), Some(Attachments::Copied)) = (&self.sources.files, &stored) {
-            attachments::bring_back(&reader, file, files).await?;
+            attachments::restore_files(&reader, file, files).await?;
         }
         let staged = file.with(Loader::stage).await.map_err(Error::Volume)?;
         let mut loaded =
@@ -168,17 +168,17 @@ impl Restorer {
     }
 
     /// `None` if nothing is loaded from a store.
-    async fn plan(&self, source: LoadSource, patience: Duration) -> Result<Option<(Reader, Plan)>, Error> {
+    async fn plan(&self, source: LoadSource, retry_for: Duration) -> Result<Option<(Reader, Plan)>, Error> {
         let Options { cell, level_supported, .. } = self.replica.options();
         match source {
             LoadSource::Backup { at } => {
-                let reader = self.open(&self.sources.backup, patience).await?;
+                let reader = self.open(&self.sources.backup, retry_for).await?;
                 let reader = reader.ok_or(Error::NotConfigured("spec.backup"))?;
                 let plan = plan_single(&reader, cell, at, *level_supported).await?;
                 Ok(Some((reader, plan)))
             }
             LoadSource::OtherStore { at } => {
-                let reader = self.open(&self.sources.other, patience).await?;
+                let reader = self.open(&self.sources.other, retry_for).await?;
                 let reader = reader.ok_or(Error::NotConfigured("spec.restore"))?;
                 let plan = plan_member(&reader, cell, at, *level_supported).await?;
                 Ok(plan.map(|plan| (reader, plan)))
@@ -191,7 +191,7 @@ impl Restorer {
     async fn inherit_stores(&self, source: &Reader, attachments: Option<&Attachments>) -> Result<(), Error> {
         if let Some(files) = &self.sources.files {
             let predecessor = ClusterFile::read(&*source.source.store).await?;
-            attachments::settle_owner(files, &predecessor, attachments, self.sources.takes_over).await?;
+            attachments::assign_owner(files, &predecessor, attachments, self.sources.takes_over).await?;
         }
         let own = self.open(&self.sources.backup, Duration::ZERO).await?.filter(|_| self.sources.takes_over);
         if let Some(Source { store, kind: SourceKind::Own(cluster), .. }) = own.map(|reader| reader.source) {
@@ -201,28 +201,28 @@ impl Restorer {
     }
 
     /// Completes a state that does not come from a store with the store's notes and the other cells' knowledge.
-    async fn complete(&self, source: LoadSource, mut loaded: Loaded, patience: Duration) -> Loaded {
-        loaded.notes_error = self.add_own_notes(&mut loaded, patience).await.err().map(|error| error.to_string());
+    async fn complete(&self, source: LoadSource, mut loaded: Loaded, retry_for: Duration) -> Loaded {
+        loaded.notes_error = self.add_own_notes(&mut loaded, retry_for).await.err().map(|error| error.to_string());
         if source == LoadSource::Nothing {
             loaded.last_owned = self.pieces.ranges_of_own_cell();
         }
         loaded
     }
 
-    async fn add_own_notes(&self, loaded: &mut Loaded, patience: Duration) -> Result<(), Error> {
-        let Some(reader) = self.open(&self.sources.backup, patience).await? else { return Ok(()) };
+    async fn add_own_notes(&self, loaded: &mut Loaded, retry_for: Duration) -> Result<(), Error> {
+        let Some(reader) = self.open(&self.sources.backup, retry_for).await? else { return Ok(()) };
         reader.check_cluster().await?;
         add_notes(&reader, loaded).await
     }
 
-    async fn open(&self, open: &OpenSource, patience: Duration) -> Result<Option<Reader>, Error> {
+    async fn open(&self, open: &OpenSource, retry_for: Duration) -> Result<Option<Reader>, Error> {
         let open = open.clone();
         let Some(source) = run_blocking(move || open()).await.map_err(Error::Configuration)? else { return Ok(None) };
         if matches!(source.kind, SourceKind::Cells) {
             let discover = || async { self.pieces.discover().await.map_err(|cause| Call::List.failed("", cause)) };
-            retry(patience, discover).await?;
+            retry(retry_for, discover).await?;
         }
-        Ok(Some(Reader { source, patience }))
+        Ok(Some(Reader { source, retry_for }))
     }
 
     fn report(&self, era: Era, state: LoadState) {

@@ -54,21 +54,21 @@ impl Default for Sources {
 #[derive(Clone)]
 pub(super) struct Reader {
     pub(super) source: Source,
-    pub(super) patience: Duration,
+    pub(super) retry_for: Duration,
 }
 
 impl Reader {
     pub(super) async fn check_cluster(&self) -> Result<(), Error> {
         let store = &*self.source.store;
         match &self.source.kind {
-            SourceKind::Own(cluster) => retry(self.patience, || cluster.check(store)).await,
-            SourceKind::Other => retry(self.patience, || ClusterFile::read(store)).await.map(drop),
+            SourceKind::Own(cluster) => retry(self.retry_for, || cluster.check(store)).await,
+            SourceKind::Other => retry(self.retry_for, || ClusterFile::read(store)).await.map(drop),
             SourceKind::Cells => Ok(()),
         }
     }
 
     pub(super) async fn catalog(&self, prefix: &str) -> Result<Catalog, Error> {
-        let listing = retry(self.patience, || self.source.store.list(prefix)).await?;
+        let listing = retry(self.retry_for, || self.source.store.list(prefix)).await?;
         Ok(run_blocking(move || Catalog::new(&listing)).await)
     }
 
@@ -77,7 +77,7 @@ impl Reader {
         if matches!(self.source.kind, SourceKind::Cells) {
             return Ok(None);
         }
-        retry(self.patience, || ClusterSettings::read(&*self.source.store, &self.source.key)).await
+        retry(self.retry_for, || ClusterSettings::read(&*self.source.store, &self.source.key)).await
     }
 
     /// Fetches an object, and calls `open` with it on a blocking thread.
@@ -86,7 +86,7 @@ impl Reader {
         name: &str,
         open: impl FnOnce(&Key, Bytes) -> Result<T, E> + Send + 'static,
     ) -> Result<T, Error> {
-        let sealed = retry::<_, store::Error, _>(self.patience, || self.source.store.get(name)).await?;
+        let sealed = retry::<_, store::Error, _>(self.retry_for, || self.source.store.get(name)).await?;
         let key = self.source.key.clone();
         run_blocking(move || open(&key, sealed).map_err(Into::into)).await
     }
@@ -122,10 +122,10 @@ impl Reader {
 
 /// Retries a call for up to `retry_for` while its error is retryable.
 pub(super) async fn retry<T, E: Into<Error>, F: Future<Output = Result<T, E>>>(
-    patience: Duration,
+    retry_for: Duration,
     call: impl Fn() -> F,
 ) -> Result<T, Error> {
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + retry_for;
     loop {
         match call().await.map_err(Into::into) {
             Err(error) if error.is_retryable() && Instant::now() < deadline => {

@@ -10,10 +10,10 @@ use cell_backup::{
 };
 use cell_core::record::{Recipient, SendMessage};
 use cell_core::{Command, Effect};
-use cell_raft::archive::Mark;
+use cell_raft::archive::AppliedState;
 use cell_raft::load::{Loader, encode_header};
 use cell_raft::seams::{Channel, Connection, Peers, Volume};
-use cell_raft::{EffectSink, FoundingRecord, Options, Replica, Seams};
+use cell_raft::{BootstrapRecord, EffectSink, Options, Replica, Seams};
 use cell_types::restore::{Loaded, Revocation};
 use cell_types::{Body, Epoch, Era, Incarnation, KeyRange, Level, MessageId, NodeId, ReplicaName, Timestamp};
 use futures_util::future::BoxFuture;
@@ -29,15 +29,15 @@ use crate::os::volume::FolderVolume;
 
 const KEY: Key = Key::from_bytes([7; 32]);
 
-struct Nobody;
+struct Noop;
 
-impl Peers for Nobody {
+impl Peers for Noop {
     fn connect(&self, _: &ReplicaName, _: Channel) -> BoxFuture<'_, io::Result<Connection>> {
         Box::pin(async { Err(io::ErrorKind::NotFound.into()) })
     }
 }
 
-impl EffectSink for Nobody {
+impl EffectSink for Noop {
     fn applied(&self, _: Vec<Effect>) {}
 }
 
@@ -61,7 +61,7 @@ fn cluster(uid: u128) -> ClusterFile {
     ClusterFile { cluster: "test".parse().unwrap(), uid }
 }
 
-fn state(mark: &Mark) -> State {
+fn state(mark: &AppliedState) -> State {
     let ranges = mark.ranges.iter().map(|&(range, epoch)| OwnedRange { range, epoch }).collect();
     State { level: mark.level, time: mark.time, digest: mark.digest.into(), ranges }
 }
@@ -72,13 +72,13 @@ async fn start_replica(volume: Arc<FolderVolume>) -> Replica {
     let options = Options::new((cluster, cell, incarnation), own.clone(), vec![own.clone()]);
     let Options { cluster, cell, .. } = options.clone();
     let (clock, entropy) = (Arc::new(SystemClock), Arc::new(SystemEntropy));
-    let seams = Seams { volume, peers: Arc::new(Nobody), clock, entropy };
-    let replica = Replica::start(options, seams, Arc::new(Nobody)).await.unwrap();
-    let founders = vec![(own, replica.status().borrow().volume.unwrap())];
+    let seams = Seams { volume, peers: Arc::new(Noop), clock, entropy };
+    let replica = Replica::start(options, seams, Arc::new(Noop)).await.unwrap();
+    let initial_members = vec![(own, replica.status().borrow().volume.unwrap())];
     let ranges = vec![(KeyRange::ALL, Epoch::new(1))];
-    let record = FoundingRecord { cluster, cell, incarnation, founders, voters: 1, ranges };
-    replica.found(record, Level::NEWEST).await.unwrap();
-    replica.status().wait_for(|status| status.founded).await.unwrap();
+    let record = BootstrapRecord { cluster, cell, incarnation, initial_members, voters: 1, ranges };
+    replica.bootstrap(record, Level::NEWEST).await.unwrap();
+    replica.status().wait_for(|status| status.bootstrapped).await.unwrap();
     replica
 }
 
@@ -90,12 +90,12 @@ impl Backup {
         cluster(1).claim(&store).await.unwrap();
 
         let snapshot = replica.snapshot_now().await.unwrap();
-        let base = writer("c0").base(snapshot.mark.index, snapshot.mark.time);
+        let base = writer("c0").base(snapshot.applied.index, snapshot.applied.time);
         let objects = [encode_header(snapshot.reader.header()), snapshot.chunk(None, usize::MAX).unwrap().encode()];
         for (name, bytes) in (1..).map(|number| base.chunk(number)).zip(objects) {
             store.put(&name, KEY.seal(&name, &bytes, Salt(0)).unwrap()).await.unwrap();
         }
-        let done = Done { state: state(&snapshot.mark), chunks: 2 };
+        let done = Done { state: state(&snapshot.applied), chunks: 2 };
         store.put(&base.done(), done.seal(&KEY, &base, Salt(0)).unwrap()).await.unwrap();
 
         let mut backup = Self { replica, volume, store, base, logs: Vec::new(), times: Vec::new(), _folder: folder };
@@ -103,7 +103,7 @@ impl Backup {
             let first = backup.logs.last().map_or(backup.base.index, |(name, _)| name.last) + 1;
             let first_time = backup.send().await;
             backup.send().await;
-            let mark = backup.replica.mark().unwrap();
+            let mark = backup.replica.applied_state().unwrap();
             let entries = backup.replica.entries(first..=mark.index).await.unwrap().unwrap().bytes;
             let log = Log { state: state(&mark), first_time, entries };
             let name = log.name(&writer("c0"), first);
@@ -125,7 +125,7 @@ impl Backup {
             re: None,
         };
         self.replica.propose(Command::Send(send)).await.unwrap();
-        let time = self.replica.mark().unwrap().time;
+        let time = self.replica.applied_state().unwrap().time;
         self.times.push(time);
         time
     }
@@ -144,7 +144,7 @@ impl Backup {
 
     fn reader(&self) -> Reader {
         let (store, kind) = (Arc::new(self.store.clone()), SourceKind::Own(cluster(1)));
-        Reader { source: Source { store, key: Arc::new(KEY), kind }, patience: Duration::ZERO }
+        Reader { source: Source { store, key: Arc::new(KEY), kind }, retry_for: Duration::ZERO }
     }
 
     async fn load(&self, reader: &Reader, at: Option<Timestamp>) -> Result<Loaded, Error> {
@@ -261,7 +261,7 @@ async fn the_notes_of_all_cells_since_shortly_before_the_copy_are_read_despite_a
         store.put(&name.to_string(), note.seal(&KEY, &name, Salt(0)).unwrap()).await.unwrap();
     }
     let source = Source { store: Arc::new(store.clone()), key: Arc::new(KEY), kind: SourceKind::Other };
-    let reader = Reader { source, patience: Duration::from_secs(60) };
+    let reader = Reader { source, retry_for: Duration::from_secs(60) };
     let mut loaded = Loaded { until: Some(until), ..Loaded::default() };
     store.set_fault(Some(Fault::Unreachable));
     let recovers = async {

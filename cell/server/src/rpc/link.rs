@@ -20,19 +20,19 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 
 pub(super) struct Link {
     frames: mpsc::Sender<Bytes>,
-    waiting: Arc<Mutex<Waiting>>,
+    waiting: Arc<Mutex<PendingCalls>>,
 }
 
 #[derive(Default)]
-struct Waiting {
+struct PendingCalls {
     next_id: u64,
     calls: BTreeMap<u64, oneshot::Sender<Response>>,
 }
 
 /// Forgets a call whose caller has stopped waiting.
-struct Pending<'a>(&'a Mutex<Waiting>, u64);
+struct CallGuard<'a>(&'a Mutex<PendingCalls>, u64);
 
-impl Drop for Pending<'_> {
+impl Drop for CallGuard<'_> {
     fn drop(&mut self) {
         lock(self.0).calls.remove(&self.1);
     }
@@ -42,12 +42,12 @@ impl Link {
     /// Dials in the background. Calls wait for the connection.
     pub(super) fn open(mesh: Arc<Mesh>, to: ReplicaName, incarnation: Incarnation) -> Self {
         let (frames, mut queued) = mpsc::channel(PEER_FRAMES_QUEUED_MAX);
-        let waiting = Arc::<Mutex<Waiting>>::default();
+        let waiting = Arc::<Mutex<PendingCalls>>::default();
         let link = Self { frames, waiting: waiting.clone() };
         spawn(async move {
-            match mesh.meet(&to, Some(incarnation), Purpose::Api).await {
+            match mesh.dial_peer(&to, Some(incarnation), Purpose::Api).await {
                 Ok((connection, peer)) => {
-                    mesh.standing().clone().until_severed(peer, carry(connection, &mut queued, &waiting)).await;
+                    mesh.fencing().clone().until_severed(peer, pump(connection, &mut queued, &waiting)).await;
                 }
                 Err(error) => tracing::debug!(%error, %to, "failed to reach a replica for the server API"),
             }
@@ -72,13 +72,13 @@ impl Link {
             waiting.calls.insert(id, sender);
             id
         };
-        let _pending = Pending(&self.waiting, id);
+        let _pending = CallGuard(&self.waiting, id);
         self.frames.send(encode(&Call { id, key, request })).await.ok()?;
         response.await.ok()
     }
 }
 
-async fn carry(connection: Connection, queued: &mut mpsc::Receiver<Bytes>, waiting: &Mutex<Waiting>) {
+async fn pump(connection: Connection, queued: &mut mpsc::Receiver<Bytes>, waiting: &Mutex<PendingCalls>) {
     let Connection { outgoing, mut incoming } = connection;
     let send = async {
         while let Some(frame) = queued.recv().await
@@ -108,6 +108,6 @@ async fn carry(connection: Connection, queued: &mut mpsc::Receiver<Bytes>, waiti
     }
 }
 
-fn lock(waiting: &Mutex<Waiting>) -> MutexGuard<'_, Waiting> {
+fn lock(waiting: &Mutex<PendingCalls>) -> MutexGuard<'_, PendingCalls> {
     waiting.lock().expect("no panic happens under this lock")
 }

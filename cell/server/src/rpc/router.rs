@@ -17,11 +17,11 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::Host;
 use super::link::Link;
 use crate::cell_view::CellView;
-use crate::gossip::Board;
+use crate::gossip::DescriptorSet;
 use crate::peers::Mesh;
 
 /// The API guarantees a response within 15 s.
-const ANSWER_WITHIN: Duration = Duration::from_secs(14);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(14);
 
 /// Longer than any election and commit. A [`Host`] must not wait longer than this on purpose.
 const ATTEMPT_MAX: Duration = Duration::from_secs(5);
@@ -36,7 +36,7 @@ pub(crate) struct Router {
     /// `None` in a gateway without storage.
     replica: Option<Replica>,
     view: Arc<dyn CellView>,
-    pub(super) board: Arc<Board>,
+    pub(super) descriptors: Arc<DescriptorSet>,
     mesh: Arc<Mesh>,
     host: OnceLock<Weak<dyn Host>>,
     links: Mutex<BTreeMap<(ReplicaName, Incarnation), Arc<Link>>>,
@@ -51,14 +51,14 @@ struct Search {
 }
 
 impl Router {
-    pub(crate) fn new(replica: Replica, board: Arc<Board>, mesh: Arc<Mesh>) -> Arc<Self> {
+    pub(crate) fn new(replica: Replica, descriptors: Arc<DescriptorSet>, mesh: Arc<Mesh>) -> Arc<Self> {
         let (view, replica) = (Arc::new(replica.clone()), Some(replica));
-        Arc::new(Self { replica, view, board, mesh, host: OnceLock::new(), links: Mutex::default() })
+        Arc::new(Self { replica, view, descriptors, mesh, host: OnceLock::new(), links: Mutex::default() })
     }
 
     /// A router that only calls other processes.
-    pub(crate) fn of_gateway(view: Arc<dyn CellView>, board: Arc<Board>, mesh: Arc<Mesh>) -> Arc<Self> {
-        Arc::new(Self { replica: None, view, board, mesh, host: OnceLock::new(), links: Mutex::default() })
+    pub(crate) fn of_gateway(view: Arc<dyn CellView>, descriptors: Arc<DescriptorSet>, mesh: Arc<Mesh>) -> Arc<Self> {
+        Arc::new(Self { replica: None, view, descriptors, mesh, host: OnceLock::new(), links: Mutex::default() })
     }
 
     /// The leader of this replica's cell, if it is known.
@@ -72,42 +72,42 @@ impl Router {
     }
 
     pub(crate) fn owner(&self, key: PlacementKey) -> Option<CellName> {
-        self.board.owner(key)
+        self.descriptors.owner(key)
     }
 
     /// Calls the leader of the cell that owns the key.
-    pub(crate) async fn ask(&self, key: PlacementKey, request: Request) -> Outcome {
-        self.repeat(Some(key), &request, || self.board.owner(key)).await
+    pub(crate) async fn call(&self, key: PlacementKey, request: Request) -> Outcome {
+        self.retry(Some(key), &request, || self.descriptors.owner(key)).await
     }
 
     /// Calls the home cell of an account.
-    pub(crate) async fn ask_record<T: serde::de::DeserializeOwned>(
+    pub(crate) async fn call_record<T: serde::de::DeserializeOwned>(
         &self,
         account: &UserId,
         op: RecordOp,
     ) -> Result<T, Failure> {
-        self.ask(account.placement(), Request::User(account.clone(), UserOp::Record(op))).await?.parse()
+        self.call(account.placement(), Request::User(account.clone(), UserOp::Record(op))).await?.parse()
     }
 
     /// Like [`Self::call_record`], for an operation without a result.
-    pub(crate) async fn tell_record(&self, account: &UserId, op: RecordOp) -> Result<(), Failure> {
-        self.ask_record::<serde::de::IgnoredAny>(account, op).await.map(drop)
+    pub(crate) async fn update_record(&self, account: &UserId, op: RecordOp) -> Result<(), Failure> {
+        self.call_record::<serde::de::IgnoredAny>(account, op).await.map(drop)
     }
 
     /// Calls the leader of a cell.
-    pub(crate) async fn ask_cell(&self, cell: &CellName, request: Request) -> Outcome {
-        self.repeat(None, &request, || Some(cell.clone())).await
+    pub(crate) async fn call_cell(&self, cell: &CellName, request: Request) -> Outcome {
+        self.retry(None, &request, || Some(cell.clone())).await
     }
 
     /// Calls a replica of this cell once, whether it leads or not.
-    pub(crate) async fn ask_sibling(&self, replica: &ReplicaName, request: Request) -> Outcome {
+    pub(crate) async fn call_sibling(&self, replica: &ReplicaName, request: Request) -> Outcome {
         self.check_level(request.level())?;
-        let to = (replica.clone(), self.mesh.belonging().incarnation);
-        self.ask_replica(to, None, request, &mut Search::default()).await
+        let to = (replica.clone(), self.mesh.identity().incarnation);
+        self.call_replica(to, None, request, &mut Search::default()).await
     }
 
     pub(super) async fn serve_here(&self, request: Request) -> Outcome {
-        if let Some(why) = self.mesh.standing().why_halted() {
+        if let Some(why) = self.mesh.fencing().why_halted() {
             return Err(Failure::elsewhere(why));
         }
         // A replica that has just restarted does not know its level yet.
@@ -127,7 +127,7 @@ impl Router {
         Err(Failure::of(ErrorCode::Unavailable, detail))
     }
 
-    async fn repeat(
+    async fn retry(
         &self,
         key: Option<PlacementKey>,
         request: &Request,
@@ -150,7 +150,7 @@ impl Router {
                 pause = RETRY.after(pause);
             }
         };
-        timeout_at(began + ANSWER_WITHIN, attempts).await.unwrap_or_else(|_| {
+        timeout_at(began + RESPONSE_TIMEOUT, attempts).await.unwrap_or_else(|_| {
             let detail = format!("the responsible cell is unavailable ({last}); the outcome is unknown, so retry");
             Err(Failure::of(ErrorCode::Unavailable, detail))
         })
@@ -165,11 +165,11 @@ impl Router {
     ) -> Outcome {
         let cell = cell.ok_or_else(|| Failure::elsewhere("the owner of this data is unknown"))?;
         let to = self.candidate(&cell, search).ok_or_else(|| Failure::elsewhere(format!("cell {cell} is unknown")))?;
-        let lead = self.board.lead(&cell, &to.0);
+        let presumed = self.descriptors.presume_leader(&cell, &to.0);
         tokio::select! {
             biased;
-            outcome = self.ask_replica(to, key, request, search) => outcome,
-            () = self.board.replaced(&lead) => {
+            outcome = self.call_replica(to, key, request, search) => outcome,
+            () = self.descriptors.replaced(&presumed) => {
                 *search = Search::default();
                 Err(Failure::elsewhere(format!("cell {cell} changed its leader")))
             }
@@ -178,7 +178,7 @@ impl Router {
 
     /// The replica that is most likely the leader.
     fn candidate(&self, cell: &CellName, search: &mut Search) -> Option<(ReplicaName, Incarnation)> {
-        let own = self.mesh.belonging();
+        let own = self.mesh.identity();
         let hint = search.hint.take().filter(|hint| hint.cell().as_ref() == Some(cell));
         if *cell == own.cell
             && search.misses.is_multiple_of(2)
@@ -186,11 +186,11 @@ impl Router {
         {
             return Some((leader, own.incarnation));
         }
-        let (next, incarnation) = self.board.replica(cell, search.misses)?;
+        let (next, incarnation) = self.descriptors.replica(cell, search.misses)?;
         Some((hint.unwrap_or(next), incarnation))
     }
 
-    async fn ask_replica(
+    async fn call_replica(
         &self,
         to: (ReplicaName, Incarnation),
         key: Option<PlacementKey>,
@@ -198,19 +198,19 @@ impl Router {
         search: &mut Search,
     ) -> Outcome {
         let name = to.0.clone();
-        let asking = async {
-            if name == self.mesh.belonging().replica {
+        let calling = async {
+            if name == self.mesh.identity().replica {
                 return Some((self.serve_here(request).await, None));
             }
             let response = self.link(to).call(key, request).await?;
             if !response.owners.is_empty() {
-                self.board.take_claims(&response.owners);
+                self.descriptors.merge_claims(&response.owners);
             }
             Some((response.outcome, response.leader))
         };
-        let answered = timeout(ATTEMPT_MAX, asking).await.ok().flatten();
+        let result = timeout(ATTEMPT_MAX, calling).await.ok().flatten();
         let (outcome, leader) =
-            answered.unwrap_or_else(|| (Err(Failure::elsewhere(format!("{name} did not respond"))), None));
+            result.unwrap_or_else(|| (Err(Failure::elsewhere(format!("{name} did not respond"))), None));
         search.misses += usize::from(leader.is_none());
         search.hint = leader;
         outcome

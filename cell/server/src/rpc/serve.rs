@@ -15,25 +15,25 @@ impl Router {
     /// Serves one connection until it breaks.
     pub(crate) async fn serve(self: Arc<Self>, connection: Connection) {
         let Connection { outgoing, mut incoming } = connection;
-        let places = Arc::new(Semaphore::new(CALLS_MAX));
+        let permits = Arc::new(Semaphore::new(CALLS_MAX));
         while let Some(frame) = incoming.recv().await {
             let Call { id, key, request } = match postcard::from_bytes(&frame) {
                 Ok(call) => call,
                 Err(error) => return tracing::error!(%error, "failed to decode a server API request of a replica"),
             };
-            let place = places.clone().acquire_owned().await.expect("the semaphore is never closed");
+            let permit = permits.clone().acquire_owned().await.expect("the semaphore is never closed");
             let (router, outgoing) = (self.clone(), outgoing.clone());
             spawn(async move {
                 let outcome = router.serve_here(request).await;
                 let mut response = Response { id, outcome, leader: None, owners: Vec::new() };
                 if response.outcome.as_ref().is_err_and(|failure| failure.elsewhere) {
                     response.leader = router.own_leader();
-                    response.owners = router.board.claims_of(key.into_iter());
+                    response.owners = router.descriptors.claims_of(key.into_iter());
                 }
                 if outgoing.send(encode(&response)).await.is_err() {
                     tracing::debug!("a replica disconnected before its server API response");
                 }
-                drop(place);
+                drop(permit);
             });
         }
     }

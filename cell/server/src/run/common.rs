@@ -124,7 +124,7 @@ impl<'a> Common<'a> {
         if let Some(transfers) = transfers {
             scrape = scrape.with(transfers.metrics());
         }
-        vital::spawn(gateway.clone().end_sessions_of_withdrawn_keys());
+        vital::spawn(gateway.clone().close_sessions_of_withdrawn_keys());
         if let Some(key) = self.token_key {
             vital::spawn(key.disconnect_on_revocation(gateway.clone()));
         }

@@ -15,15 +15,15 @@ use crate::os::clock::SystemClock;
 use crate::os::entropy::SystemEntropy;
 use crate::os::signals;
 use crate::os::wire::TcpWire;
-use crate::peers::Belonging;
+use crate::peers::LocalIdentity;
 use crate::vital;
 
 pub(super) async fn serve(options: GatewayOptions, files_max: u64, logs: &logs::Logs) -> anyhow::Result<()> {
     let GatewayOptions { name, seeds, common: options } = options;
     let (common, rules) = Common::open(&options)?;
     vital::spawn(common.key_files.clone().watch());
-    let belonging = Belonging::of_gateway(options.cluster.clone(), &name, common.security.peer_tokens().clone());
-    let Belonging { cluster, cell, incarnation, replica: peer_name, .. } = belonging.clone();
+    let identity = LocalIdentity::of_gateway(options.cluster.clone(), &name, common.security.peer_tokens().clone());
+    let LocalIdentity { cluster, cell, incarnation, replica: peer_name, .. } = identity.clone();
     let machine = GatewayMachine {
         wire: Arc::new(TcpWire::dialling_only(&seeds, common.security.clone())),
         clock: Arc::new(SystemClock),
@@ -32,7 +32,7 @@ pub(super) async fn serve(options: GatewayOptions, files_max: u64, logs: &logs::
     };
     let limits = common.gateway_options(files_max, Budget::new(super::memory_limit(), None));
     let seeds = seeds.into_iter().map(|seed| seed.replica).collect();
-    let assembly = GatewayAssembly::start(limits, belonging, rules, seeds, machine);
+    let assembly = GatewayAssembly::start(limits, identity, rules, seeds, machine);
 
     let admin = GatewayAdmin {
         identity: CellIdentity { cluster, cell, incarnation },
@@ -53,8 +53,8 @@ pub(super) async fn serve(options: GatewayOptions, files_max: u64, logs: &logs::
     tracing::info!(gateway = name, client = %options.client, "started");
 
     tokio::select! {
-        asked = signals::asked_to_end() => {
-            tracing::info!(signal = asked?, "shutting down");
+        signal = signals::shutdown_signal() => {
+            tracing::info!(signal = signal?, "shutting down");
             accepting.abort();
             assembly.stop().await;
             tracing::info!("shutdown complete");

@@ -6,7 +6,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use cell_api::model::{Raw, raw};
-use cell_core::view::Logged;
+use cell_core::view::LoggedEvent;
 use cell_core::{EventRun, NumberedEvent};
 use cell_types::backend::{EventType, SubscriptionName};
 use cell_types::{
@@ -139,23 +139,25 @@ pub(super) fn batch_id(name: &SubscriptionName, runs: &[EventRun]) -> String {
     format!("msg_{}", URL_SAFE_NO_PAD.encode(&Sha256::digest(ids)[..18]))
 }
 
-fn details(conversation: ConversationId, logged: &Logged) -> Details<'_> {
+fn details(conversation: ConversationId, logged: &LoggedEvent) -> Details<'_> {
     match logged {
-        Logged::MessageCreated(message) | Logged::MessageUpdated(message) => {
+        LoggedEvent::MessageCreated(message) | LoggedEvent::MessageUpdated(message) => {
             Details::Message { msg: render::message(conversation, message) }
         }
-        Logged::Reported { cseq, by, reason } => Details::Report { cseq: *cseq, by, reason: *reason },
-        Logged::Reacted { cseq, user, reaction, on } => {
+        LoggedEvent::Reported { cseq, by, reason } => Details::Report { cseq: *cseq, by, reason: *reason },
+        LoggedEvent::Reacted { cseq, user, reaction, on } => {
             Details::Reaction { cseq: *cseq, user, key: reaction.as_str(), on: *on }
         }
-        Logged::Pinned { cseq, on, by } => Details::Pin { cseq: *cseq, on: *on, by: by.as_ref() },
-        Logged::GroupCreated { name, users, key } => Details::GroupCreated { name, users, key: key.as_deref() },
-        Logged::GroupUpdated { name, data } => Details::GroupUpdated { name, data: data.as_ref().map(raw) },
-        Logged::MemberChanged { user, change, role, by, ts } => {
+        LoggedEvent::Pinned { cseq, on, by } => Details::Pin { cseq: *cseq, on: *on, by: by.as_ref() },
+        LoggedEvent::GroupCreated { name, users, key } => Details::GroupCreated { name, users, key: key.as_deref() },
+        LoggedEvent::GroupUpdated { name, data } => Details::GroupUpdated { name, data: data.as_ref().map(raw) },
+        LoggedEvent::MemberChanged { user, change, role, by, ts } => {
             Details::Member { user, op: *change, role: *role, by, ts: *ts }
         }
-        Logged::TimerChanged { ttl, by, ts } => Details::Timer { ttl_ms: ttl.map_or(0, Ttl::as_millis), by, ts: *ts },
-        Logged::GroupDeleted | Logged::Imported => Details::None {},
+        LoggedEvent::TimerChanged { ttl, by, ts } => {
+            Details::Timer { ttl_ms: ttl.map_or(0, Ttl::as_millis), by, ts: *ts }
+        }
+        LoggedEvent::GroupDeleted | LoggedEvent::Imported => Details::None {},
     }
 }
 
@@ -182,7 +184,7 @@ mod tests {
 
     use super::*;
 
-    fn run(incarnation: u32, logged: Option<Logged>) -> EventRun {
+    fn run(incarnation: u32, logged: Option<LoggedEvent>) -> EventRun {
         let (eseq, at) = (Eseq::new(7), Timestamp::default());
         let position = EventPosition { conversation: ConversationId::LAST, eseq, incarnation, at };
         EventRun { users: None, events: vec![NumberedEvent { eseq, incarnation, logged }], position, has_more: false }
@@ -202,7 +204,7 @@ mod tests {
 
     #[test]
     fn ids_change_when_a_restore_reuses_an_eseq() {
-        let [before, after] = [0, 9].map(|incarnation| run(incarnation, Some(Logged::GroupDeleted)));
+        let [before, after] = [0, 9].map(|incarnation| run(incarnation, Some(LoggedEvent::GroupDeleted)));
         let id = |run: &EventRun| batch_id(&"crm".parse().unwrap(), std::slice::from_ref(run));
         assert_eq!(id(&before), id(&before));
         assert_ne!(id(&before), id(&after));
@@ -213,10 +215,10 @@ mod tests {
     fn reports_and_timers_have_the_specified_fields() {
         let (by, ts): (UserId, _) = ("bob".parse().unwrap(), Timestamp::from_millis(5));
         let conv = ConversationId::LAST;
-        let report = Logged::Reported { cseq: Cseq::new(2), by: by.clone(), reason: ReportReason::Spam };
+        let report = LoggedEvent::Reported { cseq: Cseq::new(2), by: by.clone(), reason: ReportReason::Spam };
         let expected = json!({"conv": conv, "kind": "group", "eseq": 7, "cseq": 2, "by": "bob", "reason": "spam"});
         assert_eq!(rendered(run(0, Some(report)))["data"], expected);
         let expected = json!({"conv": conv, "kind": "group", "eseq": 7, "ttl_ms": 0, "by": "bob", "ts": 5});
-        assert_eq!(rendered(run(0, Some(Logged::TimerChanged { ttl: None, by, ts })))["data"], expected);
+        assert_eq!(rendered(run(0, Some(LoggedEvent::TimerChanged { ttl: None, by, ts })))["data"], expected);
     }
 }

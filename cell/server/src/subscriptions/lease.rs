@@ -36,7 +36,7 @@ impl Leases {
         self.by_conversation.get(&conversation).is_some_and(|lease| lease.until > now)
     }
 
-    fn has_room(&mut self, now: Instant) -> bool {
+    fn has_capacity(&mut self, now: Instant) -> bool {
         if self.by_conversation.len() >= LEASES_MAX {
             self.by_conversation.retain(|_, lease| lease.until > now);
         }
@@ -58,8 +58,8 @@ impl Leases {
 
 impl Subscriptions {
     pub(super) async fn peek(&self, name: &SubscriptionName) -> Outcome {
-        let is_found = self.visit_unleased(name, |_, _, _, _| Ok(ControlFlow::Break(()))).await?.is_break();
-        Ok(Json::of(&is_found))
+        let has_pending = self.visit_unleased(name, |_, _, _, _| Ok(ControlFlow::Break(()))).await?.is_break();
+        Ok(Json::of(&has_pending))
     }
 
     pub(super) async fn lease(&self, name: &SubscriptionName, limit: u32, duration: Duration) -> Outcome {
@@ -104,7 +104,7 @@ impl Subscriptions {
             return Err(Failure::elsewhere("the acknowledgement was not applied"));
         };
         self.tracked(key, |tracked| positions.iter().for_each(|position| tracked.leases.release(position)));
-        Ok(again.into_iter().map(|place| positions[place]).collect())
+        Ok(again.into_iter().map(|index| positions[index]).collect())
     }
 
     /// Visits the pending conversations that can be leased, beginning after the last one that was. A visit is atomic with its check.
@@ -115,7 +115,8 @@ impl Subscriptions {
     ) -> Result<ControlFlow<()>, Failure> {
         let (key, now) = (SubscriptionKey::of(name), Instant::now());
         let subscribed = self.home.read_confirmed(|state| Ok(Ok(recorded(state, name).cloned()))).await?;
-        let Some(subscribed) = subscribed.filter(|_| self.tracked(key, |tracked| tracked.leases.has_room(now))) else {
+        let Some(subscribed) = subscribed.filter(|_| self.tracked(key, |tracked| tracked.leases.has_capacity(now)))
+        else {
             return Ok(ControlFlow::Continue(()));
         };
         let mut visit_page = |state: &State, leases: &mut Leases, after| {
@@ -170,6 +171,6 @@ mod tests {
     fn leases_are_limited_and_expired_ones_make_room() {
         let (mut leases, now) = (Leases::default(), Instant::now());
         (0..LEASES_MAX).for_each(|number| leases.grant(&position(number, 1), now + LEASE));
-        assert_eq!([now, now + LEASE].map(|at| leases.has_room(at)), [false, true]);
+        assert_eq!([now, now + LEASE].map(|at| leases.has_capacity(at)), [false, true]);
     }
 }

@@ -28,7 +28,7 @@ const PERIOD_WHILE_MISSING: Duration = Duration::from_millis(50);
 impl Subscriptions {
     pub(super) async fn maintain_list(self: Arc<Self>) {
         loop {
-            if self.leads()
+            if self.is_leader()
                 && self.replica.level() >= Level::OLDEST
                 && let Err(error) = self.reconcile().await
             {
@@ -60,7 +60,7 @@ impl Subscriptions {
         let mut desired = union(own.iter().chain(&current));
         if desired != own {
             match self.configuration_of_voters().await {
-                Ok(of_voters) => desired = still_configured(&desired, &of_voters),
+                Ok(voter_subscriptions) => desired = still_configured(&desired, &voter_subscriptions),
                 Err(error) => tracing::debug!(%error, "a voter did not report its subscriptions; removing none"),
             }
         }
@@ -78,10 +78,10 @@ impl Subscriptions {
     /// The subscriptions that the voters have configured, including this replica's. Fails unless every voter responds.
     async fn configuration_of_voters(&self) -> Result<Vec<Subscribed>, Failure> {
         let voters = self.replica.status().borrow().voters.clone();
-        let asked = voters.iter().map(|voter| self.router.ask_sibling(voter, request(CellEventsOp::Configuration)));
+        let calls = voters.iter().map(|voter| self.router.call_sibling(voter, request(CellEventsOp::Configuration)));
         let mut all = subscribed(&self.configured);
-        for answer in try_join_all(asked).await? {
-            all.extend(answer.parse::<Vec<Subscribed>>()?);
+        for response in try_join_all(calls).await? {
+            all.extend(response.parse::<Vec<Subscribed>>()?);
         }
         Ok(all)
     }
@@ -124,8 +124,8 @@ fn union<'a>(all: impl IntoIterator<Item = &'a Subscribed>) -> Vec<Subscribed> {
 }
 
 /// The current subscriptions that some voter has, with the types that some voter wants.
-fn still_configured(current: &[Subscribed], of_voters: &[Subscribed]) -> Vec<Subscribed> {
-    union(of_voters.iter().filter(|configured| current.iter().any(|known| known.name == configured.name)))
+fn still_configured(current: &[Subscribed], voter_subscriptions: &[Subscribed]) -> Vec<Subscribed> {
+    union(voter_subscriptions.iter().filter(|configured| current.iter().any(|known| known.name == configured.name)))
 }
 
 #[cfg(test)]

@@ -41,9 +41,9 @@ use self::lease::Leases;
 use self::metrics::Metrics;
 use self::status::Backlog;
 use crate::application::Subscription;
-use crate::gossip::Board;
+use crate::gossip::DescriptorSet;
 use crate::home::Home;
-use crate::peers::Standing;
+use crate::peers::FencingState;
 use crate::rpc::Router;
 use crate::vital;
 
@@ -55,8 +55,8 @@ pub(crate) struct Parts {
     pub(crate) replica: Replica,
     pub(crate) home: Arc<Home>,
     pub(crate) router: Arc<Router>,
-    pub(crate) board: Arc<Board>,
-    pub(crate) standing: Arc<Standing>,
+    pub(crate) descriptors: Arc<DescriptorSet>,
+    pub(crate) fencing: Arc<FencingState>,
     pub(crate) entropy: Arc<dyn Entropy>,
     /// The cluster's name, for the `source` of events.
     pub(crate) cluster: String,
@@ -67,8 +67,8 @@ pub(crate) struct Subscriptions {
     replica: Replica,
     home: Arc<Home>,
     router: Arc<Router>,
-    board: Arc<Board>,
-    standing: Arc<Standing>,
+    descriptors: Arc<DescriptorSet>,
+    fencing: Arc<FencingState>,
     entropy: Arc<dyn Entropy>,
     configured: Vec<Subscription>,
     renderer: Renderer,
@@ -93,14 +93,14 @@ struct Tracked {
 
 impl Subscriptions {
     pub(crate) fn start(parts: Parts) -> Arc<Self> {
-        let Parts { replica, home, router, board, standing, entropy, cluster, configured } = parts;
+        let Parts { replica, home, router, descriptors, fencing, entropy, cluster, configured } = parts;
         let (renderer, metrics, leadership) = (Renderer::new(&cluster), Metrics::new(&configured), Mutex::default());
         let service = Arc::new(Self {
             replica,
             home,
             router,
-            board,
-            standing,
+            descriptors,
+            fencing,
             entropy,
             configured,
             renderer,
@@ -129,7 +129,7 @@ impl Subscriptions {
                 self.pull(&name, limit, Duration::from_millis(wait_ms.into()), lease_ms).await
             }
             EventsOp::Ack { name, ack } => self.ack(&name, &ack).await,
-            EventsOp::Replay { conversation, .. } => self.router.ask(conversation.home(), Request::Events(op)).await,
+            EventsOp::Replay { conversation, .. } => self.router.call(conversation.home(), Request::Events(op)).await,
             EventsOp::Cell(_) => self.serve(op).await,
         }
     }
@@ -159,8 +159,8 @@ impl Subscriptions {
     }
 
     /// A cell that is fenced or rolled back must not deliver: a restore may discard its events.
-    fn leads(&self) -> bool {
-        self.replica.status().borrow().role == Role::Leader && self.standing.why_halted().is_none()
+    fn is_leader(&self) -> bool {
+        self.replica.status().borrow().role == Role::Leader && self.fencing.why_halted().is_none()
     }
 
     fn query<T>(&self, query: impl FnOnce(&State) -> Result<T, cell_core::Error>) -> Result<T, Failure> {
@@ -179,8 +179,8 @@ impl Subscriptions {
 
     /// All cells of the cluster, including those whose descriptors have not arrived yet.
     fn cells(&self) -> Result<Vec<CellName>, Failure> {
-        let mut cells = self.board.unheard_owners();
-        cells.extend(self.board.cells());
+        let mut cells = self.descriptors.undiscovered_owners();
+        cells.extend(self.descriptors.cells());
         cells.extend(self.replica.read(|state| Some(state.identity()?.cell.clone())).flatten());
         if cells.is_empty() {
             return Err(Failure::elsewhere("this replica has not joined its cell yet"));
@@ -188,8 +188,8 @@ impl Subscriptions {
         Ok(cells.into_iter().collect())
     }
 
-    async fn ask_cell(&self, cell: &CellName, op: CellEventsOp) -> Outcome {
-        self.router.ask_cell(cell, request(op)).await
+    async fn call_cell(&self, cell: &CellName, op: CellEventsOp) -> Outcome {
+        self.router.call_cell(cell, request(op)).await
     }
 }
 

@@ -22,11 +22,11 @@ use super::{Subscriptions, request, token};
 const POLL_PERIOD: Duration = Duration::from_millis(200);
 
 /// Just below the 15 s of the API, and above the router's limit, whose error is more informative.
-const ANSWER_WITHIN: Duration = Duration::from_millis(14_500);
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(14_500);
 
 /// How long a pull waits for the other cells, once one has responded that it has no events, or that it has some.
 const OTHERS_WITHIN: Duration = Duration::from_secs(1);
-const OTHERS_WITHIN_IF_FOUND: Duration = Duration::from_millis(50);
+const OTHERS_WITHIN_IF_PENDING: Duration = Duration::from_millis(50);
 
 /// The time limit for a cell that has just responded. Events that it leases later are redelivered when the lease ends.
 const LEASE_WITHIN: Duration = Duration::from_secs(5);
@@ -56,11 +56,11 @@ impl Subscriptions {
         self.check_pulled(name)?;
         let mut by_owner = BTreeMap::<_, Vec<_>>::new();
         for position in token::decode(name, ack)? {
-            by_owner.entry(self.board.owner(position.conversation.home())).or_default().push(position);
+            by_owner.entry(self.descriptors.owner(position.conversation.home())).or_default().push(position);
         }
         let routed = try_join_all(by_owner.into_values().map(|positions| self.route_positions(name, positions)));
         let late = |_| Failure::of(ErrorCode::Unavailable, "a cell did not take the acknowledgement in time; retry");
-        timeout(ANSWER_WITHIN, routed).await.map_err(late)??;
+        timeout(RESPONSE_TIMEOUT, routed).await.map_err(late)??;
         Ok(Json::EMPTY)
     }
 
@@ -76,17 +76,17 @@ impl Subscriptions {
 
     /// Cells are called in turn, because none may lease more events than the pull can still return.
     async fn collect(&self, name: &SubscriptionName, limit: u32, lease_ms: u32) -> Result<Collected, Failure> {
-        let deadline = Instant::now() + ANSWER_WITHIN;
-        let (mut collected, mut left) = (Collected::default(), limit);
+        let deadline = Instant::now() + RESPONSE_TIMEOUT;
+        let (mut collected, mut remaining) = (Collected::default(), limit);
         for cell in self.cells_with_events(name).await? {
-            if left == 0 || Instant::now() >= deadline {
+            if remaining == 0 || Instant::now() >= deadline {
                 break;
             }
-            let asked = self.ask_cell(&cell, CellEventsOp::Lease { name: name.clone(), limit: left, lease_ms });
-            let answer = timeout_at(deadline.min(Instant::now() + LEASE_WITHIN), asked).await;
-            match answer.unwrap_or_else(|_| Err(Failure::elsewhere("timed out"))).and_then(|json| json.parse()) {
+            let call = self.call_cell(&cell, CellEventsOp::Lease { name: name.clone(), limit: remaining, lease_ms });
+            let response = timeout_at(deadline.min(Instant::now() + LEASE_WITHIN), call).await;
+            match response.unwrap_or_else(|_| Err(Failure::elsewhere("timed out"))).and_then(|json| json.parse()) {
                 Ok(Pulled { events, ack: Some(ack) }) => {
-                    left = left.saturating_sub(u32::try_from(events.len()).unwrap_or(u32::MAX));
+                    remaining = remaining.saturating_sub(u32::try_from(events.len()).unwrap_or(u32::MAX));
                     collected.events.extend(events);
                     collected.positions.extend(token::decode(name, &ack)?);
                 }
@@ -100,33 +100,33 @@ impl Subscriptions {
     /// The list begins with a random cell, so that no cell starves. An unavailable cell is left out, unless all are.
     async fn cells_with_events(&self, name: &SubscriptionName) -> Result<Vec<CellName>, Failure> {
         let peek = |cell: CellName| async move {
-            let has_events: bool = self.ask_cell(&cell, CellEventsOp::Peek { name: name.clone() }).await?.parse()?;
+            let has_events: bool = self.call_cell(&cell, CellEventsOp::Peek { name: name.clone() }).await?.parse()?;
             Ok::<_, Failure>(has_events.then_some(cell))
         };
-        let mut answers: FuturesUnordered<_> = self.cells()?.into_iter().map(peek).collect();
-        let (mut found, mut has_answer) = (Vec::new(), false);
+        let mut responses: FuturesUnordered<_> = self.cells()?.into_iter().map(peek).collect();
+        let (mut with_events, mut has_response) = (Vec::new(), false);
         let mut failure = Failure::elsewhere("no cell responded");
-        let mut deadline = Instant::now() + ANSWER_WITHIN;
-        while let Ok(Some(answer)) = timeout_at(deadline, answers.next()).await {
-            match answer {
+        let mut deadline = Instant::now() + RESPONSE_TIMEOUT;
+        while let Ok(Some(response)) = timeout_at(deadline, responses.next()).await {
+            match response {
                 Ok(cell) => {
-                    let within = if cell.is_some() { OTHERS_WITHIN_IF_FOUND } else { OTHERS_WITHIN };
-                    (has_answer, deadline) = (true, deadline.min(Instant::now() + within));
-                    found.extend(cell);
+                    let within = if cell.is_some() { OTHERS_WITHIN_IF_PENDING } else { OTHERS_WITHIN };
+                    (has_response, deadline) = (true, deadline.min(Instant::now() + within));
+                    with_events.extend(cell);
                 }
                 Err(error) => failure = error,
             }
         }
-        let first = self.entropy.u64().checked_rem(found.len() as u64).unwrap_or(0);
-        found.rotate_left(first as usize);
-        if has_answer { Ok(found) } else { Err(failure) }
+        let first = self.entropy.u64().checked_rem(with_events.len() as u64).unwrap_or(0);
+        with_events.rotate_left(first as usize);
+        if has_response { Ok(with_events) } else { Err(failure) }
     }
 
     /// Each round settles at least the first position. More than one is needed only after a range has moved.
     async fn route_positions(&self, name: &SubscriptionName, mut positions: Vec<EventPosition>) -> Result<(), Failure> {
         while let Some(key) = positions.first().map(|position| position.conversation.home()) {
             let op = CellEventsOp::Acknowledge { name: name.clone(), ack: token::encode(name, positions) };
-            let others: String = self.router.ask(key, request(op)).await?.parse()?;
+            let others: String = self.router.call(key, request(op)).await?.parse()?;
             positions = token::decode(name, &others)?;
         }
         Ok(())

@@ -55,8 +55,8 @@ pub(super) struct Attempt {
 
 impl Attempt {
     /// Each failure halves a request, because a receiver need not report that it was too large.
-    pub(super) fn bytes_max(&self, at_first: usize) -> usize {
-        at_first.checked_shr(self.failures).unwrap_or(0).max(BYTES_MIN)
+    pub(super) fn bytes_max(&self, initial: usize) -> usize {
+        initial.checked_shr(self.failures).unwrap_or(0).max(BYTES_MIN)
     }
 }
 
@@ -146,8 +146,8 @@ impl Schedule {
         self.budget = BUDGET_MAX.min(self.budget + refund);
         self.release(attempt);
         // The queue must keep space for the scan, or busy conversations would starve the others.
-        let room = (PENDING_PAGE_LEN / 2).saturating_sub(self.queue.len());
-        self.offer(unfinished.into_iter().take(room));
+        let free = (PENDING_PAGE_LEN / 2).saturating_sub(self.queue.len());
+        self.offer(unfinished.into_iter().take(free));
     }
 
     fn retry(&mut self, failed: &Attempt, retry_after: Option<Duration>, jitter: u64, now: Instant) {
@@ -158,7 +158,7 @@ impl Schedule {
             .extend(parts.map(|part| Retry { attempt: Attempt { conversations: part.to_vec(), failures }, due }));
         let mut failing: usize = self.retries.iter().map(|retry| retry.attempt.conversations.len()).sum();
         while failing > FAILING_MAX
-            && let Some(worst) = (0..self.retries.len()).max_by_key(|place| self.retries[*place].attempt.failures)
+            && let Some(worst) = (0..self.retries.len()).max_by_key(|index| self.retries[*index].attempt.failures)
         {
             let forgotten = self.retries.swap_remove(worst).attempt;
             failing -= forgotten.conversations.len();
@@ -183,8 +183,8 @@ impl Schedule {
             return None;
         }
         let due = self.retries.iter().enumerate().filter(|(_, retry)| retry.due <= now);
-        let (place, _) = due.min_by_key(|(_, retry)| (retry.attempt.failures, retry.due))?;
-        Some(self.retries.swap_remove(place).attempt)
+        let (index, _) = due.min_by_key(|(_, retry)| (retry.attempt.failures, retry.due))?;
+        Some(self.retries.swap_remove(index).attempt)
     }
 
     fn refill(&mut self, now: Instant) {
@@ -283,9 +283,9 @@ mod tests {
 
     #[test]
     fn retry_after_is_honored_up_to_five_minutes() {
-        for (asked, pause) in [(0, 1), (7, 7), (u64::MAX, 300)] {
+        for (requested, pause) in [(0, 1), (7, 7), (u64::MAX, 300)] {
             let mut run = Run::new(&conversations(0..1));
-            run.retry_after = Some(Duration::from_secs(asked));
+            run.retry_after = Some(Duration::from_secs(requested));
             run.run(301, |_| false);
             assert_eq!(run.pauses()[0], pause);
         }

@@ -34,10 +34,10 @@ impl Subscriptions {
     /// Fails if a cell is unavailable, because a partial count would look like a cleared backlog.
     pub(super) async fn list(&self) -> Outcome {
         let cells = self.cells()?;
-        let answers = try_join_all(cells.iter().map(|cell| self.ask_cell(cell, CellEventsOp::Status))).await?;
-        let answers: Vec<model::Subscriptions> = answers.iter().map(Json::parse).collect::<Result<_, _>>()?;
-        let of_cluster = |name: &SubscriptionName| {
-            let all = answers.iter().flat_map(|cell| &cell.subscriptions);
+        let responses = try_join_all(cells.iter().map(|cell| self.call_cell(cell, CellEventsOp::Status))).await?;
+        let responses: Vec<model::Subscriptions> = responses.iter().map(Json::parse).collect::<Result<_, _>>()?;
+        let cluster_status = |name: &SubscriptionName| {
+            let all = responses.iter().flat_map(|cell| &cell.subscriptions);
             let parts: Vec<_> = all.filter(|status| status.name == *name).collect();
             SubscriptionStatus {
                 name: name.clone(),
@@ -46,7 +46,7 @@ impl Subscriptions {
                 error: parts.iter().find_map(|status| status.error.clone()),
             }
         };
-        let subscriptions = self.configured.iter().map(|subscription| of_cluster(&subscription.name)).collect();
+        let subscriptions = self.configured.iter().map(|subscription| cluster_status(&subscription.name)).collect();
         Ok(Json::of(&model::Subscriptions { subscriptions }))
     }
 
@@ -54,8 +54,8 @@ impl Subscriptions {
         let mut subscriptions = Vec::new();
         for subscribed in self.home.read_confirmed(|state| Ok(Ok(state.subscriptions().to_vec()))).await? {
             let key = SubscriptionKey::of(&subscribed.name);
-            let (known, error) = self.tracked(key, |tracked| (tracked.backlog, tracked.error.clone()));
-            let backlog = match known.filter(Backlog::is_recent) {
+            let (cached, error) = self.tracked(key, |tracked| (tracked.backlog, tracked.error.clone()));
+            let backlog = match cached.filter(Backlog::is_recent) {
                 Some(backlog) => backlog,
                 None => self.count(key).await?,
             };
@@ -69,7 +69,7 @@ impl Subscriptions {
         loop {
             let next = sleep(MEASURE_PERIOD);
             // It fails only on a replica that has stopped, which reports like a follower.
-            let backlog = if self.leads() { self.count(SubscriptionKey::of(&name)).await.ok() } else { None };
+            let backlog = if self.is_leader() { self.count(SubscriptionKey::of(&name)).await.ok() } else { None };
             let age = backlog.and_then(|backlog| backlog.oldest).map(|oldest| self.replica.time().since(oldest));
             self.metrics.set_backlog(
                 &name,

@@ -18,8 +18,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::cloud_event::batch_id;
 use super::schedule::{Attempt, Outcome, Schedule};
 use super::{BATCH_BYTES_MAX, BATCH_EVENTS_MAX, Subscriptions, recorded};
-use crate::application::{Endpoint, Post};
-use crate::log_limit::Seldom;
+use crate::application::{Endpoint, PostRequest};
+use crate::log_limit::LogLimiter;
 
 /// The interval between the starts of two scans. Events accumulate meanwhile, so that a busy cell sends full batches
 /// and commits few acknowledgements.
@@ -35,7 +35,7 @@ struct Webhook {
     name: SubscriptionName,
     key: SubscriptionKey,
     endpoint: Arc<dyn Endpoint>,
-    failures: Seldom,
+    failures: LogLimiter,
     /// The size limit of a request. Status 413 lowers it until the process exits.
     bytes_max: AtomicUsize,
 }
@@ -48,7 +48,7 @@ impl Subscriptions {
             name,
             key,
             endpoint,
-            failures: Seldom::default(),
+            failures: LogLimiter::default(),
             bytes_max: BATCH_BYTES_MAX.into(),
         };
         loop {
@@ -64,7 +64,7 @@ impl Webhook {
     async fn run_while_leading(&self) -> Result<(), Failure> {
         let (mut schedule, mut requests) = (Schedule::new(Instant::now()), FuturesUnordered::new());
         let (mut cursor, mut next_scan) = (None, Instant::now());
-        while self.service.leads() {
+        while self.service.is_leader() {
             if next_scan <= Instant::now() {
                 cursor = cursor.or(Some(ConversationId::FIRST));
                 next_scan = Instant::now() + SCAN_PERIOD;
@@ -125,7 +125,7 @@ impl Webhook {
     /// The error is the response's `Retry-After`.
     async fn post(&self, runs: &[EventRun]) -> Result<(), Option<Duration>> {
         let Self { service, name, .. } = self;
-        let post = Post {
+        let post = PostRequest {
             id: batch_id(name, runs),
             content_type: "application/cloudevents-batch+json",
             body: service.renderer.batch(runs),
@@ -134,21 +134,21 @@ impl Webhook {
         };
         let (len, events) = (post.body.len(), runs.iter().map(|run| run.events.len()).sum());
         let (error, retry_after) = match self.endpoint.post(post).await {
-            Ok(posted) if (200..300).contains(&posted.status) => {
+            Ok(response) if (200..300).contains(&response.status) => {
                 service.metrics.request_succeeded(name);
                 service.metrics.events_sent(name, events);
                 return Ok(());
             }
-            Ok(posted) => {
-                if posted.status == 413 && events > 1 {
+            Ok(response) => {
+                if response.status == 413 && events > 1 {
                     self.bytes_max.fetch_min(len / 2, Ordering::Relaxed);
                 }
-                (format!("the receiver responded with status {}", posted.status), posted.retry_after)
+                (format!("the receiver responded with status {}", response.status), response.retry_after)
             }
             Err(error) => (error, None),
         };
         service.metrics.request_failed(name);
-        if let Some(left_out) = self.failures.left_out() {
+        if let Some(left_out) = self.failures.admit() {
             tracing::warn!(subscription = %name, %error, left_out, "failed to deliver events to a webhook; retrying");
         }
         service.tracked(self.key, |tracked| tracked.error = Some(error));

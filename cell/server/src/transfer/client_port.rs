@@ -8,7 +8,7 @@ use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use cell_api::Failure;
 use cell_gateway::Rewound;
-use cell_gateway::transfers::{self, Admission, Handover, Stream};
+use cell_gateway::transfers::{self, Admission, Stream, TransferContext};
 use cell_protocol::ErrorCode;
 use futures_util::future::BoxFuture;
 use http::header::{
@@ -34,7 +34,7 @@ const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 const EXPOSED: &str = "Accept-Ranges, Content-Disposition, Content-Range, ETag, Retry-After";
 
 impl transfers::Transfers for Transfers {
-    fn serve<'a>(&'a self, mut stream: Rewound<&'a mut dyn Stream>, handover: Handover) -> BoxFuture<'a, ()> {
+    fn serve<'a>(&'a self, mut stream: Rewound<&'a mut dyn Stream>, handover: TransferContext) -> BoxFuture<'a, ()> {
         let this = self.this.upgrade().expect("the caller holds a reference");
         let service = service_fn(move |request| respond(this.clone(), request, handover));
         Box::pin(async move {
@@ -60,7 +60,7 @@ impl transfers::Transfers for Transfers {
 async fn respond(
     transfers: Arc<Transfers>,
     request: Request<Incoming>,
-    handover: Handover,
+    handover: TransferContext,
 ) -> Result<Response, Infallible> {
     let origin = request.headers().get(ORIGIN).cloned();
     let response = match handover.admission {
@@ -81,7 +81,8 @@ async fn respond(
 
 /// The URL alone authorizes a request, so a page may send any header.
 fn preflight(request: &Request<Incoming>) -> Response {
-    let asked = request.headers().get(ACCESS_CONTROL_REQUEST_HEADERS).cloned();
+    let requested = request.headers().get(ACCESS_CONTROL_REQUEST_HEADERS).cloned();
     let fixed = [(ACCESS_CONTROL_ALLOW_METHODS, "GET, HEAD, PUT"), (ACCESS_CONTROL_MAX_AGE, "900")];
-    (StatusCode::NO_CONTENT, asked.map(|asked| [(ACCESS_CONTROL_ALLOW_HEADERS, asked)]), fixed, ()).into_response()
+    (StatusCode::NO_CONTENT, requested.map(|requested| [(ACCESS_CONTROL_ALLOW_HEADERS, requested)]), fixed, ())
+        .into_response()
 }

@@ -22,7 +22,7 @@ use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::time::{timeout, timeout_at};
 
-use super::headers::{self, CACHING, Wanted};
+use super::headers::{self, CACHING, RequestedRange};
 use super::metrics::Direction;
 use super::pace::Pace;
 use super::{STORE_TIMEOUT, Transfers};
@@ -41,7 +41,7 @@ impl Transfers {
         head: &Parts,
     ) -> Result<Response, Failure> {
         let slot = self.slot(by).await?;
-        let info = self.ask(key, FileOp::Inspect(key.file)).await?;
+        let info = self.call_leader(key, FileOp::Inspect(key.file)).await?;
         let content = info.content.ok_or_else(|| Failure::of(ErrorCode::NotFound, "the file is not uploaded"))?;
         let (object, content_type) = (Object { key, upload: content.upload }, content.media_type.as_str());
         let disposition = headers::disposition(content.media_type, &info.name);
@@ -55,16 +55,16 @@ impl Transfers {
 
         let tag = format!("\"{}\"", HEXLOWER.encode(&content.sha256));
         let is_same = head.headers.get(IF_RANGE).is_none_or(|known| *known == tag);
-        let asked = head.headers.get(RANGE).filter(|_| is_same).and_then(|range| range.to_str().ok());
-        let (status, range, content_range) = match headers::wanted(asked, info.size) {
-            Wanted::Whole => (StatusCode::OK, 0..info.size, None),
-            Wanted::Part(range) => {
+        let requested = head.headers.get(RANGE).filter(|_| is_same).and_then(|range| range.to_str().ok());
+        let (status, range, content_range) = match headers::requested_range(requested, info.size) {
+            RequestedRange::Whole => (StatusCode::OK, 0..info.size, None),
+            RequestedRange::Part(range) => {
                 let text = format!("bytes {}-{}/{}", range.start, range.end - 1, info.size);
                 (StatusCode::PARTIAL_CONTENT, range, Some([(CONTENT_RANGE, text)]))
             }
-            Wanted::Unsatisfiable => return Ok(unsatisfiable(info.size)),
+            RequestedRange::Unsatisfiable => return Ok(unsatisfiable(info.size)),
         };
-        let described = [
+        let response_headers = [
             (CONTENT_TYPE, content_type.to_owned()),
             (CONTENT_LENGTH, (range.end - range.start).to_string()),
             (CONTENT_DISPOSITION, disposition),
@@ -84,7 +84,7 @@ impl Transfers {
             drop(slot);
         });
         let body = stream::poll_fn(move |cx| queued.poll_recv(cx)).map(Ok::<_, Failure>);
-        Ok((status, content_range, described, Body::from_stream(body)).into_response())
+        Ok((status, content_range, response_headers, Body::from_stream(body)).into_response())
     }
 
     async fn presign(&self, object: Object, content_type: &str, disposition: &str) -> Result<Option<String>, Failure> {
@@ -126,6 +126,7 @@ fn unsatisfiable(size: u64) -> Response {
         "name": "range",
         "temp": false,
     });
-    let described = [(CONTENT_TYPE, "application/problem+json".to_owned()), (CONTENT_RANGE, format!("bytes */{size}"))];
-    (StatusCode::RANGE_NOT_SATISFIABLE, described, problem.to_string()).into_response()
+    let response_headers =
+        [(CONTENT_TYPE, "application/problem+json".to_owned()), (CONTENT_RANGE, format!("bytes */{size}"))];
+    (StatusCode::RANGE_NOT_SATISFIABLE, response_headers, problem.to_string()).into_response()
 }

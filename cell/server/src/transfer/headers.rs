@@ -14,7 +14,7 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'
 
 /// The part of a file that a request's `Range` header selects.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(super) enum RequestedRange {
     Whole,
     Part(Range<u64>),
     Unsatisfiable,
@@ -35,11 +35,11 @@ pub(super) fn disposition(media_type: MediaType, name: &FileName) -> String {
 }
 
 /// As RFC 9110 allows, a malformed header and one with several ranges are ignored.
-pub(super) fn wanted(header: Option<&str>, size: u64) -> Wanted {
+pub(super) fn requested_range(header: Option<&str>, size: u64) -> RequestedRange {
     match header.and_then(|header| single_range(header, size)) {
-        None => Wanted::Whole,
-        Some(range) if range.is_empty() => Wanted::Unsatisfiable,
-        Some(range) => Wanted::Part(range),
+        None => RequestedRange::Whole,
+        Some(range) if range.is_empty() => RequestedRange::Unsatisfiable,
+        Some(range) => RequestedRange::Part(range),
     }
 }
 
@@ -79,22 +79,22 @@ mod tests {
     #[test]
     fn one_range_is_served_and_anything_else_is_ignored() {
         for (header, expected) in [
-            ("bytes=0-0", Wanted::Part(0..1)),
-            ("bytes=2-4", Wanted::Part(2..5)),
-            ("bytes=2-99999999999999999999999", Wanted::Part(2..10)),
-            ("bytes=9-", Wanted::Part(9..10)),
-            ("bytes=-3", Wanted::Part(7..10)),
-            ("bytes=-30", Wanted::Part(0..10)),
-            ("bytes=10-", Wanted::Unsatisfiable),
-            ("bytes=11-12", Wanted::Unsatisfiable),
-            ("bytes=-0", Wanted::Unsatisfiable),
-            ("bytes=4-2", Wanted::Whole),
-            ("bytes=0-1,3-4", Wanted::Whole),
-            ("bytes=+1-2", Wanted::Whole),
-            ("bytes=-", Wanted::Whole),
-            ("lines=1-2", Wanted::Whole),
+            ("bytes=0-0", RequestedRange::Part(0..1)),
+            ("bytes=2-4", RequestedRange::Part(2..5)),
+            ("bytes=2-99999999999999999999999", RequestedRange::Part(2..10)),
+            ("bytes=9-", RequestedRange::Part(9..10)),
+            ("bytes=-3", RequestedRange::Part(7..10)),
+            ("bytes=-30", RequestedRange::Part(0..10)),
+            ("bytes=10-", RequestedRange::Unsatisfiable),
+            ("bytes=11-12", RequestedRange::Unsatisfiable),
+            ("bytes=-0", RequestedRange::Unsatisfiable),
+            ("bytes=4-2", RequestedRange::Whole),
+            ("bytes=0-1,3-4", RequestedRange::Whole),
+            ("bytes=+1-2", RequestedRange::Whole),
+            ("bytes=-", RequestedRange::Whole),
+            ("lines=1-2", RequestedRange::Whole),
         ] {
-            assert_eq!(wanted(Some(header), 10), expected, "{header}");
+            assert_eq!(requested_range(Some(header), 10), expected, "{header}");
         }
     }
 }

@@ -38,7 +38,7 @@ use self::metrics::Direction;
 pub(crate) use self::metrics::Metrics;
 use crate::application::Files;
 use crate::cell_view::CellView;
-use crate::log_limit::Seldom;
+use crate::log_limit::LogLimiter;
 use crate::rpc::Router;
 use crate::shares::{Share, Shares};
 
@@ -74,13 +74,13 @@ pub(crate) struct Transfers {
     /// The uploads in progress, by file.
     uploads: Shares,
     metrics: Metrics,
-    store_failures: Seldom,
+    store_failures: LogLimiter,
 }
 
 impl Transfers {
     pub(crate) fn new(Parts { files, router, view, entropy }: Parts) -> Arc<Self> {
         let slots = Arc::new(Semaphore::new(TRANSFERS_MAX));
-        let (metrics, store_failures) = (Metrics::new(slots.clone()), Seldom::default());
+        let (metrics, store_failures) = (Metrics::new(slots.clone()), LogLimiter::default());
         Arc::new_cyclic(|this| Self {
             this: this.clone(),
             files,
@@ -133,8 +133,8 @@ impl Transfers {
         }
     }
 
-    async fn ask(&self, key: FileKey, op: FileOp) -> Result<FileInfo, Failure> {
-        self.router.ask(key.conversation.home(), op::Request::File(key.conversation, op)).await?.parse()
+    async fn call_leader(&self, key: FileKey, op: FileOp) -> Result<FileInfo, Failure> {
+        self.router.call(key.conversation.home(), op::Request::File(key.conversation, op)).await?.parse()
     }
 
     /// A user without a transfer queues for the next free slot, and others wait until they are within their share.
@@ -159,7 +159,7 @@ impl Transfers {
     /// Only the log gets the cause, which may name hosts, paths and the bucket.
     fn store_failed(&self, error: &dyn fmt::Display) -> Failure {
         self.metrics.count_store_error();
-        if let Some(suppressed) = self.store_failures.left_out() {
+        if let Some(suppressed) = self.store_failures.admit() {
             tracing::warn!(%error, suppressed, "a request to the file store failed");
         }
         Failure::of(ErrorCode::Unavailable, "the file store is unavailable; repeat the request")

@@ -43,7 +43,7 @@ impl Transfers {
 
     async fn run_upload(&self, key: FileKey, by: PlacementKey, body: Body) -> Result<Response, Failure> {
         let _slot = self.slot(by).await?;
-        let info = self.ask(key, FileOp::Inspect(key.file)).await?;
+        let info = self.call_leader(key, FileOp::Inspect(key.file)).await?;
         let receiver = Receiver::new(body, info.size)?;
         let content = match info.content {
             Some(first) => compare(receiver, first).await?,
@@ -65,12 +65,12 @@ impl Transfers {
             PlacementKey::new(u64::from_be_bytes(*key.file.to_bytes().first_chunk().expect("a file ID has 16 bytes")));
         let attempt = self.uploads.take(file, 1, ATTEMPTS_MAX);
         let attempt = attempt.ok_or_else(|| Failure::of(ErrorCode::SlowDown, "this file is being uploaded already"))?;
-        let bytes = self.disk.take(by, size, self.room_bytes()).ok_or_else(disk_full)?;
+        let bytes = self.disk.take(by, size, self.free_bytes()).ok_or_else(disk_full)?;
         Ok((attempt, bytes))
     }
 
     /// Files get none of a volume's reserve, which is for messages. A bucket has no limit.
-    fn room_bytes(&self) -> u64 {
+    fn free_bytes(&self) -> u64 {
         let space = self.files.store.space();
         space.map_or(u64::MAX, cell_types::Space::spare_bytes)
     }
@@ -83,7 +83,7 @@ impl Transfers {
                 return Err(failure);
             }
         };
-        let recorded = self.ask(object.key, FileOp::Complete(object.key.file, content)).await;
+        let recorded = self.call_leader(object.key, FileOp::Complete(object.key.file, content)).await;
         let has_lost = match &recorded {
             Ok(info) => info.content.is_some_and(|first| first.upload != object.upload),
             // After any other failure, the row may name this object.
@@ -103,7 +103,7 @@ impl Transfers {
             while let Some(chunk) = receiver.next().await? {
                 self.metrics.count_bytes(Direction::Upload, chunk.len());
                 // Other uploads, including those of other processes, have been admitted to the same free space.
-                if self.room_bytes() == 0 {
+                if self.free_bytes() == 0 {
                     return Err(disk_full());
                 }
                 // A store that reads no further reports why.

@@ -14,10 +14,10 @@ use super::queue::Queue;
 use super::weight::Weigh;
 
 /// An empty frame is sent after this long without a message.
-const ALIVE_INTERVAL: Duration = Duration::from_secs(2);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A link that is silent for this long is dead: its process was paused, or the network has failed.
-const SILENCE_MAX: Duration = Duration::from_secs(6);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// A frame is closed when it holds this much; one page of history is the largest message.
 const FRAME_LEN_SOFT_MAX: usize = 1 << 20;
@@ -36,7 +36,7 @@ const MESSAGES_PER_TURN: usize = 512;
 /// Writes what comes into the queue until the connection breaks, or too much waits. `peer` is the highest level that the receiver supports.
 pub(super) async fn write<T: Encoded + Weigh>(queue: Arc<Queue<T>>, frames: mpsc::Sender<Bytes>, peer: Level) {
     loop {
-        let messages = match timeout(ALIVE_INTERVAL, queue.take()).await {
+        let messages = match timeout(KEEPALIVE_INTERVAL, queue.take()).await {
             Ok(Some(messages)) => messages,
             Ok(None) => {
                 tracing::warn!("closing an overloaded link to another replica; its sessions will resubscribe");
@@ -59,7 +59,7 @@ pub(super) async fn write<T: Encoded + Weigh>(queue: Arc<Queue<T>>, frames: mpsc
 }
 
 /// Sends a single message.
-pub(super) async fn say<T: Encoded>(frames: &mpsc::Sender<Bytes>, message: T, peer: Level) {
+pub(super) async fn send_one<T: Encoded>(frames: &mpsc::Sender<Bytes>, message: T, peer: Level) {
     for frame in encode(vec![message], peer) {
         if frames.send(frame).await.is_err() {
             tracing::debug!("peer disconnected before the reply was sent");
@@ -68,9 +68,9 @@ pub(super) async fn say<T: Encoded>(frames: &mpsc::Sender<Bytes>, message: T, pe
 }
 
 /// Reads messages until the connection breaks or falls silent.
-pub(super) async fn read<T: Encoded>(frames: &mut mpsc::Receiver<Bytes>, peer: Level, mut take: impl FnMut(T)) {
+pub(super) async fn read<T: Encoded>(frames: &mut mpsc::Receiver<Bytes>, peer: Level, mut handle: impl FnMut(T)) {
     let mut count = 0_usize;
-    while let Ok(Some(frame)) = timeout(SILENCE_MAX, frames.recv()).await {
+    while let Ok(Some(frame)) = timeout(IDLE_TIMEOUT, frames.recv()).await {
         let mut rest: &[u8] = &frame;
         while !rest.is_empty() {
             count += 1;
@@ -79,7 +79,7 @@ pub(super) async fn read<T: Encoded>(frames: &mut mpsc::Receiver<Bytes>, peer: L
             }
             match T::take(rest, peer) {
                 Ok((message, left)) => {
-                    take(message);
+                    handle(message);
                     rest = left;
                 }
                 Err(error) => {
@@ -114,53 +114,53 @@ mod tests {
     use cell_types::{ConversationId, Cseq, Useq};
 
     use super::*;
-    use crate::uplink::down::Down;
+    use crate::uplink::downstream::Downstream;
 
     #[tokio::test]
     async fn messages_arrive_in_order_whatever_frames_carried_them() {
         let (sender, mut receiver) = mpsc::channel(64);
         let cell = |n: usize| {
-            Down::Session(FromHome::Watch {
+            Downstream::Session(FromHome::Watch {
                 session: SessionId(1),
                 users: vec!["x".repeat(100).parse().unwrap(); n * 10],
             })
         };
-        let sent: Vec<Down> = (0..100).map(cell).collect();
+        let sent: Vec<Downstream> = (0..100).map(cell).collect();
         for frame in encode(sent.clone(), Level::NEWEST) {
             sender.send(frame).await.unwrap();
         }
         drop(sender);
-        let mut got: Vec<Down> = Vec::new();
+        let mut got: Vec<Downstream> = Vec::new();
         read(&mut receiver, Level::NEWEST, |message| got.push(message)).await;
         assert_eq!(got, sent);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_connection_makes_its_queue_crowded() {
-        let (queue, (sender, receiver)) = (Arc::<Queue<Down>>::default(), mpsc::channel(256));
+    async fn a_slow_connection_congests_its_queue() {
+        let (queue, (sender, receiver)) = (Arc::<Queue<Downstream>>::default(), mpsc::channel(256));
         tokio::spawn(write(queue.clone(), sender, Level::NEWEST));
         let body = cell_types::Body::from_checked(format!("\"{}\"", "x".repeat(LARGE_FRAME_LEN)).into());
         let conversation = ConversationId::direct(&"a".parse().unwrap(), &"b".parse().unwrap());
         let kind = EventKind::Edited { conversation, cseq: Cseq::ZERO, rev: 1, body, ts: Default::default() };
         let events = vec![Event { useq: Useq::ZERO, covers: 1, kind }];
         let large = FromHome::Events { session: SessionId(1), events };
-        while !queue.is_crowded() {
-            queue.push(Down::Session(large.clone()));
+        while !queue.is_congested() {
+            queue.push(Downstream::Session(large.clone()));
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         assert_eq!(receiver.len(), AHEAD_OF_LARGE_MAX + 1);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_silent_link_is_given_up() {
+    async fn a_silent_link_times_out() {
         let (_sender, mut receiver) = mpsc::channel(1);
-        read(&mut receiver, Level::NEWEST, |_: Down| panic!("nothing was sent")).await;
+        read(&mut receiver, Level::NEWEST, |_: Downstream| panic!("nothing was sent")).await;
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_idle_writer_shows_that_it_lives() {
+    async fn an_idle_writer_sends_keepalives() {
         let (sender, mut receiver) = mpsc::channel(1);
-        let writer = tokio::spawn(write::<Down>(Arc::default(), sender, Level::NEWEST));
+        let writer = tokio::spawn(write::<Downstream>(Arc::default(), sender, Level::NEWEST));
         assert_eq!(receiver.recv().await, Some(Bytes::new()));
         drop(receiver);
         writer.await.unwrap();

@@ -21,7 +21,7 @@ pub(super) struct Hints(Mutex<VecDeque<(Instant, PlacementKey, ToHome)>>);
 impl Hints {
     /// Buffers a typing indicator, and drops any other message.
     pub(super) fn hold(&self, key: PlacementKey, message: ToHome) {
-        if matches!(message, ToHome::Typing { .. } | ToHome::TellTyping { .. }) {
+        if matches!(message, ToHome::Typing { .. } | ToHome::NotifyTyping { .. }) {
             let mut held = self.held();
             if held.len() == HINTS_MAX {
                 held.pop_front();
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn recent_hints_go_once_when_their_link_opens() {
+    async fn recent_hints_are_sent_once_when_their_link_opens() {
         let (hints, session, user) = (Hints::default(), SessionId(1), "alice".parse::<UserId>().unwrap());
         let typing = ToHome::Typing { session, conversation: ConversationId::direct(&user, &user), user };
         let [near, far] = [1, 2].map(PlacementKey::new);

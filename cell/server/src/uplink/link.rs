@@ -10,10 +10,10 @@ use cell_raft::seams::Clock;
 use cell_types::{CellName, KeyRange, PlacementKey};
 use tokio::time::Instant;
 
+use super::outages::OutageDetector;
 use super::queue::Queue;
-use super::silence::Silences;
-use crate::gossip::Board;
-use crate::home::{LinkId, Outlet};
+use crate::gossip::DescriptorSet;
+use crate::home::{LinkId, ReplySink};
 use crate::meters::Meters;
 
 /// A link to another cell that no session needs any more is kept this long.
@@ -24,24 +24,24 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 const PART_BITS: u32 = 8;
 
 /// Observes the messages that arrive for this process's sessions, and passes them to the gateway.
-pub struct Arrivals {
+pub struct Inbound {
     meters: Arc<Meters>,
     clock: Arc<dyn Clock>,
-    board: Arc<Board>,
-    pub(super) silences: Silences,
+    descriptors: Arc<DescriptorSet>,
+    pub(super) outages: OutageDetector,
 }
 
-impl Arrivals {
-    pub fn new(meters: Arc<Meters>, clock: Arc<dyn Clock>, board: Arc<Board>) -> Self {
-        Self { meters, clock, board, silences: Silences::default() }
+impl Inbound {
+    pub fn new(meters: Arc<Meters>, clock: Arc<dyn Clock>, descriptors: Arc<DescriptorSet>) -> Self {
+        Self { meters, clock, descriptors, outages: OutageDetector::default() }
     }
 
     pub(super) fn deliver(&self, gateway: &Gateway, from: &CellName, message: FromHome) {
-        if let FromHome::NotNow { session } = message {
-            let (board, cell) = (self.board.clone(), from.clone());
-            return gateway.send_away(session, move |key| board.owns(&cell, key));
+        if let FromHome::RetryLater { session } = message {
+            let (descriptors, cell) = (self.descriptors.clone(), from.clone());
+            return gateway.drop_subscription(session, move |key| descriptors.owns(&cell, key));
         }
-        self.silences.hear(from, &message);
+        self.outages.record_message(from, &message);
         self.meters.delivered(&message, self.clock.now());
         gateway.deliver(message);
     }
@@ -55,7 +55,7 @@ pub(super) enum Link {
     Opening,
     Local {
         link: LinkId,
-        outlet: Arc<dyn Outlet>,
+        sink: Arc<dyn ReplySink>,
     },
     Remote(Remote),
 }
@@ -64,12 +64,12 @@ pub(super) enum Link {
 pub(super) struct Remote {
     queue: Arc<Queue<ToHome>>,
     /// The sessions' registrations at the other end, by key. A link without any may close.
-    needs: BTreeMap<u64, BTreeSet<(PlacementKey, SessionId, Need)>>,
+    registrations: BTreeMap<u64, BTreeSet<(PlacementKey, SessionId, Registration)>>,
     used: Instant,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Need {
+enum Registration {
     Subscription,
     /// A watch of a user's presence.
     Watch,
@@ -77,53 +77,53 @@ enum Need {
 
 impl Remote {
     pub(super) fn new(queue: Arc<Queue<ToHome>>) -> Self {
-        Self { queue, needs: BTreeMap::new(), used: Instant::now() }
+        Self { queue, registrations: BTreeMap::new(), used: Instant::now() }
     }
 
     pub(super) fn push(&mut self, key: PlacementKey, message: ToHome) {
-        if let Some((session, need, begins)) = need_of(&message) {
-            let part = self.needs.entry(part_of(key)).or_default();
+        if let Some((session, registration, begins)) = registration_of(&message) {
+            let part = self.registrations.entry(part_of(key)).or_default();
             if begins {
-                part.insert((key, session, need));
+                part.insert((key, session, registration));
             } else {
-                part.remove(&(key, session, need));
+                part.remove(&(key, session, registration));
             }
         }
-        self.keep();
+        self.touch();
         self.queue.push(message);
     }
 
     /// Resets the idle timer.
-    pub(super) fn keep(&mut self) {
+    pub(super) fn touch(&mut self) {
         self.used = Instant::now();
     }
 
     /// Drops the registrations of a range that has a new owner, which is notified when its sessions end.
     pub(super) fn forget(&mut self, range: KeyRange) {
-        let first = (range.start(), SessionId(0), Need::Subscription);
-        let last = (range.last(), SessionId(u64::MAX), Need::Watch);
+        let first = (range.start(), SessionId(0), Registration::Subscription);
+        let last = (range.last(), SessionId(u64::MAX), Registration::Watch);
         let parts = part_of(range.start())..=part_of(range.last());
-        self.needs.retain(|part, _| part <= parts.start() || part >= parts.end());
-        for (_, part) in self.needs.range_mut(parts) {
+        self.registrations.retain(|part, _| part <= parts.start() || part >= parts.end());
+        for (_, part) in self.registrations.range_mut(parts) {
             part.extract_if(first..=last, |_| true).for_each(drop);
         }
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.needs.values().all(BTreeSet::is_empty) && self.used.elapsed() > IDLE_MAX
+        self.registrations.values().all(BTreeSet::is_empty) && self.used.elapsed() > IDLE_MAX
     }
 }
 
 /// The registration that this message begins (true) or ends. Most messages have none.
-fn need_of(message: &ToHome) -> Option<(SessionId, Need, bool)> {
+fn registration_of(message: &ToHome) -> Option<(SessionId, Registration, bool)> {
     match message {
-        ToHome::Open(open) => Some((open.session, Need::Subscription, true)),
-        ToHome::Close { session } => Some((*session, Need::Subscription, false)),
-        ToHome::Watch { session, by, .. } => Some((*session, Need::Watch, by.is_some())),
+        ToHome::Open(open) => Some((open.session, Registration::Subscription, true)),
+        ToHome::Close { session } => Some((*session, Registration::Subscription, false)),
+        ToHome::Watch { session, by, .. } => Some((*session, Registration::Watch, by.is_some())),
         ToHome::Acknowledge { .. }
         | ToHome::Command { .. }
         | ToHome::Typing { .. }
-        | ToHome::TellTyping { .. }
+        | ToHome::NotifyTyping { .. }
         | ToHome::Inline { .. } => None,
     }
 }
@@ -134,35 +134,35 @@ fn part_of(key: PlacementKey) -> u64 {
 
 /// The reply sink of a local link. It is closed with its link, because a gateway whose sessions were reset must not
 /// receive messages of a former link. The gateway is held weakly, because it owns the uplink that owns this sink.
-pub(super) struct LocalOutlet {
+pub(super) struct LocalSink {
     gateway: Weak<Gateway>,
-    arrivals: Arc<Arrivals>,
+    inbound: Arc<Inbound>,
     cell: CellName,
-    ended: Mutex<bool>,
+    is_closed: Mutex<bool>,
 }
 
-impl LocalOutlet {
-    pub(super) fn new(gateway: &Arc<Gateway>, arrivals: &Arc<Arrivals>, cell: CellName) -> Self {
-        Self { gateway: Arc::downgrade(gateway), arrivals: arrivals.clone(), cell, ended: Mutex::new(false) }
+impl LocalSink {
+    pub(super) fn new(gateway: &Arc<Gateway>, inbound: &Arc<Inbound>, cell: CellName) -> Self {
+        Self { gateway: Arc::downgrade(gateway), inbound: inbound.clone(), cell, is_closed: Mutex::new(false) }
     }
 
-    pub(super) fn end(&self) {
-        *self.ended.lock().expect("no panic happens under this lock") = true;
+    pub(super) fn close(&self) {
+        *self.is_closed.lock().expect("no panic happens under this lock") = true;
     }
 }
 
-impl Outlet for LocalOutlet {
+impl ReplySink for LocalSink {
     fn push(&self, message: FromHome) {
-        let ended = self.ended.lock().expect("no panic happens under this lock");
-        if !*ended && let Some(gateway) = self.gateway.upgrade() {
-            self.arrivals.deliver(&gateway, &self.cell, message);
+        let is_closed = self.is_closed.lock().expect("no panic happens under this lock");
+        if !*is_closed && let Some(gateway) = self.gateway.upgrade() {
+            self.inbound.deliver(&gateway, &self.cell, message);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use cell_gateway::home::{Open, OpenFrom, Stay};
+    use cell_gateway::home::{Open, OpenFrom, SubscriptionKind};
     use cell_types::{Timestamp, UserId};
     use tokio::time::advance;
 
@@ -196,7 +196,7 @@ mod tests {
             hello_at: now,
             hello_nonce: 0,
             attempt: 1,
-            stay: Stay::Connection,
+            kind: SubscriptionKind::Connection,
             from: OpenFrom::Nothing,
             unacked: Vec::new(),
             is_stream: false,
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_move_takes_all_needs_of_its_range_and_no_others() {
+    async fn a_move_drops_all_registrations_of_its_range_and_no_others() {
         let mut remote = Remote::new(Arc::default());
         let users: Vec<UserId> = (0..5_000).map(|number| format!("u{number}").parse().unwrap()).collect();
         for user in &users {
@@ -219,7 +219,7 @@ mod tests {
         }
         let moved: KeyRange = "1280000000000000-8480000000000000".parse().unwrap();
         remote.forget(moved);
-        let left: BTreeSet<_> = remote.needs.values().flatten().map(|(key, ..)| *key).collect();
+        let left: BTreeSet<_> = remote.registrations.values().flatten().map(|(key, ..)| *key).collect();
         assert_eq!(left, users.iter().map(UserId::placement).filter(|key| !moved.contains(*key)).collect());
     }
 }

@@ -1,21 +1,21 @@
 //! Connects a gateway to the homes of its sessions, with one multiplexed stream to the leader of each cell that it
 //! uses.
 
-mod audience;
-mod down;
-mod far;
+mod downstream;
 mod frames;
 mod hints;
+mod interest;
 mod link;
-mod news;
+mod outages;
 mod queue;
+mod relay;
+mod remote;
 mod route;
 mod serve;
-mod silence;
 #[cfg(test)]
 mod tests;
 mod weight;
 
-pub use link::Arrivals;
+pub use link::Inbound;
 pub use route::{OwnCell, Uplink};
 pub use serve::SessionServer;

@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use cell_types::small_world::Limit;
+use cell_types::sim_limits::Limit;
 use tokio::sync::Notify;
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout_at};
@@ -16,40 +16,40 @@ const WAITING_BYTES_MAX: usize = 64 << 20;
 
 /// Beyond this, data that can wait elsewhere is held back. One log entry can be for thousands of sessions, and all
 /// sessions of a link reconnect together.
-const CROWDED_BYTES: usize = WAITING_BYTES_MAX / 4;
+const CONGESTED_BYTES: usize = WAITING_BYTES_MAX / 4;
 
 /// A message that is not urgent is sent alone after this time. Without the delay, acks would cause half of a busy
 /// home's wake-ups. It is short compared with the time in which a client uses up its window.
-const COMPANY_WITHIN: Duration = Duration::from_millis(20);
+const COALESCE_DELAY: Duration = Duration::from_millis(20);
 
 /// The queue of one link.
 #[derive(Debug)]
 pub(super) struct Queue<T> {
-    waiting: Mutex<Waiting<T>>,
+    inner: Mutex<Inner<T>>,
     filled: Notify,
     /// Signals that the queue was congested and has been drained.
     cleared: Notify,
 }
 
 #[derive(Debug)]
-struct Waiting<T> {
+struct Inner<T> {
     items: Vec<T>,
     bytes: usize,
-    is_overfull: bool,
+    has_overflowed: bool,
     /// When the queued items must be sent.
     due: Option<Instant>,
 }
 
-impl<T> Waiting<T> {
-    fn is_crowded(&self) -> bool {
-        self.bytes > Limit::CrowdedBytes.or(CROWDED_BYTES)
+impl<T> Inner<T> {
+    fn is_congested(&self) -> bool {
+        self.bytes > Limit::BackpressureBytes.or(CONGESTED_BYTES)
     }
 }
 
 impl<T> Default for Queue<T> {
     fn default() -> Self {
-        let waiting = Waiting { items: Vec::new(), bytes: 0, is_overfull: false, due: None };
-        Self { waiting: Mutex::new(waiting), filled: Notify::new(), cleared: Notify::new() }
+        let inner = Inner { items: Vec::new(), bytes: 0, has_overflowed: false, due: None };
+        Self { inner: Mutex::new(inner), filled: Notify::new(), cleared: Notify::new() }
     }
 }
 
@@ -57,20 +57,20 @@ impl<T: Weigh> Queue<T> {
     /// Never blocks. Items after an overflow are dropped, because the link is closing.
     pub(super) fn push(&self, item: T) {
         let wakes = {
-            let mut waiting = self.waiting.lock().expect("no panic happens under this lock");
-            if waiting.is_overfull {
+            let mut inner = self.inner.lock().expect("no panic happens under this lock");
+            if inner.has_overflowed {
                 return;
             }
             let now = Instant::now();
-            let due = if item.may_wait() { now + COMPANY_WITHIN } else { now };
-            let is_sooner = waiting.due.is_none_or(|known| due < known);
+            let due = if item.may_wait() { now + COALESCE_DELAY } else { now };
+            let is_sooner = inner.due.is_none_or(|known| due < known);
             if is_sooner {
-                waiting.due = Some(due);
+                inner.due = Some(due);
             }
-            waiting.bytes += item.weight();
-            waiting.items.push(item);
-            waiting.is_overfull = waiting.bytes > WAITING_BYTES_MAX;
-            is_sooner || waiting.is_overfull
+            inner.bytes += item.weight();
+            inner.items.push(item);
+            inner.has_overflowed = inner.bytes > WAITING_BYTES_MAX;
+            is_sooner || inner.has_overflowed
         };
         if wakes {
             self.filled.notify_one();
@@ -78,8 +78,8 @@ impl<T: Weigh> Queue<T> {
     }
 
     /// Whether data that can wait should be held back, until [`Self::cleared`].
-    pub(super) fn is_crowded(&self) -> bool {
-        self.waiting.lock().expect("no panic happens under this lock").is_crowded()
+    pub(super) fn is_congested(&self) -> bool {
+        self.inner.lock().expect("no panic happens under this lock").is_congested()
     }
 
     /// Returns once after each congestion.
@@ -91,18 +91,18 @@ impl<T: Weigh> Queue<T> {
     pub(super) async fn take(&self) -> Option<Vec<T>> {
         loop {
             let due = {
-                let mut waiting = self.waiting.lock().expect("no panic happens under this lock");
-                if waiting.is_overfull {
+                let mut inner = self.inner.lock().expect("no panic happens under this lock");
+                if inner.has_overflowed {
                     return None;
                 }
-                if waiting.due.is_some_and(|due| due <= Instant::now()) {
-                    if waiting.is_crowded() {
+                if inner.due.is_some_and(|due| due <= Instant::now()) {
+                    if inner.is_congested() {
                         self.cleared.notify_one();
                     }
-                    (waiting.bytes, waiting.due) = (0, None);
-                    return Some(std::mem::take(&mut waiting.items));
+                    (inner.bytes, inner.due) = (0, None);
+                    return Some(std::mem::take(&mut inner.items));
                 }
-                waiting.due
+                inner.due
             };
             match due {
                 // Another item may become due sooner.
@@ -143,32 +143,32 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_queue_says_when_it_is_crowded_no_more() {
+    async fn a_queue_signals_the_end_of_a_congestion() {
         use futures_util::FutureExt;
-        for (bytes, is_crowded) in [(CROWDED_BYTES, false), (CROWDED_BYTES + 1, true)] {
+        for (bytes, is_congested) in [(CONGESTED_BYTES, false), (CONGESTED_BYTES + 1, true)] {
             let queue = Queue::default();
             queue.push(bytes);
-            assert_eq!((queue.is_crowded(), queue.cleared().now_or_never()), (is_crowded, None));
+            assert_eq!((queue.is_congested(), queue.cleared().now_or_never()), (is_congested, None));
             assert_eq!(queue.take().await, Some(vec![bytes]));
-            assert_eq!((queue.is_crowded(), queue.cleared().now_or_never().is_some()), (false, is_crowded));
+            assert_eq!((queue.is_congested(), queue.cleared().now_or_never().is_some()), (false, is_congested));
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_nobody_waits_for_goes_with_the_next_item_or_alone_after_a_while() {
+    async fn a_non_urgent_item_is_sent_with_the_next_one_or_alone_after_a_delay() {
         let (queue, began) = (Queue::default(), Instant::now());
         queue.push(0usize);
         assert_eq!(queue.take().await, Some(vec![0]));
-        assert!(began.elapsed() >= COMPANY_WITHIN);
+        assert!(began.elapsed() >= COALESCE_DELAY);
 
         queue.push(0);
         let began = Instant::now();
         let later = async {
-            tokio::time::sleep(COMPANY_WITHIN / 4).await;
+            tokio::time::sleep(COALESCE_DELAY / 4).await;
             queue.push(1);
         };
         assert_eq!(tokio::join!(queue.take(), later).0, Some(vec![0, 1]));
-        assert!(began.elapsed() < COMPANY_WITHIN / 2);
+        assert!(began.elapsed() < COALESCE_DELAY / 2);
     }
 
     #[tokio::test]

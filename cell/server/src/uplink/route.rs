@@ -16,12 +16,12 @@ use cell_types::{CellName, KeyRange, PlacementKey, ReplicaName};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
-use super::far::Visit;
 use super::hints::Hints;
-use super::link::{Arrivals, Link, LocalOutlet};
+use super::link::{Inbound, Link, LocalSink};
+use super::outages::DOWN_AFTER;
+use super::remote::LinkEnd;
 use super::serve::SessionServer;
-use super::silence::DOWN_AFTER;
-use crate::gossip::Board;
+use crate::gossip::DescriptorSet;
 use crate::home::Home;
 use crate::peers::Mesh;
 use crate::vital;
@@ -40,9 +40,9 @@ pub struct OwnCell {
 /// This gateway's links to the leaders of cells: one to its own cell always, if it has one, and others as they are needed.
 pub struct Uplink {
     own: Option<OwnCell>,
-    pub(super) board: Arc<Board>,
+    pub(super) descriptors: Arc<DescriptorSet>,
     pub(super) mesh: Arc<Mesh>,
-    pub(super) arrivals: Arc<Arrivals>,
+    pub(super) inbound: Arc<Inbound>,
     links: Mutex<BTreeMap<CellName, Link>>,
     hints: Hints,
     /// Some link is [`Link::Wanted`].
@@ -53,7 +53,7 @@ pub struct Uplink {
 impl Homes for Uplink {
     fn send(&self, key: PlacementKey, message: ToHome) {
         // The key has no known owner yet. The session retries when that changes.
-        let Some(mut cell) = self.board.owner(key) else { return };
+        let Some(mut cell) = self.descriptors.owner(key) else { return };
         let has_had = |state: &State| state.transfers().claims().iter().any(|claim| claim.range.contains(key));
         if is_planted(Planted::GatewayKeepsOldOwner)
             && self.own.as_ref().and_then(|own| own.replica.read(has_had)) == Some(true)
@@ -61,16 +61,16 @@ impl Homes for Uplink {
             cell = self.own_cell().clone();
         }
         if matches!(message, ToHome::Command { .. }) {
-            self.arrivals.silences.ask(&cell, key);
+            self.inbound.outages.record_command(&cell, key);
         }
         let mut links = self.links();
         match links.get_mut(&cell) {
             Some(Link::Remote(remote)) => remote.push(key, message),
-            Some(Link::Local { link, outlet }) => {
+            Some(Link::Local { link, sink }) => {
                 // Called outside the lock, because a home may answer at once, on this thread.
-                let (link, outlet) = (*link, outlet.clone());
+                let (link, sink) = (*link, sink.clone());
                 drop(links);
-                self.own.as_ref().expect("only a replica has a local link").home.take(link, &outlet, message);
+                self.own.as_ref().expect("only a replica has a local link").home.handle(link, &sink, message);
             }
             Some(Link::Wanted | Link::Opening) | None => {
                 self.hints.hold(key, message);
@@ -81,9 +81,9 @@ impl Homes for Uplink {
     }
 
     fn outage(&self, key: PlacementKey) -> Option<Outage> {
-        let owner = self.board.owner(key);
+        let owner = self.descriptors.owner(key);
         let is_down = match &owner {
-            Some(cell) => self.arrivals.silences.is_down(cell),
+            Some(cell) => self.inbound.outages.is_down(cell),
             // The key's cell has been down since before this process started.
             None => self.started.elapsed() >= DOWN_AFTER,
         };
@@ -92,17 +92,17 @@ impl Homes for Uplink {
 }
 
 impl Uplink {
-    pub fn new(own: Option<OwnCell>, board: Arc<Board>, mesh: Arc<Mesh>, arrivals: Arrivals) -> Arc<Self> {
-        let (arrivals, links, wanted) = (Arc::new(arrivals), Mutex::default(), Notify::new());
+    pub fn new(own: Option<OwnCell>, descriptors: Arc<DescriptorSet>, mesh: Arc<Mesh>, inbound: Inbound) -> Arc<Self> {
+        let (inbound, links, wanted) = (Arc::new(inbound), Mutex::default(), Notify::new());
         let (hints, started) = (Hints::default(), Instant::now());
-        Arc::new(Self { own, board, mesh, arrivals, links, hints, wanted, started })
+        Arc::new(Self { own, descriptors, mesh, inbound, links, hints, wanted, started })
     }
 
     /// Starts to maintain links for this gateway's sessions.
     pub fn start(self: &Arc<Self>, gateway: &Arc<Gateway>) {
         let resetting = Arc::downgrade(gateway);
         let forgetting = Arc::downgrade(self);
-        self.board.listen(move |moved| {
+        self.descriptors.listen(move |moved| {
             if let Some(uplink) = forgetting.upgrade() {
                 uplink.forget(moved);
             }
@@ -113,19 +113,19 @@ impl Uplink {
         if let Some(own) = self.own.clone() {
             self.set(self.own_cell(), Some(Link::Opening));
             vital::spawn(self.clone().prepare_for_moves(own.server.clone()));
-            vital::spawn(self.clone().keep_own(own, gateway.clone()));
+            vital::spawn(self.clone().maintain_own_link(own, gateway.clone()));
         }
         vital::spawn(self.clone().open_wanted(gateway.clone()));
-        vital::spawn(self.clone().go_on_after_freezes(gateway.clone()));
+        vital::spawn(self.clone().retry_after_aborted_moves(gateway.clone()));
     }
 
     fn own_cell(&self) -> &CellName {
-        &self.mesh.belonging().cell
+        &self.mesh.identity().cell
     }
 
     /// Drops the state of ranges that have a new owner. Their sessions contact that owner next.
     fn forget(&self, moved: &[KeyRange]) {
-        self.arrivals.silences.excuse(moved);
+        self.inbound.outages.clear_moved(moved);
         for link in self.links().values_mut() {
             if let Link::Remote(remote) = link {
                 moved.iter().for_each(|range| remote.forget(*range));
@@ -139,7 +139,7 @@ impl Uplink {
             for (cell, link) in self.links().iter_mut().filter(|(_, link)| matches!(link, Link::Wanted)) {
                 *link = Link::Opening;
                 let (uplink, gateway, cell) = (self.clone(), gateway.clone(), cell.clone());
-                vital::spawn(async move { uplink.keep_far(&gateway, &cell).await });
+                vital::spawn(async move { uplink.maintain_link(&gateway, &cell).await });
             }
         }
     }
@@ -147,20 +147,20 @@ impl Uplink {
     /// Makes this gateway and the others open their links to a move's target, before the range's users have to wait for
     /// that.
     async fn prepare_for_moves(self: Arc<Self>, server: Arc<SessionServer>) {
-        let mut expected = self.board.expected();
+        let mut expected = self.descriptors.expected();
         while expected.changed().await.is_ok() {
             let Some(cell) = expected.borrow_and_update().clone() else { continue };
-            server.tell_expected(&cell);
+            server.notify_expected(&cell);
             self.want(cell);
         }
     }
 
     /// An aborted freeze changes no owner, so no session is reset. Without this task, their pending commands would wait
     /// for a timer.
-    async fn go_on_after_freezes(self: Arc<Self>, gateway: Arc<Gateway>) {
-        let mut stays = self.board.stays();
-        while stays.changed().await.is_ok() {
-            gateway.ask_again();
+    async fn retry_after_aborted_moves(self: Arc<Self>, gateway: Arc<Gateway>) {
+        let mut epoch_bumps = self.descriptors.epoch_bumps();
+        while epoch_bumps.changed().await.is_ok() {
+            gateway.retry_misrouted();
         }
     }
 
@@ -179,13 +179,13 @@ impl Uplink {
     /// a watch is resent only when its link opens.
     pub(super) fn want(&self, cell: CellName) {
         match self.links().entry(cell) {
-            Entry::Vacant(place) => {
-                place.insert(Link::Wanted);
+            Entry::Vacant(entry) => {
+                entry.insert(Link::Wanted);
                 self.wanted.notify_one();
             }
             Entry::Occupied(mut link) => {
                 if let Link::Remote(remote) = link.get_mut() {
-                    remote.keep();
+                    remote.touch();
                 }
             }
         }
@@ -193,26 +193,26 @@ impl Uplink {
 
     /// Makes the sessions homed in this cell subscribe again, and resends their unanswered commands.
     pub(super) fn reset(&self, gateway: &Gateway, cell: &CellName) {
-        for (key, hint) in self.hints.take(|key| self.board.owns(cell, key)) {
+        for (key, hint) in self.hints.take(|key| self.descriptors.owns(cell, key)) {
             self.send(key, hint);
         }
         // Ranges that the cell gains later cause a separate reset.
-        gateway.reset_ranges(self.board.ranges_of(cell));
+        gateway.reset_ranges(self.descriptors.ranges_of(cell));
     }
 
-    async fn keep_own(self: Arc<Self>, own: OwnCell, gateway: Arc<Gateway>) {
-        let (cell, name) = (self.own_cell(), &self.mesh.belonging().replica);
+    async fn maintain_own_link(self: Arc<Self>, own: OwnCell, gateway: Arc<Gateway>) {
+        let (cell, name) = (self.own_cell(), &self.mesh.identity().replica);
         let mut status = own.replica.status();
-        let knows_way = |status: &Status| status.leader.is_some() || status.lifecycle == Lifecycle::Empty;
-        while !self.mesh.standing().is_halted() {
-            let Ok(found) = status.wait_for(knows_way).await.map(|status| status.clone()) else { return };
-            let changed = async { status.wait_for(|status| status.leader != found.leader).await.is_ok() };
-            if found.leader.as_ref() == Some(name) {
-                self.stay_home(&own, &gateway, found.term).await;
+        let has_route = |status: &Status| status.leader.is_some() || status.lifecycle == Lifecycle::Empty;
+        while !self.mesh.fencing().is_halted() {
+            let Ok(current) = status.wait_for(has_route).await.map(|status| status.clone()) else { return };
+            let changed = async { status.wait_for(|status| status.leader != current.leader).await.is_ok() };
+            if current.leader.as_ref() == Some(name) {
+                self.run_local(&own, &gateway, current.term).await;
             } else {
                 tokio::select! {
-                    () = self.visit_own(&gateway, found.leader.as_ref()) => {}
-                    goes_on = changed => if !goes_on {
+                    () = self.run_own_remote(&gateway, current.leader.as_ref()) => {}
+                    is_running = changed => if !is_running {
                         return;
                     },
                 }
@@ -224,37 +224,37 @@ impl Uplink {
     /// Runs the link while another replica leads. Without a known leader, this replica is not a member: it has left its
     /// cell or waits to be rebuilt. It may still have clients, whose leader is then discovered like that of any other
     /// cell.
-    async fn visit_own(&self, gateway: &Arc<Gateway>, leader: Option<&ReplicaName>) {
+    async fn run_own_remote(&self, gateway: &Arc<Gateway>, leader: Option<&ReplicaName>) {
         let cell = self.own_cell();
         let Some(leader) = leader else {
             self.follow_leader(gateway, cell).await;
             return pending().await;
         };
-        let visited = self.visit(gateway, cell, (leader, self.mesh.belonging().incarnation)).await;
-        if !matches!(visited, Visit::Overfull) {
+        let end = self.run_link(gateway, cell, (leader, self.mesh.identity().incarnation)).await;
+        if !matches!(end, LinkEnd::Overflow) {
             // The link closes at once if that replica is not currently the leader.
             sleep(REDIAL_PAUSE).await;
         }
     }
 
     /// Runs the local link while this replica leads.
-    async fn stay_home(&self, own: &OwnCell, gateway: &Arc<Gateway>, term: u64) {
+    async fn run_local(&self, own: &OwnCell, gateway: &Arc<Gateway>, term: u64) {
         let cell = self.own_cell();
         let link = own.server.next_link();
-        let outlet = Arc::new(LocalOutlet::new(gateway, &self.arrivals, cell.clone()));
-        self.set(cell, Some(Link::Local { link, outlet: outlet.clone() }));
+        let sink = Arc::new(LocalSink::new(gateway, &self.inbound, cell.clone()));
+        self.set(cell, Some(Link::Local { link, sink: sink.clone() }));
         self.reset(gateway, cell);
         let mut status = own.replica.status();
         let deposed =
             async { status.wait_for(|status| status.role != Role::Leader || status.term != term).await.is_err() };
-        let over = tokio::select! {
-            over = deposed => over,
-            () = self.mesh.standing().halted() => false,
+        let has_stopped = tokio::select! {
+            has_stopped = deposed => has_stopped,
+            () = self.mesh.fencing().halted() => false,
         };
         self.set(cell, Some(Link::Opening));
-        outlet.end();
+        sink.close();
         own.home.drop_link(link);
-        if over {
+        if has_stopped {
             tracing::debug!("the replica has stopped");
         }
     }

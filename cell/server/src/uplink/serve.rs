@@ -12,14 +12,14 @@ use cell_raft::{Replica, Role, Status};
 use cell_types::{CellName, KeyRange};
 use tokio::sync::watch;
 
-use super::audience::Audience;
-use super::down::Down;
+use super::downstream::Downstream;
 use super::frames;
-use super::news::{Reach, Relay};
+use super::interest::LinkInterest;
 use super::queue::Queue;
-use crate::gossip::Board;
-use crate::home::{Home, LinkId, Outlet};
-use crate::peers::{Peer, Standing};
+use super::relay::{Recipients, Relay};
+use crate::gossip::DescriptorSet;
+use crate::home::{Home, LinkId, ReplySink};
+use crate::peers::{FencingState, Peer};
 use crate::vital;
 
 /// Serves session links at a home.
@@ -27,22 +27,22 @@ pub struct SessionServer {
     home: Arc<Home>,
     replica: Replica,
     cell: CellName,
-    board: Arc<Board>,
-    standing: Arc<Standing>,
+    descriptors: Arc<DescriptorSet>,
+    fencing: Arc<FencingState>,
     not_leading: watch::Receiver<()>,
     last_link: AtomicU64,
-    links: Mutex<BTreeMap<LinkId, Arc<Audience>>>,
+    links: Mutex<BTreeMap<LinkId, Arc<LinkInterest>>>,
 }
 
-struct RemoteOutlet(Arc<Queue<Down>>);
+struct RemoteSink(Arc<Queue<Downstream>>);
 
-impl Outlet for RemoteOutlet {
+impl ReplySink for RemoteSink {
     fn push(&self, message: FromHome) {
-        self.0.push(Down::Session(message));
+        self.0.push(Downstream::Session(message));
     }
 
-    fn is_crowded(&self) -> bool {
-        self.0.is_crowded()
+    fn is_congested(&self) -> bool {
+        self.0.is_congested()
     }
 }
 
@@ -51,20 +51,20 @@ impl SessionServer {
         home: Arc<Home>,
         replica: Replica,
         cell: CellName,
-        board: Arc<Board>,
-        standing: Arc<Standing>,
+        descriptors: Arc<DescriptorSet>,
+        fencing: Arc<FencingState>,
     ) -> Arc<Self> {
         let (last_link, links) = (AtomicU64::new(0), Mutex::default());
         let (signal, not_leading) = watch::channel(());
         vital::spawn(signal_unless_leading(replica.status(), signal));
-        let server = Arc::new(Self { home, replica, cell, board, standing, not_leading, last_link, links });
-        let telling = Arc::downgrade(&server);
-        server.board.listen(move |moved| {
-            if let Some(server) = telling.upgrade() {
-                server.tell_moved(moved);
+        let server = Arc::new(Self { home, replica, cell, descriptors, fencing, not_leading, last_link, links });
+        let weak = Arc::downgrade(&server);
+        server.descriptors.listen(move |moved| {
+            if let Some(server) = weak.upgrade() {
+                server.notify_moved(moved);
             }
         });
-        vital::spawn(server.clone().tell_news());
+        vital::spawn(server.clone().relay_descriptors());
         server
     }
 
@@ -84,34 +84,34 @@ impl SessionServer {
             };
             let Connection { outgoing, mut incoming } = connection;
             if role != Role::Leader {
-                frames::say(&outgoing, Down::Elsewhere { leader }, peer.newest).await;
+                frames::send_one(&outgoing, Downstream::Elsewhere { leader }, peer.newest).await;
                 return;
             }
             let link = server.next_link();
             tracing::debug!(%from, link = link.0, "gateway link opened");
             let queue = Arc::new(Queue::default());
-            queue.push(Down::Leading);
-            let audience = Arc::new(Audience::new(queue.clone(), from.cell().as_ref() == Some(&server.cell)));
+            queue.push(Downstream::Leading);
+            let interest = Arc::new(LinkInterest::new(queue.clone(), from.cell().as_ref() == Some(&server.cell)));
             // Registered first, so that an update in between is sent twice and not lost.
-            server.links().insert(link, audience.clone());
-            if audience.is_follower {
-                audience.tell_news(&server.board.newer_than(&[]));
+            server.links().insert(link, interest.clone());
+            if interest.is_follower {
+                interest.send_descriptors(&server.descriptors.newer_than(&[]));
             } else {
-                audience.tell_news(server.board.card(&server.cell).as_slice());
+                interest.send_descriptors(server.descriptors.get(&server.cell).as_slice());
             }
-            let outlet: Arc<dyn Outlet> = Arc::new(RemoteOutlet(queue.clone()));
+            let sink: Arc<dyn ReplySink> = Arc::new(RemoteSink(queue.clone()));
             let read = frames::read(&mut incoming, peer.newest, |message| {
-                if let Some(slice) = audience.note_use(&message) {
-                    server.tell_newcomer(&audience, slice);
+                if let Some(slice) = interest.record_use(&message) {
+                    server.notify_new_use(&interest, slice);
                 }
-                server.home.take(link, &outlet, message);
+                server.home.handle(link, &sink, message);
             });
             tokio::select! {
                 () = read => {}
                 () = frames::write(queue.clone(), outgoing, peer.newest) => {}
                 () = server.refill(link, &queue) => {}
                 () = server.deposed() => {}
-                () = server.standing.severed(&peer) => {}
+                () = server.fencing.severed(&peer) => {}
             }
             server.links().remove(&link);
             server.home.drop_link(link);
@@ -120,7 +120,7 @@ impl SessionServer {
     }
 
     /// Catches up the link's sessions after each congestion. Never returns.
-    async fn refill(&self, link: LinkId, queue: &Queue<Down>) {
+    async fn refill(&self, link: LinkId, queue: &Queue<Downstream>) {
         loop {
             queue.cleared().await;
             self.home.catch_up_link(link);
@@ -128,19 +128,20 @@ impl SessionServer {
     }
 
     /// Sends a link that has begun to use a slice of keys the updates that earlier users of that slice received.
-    fn tell_newcomer(&self, audience: &Audience, slice: KeyRange) {
-        let elsewhere = self.board.claims(&[slice]).into_iter().filter(|claim| claim.cell != self.cell);
+    fn notify_new_use(&self, interest: &LinkInterest, slice: KeyRange) {
+        let elsewhere = self.descriptors.claims(&[slice]).into_iter().filter(|claim| claim.cell != self.cell);
         // Sends whole ranges, or the gateway would move its sessions slice by slice.
-        audience.tell_moved(&self.board.claims_of(elsewhere.map(|claim| claim.range.start())), &self.board);
+        interest
+            .notify_moved(&self.descriptors.claims_of(elsewhere.map(|claim| claim.range.start())), &self.descriptors);
         for (range, target) in self.outgoing().into_iter().filter(|(range, _)| range.overlaps(slice)) {
-            audience.tell_expected(range, &target, &self.board);
+            interest.notify_expected(range, &target, &self.descriptors);
         }
     }
 
     /// Notifies the gateways that use a range that is about to move to `cell`.
-    pub(super) fn tell_expected(&self, cell: &CellName) {
+    pub(super) fn notify_expected(&self, cell: &CellName) {
         for (range, target) in self.outgoing().into_iter().filter(|(_, target)| target == cell) {
-            self.links().values().for_each(|audience| audience.tell_expected(range, &target, &self.board));
+            self.links().values().for_each(|interest| interest.notify_expected(range, &target, &self.descriptors));
         }
     }
 
@@ -150,42 +151,43 @@ impl SessionServer {
         self.replica.read(read).unwrap_or_default()
     }
 
-    fn tell_moved(&self, moved: &[KeyRange]) {
+    fn notify_moved(&self, moved: &[KeyRange]) {
         let links = self.links();
         if !links.is_empty() {
-            let claims = self.board.claims(moved);
-            links.values().for_each(|audience| audience.tell_moved(&claims, &self.board));
+            let claims = self.descriptors.claims(moved);
+            links.values().for_each(|interest| interest.notify_moved(&claims, &self.descriptors));
         }
     }
 
     /// Relays new descriptors. The gateways of this cell's followers have no faster source.
-    async fn tell_news(self: Arc<Self>) {
-        let (mut changes, mut seen, mut relay) = (self.board.changes(), 0, Relay::new(self.cell.clone()));
+    async fn relay_descriptors(self: Arc<Self>) {
+        let (mut changes, mut seen, mut relay) = (self.descriptors.changes(), 0, Relay::new(self.cell.clone()));
         while changes.changed().await.is_ok() {
-            let (news, cells) = (self.board.news_since(&mut seen), self.board.count());
+            let (changed, cells) = (self.descriptors.changed_since(&mut seen), self.descriptors.count());
             let (mut for_all, mut for_users) = (Vec::new(), Vec::new());
-            for card in &news {
-                match relay.reach(card, cells) {
-                    Some(Reach::All) => for_all.push(card.clone()),
-                    Some(Reach::Users(ranges)) => for_users.push((card, ranges)),
+            for descriptor in &changed {
+                match relay.recipients(descriptor, cells) {
+                    Some(Recipients::All) => for_all.push(descriptor.clone()),
+                    Some(Recipients::Users(ranges)) => for_users.push((descriptor, ranges)),
                     None => {}
                 }
             }
-            for audience in self.links().values() {
-                if audience.is_follower {
-                    audience.tell_news(&news);
+            for interest in self.links().values() {
+                if interest.is_follower {
+                    interest.send_descriptors(&changed);
                     continue;
                 }
-                audience.tell_news(&for_all);
-                for (card, _) in for_users.iter().filter(|(_, ranges)| ranges.iter().any(|range| audience.uses(*range)))
+                interest.send_descriptors(&for_all);
+                for (descriptor, _) in
+                    for_users.iter().filter(|(_, ranges)| ranges.iter().any(|range| interest.uses(*range)))
                 {
-                    audience.tell_news(std::slice::from_ref(card));
+                    interest.send_descriptors(std::slice::from_ref(descriptor));
                 }
             }
         }
     }
 
-    fn links(&self) -> MutexGuard<'_, BTreeMap<LinkId, Arc<Audience>>> {
+    fn links(&self) -> MutexGuard<'_, BTreeMap<LinkId, Arc<LinkInterest>>> {
         self.links.lock().expect("no panic happens under this lock")
     }
 

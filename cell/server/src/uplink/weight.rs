@@ -52,7 +52,7 @@ impl Weigh for FromHome {
         let content = match self {
             Self::Opened(Opened { fresh: Some((_, snapshot)), .. }) => conversations(&snapshot.conversations),
             Self::Events { events, .. } => events.iter().map(event).sum(),
-            Self::Answered { result: Ok(ok), .. } => answer(ok),
+            Self::Response { result: Ok(ok), .. } => answer(ok),
             Self::Watch { users, .. } => names(users),
             _ => 0,
         };
@@ -115,7 +115,7 @@ mod tests {
         let send = ToHome::Command { session, trace: TraceId(1, request), request, user, command, issued_at: None };
         let events = vec![Event { useq: Useq::ZERO, covers: 1, kind: EventKind::Message(view.clone()) }];
         let result = Ok(Answer::Page { conversation, messages: vec![view], more: PageMore::OneWay(false) });
-        let down = [FromHome::Events { session, events }, FromHome::Answered { session, request, result }];
+        let down = [FromHome::Events { session, events }, FromHome::Response { session, request, result }];
         assert_eq!([send.weight(), down[0].weight(), down[1].weight()].map(|weight| weight > LEN), [true; 3]);
     }
 }

@@ -8,10 +8,10 @@ use cell_backup::{Chain, Code, Holder, HolderState, Holders};
 use cell_types::ReplicaName;
 use tokio::time::Instant;
 
-use crate::backup::Place;
+use crate::backup::Destination;
 use crate::backup::error::Error;
 use crate::backup::leader::Leader;
-use crate::backup::ledger::{Flaw, Placement};
+use crate::backup::ledger::{Defect, Placement};
 use crate::backup::session::Session;
 
 /// The replicas of a new cell start within this time of each other, and one base should use them all.
@@ -45,46 +45,46 @@ impl PieceWatch {
         leader: &Leader,
         session: &Session,
         chain: &Chain,
-    ) -> Result<Option<Flaw>, Error> {
+    ) -> Result<Option<Defect>, Error> {
         let Some(cells) = &session.cells else { return Ok(None) };
         let holders = leader.parts.pieces.holders();
         let report = cells.check(&chain.names(), Depth::Listing).await?;
         let volumes =
             Volumes { holders: &holders, best_code: cells.best_code(), replace_after: leader.settings.replace_after };
-        let flaw = self.judge(&report, &volumes, Instant::now());
+        let defect = self.evaluate(&report, &volumes, Instant::now());
         // A holder that does not respond may have the missing pieces.
         let placement = report.problems.is_empty().then_some(Placement { holders, replicas: report.holders });
         let mut ledger = leader.ledger();
         if ledger.base().is_some_and(|base| base.at.index == chain.base.index) {
             (ledger.code, ledger.placement) = (report.code, placement);
         }
-        Ok(flaw)
+        Ok(defect)
     }
 
-    fn judge(&mut self, report: &Report, volumes: &Volumes<'_>, now: Instant) -> Option<Flaw> {
-        let lasts = |until: &mut Option<Instant>, holds: bool, delay| {
+    fn evaluate(&mut self, report: &Report, volumes: &Volumes<'_>, now: Instant) -> Option<Defect> {
+        let persists = |until: &mut Option<Instant>, holds: bool, delay| {
             *until = holds.then(|| until.unwrap_or(now + delay));
             until.is_some_and(|until| until <= now)
         };
         let is_damage = |problem: &&Problem| matches!(problem, Problem::Damaged { .. });
         let is_missing = report.problems.iter().any(|problem| !is_damage(&problem));
-        let stays_missing = lasts(&mut self.missing_until, is_missing, volumes.replace_after);
-        let stays_weak = lasts(&mut self.weak_until, volumes.best_code > report.code, BETTER_CODE_DELAY);
+        let stays_missing = persists(&mut self.missing_until, is_missing, volumes.replace_after);
+        let stays_weak = persists(&mut self.weak_until, volumes.best_code > report.code, BETTER_CODE_DELAY);
         self.checked_at = Some(now);
 
         let unreadable = report.problems.iter().find(|problem| matches!(problem, Problem::Unreadable { .. }));
         let retires =
             |holder: &Holder| holder.state == HolderState::Retiring && report.holders.contains(&holder.replica);
         if let Some(problem) = unreadable.filter(|_| stays_missing) {
-            Some(Flaw::Broken(problem.to_string()))
+            Some(Defect::Broken(problem.to_string()))
         } else if let Some(problem) = report.problems.iter().find(is_damage) {
-            Some(Flaw::DamagedPiece(problem.to_string()))
+            Some(Defect::DamagedPiece(problem.to_string()))
         } else if stays_missing {
-            Some(Flaw::Misplaced("pieces are missing"))
+            Some(Defect::Misplaced("pieces are missing"))
         } else if volumes.holders.iter().any(retires) {
-            Some(Flaw::Misplaced("a cell that holds pieces is being decommissioned"))
+            Some(Defect::Misplaced("a cell that holds pieces is being decommissioned"))
         } else {
-            stays_weak.then_some(Flaw::Misplaced("a better code is possible"))
+            stays_weak.then_some(Defect::Misplaced("a better code is possible"))
         }
     }
 }
@@ -92,9 +92,10 @@ impl PieceWatch {
 /// The replicas whose volumes the backup may need. Without a current check, these are the replicas of all other cells.
 /// The set is empty if no cell could take over their pieces.
 pub(in crate::backup) fn needed_holders(leader: &Leader) -> BTreeSet<ReplicaName> {
-    let (board, own) = (&leader.parts.board, &leader.parts.cell);
-    let is_alone = || board.cells().iter().all(|cell| cell == own) && board.unheard_owners().is_empty();
-    if !matches!(leader.settings.store, Place::Cells) || is_alone() || board.has_ended(own) {
+    let (descriptors, own) = (&leader.parts.descriptors, &leader.parts.cell);
+    let is_alone =
+        || descriptors.cells().iter().all(|cell| cell == own) && descriptors.undiscovered_owners().is_empty();
+    if !matches!(leader.settings.store, Destination::Cells) || is_alone() || descriptors.is_decommissioned(own) {
         return BTreeSet::new();
     }
     let (holders, ledger) = (leader.parts.pieces.holders(), leader.ledger());
@@ -120,7 +121,8 @@ mod tests {
         let (mut watch, start) = (PieceWatch::default(), Instant::now());
         let missing = report(vec![Problem::Missing { object: "c0/x".into(), code: CODE, count: 1 }]);
         let checks = [(0, &missing), (9, &report(Vec::new())), (11, &missing), (20, &missing), (21, &missing)];
-        let needs_base = checks.map(|(s, report)| watch.judge(report, &SAME, start + Duration::from_secs(s)).is_some());
+        let needs_base =
+            checks.map(|(s, report)| watch.evaluate(report, &SAME, start + Duration::from_secs(s)).is_some());
         assert_eq!(needs_base, [false, false, false, false, true]);
     }
 
@@ -130,11 +132,11 @@ mod tests {
         let retiring = |replica: &str| {
             [Holder { cell: "c1".parse().unwrap(), replica: replica.parse().unwrap(), state: HolderState::Retiring }]
         };
-        assert_eq!(watch.judge(&intact, &Volumes { holders: &retiring("c1-1"), ..SAME }, now), None);
-        assert!(watch.judge(&intact, &Volumes { holders: &retiring("c1-0"), ..SAME }, now).is_some());
+        assert_eq!(watch.evaluate(&intact, &Volumes { holders: &retiring("c1-1"), ..SAME }, now), None);
+        assert!(watch.evaluate(&intact, &Volumes { holders: &retiring("c1-0"), ..SAME }, now).is_some());
 
         let larger = Volumes { best_code: Code::for_holders(9), ..SAME };
-        assert_eq!(watch.judge(&intact, &larger, now), None);
-        assert!(watch.judge(&intact, &larger, now + BETTER_CODE_DELAY).is_some());
+        assert_eq!(watch.evaluate(&intact, &larger, now), None);
+        assert!(watch.evaluate(&intact, &larger, now + BETTER_CODE_DELAY).is_some());
     }
 }

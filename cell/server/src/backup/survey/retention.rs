@@ -29,18 +29,21 @@ pub(super) async fn expire(leader: &Leader, session: &Session, catalog: &Catalog
 
 /// The lowest-numbered cell deletes expired notes, and the expired objects of decommissioned cells.
 pub(super) async fn expire_shared(leader: &Leader, session: &Session) -> Result<(), Error> {
-    let (board, own) = (&leader.parts.board, &leader.parts.cell);
-    let mut living: BTreeSet<_> = board.cells().into_iter().chain(board.unheard_owners()).collect();
-    if living.iter().min_by_key(|cell| (cell.as_str().len(), *cell)) != Some(own) {
+    let (descriptors, own) = (&leader.parts.descriptors, &leader.parts.cell);
+    let mut live: BTreeSet<_> = descriptors.cells().into_iter().chain(descriptors.undiscovered_owners()).collect();
+    if live.iter().min_by_key(|cell| (cell.as_str().len(), *cell)) != Some(own) {
         return Ok(());
     }
     let catalog = list(&session.source, "").await?.catalog;
     for cell in catalog.cells() {
-        if !living.contains(cell) && !board.has_ended(cell) && may_own_ranges(leader, session, &catalog, cell).await {
-            living.insert(cell.clone());
+        if !live.contains(cell)
+            && !descriptors.is_decommissioned(cell)
+            && may_own_ranges(leader, session, &catalog, cell).await
+        {
+            live.insert(cell.clone());
         }
     }
-    delete(session, &catalog.expired_shared(&living, retention(leader, session))).await
+    delete(session, &catalog.expired_shared(&live, retention(leader, session))).await
 }
 
 /// After a restart, gossip has no descriptor for a lost cell or for a decommissioned one. Only a lost cell still owned
@@ -49,9 +52,12 @@ async fn may_own_ranges(leader: &Leader, session: &Session, catalog: &Catalog, c
     let Some(tip) = catalog.highest_era(cell).and_then(|era| catalog.tip(cell, era)) else { return false };
     match read_tip(&session.source, tip).await {
         Ok(state) => state.ranges.iter().any(|owned| {
-            let rivals =
-                leader.parts.board.rivals(&Claim { range: owned.range, cell: cell.clone(), epoch: owned.epoch });
-            let taken = rivals.iter().filter_map(|rival| rival.range.intersection(owned.range));
+            let competing = leader.parts.descriptors.superseding_claims(&Claim {
+                range: owned.range,
+                cell: cell.clone(),
+                epoch: owned.epoch,
+            });
+            let taken = competing.iter().filter_map(|claim| claim.range.intersection(owned.range));
             taken.map(cell_types::KeyRange::len).sum::<u128>() < owned.range.len()
         }),
         Err(error) => {

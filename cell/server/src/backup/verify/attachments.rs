@@ -21,12 +21,12 @@ const CHECKS_AT_ONCE: usize = 16;
 const ROTATION_DAYS: u64 = 28;
 
 /// Where a restore reads the attachments from.
-pub(super) enum Kept {
+pub(super) enum AttachmentStore {
     Copies(Copies),
     Bucket(Arc<dyn FileStore>),
 }
 
-impl Kept {
+impl AttachmentStore {
     /// A bucket is opened with the credentials of the environment.
     pub(super) fn open(source: &Source, attachments: &Attachments) -> Result<Self, location::Error> {
         Ok(match attachments {
@@ -51,9 +51,9 @@ impl Kept {
     }
 }
 
-pub(super) async fn verify_loaded(kept: &Kept, mut uploads: Uploads<'_>, findings: &mut Findings) {
+pub(super) async fn verify_loaded(store: &AttachmentStore, mut uploads: Uploads<'_>, findings: &mut Findings) {
     while let Some(page) = next(&mut uploads, findings).await {
-        if !report(kept.failures(page).await, findings) {
+        if !report(store.failures(page).await, findings) {
             return;
         }
     }
@@ -62,9 +62,9 @@ pub(super) async fn verify_loaded(kept: &Kept, mut uploads: Uploads<'_>, finding
 /// A copy that is missing or damaged is also written again.
 pub(super) async fn verify_own(leader: &Leader, session: &Session, is_requested: bool, findings: &mut Findings) {
     let (replica, Some(files)) = (&leader.parts.replica, &leader.parts.files) else { return };
-    let kept = match copies::folder(&leader.parts, session) {
-        Some(_) => Kept::Copies(session.copies()),
-        None if files.bucket.is_some() => Kept::Bucket(files.store.clone()),
+    let store = match copies::folder(&leader.parts, session) {
+        Some(_) => AttachmentStore::Copies(session.copies()),
+        None if files.bucket.is_some() => AttachmentStore::Bucket(files.store.clone()),
         None => return,
     };
     let (mut uploads, day) = (Uploads::of_replica(replica), replica.time().as_millis() / 86_400_000);
@@ -74,13 +74,13 @@ pub(super) async fn verify_own(leader: &Leader, session: &Session, is_requested:
         if !page.is_empty() {
             copies::caught_up(leader).await;
         }
-        let mut failures = kept.failures(page).await;
+        let mut failures = store.failures(page).await;
         failures.retain(|(Object { key, .. }, ..)| {
             replica
                 .query(|state| state.file(key.conversation, key.file, replica.time()))
                 .is_some_and(|file| file.is_ok())
         });
-        failures.iter().for_each(|(object, len, _)| files.note_uploaded(*object, *len));
+        failures.iter().for_each(|(object, len, _)| files.record_upload(*object, *len));
         leader.ledger().verify_progress.iter_mut().for_each(|progress| progress.add(bytes + 1));
         if !report(failures, findings) {
             return;

@@ -12,8 +12,8 @@ use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use crate::gossip::{Board, Card, Contacts, answer, exchange};
-use crate::peers::{Accepted, Belonging, Mesh};
+use crate::gossip::{Contacts, Descriptor, DescriptorSet, exchange, serve};
+use crate::peers::{Accepted, LocalIdentity, Mesh};
 
 #[derive(Default)]
 pub(super) struct Network {
@@ -25,24 +25,24 @@ pub(super) struct Network {
 
 /// A process, which stops when it is dropped.
 pub(super) struct Process {
-    pub(super) board: Arc<Board>,
+    pub(super) descriptors: Arc<DescriptorSet>,
     pub(super) mesh: Arc<Mesh>,
     network: Arc<Network>,
     tasks: JoinSet<()>,
 }
 
 /// The descriptor of a cell with one replica.
-pub(super) fn card(number: usize) -> Card {
-    let card = Card::example(number);
-    Card { replicas: vec![(card.leader.clone(), None)], ..card }
+pub(super) fn descriptor(number: usize) -> Descriptor {
+    let descriptor = Descriptor::example(number);
+    Descriptor { replicas: vec![(descriptor.leader.clone(), None)], ..descriptor }
 }
 
 impl Network {
     /// Cells that know each other and gossip.
     pub(super) fn cells(self: &Arc<Self>, count: usize, level: Level) -> Vec<Process> {
         let start = |number| {
-            let process = self.process(card(number).leader, level);
-            process.board.take_cards((0..count).map(card).collect());
+            let process = self.process(descriptor(number).leader, level);
+            process.descriptors.merge_descriptors((0..count).map(descriptor).collect());
             process.gossiping(Vec::new())
         };
         (0..count).map(start).collect()
@@ -52,8 +52,8 @@ impl Network {
         let (dialled, waiting) = mpsc::channel(1_024);
         self.ports.lock().unwrap().insert(replica.clone(), dialled);
         let (cluster, cell, incarnation) = ("local".parse().unwrap(), replica.cell().unwrap(), Incarnation::new(1));
-        let belonging = Belonging { cluster, cell, incarnation, replica, token: "secret".into() };
-        let mesh = Mesh::new(Arc::new(Port(self.clone(), waiting.into())), belonging);
+        let identity = LocalIdentity { cluster, cell, incarnation, replica, token: "secret".into() };
+        let mesh = Mesh::new(Arc::new(Port(self.clone(), waiting.into())), identity);
         let accepted = mesh.listen();
         (mesh, accepted)
     }
@@ -61,15 +61,15 @@ impl Network {
     /// A process that knows no cells and only responds.
     pub(super) fn process(self: &Arc<Self>, replica: ReplicaName, level: Level) -> Process {
         let (mesh, mut accepted) = self.mesh(replica);
-        let (board, mut tasks) = (Arc::new(Board::default()), JoinSet::new());
-        board.note_level(level);
-        let served = (board.clone(), mesh.clone());
+        let (descriptors, mut tasks) = (Arc::new(DescriptorSet::default()), JoinSet::new());
+        descriptors.raise_level(level);
+        let served = (descriptors.clone(), mesh.clone());
         tasks.spawn(async move {
             while let Some(caller) = accepted.recv().await {
-                tokio::spawn(answer(served.0.clone(), served.1.clone(), caller.from, caller.connection));
+                tokio::spawn(serve(served.0.clone(), served.1.clone(), caller.from, caller.connection));
             }
         });
-        Process { board, mesh, network: self.clone(), tasks }
+        Process { descriptors, mesh, network: self.clone(), tasks }
     }
 
     /// The frames that were sent since the last call.
@@ -98,14 +98,14 @@ impl Network {
 impl Process {
     pub(super) fn gossiping(mut self, seeds: Vec<ReplicaName>) -> Self {
         let contacts = Contacts { seeds, siblings: Vec::new() };
-        self.tasks.spawn(exchange(self.board.clone(), self.mesh.clone(), contacts, self.network.clone()));
+        self.tasks.spawn(exchange(self.descriptors.clone(), self.mesh.clone(), contacts, self.network.clone()));
         self
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.network.ports.lock().unwrap().remove(&self.mesh.belonging().replica);
+        self.network.ports.lock().unwrap().remove(&self.mesh.identity().replica);
     }
 }
 

@@ -1,5 +1,5 @@
 //! Tests of the descriptor set, and of gossip between many processes on a network in memory.
 
-mod board;
 mod cluster;
+mod descriptor_set;
 mod spreading;

@@ -20,13 +20,15 @@ use crate::render;
 impl Home {
     pub(crate) async fn serve_conversation(self: &Arc<Self>, id: ConversationId, op: ConversationOp) -> Outcome {
         if adds_data(&op) {
-            self.check_room()?;
+            self.check_space()?;
         }
         match op {
             ConversationOp::Send(message) => self.send_for_backend(id, message, Vec::new()).await,
             ConversationOp::OpenDirect(one, other) => self.perform(BackendCommand::OpenDirect(one, other)).await,
             ConversationOp::CreateGroup(group) => self.create_group(id, group).await,
-            ConversationOp::Describe => Ok(described(id, self.read_confirmed(|state| state.describe(id)).await?)),
+            ConversationOp::Describe => {
+                Ok(render_description(id, self.read_confirmed(|state| state.describe(id)).await?))
+            }
             ConversationOp::Update { mid, name, data } => self.perform(groups::update(id, mid, name, data)).await,
             ConversationOp::Delete(mid) => self.perform(BackendCommand::DeleteGroup { conversation: id, mid }).await,
             ConversationOp::Members { cursor, limit } => self.list_members(id, cursor, limit).await,
@@ -63,7 +65,7 @@ impl Home {
     /// Commits any command except a send, and renders its reply.
     async fn perform(&self, command: impl Into<Command>) -> Outcome {
         Ok(match self.commit(command.into()).await? {
-            Reply::Made { conversation } => Json::of(&model::Created { conv: conversation }),
+            Reply::Created { conversation } => Json::of(&model::Created { conv: conversation }),
             Reply::Amended { revision } => Json::of(&model::Revision { rev: revision }),
             _ => Json::EMPTY,
         })
@@ -83,7 +85,7 @@ impl Home {
         self.pacing.take_message(id).map_err(failure)?;
         let reply = self.commit(post.into_command(self.replica.level())).await;
         if !matches!(reply, Ok(Reply::Sent { again: false, .. })) {
-            self.pacing.give_back_message(id);
+            self.pacing.refund_message(id);
         }
         match reply? {
             Reply::Sent { conversation, cseq, ts, again } => {
@@ -126,7 +128,7 @@ fn amend(conversation: ConversationId, cseq: Cseq, user: Option<UserId>, change:
     BackendCommand::Amend { conversation, cseq, user, change }
 }
 
-fn described(conv: ConversationId, description: Description) -> Json {
+fn render_description(conv: ConversationId, description: Description) -> Json {
     let Description { head, eseq, ttl, users, name, key, data, members, frozen, silenced } = description;
     let (kind, data, ttl_ms) = (conv.kind(), data.as_ref().map(model::raw), ttl.map(Ttl::as_millis));
     Json::of(&model::Conversation { conv, kind, head, eseq, name, key, data, members, users, ttl_ms, frozen, silenced })

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::failure;
 use crate::home::service::Home;
 
-const ASKED_AT_ONCE: usize = 64;
+const QUERIES_AT_ONCE: usize = 64;
 
 impl Home {
     /// `files` has a list for each message, or is empty.
@@ -25,13 +25,13 @@ impl Home {
         let Some(first) = messages.first() else {
             return Err(Failure::of(ErrorCode::BadRequest, "msgs must have at least one message"));
         };
-        self.check_room()?;
+        self.check_space()?;
         let erased_before = self.erased_before(&messages).await?;
         // A batch counts as one message for `conversationRate`, because the members receive one event for it.
         let cost = self.pacing.cost(first.from.key(), Some(conv), 0, 0);
         self.pacing.take(cost, self.replica.time()).map_err(failure)?;
         let mut messages: Vec<_> = messages.into_iter().map(record).collect();
-        let erased = leave_out(&erased_before, &mut messages, &mut files);
+        let erased = strip_erased(&erased_before, &mut messages, &mut files);
         let import = Import { conversation: conv, users, after, messages };
         let command = if !erased.is_empty() {
             cell_core::record::ErasureCommand::Import(import, files, erased).into()
@@ -42,7 +42,7 @@ impl Home {
         };
         let reply = self.commit(command).await;
         if !matches!(reply, Ok(Reply::Import(ImportOutcome::Appended { .. }))) {
-            self.pacing.give_back(cost);
+            self.pacing.refund(cost);
         }
         let Reply::Import(outcome) = reply? else { unreachable!("an import is answered with its outcome") };
         match outcome {
@@ -67,17 +67,17 @@ impl Home {
         }
         let users: BTreeSet<UserId> =
             messages.iter().flat_map(|it| it.reactions.iter().map(|(by, _)| by).chain([&it.from])).cloned().collect();
-        let ask = |user: UserId| async move {
-            let before = self.router.ask_record(&user, op::RecordOp::ErasedBefore).await;
+        let query = |user: UserId| async move {
+            let before = self.router.call_record(&user, op::RecordOp::ErasedBefore).await;
             before.map(|before| (user, before))
         };
-        stream::iter(users).map(ask).buffer_unordered(ASKED_AT_ONCE).try_collect().await
+        stream::iter(users).map(query).buffer_unordered(QUERIES_AT_ONCE).try_collect().await
     }
 }
 
 /// Removes erased content, so that it never enters the log. Returns the indexes of the messages that have lost their
 /// body.
-fn leave_out(
+fn strip_erased(
     erased_before: &BTreeMap<UserId, Timestamp>,
     messages: &mut [ImportedMessage],
     files: &mut [Vec<FileId>],

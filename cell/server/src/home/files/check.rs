@@ -106,8 +106,8 @@ impl Home {
         for object in listed {
             by_conversation.entry(object.object.key.conversation).or_default().push(object);
         }
-        let found = by_conversation.into_iter().map(|(id, objects)| self.orphans_among(id, objects));
-        Ok(try_join_all(found).await?.concat())
+        let lookups = by_conversation.into_iter().map(|(id, objects)| self.orphans_among(id, objects));
+        Ok(try_join_all(lookups).await?.concat())
     }
 
     /// An object of a file without content may be an upload that is about to be recorded.
@@ -129,15 +129,15 @@ impl Home {
         store: &dyn FileStore,
         (id, file): (ConversationId, FileId),
     ) -> Result<CheckedFiles, Error> {
-        let FilePage { files, next } = ask_home(&self.router, id, FileOp::ListFrom(file)).await?;
+        let FilePage { files, next } = call_home(&self.router, id, FileOp::ListFrom(file)).await?;
         let uploaded = |(conversation, file, info): (_, _, FileInfo)| {
             Some((Object { key: FileKey { conversation, file }, upload: info.content?.upload }, info.size))
         };
         let files: Vec<_> = files.into_iter().filter_map(uploaded).collect();
         let mut missing = Vec::new();
         for part in files.chunks(LOOKUPS_MAX) {
-            let found = part.iter().map(|&(object, size)| self.if_missing(store, object, size));
-            missing.extend(try_join_all(found).await?.into_iter().flatten());
+            let lookups = part.iter().map(|&(object, size)| self.if_missing(store, object, size));
+            missing.extend(try_join_all(lookups).await?.into_iter().flatten());
         }
         Ok(CheckedFiles {
             files: files.len() as u64,
@@ -161,11 +161,11 @@ pub(super) async fn records_of(
     id: ConversationId,
     files: Vec<FileId>,
 ) -> Result<Vec<Option<FileInfo>>, Failure> {
-    ask_home(router, id, FileOp::InspectAll(files)).await
+    call_home(router, id, FileOp::InspectAll(files)).await
 }
 
-async fn ask_home<T: DeserializeOwned>(router: &Router, id: ConversationId, op: FileOp) -> Result<T, Failure> {
-    router.ask(id.home(), Request::File(id, op)).await?.parse()
+async fn call_home<T: DeserializeOwned>(router: &Router, id: ConversationId, op: FileOp) -> Result<T, Failure> {
+    router.call(id.home(), Request::File(id, op)).await?.parse()
 }
 
 fn record_cursor((id, file): (ConversationId, FileId)) -> String {

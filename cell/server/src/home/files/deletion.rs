@@ -53,7 +53,9 @@ impl Home {
 
     /// A backup does not copy a bucket, so the bucket must keep what a restore can bring back.
     pub(super) fn delays_deletion(&self, files: &Files) -> bool {
-        files.bucket.is_some() && files.custody.backup_reach.is_some() && self.replica.level() >= Level::CLUSTER_BACKUPS
+        files.bucket.is_some()
+            && files.lifecycle.backup_retention.is_some()
+            && self.replica.level() >= Level::CLUSTER_BACKUPS
     }
 
     pub(super) async fn delete_file(&self, files: &Files, key: FileKey) -> Result<(), cell_backup::store::Error> {
@@ -68,7 +70,7 @@ impl Home {
     async fn delete_discarded(&self, files: &Files) -> Result<(), Error> {
         let (mut after, mut count, mut last) = (None, 0, None);
         let next = |after| self.replica.read(|state| state.discarded_files(after, BATCH_LEN)).unwrap_or_default();
-        while self.leads() && !next(after).is_empty() {
+        while self.is_leader() && !next(after).is_empty() {
             self.require_owner(files).await?;
             // A deposed leader may list a file that was forgotten since, and reserved again with the same idempotency key.
             self.replica.read_index().await?;

@@ -27,29 +27,29 @@ const SAMPLE_LEN: usize = 100;
 impl Home {
     /// Why this cluster may not delete from the store, for a leader's status.
     pub fn why_files_are_foreign(&self) -> Option<String> {
-        let custody = &self.application.files.as_ref().filter(|_| self.leads())?.custody;
+        let custody = &self.application.files.as_ref().filter(|_| self.is_leader())?.lifecycle;
         custody.foreign.lock().expect("no panic under this lock").clone()
     }
 
     /// As the leader, claims the store and deletes files that have been in its trash for long enough. Runs until the
     /// process exits.
-    pub(in crate::home) async fn tend_file_store(self: Arc<Self>, files: Files) {
+    pub(in crate::home) async fn maintain_file_store(self: Arc<Self>, files: Files) {
         let mut trash_due_at = Instant::now();
         loop {
-            if !self.leads() {
+            if !self.is_leader() {
                 sleep(TICK).await;
                 continue;
             }
-            let tended = async {
+            let pass = async {
                 self.require_owner(&files).await?;
                 if files.bucket.is_some() && Instant::now() >= trash_due_at {
-                    let delay = files.custody.backup_reach.unwrap_or_default();
+                    let delay = files.lifecycle.backup_retention.unwrap_or_default();
                     trash::empty(&self.replica, &self.router, Trash::new(files.store.records()), delay).await?;
                     trash_due_at = Instant::now() + TRASH_PERIOD;
                 }
                 Ok(())
             };
-            let pause = match tended.await {
+            let pause = match pass.await {
                 Ok(()) | Err(Error::Foreign(_)) => CHECK_PERIOD,
                 Err(error @ Error::Cell(_)) => {
                     tracing::debug!(%error, "failed to check the attachment store; will retry");
@@ -74,19 +74,19 @@ impl Home {
             Role::Guest(None) => Some("an earlier cluster".to_owned()),
         };
         let foreign = foreign.map(Error::Foreign);
-        *files.custody.foreign.lock().expect("no panic under this lock") = foreign.as_ref().map(Error::to_string);
+        *files.lifecycle.foreign.lock().expect("no panic under this lock") = foreign.as_ref().map(Error::to_string);
         foreign.map_or(Ok(()), Err)
     }
 
     pub(super) async fn adopt(&self, files: &Files) -> Result<(), Error> {
-        files.custody.cluster().ok_or(Error::NoUid)?.take_over(files.store.records()).await?;
+        files.lifecycle.cluster().ok_or(Error::NoUid)?.take_over(files.store.records()).await?;
         self.require_owner(files).await
     }
 
     /// A store without an owner goes to the cluster that knows its files. Only a cluster without a uid stays undecided.
     async fn role(&self, files: &Files) -> Result<Role, Error> {
         let records = files.store.records();
-        let Some(cluster) = files.custody.cluster() else {
+        let Some(cluster) = files.lifecycle.cluster() else {
             return match ClusterFile::read(records).await {
                 Err(cluster::Error::NoBackup) => Ok(Role::Undecided),
                 owner => Ok(Role::Guest(Some(owner?))),

@@ -47,7 +47,7 @@ impl Home {
     }
 
     /// A move is about to be aborted. Gateways may already know that from its target, and their retries follow that log entry.
-    pub(crate) fn expect_thaw(&self) {
+    pub(crate) fn expect_unfreeze(&self) {
         self.may_be_frozen.store(false, Ordering::Relaxed);
     }
 }

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::home::convert;
 use crate::home::inline::{Head, HeldHeads, Reader};
-use crate::home::revoking::{end_banned, end_revoked};
+use crate::home::revoking::{close_banned, close_revoked};
 use crate::home::service::{Home, Inner, close_trimmed};
 use crate::pushes::may_lower_unread;
 
@@ -19,62 +19,62 @@ impl Home {
     pub(in crate::home) fn applied(self: &Arc<Self>, effects: Vec<Effect>) {
         let mut held = HeldHeads::new();
         let mut inner = self.lock();
-        let Inner { table, acks, presence, tenure, .. } = &mut *inner;
-        let (mut got_messages, mut have_less) = (Vec::new(), Vec::new());
+        let Inner { table, acks, presence, ownership, .. } = &mut *inner;
+        let (mut push_candidates, mut badge_updates) = (Vec::new(), Vec::new());
         for effect in effects {
             match effect {
                 Effect::Appended { user, useq, entry } => {
                     // Receipts accompany messages, so they add no information about a range's load.
-                    let is_news = matches!(entry.kind, MailboxKind::Message { .. } | MailboxKind::Head { .. });
+                    let is_message = matches!(entry.kind, MailboxKind::Message { .. } | MailboxKind::Head { .. });
                     if let MailboxKind::Message { conversation, .. }
                     | MailboxKind::Head { conversation, .. }
                     | MailboxKind::Amended { conversation, amendment: Amendment::Edited(_), .. } = entry.kind
                     {
-                        self.traffic.note(user.placement, conversation);
-                        self.loads.note(user.placement, convert::frame_len(&entry));
+                        self.traffic.record(user.placement, conversation);
+                        self.loads.record(user.placement, convert::frame_len(&entry));
                     }
-                    if is_news {
-                        got_messages.push(user);
+                    if is_message {
+                        push_candidates.push(user);
                     }
                     if self.pushes().is_some() && may_lower_unread(&entry.kind) {
-                        have_less.push(user);
+                        badge_updates.push(user);
                     }
-                    table.for_user(&user, |place, subscription| {
-                        if !subscription.hears(useq) {
+                    table.for_user(&user, |session_key, subscription| {
+                        if !subscription.on_appended(useq) {
                             return;
                         }
                         if let Some(announced) = &mut subscription.inline
                             && let MailboxKind::Head { conversation, cseq, eseq } = entry.kind
                         {
                             let head = Head { conversation, cseq, eseq };
-                            let reader = Reader { place, user, useq, after: announced.advance(head) };
+                            let reader = Reader { session_key, user, useq, after: announced.advance(head) };
                             return held.entry(head).or_default().push(reader);
                         }
-                        subscription.sends(useq, convert::frame_len(&entry));
+                        subscription.record_sent(useq, convert::frame_len(&entry));
                         if is_planted(Planted::SentCountsAsDelivered) {
-                            acks.note(&subscription.user, &subscription.device, useq);
+                            acks.record(&subscription.user, &subscription.device, useq);
                         }
                         self.meters.events_sent(1);
                         let events = vec![convert::event(useq, &entry)];
-                        subscription.outlet.push(FromHome::Events { session: place.1, events });
+                        subscription.sink.push(FromHome::Events { session: session_key.1, events });
                     });
                 }
                 Effect::Trimmed { user, floor } => {
                     let mut below = Vec::new();
-                    table.for_user(&user, |place, subscription| {
+                    table.for_user(&user, |session_key, subscription| {
                         if subscription.is_below(floor) {
-                            below.push(place);
+                            below.push(session_key);
                         }
                     });
-                    for place in below {
-                        close_trimmed(table, place);
+                    for session_key in below {
+                        close_trimmed(table, session_key);
                     }
                 }
                 Effect::Rewound { user } => {
                     presence.forget_seen(&user);
                     let mut all = Vec::new();
-                    table.for_user(&user, |place, _| all.push(place));
-                    all.into_iter().for_each(|place| close_trimmed(table, place));
+                    table.for_user(&user, |session_key, _| all.push(session_key));
+                    all.into_iter().for_each(|session_key| close_trimmed(table, session_key));
                 }
                 Effect::KeyringChanged => self.keyring_changed.send_modify(|changes| *changes += 1),
                 Effect::CellChanged => {
@@ -82,31 +82,31 @@ impl Home {
                     self.may_have_fences.store(true, Ordering::Relaxed);
                     self.cell_changed.send_modify(|changes| *changes += 1);
                 }
-                Effect::RangeCame { range, load } => {
-                    self.loads.expect(range, load);
+                Effect::RangeArrived { range, load } => {
+                    self.loads.seed(range, load);
                     // Earlier watch requests were decided without the user's rows.
-                    presence.send_away(range);
-                    tenure.begin(range, Instant::now());
+                    presence.redirect(range);
+                    ownership.begin(range, Instant::now());
                     if let Some(pushes) = self.pushes() {
                         pushes.scan(range);
                     }
                 }
-                Effect::Due(key) => {
+                Effect::DeliveryPending(key) => {
                     if let Some(dispatcher) = self.dispatcher.get() {
-                        dispatcher.note(key);
+                        dispatcher.submit(key);
                     }
                 }
-                Effect::PushDue { user } => got_messages.push(user),
-                Effect::Revoked { user, device, before } => end_revoked(table, &user, device.as_ref(), before),
-                Effect::Banned { user } => end_banned(table, &user),
+                Effect::PushPending { user } => push_candidates.push(user),
+                Effect::Revoked { user, device, before } => close_revoked(table, &user, device.as_ref(), before),
+                Effect::Banned { user } => close_banned(table, &user),
                 Effect::AudienceChanged { user } => presence.audience_changed(&user),
             }
         }
         drop(inner);
         self.send_inline(held);
         if let Some(pushes) = self.pushes() {
-            pushes.note(got_messages);
-            pushes.note_badges(have_less);
+            pushes.schedule(push_candidates);
+            pushes.schedule_badges(badge_updates);
         }
     }
 }

@@ -17,10 +17,10 @@ use cell_types::{Body, ConversationKind, MemberChange, UserId};
 use super::cost::adds_data;
 use super::{Caller, PAGE_BYTES_MAX, Respond, STOPPED};
 use crate::home::files::Upload;
-use crate::home::missed::Word;
 use crate::home::pacing::Cost;
 use crate::home::refusal::{disk_full, elsewhere, rejected, unavailable};
 use crate::home::service::Home;
+use crate::home::update_buffer::DeviceUpdate;
 
 /// What a client's write becomes.
 pub(super) enum Change {
@@ -38,17 +38,25 @@ impl Home {
         match command {
             HomeCommand::Client(command) if command.order() == Order::Query => self.query(caller, command, respond),
             HomeCommand::Client(command) if adds_data(&command) && self.replica.is_full() => {
-                respond(Err(if self.leads() { disk_full() } else { elsewhere(STOPPED) }));
+                respond(Err(if self.is_leader() { disk_full() } else { elsewhere(STOPPED) }));
             }
             HomeCommand::Client(command) => match change(&caller, command) {
                 Ok(change) => self.submit(caller.user, change, verdict, respond),
                 Err(refusal) => respond(Err(refusal)),
             },
             HomeCommand::Acknowledge { device, upto } => {
-                respond(self.tell_connection(&caller.user, &device, Word { acked: Some(upto), watched: None }));
+                respond(self.update_connection(
+                    &caller.user,
+                    &device,
+                    DeviceUpdate { acked: Some(upto), watched: None },
+                ));
             }
             HomeCommand::WatchAs { device, users } => {
-                respond(self.tell_connection(&caller.user, &device, Word { acked: None, watched: Some(users) }));
+                respond(self.update_connection(
+                    &caller.user,
+                    &device,
+                    DeviceUpdate { acked: None, watched: Some(users) },
+                ));
             }
             HomeCommand::RegisterPush { device, registration } => {
                 let register = RegisterPush { user: caller.user.clone(), device, registration };
@@ -100,9 +108,9 @@ impl Home {
         command: Write,
         respond: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
     ) {
-        let commit = self.meters.commit_begins();
+        let commit = self.meters.start_commit();
         self.replica.submit(command, move |outcome| {
-            commit.ends();
+            commit.finish();
             respond(written(outcome));
         });
     }
@@ -111,10 +119,10 @@ impl Home {
     fn write_paced(self: &Arc<Self>, command: Write, cost: Option<Cost>, respond: Respond) {
         let Some(cost) = cost else { return self.write(command, respond) };
         // The last space on a nearly full volume goes to the users who have added little.
-        let room =
+        let free_bytes =
             self.replica.space().filter(|space| space.is_nearly_full()).map_or(u64::MAX, cell_types::Space::room_bytes);
         let (writer, bytes) = cost.stored();
-        let Some(share) = self.disk.take(writer, bytes, room) else { return respond(Err(disk_full())) };
+        let Some(share) = self.disk.take(writer, bytes, free_bytes) else { return respond(Err(disk_full())) };
         if let Err(too_fast) = self.pacing.take(cost, self.replica.time()) {
             return respond(Err(too_fast));
         }
@@ -122,7 +130,7 @@ impl Home {
         self.write(command, move |result| {
             // Nothing was written. Without a refund, the automatic retries of gateways and clients would use up the rate.
             if matches!(result, Err(_) | Ok(Answer::Sent { again: true, .. })) {
-                home.pacing.give_back(cost);
+                home.pacing.refund(cost);
             } else {
                 share.keep();
             }
@@ -183,7 +191,7 @@ pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, HomeEr
             plain(Write::MarkRead(MarkRead { reader: by, conversation: conversation?, upto }))
         }
         Command::MakeGroup { mid, name, users, history } => {
-            Change::MakeGroup(MakeGroup { maker: by, mid, name, history, users })
+            Change::MakeGroup(MakeGroup { creator: by, mid, name, history, users })
         }
         Command::AddMembers { conversation, mid, users } => {
             members(conversation?, Some(mid), MemberChange::Add, users, None)
@@ -259,7 +267,7 @@ fn written(outcome: Result<Reply, Unavailable>) -> Result<Answer, HomeError> {
     match outcome {
         Ok(Reply::Sent { conversation, cseq, ts, again }) => Ok(Answer::Sent { conversation, cseq, ts, again }),
         Ok(Reply::Amended { revision }) => Ok(Answer::Amended { rev: revision }),
-        Ok(Reply::Made { conversation }) => Ok(Answer::Made { conversation }),
+        Ok(Reply::Created { conversation }) => Ok(Answer::Made { conversation }),
         Ok(Reply::Rejected(rejection)) => Err(rejected(rejection)),
         Ok(_) => Ok(Answer::Done),
         Err(error) => Err(unavailable(&error)),

@@ -16,9 +16,9 @@ use cell_types::{DeviceId, Timestamp, Useq, UserId};
 use super::propose::misrouted;
 use super::{Caller, PAGE_BYTES_MAX, Respond, STOPPED};
 use crate::home::convert;
-use crate::home::outlet::until_there_is_room;
 use crate::home::refusal::{banned, elsewhere, rejected, revoked, unavailable};
-use crate::home::search::Asked;
+use crate::home::reply_sink::wait_for_capacity;
+use crate::home::search::SearchRequest;
 use crate::home::service::Home;
 
 /// The outer error means that this replica is broken.
@@ -30,7 +30,7 @@ impl Home {
         match command {
             Command::Profiles { users } => self.read_profiles(caller, users, respond),
             Command::Search { conversation, filter, cursor, limit } => {
-                self.search(caller, Asked { conversation, filter, cursor, limit }, respond)
+                self.search(caller, SearchRequest { conversation, filter, cursor, limit }, respond)
             }
             Command::Download { conversation: Ok(conversation), file } => {
                 self.link_for_client(caller, FileKey { conversation, file }, respond)
@@ -115,7 +115,7 @@ impl Home {
                 return respond(Err(unavailable(&error)));
             }
             // Reads are confirmed in batches, and a few dozen full pages are more than a link holds.
-            if !until_there_is_room(&*caller.outlet).await {
+            if !wait_for_capacity(&*caller.sink).await {
                 return respond(Err(unavailable(&Unavailable::Overloaded)));
             }
             respond(home.replica.query(query).unwrap_or_else(|| Err(elsewhere(STOPPED))));
@@ -125,7 +125,7 @@ impl Home {
     fn read_profiles(self: &Arc<Self>, caller: Caller, users: Vec<UserId>, respond: Respond) {
         let home = self.clone();
         spawn(async move {
-            let profiles = home.showing_life(&caller, home.profiles(&users)).await;
+            let profiles = home.with_keepalive(&caller, home.profiles(&users)).await;
             respond(profiles.map(convert::profiles).map_err(|failure| HomeError {
                 retry_ms: failure.retry_ms,
                 ..HomeError::new(ErrorCode::Unavailable, failure.detail)

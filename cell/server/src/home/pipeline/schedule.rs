@@ -23,7 +23,7 @@ impl Home {
 
     /// The turn ends with the answer.
     fn start(self: &Arc<Self>, Job { caller, command, span, respond }: Job, verdict: Verdict, turn: Option<Turn>) {
-        let respond = traces::ending(traces::of_execution(span, &command), respond);
+        let respond = traces::end_on_answer(traces::execution_span(span, &command), respond);
         let respond = move |result: Result<_, _>| {
             if let Some(turn) = turn {
                 turn.end(result.as_ref().map_or(0, convert::body_bytes));

@@ -19,7 +19,7 @@ use std::time::Duration;
 use cell_core::Rejection;
 use cell_core::record::{Screened, Screening, Verdict};
 use cell_gateway::home::{HomeCommand, HomeError};
-use cell_gateway::session::limits::ANSWER_MS;
+use cell_gateway::session::limits::COMMAND_TIMEOUT_MS;
 use cell_protocol::{Command, ErrorCode, Target};
 
 use cell_types::backend::{OnFailure, Permissions};
@@ -29,21 +29,21 @@ use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout};
 
 use self::call::{Action, Call};
-use self::lanes::{Lanes, Place};
+use self::lanes::{Lanes, Ticket};
 use self::verdicts::Verdicts;
 use super::propose::{Change, change};
 use super::{Job, STOPPED};
 use crate::application::Hook;
 use crate::home::refusal::{OVERLOADED_RETRY_MS, elsewhere, rejected, too_fast, unavailable};
 use crate::home::service::Home;
-use crate::log_limit::Seldom;
+use crate::log_limit::LogLimiter;
 use crate::meters::HookOutcome;
 
 /// Commands that wait for the hook or behind one that does. Each holds a body and a connection to the backend.
 const WAITING_MAX: usize = 1_024;
 
 /// A command is not submitted after its gateway has stopped waiting for the answer.
-const WAIT_MAX: Duration = Duration::from_millis(ANSWER_MS);
+const WAIT_MAX: Duration = Duration::from_millis(COMMAND_TIMEOUT_MS);
 
 /// Long enough not to add to the load of a backend that is failing.
 const FAILURE_RETRY_MS: u64 = 1_000;
@@ -56,7 +56,7 @@ pub(in crate::home) struct Moderation {
     shares: crate::shares::Shares,
     lanes: Lanes,
     verdicts: Verdicts,
-    failures: Seldom,
+    failures: LogLimiter,
 }
 
 impl Default for Moderation {
@@ -67,7 +67,7 @@ impl Default for Moderation {
             shares: crate::shares::Shares::default(),
             lanes: Lanes::default(),
             verdicts: Verdicts::default(),
-            failures: Seldom::default(),
+            failures: LogLimiter::default(),
         }
     }
 }
@@ -92,7 +92,7 @@ pub(super) enum Gate {
 
 /// A command that waits for the hook, or behind one that does.
 pub(super) struct Held {
-    place: Place,
+    ticket: Ticket,
     /// Absent if the command only keeps its place in the lane.
     check: Option<(Screened, Screening)>,
     term: Option<u64>,
@@ -109,7 +109,7 @@ impl Home {
         let (user, command) = (&job.caller.user, &job.command);
         let screened = screened(job).filter(|it| has_hook || forbids(permissions, it).is_some());
         let names_user = matches!(command, HomeCommand::Client(Command::Send { to: Target::User(_), .. }));
-        if (screened.is_some() || (names_user && !permissions.start_direct)) && !self.leads() {
+        if (screened.is_some() || (names_user && !permissions.start_direct)) && !self.is_leader() {
             return Err(elsewhere(NOT_LEADING));
         }
         let Some(screened) = screened else {
@@ -148,56 +148,57 @@ impl Home {
                 "too many commands are waiting for the before-send hook; retry later",
             ));
         };
-        let (waiting, term) = (Box::new((permit, self.meters.hook_waits())), self.replica.status().borrow().term_led());
-        Ok(Gate::Held(Box::new(Held { place: lanes.enter(conversation, user), check, term, waiting })))
+        let (waiting, term) =
+            (Box::new((permit, self.meters.start_hook_wait())), self.replica.status().borrow().term_led());
+        Ok(Gate::Held(Box::new(Held { ticket: lanes.enter(conversation, user), check, term, waiting })))
     }
 
     /// Continues the pipeline for a held command.
     pub(super) async fn schedule_when_cleared(
         self: Arc<Self>,
         job: Job,
-        Held { mut place, check, term, waiting }: Held,
+        Held { mut ticket, check, term, waiting }: Held,
     ) {
-        let cleared = self.showing_life(&job.caller, timeout(WAIT_MAX, self.clear(&mut place, check))).await;
+        let cleared = self.with_keepalive(&job.caller, timeout(WAIT_MAX, self.clear(&mut ticket, check))).await;
         drop(waiting);
         match cleared {
             // Another leader may have refused a repeat of it since.
             _ if self.replica.status().borrow().term_led() != term => (job.respond)(Err(elsewhere(NOT_LEADING))),
-            Ok(Ok(cleared)) => self.schedule_cleared(job, cleared, &mut place).await,
+            Ok(Ok(cleared)) => self.schedule_cleared(job, cleared, &mut ticket).await,
             Ok(Err(refusal)) => (job.respond)(Err(refusal)),
             Err(_) => (job.respond)(Err(temporary("the command timed out behind earlier ones; retry later"))),
         }
-        place.earlier_answered().await;
+        ticket.earlier_answered().await;
     }
 
     /// Returns when the command is next in its lane.
-    async fn clear(&self, place: &mut Place, check: Option<(Screened, Screening)>) -> Result<Cleared, HomeError> {
+    async fn clear(&self, ticket: &mut Ticket, check: Option<(Screened, Screening)>) -> Result<Cleared, HomeError> {
         let Some((command, screening)) = check else {
-            place.turn().await;
+            ticket.turn().await;
             return Ok(Cleared::UNCHECKED);
         };
         let refusal = match screening {
-            Screening::Permitted { users } => match self.judge(&command, users.as_deref()).await {
+            Screening::Permitted { users } => match self.evaluate(&command, users.as_deref()).await {
                 Ok(cleared) => {
-                    place.turn().await;
+                    ticket.turn().await;
                     return Ok(cleared);
                 }
                 Err(refusal) => Some(refusal),
             },
             Screening::Repeat | Screening::Refused(_) => None,
         };
-        place.earlier_answered().await;
+        ticket.earlier_answered().await;
         self.confirm().await.map_err(|error| unavailable(&error))?;
         match (self.screening(&command)?, refusal) {
             (Screening::Repeat, _) => Ok(Cleared::REPEAT),
             (Screening::Refused(rejection), _) => Err(rejected(rejection)),
             (Screening::Permitted { .. }, Some(refusal)) => Err(refusal),
-            (Screening::Permitted { users }, None) => self.judge(&command, users.as_deref()).await,
+            (Screening::Permitted { users }, None) => self.evaluate(&command, users.as_deref()).await,
         }
     }
 
     /// The verdict of the permissions and the hook on a command that the state permits.
-    async fn judge(&self, command: &Screened, users: Option<&[UserId]>) -> Result<Cleared, HomeError> {
+    async fn evaluate(&self, command: &Screened, users: Option<&[UserId]>) -> Result<Cleared, HomeError> {
         if let Some(why) = forbids(self.application.permissions, command) {
             return Err(rejected(Rejection::Denied(why)));
         }
@@ -205,12 +206,12 @@ impl Home {
         let call = Call::new(command, users);
         let verdict = match self.moderation.verdicts.get(call.id) {
             Some(verdict) => verdict,
-            None => self.ask(hook, &call).await?,
+            None => self.call_hook(hook, &call).await?,
         };
         Ok(Cleared { verdict, call: Some(call.id) })
     }
 
-    async fn ask(&self, hook: &Hook, call: &Call) -> Result<Verdict, HomeError> {
+    async fn call_hook(&self, hook: &Hook, call: &Call) -> Result<Verdict, HomeError> {
         let began = Instant::now();
         let (outcome, verdict) = match call.post(hook).await {
             Ok(Action::Allow) => (HookOutcome::Allow, Ok(Verdict::Allow)),
@@ -220,7 +221,7 @@ impl Home {
             }
             Ok(Action::Reject(reason)) => (HookOutcome::Reject, Err(HomeError::new(ErrorCode::Rejected, reason))),
             Err(error) => {
-                if let Some(left_out) = self.moderation.failures.left_out() {
+                if let Some(left_out) = self.moderation.failures.admit() {
                     tracing::warn!(%error, on_failure = ?hook.on_failure, left_out, "the before-send hook failed");
                 }
                 let verdict = match hook.on_failure {
@@ -235,18 +236,18 @@ impl Home {
     }
 
     /// Returns when the command is answered.
-    async fn schedule_cleared(self: &Arc<Self>, mut job: Job, Cleared { verdict, call }: Cleared, place: &mut Place) {
+    async fn schedule_cleared(self: &Arc<Self>, mut job: Job, Cleared { verdict, call }: Cleared, ticket: &mut Ticket) {
         let is_send = job.command.sent_mid().is_some();
         let (sender, answered) = oneshot::channel();
         let respond = std::mem::replace(&mut job.respond, Box::new(move |result| drop(sender.send(result))));
         self.schedule(job, verdict.clone());
         // A send enters the log in the scheduler's order. Other commands may take several steps.
         if is_send {
-            place.pass();
+            ticket.pass();
         }
         let result = answered.await.unwrap_or_else(|_| Err(elsewhere(STOPPED)));
         if let (Some(call), Err(HomeError { code: ErrorCode::OutOfOrder, .. })) = (call, &result) {
-            self.moderation.verdicts.keep(call, verdict);
+            self.moderation.verdicts.insert(call, verdict);
         }
         respond(result);
     }

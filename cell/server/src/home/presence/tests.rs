@@ -8,11 +8,11 @@ use super::*;
 
 /// The notifications that watchers received, such as `bob on`.
 #[derive(Default)]
-struct Heard(Mutex<Vec<String>>);
+struct Recorder(Mutex<Vec<String>>);
 
-impl Outlet for Heard {
+impl ReplySink for Recorder {
     fn push(&self, message: FromHome) {
-        let said = match message {
+        let line = match message {
             FromHome::Presence { view, .. } => {
                 let seen = if view.seen.is_some() { ", seen before" } else { "" };
                 format!("{} {}{seen}", view.user, if view.online { "on" } else { "off" })
@@ -20,37 +20,37 @@ impl Outlet for Heard {
             FromHome::AudienceChanged { session, user } => format!("{} asks for {user} again", session.0),
             _ => panic!("no presence: {message:?}"),
         };
-        self.0.lock().unwrap().push(said);
+        self.0.lock().unwrap().push(line);
     }
 }
 
-struct World {
+struct Fixture {
     presence: Presence,
-    heard: Arc<Heard>,
+    received: Arc<Recorder>,
     now: Moment,
 }
 
-impl World {
+impl Fixture {
     fn new() -> Self {
         let now = Moment { instant: Instant::now(), wall: Timestamp::from_millis(1_000) };
-        Self { presence: Presence::default(), heard: Arc::default(), now }
+        Self { presence: Presence::default(), received: Arc::default(), now }
     }
 
     /// Watches at a home that has just taken over.
     fn watch(&mut self, session: u64, is_connected: bool) -> Vec<String> {
-        self.watch_one_who_was(session, if is_connected { Connected::Now } else { Connected::Until(self.now.instant) })
+        self.watch_with_state(session, if is_connected { Connected::Now } else { Connected::Until(self.now.instant) })
     }
 
-    fn watch_one_who_was(&mut self, session: u64, connected: Connected) -> Vec<String> {
-        let watcher = ((LinkId(1), SessionId(session)), self.heard.clone() as Arc<dyn Outlet>);
+    fn watch_with_state(&mut self, session: u64, connected: Connected) -> Vec<String> {
+        let watcher = ((LinkId(1), SessionId(session)), self.received.clone() as Arc<dyn ReplySink>);
         self.presence.watch(watcher, "bob".parse().unwrap(), (connected, None), self.now);
-        self.heard()
+        self.received()
     }
 
     fn pass(&mut self, secs: u64, is_connected: bool) -> Vec<String> {
         self.now.instant += Duration::from_secs(secs);
         self.parts_of_pass(true, is_connected);
-        self.heard()
+        self.received()
     }
 
     fn parts_of_pass(&mut self, is_here: bool, is_connected: bool) -> usize {
@@ -64,160 +64,163 @@ impl World {
     /// Watches `users` users over this link.
     fn watch_many(&mut self, users: usize, link: u64) {
         for number in 0..users {
-            let watcher = ((LinkId(link), SessionId(1)), self.heard.clone() as Arc<dyn Outlet>);
+            let watcher = ((LinkId(link), SessionId(1)), self.received.clone() as Arc<dyn ReplySink>);
             self.presence.watch(watcher, format!("u{number}").parse().unwrap(), (Connected::Now, None), self.now);
         }
-        self.heard();
+        self.received();
     }
 
-    fn heard(&self) -> Vec<String> {
-        std::mem::take(&mut *self.heard.0.lock().unwrap())
+    fn received(&self) -> Vec<String> {
+        std::mem::take(&mut *self.received.0.lock().unwrap())
     }
 }
 
 #[test]
-fn whoever_is_connected_is_online_at_once_and_offline_only_after_a_while() {
-    let mut world = World::new();
-    assert_eq!(world.watch(1, true), ["bob on"]);
-    assert!(world.pass(1, false).is_empty());
-    assert!(world.pass(29, false).is_empty());
-    assert_eq!(world.pass(11, false), ["bob off, seen before"]);
-    assert!(world.pass(60, false).is_empty(), "once");
-    assert_eq!(world.pass(1, true), ["bob on"]);
+fn a_user_is_online_at_once_and_offline_only_after_a_delay() {
+    let mut fixture = Fixture::new();
+    assert_eq!(fixture.watch(1, true), ["bob on"]);
+    assert!(fixture.pass(1, false).is_empty());
+    assert!(fixture.pass(29, false).is_empty());
+    assert_eq!(fixture.pass(11, false), ["bob off, seen before"]);
+    assert!(fixture.pass(60, false).is_empty(), "once");
+    assert_eq!(fixture.pass(1, true), ["bob on"]);
 }
 
 #[test]
-fn a_reconnect_in_between_says_nothing() {
-    let mut world = World::new();
-    world.watch(1, true);
-    world.pass(1, false);
-    assert!(world.pass(20, true).is_empty());
-    assert!(world.pass(1, false).is_empty() && world.pass(25, false).is_empty());
+fn a_quick_reconnect_causes_no_notification() {
+    let mut fixture = Fixture::new();
+    fixture.watch(1, true);
+    fixture.pass(1, false);
+    assert!(fixture.pass(20, true).is_empty());
+    assert!(fixture.pass(1, false).is_empty() && fixture.pass(25, false).is_empty());
 }
 
 #[test]
-fn a_new_leader_does_not_call_those_offline_who_are_on_their_way_to_it() {
-    let mut world = World::new();
-    assert!(world.watch(1, false).is_empty());
-    assert!(world.pass(5, false).is_empty());
-    assert_eq!(world.pass(1, true), ["bob on"]);
+fn a_new_leader_does_not_report_reconnecting_users_as_offline() {
+    let mut fixture = Fixture::new();
+    assert!(fixture.watch(1, false).is_empty());
+    assert!(fixture.pass(5, false).is_empty());
+    assert_eq!(fixture.pass(1, true), ["bob on"]);
 }
 
 #[test]
-fn the_time_counts_from_when_somebody_went_and_not_from_when_somebody_asks() {
-    let mut world = World::new();
-    assert_eq!(world.watch_one_who_was(1, Connected::LongAgo), ["bob off"]);
-    let mut world = World::new();
-    let went = Connected::Until(world.now.instant);
-    world.pass(29, false);
-    assert!(world.watch_one_who_was(1, went).is_empty());
-    assert_eq!(world.pass(11, false), ["bob off"]);
+fn the_delay_counts_from_the_disconnect_and_not_from_the_watch() {
+    let mut fixture = Fixture::new();
+    assert_eq!(fixture.watch_with_state(1, Connected::LongAgo), ["bob off"]);
+    let mut fixture = Fixture::new();
+    let disconnected = Connected::Until(fixture.now.instant);
+    fixture.pass(29, false);
+    assert!(fixture.watch_with_state(1, disconnected).is_empty());
+    assert_eq!(fixture.pass(11, false), ["bob off"]);
 }
 
 #[test]
-fn nobody_hears_when_an_erased_user_was_there() {
-    let mut world = World::new();
-    world.watch(1, true);
-    world.pass(1, false);
-    world.presence.forget_seen(&"bob".parse::<UserId>().unwrap().key());
-    assert_eq!(world.pass(60, false), ["bob off"]);
+fn an_erased_users_last_seen_time_is_not_sent() {
+    let mut fixture = Fixture::new();
+    fixture.watch(1, true);
+    fixture.pass(1, false);
+    fixture.presence.forget_seen(&"bob".parse::<UserId>().unwrap().key());
+    assert_eq!(fixture.pass(60, false), ["bob off"]);
 }
 
 #[test]
-fn a_former_home_calls_nobody_offline_and_has_late_watchers_ask_again() {
-    let mut world = World::new();
-    world.watch(1, false);
-    world.parts_of_pass(true, false);
-    assert!(world.heard().is_empty());
-    world.parts_of_pass(false, false);
-    assert_eq!(world.heard(), ["1 asks for bob again"]);
-    assert!(world.pass(60, false).is_empty());
+fn a_former_home_reports_no_user_as_offline_and_redirects_late_watchers() {
+    let mut fixture = Fixture::new();
+    fixture.watch(1, false);
+    fixture.parts_of_pass(true, false);
+    assert!(fixture.received().is_empty());
+    fixture.parts_of_pass(false, false);
+    assert_eq!(fixture.received(), ["1 asks for bob again"]);
+    assert!(fixture.pass(60, false).is_empty());
 }
 
 #[test]
-fn whoever_is_not_known_to_be_allowed_hears_nothing_but_when_to_ask_again() {
-    let (mut world, bob) = (World::new(), "bob".parse::<UserId>().unwrap());
-    world.watch(1, true);
-    world.presence.hold(((LinkId(1), SessionId(1)), world.heard.clone()), bob.clone());
-    assert!(world.pass(1, false).is_empty() && world.pass(60, false).is_empty() && world.pass(1, true).is_empty());
-    world.presence.audience_changed(&bob.key());
-    world.parts_of_pass(false, true);
-    assert_eq!(world.heard(), ["1 asks for bob again"; 2]);
+fn a_held_watcher_receives_only_requests_to_watch_again() {
+    let (mut fixture, bob) = (Fixture::new(), "bob".parse::<UserId>().unwrap());
+    fixture.watch(1, true);
+    fixture.presence.hold(((LinkId(1), SessionId(1)), fixture.received.clone()), bob.clone());
+    assert!(
+        fixture.pass(1, false).is_empty() && fixture.pass(60, false).is_empty() && fixture.pass(1, true).is_empty()
+    );
+    fixture.presence.audience_changed(&bob.key());
+    fixture.parts_of_pass(false, true);
+    assert_eq!(fixture.received(), ["1 asks for bob again"; 2]);
 }
 
 #[test]
-fn the_watchers_of_a_large_range_are_sent_away_some_at_a_time() {
-    let mut world = World::new();
-    for number in 0..SENT_AWAY_MAX + 3 {
-        let stranger = ((LinkId(1), SessionId(1)), world.heard.clone() as Arc<dyn Outlet>);
-        world.presence.turn_away(stranger, format!("u{number}").parse().unwrap());
+fn the_watchers_of_a_large_range_are_redirected_in_batches() {
+    let mut fixture = Fixture::new();
+    for number in 0..REDIRECTS_MAX + 3 {
+        let unauthorized = ((LinkId(1), SessionId(1)), fixture.received.clone() as Arc<dyn ReplySink>);
+        fixture.presence.deny(unauthorized, format!("u{number}").parse().unwrap());
     }
-    world.heard();
-    let sent_away = [true, false, true, true].map(|is_here| {
-        world.parts_of_pass(is_here, true);
-        world.heard().len()
+    fixture.received();
+    let redirected = [true, false, true, true].map(|is_here| {
+        fixture.parts_of_pass(is_here, true);
+        fixture.received().len()
     });
-    assert_eq!(sent_away, [0, SENT_AWAY_MAX, 3, 0], "also if the range is back");
+    assert_eq!(redirected, [0, REDIRECTS_MAX, 3, 0], "also if the range is back");
 }
 
 #[test]
-fn only_the_watchers_of_a_range_that_has_come_ask_again() {
-    let mut world = World::new();
-    world.watch_many(3, 1);
-    world.watch(1, true);
-    world.presence.send_away(KeyRange::of_slice("bob".parse::<UserId>().unwrap().placement().slice()));
-    assert_eq!(world.heard(), ["1 asks for bob again"]);
+fn only_the_watchers_of_an_incoming_range_watch_again() {
+    let mut fixture = Fixture::new();
+    fixture.watch_many(3, 1);
+    fixture.watch(1, true);
+    fixture.presence.redirect(KeyRange::of_slice("bob".parse::<UserId>().unwrap().placement().slice()));
+    assert_eq!(fixture.received(), ["1 asks for bob again"]);
 }
 
 #[test]
-fn a_pass_over_many_has_parts_and_leaves_nobody_out() {
-    let mut world = World::new();
-    world.watch_many(3 * PASSED_AT_A_TIME, 1);
-    assert_eq!(world.parts_of_pass(true, false), 3);
-    assert_eq!(world.pass(60, false).len(), 3 * PASSED_AT_A_TIME);
+fn a_large_pass_runs_in_batches_and_skips_no_user() {
+    let mut fixture = Fixture::new();
+    fixture.watch_many(3 * PASS_BATCH_LEN, 1);
+    assert_eq!(fixture.parts_of_pass(true, false), 3);
+    assert_eq!(fixture.pass(60, false).len(), 3 * PASS_BATCH_LEN);
 }
 
 #[test]
-fn a_link_that_ends_in_the_middle_of_a_pass_is_gone_after_the_next_one() {
-    let mut world = World::new();
-    [1, 2].into_iter().for_each(|link| world.watch_many(2 * PASSED_AT_A_TIME, link));
-    let middle = world.presence.pass(UserKey::FIRST, |_| true, |_| true, world.now).unwrap();
-    world.presence.forget_link(LinkId(1));
-    assert_eq!(world.presence.pass(middle, |_| true, |_| true, world.now), None);
-    assert!(world.parts_of_pass(true, false) > 2, "watchers are work as well");
-    assert_eq!(world.pass(60, false).len(), 2 * PASSED_AT_A_TIME, "those of the other link");
+fn a_link_that_closes_during_a_pass_is_removed_by_the_next_one() {
+    let mut fixture = Fixture::new();
+    [1, 2].into_iter().for_each(|link| fixture.watch_many(2 * PASS_BATCH_LEN, link));
+    let middle = fixture.presence.pass(UserKey::FIRST, |_| true, |_| true, fixture.now).unwrap();
+    fixture.presence.forget_link(LinkId(1));
+    assert_eq!(fixture.presence.pass(middle, |_| true, |_| true, fixture.now), None);
+    assert!(fixture.parts_of_pass(true, false) > 2, "watchers are work as well");
+    assert_eq!(fixture.pass(60, false).len(), 2 * PASS_BATCH_LEN, "those of the other link");
 }
 
 #[test]
-fn whoever_watches_later_hears_what_is_known_and_whoever_left_hears_nothing() {
-    let mut world = World::new();
-    world.watch(1, true);
-    assert_eq!(world.watch(2, true), ["bob on"]);
-    world.presence.forget((LinkId(1), SessionId(1)), &"bob".parse::<UserId>().unwrap().key());
-    world.pass(1, false);
-    assert_eq!(world.pass(60, false), ["bob off, seen before"]);
-    world.presence.forget_link(LinkId(1));
-    world.pass(1, true);
-    assert!(world.presence.watched.is_empty());
+fn a_later_watcher_gets_the_current_state_and_a_removed_one_gets_nothing() {
+    let mut fixture = Fixture::new();
+    fixture.watch(1, true);
+    assert_eq!(fixture.watch(2, true), ["bob on"]);
+    fixture.presence.forget((LinkId(1), SessionId(1)), &"bob".parse::<UserId>().unwrap().key());
+    fixture.pass(1, false);
+    assert_eq!(fixture.pass(60, false), ["bob off, seen before"]);
+    fixture.presence.forget_link(LinkId(1));
+    fixture.pass(1, true);
+    assert!(fixture.presence.watched.is_empty());
 }
 
 #[test]
-fn whoever_may_not_know_hears_the_same_whatever_the_user_does() {
-    let mut world = World::new();
-    world.watch(1, true);
-    let watcher = |world: &World, session| ((LinkId(1), SessionId(session)), world.heard.clone() as Arc<dyn Outlet>);
+fn an_unauthorized_watcher_sees_the_same_whatever_the_user_does() {
+    let mut fixture = Fixture::new();
+    fixture.watch(1, true);
+    let watcher =
+        |fixture: &Fixture, session| ((LinkId(1), SessionId(session)), fixture.received.clone() as Arc<dyn ReplySink>);
     let bob: UserId = "bob".parse().unwrap();
-    world.presence.turn_away(watcher(&world, 2), bob.clone());
-    assert_eq!(world.heard(), ["bob off"]);
-    assert!(world.pass(1, false).is_empty());
-    assert_eq!(world.pass(60, false), ["bob off, seen before"], "one who may");
-    world.presence.audience_changed(&bob.key());
-    assert_eq!(world.heard(), ["1 asks for bob again", "2 asks for bob again"]);
-    world.presence.turn_away(watcher(&world, 1), bob);
-    assert_eq!(world.heard(), ["bob off"]);
-    assert!(world.pass(1, true).is_empty());
-    assert_eq!(world.watch(2, true), ["bob on"]);
-    world.presence.forget_link(LinkId(1));
-    world.pass(1, true);
-    assert!(world.presence.watched.is_empty());
+    fixture.presence.deny(watcher(&fixture, 2), bob.clone());
+    assert_eq!(fixture.received(), ["bob off"]);
+    assert!(fixture.pass(1, false).is_empty());
+    assert_eq!(fixture.pass(60, false), ["bob off, seen before"], "one who may");
+    fixture.presence.audience_changed(&bob.key());
+    assert_eq!(fixture.received(), ["1 asks for bob again", "2 asks for bob again"]);
+    fixture.presence.deny(watcher(&fixture, 1), bob);
+    assert_eq!(fixture.received(), ["bob off"]);
+    assert!(fixture.pass(1, true).is_empty());
+    assert_eq!(fixture.watch(2, true), ["bob on"]);
+    fixture.presence.forget_link(LinkId(1));
+    fixture.pass(1, true);
+    assert!(fixture.presence.watched.is_empty());
 }

@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Position {
     /// The conversation's position in the user's list when the search reached it.
-    pub(super) place: Useq,
+    pub(super) list_position: Useq,
     pub(super) conversation: ConversationId,
     /// The next message to examine.
     pub(super) newest: Cseq,
@@ -78,7 +78,7 @@ mod tests {
     fn a_cursor_is_read_back_only_unchanged_and_for_its_own_list() {
         let [alice, bob] = ["alice", "bob"].map(|id| id.parse::<UserId>().unwrap());
         let (conversation, other) = (ConversationId::direct(&alice, &bob), ConversationId::direct(&bob, &bob));
-        let position = Position { place: Useq::new(u64::MAX), conversation, newest: Cseq::new(u64::MAX) };
+        let position = Position { list_position: Useq::new(u64::MAX), conversation, newest: Cseq::new(u64::MAX) };
         let (long, short) = (across(&alice, position), within(conversation, Cseq::new(7)));
         assert!(long.len() <= CURSOR_LEN_MAX);
         assert_eq!((read_across(&alice, &long), read_within(conversation, &short)), (Ok(position), Ok(Cseq::new(7))));

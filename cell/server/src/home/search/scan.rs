@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cell_api::op::SearchStep;
 use cell_api::{Failure, Json, Outcome};
-use cell_core::scan::{Found, Matcher, Room, Scan, Span};
+use cell_core::scan::{Matcher, PageLimits, Scan, ScanResult, Span};
 use cell_core::{Error, State};
 use cell_protocol::SearchFilter;
 use cell_raft::runtime::run_blocking;
@@ -28,7 +28,7 @@ pub(super) struct Query {
     pub(super) reader: Option<UserId>,
     pub(super) filter: SearchFilter,
     pub(super) newest: Cseq,
-    pub(super) room: Room,
+    pub(super) room: PageLimits,
     pub(super) work: u32,
 }
 
@@ -37,7 +37,7 @@ impl Home {
     pub(in crate::home) async fn search_step(&self, id: ConversationId, step: SearchStep) -> Outcome {
         match step {
             SearchStep::Messages { user, filter, newest, count, bytes, work } => {
-                let (room, work) = (Room { count, bytes }, work.min(WORK_MAX));
+                let (room, work) = (PageLimits { count, bytes }, work.min(WORK_MAX));
                 Ok(Json::pack(&self.find(id, Query { reader: Some(user), filter, newest, room, work }).await?))
             }
             // This step is not scheduled: each cell queries a message once, so the work is proportional to that of the
@@ -49,7 +49,7 @@ impl Home {
         }
     }
 
-    pub(super) async fn find(&self, id: ConversationId, query: Query) -> Result<Found, Failure> {
+    pub(super) async fn find(&self, id: ConversationId, query: Query) -> Result<ScanResult, Failure> {
         let Query { reader, filter, newest, room, work } = query;
         // The backend has a share for each conversation, as if that were a user.
         let payer = reader.clone().unwrap_or_else(|| id.to_string().parse().expect("an ID is short and printable"));
@@ -59,9 +59,9 @@ impl Home {
         let matcher = Matcher::of_terms(filter.terms()).replying_to(filter.re);
         let (matcher, scheduler) = (matcher.sent_by(filter.from).mentioning(filter.mentions), self.scheduler.clone());
         let find = move |scan: Scan| scheduler.timed(&payer, || scan.find(&matcher, room));
-        let found = self.scan(reader.as_ref(), id, span, find).await?;
-        turn.end(found.bytes as usize);
-        Ok(found)
+        let matches = self.scan(reader.as_ref(), id, span, find).await?;
+        turn.end(matches.bytes as usize);
+        Ok(matches)
     }
 
     async fn scan<T: Send + 'static>(

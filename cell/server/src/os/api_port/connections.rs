@@ -87,7 +87,7 @@ impl Connections {
             loop {
                 match listener.accept().await {
                     Ok((socket, _)) => {
-                        let slot = self.make_room(&mut candidates).await;
+                        let slot = self.acquire_slot(&mut candidates).await;
                         candidates.extend(self.start(socket, tls.as_ref(), slot));
                         // The new connection can present its key before those behind it evict it, and Raft gets its turns.
                         yield_now().await;
@@ -103,7 +103,7 @@ impl Connections {
     }
 
     /// If all connections have presented a key, this waits until one closes.
-    async fn make_room(&self, candidates: &mut VecDeque<Candidate>) -> OwnedSemaphorePermit {
+    async fn acquire_slot(&self, candidates: &mut VecDeque<Candidate>) -> OwnedSemaphorePermit {
         if candidates.len() >= 2 * self.slots_max as usize {
             candidates.retain(Candidate::is_evictable);
         }

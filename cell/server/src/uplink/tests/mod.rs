@@ -6,7 +6,7 @@ use cell_gateway::home::{FromHome, HomeError, RequestId, SessionId, ToHome};
 use cell_protocol::{ErrorCode, ServerFrame, parse_server};
 use cell_types::Level;
 
-use super::down::Down;
+use super::downstream::Downstream;
 use crate::compat::Encoded;
 use crate::released_frames::recorded;
 
@@ -21,7 +21,7 @@ fn messages_to_the_home_keep_the_bytes_of_level_6() {
 fn messages_from_the_home_keep_the_bytes_of_level_6() {
     golden(include_str!("golden/from_home.txt"))
         .chain(recorded("sessions < data"))
-        .for_each(|frame| check::<Down>(&frame));
+        .for_each(|frame| check::<Downstream>(&frame));
 }
 
 #[test]
@@ -31,17 +31,17 @@ fn every_event_and_answer_of_the_protocol_crosses_both_kinds_of_link() {
         let example: serde_json::Value = serde_json::from_str(line).unwrap();
         match parse_server(example["frame"].as_str().unwrap()).unwrap() {
             ServerFrame::Event(event) => Some(FromHome::Events { session, events: vec![event] }),
-            ServerFrame::Answer { answer, .. } => Some(FromHome::Answered { session, request, result: Ok(answer) }),
+            ServerFrame::Answer { answer, .. } => Some(FromHome::Response { session, request, result: Ok(answer) }),
             _ => None,
         }
     });
     let errors =
-        ErrorCode::ALL.map(|code| FromHome::Answered { session, request, result: Err(HomeError::new(code, "why")) });
+        ErrorCode::ALL.map(|code| FromHome::Response { session, request, result: Err(HomeError::new(code, "why")) });
 
-    for message in examples.chain(errors).map(Down::Session) {
+    for message in examples.chain(errors).map(Downstream::Session) {
         for peer in [Level::OLDEST, Level::NEWEST] {
             assert_eq!(
-                Down::take(&message.clone().append(Vec::new(), peer), peer).unwrap(),
+                Downstream::take(&message.clone().append(Vec::new(), peer), peer).unwrap(),
                 (message.clone(), &[][..])
             );
         }
@@ -50,12 +50,12 @@ fn every_event_and_answer_of_the_protocol_crosses_both_kinds_of_link() {
 
 #[test]
 fn a_ban_reaches_level_6_as_a_denial_with_its_name_in_the_message() {
-    let answered = |code, text| FromHome::Answered {
+    let answered = |code, text| FromHome::Response {
         session: SessionId(1),
         request: RequestId(2),
         result: Err(HomeError::new(code, text)),
     };
-    let bytes = |message| Down::Session(message).append(Vec::new(), Level::OLDEST);
+    let bytes = |message| Downstream::Session(message).append(Vec::new(), Level::OLDEST);
 
     assert_eq!(bytes(answered(ErrorCode::Banned, "no")), bytes(answered(ErrorCode::Denied, "[banned] no")));
 }

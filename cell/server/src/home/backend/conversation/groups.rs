@@ -16,10 +16,10 @@ use crate::home::service::Home;
 impl Home {
     pub(super) async fn create_group(&self, id: ConversationId, group: NewGroup) -> Outcome {
         let NewGroup { mid, name, users, owner, key, data, history } = group;
-        let _growing = self.pacing.grows(id);
-        let left_out = self.blockers_of_owner(owner.as_ref(), &users).await?;
+        let _growing = self.pacing.mark_growing(id);
+        let excluded = self.blockers_of_owner(owner.as_ref(), &users).await?;
         let data = data.filter(|data| !is_null(data));
-        let create = CreateGroup { mid, name, history, users, owner, key, data, left_out };
+        let create = CreateGroup { mid, name, history, users, owner, key, data, left_out: excluded };
         self.perform(BackendCommand::CreateGroup(create)).await
     }
 
@@ -47,14 +47,14 @@ impl Home {
         }
         let Some(by) = users.first().cloned() else { return Ok(Json::EMPTY) };
         let is_add = change == MemberChange::Add;
-        let _growing = is_add.then(|| self.pacing.grows(id));
-        let left_out = self.blockers_of_owner(owner.as_ref().filter(|_| is_add), &users).await?;
+        let _growing = is_add.then(|| self.pacing.mark_growing(id));
+        let excluded = self.blockers_of_owner(owner.as_ref().filter(|_| is_add), &users).await?;
         let role = role.filter(|_| change == MemberChange::Role);
         let mut next = Some(ChangeMembers { by, conversation: id, mid: Some(mid), change, users, part: 0, role });
         while let Some(part) = next {
             let command = match change {
                 MemberChange::Leave => Command::ChangeMembers(part.clone()),
-                _ => BackendCommand::ChangeMembers(part.clone(), left_out.clone()).into(),
+                _ => BackendCommand::ChangeMembers(part.clone(), excluded.clone()).into(),
             };
             self.commit(command).await?;
             next = part.next_part();

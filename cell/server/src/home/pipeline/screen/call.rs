@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 
-use crate::application::{Hook, Post, Posted};
+use crate::application::{Hook, PostRequest, PostResponse};
 
 /// The largest body, with room for indentation and other fields.
 const RESPONSE_LEN_MAX: usize = 2 * BODY_LEN_MAX;
@@ -101,24 +101,24 @@ impl Call {
     }
 
     pub(super) async fn post(&self, hook: &Hook) -> Result<Action, Error> {
-        let post = Post {
+        let post = PostRequest {
             id: format!("hook_{:032x}", self.id),
             content_type: "application/json",
             body: self.json.clone(),
             timeout: hook.timeout,
             response_len_max: RESPONSE_LEN_MAX,
         };
-        let posted = timeout(hook.timeout, hook.endpoint.post(post)).await.map_err(|_| Error::TimedOut)?;
-        self.read(&posted.map_err(Error::Post)?)
+        let reply = timeout(hook.timeout, hook.endpoint.post(post)).await.map_err(|_| Error::TimedOut)?;
+        self.read(&reply.map_err(Error::Post)?)
     }
 
-    fn read(&self, posted: &Posted) -> Result<Action, Error> {
-        if posted.status != 200 {
-            return Err(Error::Status(posted.status));
+    fn read(&self, reply: &PostResponse) -> Result<Action, Error> {
+        if reply.status != 200 {
+            return Err(Error::Status(reply.status));
         }
         // The derived reader would also accept an array of the fields' values.
-        let is_object = posted.body.trim_ascii_start().starts_with(b"{");
-        let response = serde_json::from_slice(&posted.body).ok().filter(|_| is_object);
+        let is_object = reply.body.trim_ascii_start().starts_with(b"{");
+        let response = serde_json::from_slice(&reply.body).ok().filter(|_| is_object);
         let Response { action, body, reason } = response.ok_or(Error::Malformed)?;
         match action.as_str() {
             "allow" => Ok(Action::Allow),
@@ -147,7 +147,7 @@ fn request<'a>(command: &'a Screened, users: Option<&'a [UserId]>) -> Request<'a
             Request { r#type: "edit", from, mid, cseq: Some(edit.cseq), body, ..message }
         }
         Screened::MakeGroup(make, _) => {
-            let (from, mid, users) = (make.maker.as_str(), Some(make.mid), Some(&make.users[..]));
+            let (from, mid, users) = (make.creator.as_str(), Some(make.mid), Some(&make.users[..]));
             Request { r#type: "mk", from, mid, name: Some(&make.name), users, ..Request::default() }
         }
         Screened::Add(add, _) => {
@@ -162,8 +162,8 @@ mod tests {
     use super::*;
 
     fn read(has_body: bool, status: u16, response: &str) -> Result<Action, Error> {
-        let posted = Posted { status, retry_after: None, body: response.to_owned().into() };
-        Call { id: 0, json: Bytes::new(), has_body }.read(&posted)
+        let reply = PostResponse { status, retry_after: None, body: response.to_owned().into() };
+        Call { id: 0, json: Bytes::new(), has_body }.read(&reply)
     }
 
     #[test]

@@ -22,7 +22,7 @@ struct Link {
 }
 
 /// A command's position in its lane. Drop it once the command is answered and [`Self::earlier_answered`] has returned.
-pub(super) struct Place {
+pub(super) struct Ticket {
     lanes: Lanes,
     key: Key,
     earlier_passed: Option<oneshot::Receiver<()>>,
@@ -36,14 +36,14 @@ impl Lanes {
         self.lock().contains_key(&(conversation, sender.key()))
     }
 
-    pub(super) fn enter(&self, conversation: ConversationId, sender: &UserId) -> Place {
+    pub(super) fn enter(&self, conversation: ConversationId, sender: &UserId) -> Ticket {
         let key = (conversation, sender.key());
         let ((pass, passed), (answer, answered)) = (oneshot::channel(), oneshot::channel());
         let mut lanes = self.lock();
         let len = lanes.get(&key).map_or(0, |last| last.len) + 1;
         let earlier = lanes.insert(key, Link { len, passed, answered });
         let (earlier_passed, earlier_answered) = earlier.map(|link| (link.passed, link.answered)).unzip();
-        Place { lanes: self.clone(), key, earlier_passed, earlier_answered, passed: Some(pass), _answered: answer }
+        Ticket { lanes: self.clone(), key, earlier_passed, earlier_answered, passed: Some(pass), _answered: answer }
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Key, Link>> {
@@ -51,7 +51,7 @@ impl Lanes {
     }
 }
 
-impl Place {
+impl Ticket {
     /// Waits until every earlier command is submitted or answered.
     pub(super) async fn turn(&mut self) {
         dropped(&mut self.earlier_passed).await;
@@ -68,7 +68,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for Ticket {
     fn drop(&mut self) {
         let mut lanes = self.lanes.lock();
         match lanes.get_mut(&self.key) {
@@ -97,7 +97,7 @@ mod tests {
         let [alice, bob] = ["alice", "bob"].map(|name| name.parse::<UserId>().unwrap());
         let (lanes, id) = (Lanes::default(), ConversationId::direct(&alice, &bob));
         let [mut first, mut second, mut bobs] = [&alice, &alice, &bob].map(|sender| lanes.enter(id, sender));
-        let has_turn = |place: &mut Place| place.turn().now_or_never().is_some();
+        let has_turn = |ticket: &mut Ticket| ticket.turn().now_or_never().is_some();
         assert_eq!([&mut first, &mut second, &mut bobs].map(has_turn), [true, false, true]);
 
         first.pass();

@@ -17,7 +17,7 @@ pub(super) struct Verdicts(Mutex<BTreeMap<Id, (Verdict, Instant)>>);
 
 impl Verdicts {
     /// Does nothing if the cache is full. The hook is then called again.
-    pub(super) fn keep(&self, call: Id, verdict: Verdict) {
+    pub(super) fn insert(&self, call: Id, verdict: Verdict) {
         let (mut verdicts, now) = (self.lock(), Instant::now());
         verdicts.retain(|_, (_, until)| now < *until);
         if verdicts.len() < WAITING_MAX {
@@ -44,7 +44,7 @@ mod tests {
     async fn a_verdict_expires_however_often_it_is_used() {
         let verdicts = Verdicts::default();
         for _ in 0..2 {
-            verdicts.keep(1, Verdict::Allow);
+            verdicts.insert(1, Verdict::Allow);
             assert_eq!([verdicts.get(1), verdicts.get(2)], [Some(Verdict::Allow), None]);
             advance(WAIT_MAX / 2).await;
         }

@@ -63,7 +63,7 @@ async fn rest(stream: &mut TcpStream) -> String {
 }
 
 #[tokio::test]
-async fn peers_without_a_key_make_room_for_the_backend() {
+async fn peers_without_a_key_are_evicted_for_the_backend() {
     let (address, connections) = port(4).await;
     let mut backend = send(address, READ).await;
     assert_eq!(status(&mut backend).await, "200");

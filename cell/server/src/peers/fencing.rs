@@ -23,20 +23,20 @@ pub struct Peer {
 
 /// The fences and the rollback state, shared by all components of a process.
 #[derive(Debug)]
-pub struct Standing {
+pub struct FencingState {
     cell: CellName,
     incarnation: Incarnation,
-    known: watch::Sender<Known>,
+    inner: watch::Sender<Inner>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct Inner {
     fences: BTreeMap<CellName, Era>,
     rolled_back: Option<String>,
     is_superseded: bool,
 }
 
-impl Known {
+impl Inner {
     fn fence(&self, cell: &CellName) -> Era {
         self.fences.get(cell).copied().unwrap_or_default()
     }
@@ -46,40 +46,40 @@ impl Known {
     }
 }
 
-impl Standing {
+impl FencingState {
     pub(super) fn new(cell: CellName, incarnation: Incarnation) -> Self {
-        let standing = Self { cell, incarnation, known: watch::Sender::default() };
-        standing.note_running(&standing.cell, incarnation);
-        standing
+        let fencing = Self { cell, incarnation, inner: watch::Sender::default() };
+        fencing.record_running(&fencing.cell, incarnation);
+        fencing
     }
 
     /// Halts this cell until it is restored. The first reason is kept.
     pub fn roll_back(&self, why: String) {
-        self.known.send_if_modified(|known| {
-            let is_new = known.rolled_back.is_none();
-            known.rolled_back.get_or_insert(why);
+        self.inner.send_if_modified(|inner| {
+            let is_new = inner.rolled_back.is_none();
+            inner.rolled_back.get_or_insert(why);
             is_new
         });
     }
 
     /// Why this cell is known to have lost committed entries, if it is.
     pub fn rolled_back(&self) -> Option<String> {
-        self.known.borrow().rolled_back.clone()
+        self.inner.borrow().rolled_back.clone()
     }
 
     /// Why this process serves no clients, if it is rolled back or fenced.
     pub fn why_halted(&self) -> Option<String> {
-        let known = self.known.borrow();
-        if known.refuses(&self.cell, self.incarnation) {
-            let (cell, era, own) = (&self.cell, known.fence(&self.cell), self.incarnation);
+        let inner = self.inner.borrow();
+        if inner.refuses(&self.cell, self.incarnation) {
+            let (cell, era, own) = (&self.cell, inner.fence(&self.cell), self.incarnation);
             return Some(format!("incarnation {own} of cell {cell} is fenced by the restore of era {era}"));
         }
-        known.rolled_back.as_ref().map(|why| format!("the cell was rolled back and must be restored: {why}"))
+        inner.rolled_back.as_ref().map(|why| format!("the cell was rolled back and must be restored: {why}"))
     }
 
     /// Waits until a later incarnation of this cell runs, and returns the message with which this process exits.
     pub async fn superseded(&self) -> String {
-        self.wait_for(|known| known.is_superseded).await;
+        self.wait_for(|inner| inner.is_superseded).await;
         let (cell, own) = (&self.cell, self.incarnation);
         format!("incarnation {own} of cell {cell} is fenced: the cell was restored, and a later incarnation is running")
     }
@@ -90,30 +90,30 @@ impl Standing {
 
     /// Refuses incarnations of a cell from before this era.
     pub(crate) fn fence(&self, cell: &CellName, era: Era) {
-        self.known.send_if_modified(|known| {
-            let is_new = era > known.fence(cell) && !is_planted(Planted::NoFence);
+        self.inner.send_if_modified(|inner| {
+            let is_new = era > inner.fence(cell) && !is_planted(Planted::NoFence);
             if is_new {
-                known.fences.insert(cell.clone(), era);
+                inner.fences.insert(cell.clone(), era);
             }
             is_new
         });
     }
 
     /// A running incarnation fences the earlier ones, even in cells that were added after its restore.
-    pub(crate) fn note_running(&self, cell: &CellName, incarnation: Incarnation) {
+    pub(crate) fn record_running(&self, cell: &CellName, incarnation: Incarnation) {
         let era = Era::of_incarnation(incarnation);
         self.fence(cell, era);
         if *cell == self.cell && era > Era::of_incarnation(self.incarnation) && !is_planted(Planted::NoFence) {
-            self.known.send_modify(|known| known.is_superseded = true);
+            self.inner.send_modify(|inner| inner.is_superseded = true);
         }
     }
 
     pub(super) fn fence_of(&self, cell: &CellName) -> Era {
-        self.known.borrow().fence(cell)
+        self.inner.borrow().fence(cell)
     }
 
     pub(crate) fn refuses(&self, cell: &CellName, incarnation: Incarnation) -> bool {
-        self.known.borrow().refuses(cell, incarnation)
+        self.inner.borrow().refuses(cell, incarnation)
     }
 
     pub(crate) fn is_fenced(&self, peer: &Peer) -> bool {
@@ -122,23 +122,23 @@ impl Standing {
 
     /// Once true, it stays true.
     pub(crate) fn is_halted(&self) -> bool {
-        self.halts(&self.known.borrow())
+        self.halts(&self.inner.borrow())
     }
 
     pub(crate) async fn halted(&self) {
-        self.wait_for(|known| self.halts(known)).await;
+        self.wait_for(|inner| self.halts(inner)).await;
     }
 
     pub(crate) async fn until_rolled_back(&self) -> String {
-        self.wait_for(|known| known.rolled_back.is_some()).await;
+        self.wait_for(|inner| inner.rolled_back.is_some()).await;
         self.rolled_back().expect("it is never cleared")
     }
 
     /// Waits until sessions and commands must no longer be exchanged with a peer.
     pub(crate) async fn severed(&self, peer: &Peer) {
         let cell = peer.replica.cell();
-        let is_fenced = |known: &Known| cell.as_ref().is_some_and(|cell| known.refuses(cell, peer.incarnation));
-        self.wait_for(|known| self.halts(known) || is_fenced(known)).await;
+        let is_fenced = |inner: &Inner| cell.as_ref().is_some_and(|cell| inner.refuses(cell, peer.incarnation));
+        self.wait_for(|inner| self.halts(inner) || is_fenced(inner)).await;
     }
 
     /// Serves a peer until [`Self::severed`].
@@ -150,12 +150,12 @@ impl Standing {
         }
     }
 
-    fn halts(&self, known: &Known) -> bool {
-        known.rolled_back.is_some() || known.refuses(&self.cell, self.incarnation)
+    fn halts(&self, inner: &Inner) -> bool {
+        inner.rolled_back.is_some() || inner.refuses(&self.cell, self.incarnation)
     }
 
-    async fn wait_for(&self, is_true: impl Fn(&Known) -> bool) {
-        self.known.subscribe().wait_for(is_true).await.map(drop).expect("the sender outlives this call");
+    async fn wait_for(&self, is_true: impl Fn(&Inner) -> bool) {
+        self.inner.subscribe().wait_for(is_true).await.map(drop).expect("the sender outlives this call");
     }
 }
 
@@ -173,11 +173,11 @@ mod tests {
 
     #[test]
     fn a_fence_severs_only_the_earlier_incarnations_of_its_cell_and_never_falls() {
-        let standing = Standing::new(cell("c0"), Incarnation::new(1));
-        standing.fence(&cell("c1"), ERA);
-        standing.fence(&cell("c1"), Era::ZERO);
+        let fencing = FencingState::new(cell("c0"), Incarnation::new(1));
+        fencing.fence(&cell("c1"), ERA);
+        fencing.fence(&cell("c1"), Era::ZERO);
         let is_severed = |(replica, incarnation): (&str, Incarnation)| {
-            standing
+            fencing
                 .severed(&Peer { replica: replica.parse().unwrap(), incarnation, newest: cell_types::Level::NEWEST })
                 .now_or_never()
                 .is_some()
@@ -188,13 +188,13 @@ mod tests {
 
     #[test]
     fn a_fenced_process_halts_and_exits_only_when_its_successor_runs() {
-        let standing = Standing::new(cell("c0"), Incarnation::new(1));
-        let state = || (standing.is_halted(), standing.superseded().now_or_never().is_some());
-        standing.note_running(&cell("c1"), ERA.incarnation());
+        let fencing = FencingState::new(cell("c0"), Incarnation::new(1));
+        let state = || (fencing.is_halted(), fencing.superseded().now_or_never().is_some());
+        fencing.record_running(&cell("c1"), ERA.incarnation());
         assert_eq!(state(), (false, false));
-        standing.fence(&cell("c0"), ERA);
+        fencing.fence(&cell("c0"), ERA);
         assert_eq!(state(), (true, false));
-        standing.note_running(&cell("c0"), ERA.incarnation());
+        fencing.record_running(&cell("c0"), ERA.incarnation());
         assert_eq!(state(), (true, true));
     }
 }

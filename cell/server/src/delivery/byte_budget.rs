@@ -1,9 +1,9 @@
 //! Divides the bytes of one command among its keys. It performs no I/O.
 
-use cell_types::small_world::Limit;
+use cell_types::sim_limits::Limit;
 
 /// The size of one command, which its last delivery record may exceed. Several commands fit into one append message.
-const PACK_BYTES: usize = 256 << 10;
+const COMMAND_BYTES: usize = 256 << 10;
 
 /// One user and conversation gets `1 / PARTS` of a command, so that a single large backlog does not fill it.
 const PARTS: usize = 4;
@@ -13,27 +13,27 @@ const PARTS: usize = 4;
 /// busy conversation when the round trip into a saturated cell takes 0.7 s; a whole command carries about 900
 /// messages/s (computed). More workers did not help. With more keys, as after an outage, the quarter applies because
 /// new messages wait behind the backlog.
-const FEW_NAMES: usize = 128;
+const FEW_KEYS: usize = 128;
 
 /// The remaining bytes of one command.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct ByteBudget {
     bytes_left: usize,
     part: usize,
-    has_few_names: bool,
+    has_few_keys: bool,
 }
 
-impl Room {
+impl ByteBudget {
     /// The budget of a command for this many keys.
-    pub(super) fn new(names: usize) -> Self {
-        let bytes = Limit::PackBytes.or(PACK_BYTES);
-        Self { bytes_left: bytes, part: bytes / PARTS, has_few_names: names <= FEW_NAMES }
+    pub(super) fn new(keys: usize) -> Self {
+        let bytes = Limit::DeliveryBytes.or(COMMAND_BYTES);
+        Self { bytes_left: bytes, part: bytes / PARTS, has_few_keys: keys <= FEW_KEYS }
     }
 
     /// The most bytes for the next delivery record, or `None` if the command is full. Members of a group never get more
     /// than their part, because an event for several of them is in a command only once.
-    pub(super) fn for_parcel(&self, is_direct: impl FnOnce() -> bool) -> Option<usize> {
-        let rest = || if self.has_few_names && is_direct() { self.bytes_left } else { 0 };
+    pub(super) fn for_record(&self, is_direct: impl FnOnce() -> bool) -> Option<usize> {
+        let rest = || if self.has_few_keys && is_direct() { self.bytes_left } else { 0 };
         (self.bytes_left > 0).then(|| rest().max(self.part))
     }
 
@@ -53,25 +53,25 @@ mod tests {
 
     /// The KiB of each record in one command for `keys` keys. The first keys have a backlog of `first_kib`, and all
     /// others an unlimited one.
-    fn parcels(names: usize, is_direct: bool, first_kib: &[usize]) -> Vec<usize> {
-        let mut room = Room::new(names);
-        let pack = |name| {
-            let bytes = room.for_parcel(|| is_direct)?.min(first_kib.get(name).map_or(usize::MAX, |kib| kib << 10));
-            room.take(bytes);
+    fn record_sizes(keys: usize, is_direct: bool, first_kib: &[usize]) -> Vec<usize> {
+        let mut budget = ByteBudget::new(keys);
+        let pack = |key| {
+            let bytes = budget.for_record(|| is_direct)?.min(first_kib.get(key).map_or(usize::MAX, |kib| kib << 10));
+            budget.take(bytes);
             Some(bytes >> 10)
         };
-        (0..names).map_while(pack).collect()
+        (0..keys).map_while(pack).collect()
     }
 
     #[test]
     fn a_busy_conversation_among_few_has_the_rest_of_a_command() {
-        assert_eq!(parcels(70, true, &[1, 5]), [1, 5, 250]);
-        assert_eq!(parcels(70, true, &[250]), [250, 64], "and never less than its part");
+        assert_eq!(record_sizes(70, true, &[1, 5]), [1, 5, 250]);
+        assert_eq!(record_sizes(70, true, &[250]), [250, 64], "and never less than its part");
     }
 
     #[test]
     fn many_conversations_and_the_members_of_a_group_share_it() {
-        assert_eq!(parcels(512, true, &[]), [64; 4]);
-        assert_eq!(parcels(70, false, &[]), [64; 4]);
+        assert_eq!(record_sizes(512, true, &[]), [64; 4]);
+        assert_eq!(record_sizes(70, false, &[]), [64; 4]);
     }
 }

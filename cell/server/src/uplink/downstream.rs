@@ -5,11 +5,11 @@ use cell_types::{CellName, Claim, ReplicaName};
 use serde::{Deserialize, Serialize};
 
 use super::weight::Weigh;
-use crate::gossip::Card;
+use crate::gossip::Descriptor;
 
 /// A message from the process that was dialed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(super) enum Down<M = FromHome> {
+pub(super) enum Downstream<M = FromHome> {
     /// The replica leads its cell, and accepts sessions.
     Leading,
     /// The replica does not lead, and `leader` may. The link closes.
@@ -19,26 +19,26 @@ pub(super) enum Down<M = FromHome> {
     Session(M),
     /// Ranges have a new owner. The sender is the former owner, so it knows first.
     Moved(Vec<Claim>),
-    News(Vec<Card>),
+    Descriptors(Vec<Descriptor>),
     /// A range is about to move to this cell. A link that is opened now saves a delay at the cutover.
     Expect(CellName),
 }
 
-impl<M> Down<M> {
-    fn map<N>(self, convert: impl FnOnce(M) -> N) -> Down<N> {
+impl<M> Downstream<M> {
+    fn map<N>(self, convert: impl FnOnce(M) -> N) -> Downstream<N> {
         match self {
-            Self::Leading => Down::Leading,
-            Self::Elsewhere { leader } => Down::Elsewhere { leader },
-            Self::Session(message) => Down::Session(convert(message)),
-            Self::Moved(claims) => Down::Moved(claims),
-            Self::News(news) => Down::News(news),
-            Self::Expect(cell) => Down::Expect(cell),
+            Self::Leading => Downstream::Leading,
+            Self::Elsewhere { leader } => Downstream::Elsewhere { leader },
+            Self::Session(message) => Downstream::Session(convert(message)),
+            Self::Moved(claims) => Downstream::Moved(claims),
+            Self::Descriptors(news) => Downstream::Descriptors(news),
+            Self::Expect(cell) => Downstream::Expect(cell),
         }
     }
 }
 
-impl crate::compat::Encoded for Down {
-    type Level6 = Down<crate::compat::FromHome6>;
+impl crate::compat::Encoded for Downstream {
+    type Level6 = Downstream<crate::compat::FromHome6>;
 
     fn downgrade(self) -> Self::Level6 {
         self.map(Into::into)
@@ -49,7 +49,7 @@ impl crate::compat::Encoded for Down {
     }
 }
 
-impl Weigh for Down {
+impl Weigh for Downstream {
     const IS_PACED: bool = true;
 
     fn weight(&self) -> usize {
@@ -57,7 +57,7 @@ impl Weigh for Down {
             Self::Session(message) => message.weight(),
             Self::Leading | Self::Elsewhere { .. } | Self::Expect(_) => 64,
             Self::Moved(claims) => 64 * claims.len(),
-            Self::News(cards) => cards.iter().map(Card::weight).sum(),
+            Self::Descriptors(descriptors) => descriptors.iter().map(Descriptor::weight).sum(),
         }
     }
 }

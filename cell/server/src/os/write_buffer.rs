@@ -8,18 +8,18 @@ use bytes::Bytes;
 
 /// Non-overlapping pieces. The later write wins.
 #[derive(Debug, Default)]
-pub(super) struct Gathered {
+pub(super) struct WriteBuffer {
     pieces: BTreeMap<u64, Bytes>,
     bytes: usize,
 }
 
-impl Gathered {
+impl WriteBuffer {
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
 
     pub(super) fn put(&mut self, offset: u64, data: Bytes) {
-        self.forget(span(offset, &data));
+        self.remove(span(offset, &data));
         self.insert(offset, data);
     }
 
@@ -28,13 +28,13 @@ impl Gathered {
         self.overlapping(range.clone()).map(|(offset, piece)| clip(*offset, piece, range.clone())).collect()
     }
 
-    pub(super) fn forget(&mut self, range: Range<u64>) {
+    pub(super) fn remove(&mut self, range: Range<u64>) {
         let offsets: Vec<u64> = self.overlapping(range.clone()).map(|(offset, _)| *offset).collect();
         for offset in offsets {
             let piece = self.pieces.remove(&offset).expect("it was just found");
             self.bytes -= piece.len();
-            for stays in [0..range.start, range.end..u64::MAX] {
-                let (offset, part) = clip(offset, &piece, stays);
+            for remainder in [0..range.start, range.end..u64::MAX] {
+                let (offset, part) = clip(offset, &piece, remainder);
                 self.insert(offset, part);
             }
         }
@@ -80,34 +80,34 @@ fn clip(offset: u64, piece: &Bytes, to: Range<u64>) -> (u64, Bytes) {
 mod tests {
     use super::*;
 
-    fn of(writes: &[(u64, &'static str)]) -> Gathered {
-        let mut gathered = Gathered::default();
-        writes.iter().for_each(|(offset, text)| gathered.put(*offset, Bytes::from(*text)));
-        gathered
+    fn of(writes: &[(u64, &'static str)]) -> WriteBuffer {
+        let mut buffer = WriteBuffer::default();
+        writes.iter().for_each(|(offset, text)| buffer.put(*offset, Bytes::from(*text)));
+        buffer
     }
 
-    fn first_run(gathered: &Gathered, bytes: usize) -> Option<(u64, Vec<u8>)> {
-        gathered.first_run(bytes).map(|(offset, run)| (offset, run.concat()))
-    }
-
-    #[test]
-    fn neighbours_go_together_in_whatever_order_they_came() {
-        let gathered = of(&[(4, "ef"), (9, "far"), (0, "ab"), (2, "cd")]);
-        assert_eq!(first_run(&gathered, 99), Some((0, b"abcdef".to_vec())));
-        assert_eq!(first_run(&gathered, 3), Some((0, b"abcd".to_vec())));
+    fn first_run(buffer: &WriteBuffer, bytes: usize) -> Option<(u64, Vec<u8>)> {
+        buffer.first_run(bytes).map(|(offset, run)| (offset, run.concat()))
     }
 
     #[test]
-    fn the_later_write_counts_and_what_it_covers_takes_no_room() {
-        let gathered = of(&[(0, "aaaa"), (4, "bb"), (6, "cccc"), (3, "XXXX"), (8, "Y")]);
-        assert_eq!(first_run(&gathered, 99), Some((0, b"aaaXXXXcYc".to_vec())));
-        assert_eq!(gathered.bytes(), 10);
+    fn adjacent_writes_are_combined_in_any_order() {
+        let buffer = of(&[(4, "ef"), (9, "far"), (0, "ab"), (2, "cd")]);
+        assert_eq!(first_run(&buffer, 99), Some((0, b"abcdef".to_vec())));
+        assert_eq!(first_run(&buffer, 3), Some((0, b"abcd".to_vec())));
+    }
+
+    #[test]
+    fn the_later_write_wins_and_overwritten_data_is_freed() {
+        let buffer = of(&[(0, "aaaa"), (4, "bb"), (6, "cccc"), (3, "XXXX"), (8, "Y")]);
+        assert_eq!(first_run(&buffer, 99), Some((0, b"aaaXXXXcYc".to_vec())));
+        assert_eq!(buffer.bytes(), 10);
     }
 
     #[test]
     fn a_reader_gets_only_what_is_in_its_range() {
-        let gathered = of(&[(0, "ab"), (2, "cde"), (7, "fgh"), (10, "i")]);
-        assert_eq!(gathered.within(3..9), [(7, Bytes::from("fg")), (3, Bytes::from("de"))]);
-        assert_eq!(gathered.within(5..7), []);
+        let buffer = of(&[(0, "ab"), (2, "cde"), (7, "fgh"), (10, "i")]);
+        assert_eq!(buffer.within(3..9), [(7, Bytes::from("fg")), (3, Bytes::from("de"))]);
+        assert_eq!(buffer.within(5..7), []);
     }
 }

@@ -18,7 +18,7 @@ const PERIOD: Duration = Duration::from_secs(2);
 
 /// At most one of the fields is set.
 #[derive(Default)]
-pub(super) struct Sighting {
+pub(super) struct Observation {
     pub(super) store_use: Option<StoreUse>,
     pub(super) stored_end: Option<Result<u64, String>>,
 }
@@ -31,18 +31,18 @@ pub(super) async fn run(backups: Arc<Backups>, store: Arc<dyn Store>, cluster: C
     };
     loop {
         if !is_needed(&statuses.borrow()) {
-            *backups.sighting() = Sighting::default();
+            *backups.observation() = Observation::default();
         }
         let Ok(is_empty) = statuses.wait_for(is_needed).await.map(|status| status.lifecycle == Lifecycle::Empty) else {
             return;
         };
-        let sighting = if is_empty {
-            Sighting { store_use: Some(store_use(&*store).await), stored_end: None }
+        let observation = if is_empty {
+            Observation { store_use: Some(store_use(&*store).await), stored_end: None }
         } else {
             let end = stored_end(&*store, &cluster, &backups.parts.cell).await;
-            Sighting { store_use: None, stored_end: Some(end.map_err(|error| error.to_string())) }
+            Observation { store_use: None, stored_end: Some(end.map_err(|error| error.to_string())) }
         };
-        *backups.sighting() = sighting;
+        *backups.observation() = observation;
         sleep(PERIOD).await;
     }
 }

@@ -18,29 +18,29 @@ const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 
 /// Tracks the cells that owe this gateway an answer.
 #[derive(Default)]
-pub(super) struct Silences(Mutex<BTreeMap<CellName, Asked>>);
+pub(super) struct OutageDetector(Mutex<BTreeMap<CellName, Unanswered>>);
 
 /// When commands were sent since the cell's last answer.
-struct Asked {
+struct Unanswered {
     first: Instant,
     last: Instant,
     /// The key of the last command.
     key: PlacementKey,
 }
 
-impl Silences {
+impl OutageDetector {
     /// Records a command for this cell, whether or not there is a link to it.
-    pub(super) fn ask(&self, cell: &CellName, key: PlacementKey) {
+    pub(super) fn record_command(&self, cell: &CellName, key: PlacementKey) {
         let (now, mut cells) = (Instant::now(), self.cells());
         match cells.get_mut(cell) {
-            Some(asked) if now - asked.last < FORGOTTEN_AFTER => (asked.last, asked.key) = (now, key),
-            _ => drop(cells.insert(cell.clone(), Asked { first: now, last: now, key })),
+            Some(pending) if now - pending.last < FORGOTTEN_AFTER => (pending.last, pending.key) = (now, key),
+            _ => drop(cells.insert(cell.clone(), Unanswered { first: now, last: now, key })),
         }
     }
 
-    pub(super) fn hear(&self, cell: &CellName, message: &FromHome) {
+    pub(super) fn record_message(&self, cell: &CellName, message: &FromHome) {
         let is_serving = match message {
-            FromHome::Answered { result, .. } => !result.as_ref().is_err_and(|error| error.elsewhere),
+            FromHome::Response { result, .. } => !result.as_ref().is_err_and(|error| error.is_misrouted),
             FromHome::Working { .. } => true,
             _ => false,
         };
@@ -50,16 +50,17 @@ impl Silences {
     }
 
     /// Clears the commands for ranges that have moved, because their new owners answer them.
-    pub(super) fn excuse(&self, moved: &[KeyRange]) {
-        self.cells().retain(|_, asked| !moved.iter().any(|range| range.contains(asked.key)));
+    pub(super) fn clear_moved(&self, moved: &[KeyRange]) {
+        self.cells().retain(|_, pending| !moved.iter().any(|range| range.contains(pending.key)));
     }
 
     pub(super) fn is_down(&self, cell: &CellName) -> bool {
-        let is_down = |asked: &Asked| asked.first.elapsed() >= DOWN_AFTER && asked.last.elapsed() < FORGOTTEN_AFTER;
+        let is_down =
+            |pending: &Unanswered| pending.first.elapsed() >= DOWN_AFTER && pending.last.elapsed() < FORGOTTEN_AFTER;
         self.cells().get(cell).is_some_and(is_down)
     }
 
-    fn cells(&self) -> MutexGuard<'_, BTreeMap<CellName, Asked>> {
+    fn cells(&self) -> MutexGuard<'_, BTreeMap<CellName, Unanswered>> {
         self.0.lock().expect("no panic happens under this lock")
     }
 }
@@ -75,51 +76,52 @@ mod tests {
     const KEY: PlacementKey = PlacementKey::new(7);
 
     fn refusal(elsewhere: bool) -> FromHome {
-        let error = HomeError { code: ErrorCode::Unavailable, retry_ms: None, message: String::new(), elsewhere };
-        FromHome::Answered { session: SessionId(1), request: RequestId(1), result: Err(error) }
+        let error =
+            HomeError { code: ErrorCode::Unavailable, retry_ms: None, message: String::new(), is_misrouted: elsewhere };
+        FromHome::Response { session: SessionId(1), request: RequestId(1), result: Err(error) }
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_cell_is_down_from_some_seconds_after_a_command_until_it_decides_one() {
-        let (silences, cell) = (Silences::default(), "c1".parse().unwrap());
+        let (outages, cell) = (OutageDetector::default(), "c1".parse().unwrap());
         for _ in 0..3 {
-            assert!(!silences.is_down(&cell));
-            silences.ask(&cell, KEY);
+            assert!(!outages.is_down(&cell));
+            outages.record_command(&cell, KEY);
             advance(DOWN_AFTER / 3).await;
         }
-        silences.hear(&cell, &refusal(true));
-        assert!(silences.is_down(&cell) && !silences.is_down(&"c2".parse().unwrap()));
-        silences.hear(&cell, &refusal(false));
-        assert!(!silences.is_down(&cell));
+        outages.record_message(&cell, &refusal(true));
+        assert!(outages.is_down(&cell) && !outages.is_down(&"c2".parse().unwrap()));
+        outages.record_message(&cell, &refusal(false));
+        assert!(!outages.is_down(&cell));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_cell_that_waits_for_the_hook_is_not_down() {
-        let (silences, cell) = (Silences::default(), "c1".parse().unwrap());
-        silences.ask(&cell, KEY);
-        silences.hear(&cell, &FromHome::Working { session: SessionId(1) });
+        let (outages, cell) = (OutageDetector::default(), "c1".parse().unwrap());
+        outages.record_command(&cell, KEY);
+        outages.record_message(&cell, &FromHome::Working { session: SessionId(1) });
         advance(DOWN_AFTER).await;
-        assert!(!silences.is_down(&cell));
+        assert!(!outages.is_down(&cell));
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_cell_owes_no_answer_for_a_range_that_has_left() {
-        let (silences, cell) = (Silences::default(), "c1".parse().unwrap());
-        silences.ask(&cell, KEY);
+        let (outages, cell) = (OutageDetector::default(), "c1".parse().unwrap());
+        outages.record_command(&cell, KEY);
         advance(DOWN_AFTER).await;
-        silences.excuse(&["64-128".parse().unwrap()]);
-        assert!(silences.is_down(&cell));
-        silences.excuse(&["0-64".parse().unwrap()]);
-        assert!(!silences.is_down(&cell));
+        outages.clear_moved(&["64-128".parse().unwrap()]);
+        assert!(outages.is_down(&cell));
+        outages.clear_moved(&["0-64".parse().unwrap()]);
+        assert!(!outages.is_down(&cell));
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_answer_that_was_lost_long_ago_does_not_count() {
-        let (silences, cell) = (Silences::default(), "c1".parse().unwrap());
-        silences.ask(&cell, KEY);
+        let (outages, cell) = (OutageDetector::default(), "c1".parse().unwrap());
+        outages.record_command(&cell, KEY);
         advance(FORGOTTEN_AFTER).await;
-        assert!(!silences.is_down(&cell));
-        silences.ask(&cell, KEY);
-        assert!(!silences.is_down(&cell));
+        assert!(!outages.is_down(&cell));
+        outages.record_command(&cell, KEY);
+        assert!(!outages.is_down(&cell));
     }
 }

@@ -9,7 +9,7 @@ const BATCH_BYTES_MAX: usize = 512 << 10;
 
 /// A cell's ranges, addresses and keys. Among descriptors of the same cell, the greatest version wins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Card {
+pub struct Descriptor {
     pub cell: CellName,
     pub incarnation: Incarnation,
     pub version: Version,
@@ -25,7 +25,7 @@ pub struct Card {
     pub is_retired: bool,
 }
 
-impl Card {
+impl Descriptor {
     /// An estimate of the encoded size that errs on the high side. The claims grow with every range that the cell has
     /// owned.
     pub(crate) fn weight(&self) -> usize {
@@ -34,20 +34,20 @@ impl Card {
 }
 
 /// Splits descriptors into batches that each fit into one message, in the same order.
-pub(crate) fn batches(mut cards: &[Card]) -> impl Iterator<Item = &[Card]> {
+pub(crate) fn batches(mut descriptors: &[Descriptor]) -> impl Iterator<Item = &[Descriptor]> {
     std::iter::from_fn(move || {
         let mut bytes = 0;
-        let fits = |card: &&Card| {
-            bytes += card.weight();
+        let fits = |descriptor: &&Descriptor| {
+            bytes += descriptor.weight();
             bytes <= BATCH_BYTES_MAX
         };
-        cards.split_off(..cards.iter().take_while(fits).count().max(1))
+        descriptors.split_off(..descriptors.iter().take_while(fits).count().max(1))
     })
 }
 
 /// Whether a batch is so large that the sender may have left descriptors for the next one.
-pub(super) fn is_large_batch(cards: &[Card]) -> bool {
-    cards.iter().map(Card::weight).sum::<usize>() > BATCH_BYTES_MAX / 2
+pub(super) fn is_large_batch(descriptors: &[Descriptor]) -> bool {
+    descriptors.iter().map(Descriptor::weight).sum::<usize>() > BATCH_BYTES_MAX / 2
 }
 
 /// The first number holds the cell's era in its upper half and the leader's Raft term in its lower half. The second
@@ -83,7 +83,7 @@ pub struct PublicKey {
 }
 
 #[cfg(test)]
-impl Card {
+impl Descriptor {
     /// The first descriptor of the cell with this number, which owns nothing.
     pub(crate) fn example(number: usize) -> Self {
         let cell: CellName = format!("c{number}").parse().unwrap();
@@ -116,10 +116,10 @@ mod tests {
     }
 
     #[test]
-    fn cards_of_cells_that_have_had_many_ranges_still_fit_into_messages() {
+    fn descriptors_of_cells_that_have_had_many_ranges_still_fit_into_messages() {
         let cell: CellName = "c100000".parse().unwrap();
         let range: KeyRange = "8000000000000000-f000000000000000".parse().unwrap();
-        let card = Card {
+        let descriptor = Descriptor {
             incarnation: Incarnation::new(1),
             version: Version(1, 1),
             leader: ReplicaName::in_cell(&cell, 0),
@@ -129,9 +129,11 @@ mod tests {
             keys: Vec::new(),
             is_retired: false,
         };
-        let cards = vec![card; 1_000];
-        let len = |cards: &[Card]| postcard::to_stdvec(cards).unwrap().len();
-        assert!(len(&cards) > PEER_FRAME_LEN_MAX && batches(&cards).all(|batch| len(batch) < BATCH_BYTES_MAX));
-        assert_eq!(batches(&cards).map(<[Card]>::len).sum::<usize>(), cards.len());
+        let descriptors = vec![descriptor; 1_000];
+        let len = |descriptors: &[Descriptor]| postcard::to_stdvec(descriptors).unwrap().len();
+        assert!(
+            len(&descriptors) > PEER_FRAME_LEN_MAX && batches(&descriptors).all(|batch| len(batch) < BATCH_BYTES_MAX)
+        );
+        assert_eq!(batches(&descriptors).map(<[Descriptor]>::len).sum::<usize>(), descriptors.len());
     }
 }

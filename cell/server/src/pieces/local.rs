@@ -29,7 +29,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// The pause after each piece, which limits the check to about 100 MB per second.
 const CHECK_PAUSE: Duration = Duration::from_millis(10);
 
-pub(super) struct Shelf {
+pub(super) struct LocalPieces {
     volume: Arc<dyn Volume>,
     /// The result of the last read of each file. The lock also covers opening, renaming and removing, because opening a
     /// file creates it.
@@ -38,7 +38,7 @@ pub(super) struct Shelf {
     last_partial: Mutex<Option<u64>>,
 }
 
-impl Shelf {
+impl LocalPieces {
     pub(super) fn new(volume: Arc<dyn Volume>) -> Self {
         Self { volume, headers: Mutex::default(), last_partial: Mutex::default() }
     }
@@ -72,16 +72,16 @@ impl Shelf {
             drop(headers);
             (read(&*file, PIECE_LEN_MAX).map_err(failed)?, before)
         };
-        let found = Header::verify(object, &piece);
+        let header = Header::verify(object, &piece);
         let mut headers = self.headers();
         // Otherwise the piece was replaced or deleted meanwhile.
         if headers.get(object) == before.as_ref() {
-            if let Err(defect) = &found
+            if let Err(defect) = &header
                 && before.is_none_or(|before| before.is_ok())
             {
                 tracing::warn!(object, %defect, "a piece of another cell's backup is damaged; that cell will write a new base");
             }
-            headers.insert(object.to_owned(), found);
+            headers.insert(object.to_owned(), header);
         }
         Ok(piece.into())
     }
@@ -118,8 +118,8 @@ impl Shelf {
     pub(super) async fn check_daily(self: Arc<Self>) {
         sleep(FIRST_CHECK_AFTER).await;
         loop {
-            let shelf = self.clone();
-            match run_blocking(move || shelf.objects()).await {
+            let local = self.clone();
+            match run_blocking(move || local.objects()).await {
                 Ok(objects) => self.check(objects).await,
                 Err(error) => tracing::warn!(%error, "failed to list the pieces on this volume"),
             }
@@ -129,12 +129,12 @@ impl Shelf {
 
     async fn check(self: &Arc<Self>, objects: Vec<String>) {
         for object in objects {
-            let shelf = self.clone();
-            run_blocking(move || match shelf.get(&object) {
+            let local = self.clone();
+            run_blocking(move || match local.get(&object) {
                 Ok(_) | Err(Cause::NotFound) => {}
                 Err(error) => {
                     tracing::warn!(object, %error, "failed to read a piece of another cell's backup");
-                    shelf.headers().insert(object, Err(Defect::Content));
+                    local.headers().insert(object, Err(Defect::Content));
                 }
             })
             .await;
@@ -148,8 +148,8 @@ impl Shelf {
 
     fn header(&self, object: &str) -> Result<Result<Header, Defect>, Cause> {
         let mut headers = self.headers();
-        if let Some(known) = headers.get(object) {
-            return Ok(known.clone());
+        if let Some(cached) = headers.get(object) {
+            return Ok(cached.clone());
         }
         let start = read(&*self.open(object)?, HEADER_LEN_MAX).map_err(failed)?;
         Ok(headers.entry(object.to_owned()).or_insert(Header::read(object, &start)).clone())
@@ -242,8 +242,8 @@ mod tests {
         }
     }
 
-    fn shelf(folder: &Path, percent_used: u64) -> Arc<Shelf> {
-        Arc::new(Shelf::new(Arc::new(Filled(FolderVolume::open(folder).unwrap(), percent_used))))
+    fn local(folder: &Path, percent_used: u64) -> Arc<LocalPieces> {
+        Arc::new(LocalPieces::new(Arc::new(Filled(FolderVolume::open(folder).unwrap(), percent_used))))
     }
 
     fn piece(object: &str) -> Bytes {
@@ -254,16 +254,16 @@ mod tests {
     fn pieces_outlast_a_restart_and_are_listed_in_pages() {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("partial-piece.7"), "left by a crash").unwrap();
-        let first = shelf(folder.path(), 10);
+        let first = local(folder.path(), 10);
         ["c1/b", "c1/a", "c1/c", "c1/d", "c2/a"]
             .into_iter()
             .for_each(|object| first.put(object, &piece(object)).unwrap());
         first.delete("c1/b").unwrap();
         drop(first);
 
-        let shelf = shelf(folder.path(), 10);
+        let local = local(folder.path(), 10);
         let page = |after| {
-            let (pieces, next) = shelf.list("c1/", after, 2).unwrap();
+            let (pieces, next) = local.list("c1/", after, 2).unwrap();
             (
                 pieces.into_iter().filter(|piece| piece.header.is_ok()).map(|piece| piece.object).collect::<Vec<_>>(),
                 next,
@@ -271,25 +271,25 @@ mod tests {
         };
         assert_eq!(page(""), (vec!["c1/a".into(), "c1/c".into()], Some("c1/c".into())));
         assert_eq!(page("c1/c"), (vec!["c1/d".into()], None));
-        assert_eq!([shelf.get("c1/a"), shelf.get("c1/b")], [Ok(piece("c1/a")), Err(Cause::NotFound)]);
-        assert_eq!(shelf.volume.list().unwrap().len(), 4, "no partial file is left, and reading creates none");
+        assert_eq!([local.get("c1/a"), local.get("c1/b")], [Ok(piece("c1/a")), Err(Cause::NotFound)]);
+        assert_eq!(local.volume.list().unwrap().len(), 4, "no partial file is left, and reading creates none");
     }
 
     #[test]
     fn a_nearly_full_volume_and_a_path_are_refused() {
         let folder = tempfile::tempdir().unwrap();
-        assert!(matches!(shelf(folder.path(), 100).put("c1/a", &piece("c1/a")), Err(Cause::Full(_))));
-        assert!(matches!(shelf(folder.path(), 10).put("../a", b""), Err(Cause::Invalid(_))));
+        assert!(matches!(local(folder.path(), 100).put("c1/a", &piece("c1/a")), Err(Cause::Full(_))));
+        assert!(matches!(local(folder.path(), 10).put("../a", b""), Err(Cause::Invalid(_))));
     }
 
     #[tokio::test]
     async fn the_check_finds_a_flipped_byte_and_listings_then_report_it() {
         let folder = tempfile::tempdir().unwrap();
-        let (shelf, mut bytes) = (shelf(folder.path(), 10), piece("c1/a").to_vec());
-        shelf.put("c1/a", &bytes).unwrap();
+        let (local, mut bytes) = (local(folder.path(), 10), piece("c1/a").to_vec());
+        local.put("c1/a", &bytes).unwrap();
         *bytes.last_mut().unwrap() ^= 1;
         std::fs::write(folder.path().join("piece.c1+a"), bytes).unwrap();
-        shelf.check(shelf.objects().unwrap()).await;
-        assert_eq!(shelf.list("", "", 9).unwrap().0[0].header, Err(Defect::Content));
+        local.check(local.objects().unwrap()).await;
+        assert_eq!(local.list("", "", 9).unwrap().0[0].header, Err(Defect::Content));
     }
 }

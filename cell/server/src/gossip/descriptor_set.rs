@@ -11,13 +11,13 @@ use cell_types::{CellName, Claim, Directory, Incarnation, KeyRange, Level, Place
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::card::{Card, PublicKey, Version};
+use super::descriptor::{Descriptor, PublicKey, Version};
 use super::index::{Buckets, Hash, Index};
-use super::marks::{Mark, Marks};
+use super::marks::{CommitMark, CommitMarks};
 
 /// A new leader sends its descriptor on every link once it has applied its predecessor's entries, which takes a second
 /// on a busy machine.
-pub(super) const TOLD_WITHIN: Duration = Duration::from_secs(3);
+pub(super) const ANNOUNCED_WITHIN: Duration = Duration::from_secs(3);
 
 /// Called with the ranges whose owner has changed, as soon as that is known. It must not block.
 type Listener = Arc<dyn Fn(&[KeyRange]) + Send + Sync>;
@@ -25,13 +25,13 @@ type Listener = Arc<dyn Fn(&[KeyRange]) + Send + Sync>;
 /// The descriptors by cell, and the directory that follows from their claims. A stale entry is harmless, because cells
 /// check ownership.
 #[derive(Default)]
-pub struct Board {
-    known: RwLock<Known>,
-    pub(super) marks: Marks,
+pub struct DescriptorSet {
+    inner: RwLock<Inner>,
+    pub(super) marks: CommitMarks,
     listeners: Mutex<Vec<Listener>>,
     changes: watch::Sender<u64>,
     moves: watch::Sender<u64>,
-    stays: watch::Sender<u64>,
+    epoch_bumps: watch::Sender<u64>,
     /// Increments whenever a cell has a newer leader.
     elections: watch::Sender<u64>,
     /// Increments whenever a cell's keys change.
@@ -41,34 +41,34 @@ pub struct Board {
 }
 
 #[derive(Default)]
-struct Known {
-    cards: BTreeMap<CellName, Card>,
+struct Inner {
+    descriptors: BTreeMap<CellName, Descriptor>,
     index: Index,
     directory: Directory,
     /// Cells that have gained a range and have no descriptor. They may have lost the range since.
-    unheard: BTreeSet<CellName>,
+    undiscovered: BTreeSet<CellName>,
 }
 
-impl Known {
+impl Inner {
     /// Whether this claim keeps the range's owner and raises its epoch.
-    fn stays_by(&self, claim: &Claim) -> bool {
+    fn is_epoch_bump(&self, claim: &Claim) -> bool {
         self.directory.owner(claim.range.start()).is_some_and(|(cell, at)| *cell == claim.cell && at < claim.epoch)
     }
 }
 
 /// A replica that a caller presumes to be the leader of its cell.
 #[derive(Debug)]
-pub(crate) struct Lead {
+pub(crate) struct PresumedLeader {
     cell: CellName,
     replica: ReplicaName,
     /// The leadership version of the cell's descriptor at that time, which may name an earlier leader.
     leadership: Version,
 }
 
-impl Board {
+impl DescriptorSet {
     /// The owner of a key, as far as it is known.
     pub fn owner(&self, key: PlacementKey) -> Option<CellName> {
-        self.known().directory.owner(key).map(|(cell, _)| cell.clone())
+        self.inner().directory.owner(key).map(|(cell, _)| cell.clone())
     }
 
     /// Announces that a range of this cell is about to move to `cell`.
@@ -83,11 +83,11 @@ impl Board {
     }
 
     pub fn owns(&self, cell: &CellName, key: PlacementKey) -> bool {
-        self.known().directory.owner(key).is_some_and(|(owner, _)| owner == cell)
+        self.inner().directory.owner(key).is_some_and(|(owner, _)| owner == cell)
     }
 
     pub fn ranges_of(&self, cell: &CellName) -> Vec<KeyRange> {
-        self.known().directory.ranges_of(cell).collect()
+        self.inner().directory.ranges_of(cell).collect()
     }
 
     /// The cells that own all or part of a range at a later epoch than this claim. The claim's own cell may be among
@@ -97,52 +97,59 @@ impl Board {
     }
 
     /// The claims of other cells that supersede this claim.
-    pub fn rivals(&self, claim: &Claim) -> Vec<Claim> {
+    pub fn superseding_claims(&self, claim: &Claim) -> Vec<Claim> {
         self.later(claim).into_iter().filter(|other| other.cell != claim.cell).collect()
     }
 
     /// Whether another cell's claim supersedes this claim.
-    pub fn contests(&self, claim: &Claim) -> bool {
-        !self.rivals(claim).is_empty()
+    pub fn is_superseded(&self, claim: &Claim) -> bool {
+        !self.superseding_claims(claim).is_empty()
     }
 
     fn later(&self, claim: &Claim) -> Vec<Claim> {
-        let known = self.known();
+        let inner = self.inner();
         // The fast path: usually there is no later claim.
-        if known.directory.highest_epoch(claim.range) <= Some(claim.epoch) {
+        if inner.directory.highest_epoch(claim.range) <= Some(claim.epoch) {
             return Vec::new();
         }
-        known.directory.overlapping(claim.range).filter(|other| other.epoch > claim.epoch).collect()
+        inner.directory.overlapping(claim.range).filter(|other| other.epoch > claim.epoch).collect()
     }
 
     /// The replica of a cell to contact, and the cell's incarnation. The last known leader comes first, then the others
     /// in turn.
     pub fn replica(&self, cell: &CellName, attempt: usize) -> Option<(ReplicaName, Incarnation)> {
-        let known = self.known();
-        let card = known.cards.get(cell)?;
-        let others = card.replicas.iter().map(|(replica, _)| replica).filter(|replica| **replica != card.leader);
-        let mut all = std::iter::once(&card.leader).chain(others);
-        let place = attempt % card.replicas.len().max(1);
-        Some((all.nth(place)?.clone(), card.incarnation))
+        let inner = self.inner();
+        let descriptor = inner.descriptors.get(cell)?;
+        let others =
+            descriptor.replicas.iter().map(|(replica, _)| replica).filter(|replica| **replica != descriptor.leader);
+        let mut all = std::iter::once(&descriptor.leader).chain(others);
+        let index = attempt % descriptor.replicas.len().max(1);
+        Some((all.nth(index)?.clone(), descriptor.incarnation))
     }
 
     /// Starts to presume that this replica is its cell's leader.
-    pub(crate) fn lead(&self, cell: &CellName, replica: &ReplicaName) -> Lead {
-        let leadership = self.known().cards.get(cell).map_or_else(Version::default, |card| card.version.leadership());
-        Lead { cell: cell.clone(), replica: replica.clone(), leadership }
+    pub(crate) fn presume_leader(&self, cell: &CellName, replica: &ReplicaName) -> PresumedLeader {
+        let leadership = self
+            .inner()
+            .descriptors
+            .get(cell)
+            .map_or_else(Version::default, |descriptor| descriptor.version.leadership());
+        PresumedLeader { cell: cell.clone(), replica: replica.clone(), leadership }
     }
 
     /// Whether another leader has become known since.
-    pub(crate) fn is_replaced(&self, lead: &Lead) -> bool {
-        let is_of_later = |card: &Card| card.version.leadership() > lead.leadership && card.leader != lead.replica;
-        self.known().cards.get(&lead.cell).is_some_and(is_of_later)
+    pub(crate) fn is_replaced(&self, presumed: &PresumedLeader) -> bool {
+        let is_from_later_leader = |descriptor: &Descriptor| {
+            descriptor.version.leadership() > presumed.leadership && descriptor.leader != presumed.replica
+        };
+        self.inner().descriptors.get(&presumed.cell).is_some_and(is_from_later_leader)
     }
 
     /// Waits until another leader is known. A leader that hangs or loses its machine closes no connection, so this is
     /// faster than any timeout.
-    pub(crate) async fn replaced(&self, lead: &Lead) {
+    pub(crate) async fn replaced(&self, presumed: &PresumedLeader) {
         let mut changes = self.elections.subscribe();
-        while !self.is_replaced(lead) {
+        while !self.is_replaced(presumed) {
             changes.changed().await.expect("the board outlives this call");
         }
     }
@@ -150,10 +157,12 @@ impl Board {
     /// Waits until it is certain that a replica that was contacted instead of the known leader is not a newer leader,
     /// which would have sent its descriptor by then. A leader that was deposed during a partition claims to lead for as
     /// long as the partition lasts.
-    pub(crate) async fn disowned(&self, lead: &Lead) {
-        let is_another = || self.known().cards.get(&lead.cell).is_some_and(|card| card.leader != lead.replica);
+    pub(crate) async fn proven_stale(&self, presumed: &PresumedLeader) {
+        let is_another = || {
+            self.inner().descriptors.get(&presumed.cell).is_some_and(|descriptor| descriptor.leader != presumed.replica)
+        };
         if is_another() {
-            sleep(TOLD_WITHIN).await;
+            sleep(ANNOUNCED_WITHIN).await;
             if is_another() {
                 return;
             }
@@ -162,32 +171,32 @@ impl Board {
     }
 
     /// Waits until a newer leadership is known, even one of the same replica.
-    pub(crate) async fn led_anew(&self, lead: &Lead) {
+    pub(crate) async fn next_leadership(&self, presumed: &PresumedLeader) {
         let mut changes = self.elections.subscribe();
-        while self.lead(&lead.cell, &lead.replica).leadership <= lead.leadership {
+        while self.presume_leader(&presumed.cell, &presumed.replica).leadership <= presumed.leadership {
             changes.changed().await.expect("the board outlives this call");
         }
     }
 
     /// Whether the cell is decommissioned. It then owns nothing, and only reports where its ranges have moved.
-    pub fn has_ended(&self, cell: &CellName) -> bool {
-        self.known().cards.get(cell).is_some_and(|card| card.is_retired)
+    pub fn is_decommissioned(&self, cell: &CellName) -> bool {
+        self.inner().descriptors.get(cell).is_some_and(|descriptor| descriptor.is_retired)
     }
 
     /// Whether a descriptor of the cell is known, including that of a decommissioned cell.
     pub fn knows(&self, cell: &CellName) -> bool {
-        self.known().cards.contains_key(cell)
+        self.inner().descriptors.contains_key(cell)
     }
 
     /// Cells that own a range but have no descriptor. After a start, the replicated state names cells before their
     /// descriptors arrive.
-    pub fn unheard_owners(&self) -> BTreeSet<CellName> {
-        let known = self.known();
-        known.unheard.iter().filter(|cell| known.directory.ranges_of(cell).next().is_some()).cloned().collect()
+    pub fn undiscovered_owners(&self) -> BTreeSet<CellName> {
+        let inner = self.inner();
+        inner.undiscovered.iter().filter(|cell| inner.directory.ranges_of(cell).next().is_some()).cloned().collect()
     }
 
     /// Waits until the cell has a descriptor, or owns no range.
-    pub async fn hears_of(&self, cell: &CellName) {
+    pub async fn discovered(&self, cell: &CellName) {
         let mut changes = self.changes();
         while !self.knows(cell) && !self.ranges_of(cell).is_empty() {
             changes.changed().await.expect("the board outlives this call");
@@ -195,93 +204,104 @@ impl Board {
     }
 
     pub fn cells(&self) -> Vec<CellName> {
-        self.known().cards.values().filter(|card| !card.is_retired).map(|card| card.cell.clone()).collect()
+        self.inner()
+            .descriptors
+            .values()
+            .filter(|descriptor| !descriptor.is_retired)
+            .map(|descriptor| descriptor.cell.clone())
+            .collect()
     }
 
     /// The public keys of all cells except one.
-    pub fn keys(&self, but: &CellName) -> Vec<PublicKey> {
-        let known = self.known();
-        let cards = known.cards.values().filter(|card| card.cell != *but);
-        cards.flat_map(|card| card.keys.iter().copied()).collect()
+    pub fn keys(&self, except: &CellName) -> Vec<PublicKey> {
+        let inner = self.inner();
+        let descriptors = inner.descriptors.values().filter(|descriptor| descriptor.cell != *except);
+        descriptors.flat_map(|descriptor| descriptor.keys.iter().copied()).collect()
     }
 
     /// The number of known cells, including decommissioned ones.
     pub fn count(&self) -> usize {
-        self.known().cards.len()
+        self.inner().descriptors.len()
     }
 
     /// Every replica of every known cell, and whether its cell is decommissioned.
     pub(crate) fn replicas(&self) -> Vec<(CellName, ReplicaName, bool)> {
-        let of = |card: &Card| -> Vec<_> {
-            card.replicas.iter().map(|(replica, _)| (card.cell.clone(), replica.clone(), card.is_retired)).collect()
+        let of = |descriptor: &Descriptor| -> Vec<_> {
+            descriptor
+                .replicas
+                .iter()
+                .map(|(replica, _)| (descriptor.cell.clone(), replica.clone(), descriptor.is_retired))
+                .collect()
         };
-        self.known().cards.values().flat_map(of).collect()
+        self.inner().descriptors.values().flat_map(of).collect()
     }
 
-    pub fn card(&self, cell: &CellName) -> Option<Card> {
-        self.known().cards.get(cell).cloned()
+    pub fn get(&self, cell: &CellName) -> Option<Descriptor> {
+        self.inner().descriptors.get(cell).cloned()
     }
 
     pub fn versions(&self) -> Vec<(CellName, Version)> {
-        self.known().cards.iter().map(|(cell, card)| (cell.clone(), card.version)).collect()
+        self.inner().descriptors.iter().map(|(cell, descriptor)| (cell.clone(), descriptor.version)).collect()
     }
 
     /// The descriptors that a process with these versions lacks, with decommissioned cells last.
-    pub fn newer_than(&self, versions: &[(CellName, Version)]) -> Vec<Card> {
-        newer(self.known().cards.values(), versions)
+    pub fn newer_than(&self, versions: &[(CellName, Version)]) -> Vec<Descriptor> {
+        newer(self.inner().descriptors.values(), versions)
     }
 
     /// Like [`Self::newer_than`], within some buckets.
-    pub(super) fn newer_in(&self, buckets: Buckets, versions: &[(CellName, Version)]) -> Vec<Card> {
-        let known = self.known();
-        newer(known.index.versions(buckets).map(|(cell, _)| &known.cards[cell]), versions)
+    pub(super) fn newer_in(&self, buckets: Buckets, versions: &[(CellName, Version)]) -> Vec<Descriptor> {
+        let inner = self.inner();
+        newer(inner.index.versions(buckets).map(|(cell, _)| &inner.descriptors[cell]), versions)
     }
 
     /// The cells for which this set lacks the listed version.
     pub(super) fn older_than(&self, versions: Vec<(CellName, Version)>) -> Vec<CellName> {
-        let known = self.known();
-        let is_lacking = |(cell, version): &(_, _)| known.cards.get(cell).is_none_or(|card| card.version < *version);
+        let inner = self.inner();
+        let is_lacking = |(cell, version): &(_, _)| {
+            inner.descriptors.get(cell).is_none_or(|descriptor| descriptor.version < *version)
+        };
         versions.into_iter().filter(is_lacking).map(|(cell, _)| cell).collect()
     }
 
     /// The descriptors that have changed since the last call with this counter, which starts at zero. Decommissioned
     /// cells come last.
-    pub fn news_since(&self, seen: &mut u64) -> Vec<Card> {
-        let known = self.known();
-        let changed = known.index.changed_after(std::mem::replace(seen, known.index.last_change()));
-        newer(changed.collect::<BTreeSet<_>>().into_iter().map(|cell| &known.cards[cell]), &[])
+    pub fn changed_since(&self, seen: &mut u64) -> Vec<Descriptor> {
+        let inner = self.inner();
+        let changed = inner.index.changed_after(std::mem::replace(seen, inner.index.last_change()));
+        newer(changed.collect::<BTreeSet<_>>().into_iter().map(|cell| &inner.descriptors[cell]), &[])
     }
 
     /// Equal for two sets that have the same versions of all descriptors.
     pub fn digest(&self) -> u64 {
-        self.known().index.digest()
+        self.inner().index.digest()
     }
 
     pub(super) fn hashes(&self) -> Vec<Hash> {
-        self.known().index.hashes()
+        self.inner().index.hashes()
     }
 
     /// The buckets in which another set's [`Self::hashes`] differ, and this set's versions in them.
     pub(super) fn differences(&self, theirs: &[Hash]) -> (Buckets, Vec<(CellName, Version)>) {
-        let known = self.known();
-        let buckets = known.index.differing(theirs);
-        (buckets, known.index.versions(buckets).map(|(cell, version)| (cell.clone(), version)).collect())
+        let inner = self.inner();
+        let buckets = inner.index.differing(theirs);
+        (buckets, inner.index.versions(buckets).map(|(cell, version)| (cell.clone(), version)).collect())
     }
 
     /// The number of cells that are not decommissioned.
-    pub(super) fn living(&self) -> usize {
-        self.known().index.living()
+    pub(super) fn active_count(&self) -> usize {
+        self.inner().index.active_count()
     }
 
     /// The number of cells other than `own` that are not decommissioned.
     pub(super) fn others(&self, own: &CellName) -> usize {
-        self.known().index.others(own)
+        self.inner().index.others(own)
     }
 
     /// The `nth` of the other active cells, in an order that differs from cell to cell and changes little when cells
     /// are added or removed.
     pub(super) fn other(&self, own: &CellName, nth: usize) -> Option<CellName> {
-        self.known().index.successor(own, nth).cloned()
+        self.inner().index.successor(own, nth).cloned()
     }
 
     /// The first `count` of the other active cells, or all if there are fewer.
@@ -295,27 +315,27 @@ impl Board {
     }
 
     /// The level only rises.
-    pub fn note_level(&self, level: Level) {
+    pub fn raise_level(&self, level: Level) {
         self.level.fetch_max(level.get(), Ordering::Relaxed);
     }
 
     /// How far a cell's log is known to be committed.
-    pub fn mark(&self, cell: &CellName) -> Option<Mark> {
+    pub fn mark(&self, cell: &CellName) -> Option<CommitMark> {
         self.marks.of(cell)
     }
 
     /// Publishes the mark of a cell's leader, which has `checked` the known mark against its log. It has no effect
     /// until the marks of other cells have been received.
-    pub fn publish_mark(&self, cell: &CellName, checked: Option<Mark>, mark: Mark) {
+    pub fn publish_mark(&self, cell: &CellName, checked: Option<CommitMark>, mark: CommitMark) {
         self.marks.publish(cell, checked, mark);
     }
 
     /// The owners of these ranges, in as many claims as necessary.
     pub fn claims(&self, ranges: &[KeyRange]) -> Vec<Claim> {
-        let known = self.known();
+        let inner = self.inner();
         let inside = |range: KeyRange| {
             let cut = move |claim: Claim| Some(Claim { range: claim.range.intersection(range)?, ..claim });
-            known.directory.overlapping(range).filter_map(cut)
+            inner.directory.overlapping(range).filter_map(cut)
         };
         let mut claims: Vec<_> = ranges.iter().copied().flat_map(inside).collect();
         claims.sort_by_key(|claim| claim.range.start());
@@ -324,34 +344,34 @@ impl Board {
 
     /// The owners of these keys: one claim for each whole range that contains any.
     pub(crate) fn claims_of(&self, keys: impl Iterator<Item = PlacementKey>) -> Vec<Claim> {
-        let known = self.known();
-        let by_start = keys.filter_map(|key| known.directory.claim(key)).map(|claim| (claim.range.start(), claim));
+        let inner = self.inner();
+        let by_start = keys.filter_map(|key| inner.directory.claim(key)).map(|claim| (claim.range.start(), claim));
         by_start.collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
     /// Merges descriptors into the set. Returns those that were new.
-    pub fn take_cards(&self, cards: Vec<Card>) -> Vec<Card> {
-        let (mut news, mut moved) = (Vec::new(), Vec::new());
+    pub fn merge_descriptors(&self, descriptors: Vec<Descriptor>) -> Vec<Descriptor> {
+        let (mut added, mut moved) = (Vec::new(), Vec::new());
         let (mut has_election, mut has_other_keys) = (false, false);
         {
-            let mut known = self.known.write().expect("no panic happens under this lock");
-            for card in cards {
-                if known.cards.get(&card.cell).is_some_and(|before| before.version >= card.version) {
+            let mut inner = self.inner.write().expect("no panic happens under this lock");
+            for descriptor in descriptors {
+                if inner.descriptors.get(&descriptor.cell).is_some_and(|before| before.version >= descriptor.version) {
                     continue;
                 }
-                moved.extend(card.claims.iter().flat_map(|claim| self.merge(&mut known, claim)));
-                known.index.insert(&card);
-                known.unheard.remove(&card.cell);
-                let before = known.cards.insert(card.cell.clone(), card.clone());
+                moved.extend(descriptor.claims.iter().flat_map(|claim| self.merge(&mut inner, claim)));
+                inner.index.insert(&descriptor);
+                inner.undiscovered.remove(&descriptor.cell);
+                let before = inner.descriptors.insert(descriptor.cell.clone(), descriptor.clone());
                 has_election |= before.as_ref().is_none_or(|before| {
-                    before.version.leadership() != card.version.leadership() || before.leader != card.leader
+                    before.version.leadership() != descriptor.version.leadership() || before.leader != descriptor.leader
                 });
-                has_other_keys |= before.map(|before| before.keys).unwrap_or_default() != card.keys;
-                news.push(card);
+                has_other_keys |= before.map(|before| before.keys).unwrap_or_default() != descriptor.keys;
+                added.push(descriptor);
             }
         }
-        if !news.is_empty() {
-            self.tell(&moved);
+        if !added.is_empty() {
+            self.notify(&moved);
         }
         if has_election {
             self.elections.send_modify(|count| *count += 1);
@@ -359,17 +379,17 @@ impl Board {
         if has_other_keys {
             self.key_changes.send_modify(|count| *count += 1);
         }
-        news
+        added
     }
 
     /// Merges claims from any source. Returns true if they change the owner of a range.
-    pub fn take_claims(&self, claims: &[Claim]) -> bool {
+    pub fn merge_claims(&self, claims: &[Claim]) -> bool {
         let moved: Vec<_> = {
-            let mut known = self.known.write().expect("no panic happens under this lock");
-            claims.iter().flat_map(|claim| self.merge(&mut known, claim)).collect()
+            let mut inner = self.inner.write().expect("no panic happens under this lock");
+            claims.iter().flat_map(|claim| self.merge(&mut inner, claim)).collect()
         };
         if !moved.is_empty() {
-            self.tell(&moved);
+            self.notify(&moved);
         }
         !moved.is_empty()
     }
@@ -389,27 +409,27 @@ impl Board {
     }
 
     /// Increments whenever a range keeps its owner at a later epoch, after an aborted move or a merge.
-    pub fn stays(&self) -> watch::Receiver<u64> {
-        self.stays.subscribe()
+    pub fn epoch_bumps(&self) -> watch::Receiver<u64> {
+        self.epoch_bumps.subscribe()
     }
 
     /// Returns the ranges whose owner this claim changes.
-    fn merge(&self, known: &mut Known, claim: &Claim) -> Vec<KeyRange> {
-        if known.stays_by(claim) {
-            self.stays.send_modify(|stays| *stays += 1);
+    fn merge(&self, inner: &mut Inner, claim: &Claim) -> Vec<KeyRange> {
+        if inner.is_epoch_bump(claim) {
+            self.epoch_bumps.send_modify(|epoch_bumps| *epoch_bumps += 1);
         }
         let moved = if is_planted(Planted::DirectoryTakesLowerEpoch) {
-            known.directory.overwrite(claim)
+            inner.directory.overwrite(claim)
         } else {
-            known.directory.merge(claim)
+            inner.directory.merge(claim)
         };
-        if !moved.is_empty() && !known.cards.contains_key(&claim.cell) {
-            known.unheard.insert(claim.cell.clone());
+        if !moved.is_empty() && !inner.descriptors.contains_key(&claim.cell) {
+            inner.undiscovered.insert(claim.cell.clone());
         }
         moved
     }
 
-    fn tell(&self, moved: &[KeyRange]) {
+    fn notify(&self, moved: &[KeyRange]) {
         let listeners = self.listeners.lock().expect("no panic happens under this lock").clone();
         if !moved.is_empty() {
             listeners.iter().for_each(|listener| listener(moved));
@@ -418,16 +438,17 @@ impl Board {
         self.changes.send_modify(|changes| *changes += 1);
     }
 
-    fn known(&self) -> RwLockReadGuard<'_, Known> {
-        self.known.read().expect("no panic happens under this lock")
+    fn inner(&self) -> RwLockReadGuard<'_, Inner> {
+        self.inner.read().expect("no panic happens under this lock")
     }
 }
 
 /// The descriptors that a process with these versions lacks, with decommissioned cells last.
-fn newer<'a>(cards: impl Iterator<Item = &'a Card>, versions: &[(CellName, Version)]) -> Vec<Card> {
+fn newer<'a>(descriptors: impl Iterator<Item = &'a Descriptor>, versions: &[(CellName, Version)]) -> Vec<Descriptor> {
     let theirs: BTreeMap<_, _> = versions.iter().map(|(cell, version)| (cell, *version)).collect();
-    let is_newer = |card: &&Card| theirs.get(&card.cell).is_none_or(|version| *version < card.version);
-    let mut cards: Vec<Card> = cards.filter(is_newer).cloned().collect();
-    cards.sort_by_key(|card| card.is_retired);
-    cards
+    let is_newer =
+        |descriptor: &&Descriptor| theirs.get(&descriptor.cell).is_none_or(|version| *version < descriptor.version);
+    let mut descriptors: Vec<Descriptor> = descriptors.filter(is_newer).cloned().collect();
+    descriptors.sort_by_key(|descriptor| descriptor.is_retired);
+    descriptors
 }

@@ -5,7 +5,7 @@ use cell_types::{PushRegistration, Timestamp};
 use futures_util::future::BoxFuture;
 
 /// Sends notifications to devices.
-pub trait Carrier: Send + Sync + 'static {
+pub trait PushTransport: Send + Sync + 'static {
     /// Checks whether this registration could ever reach a device.
     ///
     /// # Errors
@@ -37,7 +37,7 @@ pub trait Carrier: Send + Sync + 'static {
     }
 }
 
-impl Carrier for Pusher {
+impl PushTransport for Pusher {
     fn check(&self, registration: &PushRegistration) -> Result<(), String> {
         self.accepts(&address(registration)?).map_err(|error| error.to_string())
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_core::record::TakeBack;
+use cell_core::record::AbortMove;
 use cell_core::transfer::Outgoing;
 use cell_core::{Command, State};
 use cell_types::Attempt;
@@ -21,18 +21,18 @@ use crate::home::Home;
 const SATURATED: Duration = Duration::from_millis(30);
 
 #[derive(Clone)]
-pub(super) struct Tools {
+pub(super) struct MoverContext {
     pub(super) caller: Caller,
     pub(super) home: Arc<Home>,
     pub(super) progress: Arc<Progress>,
     pub(super) rate: MoveRate,
 }
 
-impl Tools {
+impl MoverContext {
     /// Reports how long this task waited to be scheduled.
-    pub(super) fn note_turn(&self, waited: Duration) {
+    pub(super) fn report_wait(&self, waited: Duration) {
         if waited > SATURATED {
-            self.caller.replica.make_way();
+            self.caller.replica.shrink_entries();
         }
     }
 
@@ -57,9 +57,9 @@ impl Tools {
 
     /// Aborts the move. A frozen range is only kept if it `is_refused` by its target. If the proposal fails, the next
     /// leader handles the move.
-    pub(super) async fn take_back(&self, attempt: Attempt, is_refused: bool) {
-        self.home.expect_thaw();
-        if let Err(error) = self.caller.replica.propose(Command::TakeBack(TakeBack { attempt, is_refused })).await {
+    pub(super) async fn abort(&self, attempt: Attempt, is_refused: bool) {
+        self.home.expect_unfreeze();
+        if let Err(error) = self.caller.replica.propose(Command::AbortMove(AbortMove { attempt, is_refused })).await {
             tracing::debug!(%error, "failed to roll back a range move");
         }
     }

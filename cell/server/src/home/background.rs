@@ -11,7 +11,7 @@ use cell_types::{DeviceId, KeyRange, PlacementKey, Useq, UserId, UserKey};
 use tokio::task::yield_now;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
-use super::keyring::Keys;
+use super::keyring::KeyGenerator;
 use super::leaving::is_within;
 use super::service::Home;
 use crate::application::Subscription;
@@ -20,7 +20,7 @@ use crate::vital;
 
 /// The interval between checks for expired messages. In an otherwise idle cell, a body stays visible for at most this
 /// long after its expiry. A check costs nothing if no message is about to expire.
-const END_PERIOD: Duration = Duration::from_millis(250);
+const EXPIRY_PERIOD: Duration = Duration::from_millis(250);
 
 /// The most devices whose partly applied acks continue in one further entry. Each takes about a millisecond in `apply`.
 const LONG_ACKS_MAX: usize = 8;
@@ -50,14 +50,14 @@ impl Host for Home {
         self.is_idle()
     }
 
-    fn go_on_with(&self, acks: Vec<DeviceAck>) {
-        if self.leads() {
-            self.lock().acks.put_back(acks);
+    fn requeue_acks(&self, acks: Vec<DeviceAck>) {
+        if self.is_leader() {
+            self.lock().acks.requeue(acks);
         }
     }
 
-    fn copy_differs(&self) {
-        self.meters.copy_differs();
+    fn report_copy_mismatch(&self) {
+        self.meters.count_copy_mismatch();
     }
 
     fn subscriptions(&self) -> &[Subscription] {
@@ -67,38 +67,38 @@ impl Host for Home {
 
 impl Home {
     /// Starts tasks that run until the process exits.
-    pub fn start_chores(self: &Arc<Self>, keys: Keys) {
+    pub fn start_background_tasks(self: &Arc<Self>, keys: KeyGenerator) {
         vital::spawn(self.clone().flush_acks());
-        vital::spawn(self.clone().keep_keyring(keys));
+        vital::spawn(self.clone().maintain_keyring(keys));
         vital::spawn(self.clone().sweep());
-        vital::spawn(self.clone().end_messages());
+        vital::spawn(self.clone().expire_messages());
         vital::spawn(self.clone().watch_leadership());
-        vital::spawn(self.clone().let_go());
-        vital::spawn(self.clone().tell_presence());
+        vital::spawn(self.clone().evict_moved_sessions());
+        vital::spawn(self.clone().publish_presence());
         if let Some(files) = &self.application.files {
             vital::spawn(self.clone().delete_files(files.clone()));
-            vital::spawn(self.clone().tend_file_store(files.clone()));
+            vital::spawn(self.clone().maintain_file_store(files.clone()));
         }
     }
 
-    pub(super) fn leads(&self) -> bool {
+    pub(super) fn is_leader(&self) -> bool {
         self.replica.status().borrow().role == Role::Leader
     }
 
     async fn flush_acks(self: Arc<Self>) {
-        let (mut next_at, mut seen, mut part) = (Instant::now(), Instant::now(), 0);
+        let (mut next_at, mut seen_at, mut part) = (Instant::now(), Instant::now(), 0);
         loop {
             sleep_until(next_at).await;
-            if seen.elapsed() >= SEEN_PERIOD {
-                (seen, part) = (Instant::now(), (part + 1) % SEEN_PARTS);
-                self.note_connected(part);
+            if seen_at.elapsed() >= SEEN_PERIOD {
+                (seen_at, part) = (Instant::now(), (part + 1) % SEEN_PARTS);
+                self.mark_connected_seen(part);
             }
             let devices;
             (devices, next_at) = self.lock().acks.take(Instant::now());
             if devices.is_empty() {
                 continue;
             }
-            self.go_on_with(self.write_acks_until(devices, next_at).await);
+            self.requeue_acks(self.write_acks_until(devices, next_at).await);
         }
     }
 
@@ -106,52 +106,55 @@ impl Home {
     /// due. Returns the acks to requeue.
     async fn write_acks_until(&self, mut devices: Vec<DeviceAck>, until: Instant) -> Vec<DeviceAck> {
         let is_served = |ack: &mut DeviceAck| self.replica.read(|state| state.owns(ack.user.placement())) == Some(true);
-        let mut left = Vec::new();
+        let mut remaining = Vec::new();
         loop {
             let (began, command) = (Instant::now(), Command::Acknowledge(Acknowledge { devices: devices.clone() }));
             match self.replica.propose(command).await {
-                Ok(Reply::Acknowledged { again }) => left.extend(again.iter().map(|place| devices[*place].clone())),
+                Ok(Reply::Acknowledged { again }) => {
+                    remaining.extend(again.iter().map(|index| devices[*index].clone()))
+                }
                 Ok(_) => {}
                 Err(error) => {
                     tracing::debug!(%error, "failed to write acks; will retry");
-                    return [left, devices].concat();
+                    return [remaining, devices].concat();
                 }
             }
-            left.extend(self.dispatcher.get().map(|dispatcher| dispatcher.pass_on(devices)).unwrap_or_default());
+            remaining
+                .extend(self.dispatcher.get().map(|dispatcher| dispatcher.forward_acks(devices)).unwrap_or_default());
             // Leaves at least half of the time to users' messages.
             let next_at = Instant::now() + began.elapsed();
-            devices = left.extract_if(.., is_served).take(LONG_ACKS_MAX).collect();
+            devices = remaining.extract_if(.., is_served).take(LONG_ACKS_MAX).collect();
             if devices.is_empty() || next_at >= until {
-                return [left, devices].concat();
+                return [remaining, devices].concat();
             }
             sleep_until(next_at).await;
         }
     }
 
-    async fn tell_presence(self: Arc<Self>) {
+    async fn publish_presence(self: Arc<Self>) {
         let mut ticks = interval(PRESENCE_PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
             self.lock().typed.clear();
             let mut next = Some(UserKey::FIRST);
-            while let Some(from) = next.filter(|_| self.leads()) {
-                next = self.tell_presence_from(from);
+            while let Some(from) = next.filter(|_| self.is_leader()) {
+                next = self.publish_presence_from(from);
                 yield_now().await;
             }
         }
     }
 
     /// Publishes the presence of one batch of users. Returns the first user of the next batch.
-    fn tell_presence_from(&self, from: UserKey) -> Option<UserKey> {
+    fn publish_presence_from(&self, from: UserKey) -> Option<UserKey> {
         let ranges = self.replica.read(|state| state.ranges().to_vec())?;
         let now = self.moment();
         let mut inner = self.lock();
-        let super::service::Inner { table, presence, tenure, missed, .. } = &mut *inner;
+        let super::service::Inner { table, presence, ownership, updates: missed, .. } = &mut *inner;
         if from == UserKey::FIRST {
-            table.forget_old(now.instant);
-            tenure.look(&ranges, now.instant);
-            missed.forget_old(now.instant);
+            table.remove_expired(now.instant);
+            ownership.update(&ranges, now.instant);
+            missed.remove_expired(now.instant);
         }
         presence.pass(from, |key| is_within(&ranges, key), |user| table.has(user), now)
     }
@@ -163,7 +166,7 @@ impl Home {
     }
 
     /// Skips devices in a frozen range, whose acks would pass through the log repeatedly and delay all other acks.
-    pub(super) fn note_connected(&self, part: u64) {
+    pub(super) fn mark_connected_seen(&self, part: u64) {
         let served = |state: &State| -> Vec<_> {
             state.ranges().iter().copied().filter(|(range, _)| state.owns(range.start())).collect()
         };
@@ -172,16 +175,16 @@ impl Home {
         let mut inner = self.lock();
         let super::service::Inner { table, acks, .. } = &mut *inner;
         for subscription in table.iter().filter(|subscription| is_due(subscription.key.placement)) {
-            acks.note(&subscription.user, &subscription.device, subscription.acked());
+            acks.record(&subscription.user, &subscription.device, subscription.acked());
         }
     }
 
-    async fn keep_keyring(self: Arc<Self>, keys: Keys) {
+    async fn maintain_keyring(self: Arc<Self>, keys: KeyGenerator) {
         let mut ticks = interval(KEYRING_PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            if !self.leads() || self.replica.read_index().await.is_err() {
+            if !self.is_leader() || self.replica.read_index().await.is_err() {
                 continue;
             }
             let Some(known) = self.replica.query(|state| state.signing_keys()) else { continue };
@@ -195,15 +198,15 @@ impl Home {
 
     /// Removes the bodies of messages as they expire. The entry also advances log time, by which every replica knows
     /// that they have expired.
-    async fn end_messages(self: Arc<Self>) {
-        let mut ticks = interval(END_PERIOD);
+    async fn expire_messages(self: Arc<Self>) {
+        let mut ticks = interval(EXPIRY_PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
             let now = self.replica.time();
-            let has_ended = |state: &State| state.has_end_by(now.max(state.log_time()));
-            while self.leads() && self.replica.read(has_ended) == Some(true) {
-                if let Err(error) = self.replica.propose(Command::RemoveEnded).await {
+            let has_expired = |state: &State| state.has_expiry_by(now.max(state.log_time()));
+            while self.is_leader() && self.replica.read(has_expired) == Some(true) {
+                if let Err(error) = self.replica.propose(Command::RemoveExpired).await {
                     tracing::debug!(%error, "failed to remove expired messages; will retry");
                     break;
                 }
@@ -218,13 +221,13 @@ impl Home {
         // The time is read only once, so that one entry satisfies all waiting readers.
         let now = self.replica.time();
         let is_behind = || {
-            let is_late = |state: &State| state.log_time().plus(END_PERIOD) < now && state.has_end_by(now);
+            let is_late = |state: &State| state.log_time().plus(EXPIRY_PERIOD) < now && state.has_expiry_by(now);
             self.replica.read(is_late) == Some(true)
         };
         if is_behind() {
-            let _alone = self.sets_time.lock().await;
+            let _guard = self.advancing_time.lock().await;
             if is_behind() {
-                self.replica.propose(Command::RemoveEnded).await?;
+                self.replica.propose(Command::RemoveExpired).await?;
             }
         }
         Ok(())
@@ -234,17 +237,17 @@ impl Home {
         let mut status = self.replica.status();
         let mut term_led = None;
         loop {
-            let leads = status.borrow_and_update().term_led();
-            if leads != term_led {
+            let current_term = status.borrow_and_update().term_led();
+            if current_term != term_led {
                 // Sessions of a former term subscribe again, because their gateways saw the change too.
                 if term_led.is_some() {
-                    self.abdicate();
+                    self.step_down();
                 }
-                if let Some(term) = leads {
-                    self.measure_anew(term);
+                if let Some(term) = current_term {
+                    self.reset_loads(term);
                     vital::spawn(self.clone().begin_when_caught_up(term));
                 }
-                term_led = leads;
+                term_led = current_term;
             }
             if status.changed().await.is_err() {
                 return;
@@ -255,21 +258,21 @@ impl Home {
     /// A restarted replica applies up to half a minute of its log as a leader. That is not current load, and until it
     /// has caught up it does not know who may see whose presence.
     pub(super) async fn begin_when_caught_up(self: Arc<Self>, term: u64) {
-        while self.leads() && self.replica.status().borrow().term == term {
+        while self.is_leader() && self.replica.status().borrow().term == term {
             if self.replica.read_index().await.is_ok() {
-                self.measure_anew(term);
+                self.reset_loads(term);
                 let mut inner = self.lock();
                 inner.caught_up_in = inner.caught_up_in.max(Some(term));
                 if term > FIRST_TERM {
-                    inner.tenure.begin(KeyRange::ALL, Instant::now());
+                    inner.ownership.begin(KeyRange::ALL, Instant::now());
                 }
-                return inner.presence.send_away(KeyRange::ALL);
+                return inner.presence.redirect(KeyRange::ALL);
             }
             sleep(CATCH_UP_PERIOD).await;
         }
     }
 
-    fn measure_anew(&self, term: u64) {
+    fn reset_loads(&self, term: u64) {
         let ranges = self.replica.read(|state| state.ranges().iter().map(|(range, _)| *range).collect());
         self.loads.take_over(ranges.filter(|_| term > FIRST_TERM).unwrap_or_default());
     }

@@ -10,16 +10,16 @@ use cell_raft::Unavailable;
 use cell_types::Backoff;
 use cell_types::Claim;
 use cell_types::planted::{Planted, is_planted};
-use cell_types::small_world::Limit;
+use cell_types::sim_limits::Limit;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::context::MoverContext;
 use super::copy::{Ready, free};
 use super::messages::messages;
-use super::tools::Tools;
-use crate::calls::{Failed, Line, Told};
+use crate::calls::{CallError, CellClient, CommandResult};
 
 /// A range whose cutover takes longer stays in this cell, and is retried later.
-const HAND_OVER_MAX: Duration = Duration::from_secs(1);
+const CUTOVER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The size limit of the rows that are read after the freeze, before they become patches. The whole cell waits
 /// meanwhile.
@@ -32,50 +32,58 @@ const RETRY: Backoff = Backoff { first: Duration::from_millis(5), max: Duration:
 const REFUSALS_MAX: usize = 3;
 
 /// Freezes the range, sends the last rows, and makes the target install it.
-pub(super) async fn run(tools: &Tools, line: &mut Line, outgoing: &Outgoing, term: u64, mut ready: Ready) {
-    let Some(began) = freeze(tools, outgoing).await else { return free(ready.digest) };
+pub(super) async fn run(
+    context: &MoverContext,
+    client: &mut CellClient,
+    outgoing: &Outgoing,
+    term: u64,
+    mut ready: Ready,
+) {
+    let Some(began) = freeze(context, outgoing).await else { return free(ready.digest) };
     let since = Some(began);
     let frozen = began.elapsed();
-    let Some(messages) = last_messages(tools, outgoing, term, &mut ready) else {
+    let Some(messages) = last_messages(context, outgoing, term, &mut ready) else {
         free(ready.digest);
-        return conclude(tools, line, outgoing, term, since).await;
+        return conclude(context, client, outgoing, term, since).await;
     };
     let read = began.elapsed();
     let rows: usize = messages.iter().flatten().map(rows_of).sum();
     let bytes: u64 = messages.iter().flatten().map(Command::weight).sum();
-    let installed = timeout(HAND_OVER_MAX, bring(line, messages)).await;
+    let installed = timeout(CUTOVER_TIMEOUT, send_all(client, messages)).await;
     free(ready.digest);
     let [freeze_ms, read_ms, target_ms] = [frozen, read - frozen, began.elapsed() - read].map(|part| part.as_millis());
     tracing::info!(range = %outgoing.range, freeze_ms, read_ms, target_ms, rows, bytes, "cutover timings");
     if installed.is_err() {
-        tools.progress.take_too_long(outgoing.range);
+        context.progress.record_too_slow(outgoing.range);
     }
-    match installed.map(|told| told.map(|mut told| told.pop())) {
-        Ok(Ok(Some(Told::Installed))) if is_still_open(tools, outgoing).await => release(tools, outgoing, since).await,
+    match installed.map(|results| results.map(|mut results| results.pop())) {
+        Ok(Ok(Some(CommandResult::Installed))) if is_still_open(context, outgoing).await => {
+            release(context, outgoing, since).await
+        }
         other => {
-            if let Ok(Ok(Some(Told::Rejected(code, why)))) = &other
+            if let Ok(Ok(Some(CommandResult::Rejected(code, why)))) = &other
                 && code == "range_differs"
             {
-                tools.home.meters.copy_differs();
+                context.home.meters.count_copy_mismatch();
                 tracing::error!(range = %outgoing.range, to = %outgoing.to, %why, "the target's copy of a range failed verification; the range stays in this cell");
             }
             if is_planted(Planted::TwoOwnersAfterAbort) {
-                return tools.take_back(outgoing.attempt, true).await;
+                return context.abort(outgoing.attempt, true).await;
             }
-            conclude(tools, line, outgoing, term, since).await;
+            conclude(context, client, outgoing, term, since).await;
         }
     }
 }
 
 /// Returns when the freeze was proposed, if it succeeded.
-async fn freeze(tools: &Tools, outgoing: &Outgoing) -> Option<Instant> {
+async fn freeze(context: &MoverContext, outgoing: &Outgoing) -> Option<Instant> {
     let first = Instant::now();
     loop {
         let (began, freeze) = (Instant::now(), FreezeRange { attempt: outgoing.attempt });
-        match tools.caller.replica.propose(Command::FreezeRange(freeze)).await {
+        match context.caller.replica.propose(Command::FreezeRange(freeze)).await {
             Ok(Reply::Done) => return Some(began),
             // Starting over would read the whole range again, in the very cell that the move should relieve.
-            Err(Unavailable::Overloaded) if first.elapsed() < HAND_OVER_MAX => sleep(RETRY.first).await,
+            Err(Unavailable::Overloaded) if first.elapsed() < CUTOVER_TIMEOUT => sleep(RETRY.first).await,
             // The move was aborted meanwhile, or this replica lost leadership. The current leader handles it.
             _ => return None,
         }
@@ -87,32 +95,37 @@ fn rows_of(command: &Command) -> usize {
 }
 
 /// Sends the messages, and returns the results of the last one.
-async fn bring(line: &mut Line, messages: Vec<Vec<Command>>) -> Result<Vec<Told>, Failed> {
-    let mut told = Vec::new();
+async fn send_all(client: &mut CellClient, messages: Vec<Vec<Command>>) -> Result<Vec<CommandResult>, CallError> {
+    let mut results = Vec::new();
     for commands in messages {
-        told = line.call_awaited(commands).await?;
+        results = client.call_urgent(commands).await?;
     }
-    Ok(told)
+    Ok(results)
 }
 
 /// The rows that the target still lacks, followed by the command to install the range. They usually fit into one
 /// message.
-fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Ready) -> Option<Vec<Vec<Command>>> {
+fn last_messages(
+    context: &MoverContext,
+    outgoing: &Outgoing,
+    term: u64,
+    ready: &mut Ready,
+) -> Option<Vec<Vec<Command>>> {
     let Ready { ref progress, horizon, ref mut digest, load } = *ready;
     let Outgoing { attempt, range, epoch, .. } = *outgoing;
-    let found = tools.caller.replica.query(|state| {
+    let found = context.caller.replica.query(|state| {
         let Some(changed) = state.changed_rows(attempt, progress.as_of) else { return Ok(None) };
         let (changed, as_of) = (changed.without_transient_after(horizon), state.applied_index());
         Ok(Some((state.rows(changed.keys(), Limit::LastBytes.or(LAST_BYTES_MAX))?, as_of, state.log_time())))
     });
     let (Some(rows), as_of, log_time) = found?? else {
         tracing::warn!(%range, "too many rows changed since the last copy round; the range stays in this cell");
-        tools.progress.take_too_long(range);
+        context.progress.record_too_slow(range);
         return None;
     };
     let rows =
         digest.change(&rows).inspect_err(|error| tracing::error!(%error, %range, "failed to read a range")).ok()?;
-    let source = tools.caller.mesh.belonging().cell.clone();
+    let source = context.caller.mesh.identity().cell.clone();
     let stage =
         |(rows, progress)| Command::StageRows(StageRows { source: source.clone(), attempt, term, rows, progress });
     let messages = messages(rows, progress, as_of).into_iter();
@@ -125,26 +138,32 @@ fn last_messages(tools: &Tools, outgoing: &Outgoing, term: u64, ready: &mut Read
 
 /// Determines the outcome for a frozen range, however long that takes, because only the target knows it. `since` is
 /// when the range was frozen, if this leader froze it.
-pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing, term: u64, since: Option<Instant>) {
+pub(super) async fn conclude(
+    context: &MoverContext,
+    client: &mut CellClient,
+    outgoing: &Outgoing,
+    term: u64,
+    since: Option<Instant>,
+) {
     let mut pause = RETRY.first;
     let Outgoing { range, epoch, .. } = *outgoing;
-    let own = Claim { range, cell: tools.caller.mesh.belonging().cell.clone(), epoch };
-    while tools.term() == Some(term) && tools.outgoing(outgoing.attempt).is_some() {
+    let own = Claim { range, cell: context.caller.mesh.identity().cell.clone(), epoch };
+    while context.term() == Some(term) && context.outgoing(outgoing.attempt).is_some() {
         // A later epoch can only result from the target's decision, which other cells may have learned sooner.
-        let later = tools.caller.board.successors(&own);
-        let told = if later.is_empty() {
-            line.call(vec![refusal(tools, outgoing)]).await.map(|mut told| told.pop())
+        let later = context.caller.descriptors.successors(&own);
+        let results = if later.is_empty() {
+            client.call(vec![refusal(context, outgoing)]).await.map(|mut results| results.pop())
         } else {
-            Ok(Some(if later.contains(&own.cell) { Told::Refused } else { Told::Installed }))
+            Ok(Some(if later.contains(&own.cell) { CommandResult::Refused } else { CommandResult::Installed }))
         };
-        match told {
-            Ok(Some(Told::Installed)) if is_still_open(tools, outgoing).await => {
-                return release(tools, outgoing, since).await;
+        match results {
+            Ok(Some(CommandResult::Installed)) if is_still_open(context, outgoing).await => {
+                return release(context, outgoing, since).await;
             }
-            Ok(Some(Told::Refused)) => {
-                tools.home.meters.move_given_up();
-                tools.take_back(outgoing.attempt, true).await;
-                if let Some(since) = since.filter(|_| tools.outgoing(outgoing.attempt).is_none()) {
+            Ok(Some(CommandResult::Refused)) => {
+                context.home.meters.count_aborted_move();
+                context.abort(outgoing.attempt, true).await;
+                if let Some(since) = since.filter(|_| context.outgoing(outgoing.attempt).is_none()) {
                     let millis = since.elapsed().as_millis();
                     tracing::info!(%range, millis, "cutover rolled back; the range is no longer paused");
                 }
@@ -161,36 +180,36 @@ pub(super) async fn conclude(tools: &Tools, line: &mut Line, outgoing: &Outgoing
 
 /// Whether no other leader has ended the attempt. If one has, a later epoch may stem from a later move of a part of the
 /// range, and a directory keeps the first claim that it receives for an epoch.
-async fn is_still_open(tools: &Tools, outgoing: &Outgoing) -> bool {
-    tools.caller.replica.read_index().await.is_ok() && tools.outgoing(outgoing.attempt).is_some()
+async fn is_still_open(context: &MoverContext, outgoing: &Outgoing) -> bool {
+    context.caller.replica.read_index().await.is_ok() && context.outgoing(outgoing.attempt).is_some()
 }
 
 /// Notifies the target of a move that has ended.
-pub(super) async fn refuse(line: &mut Line, tools: &Tools, outgoing: &Outgoing) {
+pub(super) async fn refuse(client: &mut CellClient, context: &MoverContext, outgoing: &Outgoing) {
     for _ in 0..REFUSALS_MAX {
-        if line.call(vec![refusal(tools, outgoing)]).await.is_ok() {
+        if client.call(vec![refusal(context, outgoing)]).await.is_ok() {
             return;
         }
         sleep(RETRY.max).await;
     }
 }
 
-fn refusal(tools: &Tools, outgoing: &Outgoing) -> Command {
+fn refusal(context: &MoverContext, outgoing: &Outgoing) -> Command {
     let Outgoing { attempt, range, epoch, .. } = *outgoing;
-    Command::RefuseRange(RefuseRange { source: tools.caller.mesh.belonging().cell.clone(), attempt, range, epoch })
+    Command::RefuseRange(RefuseRange { source: context.caller.mesh.identity().cell.clone(), attempt, range, epoch })
 }
 
 /// Routes all traffic to the new owner, and releases the range.
-async fn release(tools: &Tools, outgoing: &Outgoing, since: Option<Instant>) {
+async fn release(context: &MoverContext, outgoing: &Outgoing, since: Option<Instant>) {
     if let Some(pause) = since.map(|since| since.elapsed()) {
         let (range, to, millis) = (outgoing.range, &outgoing.to, pause.as_millis());
         tracing::info!(%range, %to, millis, "range move completed; the range is no longer paused");
-        tools.progress.arrive(outgoing, pause);
+        context.progress.record_completed(outgoing, pause);
     }
     let claim = Claim { range: outgoing.range, cell: outgoing.to.clone(), epoch: outgoing.epoch.next() };
-    tools.caller.board.take_claims(&[claim]);
+    context.caller.descriptors.merge_claims(&[claim]);
     let release = Command::ReleaseRange(ReleaseRange { attempt: outgoing.attempt });
-    if let Err(error) = tools.caller.replica.propose(release).await {
+    if let Err(error) = context.caller.replica.propose(release).await {
         tracing::debug!(%error, "failed to release a moved range; will retry");
     }
 }

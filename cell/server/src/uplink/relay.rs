@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use cell_types::{CellName, Claim, KeyRange};
 
-use crate::gossip::Card;
+use crate::gossip::Descriptor;
 
 /// Up to this many cells, every leader relays another cell's new leader, keys or decommissioning, which then reaches
 /// gateways sooner than by gossip.
@@ -14,7 +14,7 @@ const CELLS_FEW: usize = 100;
 
 /// The links that get a descriptor.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Reach {
+pub(super) enum Recipients {
     All,
     /// The links that use one of these ranges.
     Users(Vec<KeyRange>),
@@ -23,7 +23,7 @@ pub(super) enum Reach {
 /// The last descriptors of this cell and, in a small cluster, of the others.
 pub(super) struct Relay {
     own: CellName,
-    last: BTreeMap<CellName, Card>,
+    last: BTreeMap<CellName, Descriptor>,
 }
 
 impl Relay {
@@ -32,42 +32,51 @@ impl Relay {
     }
 
     /// The links that get a new descriptor in a cluster of `cells` cells. `None` means only followers.
-    pub(super) fn reach(&mut self, card: &Card, cells: usize) -> Option<Reach> {
-        let is_own = card.cell == self.own;
+    pub(super) fn recipients(&mut self, descriptor: &Descriptor, cells: usize) -> Option<Recipients> {
+        let is_own = descriptor.cell == self.own;
         if !is_own && cells > CELLS_FEW {
             return None;
         }
-        let before = self.last.insert(card.cell.clone(), card.clone());
-        match before.filter(|before| differs_only_in_claims(before, card)) {
-            None => Some(Reach::All),
-            Some(before) => is_own.then(|| reach_of_claims(&before, card)),
+        let before = self.last.insert(descriptor.cell.clone(), descriptor.clone());
+        match before.filter(|before| differs_only_in_claims(before, descriptor)) {
+            None => Some(Recipients::All),
+            Some(before) => is_own.then(|| recipients_of_claims(&before, descriptor)),
         }
     }
 }
 
-fn differs_only_in_claims(before: &Card, card: &Card) -> bool {
-    let Card { cell: _, claims: _, incarnation, version, leader, replicas, keys, is_retired } = before;
+fn differs_only_in_claims(before: &Descriptor, descriptor: &Descriptor) -> bool {
+    let Descriptor { cell: _, claims: _, incarnation, version, leader, replicas, keys, is_retired } = before;
     (*incarnation, version.0, leader, replicas, keys, *is_retired)
-        == (card.incarnation, card.version.0, &card.leader, &card.replicas, &card.keys, card.is_retired)
+        == (
+            descriptor.incarnation,
+            descriptor.version.0,
+            &descriptor.leader,
+            &descriptor.replicas,
+            &descriptor.keys,
+            descriptor.is_retired,
+        )
 }
 
 /// The users of a range that has just arrived have not used it here yet, and learn of it here first. So all links are
 /// notified.
-fn reach_of_claims(before: &Card, card: &Card) -> Reach {
+fn recipients_of_claims(before: &Descriptor, descriptor: &Descriptor) -> Recipients {
     let earlier = |claim: &Claim| -> Vec<&Claim> {
         before.claims.iter().filter(|old| old.cell == claim.cell && old.range.overlaps(claim.range)).collect()
     };
     let mut changed = Vec::new();
-    for claim in &card.claims {
+    for claim in &descriptor.claims {
         let earlier = earlier(claim);
-        if claim.cell == card.cell && earlier.iter().map(|old| overlap(old, claim)).sum::<u128>() < claim.range.len() {
-            return Reach::All;
+        if claim.cell == descriptor.cell
+            && earlier.iter().map(|old| overlap(old, claim)).sum::<u128>() < claim.range.len()
+        {
+            return Recipients::All;
         }
         if !earlier.iter().any(|old| old.epoch == claim.epoch && old.range.covers(claim.range)) {
             changed.push(claim.range);
         }
     }
-    Reach::Users(changed)
+    Recipients::Users(changed)
 }
 
 fn overlap(one: &Claim, other: &Claim) -> u128 {
@@ -79,34 +88,34 @@ mod tests {
     use super::*;
     use crate::gossip::Version;
 
-    fn card(cell: &str, term: u64, claims: &[&str]) -> Card {
+    fn descriptor(cell: &str, term: u64, claims: &[&str]) -> Descriptor {
         let claims = claims.iter().map(|claim| claim.parse().unwrap()).collect();
-        Card { cell: cell.parse().unwrap(), version: Version(term, 1), claims, ..Card::example(0) }
+        Descriptor { cell: cell.parse().unwrap(), version: Version(term, 1), claims, ..Descriptor::example(0) }
     }
 
     #[test]
     fn the_own_descriptor_goes_to_the_users_of_what_has_changed() {
         let mut relay = Relay::new("c0".parse().unwrap());
-        let users = |ranges: &[&str]| Reach::Users(ranges.iter().map(|range| range.parse().unwrap()).collect());
-        for (what, term, claims, reach) in [
-            ("first", 1, &["0-64=c0@1"][..], Reach::All),
+        let users = |ranges: &[&str]| Recipients::Users(ranges.iter().map(|range| range.parse().unwrap()).collect());
+        for (what, term, claims, recipients) in [
+            ("first", 1, &["0-64=c0@1"][..], Recipients::All),
             ("split", 1, &["0-32=c0@1", "32-64=c0@1"], users(&[])),
             ("aborted", 1, &["0-32=c0@1", "32-64=c0@2"], users(&["32-64"])),
             ("left", 1, &["0-32=c0@1", "32-64=c1@3"], users(&["32-64"])),
-            ("arrived", 1, &["0-32=c0@1", "32-64=c0@4"], Reach::All),
+            ("arrived", 1, &["0-32=c0@1", "32-64=c0@4"], Recipients::All),
             ("merged", 1, &["0-64=c0@4"], users(&["0-64"])),
-            ("failover", 2, &["0-64=c0@4"], Reach::All),
+            ("failover", 2, &["0-64=c0@4"], Recipients::All),
         ] {
-            assert_eq!(relay.reach(&card("c0", term, claims), 1_000), Some(reach), "{what}");
+            assert_eq!(relay.recipients(&descriptor("c0", term, claims), 1_000), Some(recipients), "{what}");
         }
     }
 
     #[test]
-    fn of_another_cell_no_move_is_relayed_and_a_failover_only_among_few() {
+    fn another_cells_moves_are_not_relayed_and_its_failovers_only_in_a_small_cluster() {
         let mut relay = Relay::new("c0".parse().unwrap());
-        assert_eq!(relay.reach(&card("c1", 1, &[]), CELLS_FEW), Some(Reach::All));
-        assert_eq!(relay.reach(&card("c1", 1, &["0-64=c1@2"]), CELLS_FEW), None);
-        assert_eq!(relay.reach(&card("c1", 2, &["0-64=c1@2"]), CELLS_FEW), Some(Reach::All));
-        assert_eq!(relay.reach(&card("c1", 3, &["0-64=c1@2"]), CELLS_FEW + 1), None);
+        assert_eq!(relay.recipients(&descriptor("c1", 1, &[]), CELLS_FEW), Some(Recipients::All));
+        assert_eq!(relay.recipients(&descriptor("c1", 1, &["0-64=c1@2"]), CELLS_FEW), None);
+        assert_eq!(relay.recipients(&descriptor("c1", 2, &["0-64=c1@2"]), CELLS_FEW), Some(Recipients::All));
+        assert_eq!(relay.recipients(&descriptor("c1", 3, &["0-64=c1@2"]), CELLS_FEW + 1), None);
     }
 }
