@@ -12,4 +12,4 @@ mod span;
 mod tracer;
 
 pub use span::{Parent, Span};
-pub use tracer::{Exporting, Service, start};
+pub use tracer::{ExportGuard, Service, start};

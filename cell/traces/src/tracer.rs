@@ -14,7 +14,7 @@ use crate::collector::Collector;
 use crate::settings::{self, Settings};
 
 /// How long a dead collector can delay the exit of the process.
-const FLUSH_WITHIN: Duration = Duration::from_millis(500);
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub(crate) static TRACER: OnceLock<Tracer> = OnceLock::new();
 
@@ -37,7 +37,7 @@ pub struct Service {
 
 /// Exports the queued spans when it is dropped.
 #[derive(Debug)]
-pub struct Exporting(&'static Tracer);
+pub struct ExportGuard(&'static Tracer);
 
 #[derive(Debug, thiserror::Error)]
 enum Error {
@@ -53,10 +53,10 @@ enum Error {
 ///
 /// An unusable variable is logged and turns traces off. It does not stop the process, because platforms inject these variables.
 #[must_use]
-pub fn start(service: Service) -> Option<Exporting> {
+pub fn start(service: Service) -> Option<ExportGuard> {
     let tracer = tracer(service).inspect_err(|error| tracing::error!(%error, "traces are off")).ok()??;
     tracing::info!("exporting traces over OTLP");
-    Some(Exporting(TRACER.get_or_init(|| tracer)))
+    Some(ExportGuard(TRACER.get_or_init(|| tracer)))
 }
 
 fn tracer(service: Service) -> Result<Option<Tracer>, Error> {
@@ -82,9 +82,9 @@ fn resource(Service { name, attributes, .. }: Service) -> Resource {
         .build()
 }
 
-impl Drop for Exporting {
+impl Drop for ExportGuard {
     fn drop(&mut self) {
-        if let Err(error) = self.0.queue.shutdown_with_timeout(FLUSH_WITHIN) {
+        if let Err(error) = self.0.queue.shutdown_with_timeout(FLUSH_TIMEOUT) {
             tracing::warn!(%error, "failed to export the last traces");
         }
     }
