@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn both_users_meet_the_same_conversation_at_one_of_their_keys() {
+    fn both_users_derive_the_same_conversation_at_one_of_their_keys() {
         let (alice, bob) = (user("alice"), user("bob"));
         let id = ConversationId::direct(&alice, &bob);
         assert_eq!(id, ConversationId::direct(&bob, &alice));
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn an_account_that_talks_to_everybody_homes_about_half_of_its_conversations() {
+    fn an_account_with_many_contacts_is_the_home_of_about_half_of_its_conversations() {
         let hub = user("hub");
         let at_hub =
             (0..1000).filter(|n| ConversationId::direct(&hub, &user(&format!("u{n}"))).home() == hub.placement());

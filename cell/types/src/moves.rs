@@ -68,7 +68,7 @@ impl MoveStatus {
 
 /// A completed move, as measured by the source's leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ArrivedMove {
+pub struct CompletedMove {
     pub range: KeyRange,
     /// The epoch at which the target owns the range.
     pub epoch: Epoch,

@@ -98,12 +98,12 @@ mod tests {
             assert!(text.parse::<Origin>().is_err(), "{text}");
         }
         assert_eq!("https://App.example:8443".parse::<Origin>().unwrap().as_str(), "https://app.example:8443");
-        for (text, as_browsers_say) in [
+        for (text, normalized) in [
             ("https://a.example:443", "https://a.example"),
             ("http://a.example:80", "http://a.example"),
             ("http://a.example:443", "http://a.example:443"),
         ] {
-            assert_eq!(text.parse::<Origin>().unwrap().as_str(), as_browsers_say);
+            assert_eq!(text.parse::<Origin>().unwrap().as_str(), normalized);
         }
         assert!("http://[::1]:3000".parse::<Origin>().is_ok());
     }

@@ -36,8 +36,8 @@ impl QuietHours {
     /// The minutes from this minute of the day until the period ends. `None` outside the period.
     pub fn minutes_left(self, minute: u16) -> Option<u16> {
         let since = |from: u16, to: u16| (to + DAY_MINUTES - from) % DAY_MINUTES;
-        let (len, gone) = (since(self.from_min, self.to_min), since(self.from_min, minute));
-        (gone < len).then(|| len - gone)
+        let (len, elapsed) = (since(self.from_min, self.to_min), since(self.from_min, minute));
+        (elapsed < len).then(|| len - elapsed)
     }
 }
 
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_night_goes_over_midnight() {
+    fn quiet_hours_may_extend_past_midnight() {
         let night = QuietHours { from_min: 22 * 60, to_min: 7 * 60 };
         let left = |hour: u16| night.minutes_left(hour * 60);
         assert_eq!([left(21), left(22), left(1), left(7)], [None, Some(540), Some(360), None]);

@@ -103,9 +103,9 @@ impl KeyRange {
     /// The parts of this range before and after the other one.
     pub fn without(self, other: Self) -> impl Iterator<Item = Self> {
         let before = Self::new(self.start(), self.end.min(other.start.into()));
-        let behind =
+        let after =
             u64::try_from(other.end).ok().map(|end| Self::new(PlacementKey::new(end.max(self.start)), self.end));
-        std::iter::once(before).chain(behind).flatten()
+        std::iter::once(before).chain(after).flatten()
     }
 
     /// The union of both ranges, if `next` starts where this one ends.
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_a_range_is_read_as_one() {
+    fn deserialization_refuses_invalid_ranges() {
         let read = |ends: (u64, u128)| postcard::from_bytes(&postcard::to_allocvec(&ends).unwrap()).ok();
         assert_eq!(read((0, KEY_SPACE_END)), Some(KeyRange::ALL));
         assert_eq!([(0, 0), (7, 5), (0, KEY_SPACE_END + 1)].map(read), [None; 3]);
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_without_another_is_before_it_or_behind() {
+    fn subtracting_a_range_leaves_the_parts_before_and_after_it() {
         let left = |other| range("40-80").without(range(other)).collect::<Vec<_>>();
         assert_eq!(left("50-60"), [range("40-50"), range("60-80")]);
         assert_eq!([left("0-10"), left("90-10000000000000000")], [[range("40-80")]; 2]);

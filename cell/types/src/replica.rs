@@ -67,7 +67,8 @@ pub enum Lifecycle {
     /// A new volume. It waits for the bootstrap, or for peers that know the cell.
     Empty,
     /// It has accepted the bootstrap request, which is not committed yet.
-    Founding,
+    #[serde(rename = "founding")]
+    Bootstrapping,
     /// It has discovered its cell, and is asking to join or catching up as a learner.
     Joining,
     /// A member of its cell.
@@ -92,7 +93,7 @@ impl fmt::Display for Lifecycle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Empty => "empty",
-            Self::Founding => "founding",
+            Self::Bootstrapping => "founding",
             Self::Joining => "joining",
             Self::Running => "running",
             Self::Removed => "removed",
@@ -118,8 +119,8 @@ mod tests {
 
     #[test]
     fn a_cell_has_one_three_or_five_replicas() {
-        let taken: Vec<u32> = (0..9).filter(|count| ReplicaCount::try_from(*count).is_ok()).collect();
-        assert_eq!(taken, [1, 3, 5]);
+        let accepted: Vec<u32> = (0..9).filter(|count| ReplicaCount::try_from(*count).is_ok()).collect();
+        assert_eq!(accepted, [1, 3, 5]);
         assert_eq!(ReplicaCount::Five.losses_survived(), 2);
     }
 }

@@ -93,7 +93,7 @@ mod tests {
 
     /// Operators parse this text from replicas of other versions.
     #[test]
-    fn the_words_stay_as_they_are() {
+    fn the_text_form_never_changes() {
         let space = Space { used_bytes: 7, size_bytes: 9 };
         assert_eq!(space.to_string(), "its volume holds 7 of 9 bytes");
         assert_eq!(Space::mentioned_in(&format!("out of luck ({space}): 3 bytes")), Some(space));

@@ -16,9 +16,9 @@ pub enum Limit {
     /// Bytes of changed rows that are read while a range is frozen.
     LastBytes,
     /// Bytes of cross-cell deliveries in one command.
-    PackBytes,
+    DeliveryBytes,
     /// Bytes queued for a link before it applies backpressure to mailboxes.
-    CrowdedBytes,
+    BackpressureBytes,
 }
 
 thread_local! {
@@ -35,8 +35,8 @@ impl Limit {
 
     /// The limit of this thread's simulation run, or else `default`.
     #[inline]
-    pub fn or(self, usual: usize) -> usize {
-        if cfg!(simulation) { LIMITS.with_borrow(|limits| *limits.get(&self)?).unwrap_or(usual) } else { usual }
+    pub fn or(self, default: usize) -> usize {
+        if cfg!(simulation) { LIMITS.with_borrow(|limits| *limits.get(&self)?).unwrap_or(default) } else { default }
     }
 }
 
@@ -47,6 +47,6 @@ pub fn set_catch_up_period(period: Duration) {
 }
 
 /// How long a range is copied before the changes to the copied part are sent.
-pub fn catch_up_period(usual: Duration) -> Duration {
-    if cfg!(simulation) { CATCH_UP_PERIOD.get().unwrap_or(usual) } else { usual }
+pub fn catch_up_period(default: Duration) -> Duration {
+    if cfg!(simulation) { CATCH_UP_PERIOD.get().unwrap_or(default) } else { default }
 }
