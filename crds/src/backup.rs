@@ -285,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn every_field_survives_being_written_down() {
+    fn every_field_round_trips() {
         let desired = first(json!({
             "backup": {"store": "s3://abc/new", "endpoint": "http://h", "keyFile": "k", "intervalS": 5, "keepDays": 2},
             "restore": {"store": "s3://abc/old", "secret": "s", "at": "2027-01-04T13:00:00+01:00"},

@@ -390,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_out_stays_as_it_was() {
+    fn omitted_fields_keep_their_values() {
         let earlier = desired("spec: { replicas: 5, tokens: { issuer: me } }").unwrap();
         let change = from_yaml(&format!("{MINIMAL}spec: {{ tokens: {{ audience: chat }} }}")).unwrap();
         let changed = change.spec.over(&earlier).unwrap();
@@ -416,16 +416,16 @@ mod tests {
     }
 
     #[test]
-    fn a_wish_survives_being_written_down_as_a_spec() {
-        let wish = "spec: { cells: 4, offline: [c1], balance: manual, updates: manual, upgrade: { finalize: manual, finalizeAfterS: 5 }, replicas: 5, tokens: { issuer: me }, limits: { connectionsMax: 9, userRate: 5 }, origins: [\"https://a.example\"], push: { file: /etc/push.json }, retention: { groupDays: 90 }, gateway: { replicas: 2 } }";
-        let wish = desired(wish).unwrap();
-        assert_eq!(Spec::from(&wish).over(&Desired::default_of("local".parse().unwrap())), Ok(wish));
+    fn a_desired_state_round_trips_through_a_spec() {
+        let original = "spec: { cells: 4, offline: [c1], balance: manual, updates: manual, upgrade: { finalize: manual, finalizeAfterS: 5 }, replicas: 5, tokens: { issuer: me }, limits: { connectionsMax: 9, userRate: 5 }, origins: [\"https://a.example\"], push: { file: /etc/push.json }, retention: { groupDays: 90 }, gateway: { replicas: 2 } }";
+        let original = desired(original).unwrap();
+        assert_eq!(Spec::from(&original).over(&Desired::default_of("local".parse().unwrap())), Ok(original));
     }
 
     #[test]
-    fn messages_are_kept_for_five_years_or_what_is_said_and_never_for_less_than_their_ids() {
+    fn retention_defaults_to_five_years_and_is_never_shorter_than_that_of_message_ids() {
         let days = |spec: &str| {
-            desired(spec).map(|wish| (wish.retention.direct_days.into(), wish.retention.group_days.into()))
+            desired(spec).map(|parsed| (parsed.retention.direct_days.into(), parsed.retention.group_days.into()))
         };
         assert_eq!(days(""), Ok((1_826, 1_826)));
         assert_eq!(days("spec: { retention: { groupDays: 40 } }"), Ok((1_826, 40)));

@@ -78,8 +78,8 @@ pub fn from_yaml(text: &str) -> Result<ChatCluster, Error> {
         return Err(Error::ManyClusters { first, second });
     }
     // First, because the fields of another version would be called unknown.
-    if let Some(found) = value["apiVersion"].as_str().filter(|found| *found != API_VERSION) {
-        return Err(Error::ApiVersion { found: found.to_owned() });
+    if let Some(version) = value["apiVersion"].as_str().filter(|version| *version != API_VERSION) {
+        return Err(Error::ApiVersion { found: version.to_owned() });
     }
     let cluster = match item {
         Some(index) => read(*document, Item(*index))?,
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cluster_is_found_in_every_form_that_kubectl_reads_or_writes() {
+    fn the_cluster_is_parsed_from_every_form_that_kubectl_reads_or_writes() {
         let one = format!("{HEADER}spec:\n  cells: 2\n  limits: null\n");
         let from_server = one.replace(
             "spec:",

@@ -32,11 +32,11 @@ pub fn next_capacity(
         message: capacity.message,
         updated_at: Time(now),
     });
-    current.filter(|current| before.is_none_or(|before| is_news(before, current))).or_else(|| before.cloned())
+    current.filter(|current| before.is_none_or(|before| has_changed(before, current))).or_else(|| before.cloned())
 }
 
 /// Whether the change is worth a write. A different one of several equally full cells is not.
-fn is_news(before: &CapacityStatus, now: &CapacityStatus) -> bool {
+fn has_changed(before: &CapacityStatus, now: &CapacityStatus) -> bool {
     let is_due = now.updated_at.0.as_second().abs_diff(before.updated_at.0.as_second()) >= UPDATE_AFTER_S;
     let days_differ = match (before.full_in_days, now.full_in_days) {
         (Some(before), Some(now)) => (before - now).abs() > DAYS_STEP * before.max(1.0),
