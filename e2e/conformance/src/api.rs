@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-use crate::World;
+use crate::Fixture;
 use crate::receiver::SECRET;
 
 /// The longest pull, and the 15 s that any request may take.
@@ -28,7 +28,7 @@ const READY_LIMIT: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub struct ApiCluster {
     pub cluster: LocalCluster,
-    pub world: World,
+    pub fixture: Fixture,
     /// Calls the first replica.
     pub api: Api,
     /// Holds the manifest and the signing file.
@@ -43,7 +43,7 @@ impl ApiCluster {
         let (signing, manifest) = (folder.path().join("signing.key"), folder.path().join("cluster.yaml"));
         std::fs::write(&signing, SECRET)?;
         add_signing(&mut spec, &signing);
-        if std::mem::take(&mut options.is_balanced_by_hand) {
+        if std::mem::take(&mut options.is_balance_manual) {
             spec["balance"] = "manual".into();
         }
         let cells = spec["cells"].as_u64();
@@ -59,7 +59,7 @@ impl ApiCluster {
         }
         let api = Api::of(&cluster, &create_key(&cluster, "test", &[]).await?).await?;
         api.wait_ready().await?;
-        Ok(Self { world: World::of(&mut cluster).await?, cluster, api, folder })
+        Ok(Self { fixture: Fixture::of(&mut cluster).await?, cluster, api, folder })
     }
 
     /// One replica, which is the cheapest cluster.
@@ -69,7 +69,7 @@ impl ApiCluster {
 
     /// Reads the addresses again, after scaling or a restart, and waits until every replica serves the API.
     pub async fn refresh(&mut self) -> anyhow::Result<()> {
-        self.world = World::of(&mut self.cluster).await?;
+        self.fixture = Fixture::of(&mut self.cluster).await?;
         self.api = Api::of(&self.cluster, &self.api.key).await?;
         self.api.wait_ready().await
     }

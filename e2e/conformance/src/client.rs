@@ -18,7 +18,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-use crate::http::{Heard, Http};
+use crate::http::{Http, ReadOutcome};
 use crate::tls::Certificate;
 
 /// The timeout for any expected frame. It allows for a failover and a busy machine.
@@ -28,7 +28,7 @@ pub const LIMIT: Duration = Duration::from_secs(15);
 pub const SILENCE: Duration = Duration::from_millis(700);
 
 /// The delay before retrying after a temporary refusal.
-const AGAIN_AFTER: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Every server frame is shorter than this.
 const SERVER_FRAME_MAX: usize = 1 << 20;
@@ -38,7 +38,7 @@ const ABNORMAL: u16 = 1006;
 
 /// The transport that carries the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Way {
+pub enum TransportKind {
     WebSocket,
     /// Server-sent events, and commands by POST.
     Stream,
@@ -69,8 +69,8 @@ pub struct Client {
 
 impl Client {
     /// A client that uses HTTP requests. It sends nothing before the first frame.
-    pub fn over_http(address: SocketAddr, way: Way) -> Self {
-        Self::new(Transport::Http(Box::new(Http::new(address, way == Way::Stream))))
+    pub fn over_http(address: SocketAddr, transport: TransportKind) -> Self {
+        Self::new(Transport::Http(Box::new(Http::new(address, transport == TransportKind::Stream))))
     }
 
     fn new(transport: Transport) -> Self {
@@ -82,7 +82,7 @@ impl Client {
         let ready = async {
             loop {
                 match Self::connect_once(address).await {
-                    Err(error) if is_not_now(&error) => sleep(AGAIN_AFTER).await,
+                    Err(error) if is_unavailable(&error) => sleep(RETRY_DELAY).await,
                     result => return result,
                 }
             }
@@ -110,7 +110,7 @@ impl Client {
     }
 
     /// Sends `hello`, and returns the first frame of the response.
-    pub async fn greet(&mut self, token: &str, device: &str) -> anyhow::Result<Value> {
+    pub async fn hello(&mut self, token: &str, device: &str) -> anyhow::Result<Value> {
         self.send(&json!({"t": "hello", "v": 1, "dev": device, "tok": token})).await?;
         self.expect().await
     }
@@ -127,8 +127,8 @@ impl Client {
 
     pub async fn send_text(&mut self, text: &str) -> anyhow::Result<()> {
         if let Transport::Http(http) = &mut self.transport {
-            let answers = timeout(LIMIT, http.send(text)).await.context("no answer")?.context("failed to send")?;
-            self.lines.extend(answers);
+            let responses = timeout(LIMIT, http.send(text)).await.context("no answer")?.context("failed to send")?;
+            self.lines.extend(responses);
             return Ok(());
         }
         self.send_message(Message::text(text)).await
@@ -170,7 +170,7 @@ impl Client {
     }
 
     /// All frames up to the next silence.
-    pub async fn rest(&mut self) -> anyhow::Result<Vec<Value>> {
+    pub async fn drain(&mut self) -> anyhow::Result<Vec<Value>> {
         let mut frames = Vec::new();
         while let Some(frame) = self.next().await? {
             frames.push(frame);
@@ -179,7 +179,7 @@ impl Client {
     }
 
     /// Waits for the server to close, and returns the close code. Earlier frames are dropped.
-    pub async fn closed(&mut self) -> anyhow::Result<u16> {
+    pub async fn wait_closed(&mut self) -> anyhow::Result<u16> {
         loop {
             match self.next_within(LIMIT).await {
                 Ok(Some(_)) => {}
@@ -195,9 +195,9 @@ impl Client {
                 Transport::WebSocket(socket) => socket,
                 Transport::Http(http) => {
                     match http.next(limit).await? {
-                        Heard::Lines(lines) => self.lines.extend(lines),
-                        Heard::Nothing => return Ok(None),
-                        Heard::Closed(code) => {
+                        ReadOutcome::Lines(lines) => self.lines.extend(lines),
+                        ReadOutcome::TimedOut => return Ok(None),
+                        ReadOutcome::Closed(code) => {
                             self.close_code = Some(code);
                             bail!("closed with {code}");
                         }
@@ -232,6 +232,6 @@ impl Client {
 }
 
 /// Whether the error is HTTP 503, after which a client tries another gateway or retries later.
-fn is_not_now(error: &anyhow::Error) -> bool {
+fn is_unavailable(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(Error::Http(response)) if response.status() == StatusCode::SERVICE_UNAVAILABLE)
 }

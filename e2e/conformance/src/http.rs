@@ -21,12 +21,12 @@ pub(crate) struct Http {
     address: SocketAddr,
     /// The device, token and cursor from `hello`.
     hello: Value,
-    news: News,
+    events: EventSource,
 }
 
 /// How the client receives events.
 #[derive(Debug)]
-enum News {
+enum EventSource {
     /// Poll responses. Each poll continues from the cursor of the previous one.
     Polls,
     Stream(Option<Stream>),
@@ -39,17 +39,17 @@ struct Stream {
 }
 
 /// The outcome of waiting for frames.
-pub(crate) enum Heard {
+pub(crate) enum ReadOutcome {
     Lines(Vec<String>),
-    Nothing,
+    TimedOut,
     /// The server closed the stream with this code.
     Closed(u16),
 }
 
 impl Http {
     pub(crate) fn new(address: SocketAddr, is_stream: bool) -> Self {
-        let news = if is_stream { News::Stream(None) } else { News::Polls };
-        Self { client: Client::builder(TokioExecutor::new()).build_http(), address, hello: Value::Null, news }
+        let events = if is_stream { EventSource::Stream(None) } else { EventSource::Polls };
+        Self { client: Client::builder(TokioExecutor::new()).build_http(), address, hello: Value::Null, events }
     }
 
     /// Sends these frames, one per line, and returns the immediate responses.
@@ -57,7 +57,7 @@ impl Http {
         let frame: Value = serde_json::from_str(text).unwrap_or_default();
         if frame["t"] == "hello" {
             self.hello = json!({"dev": frame["dev"], "tok": frame["tok"], "resume": frame["resume"]});
-            if let News::Stream(stream) = &mut self.news {
+            if let EventSource::Stream(stream) = &mut self.events {
                 let response = Self::listen(&self.client, self.address, &self.hello).await?;
                 *stream = Some(Stream { response, received: Vec::new() });
             }
@@ -65,9 +65,9 @@ impl Http {
         }
         // Commands are sent verbatim, because tests compare bodies byte for byte.
         let commands = text.lines().collect::<Vec<_>>().join(",");
-        match self.news {
-            News::Polls => self.poll(&commands, Duration::ZERO).await,
-            News::Stream(_) => {
+        match self.events {
+            EventSource::Polls => self.poll(&commands, Duration::ZERO).await,
+            EventSource::Stream(_) => {
                 let path = format!("/v1/cmd?dev={}", text_of(&self.hello["dev"]));
                 self.post(&path, format!("{{\"cmds\":[{commands}]}}")).await
             }
@@ -75,10 +75,10 @@ impl Http {
     }
 
     /// Waits up to `limit` for new frames.
-    pub(crate) async fn next(&mut self, limit: Duration) -> anyhow::Result<Heard> {
-        let News::Stream(stream) = &mut self.news else {
+    pub(crate) async fn next(&mut self, limit: Duration) -> anyhow::Result<ReadOutcome> {
+        let EventSource::Stream(stream) = &mut self.events else {
             let lines = self.poll("", limit).await?;
-            return Ok(if lines.is_empty() { Heard::Nothing } else { Heard::Lines(lines) });
+            return Ok(if lines.is_empty() { ReadOutcome::TimedOut } else { ReadOutcome::Lines(lines) });
         };
         let Stream { response, received } = stream.as_mut().context("nothing was said yet")?;
         loop {
@@ -86,7 +86,7 @@ impl Http {
                 let event: Vec<u8> = received.drain(..end + 2).collect();
                 return read_event(&String::from_utf8(event)?);
             }
-            let Ok(part) = timeout(limit, response.frame()).await else { return Ok(Heard::Nothing) };
+            let Ok(part) = timeout(limit, response.frame()).await else { return Ok(ReadOutcome::TimedOut) };
             let part = part.context("the stream has ended")??;
             received.extend_from_slice(part.data_ref().context("events come as data")?);
         }
@@ -134,8 +134,8 @@ impl Http {
         let status = response.status();
         let body = response.into_body().collect().await?.to_bytes();
         anyhow::ensure!(status == 200, "{status}: {}", String::from_utf8_lossy(&body));
-        let answer: Frames = serde_json::from_slice(&body)?;
-        Ok(answer.frames.iter().map(|frame| frame.get().to_owned()).collect())
+        let decoded: Frames = serde_json::from_slice(&body)?;
+        Ok(decoded.frames.iter().map(|frame| frame.get().to_owned()).collect())
     }
 }
 
@@ -149,11 +149,11 @@ fn text_of(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-fn read_event(event: &str) -> anyhow::Result<Heard> {
+fn read_event(event: &str) -> anyhow::Result<ReadOutcome> {
     let data = event.lines().find_map(|line| line.strip_prefix("data: ")).context("an event has data")?;
     if event.lines().any(|line| line == "event: close") {
-        let verdict: Value = serde_json::from_str(data)?;
-        return Ok(Heard::Closed(u16::try_from(verdict["code"].as_u64().context("a code")?)?));
+        let close: Value = serde_json::from_str(data)?;
+        return Ok(ReadOutcome::Closed(u16::try_from(close["code"].as_u64().context("a code")?)?));
     }
-    Ok(Heard::Lines(vec![data.to_owned()]))
+    Ok(ReadOutcome::Lines(vec![data.to_owned()]))
 }

@@ -6,16 +6,16 @@
 pub mod api;
 pub mod checks;
 pub mod client;
+pub mod fixture;
 mod http;
 pub mod receiver;
 pub mod session;
 pub mod tls;
 pub mod token;
-pub mod world;
 
 pub use api::{Api, ApiCluster};
 pub use checks::Checks;
-pub use client::{Client, Way};
+pub use client::{Client, TransportKind};
+pub use fixture::Fixture;
 pub use receiver::{Receiver, Reply};
 pub use session::Session;
-pub use world::World;

@@ -22,7 +22,7 @@ pub const SECRET: &str = "whsec_Y2hhdGNlbGxzLXRlc3Qtc2lnbmluZy1rZXk=";
 /// A failover and a few retries.
 const RECEIVED_WITHIN: Duration = Duration::from_secs(30);
 
-type Script = Arc<dyn Fn(&Received) -> Reply + Send + Sync>;
+type Script = Arc<dyn Fn(&ReceivedRequest) -> Reply + Send + Sync>;
 
 /// Records every request. It answers 200 with `{"action":"allow"}` until it gets a script, and serves until the test ends.
 #[derive(Clone)]
@@ -34,11 +34,11 @@ pub struct Receiver {
 
 struct Log {
     script: Script,
-    received: Vec<Received>,
+    received: Vec<ReceivedRequest>,
 }
 
 #[derive(Debug, Clone)]
-pub struct Received {
+pub struct ReceivedRequest {
     pub path: String,
     pub headers: HeaderMap,
     pub text: String,
@@ -60,7 +60,7 @@ pub struct Reply {
 impl Receiver {
     pub async fn start() -> anyhow::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let script = Arc::new(|_: &Received| Reply::json(&serde_json::json!({"action": "allow"})));
+        let script = Arc::new(|_: &ReceivedRequest| Reply::json(&serde_json::json!({"action": "allow"})));
         let log = Arc::new(Mutex::new(Log { script, received: Vec::new() }));
         let receiver = Self { url: format!("http://{}", listener.local_addr()?), log };
         let router = Router::new().fallback(receive).with_state(receiver.clone());
@@ -73,12 +73,12 @@ impl Receiver {
     }
 
     /// Decides the response to all later requests.
-    pub fn script(&self, script: impl Fn(&Received) -> Reply + Send + Sync + 'static) {
+    pub fn script(&self, script: impl Fn(&ReceivedRequest) -> Reply + Send + Sync + 'static) {
         self.log().script = Arc::new(script);
     }
 
     /// All requests so far, in order of arrival.
-    pub fn received(&self) -> Vec<Received> {
+    pub fn received(&self) -> Vec<ReceivedRequest> {
         self.log().received.clone()
     }
 
@@ -101,10 +101,10 @@ impl Receiver {
 
 async fn receive(State(receiver): State<Receiver>, uri: Uri, headers: HeaderMap, text: String) -> Response {
     let json = serde_json::from_str(&text).unwrap_or_default();
-    let request = Received { path: uri.path().to_owned(), headers, text, json, at: Instant::now(), status: 0 };
+    let request = ReceivedRequest { path: uri.path().to_owned(), headers, text, json, at: Instant::now(), status: 0 };
     let script = receiver.log().script.clone();
     let Reply { status, headers, body, delay } = script(&request);
-    receiver.log().received.push(Received { status, ..request });
+    receiver.log().received.push(ReceivedRequest { status, ..request });
     if !delay.is_zero() {
         sleep(delay).await;
     }
@@ -112,7 +112,7 @@ async fn receive(State(receiver): State<Receiver>, uri: Uri, headers: HeaderMap,
     (status, axum::response::AppendHeaders(headers), body).into_response()
 }
 
-impl Received {
+impl ReceivedRequest {
     /// Empty if the header is missing.
     pub fn header(&self, name: &str) -> &str {
         self.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
@@ -125,7 +125,10 @@ impl Received {
         let mac = jsonwebtoken::crypto::sign(signed.as_bytes(), &EncodingKey::from_secret(&key), Algorithm::HS256)?;
         let expected = format!("v1,{}", STANDARD.encode(URL_SAFE_NO_PAD.decode(mac)?));
         let signatures = self.header("webhook-signature");
-        anyhow::ensure!(signatures.split(' ').any(|found| found == expected), "{expected} is not in {signatures:?}");
+        anyhow::ensure!(
+            signatures.split(' ').any(|signature| signature == expected),
+            "{expected} is not in {signatures:?}"
+        );
         Ok(())
     }
 }

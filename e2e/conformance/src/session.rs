@@ -19,11 +19,11 @@ pub struct Session {
     client: Client,
     pub welcome: Value,
     /// The frames between `welcome` and `live`.
-    pub opening: Vec<Value>,
+    pub initial_frames: Vec<Value>,
     /// The `useq` in the `live` frame.
     pub live: u64,
     /// Events that arrived while the session waited for a response.
-    pub heard: Vec<Value>,
+    pub buffered: Vec<Value>,
     /// The delay before each command of [`Self::request`].
     pub(crate) pause: Duration,
     commands: u32,
@@ -71,19 +71,19 @@ pub fn useqs(events: &[Value]) -> Vec<u64> {
 impl Session {
     /// Sends `hello` and waits for `live`.
     pub async fn open(client: Client, token: &str, device: &str, cursor: Option<Value>) -> anyhow::Result<Self> {
-        let mut session = Self::welcomed(client, token, device, cursor).await?;
+        let mut session = Self::handshake(client, token, device, cursor).await?;
         loop {
             let frame = session.client.expect().await?;
             if frame["t"] == "live" {
                 session.live = frame["u"].as_u64().context("`live` has a number")?;
                 return Ok(session);
             }
-            session.opening.push(frame);
+            session.initial_frames.push(frame);
         }
     }
 
     /// Sends `hello` and waits only for `welcome`.
-    pub async fn welcomed(
+    pub async fn handshake(
         mut client: Client,
         token: &str,
         device: &str,
@@ -99,9 +99,9 @@ impl Session {
         Ok(Self {
             client,
             welcome,
-            opening: Vec::new(),
+            initial_frames: Vec::new(),
             live: 0,
-            heard: Vec::new(),
+            buffered: Vec::new(),
             pause: Duration::ZERO,
             commands: 0,
         })
@@ -113,50 +113,50 @@ impl Session {
 
     /// The snapshot that the session began with; `null` if it was resumed.
     pub fn snapshot(&self) -> Value {
-        self.opening.iter().find(|frame| frame["t"] == "snap").cloned().unwrap_or_default()
+        self.initial_frames.iter().find(|frame| frame["t"] == "snap").cloned().unwrap_or_default()
     }
 
     /// Sends a command with a new ID and waits for its response.
-    pub async fn ask(&mut self, mut command: Value) -> anyhow::Result<Value> {
+    pub async fn request(&mut self, mut command: Value) -> anyhow::Result<Value> {
         sleep(self.pause).await;
         self.commands += 1;
         let id = self.commands;
         command["id"] = id.into();
         self.client.send(&command).await?;
-        self.answer(id).await
+        self.wait_response(id).await
     }
 
     /// Waits for the response to the command with this ID.
-    pub async fn answer(&mut self, id: u32) -> anyhow::Result<Value> {
+    pub async fn wait_response(&mut self, id: u32) -> anyhow::Result<Value> {
         loop {
             let frame = self.client.expect().await?;
             if frame["id"] == id {
                 return Ok(frame);
             }
             if is_event(&frame) {
-                self.heard.push(frame);
+                self.buffered.push(frame);
             }
         }
     }
 
     /// Sends one message, which must be accepted.
-    pub async fn say(&mut self, user: &str, body: impl Into<Value>) -> anyhow::Result<Value> {
-        let answer = self.ask(to_user(user, &mid(), body)).await?;
-        anyhow::ensure!(answer["t"] == "ok", "a send was answered {answer}");
-        Ok(answer)
+    pub async fn send_to(&mut self, user: &str, body: impl Into<Value>) -> anyhow::Result<Value> {
+        let response = self.request(to_user(user, &mid(), body)).await?;
+        anyhow::ensure!(response["t"] == "ok", "a send was answered {response}");
+        Ok(response)
     }
 
     /// Sends `count` messages in batches and acks the resulting events. Returns the conversation's ID.
-    pub async fn say_many(&mut self, user: &str, count: usize, body: &Value) -> anyhow::Result<String> {
+    pub async fn send_many(&mut self, user: &str, count: usize, body: &Value) -> anyhow::Result<String> {
         let batch = if body.to_string().len() > 1_000 { 1 } else { BATCH };
         let mut conversation = String::new();
         for from in (0..count).step_by(batch) {
             let first = self.commands + 1;
-            let many = batch.min(count - from);
-            let commands: Vec<Value> = (first..).take(many).map(|id| self.numbered(id, user, body)).collect();
-            self.commands += u32::try_from(many)?;
+            let batch_len = batch.min(count - from);
+            let commands: Vec<Value> = (first..).take(batch_len).map(|id| self.numbered(id, user, body)).collect();
+            self.commands += u32::try_from(batch_len)?;
             self.client.send_all(&commands).await?;
-            let mut unanswered = many;
+            let mut unanswered = batch_len;
             while unanswered > 0 {
                 let frame = self.client.expect().await?;
                 if is_event(&frame) {
@@ -183,8 +183,8 @@ impl Session {
 
     /// The next event. Other frames are dropped.
     pub async fn event(&mut self) -> anyhow::Result<Value> {
-        if !self.heard.is_empty() {
-            return Ok(self.heard.remove(0));
+        if !self.buffered.is_empty() {
+            return Ok(self.buffered.remove(0));
         }
         self.client.expect_that(is_event).await
     }
@@ -201,18 +201,18 @@ impl Session {
 
     /// Waits until a matching event is in [`Self::buffered`]. Silence does not prove that no event is in transit from
     /// another cell.
-    pub async fn hear(&mut self, wanted: impl Fn(&Value) -> bool) -> anyhow::Result<()> {
-        while !self.heard.iter().any(&wanted) {
+    pub async fn wait_event(&mut self, wanted: impl Fn(&Value) -> bool) -> anyhow::Result<()> {
+        while !self.buffered.iter().any(&wanted) {
             let event = self.client.expect_that(is_event).await?;
-            self.heard.push(event);
+            self.buffered.push(event);
         }
         Ok(())
     }
 
     /// All events up to the next silence.
     pub async fn events(&mut self) -> anyhow::Result<Vec<Value>> {
-        let mut events = std::mem::take(&mut self.heard);
-        events.extend(self.client.rest().await?.into_iter().filter(is_event));
+        let mut events = std::mem::take(&mut self.buffered);
+        events.extend(self.client.drain().await?.into_iter().filter(is_event));
         Ok(events)
     }
 }

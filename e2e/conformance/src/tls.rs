@@ -23,9 +23,9 @@ impl Certificate {
 
     /// Generates a certificate that expires at the start of this year.
     pub fn until(year: i32) -> anyhow::Result<Self> {
-        let (mut wish, signing_key) = (CertificateParams::new([NAME.to_owned()])?, KeyPair::generate()?);
-        wish.not_after = date_time_ymd(year, 1, 1);
-        Ok(Self(CertifiedKey { cert: wish.self_signed(&signing_key)?, signing_key }))
+        let (mut params, signing_key) = (CertificateParams::new([NAME.to_owned()])?, KeyPair::generate()?);
+        params.not_after = date_time_ymd(year, 1, 1);
+        Ok(Self(CertifiedKey { cert: params.self_signed(&signing_key)?, signing_key }))
     }
 
     /// The certificate as PEM.

@@ -8,7 +8,7 @@ use e2e_conformance::api::{chatctl, create_key};
 use e2e_conformance::session::to_user;
 use e2e_conformance::tls::Certificate;
 use e2e_conformance::{Api, ApiCluster};
-use e2e_faults::{LoneReplica, Options, await_condition, metrics};
+use e2e_faults::{Options, StandaloneReplica, await_condition, metrics};
 use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -41,7 +41,7 @@ async fn every_replica_serves_the_api_to_valid_keys() -> anyhow::Result<()> {
 
 async fn a_key_has_its_scopes_until_it_is_revoked(test: &ApiCluster) -> anyhow::Result<()> {
     let reader = test.api.with_key(&create_key(&test.cluster, "reader", &["read"]).await?);
-    let all_answer = async |status: u16| {
+    let all_respond = async |status: u16| {
         await_condition("the change applies", KEY_APPLIES_WITHIN, async || {
             let replicas = [0, 1, 2].map(|index| reader.at(index));
             match try_join_all(replicas.iter().map(|api| api.get("/v1/users/carol/profile"))).await {
@@ -51,19 +51,19 @@ async fn a_key_has_its_scopes_until_it_is_revoked(test: &ApiCluster) -> anyhow::
         })
         .await
     };
-    all_answer(200).await?;
+    all_respond(200).await?;
     assert_eq!(reader.put("/v1/users/carol/ban", json!({})).await?.problem(), (403, "scope"));
     let line = r#"key="reader" method="PUT" route="/v1/users/{user}/ban" user="carol" status=403"#;
     test.cluster.wait_logged(line).await?;
     chatctl(&test.cluster, &["keys", "revoke", "reader"]).await?;
-    all_answer(401).await
+    all_respond(401).await
 }
 
 async fn keys_and_user_tokens_are_not_interchangeable(test: &ApiCluster) -> anyhow::Result<()> {
-    for key in [test.world.token("alice")?, String::new()] {
+    for key in [test.fixture.token("alice")?, String::new()] {
         assert_eq!(test.api.with_key(&key).get("/v1/users/alice/unread").await?.problem(), (401, "token"));
     }
-    assert_eq!(test.world.verdict(&test.api.key, "phone").await?.0["code"], 401);
+    assert_eq!(test.fixture.authenticate(&test.api.key, "phone").await?.0["code"], 401);
     assert_eq!(test.api.with_key("").get("/v1/openapi.json").await?.ok()?["openapi"], "3.1.0");
     Ok(())
 }
@@ -108,8 +108,8 @@ async fn an_idempotency_key_holds_on_every_replica_and_after_a_failover(test: &m
         assert_eq!(api.at(index).post("/v1/messages", message("alice", "paid")).await?.ok()?, first);
     }
     assert_eq!(api.at(1).post("/v1/messages", message("alice", "other")).await?.problem(), (409, "mid_reuse"));
-    let mut alice = test.world.open("alice", "phone", 0).await?;
-    let repeat = alice.ask(to_user("bob", first["mid"].as_str().context("mid")?, "paid")).await?;
+    let mut alice = test.fixture.open("alice", "phone", 0).await?;
+    let repeat = alice.request(to_user("bob", first["mid"].as_str().context("mid")?, "paid")).await?;
     assert_eq!((&repeat["cseq"], &repeat["dup"]), (&first["cseq"], &first["dup"]), "it is the client protocol's mid");
 
     let (leader, follower) = (test.cluster.leader().await?, test.cluster.follower().await?);
@@ -123,7 +123,7 @@ async fn an_idempotency_key_holds_on_every_replica_and_after_a_failover(test: &m
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_replica_serves_any_cell_and_an_idempotency_key_survives_a_move() -> anyhow::Result<()> {
-    let options = Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() };
+    let options = Options { replicas: 1, is_balance_manual: true, ..Options::default() };
     let test = ApiCluster::start(json!({"cells": 2}), options).await?;
     let send_all = async |replica: usize| {
         let api = test.api.at(replica).idempotent("same");
@@ -156,7 +156,7 @@ async fn the_port_reloads_its_certificate_and_its_keys() -> anyhow::Result<()> {
     std::fs::write(file("token"), "k".repeat(64))?;
     let mut flags = vec![format!("--api={address}"), format!("--token-key={}", file("token").display())];
     flags.extend(["keys", "tls-key", "tls-certificate"].map(|name| format!("--api-{name}={}", file(name).display())));
-    let replica = LoneReplica::start(&flags.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+    let replica = StandaloneReplica::start(&flags.iter().map(String::as_str).collect::<Vec<_>>()).await?;
 
     await_status(address, &first, "401", CERTIFICATE_APPLIES_WITHIN).await?;
     assert!(replica.log()?.contains("is not a valid key list"));

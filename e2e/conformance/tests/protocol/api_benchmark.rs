@@ -82,7 +82,7 @@ async fn memory_with_undelivered_events() -> anyhow::Result<()> {
     let dead = format!("http://{}", TcpListener::bind("127.0.0.1:0").await?.local_addr()?);
     for spec in [json!({}), json!({"subscriptions": [{"name": "bench", "url": dead}]})] {
         let mut cluster =
-            ApiCluster::start(spec.clone(), Options { replicas: 1, is_alone: true, ..Options::default() }).await?;
+            ApiCluster::start(spec.clone(), Options { replicas: 1, is_exclusive: true, ..Options::default() }).await?;
         wait_until_active(&cluster).await?;
         let requests_per_connection = events / u64::from(CONNECTIONS);
         let posts = Posts { duration: Duration::from_secs(3_600), requests_per_connection, ..posts(&cluster)? };
@@ -98,7 +98,7 @@ async fn memory_with_undelivered_events() -> anyhow::Result<()> {
 }
 
 async fn start(spec: Value) -> anyhow::Result<ApiCluster> {
-    let cluster = ApiCluster::start(spec, Options { is_alone: true, ..Options::default() }).await?;
+    let cluster = ApiCluster::start(spec, Options { is_exclusive: true, ..Options::default() }).await?;
     wait_until_active(&cluster).await?;
     Ok(cluster)
 }

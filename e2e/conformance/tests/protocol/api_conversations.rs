@@ -57,7 +57,7 @@ async fn a_direct_conversation_is_opened_and_gets_system_messages(t: &ApiCluster
         "conv": id, "kind": "direct", "head": 0, "eseq": 0, "users": ["d-ann", "d-bob"], "frozen": false, "silenced": [],
     });
     assert_eq!(t.api.get(&path).await?.ok()?, expected);
-    let mut ann = t.world.open("d-ann", "phone", 0).await?;
+    let mut ann = t.fixture.open("d-ann", "phone", 0).await?;
     assert_eq!(ann.snapshot()["convs"], json!([]));
     assert_eq!(t.api.post("/v1/messages", message("shop", &id, "paid")).await?.problem(), (404, "not_found"));
 
@@ -73,7 +73,7 @@ async fn a_direct_conversation_is_opened_and_gets_system_messages(t: &ApiCluster
 
     assert_eq!(t.api.patch(&path, json!({"name": "x"})).await?.status, 400);
     assert_eq!(t.api.delete(&path).await?.status, 400);
-    assert_eq!(ann.ask(json!({"t": "block", "user": "d-bob", "on": true})).await?["t"], "ok");
+    assert_eq!(ann.request(json!({"t": "block", "user": "d-bob", "on": true})).await?["t"], "ok");
     assert_eq!(t.api.post("/v1/messages", message("d-bob", &id, "hi")).await?.problem(), (403, "blocked"));
     Ok(())
 }
@@ -82,7 +82,7 @@ async fn messages_are_edited_pinned_and_read(t: &ApiCluster) -> anyhow::Result<(
     let first = json!({"from": "m-ann", "to": {"user": "m-bob"}, "body": "one"});
     let (id, path) = create(&t.api, "/v1/messages", first).await?;
     t.api.post("/v1/messages", message("m-bob", &id, "two")).await?.ok()?;
-    let mut bob = t.world.open("m-bob", "phone", 1).await?;
+    let mut bob = t.fixture.open("m-bob", "phone", 1).await?;
     let one = format!("{path}/messages/1");
     assert_eq!(t.api.patch(&one, json!({"body": "uno"})).await?.ok()?, json!({"rev": 1}));
     assert_eq!(t.api.put(&format!("{one}/reactions/ok/m-bob"), json!({})).await?.ok()?, json!({"rev": 1}));
@@ -91,8 +91,8 @@ async fn messages_are_edited_pinned_and_read(t: &ApiCluster) -> anyhow::Result<(
     assert_eq!(bob.event_of("pin").await?.get("by"), None);
     assert_eq!(t.api.get(&format!("{path}/pins")).await?.ok()?, json!({"pins": [1]}));
     t.api.put(&format!("{path}/read/m-ann"), json!({"upto": 2})).await?.ok()?;
-    bob.hear(|event| event["k"] == "read" && event["upto"] == 2).await?;
-    assert_eq!(bob.ask(json!({"t": "hide", "conv": id, "cseq": 1})).await?["t"], "ok");
+    bob.wait_event(|event| event["k"] == "read" && event["upto"] == 2).await?;
+    assert_eq!(bob.request(json!({"t": "hide", "conv": id, "cseq": 1})).await?["t"], "ok");
     assert_eq!(t.api.get(&one).await?.ok()?["body"], "uno");
     let page = t.api.get(&format!("{path}/messages?after=0&limit=1")).await?.ok()?;
     assert_eq!((&page["msgs"][0]["body"], &page["more"], page.get("t")), (&json!("uno"), &json!(true), None));
@@ -103,7 +103,7 @@ async fn messages_are_edited_pinned_and_read(t: &ApiCluster) -> anyhow::Result<(
 }
 
 async fn a_keyed_group_has_data_and_is_deleted(t: &ApiCluster) -> anyhow::Result<()> {
-    let mut ann = t.world.open("k-ann", "phone", 0).await?;
+    let mut ann = t.fixture.open("k-ann", "phone", 0).await?;
     let users: Vec<_> = ["k-ann", "k-bob", "k-cat", "k-dan"].map(String::from).into();
     let request = json!({"name": "Order", "users": users, "key": "order-1", "data": {"state": "open"}});
     let (id, path) = create(&t.api, "/v1/groups", request.clone()).await?;
@@ -133,8 +133,8 @@ async fn a_keyed_group_has_data_and_is_deleted(t: &ApiCluster) -> anyhow::Result
 }
 
 async fn members_change_with_an_owners_rights(t: &ApiCluster) -> anyhow::Result<()> {
-    let (mut ann, mut eve) = (t.world.open("o-ann", "phone", 0).await?, t.world.open("o-eve", "phone", 1).await?);
-    assert_eq!(eve.ask(json!({"t": "block", "user": "o-ann", "on": true})).await?["t"], "ok");
+    let (mut ann, mut eve) = (t.fixture.open("o-ann", "phone", 0).await?, t.fixture.open("o-eve", "phone", 1).await?);
+    assert_eq!(eve.request(json!({"t": "block", "user": "o-ann", "on": true})).await?["t"], "ok");
     let (_, path) = create(&t.api, "/v1/groups", json!({"name": "Team", "users": [], "owner": "o-ann"})).await?;
     let members = format!("{path}/members");
     t.api.post(&members, json!({"op": "add", "users": ["o-bob", "o-cat", "o-dan", "o-eve"]})).await?.ok()?;
@@ -160,16 +160,16 @@ async fn members_change_with_an_owners_rights(t: &ApiCluster) -> anyhow::Result<
 
 async fn restrictions_stop_only_clients(t: &ApiCluster) -> anyhow::Result<()> {
     let (id, path) = create(&t.api, "/v1/groups", json!({"name": "Room", "users": ["r-ann", "r-bob"]})).await?;
-    let mut bob = t.world.open("r-bob", "phone", 0).await?;
+    let mut bob = t.fixture.open("r-bob", "phone", 0).await?;
     let restrictions = format!("{path}/restrictions");
     t.api.put(&restrictions, json!({"silenced": ["r-bob"]})).await?.ok()?;
     assert_eq!(t.api.get(&path).await?.ok()?["silenced"], json!(["r-bob"]));
-    assert_eq!(bob.ask(to_conversation(&id, &mid(), "hi")).await?["name"], "denied");
+    assert_eq!(bob.request(to_conversation(&id, &mid(), "hi")).await?["name"], "denied");
     t.api.post("/v1/messages", message("r-bob", &id, "hi")).await?.ok()?;
-    assert_eq!(bob.ask(json!({"t": "report", "conv": id, "cseq": 1, "reason": "spam"})).await?["t"], "ok");
+    assert_eq!(bob.request(json!({"t": "report", "conv": id, "cseq": 1, "reason": "spam"})).await?["t"], "ok");
     t.api.put(&restrictions, json!({})).await?.ok()?;
-    assert_eq!(bob.ask(to_conversation(&id, &mid(), "hi")).await?["cseq"], 2);
-    bob.hear(|event| event["k"] == "msg" && event["cseq"] == 2).await?;
+    assert_eq!(bob.request(to_conversation(&id, &mid(), "hi")).await?["cseq"], 2);
+    bob.wait_event(|event| event["k"] == "msg" && event["cseq"] == 2).await?;
     assert_eq!(t.api.get(&path).await?.ok()?["eseq"], 4);
     Ok(())
 }

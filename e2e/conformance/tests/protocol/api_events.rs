@@ -22,17 +22,17 @@ async fn subscriptions_get_the_events_of_two_cells() -> anyhow::Result<()> {
     let options = Options { replicas: 1, ..Options::default() };
     let t = ApiCluster::start(json!({"cells": 2, "subscriptions": subscriptions}), options).await?;
     wait_for_status(&t.api, "warehouse", |status| status["active"] == true).await?;
-    pulls_lease_conversations_until_any_replica_takes_the_ack(&t.api).await?;
+    pulls_lease_conversations_until_any_replica_accepts_the_ack(&t.api).await?;
     an_expired_lease_returns_its_events_and_a_late_ack_covers_only_its_own(&t.api).await?;
     bad_pulls_and_acks_are_refused(&t.api).await?;
     a_webhook_and_a_replay_show_the_life_of_a_group(&t.api, &receiver).await?;
     a_failing_conversation_delays_no_other(&t.api, &receiver).await?;
-    a_backlog_shrinks_to_what_the_receiver_takes(&t.api, &receiver).await?;
+    batches_shrink_to_the_size_that_the_receiver_accepts(&t.api, &receiver).await?;
     t.finish().await
 }
 
 /// Express refuses more than 100 kB by default.
-async fn a_backlog_shrinks_to_what_the_receiver_takes(api: &Api, receiver: &Receiver) -> anyhow::Result<()> {
+async fn batches_shrink_to_the_size_that_the_receiver_accepts(api: &Api, receiver: &Receiver) -> anyhow::Result<()> {
     receiver.script(|_| Reply::status(503));
     for number in 0..8 {
         let body = format!("{number} {}", "word ".repeat(10_000));
@@ -50,7 +50,7 @@ async fn events_wait_for_a_receiver_that_is_down_through_a_failover() -> anyhow:
     let spec = json!({"subscriptions": [{"name": "crm", "url": receiver.url}, {"name": "warehouse"}]});
     let mut t = ApiCluster::start(spec, Options::default()).await?;
     wait_for_status(&t.api, "crm", |status| status["active"] == true).await?;
-    let expected = talk(&t.api, "alice", 3).await?;
+    let expected = exchange_messages(&t.api, "alice", 3).await?;
     let status = wait_for_status(&t.api, "crm", |status| status["error"].is_string()).await?;
     let error = "the receiver responded with status 503";
     assert_eq!(status, json!({"name": "crm", "active": true, "pending": PEERS, "error": error}));
@@ -72,12 +72,12 @@ async fn events_wait_for_a_receiver_that_is_down_through_a_failover() -> anyhow:
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "scales a cluster and restarts it twice"]
-async fn a_backlog_moves_with_its_range_and_ends_with_its_subscription() -> anyhow::Result<()> {
+async fn a_backlog_moves_with_its_range_and_is_deleted_with_its_subscription() -> anyhow::Result<()> {
     let mut t = ApiCluster::single(json!({"subscriptions": [{"name": "warehouse"}]})).await?;
     wait_for_status(&t.api, "warehouse", |status| status["active"] == true).await?;
-    let expected = talk(&t.api, "alice", 2).await?;
+    let expected = exchange_messages(&t.api, "alice", 2).await?;
     let before = pull(&t.api, json!({"limit": 100, "lease_ms": 1_000})).await?;
-    talk(&t.api, "bob", 1).await?;
+    exchange_messages(&t.api, "bob", 1).await?;
     t.cluster.scale(2).await?;
     t.refresh().await?;
     assert_eq!(by_conversation(events(&before)), expected);
@@ -95,8 +95,8 @@ async fn a_backlog_moves_with_its_range_and_ends_with_its_subscription() -> anyh
     t.finish().await
 }
 
-async fn pulls_lease_conversations_until_any_replica_takes_the_ack(api: &Api) -> anyhow::Result<()> {
-    let expected = talk(api, "alice", 3).await?;
+async fn pulls_lease_conversations_until_any_replica_accepts_the_ack(api: &Api) -> anyhow::Result<()> {
+    let expected = exchange_messages(api, "alice", 3).await?;
     wait_for_status(api, "warehouse", |status| status["pending"] == PEERS).await?;
     let mut received = Vec::new();
     while received.len() < 3 * PEERS {
@@ -187,7 +187,7 @@ async fn a_webhook_and_a_replay_show_the_life_of_a_group(api: &Api, receiver: &R
 async fn a_failing_conversation_delays_no_other(api: &Api, receiver: &Receiver) -> anyhow::Result<()> {
     receiver.script(|request| Reply::status(if request.text.contains("mallory") { 500 } else { 200 }));
     let failing = send(api, "mallory", "grace").await?;
-    let others = talk(api, "grace", 1).await?;
+    let others = exchange_messages(api, "grace", 1).await?;
     let has_arrived = |conv: &String| by_conversation(&receiver.events()).contains_key(conv);
     receiver.wait("the others", |_| others.keys().all(has_arrived).then_some(())).await?;
     let alone = |receiver: &Receiver| {
@@ -203,7 +203,7 @@ async fn a_failing_conversation_delays_no_other(api: &Api, receiver: &Receiver) 
 }
 
 /// Sends messages to each peer. Returns the `eseq` that each conversation must deliver.
-async fn talk(api: &Api, from: &str, messages: u64) -> anyhow::Result<BTreeMap<String, Vec<u64>>> {
+async fn exchange_messages(api: &Api, from: &str, messages: u64) -> anyhow::Result<BTreeMap<String, Vec<u64>>> {
     let mut expected = BTreeMap::<_, Vec<_>>::new();
     for eseq in 1..=messages {
         for peer in 0..PEERS {
@@ -244,11 +244,11 @@ fn by_conversation(events: &[Value]) -> BTreeMap<String, Vec<u64>> {
     all
 }
 
-async fn wait_for_status(api: &Api, name: &str, holds: impl Fn(&Value) -> bool) -> anyhow::Result<Value> {
+async fn wait_for_status(api: &Api, name: &str, accept: impl Fn(&Value) -> bool) -> anyhow::Result<Value> {
     await_condition("the subscription has the expected status", SOON, async || {
         let response = api.get("/v1/subscriptions").await.map_err(|error| error.to_string())?;
         let mut all = response.json["subscriptions"].as_array().into_iter().flatten();
-        all.find(|status| status["name"] == name && holds(status)).cloned().ok_or(response.text)
+        all.find(|status| status["name"] == name && accept(status)).cloned().ok_or(response.text)
     })
     .await
 }

@@ -54,7 +54,7 @@ async fn members_get_a_head_that_is_read(t: &ApiCluster) -> anyhow::Result<()> {
     let conv = t.api.post("/v1/groups", json!({"name": "old", "users": users})).await?.ok()?["conv"].clone();
     let mut sessions = Vec::new();
     for user in users {
-        sessions.push(t.world.open(user, "phone", 0).await?);
+        sessions.push(t.fixture.open(user, "phone", 0).await?);
     }
     let msgs = vec![json!({"from": "alice", "ts": TS, "body": "old"}); 256];
     t.api.post("/v1/imports", json!({"conv": conv, "after": 0, "msgs": msgs})).await?.ok()?;

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use anyhow::Context;
 use e2e_conformance::session::{Session, mid, to_conversation, to_user};
-use e2e_conformance::{Api, ApiCluster, Receiver, World};
+use e2e_conformance::{Api, ApiCluster, Fixture, Receiver};
 use e2e_faults::{Options, await_condition};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::groups::{about, done, make, make_large, refusal};
+use crate::groups::{about, create_group, create_large_group, expect_ok, refusal};
 use crate::searching::{self, field};
 
 /// Longer than the four seconds after which a notification is sent.
@@ -23,15 +23,15 @@ async fn searches_and_mentions_hold_over_two_cells() -> anyhow::Result<()> {
     let arguments = vec!["--push".to_owned(), settings.to_string_lossy().into_owned()];
     let cluster =
         ApiCluster::start(json!({"cells": 2}), Options { replicas: 1, arguments, ..Options::default() }).await?;
-    let (api, world) = (&cluster.api, &cluster.world);
+    let (api, fixture) = (&cluster.api, &cluster.fixture);
     tokio::try_join!(
-        searching::all_filters_must_match(world.clone()),
-        searching::a_search_finds_only_what_history_shows(world.clone()),
-        searching::a_search_across_conversations_follows_the_list(world.clone()),
-        the_backend_finds_what_a_user_has_hidden(api, world),
+        searching::all_filters_must_match(fixture.clone()),
+        searching::a_search_finds_only_what_history_shows(fixture.clone()),
+        searching::a_search_across_conversations_follows_the_list(fixture.clone()),
+        the_backend_finds_what_a_user_has_hidden(api, fixture),
         a_search_continues_beyond_the_limits_of_one_request(api),
-        a_mention_notifies_once_in_a_muted_group(world, &pushes),
-        a_send_with_files_keeps_its_place_among_other_sends(api, world),
+        a_mention_notifies_once_in_a_muted_group(fixture, &pushes),
+        a_send_with_files_keeps_its_place_among_other_sends(api, fixture),
     )?;
     cluster.finish().await
 }
@@ -47,14 +47,14 @@ pub(crate) async fn pages(api: &Api, path: &str) -> anyhow::Result<Vec<Vec<Value
     }
 }
 
-async fn the_backend_finds_what_a_user_has_hidden(api: &Api, world: &World) -> anyhow::Result<()> {
-    let mut gil = world.open("gil", "phone", 0).await?;
-    let group = make(&mut gil, &[]).await?;
-    done(&mut gil, to_conversation(&group, &mid(), "Größe 1")).await?;
+async fn the_backend_finds_what_a_user_has_hidden(api: &Api, fixture: &Fixture) -> anyhow::Result<()> {
+    let mut gil = fixture.open("gil", "phone", 0).await?;
+    let group = create_group(&mut gil, &[]).await?;
+    expect_ok(&mut gil, to_conversation(&group, &mid(), "Größe 1")).await?;
     let system = json!({"from": "shop", "to": {"conv": group}, "system": true, "body": "größe 2", "re": 1});
     api.post("/v1/messages", system).await?.ok()?;
-    done(&mut gil, about(&group, "hide", json!({"cseq": 1}))).await?;
-    gil.hear(|event| event["cseq"] == 2).await?;
+    expect_ok(&mut gil, about(&group, "hide", json!({"cseq": 1}))).await?;
+    gil.wait_event(|event| event["cseq"] == 2).await?;
 
     let (within, q) = (format!("/v1/conversations/{group}/search"), "q=GR%C3%96&limit=1");
     assert_eq!(field(&pages(&api.at(1), &format!("{within}?{q}")).await?.concat(), "cseq"), json!([2, 1]));
@@ -98,23 +98,24 @@ async fn a_search_continues_beyond_the_limits_of_one_request(api: &Api) -> anyho
     .await
 }
 
-async fn a_mention_notifies_once_in_a_muted_group(world: &World, pushes: &Receiver) -> anyhow::Result<()> {
-    let (mut owner, mut member) = (world.open("joy", "phone", 0).await?, world.open("joy-0", "phone", 1).await?);
-    let groups = [make(&mut owner, &["joy-0"]).await?, make_large(&mut owner, &mut member, "joy").await?.0];
+async fn a_mention_notifies_once_in_a_muted_group(fixture: &Fixture, pushes: &Receiver) -> anyhow::Result<()> {
+    let (mut owner, mut member) = (fixture.open("joy", "phone", 0).await?, fixture.open("joy-0", "phone", 1).await?);
+    let groups =
+        [create_group(&mut owner, &["joy-0"]).await?, create_large_group(&mut owner, &mut member, "joy").await?.0];
     for group in &groups {
-        done(&mut member, about(group, "set", json!({"mute_until": 4_000_000_000_000_u64}))).await?;
+        expect_ok(&mut member, about(group, "set", json!({"mute_until": 4_000_000_000_000_u64}))).await?;
     }
-    done(&mut member, json!({"t": "push.reg", "provider": "webhook", "token": "joy-0", "text": true})).await?;
+    expect_ok(&mut member, json!({"t": "push.reg", "provider": "webhook", "token": "joy-0", "text": true})).await?;
     drop(member);
     let mention = |text: &str, user: &str| json!({"text": text, "mentions": [user]});
     let chatter = async |owner: &mut Session| {
         for group in groups.iter().cycle().take(40) {
-            done(owner, to_conversation(group, &mid(), mention("chatter", "joy-1"))).await?;
+            expect_ok(owner, to_conversation(group, &mid(), mention("chatter", "joy-1"))).await?;
         }
         anyhow::Ok(())
     };
     for group in &groups {
-        done(&mut owner, to_conversation(group, &mid(), mention("your turn", "joy-0"))).await?;
+        expect_ok(&mut owner, to_conversation(group, &mid(), mention("your turn", "joy-0"))).await?;
     }
     chatter(&mut owner).await?;
     pushes.wait("both mentions are pushed", |pushes| (pushes.received().len() >= 2).then_some(())).await?;
@@ -127,9 +128,9 @@ async fn a_mention_notifies_once_in_a_muted_group(world: &World, pushes: &Receiv
     Ok(())
 }
 
-async fn a_send_with_files_keeps_its_place_among_other_sends(api: &Api, world: &World) -> anyhow::Result<()> {
-    let (mut kim, bytes) = (world.open("kim", "phone", 0).await?, api.with_key(""));
-    let reserved = kim.ask(json!({"t": "upload", "to": {"user": "lee"}, "name": "a.txt", "size": 5})).await?;
+async fn a_send_with_files_keeps_its_place_among_other_sends(api: &Api, fixture: &Fixture) -> anyhow::Result<()> {
+    let (mut kim, bytes) = (fixture.open("kim", "phone", 0).await?, api.with_key(""));
+    let reserved = kim.request(json!({"t": "upload", "to": {"user": "lee"}, "name": "a.txt", "size": 5})).await?;
     bytes.request("PUT", reserved["url"].as_str().with_context(|| reserved.to_string())?, "hello").await?.ok()?;
     let (file, key) = (&reserved["file"], mid());
     let with = |mut send: Value, name: &str, value: Value| {
@@ -145,18 +146,18 @@ async fn a_send_with_files_keeps_its_place_among_other_sends(api: &Api, world: &
         assert_eq!([&event["cseq"], &event["body"]], [&json!(cseq), &json!(body)]);
     }
 
-    assert_eq!(kim.ask(attaching).await?["dup"], true);
-    assert_eq!(refusal(&kim.ask(to_user("lee", &key, "two")).await?), (409, "mid_reuse"));
+    assert_eq!(kim.request(attaching).await?["dup"], true);
+    assert_eq!(refusal(&kim.request(to_user("lee", &key, "two")).await?), (409, "mid_reuse"));
     for files in [json!([file]), json!(["unknown"])] {
-        assert_eq!(refusal(&kim.ask(with(to_user("lee", &mid(), "x"), "files", files)).await?), (404, "not_found"));
+        assert_eq!(refusal(&kim.request(with(to_user("lee", &mid(), "x"), "files", files)).await?), (404, "not_found"));
     }
     let download = json!({"t": "download", "conv": reserved["conv"], "file": file});
-    let link = world.open("lee", "phone", 1).await?.ask(download.clone()).await?;
+    let link = fixture.open("lee", "phone", 1).await?.request(download.clone()).await?;
     assert_eq!(
         json!([link["t"], link["name"], link["size"], link["type"]]),
         json!(["file", "a.txt", 5, "application/octet-stream"])
     );
     assert_eq!(bytes.get(link["url"].as_str().context("a URL")?).await?.text, "hello");
-    assert_eq!(refusal(&world.open("max", "phone", 0).await?.ask(download).await?), (404, "not_found"));
+    assert_eq!(refusal(&fixture.open("max", "phone", 0).await?.request(download).await?), (404, "not_found"));
     Ok(())
 }

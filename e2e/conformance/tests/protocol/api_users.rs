@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use e2e_conformance::api::chatctl;
-use e2e_conformance::{Api, ApiCluster, Client, Receiver, Session, Way, World};
+use e2e_conformance::{Api, ApiCluster, Client, Fixture, Receiver, Session, TransportKind};
 use e2e_faults::{Options, await_condition};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -41,14 +41,14 @@ async fn the_backend_manages_users_in_two_cells() -> anyhow::Result<()> {
 #[ignore = "waits 20 s for the erasure"]
 async fn an_erasure_finishes_after_a_failover_and_keeps_the_ban() -> anyhow::Result<()> {
     let mut t = ApiCluster::start(json!({"cells": 2}), Options::default()).await?;
-    let conversations = talk(&t.api, "erin").await?;
+    let conversations = exchange_messages(&t.api, "erin").await?;
     t.api.put("/v1/users/erin/profile", json!({"name": "Erin"})).await?.ok()?;
     let (token, mut erin) = sign_in(&t, "erin").await?;
     assert_eq!(t.api.get("/v1/users/erin/erasure").await?.ok()?, json!({"state": "none"}));
 
     let accepted = t.api.post("/v1/users/erin/erasure", json!({})).await?;
     assert_eq!((accepted.status, accepted.json), (202, json!({"state": "running"})));
-    assert_eq!(erin.closed().await?, 4403);
+    assert_eq!(erin.wait_closed().await?, 4403);
     t.api.put("/v1/users/erin/ban", json!({})).await?.ok()?;
     for cell in ["c0", "c1"] {
         let leader = t.cluster.leader_of(cell).await?;
@@ -68,7 +68,7 @@ async fn an_erasure_finishes_after_a_failover_and_keeps_the_ban() -> anyhow::Res
     assert_eq!(t.api.get("/v1/users/erin/profile").await?.ok()?, json!({"user": "erin", "rev": 2}));
     assert_eq!(kinds(&t.api.get("/v1/users/erin/export").await?.text)?, ["export", "ban", "end"]);
     t.api.delete("/v1/users/erin/ban").await?.ok()?;
-    assert_eq!(t.world.verdict(&token, "phone").await?.0["name"], "token");
+    assert_eq!(t.fixture.authenticate(&token, "phone").await?.0["name"], "token");
     assert_eq!(sign_in(&t, "erin").await?.1.snapshot()["convs"], json!([]));
     t.finish().await
 }
@@ -88,8 +88,8 @@ async fn profiles_are_replaced_and_read_by_clients(t: &ApiCluster) -> anyhow::Re
     }
     expected.extend([json!({"user": "unnamed", "rev": 0}), expected[0].clone()]);
     let users: Vec<_> = expected.iter().map(|profile| &profile["user"]).collect();
-    let answer = t.world.open("paula", "phone", 0).await?.ask(json!({"t": "profiles", "users": users})).await?;
-    assert_eq!(answer["profiles"], json!(expected), "{answer}");
+    let response = t.fixture.open("paula", "phone", 0).await?.request(json!({"t": "profiles", "users": users})).await?;
+    assert_eq!(response["profiles"], json!(expected), "{response}");
     Ok(())
 }
 
@@ -103,7 +103,7 @@ async fn conversations_are_listed_in_pages(t: &ApiCluster) -> anyhow::Result<()>
     let second = t.api.at(1).get(&format!("/v1/users/lena/conversations?cursor={next}")).await?.ok()?;
     assert_eq!(second.get("next"), Some(&Value::Null));
     let listed: Vec<_> = [&first, &second].into_iter().filter_map(|page| page["convs"].as_array()).flatten().collect();
-    assert_eq!(json!(listed), t.world.open("lena", "phone", 0).await?.snapshot()["convs"]);
+    assert_eq!(json!(listed), t.fixture.open("lena", "phone", 0).await?.snapshot()["convs"]);
     assert_eq!(t.api.get("/v1/users/lena/conversations?cursor=x").await?.problem(), (400, "bad_request"));
     Ok(())
 }
@@ -113,57 +113,57 @@ async fn a_token_escapes_earlier_revocations_only(t: &ApiCluster) -> anyhow::Res
         let (token, mut session) = sign_in(t, "tom").await?;
         let revoked = t.api.post("/v1/users/tom/revocations", json!({})).await?.ok()?;
         assert!(revoked["valid_from"].is_u64(), "{revoked}");
-        assert_eq!(session.closed().await?, 4403);
-        assert_eq!(t.world.verdict(&token, "phone").await?.0["name"], "token");
+        assert_eq!(session.wait_closed().await?, 4403);
+        assert_eq!(t.fixture.authenticate(&token, "phone").await?.0["name"], "token");
     }
     let (token, _session) = sign_in(t, "tina").await?;
     t.api.post("/v1/users/tina/revocations", json!({"dev": "laptop"})).await?.ok()?;
-    assert_eq!(t.world.verdict(&token, "laptop").await?.1, Some(4403));
-    assert_eq!(t.world.verdict(&token, "tablet").await?.1, None);
+    assert_eq!(t.fixture.authenticate(&token, "laptop").await?.1, Some(4403));
+    assert_eq!(t.fixture.authenticate(&token, "tablet").await?.1, None);
     assert_eq!(t.api.post("/v1/users/tom/tokens", json!({"ttl_ms": 999})).await?.problem(), (400, "bad_request"));
     Ok(())
 }
 
 async fn a_ban_closes_every_transport(t: &ApiCluster) -> anyhow::Result<()> {
-    for way in [Way::WebSocket, Way::Stream, Way::Polls] {
-        let world = World { way, ..t.world.clone() };
-        let mut session = world.open("ben", "phone", 1).await?;
+    for transport in [TransportKind::WebSocket, TransportKind::Stream, TransportKind::Polls] {
+        let fixture = Fixture { transport, ..t.fixture.clone() };
+        let mut session = fixture.open("ben", "phone", 1).await?;
         let resume = session.welcome["rt"].as_str().context("a resume token")?.to_owned();
         t.api.put("/v1/users/ben/ban", json!({})).await?.ok()?;
-        expect_ban(way, &mut session).await?;
-        for token in [world.token("ben")?, resume] {
-            let mut client = world.connect(0).await?;
+        expect_ban(transport, &mut session).await?;
+        for token in [fixture.token("ben")?, resume] {
+            let mut client = fixture.connect(0).await?;
             client.send(&json!({"t": "hello", "v": 1, "dev": "phone", "tok": token})).await?;
-            expect_ban(way, &mut client).await?;
-            let response = post_command(&world, &token).await?;
+            expect_ban(transport, &mut client).await?;
+            let response = post_command(&fixture, &token).await?;
             assert!(response.starts_with("HTTP/1.1 403") && response.contains("banned"), "{response}");
         }
         send(&t.api, "ben", "bea", "the backend may still send as a banned user").await?;
         t.api.delete("/v1/users/ben/ban").await?.ok()?;
     }
-    assert!(post_command(&t.world, &t.world.token("ben")?).await?.starts_with("HTTP/1.1 200"));
+    assert!(post_command(&t.fixture, &t.fixture.token("ben")?).await?.starts_with("HTTP/1.1 200"));
     Ok(())
 }
 
-async fn expect_ban(way: Way, client: &mut Client) -> anyhow::Result<()> {
+async fn expect_ban(transport: TransportKind, client: &mut Client) -> anyhow::Result<()> {
     let frame = client.expect_that(|frame| frame["t"] == "err").await;
-    let (error, close) = if way == Way::Polls {
+    let (error, close) = if transport == TransportKind::Polls {
         let refusal = frame.err().context("a poll was answered")?.to_string();
         let error: Value = serde_json::from_str(refusal.strip_prefix("403 Forbidden: ").context(refusal.clone())?)?;
         (error.clone(), error["close"].clone())
     } else {
-        (frame?, client.closed().await?.into())
+        (frame?, client.wait_closed().await?.into())
     };
-    assert_eq!(json!([error["code"], error["name"], close]), json!([403, "banned", 4403]), "{way:?}");
+    assert_eq!(json!([error["code"], error["name"], close]), json!([403, "banned", 4403]), "{transport:?}");
     Ok(())
 }
 
 async fn a_ban_expires(t: &ApiCluster) -> anyhow::Result<()> {
     let now = send(&t.api, "eve", "eva", "what time is it?").await?["ts"].as_u64().context("a time")?;
     t.api.put("/v1/users/eve/ban", json!({"until": now + 4_000})).await?.ok()?;
-    let token = t.world.token("eve")?;
-    assert_eq!(t.world.verdict(&token, "phone").await?.0["name"], "banned");
-    await_condition("the ban expires", SOON, async || match t.world.verdict(&token, "phone").await {
+    let token = t.fixture.token("eve")?;
+    assert_eq!(t.fixture.authenticate(&token, "phone").await?.0["name"], "banned");
+    await_condition("the ban expires", SOON, async || match t.fixture.authenticate(&token, "phone").await {
         Ok((_, None)) => Ok(()),
         other => Err(format!("{other:?}")),
     })
@@ -173,7 +173,7 @@ async fn a_ban_expires(t: &ApiCluster) -> anyhow::Result<()> {
 async fn pushes_show_profiles(t: &ApiCluster, pushes: &Receiver) -> anyhow::Result<()> {
     for n in 0..PEERS {
         let register = json!({"t": "push.reg", "provider": "webhook", "token": format!("phone{n}"), "text": true});
-        assert_eq!(t.world.open(&format!("away{n}"), "phone", n).await?.ask(register).await?["t"], "ok");
+        assert_eq!(t.fixture.open(&format!("away{n}"), "phone", n).await?.request(register).await?["t"], "ok");
     }
     t.api.put("/v1/users/sam/profile", json!({"name": "Sam S.", "avatar": "https://a.example/s"})).await?.ok()?;
     for n in 0..PEERS {
@@ -200,7 +200,7 @@ async fn a_push_token_has_one_owner(t: &ApiCluster, pushes: &Receiver) -> anyhow
     let earlier = pushes.received().len();
     for n in 0..PEERS {
         let register = json!({"t": "push.reg", "provider": "webhook", "token": format!("phone{n}")});
-        assert_eq!(t.world.open(&format!("next{n}"), "phone", n).await?.ask(register).await?["t"], "ok");
+        assert_eq!(t.fixture.open(&format!("next{n}"), "phone", n).await?.request(register).await?["t"], "ok");
     }
     // A push to a previous owner would be due before those that are awaited.
     for owner in ["away", "next"] {
@@ -214,7 +214,7 @@ async fn a_push_token_has_one_owner(t: &ApiCluster, pushes: &Receiver) -> anyhow
 }
 
 async fn an_export_is_that_of_chatctl(t: &ApiCluster) -> anyhow::Result<()> {
-    talk(&t.api, "xena").await?;
+    exchange_messages(&t.api, "xena").await?;
     t.api.post("/v1/groups", json!({"name": "Trip", "users": ["xena", "xavier"]})).await?.ok()?;
     t.api.put("/v1/users/xena/profile", json!({"name": "Xena"})).await?.ok()?;
     let export = await_condition("xena's home knows all conversations", SOON, async || {
@@ -242,7 +242,7 @@ async fn an_export_is_that_of_chatctl(t: &ApiCluster) -> anyhow::Result<()> {
 async fn sign_in(t: &ApiCluster, user: &str) -> anyhow::Result<(String, Session)> {
     let issued = t.api.post(&format!("/v1/users/{user}/tokens"), json!({})).await?.ok()?;
     let token = issued["tok"].as_str().context("a token")?.to_owned();
-    let session = Session::open(t.world.connect(0).await?, &token, "phone", None).await?;
+    let session = Session::open(t.fixture.connect(0).await?, &token, "phone", None).await?;
     Ok((token, session))
 }
 
@@ -251,7 +251,7 @@ async fn send(api: &Api, from: &str, to: &str, body: &str) -> anyhow::Result<Val
 }
 
 /// Each peer says hello, and the user answers. Returns the conversations.
-async fn talk(api: &Api, user: &str) -> anyhow::Result<Vec<String>> {
+async fn exchange_messages(api: &Api, user: &str) -> anyhow::Result<Vec<String>> {
     let mut conversations = Vec::new();
     for peer in (0..PEERS).map(|n| format!("peer{n}")) {
         send(api, &peer, user, "hello").await?;
@@ -275,10 +275,10 @@ async fn await_json(api: &Api, path: &str, is_expected: impl Fn(&Value) -> bool)
 }
 
 /// The HTTP response to a command without a session.
-async fn post_command(world: &World, token: &str) -> anyhow::Result<String> {
+async fn post_command(fixture: &Fixture, token: &str) -> anyhow::Result<String> {
     let body = json!({"cmds": [{"t": "convs", "id": 1}]}).to_string();
     let head = format!("Authorization: Bearer {token}\r\nConnection: close\r\nContent-Length: {}", body.len());
-    let mut stream = TcpStream::connect(world.gateways[0].address).await?;
+    let mut stream = TcpStream::connect(fixture.gateways[0].address).await?;
     stream.write_all(format!("POST /v1/cmd?dev=phone HTTP/1.1\r\nHost: x\r\n{head}\r\n\r\n{body}").as_bytes()).await?;
     let mut response = String::new();
     stream.read_to_string(&mut response).await?;

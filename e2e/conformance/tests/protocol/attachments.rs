@@ -29,7 +29,7 @@ async fn attachments_follow_their_messages_in_two_cells() -> anyhow::Result<()> 
     let t = ApiCluster::start(spec, Options { replicas: 1, ..Options::default() }).await?;
     wait_for_files(&t).await?;
     tokio::try_join!(
-        a_file_is_seen_with_its_message_and_goes_with_it(&t, &hook),
+        a_file_is_visible_and_deleted_with_its_message(&t, &hook),
         only_own_uploaded_and_unattached_files_can_be_sent(&t),
         reservations_have_limits(&t),
         a_file_expires_with_its_message(&t),
@@ -44,9 +44,9 @@ async fn attachments_follow_their_messages_in_two_cells() -> anyhow::Result<()> 
 async fn an_erasure_removes_attached_and_unattached_files() -> anyhow::Result<()> {
     let t = ApiCluster::start(json!({"cells": 2}), Options { replicas: 1, ..Options::default() }).await?;
     wait_for_files(&t).await?;
-    let mut erin = t.world.open("erin", "phone", 0).await?;
+    let mut erin = t.fixture.open("erin", "phone", 0).await?;
     let mut files = vec![upload(&t, &mut erin, "friend").await?];
-    assert_eq!(erin.ask(with_files(to_user("friend", &mid(), "look"), &[&files[0]])).await?["cseq"], 1);
+    assert_eq!(erin.request(with_files(to_user("friend", &mid(), "look"), &[&files[0]])).await?["cseq"], 1);
     // The user's home cell knows none of these conversations.
     for stranger in 0..6 {
         files.push(upload(&t, &mut erin, &format!("stranger{stranger}")).await?);
@@ -58,16 +58,16 @@ async fn an_erasure_removes_attached_and_unattached_files() -> anyhow::Result<()
     };
     await_condition("the erasure is done", Duration::from_secs(60), is_done).await?;
     for file in &files {
-        expect_gone(&t, file).await?;
+        expect_deleted(&t, file).await?;
     }
     t.finish().await
 }
 
 /// A new cluster raises its feature level soon after it starts.
 async fn wait_for_files(t: &ApiCluster) -> anyhow::Result<()> {
-    for gateway in 0..t.world.gateways.len() {
+    for gateway in 0..t.fixture.gateways.len() {
         let is_listed = async || {
-            let welcome = async { t.world.connect(gateway).await?.greet(&t.world.token("early")?, "phone").await };
+            let welcome = async { t.fixture.connect(gateway).await?.hello(&t.fixture.token("early")?, "phone").await };
             match welcome.await {
                 Ok(welcome) if welcome["features"].as_array().is_some_and(|all| all.contains(&json!("files"))) => {
                     Ok(())
@@ -84,8 +84,8 @@ fn text<'a>(value: &'a Value, field: &str) -> &'a str {
     value[field].as_str().unwrap_or_default()
 }
 
-fn code(answer: &Value) -> (u64, &str) {
-    (answer["code"].as_u64().unwrap_or_default(), text(answer, "name"))
+fn code(frame: &Value) -> (u64, &str) {
+    (frame["code"].as_u64().unwrap_or_default(), text(frame, "name"))
 }
 
 fn reservation(user: &str, size: u64) -> Value {
@@ -106,14 +106,14 @@ fn route(file: &Value) -> String {
 }
 
 /// Requests the `url` of a response.
-async fn follow(t: &ApiCluster, method: &str, answer: &Value, body: &str) -> anyhow::Result<Response> {
-    anyhow::ensure!(answer["url"].is_string(), "no url in {answer}");
-    t.api.at(1).with_key("").request(method, text(answer, "url"), body).await
+async fn follow(t: &ApiCluster, method: &str, response: &Value, body: &str) -> anyhow::Result<Response> {
+    anyhow::ensure!(response["url"].is_string(), "no url in {response}");
+    t.api.at(1).with_key("").request(method, text(response, "url"), body).await
 }
 
 /// Returns the response to `upload`.
 async fn upload(t: &ApiCluster, session: &mut Session, user: &str) -> anyhow::Result<Value> {
-    let reserved = session.ask(reservation(user, BYTES.len() as u64)).await?;
+    let reserved = session.request(reservation(user, BYTES.len() as u64)).await?;
     follow(t, "PUT", &reserved, BYTES).await?.ok()?;
     Ok(reserved)
 }
@@ -129,23 +129,23 @@ fn objects(folder: &Path, file: &Value) -> Vec<PathBuf> {
     paths.flat_map(matches).collect()
 }
 
-async fn expect_gone(t: &ApiCluster, file: &Value) -> anyhow::Result<()> {
+async fn expect_deleted(t: &ApiCluster, file: &Value) -> anyhow::Result<()> {
     assert_eq!(t.api.get(&route(file)).await?.problem(), (404, "not_found"));
     let is_deleted = async || objects(t.cluster.data(), file).pop().map_or(Ok(()), |left| Err(format!("{left:?}")));
     await_condition("the bytes are deleted", DELETED_WITHIN, is_deleted).await
 }
 
-async fn a_file_is_seen_with_its_message_and_goes_with_it(t: &ApiCluster, hook: &Receiver) -> anyhow::Result<()> {
-    let (mut ann, mut ben) = (t.world.open("ann", "phone", 0).await?, t.world.open("ben", "phone", 1).await?);
-    let (mut eve, file) = (t.world.open("eve", "phone", 0).await?, upload(t, &mut ann, "ben").await?);
+async fn a_file_is_visible_and_deleted_with_its_message(t: &ApiCluster, hook: &Receiver) -> anyhow::Result<()> {
+    let (mut ann, mut ben) = (t.fixture.open("ann", "phone", 0).await?, t.fixture.open("ben", "phone", 1).await?);
+    let (mut eve, file) = (t.fixture.open("eve", "phone", 0).await?, upload(t, &mut ann, "ben").await?);
     assert_eq!((text(&file, "t"), objects(t.cluster.data(), &file).len()), ("upload", 1));
-    assert_eq!(ann.ask(download(&file)).await?["t"], "file");
-    assert_eq!(code(&ben.ask(download(&file)).await?), (404, "not_found"));
+    assert_eq!(ann.request(download(&file)).await?["t"], "file");
+    assert_eq!(code(&ben.request(download(&file)).await?), (404, "not_found"));
 
-    assert_eq!(ann.ask(with_files(to_user("ben", &mid(), "look"), &[&file])).await?["cseq"], 1);
+    assert_eq!(ann.request(with_files(to_user("ben", &mid(), "look"), &[&file])).await?["cseq"], 1);
     assert!(hook.received().iter().any(|call| call.json["files"] == json!([file["file"]])));
-    assert_eq!(code(&eve.ask(download(&file)).await?), (404, "not_found"));
-    let link = ben.ask(download(&file)).await?;
+    assert_eq!(code(&eve.request(download(&file)).await?), (404, "not_found"));
+    let link = ben.request(download(&file)).await?;
     let shown = json!([link["file"], link["name"], link["size"], link["type"]]);
     assert_eq!(shown, json!([file["file"], "notes.txt", BYTES.len(), "application/octet-stream"]));
     assert_eq!(follow(t, "GET", &link, "").await?.text, BYTES);
@@ -159,59 +159,59 @@ async fn a_file_is_seen_with_its_message_and_goes_with_it(t: &ApiCluster, hook: 
         json!([[unattached["file"], "notes.txt", null], [file["file"], "notes.txt", 1]])
     );
 
-    assert_eq!(ann.ask(about(text(&file, "conv"), "del", json!({"cseq": 1}))).await?["t"], "ok");
+    assert_eq!(ann.request(about(text(&file, "conv"), "del", json!({"cseq": 1}))).await?["t"], "ok");
     assert_eq!(follow(t, "GET", &link, "").await?.problem(), (404, "not_found"));
-    assert_eq!(code(&ann.ask(download(&file)).await?), (404, "not_found"));
-    expect_gone(t, &file).await
+    assert_eq!(code(&ann.request(download(&file)).await?), (404, "not_found"));
+    expect_deleted(t, &file).await
 }
 
 async fn only_own_uploaded_and_unattached_files_can_be_sent(t: &ApiCluster) -> anyhow::Result<()> {
-    let (mut cam, mut dan) = (t.world.open("cam", "phone", 0).await?, t.world.open("dan", "phone", 1).await?);
-    let (good, empty) = (upload(t, &mut cam, "dan").await?, cam.ask(reservation("dan", 1)).await?);
+    let (mut cam, mut dan) = (t.fixture.open("cam", "phone", 0).await?, t.fixture.open("dan", "phone", 1).await?);
+    let (good, empty) = (upload(t, &mut cam, "dan").await?, cam.request(reservation("dan", 1)).await?);
     let (dans, elsewhere) = (upload(t, &mut dan, "cam").await?, upload(t, &mut cam, "zoe").await?);
-    assert_eq!(code(&cam.ask(download(&empty)).await?), (404, "not_found"));
+    assert_eq!(code(&cam.request(download(&empty)).await?), (404, "not_found"));
     let send = to_conversation(text(&good, "conv"), &mid(), "look");
     for bad in [&empty, &dans, &elsewhere, &json!({"file": "no such file"})] {
-        assert_eq!(code(&cam.ask(with_files(send.clone(), &[&good, bad])).await?), (404, "not_found"), "{bad}");
+        assert_eq!(code(&cam.request(with_files(send.clone(), &[&good, bad])).await?), (404, "not_found"), "{bad}");
     }
-    assert_eq!(code(&cam.ask(with_files(send.clone(), &[&good; 11])).await?), (413, "too_large"));
-    assert_eq!(cam.ask(with_files(send.clone(), &[&good])).await?["cseq"], 1);
-    assert_eq!(cam.ask(with_files(send.clone(), &[&good])).await?["dup"], true);
-    assert_eq!(code(&cam.ask(send).await?), (409, "mid_reuse"));
-    assert_eq!(code(&cam.ask(with_files(to_user("dan", &mid(), "again"), &[&good])).await?), (404, "not_found"));
+    assert_eq!(code(&cam.request(with_files(send.clone(), &[&good; 11])).await?), (413, "too_large"));
+    assert_eq!(cam.request(with_files(send.clone(), &[&good])).await?["cseq"], 1);
+    assert_eq!(cam.request(with_files(send.clone(), &[&good])).await?["dup"], true);
+    assert_eq!(code(&cam.request(send).await?), (409, "mid_reuse"));
+    assert_eq!(code(&cam.request(with_files(to_user("dan", &mid(), "again"), &[&good])).await?), (404, "not_found"));
     Ok(())
 }
 
 async fn reservations_have_limits(t: &ApiCluster) -> anyhow::Result<()> {
-    let mut fay = t.world.open("fay", "phone", 0).await?;
-    assert_eq!(code(&fay.ask(reservation("gus", SIZE_MAX + 1)).await?), (413, "too_large"));
+    let mut fay = t.fixture.open("fay", "phone", 0).await?;
+    assert_eq!(code(&fay.request(reservation("gus", SIZE_MAX + 1)).await?), (413, "too_large"));
     for _ in 0..32 {
-        assert_eq!(fay.ask(reservation("gus", 1)).await?["t"], "upload");
+        assert_eq!(fay.request(reservation("gus", 1)).await?["t"], "upload");
     }
     // Refused reservations do not count for the quota.
     for _ in 0..3 {
-        assert_eq!(code(&fay.ask(reservation("gus", SIZE_MAX)).await?), (413, "too_large"));
+        assert_eq!(code(&fay.request(reservation("gus", SIZE_MAX)).await?), (413, "too_large"));
     }
     for _ in 0..2 {
-        assert_eq!(fay.ask(reservation("fay", SIZE_MAX)).await?["t"], "upload");
+        assert_eq!(fay.request(reservation("fay", SIZE_MAX)).await?["t"], "upload");
     }
-    let refusal = fay.ask(reservation("fay", 1)).await?;
+    let refusal = fay.request(reservation("fay", 1)).await?;
     assert!(code(&refusal).0 == 429 && text(&refusal, "msg").contains("daily quota"), "{refusal}");
     Ok(())
 }
 
 async fn a_file_expires_with_its_message(t: &ApiCluster) -> anyhow::Result<()> {
-    let mut hal = t.world.open("hal", "phone", 0).await?;
-    let direct = hal.say("ida", "hello").await?;
-    assert_eq!(hal.ask(about(text(&direct, "conv"), "timer", json!({"ttl_ms": 5_000}))).await?["t"], "ok");
+    let mut hal = t.fixture.open("hal", "phone", 0).await?;
+    let direct = hal.send_to("ida", "hello").await?;
+    assert_eq!(hal.request(about(text(&direct, "conv"), "timer", json!({"ttl_ms": 5_000}))).await?["t"], "ok");
     let file = upload(t, &mut hal, "ida").await?;
-    assert_eq!(hal.ask(with_files(to_user("ida", &mid(), "look"), &[&file])).await?["cseq"], 2);
+    assert_eq!(hal.request(with_files(to_user("ida", &mid(), "look"), &[&file])).await?["cseq"], 2);
     let has_expired = async || match t.api.get(&route(&file)).await {
         Ok(response) if response.status == 404 => Ok(()),
         other => Err(format!("{other:?}")),
     };
     await_condition("the file has expired", DELETED_WITHIN, has_expired).await?;
-    expect_gone(t, &file).await
+    expect_deleted(t, &file).await
 }
 
 /// Returns the response to `POST /v1/files`.
@@ -238,27 +238,27 @@ async fn the_backend_sends_imports_and_deletes_files(t: &ApiCluster) -> anyhow::
     let (sent, unattached) = (upload_for(t, "kim", conv, "first").await?, upload_for(t, "kim", conv, "second").await?);
     let send = with_files(json!({"from": "kim", "to": {"conv": conv}, "body": 2}), &[&sent]);
     assert_eq!(t.api.post("/v1/messages", send).await?.ok()?["cseq"], 2);
-    let mut joe = t.world.open("joe", "phone", 0).await?;
+    let mut joe = t.fixture.open("joe", "phone", 0).await?;
     for (file, kind) in [(&imported, "file"), (&sent, "file"), (&unattached, "err")] {
-        assert_eq!(joe.ask(download(file)).await?["t"], kind);
+        assert_eq!(joe.request(download(file)).await?["t"], kind);
         assert_eq!(follow(t, "GET", &t.api.get(&route(file)).await?.ok()?, "").await?.text, BYTES);
     }
     t.api.delete(&format!("/v1/conversations/{}", text(&group, "conv"))).await?.ok()?;
     for file in [&imported, &sent, &unattached] {
-        expect_gone(t, file).await?;
+        expect_deleted(t, file).await?;
     }
     Ok(())
 }
 
 /// Simulates the store after a restore: one object has no file record, and one file record has no object.
 async fn the_check_finds_orphans_and_missing_objects(t: &ApiCluster) -> anyhow::Result<()> {
-    let mut lou = t.world.open("lou", "phone", 0).await?;
+    let mut lou = t.fixture.open("lou", "phone", 0).await?;
     let (kept, orphan) = (upload(t, &mut lou, "max").await?, upload(t, &mut lou, "max").await?);
     let object = |file| objects(t.cluster.data(), file).pop().context("the file has no object");
     let orphans_path = object(&orphan)?;
-    assert_eq!(lou.ask(with_files(to_user("max", &mid(), "look"), &[&orphan])).await?["cseq"], 1);
-    lou.ask(about(text(&orphan, "conv"), "del", json!({"cseq": 1}))).await?;
-    expect_gone(t, &orphan).await?;
+    assert_eq!(lou.request(with_files(to_user("max", &mid(), "look"), &[&orphan])).await?["cseq"], 1);
+    lou.request(about(text(&orphan, "conv"), "del", json!({"cseq": 1}))).await?;
+    expect_deleted(t, &orphan).await?;
     std::fs::create_dir_all(orphans_path.parent().context("an object is in a folder")?)?;
     std::fs::write(&orphans_path, BYTES)?;
 

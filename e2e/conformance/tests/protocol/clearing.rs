@@ -1,14 +1,14 @@
 //! `clear`: hiding all messages up to a `cseq`, for one user.
 
-use e2e_conformance::World;
+use e2e_conformance::Fixture;
 use e2e_conformance::session::{Session, mid, to_conversation};
 use serde_json::{Value, json};
 
-use crate::groups::{about, done, events_before, make};
+use crate::groups::{about, create_group, events_before, expect_ok};
 
 /// The `body`, `deleted` and `hidden` of each message in the newest page.
 async fn history(session: &mut Session, conversation: &str) -> anyhow::Result<Vec<Value>> {
-    let page = session.ask(about(conversation, "hist", json!({}))).await?;
+    let page = session.request(about(conversation, "hist", json!({}))).await?;
     let messages = page["msgs"].as_array().into_iter().flatten();
     Ok(messages.map(|message| json!([message["body"], message["deleted"], message["hidden"]])).collect())
 }
@@ -25,48 +25,48 @@ fn clear(conversation: &str, upto: u64) -> Value {
     about(conversation, "clear", json!({"upto": upto}))
 }
 
-pub(crate) async fn cleared_messages_are_hidden_on_all_devices_of_one_user(world: World) -> anyhow::Result<()> {
-    let mut phone = world.open("clear-ann", "phone", 0).await?;
-    let mut laptop = world.open("clear-ann", "laptop", 1).await?;
-    let mut other = world.open("clear-ben", "phone", 2).await?;
-    let direct = other.say("clear-ann", "secret one").await?["conv"].as_str().unwrap_or_default().to_owned();
-    other.say("clear-ann", "secret two").await?;
-    other.say("clear-ann", "stays").await?;
-    phone.hear(|event| event["body"] == "stays").await?;
+pub(crate) async fn cleared_messages_are_hidden_on_all_devices_of_one_user(fixture: Fixture) -> anyhow::Result<()> {
+    let mut phone = fixture.open("clear-ann", "phone", 0).await?;
+    let mut laptop = fixture.open("clear-ann", "laptop", 1).await?;
+    let mut other = fixture.open("clear-ben", "phone", 2).await?;
+    let direct = other.send_to("clear-ann", "secret one").await?["conv"].as_str().unwrap_or_default().to_owned();
+    other.send_to("clear-ann", "secret two").await?;
+    other.send_to("clear-ann", "stays").await?;
+    phone.wait_event(|event| event["body"] == "stays").await?;
 
-    done(&mut phone, clear(&direct, 2)).await?;
+    expect_ok(&mut phone, clear(&direct, 2)).await?;
     for session in [&mut phone, &mut laptop] {
         let event = session.event_of("clear").await?;
         assert_eq!([&event["conv"], &event["upto"]], [&json!(direct), &json!(2)]);
         assert_eq!(history(session, &direct).await?, [hidden(), hidden(), visible("stays")]);
     }
-    let snapshot = world.open("clear-ann", "tablet", 0).await?.snapshot().to_string();
+    let snapshot = fixture.open("clear-ann", "tablet", 0).await?.snapshot().to_string();
     assert!(snapshot.contains("stays") && !snapshot.contains("secret"), "{snapshot}");
 
     assert_eq!(history(&mut other, &direct).await?, ["secret one", "secret two", "stays"].map(visible));
-    phone.say("clear-ben", "end").await?;
+    phone.send_to("clear-ben", "end").await?;
     assert_eq!(events_before(&mut other, "clear", "end").await?, [Value::Null; 0]);
     Ok(())
 }
 
-pub(crate) async fn clear_only_grows_and_is_clamped_to_the_head(world: World) -> anyhow::Result<()> {
-    let mut owner = world.open("clear-cat", "phone", 0).await?;
-    let mut member = world.open("clear-dan", "phone", 1).await?;
-    let group = make(&mut owner, &["clear-dan"]).await?;
+pub(crate) async fn clear_only_grows_and_is_clamped_to_the_head(fixture: Fixture) -> anyhow::Result<()> {
+    let mut owner = fixture.open("clear-cat", "phone", 0).await?;
+    let mut member = fixture.open("clear-dan", "phone", 1).await?;
+    let group = create_group(&mut owner, &["clear-dan"]).await?;
     for text in ["one", "two", "three"] {
-        done(&mut owner, to_conversation(&group, &mid(), text)).await?;
+        expect_ok(&mut owner, to_conversation(&group, &mid(), text)).await?;
     }
-    done(&mut member, clear(&group, 2)).await?;
+    expect_ok(&mut member, clear(&group, 2)).await?;
     assert_eq!(member.event_of("clear").await?["upto"], 2);
 
     for upto in [2, 1] {
-        done(&mut member, clear(&group, upto)).await?;
+        expect_ok(&mut member, clear(&group, upto)).await?;
     }
     assert_eq!(history(&mut member, &group).await?, [hidden(), hidden(), visible("three")]);
-    done(&mut member, clear(&group, 1_000)).await?;
+    expect_ok(&mut member, clear(&group, 1_000)).await?;
     assert_eq!(member.event_of("clear").await?["upto"], 3, "a command that changes nothing creates no event");
 
-    done(&mut owner, to_conversation(&group, &mid(), "four")).await?;
+    expect_ok(&mut owner, to_conversation(&group, &mid(), "four")).await?;
     assert_eq!(history(&mut member, &group).await?, [hidden(), hidden(), hidden(), visible("four")]);
     Ok(())
 }

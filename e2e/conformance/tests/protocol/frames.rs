@@ -1,6 +1,6 @@
 //! The limits on frames, and the handling of frames that violate them.
 
-use e2e_conformance::World;
+use e2e_conformance::Fixture;
 use e2e_conformance::session::mid;
 use serde_json::{Value, json};
 
@@ -26,24 +26,24 @@ fn send(id: usize, to: &str, body: &str) -> String {
     format!(r#"{{"t":"send","id":{id},"to":{{"user":"{to}"}},"mid":"{}","body":{body}}}"#, mid())
 }
 
-pub(crate) async fn a_body_is_kept_byte_for_byte(world: World) -> anyhow::Result<()> {
-    let mut sender = world.open("bea", "phone", 0).await?;
-    let mut live = world.open("ben", "phone", 1).await?;
+pub(crate) async fn a_body_is_kept_byte_for_byte(fixture: Fixture) -> anyhow::Result<()> {
+    let mut sender = fixture.open("bea", "phone", 0).await?;
+    let mut live = fixture.open("ben", "phone", 1).await?;
     let mut conversation = String::new();
     for (id, body) in BODIES.iter().enumerate() {
         sender.send_text(&send(id, "ben", body)).await?;
-        let answer = sender.answer(u32::try_from(id)?).await?;
-        conversation = answer["conv"].as_str().unwrap_or_default().to_owned();
+        let response = sender.wait_response(u32::try_from(id)?).await?;
+        conversation = response["conv"].as_str().unwrap_or_default().to_owned();
         live.event_of("msg").await?;
         assert!(live.text.contains(&format!("\"body\":{body}")), "live: {}", live.text);
     }
-    sender.ask(json!({"t": "hist", "conv": conversation})).await?;
+    sender.request(json!({"t": "hist", "conv": conversation})).await?;
     for body in BODIES {
         assert!(sender.text.contains(&format!("\"body\":{body}")), "history: {}", sender.text);
     }
-    let mut replayed = world.connect(2).await?;
+    let mut replayed = fixture.connect(2).await?;
     let cursor = json!({"ep": live.ep(), "useq": 1});
-    replayed.send(&json!({"t": "hello", "v": 1, "dev": "tv", "tok": world.token("ben")?, "resume": cursor})).await?;
+    replayed.send(&json!({"t": "hello", "v": 1, "dev": "tv", "tok": fixture.token("ben")?, "resume": cursor})).await?;
     for body in BODIES {
         replayed.expect_that(|frame| frame["k"] == "msg").await?;
         assert!(replayed.text.contains(&format!("\"body\":{body}")), "replay: {}", replayed.text);
@@ -51,8 +51,8 @@ pub(crate) async fn a_body_is_kept_byte_for_byte(world: World) -> anyhow::Result
     Ok(())
 }
 
-pub(crate) async fn what_a_body_may_not_be_is_refused(world: World) -> anyhow::Result<()> {
-    let mut session = world.open("bob", "phone", 2).await?;
+pub(crate) async fn invalid_bodies_are_refused(fixture: Fixture) -> anyhow::Result<()> {
+    let mut session = fixture.open("bob", "phone", 2).await?;
     let text = |len: usize| format!("\"{}\"", "x".repeat(len - 2));
     let nested = |levels: usize| format!("{}{}", "[".repeat(levels), "]".repeat(levels));
     let bodies = [
@@ -67,41 +67,43 @@ pub(crate) async fn what_a_body_may_not_be_is_refused(world: World) -> anyhow::R
     ];
     for (id, (body, code)) in bodies.iter().enumerate() {
         session.send_text(&send(id, "eve", body)).await?;
-        let answer = session.answer(u32::try_from(id)?).await?;
-        assert_eq!(answer["code"], *code, "{} bytes: {answer}", body.len());
+        let response = session.wait_response(u32::try_from(id)?).await?;
+        assert_eq!(response["code"], *code, "{} bytes: {response}", body.len());
     }
     Ok(())
 }
 
-pub(crate) async fn broken_frames_end_a_connection_with_their_code(world: World) -> anyhow::Result<()> {
+pub(crate) async fn broken_frames_close_a_connection_with_their_code(fixture: Fixture) -> anyhow::Result<()> {
     const FRAME: usize = 131_072;
-    let mut session = world.open("fay", "d1", 0).await?;
+    let mut session = fixture.open("fay", "d1", 0).await?;
     let start = r#"{"t":"ping","id":1,"padding":""#;
     let largest = format!("{start}{}\"}}", "x".repeat(FRAME - start.len() - 2));
     session.send_text(&largest).await?;
-    assert_eq!(session.answer(1).await?["t"], "pong");
+    assert_eq!(session.wait_response(1).await?["t"], "pong");
     session.send_part(&largest.as_bytes()[..100_000], true, false).await?;
     session.send_part(&largest.as_bytes()[100_000..], false, true).await?;
-    assert_eq!(session.answer(1).await?["t"], "pong", "fragments count together");
+    assert_eq!(session.wait_response(1).await?["t"], "pong", "fragments count together");
     session.send_part(largest.as_bytes(), true, false).await?;
     session.send_part(b" ", false, true).await?;
-    assert_eq!(session.closed().await?, 4413);
+    assert_eq!(session.wait_closed().await?, 4413);
 
-    let mut session = world.open("fay", "d2", 1).await?;
+    let mut session = fixture.open("fay", "d2", 1).await?;
     session.send_text(&format!("{largest} ")).await?;
-    assert_eq!(session.closed().await?, 4413);
+    assert_eq!(session.wait_closed().await?, 4413);
 
-    let mut session = world.open("fay", "d3", 2).await?;
+    let mut session = fixture.open("fay", "d3", 2).await?;
     session.send_part(b"{\"t\":\"ping\",\"id\":1,\"x\":\"\xff\"}", true, true).await?;
-    assert_eq!(session.closed().await?, 1007);
+    assert_eq!(session.wait_closed().await?, 1007);
 
-    let mut silent = world.connect(0).await?;
-    assert_eq!(silent.closed().await?, 4401, "no hello in time");
+    let mut silent = fixture.connect(0).await?;
+    assert_eq!(silent.wait_closed().await?, 4401, "no hello in time");
     Ok(())
 }
 
-pub(crate) async fn malformed_frames_are_answered_and_the_tenth_in_a_row_closes(world: World) -> anyhow::Result<()> {
-    let mut session = world.open("mia", "phone", 1).await?;
+pub(crate) async fn malformed_frames_are_answered_and_the_tenth_in_a_row_closes(
+    fixture: Fixture,
+) -> anyhow::Result<()> {
+    let mut session = fixture.open("mia", "phone", 1).await?;
     let malformed = [
         "hello",
         "[]",
@@ -117,14 +119,14 @@ pub(crate) async fn malformed_frames_are_answered_and_the_tenth_in_a_row_closes(
     }
     session.send_binary(b"{}").await?;
     assert_eq!(session.expect().await?["name"], "bad_request");
-    let unknown = session.ask(json!({"t": "dance"})).await?;
+    let unknown = session.request(json!({"t": "dance"})).await?;
     assert_eq!((&unknown["code"], &unknown["name"]), (&400.into(), &"unknown_command".into()));
     for _ in 0..9 {
         session.send_text("{").await?;
         assert_eq!(session.expect().await?["name"], "bad_request");
     }
-    assert_eq!(session.ask(json!({"t": "ping"})).await?["t"], "pong", "the unknown command ended the row");
+    assert_eq!(session.request(json!({"t": "ping"})).await?["t"], "pong", "the unknown command ended the row");
     session.send_text(&"{\n".repeat(10)).await?;
-    assert_eq!(session.closed().await?, 4400);
+    assert_eq!(session.wait_closed().await?, 4400);
     Ok(())
 }

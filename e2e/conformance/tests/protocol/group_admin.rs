@@ -1,10 +1,12 @@
 //! Renaming a group, and transferring its ownership.
 
-use e2e_conformance::World;
+use e2e_conformance::Fixture;
 use e2e_conformance::session::{Session, mid, to_conversation};
 use serde_json::{Value, json};
 
-use crate::groups::{about, change, done, events_before, give_role, make, make_large, members, refusal, roles};
+use crate::groups::{
+    about, change, create_group, create_large_group, events_before, expect_ok, members, refusal, roles, set_role,
+};
 
 fn rename(group: &str, name: &str) -> Value {
     about(group, "rename", json!({"mid": mid(), "name": name}))
@@ -12,20 +14,20 @@ fn rename(group: &str, name: &str) -> Value {
 
 /// The name of the user's only conversation.
 async fn listed_name(session: &mut Session) -> anyhow::Result<Value> {
-    Ok(session.ask(json!({"t": "convs"})).await?["convs"][0]["name"].clone())
+    Ok(session.request(json!({"t": "convs"})).await?["convs"][0]["name"].clone())
 }
 
-pub(crate) async fn admins_and_the_owner_can_rename_a_group(world: World) -> anyhow::Result<()> {
-    let mut owner = world.open("rename-ann", "phone", 0).await?;
-    let mut member = world.open("rename-ben", "phone", 1).await?;
-    let mut late = world.open("rename-cat", "phone", 2).await?;
-    let group = make(&mut owner, &["rename-ben"]).await?;
-    assert_eq!(refusal(&member.ask(rename(&group, "denied")).await?), (403, "denied"));
+pub(crate) async fn admins_and_the_owner_can_rename_a_group(fixture: Fixture) -> anyhow::Result<()> {
+    let mut owner = fixture.open("rename-ann", "phone", 0).await?;
+    let mut member = fixture.open("rename-ben", "phone", 1).await?;
+    let mut late = fixture.open("rename-cat", "phone", 2).await?;
+    let group = create_group(&mut owner, &["rename-ben"]).await?;
+    assert_eq!(refusal(&member.request(rename(&group, "denied")).await?), (403, "denied"));
     for name in ["", "line\nbreak", "x".repeat(129).as_str()] {
-        assert_eq!(refusal(&owner.ask(rename(&group, name)).await?), (400, "bad_request"), "{name:?}");
+        assert_eq!(refusal(&owner.request(rename(&group, name)).await?), (400, "bad_request"), "{name:?}");
     }
 
-    done(&mut owner, rename(&group, "by the owner")).await?;
+    expect_ok(&mut owner, rename(&group, "by the owner")).await?;
     for session in [&mut owner, &mut member] {
         let event = session.event_of("rename").await?;
         assert_eq!(json!([event["conv"], event["name"], event["by"]]), json!([group, "by the owner", "rename-ann"]));
@@ -33,39 +35,39 @@ pub(crate) async fn admins_and_the_owner_can_rename_a_group(world: World) -> any
         assert_eq!(listed_name(session).await?, "by the owner");
     }
 
-    assert_eq!(give_role(&mut owner, &group, "rename-ben", "admin").await?["t"], "ok");
-    done(&mut member, rename(&group, "by an admin")).await?;
+    assert_eq!(set_role(&mut owner, &group, "rename-ben", "admin").await?["t"], "ok");
+    expect_ok(&mut member, rename(&group, "by an admin")).await?;
     assert_eq!(owner.event_of("rename").await?["by"], "rename-ben");
     assert_eq!(change(&mut owner, &group, "add", "rename-cat").await?["t"], "ok");
     assert_eq!(late.event_of("conv").await?["name"], "by an admin");
     Ok(())
 }
 
-pub(crate) async fn a_retried_rename_does_not_undo_a_later_one(world: World) -> anyhow::Result<()> {
-    let mut owner = world.open("rename-dan", "phone", 0).await?;
-    let group = make(&mut owner, &["rename-eve"]).await?;
+pub(crate) async fn a_retried_rename_does_not_undo_a_later_one(fixture: Fixture) -> anyhow::Result<()> {
+    let mut owner = fixture.open("rename-dan", "phone", 0).await?;
+    let group = create_group(&mut owner, &["rename-eve"]).await?;
     let mut first = rename(&group, "first");
     for command in [first.clone(), rename(&group, "second")] {
-        done(&mut owner, command.clone()).await?;
+        expect_ok(&mut owner, command.clone()).await?;
         assert_eq!(owner.event_of("rename").await?["name"], command["name"]);
     }
 
-    done(&mut owner, first.clone()).await?;
+    expect_ok(&mut owner, first.clone()).await?;
     first["name"] = "third".into();
-    assert_eq!(refusal(&owner.ask(first).await?), (409, "mid_reuse"));
-    done(&mut owner, to_conversation(&group, &mid(), "end")).await?;
+    assert_eq!(refusal(&owner.request(first).await?), (409, "mid_reuse"));
+    expect_ok(&mut owner, to_conversation(&group, &mid(), "end")).await?;
     assert_eq!(events_before(&mut owner, "rename", "end").await?, [Value::Null; 0]);
     assert_eq!(listed_name(&mut owner).await?, "second");
     Ok(())
 }
 
-pub(crate) async fn a_large_group_receives_a_rename_with_a_head(world: World) -> anyhow::Result<()> {
-    let mut owner = world.open("rename-fay", "phone", 0).await?;
-    let mut member = world.open("rename-fay-0", "phone", 1).await?;
-    let (group, eseq) = make_large(&mut owner, &mut member, "rename-fay").await?;
+pub(crate) async fn a_large_group_receives_a_rename_with_a_head(fixture: Fixture) -> anyhow::Result<()> {
+    let mut owner = fixture.open("rename-fay", "phone", 0).await?;
+    let mut member = fixture.open("rename-fay-0", "phone", 1).await?;
+    let (group, eseq) = create_large_group(&mut owner, &mut member, "rename-fay").await?;
 
-    done(&mut owner, rename(&group, "renamed")).await?;
-    member.hear(|event| event["k"] == "head" && event["eseq"].as_u64() > Some(eseq)).await?;
+    expect_ok(&mut owner, rename(&group, "renamed")).await?;
+    member.wait_event(|event| event["k"] == "head" && event["eseq"].as_u64() > Some(eseq)).await?;
     let event = member.event_of("rename").await?;
     assert_eq!(json!([event["conv"], event["name"], event["by"]]), json!([group, "renamed", null]));
     assert!(event["ts"].is_u64(), "{event}");
@@ -73,21 +75,21 @@ pub(crate) async fn a_large_group_receives_a_rename_with_a_head(world: World) ->
     Ok(())
 }
 
-pub(crate) async fn only_the_owner_can_transfer_a_group(world: World) -> anyhow::Result<()> {
-    let mut old = world.open("transfer-ann", "phone", 0).await?;
-    let mut new = world.open("transfer-ben", "phone", 1).await?;
-    let mut admin = world.open("transfer-cat", "phone", 2).await?;
-    let group = make(&mut old, &["transfer-ben", "transfer-cat"]).await?;
-    assert_eq!(give_role(&mut old, &group, "transfer-cat", "admin").await?["t"], "ok");
+pub(crate) async fn only_the_owner_can_transfer_a_group(fixture: Fixture) -> anyhow::Result<()> {
+    let mut old = fixture.open("transfer-ann", "phone", 0).await?;
+    let mut new = fixture.open("transfer-ben", "phone", 1).await?;
+    let mut admin = fixture.open("transfer-cat", "phone", 2).await?;
+    let group = create_group(&mut old, &["transfer-ben", "transfer-cat"]).await?;
+    assert_eq!(set_role(&mut old, &group, "transfer-cat", "admin").await?["t"], "ok");
     for session in [&mut new, &mut admin] {
-        assert_eq!(refusal(&give_role(session, &group, "transfer-ben", "owner").await?), (403, "denied"));
+        assert_eq!(refusal(&set_role(session, &group, "transfer-ben", "owner").await?), (403, "denied"));
     }
-    assert_eq!(refusal(&give_role(&mut old, &group, "transfer-dan", "owner").await?), (404, "not_found"));
-    done(&mut old, to_conversation(&group, &mid(), "start")).await?;
+    assert_eq!(refusal(&set_role(&mut old, &group, "transfer-dan", "owner").await?), (404, "not_found"));
+    expect_ok(&mut old, to_conversation(&group, &mid(), "start")).await?;
 
     let transfer = about(&group, "role", json!({"mid": mid(), "user": "transfer-ben", "role": "owner"}));
-    done(&mut old, transfer.clone()).await?;
-    done(&mut old, to_conversation(&group, &mid(), "end")).await?;
+    expect_ok(&mut old, transfer.clone()).await?;
+    expect_ok(&mut old, to_conversation(&group, &mid(), "end")).await?;
     for session in [&mut old, &mut new, &mut admin] {
         events_before(session, "member", "start").await?;
         let events = events_before(session, "member", "end").await?;
@@ -98,10 +100,10 @@ pub(crate) async fn only_the_owner_can_transfer_a_group(world: World) -> anyhow:
     }
     let transferred = roles(&[("transfer-ann", "admin"), ("transfer-ben", "owner"), ("transfer-cat", "admin")]);
     assert_eq!(members(&mut admin, &group).await?, transferred);
-    assert_eq!(refusal(&give_role(&mut old, &group, "transfer-ann", "owner").await?), (403, "denied"));
+    assert_eq!(refusal(&set_role(&mut old, &group, "transfer-ann", "owner").await?), (403, "denied"));
 
-    assert_eq!(give_role(&mut new, &group, "transfer-ann", "owner").await?["t"], "ok");
-    done(&mut old, transfer).await?;
+    assert_eq!(set_role(&mut new, &group, "transfer-ann", "owner").await?["t"], "ok");
+    expect_ok(&mut old, transfer).await?;
     let returned = roles(&[("transfer-ann", "owner"), ("transfer-ben", "admin"), ("transfer-cat", "admin")]);
     assert_eq!(members(&mut admin, &group).await?, returned, "a retry changes nothing");
     Ok(())

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use e2e_conformance::World;
+use e2e_conformance::Fixture;
 use e2e_conformance::session::is_event;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -20,20 +20,20 @@ fn receipt(kind: &str, user: &str, upto: u64) -> (Value, Value, Value) {
     (kind.into(), user.into(), upto.into())
 }
 
-pub(crate) async fn reading_is_a_maximum_that_both_sides_hear_of(world: World) -> anyhow::Result<()> {
-    let mut sender = world.open("ron", "phone", 0).await?;
-    let mut reader = world.open("rio", "phone", 1).await?;
-    let mut laptop = world.open("rio", "laptop", 2).await?;
-    let conversation = sender.say_many("rio", 5, &json!("hi")).await?;
+pub(crate) async fn the_read_watermark_only_rises_and_both_sides_are_notified(fixture: Fixture) -> anyhow::Result<()> {
+    let mut sender = fixture.open("ron", "phone", 0).await?;
+    let mut reader = fixture.open("rio", "phone", 1).await?;
+    let mut laptop = fixture.open("rio", "laptop", 2).await?;
+    let conversation = sender.send_many("rio", 5, &json!("hi")).await?;
     let (events, ..) = tokio::try_join!(sender.events(), reader.events(), laptop.events())?;
     assert_eq!(receipts(&events), []);
-    for (upto, heard) in [(3, Some(3)), (2, None), (3, None), (u64::MAX, Some(5)), (0, None)] {
-        let ok = reader.ask(json!({"t": "read", "conv": conversation, "upto": upto})).await?;
+    for (upto, notified) in [(3, Some(3)), (2, None), (3, None), (u64::MAX, Some(5)), (0, None)] {
+        let ok = reader.request(json!({"t": "read", "conv": conversation, "upto": upto})).await?;
         assert_eq!(ok["t"], "ok", "{ok}");
-        let expected: Vec<_> = heard.map(|upto| receipt("read", "rio", upto)).into_iter().collect();
-        if heard.is_some() {
+        let expected: Vec<_> = notified.map(|upto| receipt("read", "rio", upto)).into_iter().collect();
+        if notified.is_some() {
             for session in [&mut reader, &mut laptop, &mut sender] {
-                session.hear(|event| event["k"] == "read").await?;
+                session.wait_event(|event| event["k"] == "read").await?;
             }
         }
         let (phone, laptop, other) = tokio::try_join!(reader.events(), laptop.events(), sender.events())?;
@@ -44,34 +44,34 @@ pub(crate) async fn reading_is_a_maximum_that_both_sides_hear_of(world: World) -
     // Read implies delivered, so acking these messages produces no receipt.
     reader.ack(6).await?;
     assert_eq!(receipts(&sender.events().await?), []);
-    let list = reader.ask(json!({"t": "convs"})).await?;
+    let list = reader.request(json!({"t": "convs"})).await?;
     assert_eq!((&list["convs"][0]["read"], &list["convs"][0]["unread"]), (&5.into(), &0.into()));
     Ok(())
 }
 
-pub(crate) async fn a_send_raises_ones_own_read_without_an_event(world: World) -> anyhow::Result<()> {
-    let mut ruth = world.open("ruth", "phone", 0).await?;
-    let mut remy = world.open("remy", "phone", 1).await?;
-    ruth.say_many("remy", 3, &json!("hi")).await?;
-    remy.say("ruth", "a reply").await?;
+pub(crate) async fn a_send_raises_the_senders_read_watermark_without_an_event(fixture: Fixture) -> anyhow::Result<()> {
+    let mut ruth = fixture.open("ruth", "phone", 0).await?;
+    let mut remy = fixture.open("remy", "phone", 1).await?;
+    ruth.send_many("remy", 3, &json!("hi")).await?;
+    remy.send_to("ruth", "a reply").await?;
     for session in [&mut remy, &mut ruth] {
-        session.hear(|event| event["cseq"] == 4).await?;
+        session.wait_event(|event| event["cseq"] == 4).await?;
     }
     assert_eq!(receipts(&remy.events().await?), []);
     for (session, read, unread) in [(&mut remy, 4, 0), (&mut ruth, 3, 1)] {
-        let list = session.ask(json!({"t": "convs"})).await?;
-        let told = ["head", "read", "unread"].map(|field| list["convs"][0][field].clone());
-        assert_eq!(told, [json!(4), json!(read), json!(unread)]);
+        let list = session.request(json!({"t": "convs"})).await?;
+        let fields = ["head", "read", "unread"].map(|field| list["convs"][0][field].clone());
+        assert_eq!(fields, [json!(4), json!(read), json!(unread)]);
     }
     Ok(())
 }
 
-pub(crate) async fn what_a_device_acked_is_delivered(world: World) -> anyhow::Result<()> {
-    let mut sender = world.open("dina", "phone", 0).await?;
-    let mut phone = world.open("doug", "phone", 1).await?;
-    let mut laptop = world.open("doug", "laptop", 2).await?;
-    sender.say_many("doug", 3, &json!("hi")).await?;
-    phone.hear(|event| event["cseq"] == 3).await?;
+pub(crate) async fn an_acked_message_counts_as_delivered(fixture: Fixture) -> anyhow::Result<()> {
+    let mut sender = fixture.open("dina", "phone", 0).await?;
+    let mut phone = fixture.open("doug", "phone", 1).await?;
+    let mut laptop = fixture.open("doug", "laptop", 2).await?;
+    sender.send_many("doug", 3, &json!("hi")).await?;
+    phone.wait_event(|event| event["cseq"] == 3).await?;
     phone.events().await?;
     assert_eq!(receipts(&sender.events().await?), [], "sent is not delivered");
 
@@ -80,54 +80,54 @@ pub(crate) async fn what_a_device_acked_is_delivered(world: World) -> anyhow::Re
     let event = sender.event_of("dlvd").await?;
     assert_eq!((&event["user"], &event["upto"]), (&"doug".into(), &2.into()));
     assert!(acked.elapsed() < DELIVERED_WITHIN, "{:?}", acked.elapsed());
-    phone.ask(json!({"t": "ping", "a": 4})).await?;
+    phone.request(json!({"t": "ping", "a": 4})).await?;
     assert_eq!(sender.event_of("dlvd").await?["upto"], 3, "an ack on another frame counts too");
     laptop.events().await?;
     laptop.ack(4).await?;
     assert_eq!(receipts(&sender.events().await?), [], "one device is enough, and says it all");
 
-    sender.say("doug", "one more").await?;
+    sender.send_to("doug", "one more").await?;
     let useq = phone.event_of("msg").await?["u"].as_u64().unwrap_or_default();
-    world.resume("doug", "phone", 2, &phone.ep(), useq).await?;
+    fixture.resume("doug", "phone", 2, &phone.ep(), useq).await?;
     assert_eq!(sender.event_of("dlvd").await?["upto"], 4, "a resume acks");
 
-    let mut early = world.open("dolf", "laptop", 2).await?;
-    sender.say("dolf", "hi").await?;
+    let mut early = fixture.open("dolf", "laptop", 2).await?;
+    sender.send_to("dolf", "hi").await?;
     early.event_of("msg").await?;
     assert_eq!(receipts(&sender.events().await?), []);
-    let mut fresh = world.open("dolf", "phone", 1).await?;
+    let mut fresh = fixture.open("dolf", "phone", 1).await?;
     assert_eq!(sender.event_of("dlvd").await?["user"], "dolf", "a snapshot acks");
 
-    let head = world.open("dina", "laptop", 2).await?.live;
+    let head = fixture.open("dina", "laptop", 2).await?.live;
     sender.ack(head).await?;
-    assert_eq!(fresh.rest().await?.into_iter().filter(is_event).count(), 0, "the ack of a receipt produces nothing");
+    assert_eq!(fresh.drain().await?.into_iter().filter(is_event).count(), 0, "the ack of a receipt produces nothing");
     Ok(())
 }
 
 /// One log entry notifies the senders of 1,024 events.
-pub(crate) async fn every_sender_is_told_however_much_is_acked_at_once(world: World) -> anyhow::Result<()> {
-    world.open("manny", "phone", 0).await?.say_many("marta", 1_030, &json!("hi")).await?;
-    let mut last = world.open("milo", "phone", 1).await?;
-    last.say("marta", "hi").await?;
+pub(crate) async fn every_sender_is_notified_however_much_is_acked_at_once(fixture: Fixture) -> anyhow::Result<()> {
+    fixture.open("manny", "phone", 0).await?.send_many("marta", 1_030, &json!("hi")).await?;
+    let mut last = fixture.open("milo", "phone", 1).await?;
+    last.send_to("marta", "hi").await?;
     // The snapshot acks everything, and no further ack follows.
-    let _recipient = world.open("marta", "phone", 2).await?;
+    let _recipient = fixture.open("marta", "phone", 2).await?;
     assert_eq!(last.event_of("dlvd").await?["user"], "marta");
     Ok(())
 }
 
 /// Runs long enough that, while ranges move, some ack is still in a leader's memory when its range moves away.
-pub(crate) async fn an_ack_counts_though_its_device_leaves_at_once(world: World) -> anyhow::Result<()> {
-    let mut sender = world.open("leonie", "phone", 0).await?;
+pub(crate) async fn an_ack_counts_though_its_device_leaves_at_once(fixture: Fixture) -> anyhow::Result<()> {
+    let mut sender = fixture.open("leonie", "phone", 0).await?;
     for cseq in 1..=40 {
-        sender.say("lutz", "hi").await?;
-        let mut phone = world.open("lutz", "phone", 1).await?;
+        sender.send_to("lutz", "hi").await?;
+        let mut phone = fixture.open("lutz", "phone", 1).await?;
         // The snapshot acks the message if it includes it.
         if phone.snapshot()["convs"][0]["head"] != cseq {
-            if !phone.opening.iter().any(|frame| frame["k"] == "msg") {
+            if !phone.initial_frames.iter().any(|frame| frame["k"] == "msg") {
                 phone.event_of("msg").await?;
             }
             // The `useq` is one higher, because the first event introduces the conversation.
-            phone.ask(json!({"t": "ping", "a": cseq + 1})).await?;
+            phone.request(json!({"t": "ping", "a": cseq + 1})).await?;
         }
         drop(phone);
         assert_eq!(sender.event_of("dlvd").await?["upto"], cseq);

@@ -33,7 +33,7 @@ const WORDS: &str = "the be to of and a in that have I it for not on with he as 
 #[ignore = "long"]
 async fn search_speed_and_its_effect_on_sends() -> anyhow::Result<()> {
     let (count, seconds) = (setting("SEARCH_BENCH_MESSAGES", 200_000)?, setting("SEARCH_BENCH_SECONDS", 5)? as f64);
-    let mut cluster = ApiCluster::start(json!({}), Options { is_alone: true, ..Options::default() }).await?;
+    let mut cluster = ApiCluster::start(json!({}), Options { is_exclusive: true, ..Options::default() }).await?;
     let (texts, file) = (texts(count), cluster.folder.path().join("messages.txt"));
     let conv = import(&cluster, &texts).await?;
     std::fs::write(&file, texts.join("\n"))?;
@@ -45,7 +45,7 @@ async fn search_speed_and_its_effect_on_sends() -> anyhow::Result<()> {
         by_search / by_grep
     );
 
-    let (mut searcher, mut answered) = (cluster.world.open("searcher", "phone", 0).await?, 0);
+    let (mut searcher, mut answered) = (cluster.fixture.open("searcher", "phone", 0).await?, 0);
     let before = median_send_ms(&mut cluster, "before", seconds).await?;
     let beside = tokio::select! {
         median = median_send_ms(&mut cluster, "beside", seconds) => median?,
@@ -118,7 +118,7 @@ async fn median_send_ms(cluster: &mut ApiCluster, name: &str, seconds: f64) -> a
 async fn keep_searching(searcher: &mut Session, answered: &mut u64) -> anyhow::Result<()> {
     let mut cursor = Value::Null;
     loop {
-        let mut page = searcher.ask(json!({"t": "search", "q": TERM, "cursor": cursor})).await?;
+        let mut page = searcher.request(json!({"t": "search", "q": TERM, "cursor": cursor})).await?;
         if page["temp"] == true {
             sleep(Duration::from_millis(page["retry_ms"].as_u64().unwrap_or(100))).await;
         } else {

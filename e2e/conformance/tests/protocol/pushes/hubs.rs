@@ -20,7 +20,7 @@ async fn serve(State(hook): State<Hook>, uri: Uri, headers: HeaderMap, body: Str
         _ => return StatusCode::NOT_FOUND.into_response(),
     };
     let handle = headers.get("servicebusnotification-devicehandle").and_then(|handle| handle.to_str().ok());
-    hook.heard
+    hook.received
         .lock()
         .expect("no panic happens under this lock")
         .push(json!({"token": hub, "handle": handle, "body": body}));
@@ -42,35 +42,37 @@ async fn each_hub_gets_its_devices_notification_and_a_dead_subscription_is_remov
     std::fs::write(&file, settings.to_string())?;
     let arguments = vec!["--push".to_owned(), file.to_string_lossy().into_owned()];
     let mut cluster = LocalCluster::start(Options { replicas: 1, arguments, ..Options::default() }).await?;
-    let world = World::of(&mut cluster).await?;
+    let fixture = Fixture::of(&mut cluster).await?;
 
     for (provider, token, to_many) in [
         ("sns", ENDPOINT, "arn:aws:sns:eu-west-1:123456789012:everyone"),
         ("azure", "apns:00fc13ad", "fcm:/topics/news"),
         ("onesignal", SUBSCRIPTION, "Subscribed Users"),
     ] {
-        let mut device = world.open("bob", provider, 0).await?;
+        let mut device = fixture.open("bob", provider, 0).await?;
         let register = |token| json!({"t": "push.reg", "provider": provider, "token": token, "text": true});
-        assert_eq!(device.ask(register(to_many)).await?["code"], 400, "{provider}");
+        assert_eq!(device.request(register(to_many)).await?["code"], 400, "{provider}");
         // A new cluster reaches its feature level shortly after it starts.
-        await_condition("the device is registered", TOLD_WITHIN, async || match device.ask(register(token)).await {
-            Ok(answer) if answer["t"] == "ok" => Ok(()),
-            other => Err(format!("{other:?}")),
+        await_condition("the device is registered", NOTIFIED_WITHIN, async || {
+            match device.request(register(token)).await {
+                Ok(response) if response["t"] == "ok" => Ok(()),
+                other => Err(format!("{other:?}")),
+            }
         })
         .await?;
     }
 
-    let mut alice = world.open("alice", "phone", 0).await?;
-    alice.say("bob", "hello").await?;
+    let mut alice = fixture.open("alice", "phone", 0).await?;
+    alice.send_to("bob", "hello").await?;
     for (hub, device) in [("sns", "5e3e9847"), ("azure", "00fc13ad"), ("onesignal", SUBSCRIPTION)] {
-        let request = hook.tells(hub, 1).await?.remove(0).to_string();
+        let request = hook.wait_pushes(hub, 1).await?.remove(0).to_string();
         assert!(request.contains("hello") && request.contains(device), "{request}");
     }
     cluster.wait_logged("removing a push registration").await?;
-    alice.say("bob", "again").await?;
+    alice.send_to("bob", "again").await?;
     for hub in ["sns", "azure"] {
-        hook.tells(hub, 2).await?;
+        hook.wait_pushes(hub, 2).await?;
     }
-    assert_eq!(hook.told("onesignal").len(), 1);
+    assert_eq!(hook.pushes_to("onesignal").len(), 1);
     cluster.finish().await
 }

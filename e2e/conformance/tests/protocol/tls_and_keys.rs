@@ -8,7 +8,7 @@ use std::time::Duration;
 use e2e_conformance::Client;
 use e2e_conformance::tls::Certificate;
 use e2e_conformance::token::{ISSUER, SigningKey};
-use e2e_faults::{LoneReplica, await_condition, metrics};
+use e2e_faults::{StandaloneReplica, await_condition, metrics};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -17,7 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> anyhow::Result<()> {
+async fn certificates_are_renewed_and_keys_replaced_while_clients_connect() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (certificate, key) = (folder.path().join("tls.crt"), folder.path().join("tls.key"));
     let first = put_certificate(&certificate, &key, 2100)?;
@@ -26,11 +26,11 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     let [certificate_file, key_file] = [&certificate, &key].map(|file| file.to_string_lossy().into_owned());
     let tls = ["--tls-certificate", &certificate_file, "--tls-key", &key_file];
     let tokens = ["--token-jwks", &provider.url, "--token-issuer", ISSUER, "--token-audience", "*"];
-    let replica = LoneReplica::start(&[&tls[..], &tokens[..]].concat()).await?;
+    let replica = StandaloneReplica::start(&[&tls[..], &tokens[..]].concat()).await?;
     let welcomed = async |trusted: &Certificate, key: &SigningKey| {
         await_condition("alice is welcome", NOTICED_WITHIN, async || {
-            let answer = hello(&replica, trusted, &key.token("alice")).await.map_err(|error| format!("{error:#}"))?;
-            if answer["t"] == "welcome" { Ok(()) } else { Err(answer.to_string()) }
+            let response = hello(&replica, trusted, &key.token("alice")).await.map_err(|error| format!("{error:#}"))?;
+            if response["t"] == "welcome" { Ok(()) } else { Err(response.to_string()) }
         })
         .await
     };
@@ -53,14 +53,14 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     welcomed(&first, &two).await?;
 
     let mut open = Client::connect_trusting(replica.client, &first).await?;
-    assert_eq!(open.greet(&two.token("bob"), "phone").await?["t"], "welcome");
+    assert_eq!(open.hello(&two.token("bob"), "phone").await?["t"], "welcome");
 
     // While the provider is unavailable, known keys stay valid, and unknown keys cause a temporary error.
     provider.publish(None);
     let three = SigningKey::new("three")?.token("alice");
     await_condition("a key that may be new is in doubt", NOTICED_WITHIN, async || {
-        let answer = hello(&replica, &first, &three).await.map_err(|error| format!("{error:#}"))?;
-        if answer["code"] == 503 { Ok(()) } else { Err(answer.to_string()) }
+        let response = hello(&replica, &first, &three).await.map_err(|error| format!("{error:#}"))?;
+        if response["code"] == 503 { Ok(()) } else { Err(response.to_string()) }
     })
     .await?;
     welcomed(&first, &one).await?;
@@ -88,26 +88,26 @@ async fn certificates_are_renewed_and_keys_replaced_while_people_connect() -> an
     })
     .await?;
     await_condition("a withdrawn key counts no more", NOTICED_WITHIN, async || {
-        let answer = hello(&replica, &second, &two.token("alice")).await.map_err(|error| format!("{error:#}"))?;
-        if answer["code"] == 503 { Ok(()) } else { Err(answer.to_string()) }
+        let response = hello(&replica, &second, &two.token("alice")).await.map_err(|error| format!("{error:#}"))?;
+        if response["code"] == 503 { Ok(()) } else { Err(response.to_string()) }
     })
     .await?;
     assert_eq!((lacks_keys().await?, expires().await?), (1, 4_133_980_800));
-    assert_eq!(open.closed().await?, 4001, "a session ends with the key that admitted it");
+    assert_eq!(open.wait_closed().await?, 4001, "a session ends with the key that admitted it");
     replica.finish();
     Ok(())
 }
 
 fn put_certificate(certificate: &Path, key: &Path, until_year: i32) -> anyhow::Result<Certificate> {
-    let made = Certificate::until(until_year)?;
-    std::fs::write(key, made.secret())?;
-    std::fs::write(certificate, made.public())?;
-    Ok(made)
+    let created = Certificate::until(until_year)?;
+    std::fs::write(key, created.secret())?;
+    std::fs::write(certificate, created.public())?;
+    Ok(created)
 }
 
 /// The response to a `hello` with this token.
-async fn hello(replica: &LoneReplica, trusted: &Certificate, token: &str) -> anyhow::Result<Value> {
-    Client::connect_trusting(replica.client, trusted).await?.greet(token, "phone").await
+async fn hello(replica: &StandaloneReplica, trusted: &Certificate, token: &str) -> anyhow::Result<Value> {
+    Client::connect_trusting(replica.client, trusted).await?.hello(token, "phone").await
 }
 
 /// Publishes keys over HTTP, or responds with 503.
@@ -125,11 +125,11 @@ impl Provider {
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let keys = published.lock().expect("no panic happens under this lock").clone();
-                let answer = match keys {
+                let response = match keys {
                     Some(keys) => format!("200 OK\r\n\r\n{}", json!({ "keys": keys })),
                     None => "503 Service Unavailable\r\n\r\n".to_owned(),
                 };
-                if let Err(error) = say(stream, &answer).await {
+                if let Err(error) = respond(stream, &response).await {
                     eprintln!("the identity provider was not heard: {error}");
                 }
             }
@@ -142,9 +142,9 @@ impl Provider {
     }
 }
 
-async fn say(mut stream: TcpStream, answer: &str) -> std::io::Result<()> {
+async fn respond(mut stream: TcpStream, response: &str) -> std::io::Result<()> {
     let mut request = [0; 4_096];
     let _len = stream.read(&mut request).await?;
-    stream.write_all(format!("HTTP/1.1 {answer}").as_bytes()).await?;
+    stream.write_all(format!("HTTP/1.1 {response}").as_bytes()).await?;
     stream.shutdown().await
 }

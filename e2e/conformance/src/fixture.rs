@@ -9,16 +9,16 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::{Client, Session, Way, token};
+use crate::{Client, Session, TransportKind, token};
 use jsonwebtoken::Algorithm;
 
 /// Where clients connect.
 #[derive(Debug, Clone)]
-pub struct World {
+pub struct Fixture {
     pub gateways: Vec<Gateway>,
     pub key: String,
     /// How clients connect.
-    pub way: Way,
+    pub transport: TransportKind,
     /// The delay before each request, so that the cluster can change in the middle of a check.
     pub pause: Duration,
 }
@@ -29,14 +29,19 @@ pub struct Gateway {
     pub address: SocketAddr,
 }
 
-impl World {
+impl Fixture {
     pub async fn of(cluster: &mut LocalCluster) -> anyhow::Result<Self> {
         let status = cluster.status().await?;
         let gateway =
             |replica: &e2e_faults::Replica| Gateway { replica: replica.name.clone(), address: replica.client };
         let key =
             std::fs::read_to_string(cluster.data().join("token.key")).context("failed to read the tokens' key")?;
-        Ok(Self { gateways: status.replicas().map(gateway).collect(), key, way: Way::WebSocket, pause: Duration::ZERO })
+        Ok(Self {
+            gateways: status.replicas().map(gateway).collect(),
+            key,
+            transport: TransportKind::WebSocket,
+            pause: Duration::ZERO,
+        })
     }
 
     /// The index of a replica's gateway.
@@ -51,9 +56,9 @@ impl World {
     /// Opens a connection without sending `hello`.
     pub async fn connect(&self, gateway: usize) -> anyhow::Result<Client> {
         let address = self.gateways[gateway % self.gateways.len()].address;
-        match self.way {
-            Way::WebSocket => Client::connect(address).await,
-            Way::Stream | Way::Polls => Ok(Client::over_http(address, self.way)),
+        match self.transport {
+            TransportKind::WebSocket => Client::connect(address).await,
+            TransportKind::Stream | TransportKind::Polls => Ok(Client::over_http(address, self.transport)),
         }
     }
 
@@ -87,11 +92,11 @@ impl World {
     }
 
     /// The response to a `hello` with this token: `welcome`, or an error and the close code.
-    pub async fn verdict(&self, token: &str, device: &str) -> anyhow::Result<(Value, Option<u16>)> {
+    pub async fn authenticate(&self, token: &str, device: &str) -> anyhow::Result<(Value, Option<u16>)> {
         let mut client = self.connect(0).await?;
-        let answer = client.greet(token, device).await?;
-        let code = if answer["t"] == "welcome" { None } else { Some(client.closed().await?) };
-        Ok((answer, code))
+        let response = client.hello(token, device).await?;
+        let code = if response["t"] == "welcome" { None } else { Some(client.wait_closed().await?) };
+        Ok((response, code))
     }
 
     /// The status line of the response to an HTTP request.
@@ -99,8 +104,8 @@ impl World {
         let mut stream = TcpStream::connect(self.gateways[0].address).await?;
         let request = format!("{request_line} HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n");
         stream.write_all(request.as_bytes()).await?;
-        let mut answer = Vec::new();
-        stream.read_to_end(&mut answer).await?;
-        Ok(String::from_utf8_lossy(&answer).lines().next().unwrap_or_default().to_owned())
+        let mut response = Vec::new();
+        stream.read_to_end(&mut response).await?;
+        Ok(String::from_utf8_lossy(&response).lines().next().unwrap_or_default().to_owned())
     }
 }

@@ -4,22 +4,22 @@ use e2e_conformance::Client;
 use e2e_conformance::client::LIMIT;
 use e2e_conformance::session::{mid, to_user};
 use e2e_conformance::token::{ISSUER, SigningKey};
-use e2e_faults::{LoneReplica, await_condition};
+use e2e_faults::{StandaloneReplica, await_condition};
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_conversation_takes_a_burst_and_sends_that_come_early_or_again_use_none_of_it() -> anyhow::Result<()> {
+async fn a_conversation_accepts_a_burst_and_out_of_order_or_repeated_sends_do_not_count() -> anyhow::Result<()> {
     let (key, keys) = (SigningKey::new("one")?, tempfile::NamedTempFile::new()?);
     std::fs::write(&keys, json!({"keys": [key.public]}).to_string())?;
     let keys_file = keys.path().to_string_lossy();
     let flags =
         ["--token-jwks", &keys_file, "--token-issuer", ISSUER, "--token-audience", "*", "--conversation-rate", "1"];
-    let replica = LoneReplica::start(&flags).await?;
+    let replica = StandaloneReplica::start(&flags).await?;
     let token = key.token("alice");
     let welcome = async || {
         let mut client = Client::connect(replica.client).await?;
-        let answer = client.greet(&token, "phone").await?;
-        anyhow::ensure!(answer["t"] == "welcome", "{answer}");
+        let response = client.hello(&token, "phone").await?;
+        anyhow::ensure!(response["t"] == "welcome", "{response}");
         Ok(client)
     };
     let mut client = await_condition("alice is welcome", LIMIT, async || {
@@ -32,7 +32,7 @@ async fn a_conversation_takes_a_burst_and_sends_that_come_early_or_again_use_non
     }
     let first = to_user("bob", &mid(), "hi");
     for _ in 0..30 {
-        assert_eq!(ask(&mut client, first.clone()).await?["cseq"], 1, "a repeat is no further message");
+        assert_eq!(request(&mut client, first.clone()).await?["cseq"], 1, "a repeat is no further message");
     }
     for cseq in 2..=10 {
         assert_eq!(send(&mut client, None).await?["cseq"], cseq);
@@ -45,20 +45,20 @@ async fn a_conversation_takes_a_burst_and_sends_that_come_early_or_again_use_non
 
     // Every member gets a copy of a body, also of an edited one.
     let users: Vec<_> = (0..255).map(|n| format!("u{n}")).collect();
-    let conv = &ask(&mut client, json!({"t": "mk", "mid": mid(), "name": "all", "users": users})).await?["conv"];
+    let conv = &request(&mut client, json!({"t": "mk", "mid": mid(), "name": "all", "users": users})).await?["conv"];
     let to_all = |len| json!({"t": "send", "to": {"conv": conv}, "mid": mid(), "body": "x".repeat(len)});
-    assert_eq!(ask(&mut client, to_all(65_000)).await?["cseq"], 1);
+    assert_eq!(request(&mut client, to_all(65_000)).await?["cseq"], 1);
     let edit = json!({"t": "edit", "conv": conv, "cseq": 1, "mid": mid(), "body": "y".repeat(65_000)});
     for heavy in [to_all(65_000), edit] {
-        let refusal = ask(&mut client, heavy).await?;
+        let refusal = request(&mut client, heavy).await?;
         assert!(refusal["code"] == 429 && refusal["retry_ms"].as_u64() > Some(0), "{refusal}");
     }
-    assert_eq!(ask(&mut client, to_all(1_000)).await?["cseq"], 2);
+    assert_eq!(request(&mut client, to_all(1_000)).await?["cseq"], 2);
     // Members whose addition is still pending at the time of the send count too.
-    let conv = &ask(&mut client, json!({"t": "mk", "mid": mid(), "name": "few", "users": []})).await?["conv"];
+    let conv = &request(&mut client, json!({"t": "mk", "mid": mid(), "name": "few", "users": []})).await?["conv"];
     client.send(&json!({"t": "add", "id": 2, "conv": conv, "mid": mid(), "users": users})).await?;
     let behind = json!({"t": "send", "to": {"conv": conv}, "mid": mid(), "body": "x".repeat(65_000)});
-    assert_eq!(ask(&mut client, behind).await?["code"], 429);
+    assert_eq!(request(&mut client, behind).await?["code"], 429);
     replica.finish();
     Ok(())
 }
@@ -69,10 +69,10 @@ async fn send(client: &mut Client, after: Option<String>) -> anyhow::Result<Valu
     if let Some(after) = after {
         send["after"] = after.into();
     }
-    ask(client, send).await
+    request(client, send).await
 }
 
-async fn ask(client: &mut Client, mut command: Value) -> anyhow::Result<Value> {
+async fn request(client: &mut Client, mut command: Value) -> anyhow::Result<Value> {
     command["id"] = 1.into();
     client.send(&command).await?;
     client.expect_that(|frame| frame["id"] == 1).await
