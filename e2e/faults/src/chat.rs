@@ -27,10 +27,10 @@ const INFLIGHT: usize = 8;
 const SECONDS_MAX: f64 = 600.0;
 
 /// The number of new acks which show that a cluster serves.
-const PROOF: u64 = 1_000;
+const PROGRESS_ACKS: u64 = 1_000;
 
 /// The timeout for [`PROGRESS_ACKS`]: an election, a restart with the longest backoff, and the messages themselves.
-const PROOF_LIMIT: Duration = Duration::from_secs(30);
+const PROGRESS_LIMIT: Duration = Duration::from_secs(30);
 
 /// A verdict prints gaps of at least this length, which is half of the lowest limit in any test.
 const GAP_SHOWN_MS: u64 = 500;
@@ -89,7 +89,7 @@ impl Chat {
     async fn begin(target: Target, transport: Transport, servers: &[Pid]) -> anyhow::Result<Self> {
         let server_pids = servers.iter().copied().map(u32::from).collect();
         let mut chat = Self::connect(Config { transport, server_pids, ..Self::config(target) }).await?;
-        chat.goes_on().await.context("before anything was broken")?;
+        chat.wait_progress().await.context("before anything was broken")?;
         Ok(chat)
     }
 
@@ -122,12 +122,12 @@ impl Chat {
     }
 
     /// Waits for many more acks. Violated guarantees are reported later, in the verdict, with examples.
-    pub async fn goes_on(&mut self) -> anyhow::Result<()> {
-        self.acks(PROOF, PROOF_LIMIT).await
+    pub async fn wait_progress(&mut self) -> anyhow::Result<()> {
+        self.wait_acks(PROGRESS_ACKS, PROGRESS_LIMIT).await
     }
 
     /// Waits until at least `count` more messages are acked.
-    pub async fn acks(&mut self, count: u64, limit: Duration) -> anyhow::Result<()> {
+    pub async fn wait_acks(&mut self, count: u64, limit: Duration) -> anyhow::Result<()> {
         let goal = self.acked() + count;
         let reached = self.progress.wait_for(|now| now.counters.acked >= goal);
         let reached = timeout(limit, reached).await.map(|now| now.map(|now| *now));
@@ -139,10 +139,10 @@ impl Chat {
     }
 
     /// Stops sending, waits for all deliveries, reads the stored histories, and returns the checker's results.
-    pub async fn end(self) -> Verdict {
+    pub async fn finish(self) -> Verdict {
         self.run.stopper().stop();
         let report = self.run.finish().await;
-        Verdict { report, stalls: self.probe.end().expect("the probe for stalls can write its page") }
+        Verdict { report, stalls: self.probe.finish().expect("the probe for stalls can write its page") }
     }
 }
 

@@ -21,7 +21,7 @@ const OLD_VARIABLE: &str = "OLD_BINARIES";
 const STATUS_LIMIT: Duration = Duration::from_secs(20);
 
 /// The exit code of `status` if no cluster runs in the directory.
-const NOTHING_RUNS: i32 = 4;
+const EXIT_NOT_RUNNING: i32 = 4;
 
 /// Which binaries a test runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,7 +80,7 @@ impl Chatctl {
     pub async fn scale(&self, data: &Path, cells: u32, waits: bool, limit: Duration) -> anyhow::Result<()> {
         let cells = cells.to_string();
         let arguments: &[&str] = if waits { &["scale", &cells] } else { &["scale", &cells, "--no-wait"] };
-        self.ask(data, arguments, limit).await
+        self.run(data, arguments, limit).await
     }
 
     /// Runs `chatctl move`, and optionally waits for completion.
@@ -94,13 +94,13 @@ impl Chatctl {
     ) -> anyhow::Result<()> {
         let arguments: &[&str] =
             if waits { &["move", range, "--to", to] } else { &["move", range, "--to", to, "--no-wait"] };
-        self.ask(data, arguments, limit).await
+        self.run(data, arguments, limit).await
     }
 
     /// Runs `chatctl recover`, and waits until the cell serves again.
     pub async fn recover(&self, data: &Path, arguments: &str, limit: Duration) -> anyhow::Result<()> {
         let arguments: Vec<_> = ["recover", "--accept-loss"].into_iter().chain(arguments.split(' ')).collect();
-        self.ask(data, &arguments, limit).await
+        self.run(data, &arguments, limit).await
     }
 
     pub fn command(&self, data: &Path, arguments: &[&str]) -> Command {
@@ -109,12 +109,12 @@ impl Chatctl {
         command
     }
 
-    async fn ask(&self, data: &Path, arguments: &[&str], limit: Duration) -> anyhow::Result<()> {
+    async fn run(&self, data: &Path, arguments: &[&str], limit: Duration) -> anyhow::Result<()> {
         let mut command = self.command(data, arguments);
-        let asked = arguments.join(" ");
-        let ended =
-            timeout(limit, command.output()).await.with_context(|| format!("{asked} took over {limit:?}"))??;
-        anyhow::ensure!(ended.status.success(), "{asked} failed: {}", String::from_utf8_lossy(&ended.stderr));
+        let command_line = arguments.join(" ");
+        let output =
+            timeout(limit, command.output()).await.with_context(|| format!("{command_line} took over {limit:?}"))??;
+        anyhow::ensure!(output.status.success(), "{command_line} failed: {}", String::from_utf8_lossy(&output.stderr));
         Ok(())
     }
 
@@ -128,7 +128,7 @@ impl Chatctl {
         let mut command = self.command(data, &[&["status"], flags].concat());
         let output = timeout(STATUS_LIMIT, command.output()).await.context("chatctl status did not end")??;
         match output.status.code() {
-            Some(NOTHING_RUNS) => Ok(None),
+            Some(EXIT_NOT_RUNNING) => Ok(None),
             Some(0 | 3) => Ok(Some(String::from_utf8_lossy(&output.stdout).into_owned())),
             _ => bail!("chatctl status ended with {}: {}", output.status, String::from_utf8_lossy(&output.stderr)),
         }
@@ -138,8 +138,8 @@ impl Chatctl {
     pub async fn down(&self, data: &Path, limit: Duration) -> anyhow::Result<()> {
         let mut command = self.command(data, &["down"]);
         let output = timeout(limit, command.output()).await.context("chatctl down did not end")??;
-        let said = String::from_utf8_lossy(&output.stderr);
-        anyhow::ensure!(output.status.success(), "chatctl down ended with {}: {said}", output.status);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        anyhow::ensure!(output.status.success(), "chatctl down ended with {}: {stderr}", output.status);
         Ok(())
     }
 }

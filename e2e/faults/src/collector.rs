@@ -70,10 +70,10 @@ impl Collector {
     pub fn traces(&self) -> Vec<Span> {
         let mut by_parent = ByParent::new();
         let requests = self.requests.lock().expect("no panic happens under this lock");
-        for of_process in requests.iter().flat_map(|(_, request)| &request.resource_spans) {
-            let resource = || of_process.resource.iter().flat_map(|resource| &resource.attributes);
-            for span in of_process.scope_spans.iter().flat_map(|scope| &scope.spans) {
-                let found = Span {
+        for process_spans in requests.iter().flat_map(|(_, request)| &request.resource_spans) {
+            let resource = || process_spans.resource.iter().flat_map(|resource| &resource.attributes);
+            for span in process_spans.scope_spans.iter().flat_map(|scope| &scope.spans) {
+                let decoded = Span {
                     name: span.name.clone(),
                     attributes: resource().chain(&span.attributes).filter_map(text).collect(),
                     time: span.start_time_unix_nano..=span.end_time_unix_nano,
@@ -81,7 +81,7 @@ impl Collector {
                 };
                 let is_root = span.parent_span_id.is_empty();
                 let parent = if is_root { Vec::new() } else { [&span.trace_id[..], &span.parent_span_id].concat() };
-                by_parent.entry(parent).or_default().push(([&span.trace_id[..], &span.span_id].concat(), found));
+                by_parent.entry(parent).or_default().push(([&span.trace_id[..], &span.span_id].concat(), decoded));
             }
         }
         take_children(&mut by_parent, &[])

@@ -44,13 +44,13 @@ pub fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
 
 /// Every file below a folder, in the order of their paths.
 pub fn files(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
+    let mut paths = Vec::new();
     for entry in fs::read_dir(folder).with_context(|| format!("failed to list {}", folder.display()))? {
         let path = entry?.path();
-        found.extend(if path.is_dir() { files(&path)? } else { vec![path] });
+        paths.extend(if path.is_dir() { files(&path)? } else { vec![path] });
     }
-    found.sort();
-    Ok(found)
+    paths.sort();
+    Ok(paths)
 }
 
 /// The pieces of the backup store `cells` below a folder.
@@ -96,7 +96,7 @@ pub fn flip_bytes(path: &Path) -> anyhow::Result<()> {
 }
 
 /// Truncates a file to `len` bytes.
-pub fn cut_short(path: &Path, len: u64) -> anyhow::Result<()> {
+pub fn truncate(path: &Path, len: u64) -> anyhow::Result<()> {
     let file = open(path)?;
     file.set_len(len)?;
     file.sync_all().context("failed to sync")
@@ -128,7 +128,7 @@ mod tests {
         flip_bytes(&Store::Log.path(&here)).unwrap();
         let damaged = fs::read(Store::Log.path(&here)).unwrap();
         assert_eq!(damaged.iter().filter(|byte| **byte != 7).count(), 4);
-        cut_short(&Store::Log.path(&here), 2048).unwrap();
+        truncate(&Store::Log.path(&here), 2048).unwrap();
         assert_eq!(fs::read(Store::Log.path(&here)).unwrap().len(), 2048);
         assert_eq!(fs::read(Store::Log.path(&there)).unwrap(), vec![7; 4096]);
         empty(&here).unwrap();

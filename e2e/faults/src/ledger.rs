@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::poller::Poller;
 
 /// Starts every body, so that a test can search files for clear text.
-pub const BODY_MARK: &str = "a-secret-of-the-ledger";
+pub const BODY_PREFIX: &str = "a-secret-of-the-ledger";
 
 /// Enough that every pair of four cells shares some conversation.
 const USERS: usize = 24;
@@ -32,7 +32,7 @@ pub struct Message {
 
 /// The expected state of a message after a restore.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum Expectation {
     Kept,
     Lost,
     Either,
@@ -57,7 +57,7 @@ impl Ledger {
     pub async fn round(&mut self, target: &Target) -> anyhow::Result<()> {
         for sender in 0..USERS {
             self.attempts += 1;
-            let (mid, body) = (MessageId::from_u128(self.attempts), format!("{BODY_MARK} {}", self.attempts));
+            let (mid, body) = (MessageId::from_u128(self.attempts), format!("{BODY_PREFIX} {}", self.attempts));
             let command = json!({"t": "send", "to": {"user": user(sender + 1)}, "mid": mid, "body": body});
             let ok = Poller::new(target, user(sender).as_str())?.execute(command.clone()).await?;
             let (cseq, ts) = ok["cseq"].as_u64().zip(ok["ts"].as_u64()).with_context(|| format!("malformed: {ok}"))?;
@@ -81,7 +81,11 @@ impl Ledger {
     /// Checks, without storing a new message, that histories have no gaps, that each message is kept or lost as
     /// expected, that a repeated send is a duplicate, and that both members' lists agree with the history. Then forgets
     /// the lost messages, and returns their number.
-    pub async fn check(&mut self, target: &Target, fate: impl Fn(&Message) -> Fate) -> anyhow::Result<usize> {
+    pub async fn check(
+        &mut self,
+        target: &Target,
+        expectation: impl Fn(&Message) -> Expectation,
+    ) -> anyhow::Result<usize> {
         let mut kept = Vec::new();
         for sender in 0..USERS {
             let device = Poller::new(target, user(sender).as_str())?;
@@ -90,8 +94,8 @@ impl Ledger {
             ensure!(is_dense, "the history has a gap: {history:?}");
             for message in self.acknowledged.iter().filter(|message| message.sender == sender) {
                 let found = history.iter().find(|stored| stored["body"] == message.command["body"]);
-                let forbidden = if found.is_some() { Fate::Lost } else { Fate::Kept };
-                ensure!(fate(message) != forbidden, "{message:?} should be {forbidden:?}: {history:?}");
+                let forbidden = if found.is_some() { Expectation::Lost } else { Expectation::Kept };
+                ensure!(expectation(message) != forbidden, "{message:?} should be {forbidden:?}: {history:?}");
                 ensure!(found.is_none_or(|stored| stored["cseq"] == message.cseq), "{message:?} is now {found:?}");
                 kept.extend(found.map(|_| message.clone()));
             }
@@ -111,7 +115,7 @@ impl Ledger {
     /// Sends another round, and waits until every member's list shows it.
     pub async fn check_delivery(&mut self, target: &Target) -> anyhow::Result<()> {
         self.round(target).await?;
-        let delivered = async || self.check(target, |_| Fate::Kept).await.map_err(|error| format!("{error:#}"));
+        let delivered = async || self.check(target, |_| Expectation::Kept).await.map_err(|error| format!("{error:#}"));
         crate::await_condition("new messages are delivered", crate::HEAL_LIMIT, delivered).await.map(drop)
     }
 }
@@ -122,7 +126,7 @@ pub async fn history(device: &Poller, conversation: ConversationId) -> anyhow::R
     loop {
         let after = messages.last().map_or(json!(0), |last| last["cseq"].clone());
         let command = json!({"t": "hist", "conv": conversation.to_string(), "after": after, "limit": 100});
-        let page = device.ask(command).await?;
+        let page = device.request(command).await?;
         if page["code"] == 404 {
             return Ok(messages);
         }
@@ -134,7 +138,7 @@ pub async fn history(device: &Poller, conversation: ConversationId) -> anyhow::R
 }
 
 async fn listed_head(device: &Poller, conversation: ConversationId) -> anyhow::Result<Option<u64>> {
-    let list = device.ask(json!({"t": "convs"})).await?;
+    let list = device.request(json!({"t": "convs"})).await?;
     let listed = list["convs"].as_array().with_context(|| format!("not a list: {list}"))?;
     let id = conversation.to_string();
     Ok(listed.iter().find(|entry| entry["conv"] == id.as_str()).and_then(|entry| entry["head"].as_u64()))

@@ -33,22 +33,22 @@ pub(crate) fn tails(folders: &[&Path]) -> String {
 }
 
 fn files(folders: &[&Path]) -> Vec<PathBuf> {
-    let mut found: Vec<_> = folders.iter().flat_map(|folder| below(folder, 0)).collect();
-    found.sort();
-    found.dedup();
-    found
+    let mut paths: Vec<_> = folders.iter().flat_map(|folder| find_logs(folder, 0)).collect();
+    paths.sort();
+    paths.dedup();
+    paths
 }
 
 /// Logs are beside a replica's folder or in it, never deeper.
 const DEPTH_MAX: u32 = 3;
 
-fn below(folder: &Path, depth: u32) -> Vec<PathBuf> {
+fn find_logs(folder: &Path, depth: u32) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(folder) else { return Vec::new() };
     let paths = entries.filter_map(|entry| entry.ok().map(|entry| entry.path()));
     paths
         .flat_map(|path| {
             if path.is_dir() && depth < DEPTH_MAX {
-                below(&path, depth + 1)
+                find_logs(&path, depth + 1)
             } else if path.extension().is_some_and(|extension| extension == "log") {
                 vec![path]
             } else {

@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// Metrics come from memory.
-const ANSWER_LIMIT: Duration = Duration::from_secs(2);
+const RESPONSE_LIMIT: Duration = Duration::from_secs(2);
 
 /// The value of a metric, labels included: `name{label="value"}`. 0 if it was never counted.
 pub async fn value(url: &str, metric: &str) -> anyhow::Result<u64> {
@@ -20,7 +20,7 @@ pub async fn value(url: &str, metric: &str) -> anyhow::Result<u64> {
 
 /// The whole response.
 pub async fn scrape(url: &str) -> anyhow::Result<String> {
-    timeout(ANSWER_LIMIT, get(url)).await.with_context(|| format!("{url} does not answer"))?
+    timeout(RESPONSE_LIMIT, get(url)).await.with_context(|| format!("{url} does not answer"))?
 }
 
 async fn get(url: &str) -> anyhow::Result<String> {
@@ -29,10 +29,10 @@ async fn get(url: &str) -> anyhow::Result<String> {
     let mut stream = TcpStream::connect(address).await.with_context(|| format!("failed to connect to {url}"))?;
     let request = format!("GET /{path} HTTP/1.0\r\nHost: {address}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await?;
-    anyhow::ensure!(answer.starts_with("HTTP/1") && answer.contains(" 200 "), "{url} answered {answer}");
-    Ok(answer)
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await?;
+    anyhow::ensure!(response.starts_with("HTTP/1") && response.contains(" 200 "), "{url} answered {response}");
+    Ok(response)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use anyhow::{Context, ensure};
 use cell_admin::rotation::{self, Rotation};
 use cell_admin::tls::Tls;
-use cell_admin::{CellIdentity, Client, Fence, HandOver, MoveRange, OperatorTerm, Status, Token};
+use cell_admin::{CellIdentity, Client, Fence, MoveRange, OperatorTerm, Status, Token, TransferLeadership};
 use cell_types::{Incarnation, KeyRange, Lifecycle, Role};
 use e2e_load::net::{Target, Url};
 use rustix::process::Signal;
@@ -23,8 +23,8 @@ use tempfile::TempDir;
 use crate::chatctl::Release;
 use crate::cluster::{DOWN_LIMIT, HEAL_LIMIT, LocalCluster, Options};
 use crate::logs;
+use crate::permit::ClusterPermit;
 use crate::process::Pid;
-use crate::turn::Turn;
 use crate::wait::await_condition;
 
 /// Replicas of each cell.
@@ -43,9 +43,9 @@ pub struct MixedCluster {
     processes: BTreeMap<String, Child>,
     secrets: BTreeMap<String, Secret>,
     data: PathBuf,
-    is_good: bool,
+    passed: bool,
     folder: TempDir,
-    _turn: Turn,
+    _permit: ClusterPermit,
 }
 
 /// The part of `cluster.json` that lists the ports which `chatctl up` chose.
@@ -80,11 +80,11 @@ impl MixedCluster {
         bootstrap.forget();
 
         // Nothing reserves the ports while a replica restarts, so no other cluster may run.
-        let turn = Turn::take_all().await;
+        let permit = ClusterPermit::acquire_all().await;
         let file: ClusterFile = serde_json::from_slice(&std::fs::read(data.join("cluster.json"))?)?;
         let secret = Secret::from([(PEER_TOKEN.to_owned(), std::fs::read_to_string(data.join("peer.token"))?)]);
         let (addresses, processes, secrets) = (file.replicas, BTreeMap::new(), BTreeMap::new());
-        let mut cluster = Self { addresses, processes, secrets, data, is_good: false, folder, _turn: turn };
+        let mut cluster = Self { addresses, processes, secrets, data, passed: false, folder, _permit: permit };
         for replica in cluster.replicas() {
             cluster.mount(&replica, &secret)?;
             cluster.spawn(&replica, release)?;
@@ -188,7 +188,7 @@ impl MixedCluster {
     /// Waits until the process of a replica exits.
     pub async fn wait_exited(&mut self, replica: &str) -> anyhow::Result<ExitStatus> {
         let child = self.processes.get_mut(replica).with_context(|| format!("{replica} is not running"))?;
-        Pid::new(child.id()).wait_gone(DOWN_LIMIT).await.with_context(|| format!("{replica} did not exit"))?;
+        Pid::new(child.id()).wait_exited(DOWN_LIMIT).await.with_context(|| format!("{replica} did not exit"))?;
         let status = child.wait()?;
         self.processes.remove(replica);
         Ok(status)
@@ -236,10 +236,10 @@ impl MixedCluster {
 
     /// Transfers the leadership of its cell to this replica.
     pub async fn make_leader(&self, replica: &str) -> anyhow::Result<()> {
-        let (admin, transfer) = (self.admin(replica)?, HandOver { to: Some(replica.parse()?) });
+        let (admin, transfer) = (self.admin(replica)?, TransferLeadership { to: Some(replica.parse()?) });
         retry(&format!("{replica} is the leader"), async || {
             if admin.status().await?.role != Role::Leader {
-                self.leader(cell_of(replica)).await?.hand_over(&transfer).await?;
+                self.leader(cell_of(replica)).await?.transfer_leadership(&transfer).await?;
             }
             ensure!(admin.status().await?.role == Role::Leader, "the transfer has not finished");
             Ok(())
@@ -265,7 +265,7 @@ impl MixedCluster {
 
     /// Marks the test as passed, so that no logs are printed.
     pub fn finish(mut self) {
-        self.is_good = true;
+        self.passed = true;
     }
 
     fn keys_of(&self, replica: &str) -> PathBuf {
@@ -279,7 +279,7 @@ impl MixedCluster {
 
 impl Drop for MixedCluster {
     fn drop(&mut self) {
-        if !self.is_good {
+        if !self.passed {
             eprintln!("{}", logs::tails(&[self.folder.path()]));
         }
         for (replica, child) in &mut self.processes {

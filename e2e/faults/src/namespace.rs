@@ -16,12 +16,12 @@ use crate::subnet::{NAMESPACES, Subnet, ip};
 const FAR: &str = "far";
 
 /// Whether this process may mount and create network namespaces. If not, prints that the test is skipped.
-pub fn may_administer(what: &str) -> bool {
-    let may = rustix::process::geteuid().is_root();
-    if !may {
+pub fn has_root(what: &str) -> bool {
+    let is_root = rustix::process::geteuid().is_root();
+    if !is_root {
         eprintln!("LEFT OUT: {what} needs root");
     }
-    may
+    is_root
 }
 
 /// A network of two addresses. Removed when dropped.
@@ -33,8 +33,8 @@ pub struct Link {
 
 impl Link {
     /// Needs root.
-    pub fn make() -> anyhow::Result<Self> {
-        let link = Self { subnet: Subnet::take()?, relays: Vec::new() };
+    pub fn create() -> anyhow::Result<Self> {
+        let link = Self { subnet: Subnet::acquire()?, relays: Vec::new() };
         let (near, namespace) = (link.subnet.device(), link.subnet.namespace(FAR));
         ip(&["netns", "add", &namespace])?;
         ip(&["link", "add", &near, "type", "veth", "peer", "name", FAR, "netns", &namespace])?;
@@ -62,7 +62,7 @@ impl Link {
         self.relays.push(tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 match far_socket(&name) {
-                    Ok(socket) => drop(tokio::spawn(carry(near, socket, server))),
+                    Ok(socket) => drop(tokio::spawn(forward(near, socket, server))),
                     Err(error) => eprintln!("no socket in the namespace {name}: {error:#}"),
                 }
             }
@@ -84,14 +84,14 @@ impl Drop for Link {
     }
 }
 
-async fn carry(mut near: TcpStream, socket: TcpSocket, server: SocketAddr) {
-    let carried = async {
+async fn forward(mut near: TcpStream, socket: TcpSocket, server: SocketAddr) {
+    let forwarded = async {
         let mut far = socket.connect(server).await?;
         far.set_nodelay(true)?;
         near.set_nodelay(true)?;
         copy_bidirectional(&mut near, &mut far).await
     };
-    if let Err(error) = carried.await {
+    if let Err(error) = forwarded.await {
         eprintln!("a relayed connection ended: {error}");
     }
 }
@@ -100,11 +100,11 @@ async fn carry(mut near: TcpStream, socket: TcpSocket, server: SocketAddr) {
 fn far_socket(namespace: &str) -> anyhow::Result<TcpSocket> {
     let file = File::open(format!("{NAMESPACES}/{namespace}")).context("the namespace is gone")?;
     std::thread::scope(|scope| {
-        let made = scope.spawn(|| {
+        let created = scope.spawn(|| {
             move_into_link_name_space(file.as_fd(), Some(LinkNameSpaceType::Network))?;
             TcpSocket::new_v4()
         });
-        made.join().expect("nothing there panics").context("failed to make a socket in the namespace")
+        created.join().expect("nothing there panics").context("failed to make a socket in the namespace")
     })
 }
 
@@ -118,11 +118,11 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_is_relayed_arrives_until_the_link_is_cut() {
-        if !may_administer("a network namespace") {
+    async fn relayed_data_arrives_until_the_link_is_cut() {
+        if !has_root("a network namespace") {
             return;
         }
-        let mut link = Link::make().unwrap();
+        let mut link = Link::create().unwrap();
         let server = TcpListener::bind((link.near(), 0)).await.unwrap();
         let address = link.relay(server.local_addr().unwrap()).await.unwrap();
         let mut client = TcpStream::connect(address).await.unwrap();

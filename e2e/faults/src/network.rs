@@ -20,8 +20,8 @@ pub struct Network {
 
 impl Network {
     /// Needs root.
-    pub fn make(sites: Site) -> anyhow::Result<Self> {
-        let network = Self { subnet: Subnet::take()?, cuts: Vec::new() };
+    pub fn create(sites: Site) -> anyhow::Result<Self> {
+        let network = Self { subnet: Subnet::acquire()?, cuts: Vec::new() };
         let router = network.router();
         ip(&["netns", "add", &router])?;
         network.enter(&router, &["sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward"])?;
@@ -64,7 +64,7 @@ impl Network {
     }
 
     /// Removes all partitions.
-    pub fn mend(&mut self) -> anyhow::Result<()> {
+    pub fn heal(&mut self) -> anyhow::Result<()> {
         std::mem::take(&mut self.cuts).iter().try_for_each(|rule| self.rule("del", rule))
     }
 
@@ -104,7 +104,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::may_administer;
+    use crate::has_root;
 
     /// Whether the router would forward a packet from one site to the other. This needs neither python nor ping, which
     /// may be missing.
@@ -116,15 +116,15 @@ mod tests {
 
     #[test]
     fn sites_reach_each_other_unless_they_are_cut() {
-        if !may_administer("a network") {
+        if !has_root("a network") {
             return;
         }
-        let mut network = Network::make(3).unwrap();
+        let mut network = Network::create(3).unwrap();
         assert!(network.at(0, Path::new("true")).status().unwrap().success());
         assert!(reaches(&network, 0, 1) && reaches(&network, 1, 0));
         network.cut_one_way(0, 1).unwrap();
         assert!(!reaches(&network, 0, 1) && reaches(&network, 1, 0) && reaches(&network, 0, 2));
-        network.mend().unwrap();
+        network.heal().unwrap();
         assert!(reaches(&network, 0, 1));
     }
 }

@@ -46,7 +46,7 @@ pub async fn during(
     config.check()?;
     let Load::Open { per_sender_per_s, .. } = config.load else { anyhow::bail!("the chat has no fixed rate") };
     let warm = (config.warmup_seconds * per_sender_per_s * config.senders_count() as f64) as u64;
-    let earlier = hand_overs(cluster)?.len();
+    let earlier = cutovers(cluster)?.len();
     let run = Run::connect(config).await?;
     let probe = StallProbe::start()?;
     run.start();
@@ -60,25 +60,25 @@ pub async fn during(
         moved
     };
     let (moved, report) = tokio::join!(moves, run.finish());
-    let verdict = Verdict { report, stalls: probe.end()? };
+    let verdict = Verdict { report, stalls: probe.finish()? };
     print!("{}", verdict.report.summary());
-    let printed = hand_overs(cluster).and_then(|all| print(&verdict, &all[earlier..]));
+    let printed = cutovers(cluster).and_then(|all| print(&verdict, &all[earlier..]));
     // Checked first, so that a timeout or a missing figure cannot hide a lost message.
     verdict.assert_clean();
     moved.and(printed)
 }
 
-fn print(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::Result<()> {
-    let frozen: Vec<_> = hand_overs.iter().map(|(_, frozen)| frozen).collect();
-    let felt = |(end, frozen): &(u64, u64)| verdict.report.waits.longest_ms(end - frozen..=end + AFTERMATH_MS);
-    let felt: Vec<_> = hand_overs.iter().filter_map(felt).collect();
-    println!("{:<34} {frozen:?}\n{:<34} {felt:?}", "ranges were frozen for, ms", "longest wait of a sender then, ms");
+fn print(verdict: &Verdict, cutovers: &[(u64, u64)]) -> anyhow::Result<()> {
+    let frozen: Vec<_> = cutovers.iter().map(|(_, frozen)| frozen).collect();
+    let waits = |(end, frozen): &(u64, u64)| verdict.report.waits.longest_ms(end - frozen..=end + AFTERMATH_MS);
+    let waits: Vec<_> = cutovers.iter().filter_map(waits).collect();
+    println!("{:<34} {frozen:?}\n{:<34} {waits:?}", "ranges were frozen for, ms", "longest wait of a sender then, ms");
     let stalled = |(end, frozen): &(u64, u64)| {
         stalled_ms(Gap { start_unix_ms: end - frozen, length_ms: frozen + AFTERMATH_MS }, &verdict.stalls)
     };
-    let stalled: Vec<_> = hand_overs.iter().map(stalled).collect();
+    let stalled: Vec<_> = cutovers.iter().map(stalled).collect();
     println!("{:<34} {stalled:?}", "the machine stood still then, ms");
-    print_all_the_while(verdict, hand_overs)?;
+    print_waits_throughout(verdict, cutovers)?;
     let longest = verdict.stalls.iter().map(|stall| stall.length_ms).max().unwrap_or(0);
     println!("{:<34} {}, the longest {longest} ms", "stalls of the machine", verdict.stalls.len());
     Ok(())
@@ -86,8 +86,8 @@ fn print(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::Result<()> {
 
 /// Prints the waits from the first cutover to the last. A cutover waits for a quiet moment, so it does not show the
 /// cost of the copies around it.
-fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::Result<()> {
-    let ((first, _), (last, _)) = hand_overs.first().zip(hand_overs.last()).context("no range has moved")?;
+fn print_waits_throughout(verdict: &Verdict, cutovers: &[(u64, u64)]) -> anyhow::Result<()> {
+    let ((first, _), (last, _)) = cutovers.first().zip(cutovers.last()).context("no range has moved")?;
     let longest = verdict.report.waits.longest_by_part_ms(*first..=*last, PART_MS);
     let median = longest.get(longest.len() / 2).context("nothing was acked while ranges moved")?;
     let percent = longest.iter().filter(|ms| **ms >= TARGET_MS).count() * 100 / longest.len();
@@ -96,7 +96,7 @@ fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::
         println!("{title:<34} p50 {median}; {TARGET_MS} or more in {percent} %, from the first hand-over to the last");
     }
     let seconds = |unix_ms: u64| (unix_ms as f64 - *first as f64) / 1_000.0;
-    let times: Vec<_> = hand_overs.iter().map(|(end, _)| seconds(*end)).collect();
+    let times: Vec<_> = cutovers.iter().map(|(end, _)| seconds(*end)).collect();
     println!("{:<34} {times:.1?}", "hand-overs at, s");
     for wait in verdict.report.waits.at_least(TARGET_MS) {
         let (at, stalled) = (seconds(wait.start_unix_ms), stalled_ms(wait, &verdict.stalls));
@@ -107,7 +107,7 @@ fn print_all_the_while(verdict: &Verdict, hand_overs: &[(u64, u64)]) -> anyhow::
 
 /// The end of each cutover in Unix milliseconds and its duration, from the sources' logs. Includes aborted cutovers,
 /// but not those during which the leader was killed.
-fn hand_overs(cluster: &LocalCluster) -> anyhow::Result<Vec<(u64, u64)>> {
+fn cutovers(cluster: &LocalCluster) -> anyhow::Result<Vec<(u64, u64)>> {
     let mut all = Vec::new();
     for log in std::fs::read_dir(cluster.data().join("logs"))? {
         for line in

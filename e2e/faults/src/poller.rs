@@ -51,7 +51,7 @@ impl Poller {
     }
 
     /// Sends a command and returns its response, which may be an `err`.
-    pub async fn ask(&self, mut command: Value) -> anyhow::Result<Value> {
+    pub async fn request(&self, mut command: Value) -> anyhow::Result<Value> {
         command["id"] = 1.into();
         let frames = self.poll(json!({"cmds": [command]})).await?;
         frames.into_iter().find(|frame| frame["id"] == 1).with_context(|| format!("no response to {command}"))
@@ -59,7 +59,7 @@ impl Poller {
 
     /// Sends a command that must be answered with `ok`.
     pub async fn execute(&self, command: Value) -> anyhow::Result<Value> {
-        let response = self.ask(command.clone()).await?;
+        let response = self.request(command.clone()).await?;
         ensure!(response["t"] == "ok", "{command} was answered with {response}");
         Ok(response)
     }

@@ -44,7 +44,7 @@ impl Pid {
     /// Sends SIGKILL, and waits until the process has exited.
     pub async fn kill(self) -> anyhow::Result<()> {
         self.signal(Signal::KILL)?;
-        self.wait_gone(SIGNAL_LIMIT).await
+        self.wait_exited(SIGNAL_LIMIT).await
     }
 
     /// SIGSTOP; returns when no thread of the process runs any more.
@@ -76,7 +76,7 @@ impl Pid {
         String::from_utf8_lossy(&command).contains(&*folder.to_string_lossy())
     }
 
-    pub async fn wait_gone(self, limit: Duration) -> anyhow::Result<()> {
+    pub async fn wait_exited(self, limit: Duration) -> anyhow::Result<()> {
         await_condition(&format!("{self} is gone"), limit, async || {
             if self.is_alive() { Err(format!("its state is {:?}", self.state())) } else { Ok(()) }
         })

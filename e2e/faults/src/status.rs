@@ -140,12 +140,12 @@ impl Status {
     }
 
     /// Whether some condition has this reason.
-    pub fn says(&self, reason: &str) -> bool {
+    pub fn has_reason(&self, reason: &str) -> bool {
         self.conditions.iter().any(|condition| condition.reason == reason)
     }
 
     /// Whether the condition of this type is true.
-    pub fn holds(&self, kind: &str) -> bool {
+    pub fn is_true(&self, kind: &str) -> bool {
         self.conditions.iter().any(|condition| condition.kind == kind && condition.status == "True")
     }
 
@@ -185,7 +185,7 @@ impl Status {
     }
 
     /// Whether the cluster is ready, every replica is a running voter, and every gateway is ready.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_healthy(&self) -> bool {
         let votes = |replica: &Replica| matches!(replica.role, Role::Leader | Role::Follower) && replica.pid.is_some();
         let have_leaders = self.cells.iter().all(|cell| self.leader_of(&cell.name).is_some());
         self.ready && have_leaders && self.replicas().all(votes) && self.gateways.iter().all(|gateway| gateway.ready)
@@ -229,11 +229,11 @@ mod tests {
         let status = Status::parse(&DOCUMENT.replace("ROLE", "down")).unwrap();
         assert_eq!(status.leader().unwrap().name, "c0-1");
         assert_eq!(status.followers().count(), 1);
-        assert!(!status.is_whole(), "c0-2 is down");
+        assert!(!status.is_healthy(), "c0-2 is down");
     }
 
     #[test]
-    fn a_leader_that_does_not_know_it_is_none() {
+    fn a_leader_must_report_the_leader_role() {
         let status =
             Status::parse(&DOCUMENT.replace(r#""leader":"c0-1""#, r#""leader":"c0-0""#).replace("ROLE", "learner"));
         assert!(status.unwrap().leader().is_none());

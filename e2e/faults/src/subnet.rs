@@ -24,13 +24,13 @@ pub(crate) struct Subnet {
 
 impl Subnet {
     /// Acquires the first subnet that no running test holds. Needs root.
-    pub(crate) fn take() -> anyhow::Result<Self> {
+    pub(crate) fn acquire() -> anyhow::Result<Self> {
         (0..=u8::MAX)
-            .find_map(|number| Self::try_take(number).transpose())
+            .find_map(|number| Self::try_acquire(number).transpose())
             .context("all subnets of tests are in use")?
     }
 
-    fn try_take(number: u8) -> anyhow::Result<Option<Self>> {
+    fn try_acquire(number: u8) -> anyhow::Result<Option<Self>> {
         let path = format!("/run/chatcells-subnet-{number}.lock");
         let lock = File::create(&path).with_context(|| format!("failed to create {path}"))?;
         match lock.try_lock() {
@@ -39,7 +39,7 @@ impl Subnet {
             Err(TryLockError::Error(error)) => return Err(error).with_context(|| format!("failed to lock {path}")),
         }
         let subnet = Self { number, _lock: lock };
-        subnet.empty().context("failed to remove what an earlier test has left")?;
+        subnet.clean_up().context("failed to remove what an earlier test has left")?;
         Ok(Some(subnet))
     }
 
@@ -72,7 +72,7 @@ impl Subnet {
         Ipv4Addr::new(NETWORK[0], NETWORK[1], self.number, host)
     }
 
-    fn empty(&self) -> anyhow::Result<()> {
+    fn clean_up(&self) -> anyhow::Result<()> {
         // Open sockets keep a namespace alive for a while. Deleting the device removes the route to it immediately.
         if self.has_device() {
             ip(&["link", "del", &self.device()])?;
@@ -98,7 +98,7 @@ impl Subnet {
 
 impl Drop for Subnet {
     fn drop(&mut self) {
-        if let Err(error) = self.empty() {
+        if let Err(error) = self.clean_up() {
             eprintln!("{error:#}");
         }
     }
@@ -114,26 +114,26 @@ mod tests {
     use std::mem::ManuallyDrop;
 
     use super::*;
-    use crate::may_administer;
+    use crate::has_root;
 
     /// Other tests take the lowest numbers.
     const LAST: u8 = u8::MAX;
 
     #[test]
-    fn what_a_killed_test_has_left_is_removed_and_what_a_running_one_has_is_not() {
-        if !may_administer("a subnet") {
+    fn leftovers_of_a_killed_test_are_removed_but_a_running_test_keeps_its_subnet() {
+        if !has_root("a subnet") {
             return;
         }
-        let killed = ManuallyDrop::new(Subnet::try_take(LAST).unwrap().unwrap());
+        let killed = ManuallyDrop::new(Subnet::try_acquire(LAST).unwrap().unwrap());
         let namespace = killed.namespace("left");
         ip(&["netns", "add", &namespace]).unwrap();
         ip(&["link", "add", &killed.device(), "type", "veth", "peer", "name", "far", "netns", &namespace]).unwrap();
-        assert!(Subnet::try_take(LAST).unwrap().is_none());
+        assert!(Subnet::try_acquire(LAST).unwrap().is_none());
         assert!(killed.has_device());
         assert_eq!(killed.namespaces().unwrap(), [namespace]);
 
         killed._lock.unlock().unwrap();
-        let next = Subnet::try_take(LAST).unwrap().unwrap();
+        let next = Subnet::try_acquire(LAST).unwrap().unwrap();
         assert!(!next.has_device());
         assert!(next.namespaces().unwrap().is_empty());
     }

@@ -45,7 +45,7 @@ impl SmallDisk {
     }
 
     /// Fills the disk except for `free_mib` MiB.
-    pub fn fill_but(&self, free_mib: u64) -> anyhow::Result<()> {
+    pub fn fill_except(&self, free_mib: u64) -> anyhow::Result<()> {
         self.fill()?;
         let ballast = File::options().write(true).open(self.ballast())?;
         Ok(ballast.set_len(ballast.metadata()?.len().saturating_sub(free_mib << 20))?)
@@ -78,11 +78,11 @@ pub(crate) fn unmount(folder: &Path) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::may_administer;
+    use crate::has_root;
 
     #[test]
     fn a_small_disk_is_full_until_it_is_freed() {
-        if !may_administer("mounting a tmpfs") {
+        if !has_root("mounting a tmpfs") {
             return;
         }
         let folder = tempfile::tempdir().unwrap();

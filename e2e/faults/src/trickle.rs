@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::Context;
 use cell_protocol::{Answer, Command, Target as To};
 use cell_types::Body;
-use e2e_load::cast::{Cast, Side};
-use e2e_load::net::session::{Error, Opening};
+use e2e_load::dataset::{Dataset, Side};
+use e2e_load::net::session::{Error, SessionOptions};
 use e2e_load::net::{Buffers, Session, Target, Url};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -19,10 +19,10 @@ use crate::wait::await_condition;
 const CLIENTS_PER_SERVER: u32 = 8;
 
 /// The interval per client. Together they send every few milliseconds, which is the resolution of the measurement.
-const BETWEEN_SENDS: Duration = Duration::from_millis(60);
+const SEND_INTERVAL: Duration = Duration::from_millis(60);
 
 /// The timeout for connecting and for each response. A client retries after a timeout.
-const ANSWER_LIMIT: Duration = Duration::from_secs(2);
+const RESPONSE_LIMIT: Duration = Duration::from_secs(2);
 
 const OPEN_LIMIT: Duration = Duration::from_secs(10);
 
@@ -39,19 +39,19 @@ pub struct Trickle {
 impl Trickle {
     /// `run` distinguishes the users of several trickles.
     pub async fn start(target: &Target, servers: Vec<SocketAddr>, run: u32) -> anyhow::Result<Self> {
-        let (teller, acked) = watch::channel(None);
+        let (acked_tx, acked) = watch::channel(None);
         let mut clients = JoinSet::new();
         for server in servers {
             let url: Url = server.to_string().parse()?;
             for number in 0..CLIENTS_PER_SERVER {
-                let cast = Cast::new(&format!("trickle-{run}-{}", server.port()));
-                let client = Client { target: target.clone(), url: url.clone(), cast, number, acked: teller.clone() };
+                let cast = Dataset::new(&format!("trickle-{run}-{}", server.port()));
+                let client = Client { target: target.clone(), url: url.clone(), cast, number, acked: acked_tx.clone() };
                 // A replica that has just started briefly refuses clients.
                 let session = await_condition("a client is served", OPEN_LIMIT, async || {
                     client.open().await.map_err(|error| format!("{error:#}"))
                 });
                 let session = session.await?;
-                clients.spawn(client.send_on(session));
+                clients.spawn(client.send_forever(session));
             }
         }
         Ok(Self { acked, _clients: clients })
@@ -60,15 +60,15 @@ impl Trickle {
     /// Waits for the ack of a message that was sent after `moment`, and returns the time from `moment` to that ack.
     pub async fn wait_acked_after(&mut self, moment: Instant, limit: Duration) -> anyhow::Result<Duration> {
         let acked = self.acked.wait_for(|sent| sent.is_some_and(|sent| sent > moment));
-        let came = timeout(limit, acked).await.context("nobody is served")?.map(|_| moment.elapsed());
-        came.context("all clients have ended")
+        let elapsed = timeout(limit, acked).await.context("nobody is served")?.map(|_| moment.elapsed());
+        elapsed.context("all clients have ended")
     }
 }
 
 struct Client {
     target: Target,
     url: Url,
-    cast: Cast,
+    cast: Dataset,
     number: u32,
     acked: watch::Sender<Option<Instant>>,
 }
@@ -76,17 +76,23 @@ struct Client {
 impl Client {
     async fn open(&self) -> anyhow::Result<Session> {
         let token = self.target.token(&self.cast.user(self.number, Side::A));
-        let opening =
-            Opening { url: &self.url, device: "d0", token, resume: None, buffers: Buffers::Chat, limit: ANSWER_LIMIT };
+        let opening = SessionOptions {
+            url: &self.url,
+            device: "d0",
+            token,
+            resume: None,
+            buffers: Buffers::Chat,
+            limit: RESPONSE_LIMIT,
+        };
         Ok(Session::open(opening).await?.0)
     }
 
     /// Sends forever, and retries through the errors of a failover.
-    async fn send_on(self, mut session: Session) {
+    async fn send_forever(self, mut session: Session) {
         for number in 0.. {
-            sleep(BETWEEN_SENDS).await;
+            sleep(SEND_INTERVAL).await;
             let sent = Instant::now();
-            match session.ask(self.command(number)).await {
+            match session.request(self.command(number)).await {
                 Ok(Answer::Sent { .. }) => {
                     self.acked.send_modify(|last| *last = Some(last.map_or(sent, |last| last.max(sent))));
                 }

@@ -15,9 +15,9 @@ use crate::cluster::Options;
 use crate::process::Pid;
 
 /// The interval between checks whether the process has exited.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-const BY_HAND: &str = "apiVersion: chatcells.dev/v1alpha1
+const MANUAL_BALANCE_SPEC: &str = "apiVersion: chatcells.dev/v1alpha1
 kind: ChatCluster
 metadata: { name: local }
 spec: { balance: manual }";
@@ -29,15 +29,15 @@ pub(crate) struct Up(Child);
 impl Up {
     /// Starts the process and appends its output to `log`. May write a spec file beside `log`.
     pub(crate) fn start(chatctl: &Chatctl, data: &Path, options: &Options, log: &Path) -> anyhow::Result<Self> {
-        let Options { replicas, listen, arguments, environment, is_balanced_by_hand, .. } = options;
+        let Options { replicas, listen, arguments, environment, is_balance_manual, .. } = options;
         let mut command = Command::new(chatctl.path());
         command.arg("up").arg("--data").arg(data).envs(environment.iter().copied());
         command
             .args(["--replicas", &replicas.to_string(), "--listen", &SocketAddr::new(*listen, 0).to_string()])
             .args(arguments);
-        if *is_balanced_by_hand {
+        if *is_balance_manual {
             let spec = log.with_file_name("cluster.yaml");
-            std::fs::write(&spec, BY_HAND)?;
+            std::fs::write(&spec, MANUAL_BALANCE_SPEC)?;
             command.arg("-f").arg(spec);
         }
         let log = File::options().create(true).append(true).open(log)?;
@@ -65,7 +65,7 @@ impl Up {
 
     /// Waits for a clean exit after `chatctl down`.
     pub(crate) fn wait(&mut self, limit: Duration) -> anyhow::Result<()> {
-        match self.ended_within(limit)? {
+        match self.exited_within(limit)? {
             Some(status) if status.success() => Ok(()),
             Some(status) => bail!("`chatctl up` ended with {status}"),
             None => bail!("`chatctl up` did not end within {} s", limit.as_secs()),
@@ -73,30 +73,30 @@ impl Up {
     }
 
     /// Sends SIGTERM, and SIGKILL after `limit`. Either way, the process and its replicas exit.
-    pub(crate) fn end(&mut self, limit: Duration) -> anyhow::Result<()> {
+    pub(crate) fn terminate(&mut self, limit: Duration) -> anyhow::Result<()> {
         if self.0.try_wait()?.is_some() {
             return Ok(());
         }
         self.pid().signal(Signal::TERM)?;
-        if self.ended_within(limit)?.is_none() {
+        if self.exited_within(limit)?.is_none() {
             self.kill()?;
             bail!("`chatctl up` did not end within {} s of SIGTERM", limit.as_secs());
         }
         Ok(())
     }
 
-    fn ended_within(&mut self, limit: Duration) -> anyhow::Result<Option<ExitStatus>> {
-        let end = Instant::now() + limit;
+    fn exited_within(&mut self, limit: Duration) -> anyhow::Result<Option<ExitStatus>> {
+        let deadline = Instant::now() + limit;
         loop {
             let status = self.0.try_wait()?;
-            if status.is_some() || Instant::now() >= end {
+            if status.is_some() || Instant::now() >= deadline {
                 return Ok(status);
             }
             #[expect(
                 clippy::disallowed_methods,
                 reason = "also called while a test unwinds, where nothing can be awaited"
             )]
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 }

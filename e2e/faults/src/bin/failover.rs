@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 const SERVED_LIMIT: Duration = Duration::from_secs(30);
 
 /// The resolution of the measured election time.
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 #[derive(Debug, Parser)]
 #[command(about)]
@@ -29,7 +29,7 @@ async fn main() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let mut gaps = Vec::new();
     for kill in 1..=cli.kills {
-        let status = cluster.wait_whole(HEAL_LIMIT).await?;
+        let status = cluster.wait_healthy(HEAL_LIMIT).await?;
         let leader = cluster.leader().await?;
         let survivors: Vec<_> = status.replicas().filter(|replica| replica.name != leader.name).cloned().collect();
         let clients = survivors.iter().map(|replica| replica.client).collect();
@@ -54,14 +54,14 @@ async fn main() -> anyhow::Result<()> {
 }
 
 /// The time from the kill until a survivor reports the leader role, which it may do before it serves.
-async fn elected(survivors: &[Replica], killed: Instant) -> Duration {
+async fn elected(survivors: &[Replica], killed_at: Instant) -> Duration {
     loop {
         for replica in survivors {
             let leads = metrics::value(&replica.metrics, r#"chatcells_raft_role{role="leader"}"#).await;
             if leads.is_ok_and(|leads| leads == 1) {
-                return killed.elapsed();
+                return killed_at.elapsed();
             }
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

@@ -61,8 +61,7 @@ enum Figure {
 async fn main() -> anyhow::Result<()> {
     let Cli { figures, replicas, messages, rate } = Cli::parse();
     let is_wanted = |figure| figures.is_empty() || figures.contains(&figure);
-    let mut cluster =
-        LocalCluster::start(Options { replicas, is_balanced_by_hand: true, ..Options::default() }).await?;
+    let mut cluster = LocalCluster::start(Options { replicas, is_balance_manual: true, ..Options::default() }).await?;
     let [(owner, _), (mut other, _)] = CELLS;
     cluster.scale(2).await?;
     // Moving the large range away and back splits it from the adjacent range.
@@ -105,15 +104,15 @@ async fn neighbours(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     cluster.begin_to_move(LARGE, target).await?;
     cluster.wait_copying().await?;
     let with = p99s_ms(cluster, "with").await?;
-    let goes_on = cluster.status().await?.moves.iter().any(|under_way| under_way.phase == "Copying");
-    ensure!(goes_on, "the copy has ended before its neighbours were measured: give more --messages");
+    let is_copying = cluster.status().await?.moves.iter().any(|range_move| range_move.phase == "Copying");
+    ensure!(is_copying, "the copy has ended before its neighbours were measured: give more --messages");
     for (side, (without, with)) in ["source", "target"].into_iter().zip(without.iter().zip(&with)) {
         let times = with[NEIGHBOURS_CHATS / 2] / without[NEIGHBOURS_CHATS / 2];
         let title = format!("p99 of others in the {side}, ms");
         println!("{title:<34} {without:.1?}, during a copy {with:.1?}: {times:.1} times");
     }
     cluster.move_range(LARGE, source).await?;
-    rest(cluster).await
+    wait_cleaned_up(cluster).await
 }
 
 /// The p99 send-to-ack latencies of each cell's chats, in ascending order.
@@ -141,7 +140,7 @@ async fn pause(cluster: &mut LocalCluster, to: &str, rate: u32) -> anyhow::Resul
 /// Measures the time from the request to the change of owner. The raised copy rate also applies to later moves.
 async fn speed(cluster: &mut LocalCluster, to: &str) -> anyhow::Result<()> {
     cluster.restart_with(&["--move-rate-mb", "1000"]).await?;
-    rest(cluster).await?;
+    wait_cleaned_up(cluster).await?;
     let megabytes = cluster.megabytes().await?.context("`chatctl status` shows no size of the range")?;
     let began = Instant::now();
     cluster.move_range_within(LARGE, to, STEP_LIMIT).await?;
@@ -151,7 +150,7 @@ async fn speed(cluster: &mut LocalCluster, to: &str) -> anyhow::Result<()> {
 }
 
 /// Waits for the cleanup of all moves. A range can return to a cell only after its old rows there are deleted.
-async fn rest(cluster: &mut LocalCluster) -> anyhow::Result<()> {
-    let rests = |status: &e2e_faults::Status| (status.is_whole() && status.moves.is_empty()).then_some(());
-    cluster.wait_for("no rows are left of a move", STEP_LIMIT, rests).await
+async fn wait_cleaned_up(cluster: &mut LocalCluster) -> anyhow::Result<()> {
+    let is_cleaned_up = |status: &e2e_faults::Status| (status.is_healthy() && status.moves.is_empty()).then_some(());
+    cluster.wait_for("no rows are left of a move", STEP_LIMIT, is_cleaned_up).await
 }

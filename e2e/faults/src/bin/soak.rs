@@ -29,12 +29,12 @@ async fn main() -> anyhow::Result<()> {
             _ => ("follower", cluster.follower().await?),
         };
         cluster.pid(&victim.name).await?.kill().await?;
-        chat.goes_on().await?;
-        cluster.wait_whole(HEAL_LIMIT).await?;
+        chat.wait_progress().await?;
+        cluster.wait_healthy(HEAL_LIMIT).await?;
         let seconds = begin.elapsed().as_secs_f32();
         println!("{round}: {what} {} killed, whole again after {seconds:.1} s, {} acked", victim.name, chat.acked());
     }
-    let verdict = chat.end().await;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     let gap = verdict.longest_gap();
     anyhow::ensure!(gap <= Duration::from_millis(cli.gap_max), "nothing was acked for {gap:?}");

@@ -39,14 +39,14 @@ impl LocalCluster {
     /// Waits until the backup is healthy and contains all of the ledger's messages.
     pub async fn wait_stored(&mut self, ledger: &Ledger) -> anyhow::Result<Status> {
         let has_all = |cell: &Cell| cell.stored_until() >= Some(ledger.newest_in(|key| cell.owns(key)));
-        let is_stored = |status: &Status| status.holds("BackedUp") && status.cells.iter().all(has_all);
+        let is_stored = |status: &Status| status.is_true("BackedUp") && status.cells.iter().all(has_all);
         self.wait_for("everything is backed up", HEAL_LIMIT, |status| is_stored(status).then(|| status.clone())).await
     }
 
     /// Waits until every cell's pieces have this code, such as `6+3`.
     pub async fn wait_code(&mut self, code: &str) -> anyhow::Result<Status> {
         let has_code = |cell: &Cell| cell.backup.as_ref().is_some_and(|backup| backup.code.as_deref() == Some(code));
-        let is_coded = |status: &Status| status.holds("BackedUp") && status.cells.iter().all(has_code);
+        let is_coded = |status: &Status| status.is_true("BackedUp") && status.cells.iter().all(has_code);
         self.wait_for(&format!("the code is {code}"), HEAL_LIMIT, |status| is_coded(status).then(|| status.clone()))
             .await
     }
@@ -74,7 +74,8 @@ impl LocalCluster {
 
     /// Waits until a condition has this reason.
     pub async fn wait_reason(&mut self, reason: &str) -> anyhow::Result<()> {
-        self.wait_for(&format!("it reports {reason}"), HEAL_LIMIT, |status| status.says(reason).then_some(())).await
+        self.wait_for(&format!("it reports {reason}"), HEAL_LIMIT, |status| status.has_reason(reason).then_some(()))
+            .await
     }
 
     fn replicas_of(&self, cell: &str) -> impl Iterator<Item = String> {

@@ -3,8 +3,8 @@
 //! The processes always exit with the test. A failed test first prints the last status and the logs.
 
 mod backup;
-mod harm;
-mod look;
+mod inject;
+mod observe;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -18,9 +18,9 @@ use tokio::time::Instant;
 
 use crate::chatctl::{Chatctl, Release};
 use crate::logs;
+use crate::permit::{self, ClusterPermit};
 use crate::process::Pid;
 use crate::status::Status;
-use crate::turn::{self, Turn};
 use crate::up::Up;
 
 pub use backup::expect_exit;
@@ -51,9 +51,9 @@ pub struct Options {
     /// Additional environment variables of `chatctl up`.
     pub environment: Vec<(&'static str, &'static str)>,
     /// Turns off automatic rebalancing. An empty cell still receives ranges.
-    pub is_balanced_by_hand: bool,
+    pub is_balance_manual: bool,
     /// Prevents other tests from running a cluster at the same time, for time limits that their load would break.
-    pub is_alone: bool,
+    pub is_exclusive: bool,
     pub release: Release,
 }
 
@@ -65,8 +65,8 @@ impl Default for Options {
             listen: Ipv4Addr::LOCALHOST.into(),
             arguments: Vec::new(),
             environment: Vec::new(),
-            is_balanced_by_hand: false,
-            is_alone: false,
+            is_balance_manual: false,
+            is_exclusive: false,
             release: Release::New,
         }
     }
@@ -80,12 +80,12 @@ pub struct LocalCluster {
     data: PathBuf,
     up: Option<Up>,
     /// Every process that has appeared in a status.
-    seen: BTreeSet<Pid>,
+    known_pids: BTreeSet<Pid>,
     last_status: Option<Status>,
-    is_good: bool,
+    passed: bool,
     /// Holds the logs, and the data unless the test chose a folder.
     folder: TempDir,
-    _turn: Turn,
+    _permit: ClusterPermit,
 }
 
 impl LocalCluster {
@@ -105,7 +105,8 @@ impl LocalCluster {
     /// Starts and waits until the cluster is healthy.
     pub async fn start(options: Options) -> anyhow::Result<Self> {
         let chatctl = options.release.chatctl()?;
-        let turn = if options.is_alone { Turn::take_all().await } else { Turn::take().await };
+        let permit =
+            if options.is_exclusive { ClusterPermit::acquire_all().await } else { ClusterPermit::acquire().await };
         let folder = tempfile::Builder::new().prefix("chatcells-").tempdir()?;
         let data = options.data.clone().unwrap_or_else(|| folder.path().join("data"));
         let mut cluster = Self {
@@ -113,11 +114,11 @@ impl LocalCluster {
             options,
             data,
             up: None,
-            seen: BTreeSet::new(),
+            known_pids: BTreeSet::new(),
             last_status: None,
-            is_good: false,
+            passed: false,
             folder,
-            _turn: turn,
+            _permit: permit,
         };
         cluster.up_again().await?;
         Ok(cluster)
@@ -126,9 +127,9 @@ impl LocalCluster {
     /// Runs `chatctl up` on the same data after [`Self::down`] or [`Self::kill_up`], and waits until the cluster is
     /// healthy.
     pub async fn up_again(&mut self) -> anyhow::Result<Status> {
-        let _others_wait = turn::to_start().await;
+        let _start_guard = permit::lock_start().await;
         self.begin_up()?;
-        self.wait_whole(START_LIMIT).await
+        self.wait_healthy(START_LIMIT).await
     }
 
     /// Runs `chatctl up` without waiting, for a cluster that will not become healthy.
@@ -201,25 +202,25 @@ impl LocalCluster {
 
     /// Drops a cluster that is already down, without printing its logs.
     pub fn forget(mut self) {
-        self.is_good = true;
+        self.passed = true;
     }
 
     /// Stops the cluster of a test that passed, without printing its logs.
     pub async fn finish(mut self) -> anyhow::Result<()> {
         self.down().await?;
-        self.is_good = true;
+        self.passed = true;
         Ok(())
     }
 }
 
 impl Drop for LocalCluster {
     fn drop(&mut self) {
-        if !self.is_good {
+        if !self.passed {
             eprintln!("{}", self.last_status.as_ref().map_or("no status".to_owned(), Status::to_string));
             eprintln!("{}", logs::tails(&[self.folder.path(), &self.data]));
         }
         // A stopped process cannot exit, and without `up` nothing else would kill the replicas.
-        for pid in self.seen.iter().filter(|pid| pid.is_replica_of(&self.data)) {
+        for pid in self.known_pids.iter().filter(|pid| pid.is_replica_of(&self.data)) {
             let sent = pid
                 .signal(Signal::CONT)
                 .and_then(|()| if self.up.is_none() { pid.signal(Signal::KILL) } else { Ok(()) });
@@ -228,7 +229,7 @@ impl Drop for LocalCluster {
             }
         }
         if let Some(mut up) = self.up.take()
-            && let Err(error) = up.end(DOWN_LIMIT)
+            && let Err(error) = up.terminate(DOWN_LIMIT)
         {
             eprintln!("{error:#}");
         }

@@ -88,7 +88,7 @@ async fn follow(cluster: &mut LocalCluster, cells: usize, sizes: &mut Vec<usize>
             sizes.push(status.cells.len());
             changed_at = Instant::now();
         }
-        if status.cells.len() == cells && changed_at.elapsed() > PLATEAU && status.is_whole() {
+        if status.cells.len() == cells && changed_at.elapsed() > PLATEAU && status.is_healthy() {
             return Ok(());
         }
         ensure!(start.elapsed() < FOLLOW_LIMIT, "the cluster does not keep {cells} cells: {sizes:?}");

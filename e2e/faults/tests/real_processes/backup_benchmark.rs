@@ -29,7 +29,7 @@ async fn throughput_and_lag() -> anyhow::Result<()> {
     for is_on in [false, true, true, false] {
         let store = BackupStore::in_folder()?;
         let options = if is_on { store.options(3)? } else { Options::default() };
-        let mut cluster = LocalCluster::start(Options { is_alone: true, ..options }).await?;
+        let mut cluster = LocalCluster::start(Options { is_exclusive: true, ..options }).await?;
         if is_on {
             cluster.wait_stored(&Ledger::default()).await?;
         }
@@ -54,7 +54,7 @@ async fn throughput_and_lag() -> anyhow::Result<()> {
 async fn backup_and_restore_against_a_file_copy() -> anyhow::Result<()> {
     for megabytes in setting("BACKUP_BENCH_MB", "20").split(',') {
         let store = BackupStore::in_folder()?;
-        let mut cluster = LocalCluster::start(Options { is_alone: true, ..store.options(1)? }).await?;
+        let mut cluster = LocalCluster::start(Options { is_exclusive: true, ..store.options(1)? }).await?;
         fill(&mut cluster, megabytes.parse()?).await?;
         let backup = time(&cluster, &["backup", "now"]).await?;
         cluster.down().await?;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use e2e_faults::{BackupStore, Fate, Ledger, LocalCluster, expect_exit, folder};
+use e2e_faults::{BackupStore, Expectation, Ledger, LocalCluster, expect_exit, folder};
 
 use crate::lost_cell::four_cells_with_pieces;
 
@@ -32,7 +32,7 @@ async fn chat_continues_while_the_store_is_unreachable_and_the_backup_recovers_u
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_key_a_missing_object_and_a_flipped_byte_are_named() -> anyhow::Result<()> {
+async fn a_wrong_key_a_missing_object_and_a_flipped_byte_are_reported() -> anyhow::Result<()> {
     let store = BackupStore::in_folder()?;
     let mut cluster = LocalCluster::start(store.options(1)?).await?;
     let (target, mut ledger) = (cluster.target().await?, Ledger::default());
@@ -75,13 +75,13 @@ async fn a_wrong_key_a_missing_object_and_a_flipped_byte_are_named() -> anyhow::
 
     folder::flip_last_byte(&chunk)?;
     cluster.run("restore c0 --accept-loss").await?;
-    ledger.check(&cluster.target().await?, |_| Fate::Kept).await?;
+    ledger.check(&cluster.target().await?, |_| Expectation::Kept).await?;
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_damaged_piece_is_named_and_its_chain_is_replaced() -> anyhow::Result<()> {
+async fn a_damaged_piece_is_reported_and_its_chain_is_replaced() -> anyhow::Result<()> {
     let mut cluster = four_cells_with_pieces().await?;
     cluster.run("backup now").await?;
     let is_of_c1 =
@@ -91,7 +91,7 @@ async fn a_damaged_piece_is_named_and_its_chain_is_replaced() -> anyhow::Result<
 
     let refused = cluster.refusal("backup verify --cell c1").await?;
     assert!(refused.contains("c0-1") && refused.contains("done"), "{refused}");
-    let is_replaced = |status: &e2e_faults::Status| (!piece.exists() && status.holds("BackedUp")).then_some(());
+    let is_replaced = |status: &e2e_faults::Status| (!piece.exists() && status.is_true("BackedUp")).then_some(());
     cluster.wait_for("the chain is replaced", e2e_faults::HEAL_LIMIT, is_replaced).await?;
     cluster.run("backup verify").await?;
     cluster.finish().await

@@ -11,7 +11,7 @@ use anyhow::{Context, ensure};
 use cell_protocol::{Answer, Command as ChatCommand, Target as To};
 use cell_types::{Body, MessageId};
 use e2e_faults::{LocalCluster, Options, await_condition};
-use e2e_load::net::session::Opening;
+use e2e_load::net::session::SessionOptions;
 use e2e_load::net::{Buffers, Session, Target};
 use serde_json::json;
 use tempfile::TempDir;
@@ -173,7 +173,7 @@ impl Route {
         read_until(&mut events, r#""t":"live""#).await?;
 
         let url = format!("ws://{}{}/v1/ws", self.address, self.prefix).parse()?;
-        let opening = Opening {
+        let opening = SessionOptions {
             url: &url,
             device: "socket",
             token: token.clone(),
@@ -183,8 +183,9 @@ impl Route {
         };
         let (mut socket, _) = Session::open(opening).await?;
         let (to, body) = (To::User(user.parse()?), Body::from_checked("\"by socket\"".into()));
-        let sent =
-            socket.ask(ChatCommand::Send { to, mid: mid(1), body, after: None, re: None, files: Vec::new() }).await?;
+        let sent = socket
+            .request(ChatCommand::Send { to, mid: mid(1), body, after: None, re: None, files: Vec::new() })
+            .await?;
         assert!(matches!(sent, Answer::Sent { .. }), "{sent:?}");
         read_until(&mut events, "by socket").await?;
 

@@ -30,8 +30,8 @@ async fn every_replica_is_compacted_while_the_chat_continues() -> anyhow::Result
         );
         assert!(!cluster.folder_of(&replica.name).join(COPY).exists());
     }
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }
 
@@ -52,14 +52,14 @@ async fn a_single_replica_survives_a_kill_in_the_middle_and_shrinks_after_a_scal
     let (refusal, killed) = tokio::join!(cluster.refusal("compact"), timeout(HEAL_LIMIT, kill));
     killed??;
     assert!(refusal?.contains("the replica restarted"));
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
     assert!(!copy.exists());
 
     // This compaction fills the pages, so that the space which the next one frees is due to the scale-out.
     cluster.run("compact").await?;
     let before = allocated(&cluster, "c0-0")?;
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     cluster.scale(2).await?;
     let printed = cluster.run("compact c0").await?;
 
@@ -81,6 +81,6 @@ async fn a_degraded_cell_is_not_compacted() -> anyhow::Result<()> {
     pid.resume()?;
 
     assert!(refusal?.contains("the cell is degraded"));
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
     cluster.finish().await
 }

@@ -1,6 +1,6 @@
 //! Volumes are replaced by earlier copies, as a snapshot tool does, and there is no backup with newer data.
 
-use e2e_faults::{Fate, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, folder};
+use e2e_faults::{Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, folder};
 
 use crate::lost_cluster::wait_done;
 
@@ -9,7 +9,7 @@ async fn a_copy_does_not_vote_with_a_replica_that_missed_the_same_messages() -> 
     let mut cluster = LocalCluster::of_three().await?;
     let (mut ledger, copy) = (Ledger::default(), tempfile::tempdir()?);
     ledger.round(&cluster.target().await?).await?;
-    cluster.lead("c0-0").await?;
+    cluster.make_leader("c0-0").await?;
     cluster.save("c0-1", copy.path()).await?;
     let (mut target, [leader, behind]) =
         (cluster.target().await?, [cluster.pid("c0-0").await?, cluster.pid("c0-2").await?]);
@@ -26,15 +26,15 @@ async fn a_copy_does_not_vote_with_a_replica_that_missed_the_same_messages() -> 
     assert!(cluster.status().await?.leader().is_none());
 
     leader.resume()?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
     assert!(cluster.status().await?.restore.is_none(), "the originals have a quorum, so the era stays");
-    ledger.check(&cluster.target().await?, |_| Fate::Kept).await?;
+    ledger.check(&cluster.target().await?, |_| Expectation::Kept).await?;
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_the_whole_data_directory_begins_a_new_era() -> anyhow::Result<()> {
-    let mut cluster = LocalCluster::of_cells(2, Options { is_balanced_by_hand: true, ..Options::default() }).await?;
+    let mut cluster = LocalCluster::of_cells(2, Options { is_balance_manual: true, ..Options::default() }).await?;
     let (mut ledger, copy) = (Ledger::default(), tempfile::tempdir()?);
     ledger.round(&cluster.target().await?).await?;
     let copied_at = ledger.newest();
@@ -55,7 +55,12 @@ async fn a_copy_of_the_whole_data_directory_begins_a_new_era() -> anyhow::Result
     wait_done(&mut cluster).await?;
     assert_ne!(epoch(&mut cluster).await?, before, "devices must not resume with their cursors");
     let target = cluster.target().await?;
-    assert!(ledger.check(&target, |message| if message.ts <= copied_at { Fate::Kept } else { Fate::Lost }).await? > 0);
+    assert!(
+        ledger
+            .check(&target, |message| if message.ts <= copied_at { Expectation::Kept } else { Expectation::Lost })
+            .await?
+            > 0
+    );
     ledger.check_delivery(&target).await?;
     cluster.finish().await
 }

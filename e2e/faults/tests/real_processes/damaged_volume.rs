@@ -1,6 +1,6 @@
 //! A replica with corrupt files reports them, quarantines them and is rebuilt. It never serves their data.
 
-use e2e_faults::folder::{Store, cut_short, flip_bytes};
+use e2e_faults::folder::{Store, flip_bytes, truncate};
 use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -21,10 +21,10 @@ async fn a_follower_whose_state_has_flipped_bits_is_rebuilt() -> anyhow::Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_whose_log_is_cut_short_is_rebuilt() -> anyhow::Result<()> {
+async fn a_follower_whose_log_is_truncated_is_rebuilt() -> anyhow::Result<()> {
     // Keeps the header and one page. The second half of the file is often unused, so losing only that would not corrupt
     // it.
-    heals_from(|folder| cut_short(&Store::Log.path(folder), 8 << 10)).await
+    heals_from(|folder| truncate(&Store::Log.path(folder), 8 << 10)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,9 +41,9 @@ async fn heals_from(damage: impl FnOnce(&std::path::Path) -> anyhow::Result<()>)
     cluster.crash_with(&replica, damage).await?;
 
     cluster.wait_logged("quarantined").await?;
-    chat.goes_on().await?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    chat.wait_progress().await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }

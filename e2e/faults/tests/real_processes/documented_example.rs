@@ -16,14 +16,14 @@ const EXAMPLE_LIMIT: Duration = Duration::from_secs(15);
 #[tokio::test]
 async fn the_client_s_example_sends_a_message_and_sees_it_arrive() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options::default()).await?;
-    let said = say_hello(&mut cluster).await?;
-    assert!(said.contains("stored as message 1 of ") && said.contains("alice: hello"), "{said}");
-    timeout(EXAMPLE_LIMIT, the_bot_answers(&mut cluster)).await.context("the bot says nothing")??;
+    let printed = say_hello(&mut cluster).await?;
+    assert!(printed.contains("stored as message 1 of ") && printed.contains("alice: hello"), "{printed}");
+    timeout(EXAMPLE_LIMIT, the_bot_replies(&mut cluster)).await.context("the bot says nothing")??;
     cluster.finish().await
 }
 
 /// The bot replies to messages that were sent before and after it connected.
-async fn the_bot_answers(cluster: &mut LocalCluster) -> anyhow::Result<()> {
+async fn the_bot_replies(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     let url = format!("ws://{}/v1/ws", cluster.follower().await?.client);
     let alice = Client::builder("laptop".parse()?).url(&url).token(token(cluster, "alice").await?).start().await?;
     let (client, mut updates) = alice;
@@ -32,15 +32,15 @@ async fn the_bot_answers(cluster: &mut LocalCluster) -> anyhow::Result<()> {
 
     let mut bot = Command::new(env!("CARGO_BIN_EXE_bot"));
     let _bot = bot.arg(&url).arg(token(cluster, "echo").await?).kill_on_drop(true).spawn()?;
-    assert_eq!(next_answer(&mut updates, &echo).await?, ("anybody there?".to_owned(), before.cseq));
+    assert_eq!(next_reply(&mut updates, &echo).await?, ("anybody there?".to_owned(), before.cseq));
 
     let after = client.send(echo.clone(), "still there?").await?.await?;
-    assert_eq!(next_answer(&mut updates, &echo).await?, ("still there?".to_owned(), after.cseq));
+    assert_eq!(next_reply(&mut updates, &echo).await?, ("still there?".to_owned(), after.cseq));
     Ok(())
 }
 
 /// The next message from this user, and the `cseq` that it replies to.
-async fn next_answer(updates: &mut Updates, from: &UserId) -> anyhow::Result<(String, Cseq)> {
+async fn next_reply(updates: &mut Updates, from: &UserId) -> anyhow::Result<(String, Cseq)> {
     while let Some(update) = updates.next().await {
         if let Update::Message(message) = update
             && message.from == *from
@@ -69,7 +69,7 @@ pub(crate) async fn say_hello_through(cluster: &LocalCluster, gateway: &Replica)
     let mut example = Command::new(env!("CARGO_BIN_EXE_hello"));
     example.arg(format!("ws://{}/v1/ws", gateway.client)).arg(token).arg("bob").kill_on_drop(true);
     let output = timeout(EXAMPLE_LIMIT, example.output()).await.context("the example did not end")??;
-    let said = String::from_utf8(output.stdout)?;
-    anyhow::ensure!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
-    Ok(said)
+    let printed = String::from_utf8(output.stdout)?;
+    anyhow::ensure!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+    Ok(printed)
 }

@@ -3,14 +3,14 @@
 
 use cell_raft::seams::Volume;
 use cell_server::os::volume::FolderVolume;
-use e2e_faults::{ThinDisk, may_administer};
+use e2e_faults::{ThinDisk, has_root};
 
 const LEN: usize = 64 << 10;
 const LOG: &str = "log.entries";
 
 #[tokio::test]
 async fn after_a_failed_sync_the_next_start_reads_only_what_is_on_the_disk() -> anyhow::Result<()> {
-    if may_administer("a thin disk") {
+    if has_root("a thin disk") {
         fail_a_sync("state.redb").await?;
         fail_a_sync(LOG).await?;
     }
@@ -24,7 +24,7 @@ async fn fail_a_sync(name: &str) -> anyhow::Result<()> {
         let volume = FolderVolume::open(disk.folder())?;
         if name == LOG { volume.open_log(name) } else { volume.open(name) }
     };
-    let found = || {
+    let last_nonzero = || {
         let (file, mut bytes) = (start()?, vec![0; LEN]);
         file.sync_data()?;
         file.read(0, &mut bytes)?;
@@ -39,8 +39,8 @@ async fn fail_a_sync(name: &str) -> anyhow::Result<()> {
     drop(file);
 
     disk.replenish()?;
-    let trusted = found()?;
+    let trusted = last_nonzero()?;
     disk.remount().await?;
-    assert_eq!(found()?, trusted, "the last byte of {name} that is not zero");
+    assert_eq!(last_nonzero()?, trusted, "the last byte of {name} that is not zero");
     Ok(())
 }

@@ -4,7 +4,7 @@
 use e2e_faults::{BackupStore, Ledger};
 use std::time::Duration;
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, SmallDisk, may_administer};
+use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, SmallDisk, has_root};
 
 /// Room for the stores of a short chat, small enough to be filled in a moment.
 const DISK_MIB: u32 = 192;
@@ -14,8 +14,8 @@ const FAILOVER_MAX: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_replica_without_disk_space_is_done_without_and_comes_back_with_it() -> anyhow::Result<()> {
-    if !may_administer("a small disk") {
+async fn a_cell_tolerates_a_full_disk_and_the_replica_rejoins_when_space_is_freed() -> anyhow::Result<()> {
+    if !has_root("a small disk") {
         return Ok(());
     }
     let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
@@ -29,21 +29,21 @@ async fn a_replica_without_disk_space_is_done_without_and_comes_back_with_it() -
 
     let follower = cluster.follower().await?.name;
     disk_of(&follower).fill()?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
     cluster.wait_logged("disk is full").await?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
     disk_of(&follower).free()?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
 
     let leader = cluster.leader().await?;
     disk_of(&leader.name).fill()?;
     cluster.wait_new_leader(&leader).await?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
     disk_of(&leader.name).free()?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
 
-    chat.goes_on().await?;
-    let verdict = chat.end().await;
+    chat.wait_progress().await?;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert!(verdict.longest_gap() < FAILOVER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
     cluster.finish().await
@@ -51,7 +51,7 @@ async fn a_replica_without_disk_space_is_done_without_and_comes_back_with_it() -
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cell_serves_without_room_for_its_log() -> anyhow::Result<()> {
-    if !may_administer("a small disk") {
+    if !has_root("a small disk") {
         return Ok(());
     }
     let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
@@ -60,33 +60,33 @@ async fn a_cell_serves_without_room_for_its_log() -> anyhow::Result<()> {
     let options = Options { replicas: 1, data: Some(data.path().to_owned()), ..Options::default() };
     let mut cluster = LocalCluster::start(options).await?;
     let mut chat = Chat::start(&mut cluster).await?;
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_range_moves_to_a_disk_that_is_nearly_full_until_there_is_room() -> anyhow::Result<()> {
-    if !may_administer("a small disk") {
+    if !has_root("a small disk") {
         return Ok(());
     }
     let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
     let disk = SmallDisk::mount(data.path(), DISK_MIB)?;
     let options = Options { replicas: 1, data: Some(data.path().to_owned()), ..Options::default() };
     let mut cluster = LocalCluster::start(options).await?;
-    disk.fill_but(u64::from(DISK_MIB / 8))?;
+    disk.fill_except(u64::from(DISK_MIB / 8))?;
     let refused = format!("{:#}", cluster.scale(2).await.expect_err("there is no room"));
     assert!(refused.contains("the volume of c1-0 is nearly full, so c1 stays empty"), "{refused}");
     disk.free()?;
     cluster.scale(2).await?;
-    let status = cluster.wait_whole(HEAL_LIMIT).await?;
+    let status = cluster.wait_healthy(HEAL_LIMIT).await?;
     assert!(status.cells.iter().all(|cell| !cell.ranges.is_empty()), "{status}");
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_is_verified_without_room_for_a_second_copy() -> anyhow::Result<()> {
-    if !may_administer("a small disk") {
+    if !has_root("a small disk") {
         return Ok(());
     }
     let (data, store) = (tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?, BackupStore::in_folder()?);
@@ -99,7 +99,7 @@ async fn a_backup_is_verified_without_room_for_a_second_copy() -> anyhow::Result
     cluster.wait_stored(&ledger).await?;
     cluster.run("backup now").await?;
     let process = cluster.leader().await?.pid;
-    disk.fill_but(1)?;
+    disk.fill_except(1)?;
     cluster.run("backup verify").await?;
     disk.free()?;
     assert_eq!(cluster.leader().await?.pid, process);

@@ -15,7 +15,7 @@ const EXITS_WITHIN: Duration = Duration::from_secs(10);
 async fn clients_of_gateways_lose_nothing_when_gateways_and_the_leader_fail() -> anyhow::Result<()> {
     let arguments = vec!["--gateways".into(), "2".into()];
     let mut cluster = LocalCluster::start(Options { arguments, ..Options::default() }).await?;
-    let status = cluster.wait_whole(HEAL_LIMIT).await?;
+    let status = cluster.wait_healthy(HEAL_LIMIT).await?;
     let (target, [first, second]) = (cluster.target().await?, &status.gateways[..]) else {
         anyhow::bail!("expected two gateways: {:?}", status.gateways);
     };
@@ -29,22 +29,22 @@ async fn clients_of_gateways_lose_nothing_when_gateways_and_the_leader_fail() ->
     assert!(!metrics::scrape(&first.metrics).await?.contains("chatcells_raft"));
     let killed = first.pid.context("the first gateway has no process")?;
     killed.kill().await?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
 
     let leader = cluster.leader().await?;
     cluster.pid(&leader.name).await?.kill().await?;
     cluster.wait_new_leader(&leader).await?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
 
-    let is_back = |now: &Status| (now.is_whole() && now.gateways[0].pid != Some(killed)).then_some(());
+    let is_back = |now: &Status| (now.is_healthy() && now.gateways[0].pid != Some(killed)).then_some(());
     cluster.wait_for("the killed gateway is ready again", HEAL_LIMIT, is_back).await?;
     let (terminated, goaways) = (second.pid.context("the second gateway has no process")?, chat.goaways());
     terminated.signal(Signal::TERM)?;
-    terminated.wait_gone(EXITS_WITHIN).await?;
-    chat.goes_on().await?;
+    terminated.wait_exited(EXITS_WITHIN).await?;
+    chat.wait_progress().await?;
     assert!(chat.goaways() > goaways, "no client was asked to reconnect");
 
-    chat.end().await.assert_clean();
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }
 

@@ -4,7 +4,7 @@ use cell_client::{Error, ErrorCode, GroupHistory, MemberRole, UserId};
 use e2e_faults::{LocalCluster, Options};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_role_is_given_and_a_group_is_left_once_however_often_it_is_asked() -> anyhow::Result<()> {
+async fn role_changes_and_leaving_a_group_are_idempotent() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
     let at = cluster.leader().await?;
     let (alice, _events) = cluster.connect(&"alice".parse()?, &at).await?;
@@ -14,14 +14,14 @@ async fn a_role_is_given_and_a_group_is_left_once_however_often_it_is_asked() ->
         let members = alice.members(group, None).await?.members;
         anyhow::Ok(members.iter().find(|member| member.user == bob).map(|member| member.role))
     };
-    let (given, taken) = (alice.new_mid().await?, alice.new_mid().await?);
-    for (mid, role) in [(given, MemberRole::Admin), (taken, MemberRole::Member)] {
+    let (promotion, demotion) = (alice.new_mid().await?, alice.new_mid().await?);
+    for (mid, role) in [(promotion, MemberRole::Admin), (demotion, MemberRole::Member)] {
         alice.change_role(mid, group, bob.clone(), role).await?;
         assert_eq!(role_of_bob().await?, Some(role));
     }
-    alice.change_role(given, group, bob.clone(), MemberRole::Admin).await?;
+    alice.change_role(promotion, group, bob.clone(), MemberRole::Admin).await?;
     assert_eq!(role_of_bob().await?, Some(MemberRole::Member), "a repeat changes nothing");
-    let reused = alice.change_role(taken, group, bob.clone(), MemberRole::Admin).await;
+    let reused = alice.change_role(demotion, group, bob.clone(), MemberRole::Admin).await;
     assert!(matches!(&reused, Err(Error::Refused(refusal)) if refusal.code == ErrorCode::MidReuse), "{reused:?}");
 
     let (leaver, _events) = cluster.connect(&bob, &at).await?;

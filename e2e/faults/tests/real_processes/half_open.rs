@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use e2e_faults::{Chat, Link, LocalCluster, Options, await_condition, may_administer, metrics};
-use e2e_load::net::session::Opening;
+use e2e_faults::{Chat, Link, LocalCluster, Options, await_condition, has_root, metrics};
+use e2e_load::net::session::SessionOptions;
 use e2e_load::net::{Buffers, Session, Target, Url};
 
 /// Clients behind the link.
@@ -13,18 +13,18 @@ const CLIENTS: u64 = 50;
 /// Two heartbeats of 25 s, and the time to notice.
 const CLOSED_WITHIN: Duration = Duration::from_secs(60);
 
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+const RESPONSE_LIMIT: Duration = Duration::from_secs(10);
 
 /// Other clients must see no interruption.
 const GAP_MAX: Duration = Duration::from_millis(1_000);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn sessions_whose_network_vanished_are_closed_and_others_do_not_feel_it() -> anyhow::Result<()> {
-    if !may_administer("a network namespace") {
+async fn half_open_sessions_are_closed_and_others_are_unaffected() -> anyhow::Result<()> {
+    if !has_root("a network namespace") {
         return Ok(());
     }
-    let mut link = Link::make()?;
+    let mut link = Link::create()?;
     let options = Options { listen: link.near().into(), ..Options::default() };
     let mut cluster = LocalCluster::start(options).await?;
     let mut chat = Chat::start(&mut cluster).await?;
@@ -39,14 +39,14 @@ async fn sessions_whose_network_vanished_are_closed_and_others_do_not_feel_it() 
     let closed = metrics::value(&leader.metrics, IDLE_CLOSES).await?;
     link.cut()?;
 
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
     await_condition("the silent sessions are closed", CLOSED_WITHIN, async || {
         let now = metrics::value(&leader.metrics, IDLE_CLOSES).await.map_err(|error| format!("{error:#}"))?;
         if now - closed >= CLIENTS { Ok(()) } else { Err(format!("{} of {CLIENTS} are", now - closed)) }
     })
     .await?;
-    chat.goes_on().await?;
-    let verdict = chat.end().await;
+    chat.wait_progress().await?;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert_eq!(verdict.report.total.reconnects, 0, "other clients lost their connections");
     assert!(verdict.longest_gap() < GAP_MAX, "nothing was acked for {:?}", verdict.longest_gap());
@@ -59,7 +59,13 @@ const IDLE_CLOSES: &str = r#"chatcells_connections_closed_total{code="4000"}"#;
 async fn open(target: &Target, relay: SocketAddr, number: u64) -> anyhow::Result<Session> {
     let url: Url = relay.to_string().parse()?;
     let token = target.token(&format!("vanishing-{number}"));
-    let opening =
-        Opening { url: &url, device: "phone", token, resume: None, buffers: Buffers::Chat, limit: ANSWER_LIMIT };
+    let opening = SessionOptions {
+        url: &url,
+        device: "phone",
+        token,
+        resume: None,
+        buffers: Buffers::Chat,
+        limit: RESPONSE_LIMIT,
+    };
     Ok(Session::open(opening).await?.0)
 }

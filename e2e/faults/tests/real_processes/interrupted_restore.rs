@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use e2e_faults::{BackupStore, Chat, Fate, HEAL_LIMIT, Ledger, LocalCluster, Status};
+use e2e_faults::{BackupStore, Chat, Expectation, HEAL_LIMIT, Ledger, LocalCluster, Status};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 
@@ -32,9 +32,9 @@ async fn a_restore_survives_a_kill_in_each_phase() -> anyhow::Result<()> {
     }
     assert_eq!(killed_in, ["Fencing", "Loading", "Starting", "Resyncing"].map(String::from).into());
 
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
     let target = cluster.target().await?;
-    ledger.check(&target, |_| Fate::Kept).await?;
+    ledger.check(&target, |_| Expectation::Kept).await?;
     ledger.check_delivery(&target).await?;
     cluster.finish().await
 }
@@ -72,7 +72,7 @@ async fn lose_during_move(lost: &str, phase: &str) -> anyhow::Result<()> {
     cluster.run(&format!("restore {lost} --accept-loss --no-wait")).await?;
     wait_done(&mut cluster).await?;
 
-    ledger.check(&target, |_| Fate::Kept).await?;
+    ledger.check(&target, |_| Expectation::Kept).await?;
     ledger.check_delivery(&target).await?;
     cluster.finish().await
 }

@@ -19,9 +19,9 @@ async fn the_chat_survives_the_death_of_the_leader() -> anyhow::Result<()> {
     cluster.pid(&old.name).await?.kill().await?;
 
     cluster.wait_new_leader(&old).await?;
-    chat.goes_on().await?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
-    let verdict = chat.end().await;
+    chat.wait_progress().await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert!(verdict.longest_gap() < FAILOVER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
     cluster.finish().await
@@ -29,18 +29,18 @@ async fn the_chat_survives_the_death_of_the_leader() -> anyhow::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn nobody_waits_when_a_follower_dies() -> anyhow::Result<()> {
-    let mut cluster = LocalCluster::start(Options { is_alone: true, ..Options::default() }).await?;
+async fn the_death_of_a_follower_causes_no_interruption() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::start(Options { is_exclusive: true, ..Options::default() }).await?;
     let mut chat = Chat::start(&mut cluster).await?;
 
     let leader = cluster.leader().await?;
     let follower = cluster.follower().await?;
     cluster.pid(&follower.name).await?.kill().await?;
 
-    chat.goes_on().await?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    chat.wait_progress().await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
     assert_eq!(cluster.leader().await?.name, leader.name, "there was no reason for an election");
-    let verdict = chat.end().await;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert!(verdict.longest_gap() < NO_FAILOVER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
     cluster.finish().await

@@ -2,13 +2,13 @@
 
 use anyhow::Context;
 use cell_types::{ConversationId, GroupHistory, UserId};
-use e2e_faults::ledger::{BODY_MARK, Message, history};
+use e2e_faults::ledger::{BODY_PREFIX, Message, history};
 use e2e_faults::status::Status;
 use e2e_faults::wait::await_condition;
-use e2e_faults::{BackupStore, Chat, Fate, HEAL_LIMIT, Ledger, LocalCluster, Options, Pid, Poller, folder};
+use e2e_faults::{BackupStore, Chat, Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Pid, Poller, folder};
 use serde_json::{Value, json};
 
-use crate::down_cell::{guest, users};
+use crate::down_cell::{remote_partner, users};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cell_that_is_removed_under_load_is_restored_from_pieces_on_the_others() -> anyhow::Result<()> {
@@ -28,7 +28,7 @@ async fn a_cell_that_is_removed_under_load_is_restored_from_pieces_on_the_others
     cluster.wait_stored(&ledger).await?;
 
     let lose = async {
-        chat.acks(100, HEAL_LIMIT).await?;
+        chat.wait_acks(100, HEAL_LIMIT).await?;
         let before = cluster.status().await?;
         cluster.remove_cell("c2").map(|()| before)
     };
@@ -38,24 +38,24 @@ async fn a_cell_that_is_removed_under_load_is_restored_from_pieces_on_the_others
     assert!(cluster.run("restore c2 --dry-run").await?.contains("c2") && cluster.status().await?.restore.is_none());
     cluster.run("restore c2 --accept-loss").await?;
 
-    ledger.check(&target, fate_after(&before, &["c2"])).await?;
+    ledger.check(&target, expectation_after(&before, &["c2"])).await?;
     assert_eq!(resume(&restored, &cursors[0]).await?, json!(["welcome", "epoch"]));
     assert_eq!(resume(&other, &cursors[1]).await?, json!(["live", null]));
-    let after = cluster.wait_whole(HEAL_LIMIT).await?;
+    let after = cluster.wait_healthy(HEAL_LIMIT).await?;
     let restore = after.restore.as_ref().context("the status has no restore")?;
     assert_eq!((restore.phase.as_str(), &restore.cells[..]), ("Done", &["c2".to_owned()][..]));
     assert!(restore.restored_until["c2"] >= before.cell("c2")?.backup.clone().and_then(|backup| backup.stored_until));
     assert_eq!(pids_outside(&after, "c2"), pids_outside(&before, "c2"));
-    chat.end().await.assert_clean();
+    chat.finish().await.assert_clean();
 
     cluster.restore("c2-1", old_volume.path()).await?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
     ledger.check_delivery(&target).await?;
     cluster.down().await?;
     let pieces = folder::pieces(cluster.data())?;
     assert!(!pieces.is_empty());
     for piece in pieces {
-        assert!(!String::from_utf8_lossy(&std::fs::read(&piece)?).contains(BODY_MARK), "{}", piece.display());
+        assert!(!String::from_utf8_lossy(&std::fs::read(&piece)?).contains(BODY_PREFIX), "{}", piece.display());
     }
     cluster.forget();
     Ok(())
@@ -76,9 +76,9 @@ async fn a_cell_survives_the_loss_of_one_further_volume_in_each_other_cell() -> 
     cluster.wait_for("the other cells are whole", HEAL_LIMIT, |status| is_rebuilt(status).then_some(())).await?;
     cluster.run("restore c2 --accept-loss").await?;
 
-    ledger.check(&target, |_| Fate::Kept).await?;
+    ledger.check(&target, |_| Expectation::Kept).await?;
     ledger.check_delivery(&target).await?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
     cluster.wait_code("6+3").await?;
     cluster.finish().await
 }
@@ -101,9 +101,9 @@ async fn two_cells_are_restored_together_and_one_of_them_a_second_time() -> anyh
         }
         cluster.run(&format!("restore {} --accept-loss", lost.join(" "))).await?;
 
-        ledger.check(&target, fate_after(&before, lost)).await?;
+        ledger.check(&target, expectation_after(&before, lost)).await?;
         ledger.check_delivery(&target).await?;
-        eras.extend(cluster.wait_whole(HEAL_LIMIT).await?.restore.map(|restore| restore.era));
+        eras.extend(cluster.wait_healthy(HEAL_LIMIT).await?.restore.map(|restore| restore.era));
     }
     assert!(eras[0] < eras[1], "{eras:?}");
     cluster.finish().await
@@ -113,17 +113,18 @@ async fn two_cells_are_restored_together_and_one_of_them_a_second_time() -> anyh
 #[ignore = "long"]
 async fn a_cell_without_a_backup_starts_empty_and_its_users_keep_what_other_cells_have() -> anyhow::Result<()> {
     let mut cluster =
-        LocalCluster::of_cells(2, Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() }).await?;
+        LocalCluster::of_cells(2, Options { replicas: 1, is_balance_manual: true, ..Options::default() }).await?;
     let (target, status, mut ledger) = (cluster.target().await?, cluster.status().await?, Ledger::default());
-    let (stays, lost) = (status.cell("c0")?, status.cell("c1")?);
+    let (intact, lost) = (status.cell("c0")?, status.cell("c1")?);
     ledger.check_delivery(&target).await?;
-    let mut spared = users().filter(|user| stays.owns(user.placement()));
-    let (bob, alice) = spared.find_map(|user| Some((guest(&user, lost, stays)?, user))).context("nobody lives so")?;
-    let (client, mut events) = cluster.connect(&alice, &stays.replicas[0]).await?;
+    let mut spared = users().filter(|user| intact.owns(user.placement()));
+    let (bob, alice) =
+        spared.find_map(|user| Some((remote_partner(&user, lost, intact)?, user))).context("nobody lives so")?;
+    let (client, mut events) = cluster.connect(&alice, &intact.replicas[0]).await?;
     tokio::spawn(async move { while events.next().await.is_some() {} });
     let group = loop {
         let mid = client.new_mid().await?;
-        if stays.owns(ConversationId::group(&alice, mid).home()) {
+        if intact.owns(ConversationId::group(&alice, mid).home()) {
             break client.make_group(mid, "trip", vec![bob.clone()], GroupHistory::All).await?;
         }
     };
@@ -134,7 +135,8 @@ async fn a_cell_without_a_backup_starts_empty_and_its_users_keep_what_other_cell
     assert!(cluster.refusal("restore c1 --accept-loss").await?.contains("backup"));
     cluster.run("restore c1 --accept-loss --from nothing").await?;
 
-    let lost_count = ledger.check(&target, |sent| if lost.owns(sent.home) { Fate::Lost } else { Fate::Kept }).await?;
+    let lost_count =
+        ledger.check(&target, |sent| if lost.owns(sent.home) { Expectation::Lost } else { Expectation::Kept }).await?;
     assert!(lost_count > 0);
     assert!(cluster.status().await?.restore.is_some_and(|restore| !restore.empty_ranges.is_empty()));
     let exported = cluster.run(&format!("users export {bob} --out {}", cluster.data().join("bob").display())).await?;
@@ -183,18 +185,18 @@ async fn an_erasure_is_repeated_in_the_restored_cell_and_spares_newer_messages_o
         let messages = history(&Poller::new(&target, friend.as_str())?, direct(friend)).await?;
         assert_eq!(messages.iter().map(|message| &message["body"]).collect::<Vec<_>>(), [&body], "with {friend}");
     }
-    let list = successor.through(&target)?.ask(json!({"t": "convs"})).await?;
+    let list = successor.through(&target)?.request(json!({"t": "convs"})).await?;
     let listed = list["convs"].as_array().context("not a list")?.iter().map(|listed| &listed["conv"]);
     assert_eq!(listed.collect::<Vec<_>>(), [&json!(direct(&new).to_string())]);
     cluster.finish().await
 }
 
 /// The guarantee for each message after these cells are restored from the backup that `before` describes.
-pub(crate) fn fate_after(before: &Status, lost: &[&str]) -> impl Fn(&Message) -> Fate {
+pub(crate) fn expectation_after(before: &Status, lost: &[&str]) -> impl Fn(&Message) -> Expectation {
     move |message| {
         let mut lost = before.cells.iter().filter(|cell| lost.contains(&cell.name.as_str()));
         let is_unstored = lost.any(|cell| cell.owns(message.home) && Some(message.ts) >= cell.stored_until());
-        if is_unstored { Fate::Either } else { Fate::Kept }
+        if is_unstored { Expectation::Either } else { Expectation::Kept }
     }
 }
 
@@ -206,7 +208,7 @@ pub(crate) fn send(to: &str) -> Value {
 pub(crate) async fn four_cells_with_pieces() -> anyhow::Result<LocalCluster> {
     let arguments = ["--backup", "cells"].map(String::from).to_vec();
     let mut cluster =
-        LocalCluster::of_cells(4, Options { arguments, is_balanced_by_hand: true, ..Options::default() }).await?;
+        LocalCluster::of_cells(4, Options { arguments, is_balance_manual: true, ..Options::default() }).await?;
     cluster.wait_code("6+3").await?;
     Ok(cluster)
 }

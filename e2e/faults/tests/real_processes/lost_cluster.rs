@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::Context;
 use cell_types::ConversationId;
 use e2e_faults::ledger::history;
-use e2e_faults::{BackupStore, Fate, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, expect_exit};
+use e2e_faults::{BackupStore, Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, expect_exit};
 use serde_json::Value;
 
 use crate::lost_cell::send;
@@ -44,7 +44,8 @@ async fn a_cluster_returns_to_a_point_in_time_but_a_later_erasure_and_revocation
     let refused = revoked.through(&target)?.welcome().await.err().context("the revoked token is accepted")?;
     assert!(format!("{refused:#}").contains("401"), "{refused:#}");
     wait_done(&mut cluster).await?;
-    let lost = ledger.check(&target, |message| if message.ts <= at { Fate::Kept } else { Fate::Lost }).await?;
+    let lost =
+        ledger.check(&target, |message| if message.ts <= at { Expectation::Kept } else { Expectation::Lost }).await?;
     assert_eq!(lost, Ledger::users().count());
     let friend = Poller::new(&target, "friend")?;
     for (user, body) in [("revoked", Value::from("hello")), ("erased", Value::Null)] {

@@ -12,29 +12,31 @@ use tokio::time::timeout;
 use crate::documented_example::{say_hello, say_hello_through};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cell_goes_on_from_the_only_volume_that_is_left() -> anyhow::Result<()> {
+async fn a_cell_is_recovered_from_its_only_remaining_volume() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     say_hello(&mut cluster).await?;
-    let said = say_hello(&mut cluster).await?;
-    assert!(said.contains("stored as message 2 of "), "{said}");
+    let printed = say_hello(&mut cluster).await?;
+    assert!(printed.contains("stored as message 2 of "), "{printed}");
     let refused = cluster.recover("c0").await.unwrap_err().to_string();
     assert!(refused.contains("does not need recovery"), "{refused}");
 
     // A leader has everything that was acked.
-    let left = cluster.leader().await?.name;
-    let lost = ["c0-0", "c0-1", "c0-2"].into_iter().filter(|replica| *replica != left).collect::<Vec<_>>();
+    let surviving = cluster.leader().await?.name;
+    let lost = ["c0-0", "c0-1", "c0-2"].into_iter().filter(|replica| *replica != surviving).collect::<Vec<_>>();
     cluster.wipe_together(&lost).await?;
     // No peer is left to confirm the survivor's next start.
-    cluster.ask_to_end(left.as_str()).await?;
-    cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| status.says("QuorumLost").then_some(())).await?;
+    cluster.terminate(surviving.as_str()).await?;
+    cluster
+        .wait_for("it says what is lost", HEAL_LIMIT, |status| status.has_reason("QuorumLost").then_some(()))
+        .await?;
     cluster.recover("c0").await?;
 
-    cluster.wait_whole(HEAL_LIMIT).await?;
-    let said = say_hello(&mut cluster).await?;
-    assert!(said.contains("stored as message 3 of "), "{said}");
+    cluster.wait_healthy(HEAL_LIMIT).await?;
+    let printed = say_hello(&mut cluster).await?;
+    assert!(printed.contains("stored as message 3 of "), "{printed}");
     let mut chat = Chat::start(&mut cluster).await?;
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }
 
@@ -44,102 +46,101 @@ async fn two_cells_that_lose_their_majorities_are_restored_together() -> anyhow:
     let mut cluster = LocalCluster::of_three().await?;
     cluster.scale(2).await?;
     say_hello(&mut cluster).await?;
-    let left = [cluster.leader_of("c0").await?.name, cluster.leader_of("c1").await?.name];
+    let surviving = [cluster.leader_of("c0").await?.name, cluster.leader_of("c1").await?.name];
     let mut lost = vec!["c0-0", "c0-1", "c0-2", "c1-0", "c1-1", "c1-2"];
-    lost.retain(|replica| !left.iter().any(|left| left == replica));
+    lost.retain(|replica| !surviving.iter().any(|surviving| surviving == replica));
     cluster.wipe_together(&lost).await?;
-    for replica in &left {
-        cluster.ask_to_end(replica.as_str()).await?;
+    for replica in &surviving {
+        cluster.terminate(replica.as_str()).await?;
     }
-    let all_answer = |status: &Status| {
+    let all_report_ranges = |status: &Status| {
         status.replicas().all(|replica| replica.pid.is_some())
             && status.cells.iter().all(|cell| !cell.ranges.is_empty())
     };
     cluster
-        .wait_for("those that are left say what they own", HEAL_LIMIT, |status| all_answer(status).then_some(()))
+        .wait_for("those that are left say what they own", HEAL_LIMIT, |status| all_report_ranges(status).then_some(()))
         .await?;
     assert!(cluster.refusal("recover c0 --accept-loss").await?.contains("c1 has no leader"));
-    cluster.run(&format!("restore c0 c1 --accept-loss --from {} --from {}", left[0], left[1])).await?;
+    cluster.run(&format!("restore c0 c1 --accept-loss --from {} --from {}", surviving[0], surviving[1])).await?;
 
-    cluster.wait_whole(HEAL_LIMIT).await?;
-    let said = say_hello(&mut cluster).await?;
-    assert!(said.contains("stored as message 2 of "), "{said}");
+    cluster.wait_healthy(HEAL_LIMIT).await?;
+    let printed = say_hello(&mut cluster).await?;
+    assert!(printed.contains("stored as message 2 of "), "{printed}");
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_replica_that_has_missed_two_moves_gives_up_one_range_and_begins_the_other_empty() -> anyhow::Result<()> {
+async fn a_replica_that_has_missed_two_moves_releases_one_range_and_starts_the_other_empty() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     cluster.scale(2).await?;
     let (alice, bob): (UserId, UserId) = ("alice".parse()?, "bob".parse()?);
     // The conversation has the placement key of one of the two users.
-    let goes = ConversationId::direct(&alice, &bob).home();
-    let comes = if goes == alice.placement() { bob.placement() } else { alice.placement() };
-    bring(&mut cluster, [(goes, "c1"), (comes, "c0")]).await?;
+    let outgoing = ConversationId::direct(&alice, &bob).home();
+    let incoming = if outgoing == alice.placement() { bob.placement() } else { alice.placement() };
+    move_keys(&mut cluster, [(outgoing, "c1"), (incoming, "c0")]).await?;
     say_hello(&mut cluster).await?;
     let copy = tempfile::tempdir()?;
     save_checkpointed(&mut cluster, "c1-0", copy.path()).await?;
-    bring(&mut cluster, [(goes, "c0"), (comes, "c1")]).await?;
+    move_keys(&mut cluster, [(outgoing, "c0"), (incoming, "c1")]).await?;
     say_hello(&mut cluster).await?;
 
     cluster.wipe_together(&["c1-1", "c1-2"]).await?;
     cluster.roll_back("c1-0", copy.path()).await?;
-    let answers = |status: &Status| {
-        status.says("QuorumLost") && status.cells.iter().any(|cell| cell.name == "c1" && !cell.ranges.is_empty())
+    let reports_loss = |status: &Status| {
+        status.has_reason("QuorumLost") && status.cells.iter().any(|cell| cell.name == "c1" && !cell.ranges.is_empty())
     };
-    cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| answers(status).then_some(())).await?;
+    cluster.wait_for("it says what is lost", HEAL_LIMIT, |status| reports_loss(status).then_some(())).await?;
     let failed = cluster.refusal("recover c1 --accept-loss").await?;
     let empty = cluster.status().await?.restore.and_then(|mut restore| restore.empty_ranges.pop());
     let empty = empty.filter(|range| failed.contains(range)).context(failed)?;
     cluster.recover(&format!("c1 --empty {empty}")).await?;
 
-    cluster.wait_whole(HEAL_LIMIT).await?;
-    owns_only_what_is_its_own(&mut cluster, "c1").await?;
-    let said = say_hello(&mut cluster).await?;
-    assert!(said.contains("stored as message 3 of "), "{said}");
+    cluster.wait_healthy(HEAL_LIMIT).await?;
+    wait_no_contested_range(&mut cluster, "c1").await?;
+    let printed = say_hello(&mut cluster).await?;
+    assert!(printed.contains("stored as message 3 of "), "{printed}");
     let mut chat = Chat::start(&mut cluster).await?;
-    bring(&mut cluster, [(goes, "c1"), (comes, "c0")]).await?;
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    move_keys(&mut cluster, [(outgoing, "c1"), (incoming, "c0")]).await?;
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cell_whose_volume_has_gone_back_behind_a_move_gives_the_range_up_when_it_is_recovered() -> anyhow::Result<()>
-{
+async fn a_cell_rolled_back_to_before_a_move_releases_the_range_on_recovery() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
     cluster.scale(2).await?;
     let key = ConversationId::direct(&"alice".parse()?, &"bob".parse()?).home();
-    bring(&mut cluster, [(key, "c1")]).await?;
+    move_keys(&mut cluster, [(key, "c1")]).await?;
     let copy = tempfile::tempdir()?;
     cluster.save("c1-0", copy.path()).await?;
     let refused = cluster.recover("c1 --from c1-0").await.unwrap_err().to_string();
     assert!(refused.contains("does not need recovery"), "{refused}");
-    bring(&mut cluster, [(key, "c0")]).await?;
+    move_keys(&mut cluster, [(key, "c0")]).await?;
 
     cluster.roll_back("c1-0", copy.path()).await?;
     cluster.wait_reason("RolledBack").await?;
     cluster.recover("c1 --from c1-0").await?;
-    owns_only_what_is_its_own(&mut cluster, "c1").await?;
+    wait_no_contested_range(&mut cluster, "c1").await?;
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recovery() -> anyhow::Result<()> {
+async fn a_range_whose_last_known_owner_is_decommissioned_is_served_again_after_a_recovery() -> anyhow::Result<()> {
     let mut cluster =
-        LocalCluster::start(Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() }).await?;
+        LocalCluster::start(Options { replicas: 1, is_balance_manual: true, ..Options::default() }).await?;
     cluster.scale(3).await?;
     // The planner would move ranges to an empty cell.
-    bring(&mut cluster, [(PlacementKey::new(0), "c1"), (PlacementKey::new(1), "c2")]).await?;
+    move_keys(&mut cluster, [(PlacementKey::new(0), "c1"), (PlacementKey::new(1), "c2")]).await?;
     cluster.move_range("2-10000000000000000", "c0").await?;
     let gateway = cluster.leader_of("c1").await?;
     say_hello_through(&cluster, &gateway).await?;
     let copy = tempfile::tempdir()?;
     cluster.save("c0-0", copy.path()).await?;
     let key = ConversationId::direct(&"alice".parse()?, &"bob".parse()?).home();
-    bring(&mut cluster, [(key, "c1"), (key, "c2"), (key, "c0")]).await?;
+    move_keys(&mut cluster, [(key, "c1"), (key, "c2"), (key, "c0")]).await?;
     cluster.scale(2).await?;
 
     // At this point only c1 knows of the round trip, and only of its first two moves.
@@ -154,8 +155,8 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
     .await?;
     cluster.recover("c0 --from c0-0").await?;
     let gateway = cluster.leader_of("c1").await?;
-    let said = say_hello_through(&cluster, &gateway).await?;
-    assert!(said.contains("stored as message 2 of "), "{said}");
+    let printed = say_hello_through(&cluster, &gateway).await?;
+    assert!(printed.contains("stored as message 2 of "), "{printed}");
     cluster.finish().await
 }
 
@@ -163,10 +164,10 @@ async fn a_range_whose_last_known_owner_has_ended_is_served_again_after_a_recove
 #[ignore = "long"]
 async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> anyhow::Result<()> {
     let mut cluster =
-        LocalCluster::start(Options { replicas: 3, is_balanced_by_hand: true, ..Options::default() }).await?;
+        LocalCluster::start(Options { replicas: 3, is_balance_manual: true, ..Options::default() }).await?;
     cluster.scale(2).await?;
     let (alice, bob, contested): (UserId, UserId, _) = ("alice".parse()?, "bob".parse()?, PlacementKey::new(0));
-    bring(&mut cluster, [(alice.placement(), "c1"), (bob.placement(), "c1"), (contested, "c1")]).await?;
+    move_keys(&mut cluster, [(alice.placement(), "c1"), (bob.placement(), "c1"), (contested, "c1")]).await?;
     let copies = tempfile::tempdir()?;
     let folders = ["c1-0", "c1-1", "c1-2"].map(|replica| (cluster.folder_of(replica), copies.path().join(replica)));
     cluster.down().await?;
@@ -175,7 +176,7 @@ async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> a
         folder::copy(volume, copy)?;
     }
     cluster.up_again().await?;
-    bring(&mut cluster, [(contested, "c0")]).await?;
+    move_keys(&mut cluster, [(contested, "c0")]).await?;
     cluster.down().await?;
     for (volume, copy) in &folders {
         folder::roll_back(volume, copy)?;
@@ -213,7 +214,7 @@ async fn the_recovery_of_a_cell_that_serves_keeps_what_is_acked_meanwhile() -> a
 }
 
 /// The status omits a range that another cell owns with a later epoch, but the cell's own metrics count it.
-async fn owns_only_what_is_its_own(cluster: &mut LocalCluster, name: &str) -> anyhow::Result<()> {
+async fn wait_no_contested_range(cluster: &mut LocalCluster, name: &str) -> anyhow::Result<()> {
     let leader = cluster.leader_of(name).await?;
     await_condition("no range has two owners", HEAL_LIMIT, async || {
         let status = cluster.status().await.map_err(|error| error.to_string())?;
@@ -230,13 +231,13 @@ async fn owns_only_what_is_its_own(cluster: &mut LocalCluster, name: &str) -> an
 
 /// A clean shutdown writes a checkpoint, which a new cell does not have otherwise.
 async fn save_checkpointed(cluster: &mut LocalCluster, replica: &str, copy: &Path) -> anyhow::Result<()> {
-    cluster.ask_to_end(replica).await?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
+    cluster.terminate(replica).await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
     cluster.save(replica, copy).await
 }
 
 /// Moves each key to its cell, unless it is already there.
-async fn bring<const N: usize>(cluster: &mut LocalCluster, keys: [(PlacementKey, &str); N]) -> anyhow::Result<()> {
+async fn move_keys<const N: usize>(cluster: &mut LocalCluster, keys: [(PlacementKey, &str); N]) -> anyhow::Result<()> {
     for (key, to) in keys {
         if !cluster.status().await?.cells.iter().any(|cell| cell.name == to && cell.owns(key)) {
             cluster.move_range(&format!("{key}-{:x}", u128::from(key.get()) + 1), to).await?;

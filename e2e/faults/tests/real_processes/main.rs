@@ -1,8 +1,6 @@
 //! Clusters of real processes under load. Each test injects one kind of fault, and a checker counts lost, duplicated
 //! and reordered messages.
 
-mod amended;
-mod asked_to_end;
 mod attachments;
 mod autoscaled;
 mod backup_benchmark;
@@ -19,6 +17,7 @@ mod failed_sync;
 mod foreign_volume;
 mod full_disk;
 mod gateways;
+mod graceful_shutdown;
 mod group_roles;
 mod half_open;
 mod interrupted_restore;
@@ -29,6 +28,7 @@ mod lost_cluster;
 mod lost_quorum;
 mod lost_volume;
 mod many_connections;
+mod message_changes;
 mod moved_groups;
 mod mutual_tls;
 mod other_transports;

@@ -8,8 +8,8 @@ use e2e_faults::{Chat, LocalCluster, Options, Pid, Release, Status, await_condit
 use e2e_load::chat::{Config, Load, Progress, Report};
 use e2e_load::measure::ProcessSample;
 use e2e_load::net::Target;
-use e2e_load::processes::coordinator::News;
-use e2e_load::processes::{Outcome, Task, Team, ToWorker};
+use e2e_load::processes::coordinator::PoolEvent;
+use e2e_load::processes::{Outcome, Task, ToWorker, WorkerPool};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
@@ -35,7 +35,7 @@ async fn many_connections_survive_the_loss_of_a_gateway_and_of_the_leader() -> a
     let connections = connections()?;
     let gateways = connections.div_ceil(CONNECTIONS_PER_PROCESS).max(2);
     let arguments = vec!["--gateways".to_owned(), gateways.to_string()];
-    let mut cluster = LocalCluster::start(Options { arguments, is_alone: true, ..Options::default() }).await?;
+    let mut cluster = LocalCluster::start(Options { arguments, is_exclusive: true, ..Options::default() }).await?;
     let status = cluster.status().await?;
     let urls = status.gateways.iter().map(|gateway| gateway.client.to_string().parse()).collect::<Result<_, _>>()?;
     let target = Target { urls, ..cluster.target().await? };
@@ -51,14 +51,14 @@ async fn many_connections_survive_the_loss_of_a_gateway_and_of_the_leader() -> a
     }
 
     let mut chat = Chat::start_on(target, &[]).await?;
-    let mut crowd = Crowd::start(team).await?;
+    let mut workers = Workers::start(team).await?;
     let sessions = subscribed(&mut cluster).await?;
 
     let victim = &status.gateways[0];
     victim.pid.context("the gateway has no process")?.kill().await?;
     let is_back = |now: &Progress| now.counters.reconnects > 0 && now.live == u64::from(connections);
-    timed("the clients of the killed gateway are back", crowd.wait_for(is_back)).await?;
-    chat.goes_on().await?;
+    timed("the clients of the killed gateway are back", workers.wait_for(is_back)).await?;
+    chat.wait_progress().await?;
 
     let old = cluster.leader().await?;
     cluster.pid(&old.name).await?.kill().await?;
@@ -71,12 +71,12 @@ async fn many_connections_survive_the_loss_of_a_gateway_and_of_the_leader() -> a
         .await
     })
     .await?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
 
-    let goal = crowd.progress.borrow().counters.acked + u64::from(connections / 2);
-    timed("every pair has had another turn", crowd.wait_for(|now| now.counters.acked >= goal)).await?;
-    chat.end().await.assert_clean();
-    let report = timed("every message is delivered and stored", crowd.finish()).await?;
+    let goal = workers.progress.borrow().counters.acked + u64::from(connections / 2);
+    timed("every pair has had another turn", workers.wait_for(|now| now.counters.acked >= goal)).await?;
+    chat.finish().await.assert_clean();
+    let report = timed("every message is delivered and stored", workers.finish()).await?;
     println!("{}", report.summary());
     report.assert_clean();
     assert_eq!(report.unanswered, 0, "sends were never answered");
@@ -106,7 +106,7 @@ async fn timed<T>(what: &str, step: impl Future<Output = anyhow::Result<T>>) -> 
 }
 
 /// Opens the sessions in worker processes. They stay idle until [`Workers::start`].
-async fn connect(target: &Target, connections: u32) -> anyhow::Result<Team> {
+async fn connect(target: &Target, connections: u32) -> anyhow::Result<WorkerPool> {
     let pairs = connections / 2;
     let limit_ms = u64::try_from(STEP_LIMIT.as_millis())?;
     let config = Config {
@@ -122,19 +122,19 @@ async fn connect(target: &Target, connections: u32) -> anyhow::Result<Team> {
     let parts = config.split(connections.div_ceil(CONNECTIONS_PER_PROCESS));
     let tasks = parts.into_iter().map(|part| Task::Chat(Box::new(part))).collect();
     let program = Release::New.chatctl()?.path().with_file_name("load");
-    Team::start_with(&program, tasks).await.with_context(|| format!("failed to run {}", program.display()))
+    WorkerPool::start_with(&program, tasks).await.with_context(|| format!("failed to run {}", program.display()))
 }
 
 /// The workers while they chat and check.
-struct Crowd {
+struct Workers {
     progress: watch::Receiver<Progress>,
     stop: oneshot::Sender<()>,
     report: JoinHandle<anyhow::Result<Report>>,
 }
 
-impl Crowd {
-    async fn start(mut team: Team) -> anyhow::Result<Self> {
-        team.say(&ToWorker::Go).await?;
+impl Workers {
+    async fn start(mut team: WorkerPool) -> anyhow::Result<Self> {
+        team.broadcast(&ToWorker::Go).await?;
         let ((sender, progress), (stop, stopped)) = (watch::channel(Progress::default()), oneshot::channel());
         Ok(Self { progress, stop, report: tokio::spawn(follow(team, sender, stopped)) })
     }
@@ -153,17 +153,17 @@ impl Crowd {
 }
 
 async fn follow(
-    mut team: Team,
+    mut team: WorkerPool,
     progress: watch::Sender<Progress>,
     mut stopped: oneshot::Receiver<()>,
 ) -> anyhow::Result<Report> {
     let outcomes = loop {
         tokio::select! {
-            news = team.news() => match news? {
-                News::Progress(now) => drop(progress.send_replace(now)),
-                News::Done(outcomes) => break outcomes,
+            event = team.next_event() => match event? {
+                PoolEvent::Progress(now) => drop(progress.send_replace(now)),
+                PoolEvent::Done(outcomes) => break outcomes,
             },
-            _ = &mut stopped, if !stopped.is_terminated() => team.say(&ToWorker::Stop).await?,
+            _ = &mut stopped, if !stopped.is_terminated() => team.broadcast(&ToWorker::Stop).await?,
         }
     };
     let mut reports = outcomes.into_iter().filter_map(|outcome| match outcome {

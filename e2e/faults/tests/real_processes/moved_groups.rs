@@ -20,9 +20,9 @@ const QUARTERS: [&str; 4] = [
 const SWAPS_MIN: u32 = 3;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn members_hear_of_every_message_once_and_in_order_while_ranges_move() -> anyhow::Result<()> {
+async fn members_receive_every_message_once_and_in_order_while_ranges_move() -> anyhow::Result<()> {
     let mut cluster =
-        LocalCluster::start(Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() }).await?;
+        LocalCluster::start(Options { replicas: 1, is_balance_manual: true, ..Options::default() }).await?;
     cluster.scale(2).await?;
     let target = cluster.target().await?;
     let (swaps, is_written) = (Cell::new(0), Cell::new(false));

@@ -16,16 +16,16 @@ const STREAM_MAX: f64 = 2.0;
 const POLL_MAX: f64 = 3.0;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn streams_and_polls_go_on_when_the_leader_dies() -> anyhow::Result<()> {
+async fn streams_and_polls_continue_when_the_leader_dies() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     for transport in [Transport::Stream, Transport::Poll] {
         let mut chat = Chat::start_over(&mut cluster, transport).await?;
         let old = cluster.leader().await?;
         cluster.pid(&old.name).await?.kill().await?;
         cluster.wait_new_leader(&old).await?;
-        chat.goes_on().await?;
-        cluster.wait_whole(HEAL_LIMIT).await?;
-        chat.end().await.assert_clean();
+        chat.wait_progress().await?;
+        cluster.wait_healthy(HEAL_LIMIT).await?;
+        chat.finish().await.assert_clean();
     }
     cluster.finish().await
 }
@@ -40,9 +40,9 @@ async fn a_message_costs_little_more_without_a_websocket() -> anyhow::Result<()>
     for transport in [Transport::WebSocket, Transport::Stream, Transport::Poll] {
         let mut chat = Chat::start_over(&mut cluster, transport).await?;
         let (used, acked) = (cpu_ms(), chat.acked());
-        chat.acks(MEASURED, MEASURED_LIMIT).await?;
+        chat.wait_acks(MEASURED, MEASURED_LIMIT).await?;
         costs.push((cpu_ms() - used) as f64 / (chat.acked() - acked) as f64);
-        chat.end().await.assert_clean();
+        chat.finish().await.assert_clean();
     }
     println!("CPU-seconds per 1,000 messages: {costs:?}");
     assert!(costs[1] < STREAM_MAX * costs[0] && costs[2] < POLL_MAX * costs[0], "{costs:?}");

@@ -46,8 +46,8 @@ async fn a_cell_replicates_and_serves_over_ipv6() -> anyhow::Result<()> {
         replicas.iter().map(|ports| ipv6(ports.client)).chain([(Ipv4Addr::LOCALHOST, replicas[0].client).into()]);
     let urls = clients.map(|address| address.to_string().parse()).collect::<Result<_, _>>()?;
     let mut chat = Chat::start_on(Target::new(urls, &std::fs::read_to_string(data.join("token.key"))?)?, &[]).await?;
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cell_protocol::CloseCode;
 use e2e_faults::notes::assert_not_stale;
-use e2e_faults::{Chat, Notes, ScatteredCell, may_administer};
+use e2e_faults::{Chat, Notes, PartitionableCell, has_root};
 
 /// The next leader serves within 1.3 s; the rest is for a machine that also runs the chat.
 const FAILOVER_MAX: Duration = Duration::from_secs(3);
@@ -15,17 +15,17 @@ const NO_FAILOVER_MAX: Duration = Duration::from_millis(1_000);
 const ELECTION_LIMIT: Duration = Duration::from_secs(20);
 
 /// The last client is disconnected after 33 s.
-const SENT_AWAY_LIMIT: Duration = Duration::from_secs(40);
+const DISCONNECT_LIMIT: Duration = Duration::from_secs(40);
 
 /// Notes that the old leader does not know of.
 const MISSED: u64 = 20;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_is_cut_off_serves_nothing_stale_and_its_clients_miss_nothing() -> anyhow::Result<()> {
-    if !may_administer("a network of namespaces") {
+    if !has_root("a network of namespaces") {
         return Ok(());
     }
-    let mut cell = ScatteredCell::start().await?;
+    let mut cell = PartitionableCell::start().await?;
     let target = cell.target()?;
     let mut chat = Chat::start_on(target.clone(), &cell.pids()).await?;
     let old = cell.leader(ELECTION_LIMIT, None).await?;
@@ -42,14 +42,14 @@ async fn a_leader_that_is_cut_off_serves_nothing_stale_and_its_clients_miss_noth
         assert_eq!(writer.write(number).await?, number);
     }
     assert_not_stale(reader.newest().await, MISSED);
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
 
-    cell.network.mend()?;
+    cell.network.heal()?;
     cell.wait_role(old, "follower").await?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
     let late = Notes::open(&target, cell.client(old), "late").await?.follow(&writer).newest().await?;
     assert_eq!(late, MISSED);
-    let verdict = chat.end().await;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert!(verdict.longest_gap() < FAILOVER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
     cell.finish();
@@ -59,10 +59,10 @@ async fn a_leader_that_is_cut_off_serves_nothing_stale_and_its_clients_miss_noth
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn a_replica_that_stays_cut_off_sends_its_clients_to_the_others() -> anyhow::Result<()> {
-    if !may_administer("a network of namespaces") {
+    if !has_root("a network of namespaces") {
         return Ok(());
     }
-    let mut cell = ScatteredCell::start().await?;
+    let mut cell = PartitionableCell::start().await?;
     let target = cell.target()?;
     let old = cell.leader(ELECTION_LIMIT, None).await?;
     let (one, other) = ((old + 1) % 3, (old + 2) % 3);
@@ -72,43 +72,43 @@ async fn a_replica_that_stays_cut_off_sends_its_clients_to_the_others() -> anyho
 
     cell.network.cut(old, one)?;
     cell.network.cut(old, other)?;
-    assert_eq!(reader.closed(SENT_AWAY_LIMIT).await?, CloseCode::GoAway.code());
+    assert_eq!(reader.wait_closed(DISCONNECT_LIMIT).await?, CloseCode::GoAway.code());
     assert_eq!([cell.is_cut_off(old).await?, cell.is_cut_off(one).await?], [true, false]);
     assert_eq!(writer.write(2).await?, 2, "the others keep theirs");
 
-    cell.network.mend()?;
+    cell.network.heal()?;
     cell.wait_role(old, "follower").await?;
     assert_eq!(Notes::open(&target, cell.client(old), "reader").await?.follow(&writer).newest().await?, 2);
 
-    cell.wait_counted_on(old, true).await?;
+    cell.wait_caught_up(old, true).await?;
     cell.network.cut(old, one)?;
     cell.network.cut(old, other)?;
-    cell.wait_counted_on(old, false).await?;
+    cell.wait_caught_up(old, false).await?;
     cell.finish();
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_follower_that_does_not_hear_the_leader_does_not_depose_it() -> anyhow::Result<()> {
-    if !may_administer("a network of namespaces") {
+async fn a_follower_that_receives_nothing_from_the_leader_does_not_depose_it() -> anyhow::Result<()> {
+    if !has_root("a network of namespaces") {
         return Ok(());
     }
-    let mut cell = ScatteredCell::start().await?;
+    let mut cell = PartitionableCell::start().await?;
     let mut chat = Chat::start_on(cell.target()?, &cell.pids()).await?;
     let leader = cell.leader(ELECTION_LIMIT, None).await?;
     let term = cell.term(leader).await?;
 
     // The third replica still reaches both, and knows that there is a leader.
     cell.network.cut_one_way(leader, (leader + 1) % 3)?;
-    chat.acks(4_000, Duration::from_secs(30)).await?;
+    chat.wait_acks(4_000, Duration::from_secs(30)).await?;
     assert_eq!(cell.term(leader).await?, term, "there was an election");
-    cell.network.mend()?;
+    cell.network.heal()?;
 
     cell.wait_role((leader + 1) % 3, "follower").await?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
     assert_eq!(cell.leader(ELECTION_LIMIT, None).await?, leader);
-    let verdict = chat.end().await;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert!(verdict.longest_gap() < NO_FAILOVER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
     cell.finish();

@@ -12,7 +12,7 @@ const CHECKPOINT_LIMIT: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_cell_that_starts_again_knows_its_size_at_once() -> anyhow::Result<()> {
+async fn a_restarted_cell_reports_its_size_immediately() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
     Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
     let shown = async || cluster.megabytes().await.map_err(|error| format!("{error:#}"))?.ok_or("none".to_owned());

@@ -114,7 +114,7 @@ async fn the_backup_of_0_2_0_is_verified_and_restored() -> anyhow::Result<()> {
         let now_ms = device.welcome().await?["now"].as_u64().context("the welcome has no time")?;
         for Query { command, response } in queries.iter().filter(|query| query.command["t"] == "hist") {
             assert_eq!(
-                stable(&device.ask(command.clone()).await?["msgs"], now_ms),
+                stable(&device.request(command.clone()).await?["msgs"], now_ms),
                 stable(&response["msgs"], now_ms),
                 "{command} by {user}"
             );
@@ -167,7 +167,7 @@ async fn check_reads(target: &Target, expected: &User, written_ms: u64) -> anyho
     let now_ms = welcome["now"].as_u64().context("the welcome has no time")?;
 
     for Query { command, response } in queries {
-        let actual = device.ask(command.clone()).await?;
+        let actual = device.request(command.clone()).await?;
         // A later release may add fields to a response.
         for (field, value) in response.as_object().context("a response is an object")? {
             if field == "unread" {
@@ -202,9 +202,9 @@ fn count_unread(listed: &Value, queries: &[Query], now_ms: u64) -> anyhow::Resul
     let history = queries.iter().find(|query| query.command == json!({"t": "hist", "conv": listed["conv"]}));
     let messages = history.and_then(|query| query.response["msgs"].as_array()).context("no history was recorded")?;
     let is_unread = |message: &&Value| {
-        let is_gone = message["deleted"] == true || message["hidden"] == true;
+        let is_removed = message["deleted"] == true || message["hidden"] == true;
         message["cseq"].as_u64() > listed["read"].as_u64()
-            && !is_gone
+            && !is_removed
             && message["exp"].as_u64().is_none_or(|exp| exp > now_ms)
     };
     Ok(messages.iter().filter(is_unread).count())
@@ -229,16 +229,16 @@ fn stable(value: &Value, now_ms: u64) -> Value {
 async fn check_writes(target: &Target, phase: &Phase) -> anyhow::Result<()> {
     let Phase { blocker, blocked, timed, group } = phase;
     let send = |to: Value| json!({"t": "send", "to": to, "mid": "00000000-0000-4000-8000-000000000001", "body": "new"});
-    let refused = Poller::new(target, blocked)?.ask(send(json!({"user": blocker}))).await?;
+    let refused = Poller::new(target, blocked)?.request(send(json!({"user": blocker}))).await?;
     assert_eq!(refused["name"], "blocked", "{refused}");
 
     let device = Poller::new(target, blocker)?;
     let sent = device.execute(send(json!({"conv": timed}))).await?;
     assert_eq!(sent["cseq"], 3, "the conversation continues after its two stored messages");
-    let page = device.ask(json!({"t": "hist", "conv": timed, "after": 2})).await?;
+    let page = device.request(json!({"t": "hist", "conv": timed, "after": 2})).await?;
     assert_eq!(page["msgs"][0]["exp"], sent["ts"].as_u64().context("the response has no time")? + TTL_MS);
 
     device.execute(json!({"t": "pin", "conv": group, "cseq": 3, "on": true})).await?;
-    assert_eq!(device.ask(json!({"t": "pins", "conv": group})).await?["pins"], json!([3]));
+    assert_eq!(device.request(json!({"t": "pins", "conv": group})).await?["pins"], json!([3]));
     Ok(())
 }

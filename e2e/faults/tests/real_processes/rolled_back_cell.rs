@@ -1,7 +1,7 @@
 //! All volumes of a cell are replaced by earlier copies. The cell stops if the store or another cell has seen newer
 //! data.
 
-use e2e_faults::{BackupStore, Fate, Ledger, LocalCluster, Options};
+use e2e_faults::{BackupStore, Expectation, Ledger, LocalCluster, Options};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cell_that_is_behind_its_backup_stops_until_it_is_restored() -> anyhow::Result<()> {
@@ -23,17 +23,16 @@ async fn a_cell_that_is_behind_its_backup_stops_until_it_is_restored() -> anyhow
     cluster.run("restore c0 --accept-loss").await?;
 
     let target = cluster.target().await?;
-    ledger.check(&target, |_| Fate::Kept).await?;
+    ledger.check(&target, |_| Expectation::Kept).await?;
     ledger.check_delivery(&target).await?;
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_cell_that_is_behind_what_its_neighbour_heard_stops_until_it_is_restored_from_a_replica() -> anyhow::Result<()>
-{
+async fn a_cell_that_is_behind_its_own_deliveries_stops_until_it_is_restored_from_a_replica() -> anyhow::Result<()> {
     let mut cluster =
-        LocalCluster::of_cells(2, Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() }).await?;
+        LocalCluster::of_cells(2, Options { replicas: 1, is_balance_manual: true, ..Options::default() }).await?;
     let (target, mut ledger, copy) = (cluster.target().await?, Ledger::default(), tempfile::tempdir()?);
     ledger.check_delivery(&target).await?;
     let (status, copied_at) = (cluster.status().await?, ledger.newest());
@@ -47,11 +46,11 @@ async fn a_cell_that_is_behind_what_its_neighbour_heard_stops_until_it_is_restor
     cluster.run("restore c1 --accept-loss --from c1-0").await?;
 
     let rolled_back = status.cell("c1")?;
-    let fate = |sent: &e2e_faults::ledger::Message| match rolled_back.owns(sent.home) && sent.ts > copied_at {
-        true => Fate::Lost,
-        false => Fate::Kept,
+    let expectation = |sent: &e2e_faults::ledger::Message| match rolled_back.owns(sent.home) && sent.ts > copied_at {
+        true => Expectation::Lost,
+        false => Expectation::Kept,
     };
-    assert!(ledger.check(&target, fate).await? > 0);
+    assert!(ledger.check(&target, expectation).await? > 0);
     ledger.check_delivery(&target).await?;
     cluster.finish().await
 }

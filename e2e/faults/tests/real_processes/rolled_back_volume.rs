@@ -4,7 +4,7 @@ use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_replica_that_was_put_back_from_a_copy_is_found_out_and_rebuilt() -> anyhow::Result<()> {
+async fn a_replica_restored_from_a_copy_is_detected_and_rebuilt() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let mut chat = Chat::start(&mut cluster).await?;
     let copies = tempfile::tempdir()?;
@@ -15,15 +15,15 @@ async fn a_replica_that_was_put_back_from_a_copy_is_found_out_and_rebuilt() -> a
     let pid = cluster.pid(&replica).await?;
     pid.kill().await?;
     cluster.wait_restarted(&replica, pid).await?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
-    chat.goes_on().await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
+    chat.wait_progress().await?;
     cluster.restore(&replica, copies.path()).await?;
 
     cluster.wait_logged("rolled back").await?;
-    chat.goes_on().await?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
-    cluster.lead(&replica).await?;
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    chat.wait_progress().await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
+    cluster.make_leader(&replica).await?;
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }

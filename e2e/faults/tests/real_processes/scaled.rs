@@ -15,18 +15,18 @@ const PLANNED_MAX: Duration = Duration::from_millis(1_500);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_cluster_grows_to_four_cells_and_shrinks_to_two_and_nobody_notices() -> anyhow::Result<()> {
-    let options = Options { replicas: 1, is_alone: true, ..Options::default() };
+async fn a_cluster_grows_to_four_cells_and_shrinks_to_two_without_affecting_clients() -> anyhow::Result<()> {
+    let options = Options { replicas: 1, is_exclusive: true, ..Options::default() };
     let mut cluster = LocalCluster::start(options).await?;
     let mut chat = Chat::start(&mut cluster).await?;
 
     cluster.scale(4).await?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
     assert_eq!(cluster.status().await?.cells.len(), 4);
     cluster.scale(2).await?;
-    chat.goes_on().await?;
+    chat.wait_progress().await?;
 
-    let verdict = chat.end().await;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert!(verdict.report.errors.is_empty(), "clients were refused: {:?}", verdict.report.errors);
     assert_eq!(verdict.report.total.reconnects, 0, "sessions did not follow their users");
@@ -36,8 +36,8 @@ async fn a_cluster_grows_to_four_cells_and_shrinks_to_two_and_nobody_notices() -
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn cells_of_three_become_four_and_then_two_though_leaders_and_planner_die_on_both_ways() -> anyhow::Result<()> {
-    let mut cluster = LocalCluster::start(Options { is_alone: true, ..Options::default() }).await?;
+async fn scaling_out_and_in_survives_kills_of_leaders_and_the_planner() -> anyhow::Result<()> {
+    let mut cluster = LocalCluster::start(Options { is_exclusive: true, ..Options::default() }).await?;
     Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
     let mut chat = Chat::start(&mut cluster).await?;
 
@@ -48,17 +48,17 @@ async fn cells_of_three_become_four_and_then_two_though_leaders_and_planner_die_
         cluster.kill_up().await?;
         cluster.up_again().await?;
         cluster.scale(cells).await?;
-        assert_eq!(cluster.wait_whole(HEAL_LIMIT).await?.cells.len(), cells as usize);
-        chat.goes_on().await?;
+        assert_eq!(cluster.wait_healthy(HEAL_LIMIT).await?.cells.len(), cells as usize);
+        chat.wait_progress().await?;
     }
 
-    chat.end().await.assert_clean();
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_range_arrives_though_source_target_or_planner_dies_on_its_way() -> anyhow::Result<()> {
+async fn a_move_completes_although_its_source_target_or_planner_dies() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
     let mut chat = Chat::start(&mut cluster).await?;
@@ -75,19 +75,19 @@ async fn a_range_arrives_though_source_target_or_planner_dies_on_its_way() -> an
             let leader = cluster.leader_of(if victim == "source" { &from } else { &to }).await?;
             cluster.pid(&leader.name).await?.kill().await?;
         }
-        chat.goes_on().await?;
+        chat.wait_progress().await?;
         cluster.scale(cells).await?;
-        cluster.wait_whole(HEAL_LIMIT).await?;
+        cluster.wait_healthy(HEAL_LIMIT).await?;
     }
 
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn people_see_the_load_and_how_far_a_move_is() -> anyhow::Result<()> {
+async fn top_and_status_show_the_load_and_the_progress_of_a_move() -> anyhow::Result<()> {
     let arguments = ["--move-rate-mb", "1"].map(str::to_owned).into();
     let mut cluster = LocalCluster::start(Options { replicas: 1, arguments, ..Options::default() }).await?;
     Chat::fill(&mut cluster, MESSAGES_PER_USER).await?;
@@ -117,20 +117,20 @@ async fn people_see_the_load_and_how_far_a_move_is() -> anyhow::Result<()> {
     };
     timeout(HEAL_LIMIT, shown).await??;
     watch.kill().await?;
-    chat.end().await.assert_clean();
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_user_is_found_wherever_their_range_has_gone() -> anyhow::Result<()> {
-    let options = Options { replicas: 1, is_balanced_by_hand: true, ..Options::default() };
+async fn a_user_is_located_after_their_range_has_moved() -> anyhow::Result<()> {
+    let options = Options { replicas: 1, is_balance_manual: true, ..Options::default() };
     let mut cluster = LocalCluster::start(options).await?;
     cluster.scale(2).await?;
     let key = PlacementKey::of_user("alice");
     for home in ["c0", "c1"] {
         cluster.move_range(&format!("{key}-{:x}", key.get() + 1), home).await?;
-        let said = String::from_utf8(cluster.command(&["users", "locate", "alice"]).output().await?.stdout)?;
-        assert_eq!(said, format!("alice has the key {key} and is at home in {home}, whose leader is {home}-0\n"));
+        let printed = String::from_utf8(cluster.command(&["users", "locate", "alice"]).output().await?.stdout)?;
+        assert_eq!(printed, format!("alice has the key {key} and is at home in {home}, whose leader is {home}-0\n"));
     }
     cluster.finish().await
 }

@@ -17,7 +17,7 @@ const FAILOVER_MAX: Duration = Duration::from_secs(3);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_leader_that_slept_for_five_seconds_loses_nothing_and_serves_nothing_stale() -> anyhow::Result<()> {
+async fn a_leader_paused_for_five_seconds_loses_nothing_and_serves_nothing_stale() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let mut chat = Chat::start(&mut cluster).await?;
     let target = cluster.target().await?;
@@ -27,25 +27,25 @@ async fn a_leader_that_slept_for_five_seconds_loses_nothing_and_serves_nothing_s
     let mut reader = Notes::open(&target, old.client, "reader").await?.follow(&writer);
     assert_eq!(reader.newest().await?, 1);
 
-    let sleeper = cluster.pid(&old.name).await?;
-    sleeper.stop().await?;
-    let wakes = Instant::now() + STOPPED;
+    let paused = cluster.pid(&old.name).await?;
+    paused.stop().await?;
+    let resume_at = Instant::now() + STOPPED;
     cluster.wait_new_leader(&old).await?;
     for number in 2..=MISSED {
         assert_eq!(writer.write(number).await?, number);
     }
-    sleep_until(wakes).await;
+    sleep_until(resume_at).await;
     // The request is already in the old leader's socket when it resumes, before any message from its peers.
-    let (told, resumed) = tokio::join!(reader.newest(), async { sleeper.resume() });
+    let (read, resumed) = tokio::join!(reader.newest(), async { paused.resume() });
     resumed?;
-    assert_not_stale(told, MISSED);
+    assert_not_stale(read, MISSED);
     let late = async { Notes::open(&target, old.client, "late").await?.follow(&writer).newest().await };
     assert_not_stale(late.await, MISSED);
 
-    cluster.wait_whole(HEAL_LIMIT).await?;
-    chat.goes_on().await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
+    chat.wait_progress().await?;
     assert_eq!(writer.newest().await?, MISSED);
-    let verdict = chat.end().await;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert!(verdict.longest_gap() < FAILOVER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
     cluster.finish().await

@@ -65,7 +65,7 @@ async fn chat_continues_while_the_collector_hangs_and_traces_resume_afterwards()
     let mut chat = Chat::start(&mut cluster).await?;
 
     // At the collector's pace of 30 spans in 3 s, these would take 150 s.
-    chat.acks(500, Duration::from_secs(30)).await?;
+    chat.wait_acks(500, Duration::from_secs(30)).await?;
     cluster.wait_logged("failed to export traces").await?;
 
     let sent = chat.acked();
@@ -73,6 +73,6 @@ async fn chat_continues_while_the_collector_hangs_and_traces_resume_afterwards()
     cluster.wait_logged("the collector accepts traces again").await?;
     let (kept, since) = (collector.traces().len() as u64, chat.acked() - sent);
     assert!(kept < sent / 2 + since, "{kept} traces arrived of {sent} commands during the outage, and {since} since");
-    chat.end().await.assert_clean();
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }

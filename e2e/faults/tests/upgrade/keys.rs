@@ -37,7 +37,7 @@ async fn old_and_new_replicas_require_tls_and_rotate_the_peer_token() -> anyhow:
     let before = secret.clone();
     for steps in [0, 1, 1] {
         deliver(&mut cluster, &all, secret.rotate_token(NEW_TOKEN, steps)?).await?;
-        chat.acks(ACKS_PER_STEP, HEAL_LIMIT).await?;
+        chat.wait_acks(ACKS_PER_STEP, HEAL_LIMIT).await?;
     }
 
     for replica in all {
@@ -47,7 +47,7 @@ async fn old_and_new_replicas_require_tls_and_rotate_the_peer_token() -> anyhow:
         let refused = cluster.admin_with(replica, &before)?.status().await;
         assert!(matches!(refused, Err(Error::Unauthenticated)), "{replica}, the previous token: {refused:?}");
     }
-    chat.end().await.assert_clean();
+    chat.finish().await.assert_clean();
     cluster.finish();
     Ok(())
 }

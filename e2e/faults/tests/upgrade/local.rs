@@ -53,6 +53,6 @@ async fn up(folder: &Path, release: Release, spec: Value) -> anyhow::Result<Loca
 
 /// Runs the checker's load for some seconds, and checks the history that the earlier starts wrote.
 async fn chat(cluster: &mut LocalCluster, conversation: &mut Conversation, step: &str) -> anyhow::Result<()> {
-    Chat::start(cluster).await?.end().await.assert_clean();
+    Chat::start(cluster).await?.finish().await.assert_clean();
     conversation.append(&cluster.target().await?, step).await
 }

@@ -40,18 +40,18 @@ impl Conversation {
         self.bodies.push(body);
         alice.execute(json!({"t": "pin", "conv": self.id, "cseq": sent["cseq"], "on": true})).await?;
 
-        let history = bob.ask(json!({"t": "hist", "conv": self.id})).await?;
-        assert_eq!(json!(of_messages(&history, "body")), json!(self.bodies), "{history}");
-        let pins = bob.ask(json!({"t": "pins", "conv": self.id})).await?;
-        assert_eq!(pins["pins"], json!(of_messages(&history, "cseq")), "{pins}");
-        let found = bob.ask(json!({"t": "search", "conv": self.id, "q": "step"})).await?;
+        let history = bob.request(json!({"t": "hist", "conv": self.id})).await?;
+        assert_eq!(json!(message_fields(&history, "body")), json!(self.bodies), "{history}");
+        let pins = bob.request(json!({"t": "pins", "conv": self.id})).await?;
+        assert_eq!(pins["pins"], json!(message_fields(&history, "cseq")), "{pins}");
+        let found = bob.request(json!({"t": "search", "conv": self.id, "q": "step"})).await?;
         let newest_first: Vec<_> = self.bodies.iter().rev().collect();
-        assert_eq!(json!(of_messages(&found, "body")), json!(newest_first), "{found}");
+        assert_eq!(json!(message_fields(&found, "body")), json!(newest_first), "{found}");
         Ok(())
     }
 }
 
 /// One field of each message in a page.
-fn of_messages<'a>(page: &'a Value, field: &str) -> Vec<&'a Value> {
+fn message_fields<'a>(page: &'a Value, field: &str) -> Vec<&'a Value> {
     page["msgs"].as_array().into_iter().flatten().map(|message| &message[field]).collect()
 }

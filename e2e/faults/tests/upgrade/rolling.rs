@@ -31,7 +31,7 @@ async fn replicas_are_upgraded_rolled_back_and_upgraded_again_under_load() -> an
     rollout.assert_old_release_exits("c0-2").await?;
     rollout.use_features("after a refused rollback").await?;
 
-    rollout.chat.end().await.assert_clean();
+    rollout.chat.finish().await.assert_clean();
     rollout.cluster.finish();
     Ok(())
 }
@@ -144,6 +144,6 @@ impl Rollout {
     }
 
     async fn serve(&mut self) -> anyhow::Result<()> {
-        self.chat.acks(ACKS_PER_STEP, HEAL_LIMIT).await
+        self.chat.wait_acks(ACKS_PER_STEP, HEAL_LIMIT).await
     }
 }

@@ -22,7 +22,7 @@ const SIGNED: [&str; 6] =
 async fn transfers_against_curl_to_seaweedfs() -> anyhow::Result<()> {
     let (size, rounds) = (setting("BENCH_FILE_MB", 100)? * 1_000_000, setting("BENCH_ROUNDS", 5)?.max(1));
     let server = BackupStore::in_bucket().await?;
-    let options = Options { replicas: 1, is_alone: true, ..Options::default() };
+    let options = Options { replicas: 1, is_exclusive: true, ..Options::default() };
     let mut rig = Rig::start(json!({"files": {"sizeMax": size}}), Some(&server), options).await?;
     let source = rig.path("source").display().to_string();
     std::fs::write(&source, noise(size, 1))?;

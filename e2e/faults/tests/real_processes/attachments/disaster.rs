@@ -17,7 +17,7 @@ async fn a_restore_brings_back_settings_keys_attachments_and_the_last_message() 
     let backup = json!({"store": url, "keyFile": store.key_file(), "intervalS": 300});
     let spec = json!({"backup": backup, "permissions": {"createGroups": false}, "tokens": {"signIn": false}});
     let mut rig = Rig::start(spec, None, Options { replicas: 1, ..Options::default() }).await?;
-    rig.cluster.wait_for("it is backed up", HEAL_LIMIT, |status| status.holds("BackedUp").then_some(())).await?;
+    rig.cluster.wait_for("it is backed up", HEAL_LIMIT, |status| status.is_true("BackedUp").then_some(())).await?;
     let content = noise(1_500_000, 1);
     let file = rig.upload("photo", &content).await?;
     rig.call(
@@ -40,8 +40,8 @@ async fn a_restore_brings_back_settings_keys_attachments_and_the_last_message() 
     let mut empty = Chatctl::find()?.command(&data, &["up"]);
     empty.args(same_store);
     assert!(expect_exit(empty, 1).await?.contains("does not start empty"));
-    let said = expect_exit(store.command("restore", &data)?, 0).await?;
-    assert!(said.contains("the token key") && said.contains("is missing"), "{said}");
+    let output = expect_exit(store.command("restore", &data)?, 0).await?;
+    assert!(output.contains("the token key") && output.contains("is missing"), "{output}");
 
     let options = Options {
         replicas: 1,
@@ -59,7 +59,7 @@ async fn a_restore_brings_back_settings_keys_attachments_and_the_last_message() 
     );
     assert_ne!(curl(&format!("{}/v1/token", rig.client), &["--json", r#"{"user":"alice"}"#]).await?.status, 200);
     let refused = Poller::new(&rig.cluster.target().await?, "alice")?
-        .ask(json!({"t": "mk", "mid": "00000000-0000-4000-8000-000000000001", "name": "g", "users": ["bob"]}))
+        .request(json!({"t": "mk", "mid": "00000000-0000-4000-8000-000000000001", "name": "g", "users": ["bob"]}))
         .await?;
     assert_eq!(refused["code"], 403, "{refused}");
     rig.cluster.wait_stored(&Ledger::default()).await?;
@@ -67,7 +67,7 @@ async fn a_restore_brings_back_settings_keys_attachments_and_the_last_message() 
 
     std::fs::write(store.key_file(), "f".repeat(64))?;
     rig.cluster
-        .wait_for("the replaced key is noticed", HEAL_LIMIT, |status| (!status.holds("BackedUp")).then_some(()))
+        .wait_for("the replaced key is noticed", HEAL_LIMIT, |status| (!status.is_true("BackedUp")).then_some(()))
         .await?;
     rig.cluster.finish().await
 }

@@ -30,8 +30,8 @@ async fn erased_text_is_in_no_file_and_no_import_brings_it_back() -> anyhow::Res
 
     rig.cluster.run("compact").await?;
     for file in folder::files(rig.cluster.data())?.into_iter().filter(|file| file.is_file()) {
-        let holds = std::fs::read(&file)?.windows(TEXT.len()).any(|part| part == TEXT.as_bytes());
-        assert!(!holds, "{}", file.display());
+        let contains_text = std::fs::read(&file)?.windows(TEXT.len()).any(|part| part == TEXT.as_bytes());
+        assert!(!contains_text, "{}", file.display());
     }
     rig.cluster.finish().await
 }

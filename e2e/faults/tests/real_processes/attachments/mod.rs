@@ -62,7 +62,7 @@ async fn any_store_keeps_the_contract(rig: &Rig) -> anyhow::Result<()> {
     a_failed_upload_leaves_nothing_and_can_be_repeated(rig).await?;
     the_first_upload_wins(rig).await?;
     the_store_is_listed_in_pages(rig).await?;
-    deleting_the_message_ends_its_urls_and_removes_the_bytes(rig).await
+    deleting_the_message_invalidates_its_urls_and_removes_the_bytes(rig).await
 }
 
 async fn every_port_takes_and_serves_files(rig: &Rig) -> anyhow::Result<()> {
@@ -76,10 +76,10 @@ async fn every_port_takes_and_serves_files(rig: &Rig) -> anyhow::Result<()> {
         }
     }
     let file = rig.reserve("abc", 3).await?;
-    let answer = put(&format!("{}{}", rig.api, file.upload_url), b"abc", &["-H", "Content-Type: image/png"]).await?;
+    let response = put(&format!("{}{}", rig.api, file.upload_url), b"abc", &["-H", "Content-Type: image/png"]).await?;
     let sha256 = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     assert_eq!(
-        answer.json()?,
+        response.json()?,
         json!({"file": file.id, "size": 3, "type": "application/octet-stream", "sha256": sha256})
     );
     Ok(())
@@ -116,12 +116,12 @@ async fn only_images_are_shown_inline(rig: &Rig) -> anyhow::Result<()> {
 async fn one_range_is_served(rig: &Rig) -> anyhow::Result<()> {
     let bytes = noise(600_000, 7);
     let url = format!("{}{}", rig.client, rig.download_url(&rig.upload("ranges", &bytes).await?).await?);
-    for (asked, range) in
+    for (requested, range) in
         [("0-0", 0..1), ("5-599998", 5..599_999), ("300000-", 300_000..600_000), ("-3", 599_997..600_000)]
     {
-        let reply = curl(&url, &["--range", asked]).await?.expect(206)?;
+        let reply = curl(&url, &["--range", requested]).await?.expect(206)?;
         assert_eq!(reply.header("content-range"), format!("bytes {}-{}/600000", range.start, range.end - 1));
-        assert!(reply.body == bytes[range], "{asked}");
+        assert!(reply.body == bytes[range], "{requested}");
     }
     assert_eq!(curl(&url, &["--range", "600000-"]).await?.expect(416)?.header("content-range"), "bytes */600000");
     curl(&url, &["--range", "0-0", "-H", "If-Range: \"other\""]).await?.expect(200).map(drop)
@@ -169,7 +169,7 @@ async fn the_store_is_listed_in_pages(rig: &Rig) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn deleting_the_message_ends_its_urls_and_removes_the_bytes(rig: &Rig) -> anyhow::Result<()> {
+async fn deleting_the_message_invalidates_its_urls_and_removes_the_bytes(rig: &Rig) -> anyhow::Result<()> {
     let file = rig.upload("a.png", PNG).await?;
     let message = json!({"from": "alice", "to": {"user": "bob"}, "body": "look", "files": [file.id]});
     let cseq = rig.call("POST", "/v1/messages", Some(message)).await?["cseq"].take();
@@ -201,7 +201,7 @@ async fn a_url_permits_nothing_else(rig: &Rig) -> anyhow::Result<()> {
 async fn cors_follows_the_origins(rig: &Rig) -> anyhow::Result<()> {
     let url = format!("{}{}", rig.client, rig.reserve("a.png", PNG.len()).await?.upload_url);
     let (own, foreign) = (["-H", "Origin: https://app.example"], ["-H", "Origin: https://other.example"]);
-    let ask = [
+    let preflight_arguments = [
         "-X",
         "OPTIONS",
         "-H",
@@ -209,13 +209,13 @@ async fn cors_follows_the_origins(rig: &Rig) -> anyhow::Result<()> {
         "-H",
         "Access-Control-Request-Headers: content-type",
     ];
-    let preflight = curl(&url, &[&ask[..], &own].concat()).await?.expect(204)?;
+    let preflight = curl(&url, &[&preflight_arguments[..], &own].concat()).await?.expect(204)?;
     assert!(preflight.header("access-control-allow-methods").contains("PUT"));
     assert_eq!(preflight.header("access-control-allow-headers"), "content-type");
     for reply in [preflight, put(&url, b"short", &own).await?.expect(400)?, put(&url, PNG, &own).await?.expect(200)?] {
         assert_eq!(reply.header("access-control-allow-origin"), "https://app.example");
     }
-    for reply in [curl(&url, &[&ask[..], &foreign].concat()).await?, put(&url, PNG, &foreign).await?] {
+    for reply in [curl(&url, &[&preflight_arguments[..], &foreign].concat()).await?, put(&url, PNG, &foreign).await?] {
         assert_eq!(reply.expect(403)?.header("access-control-allow-origin"), "");
     }
     Ok(())

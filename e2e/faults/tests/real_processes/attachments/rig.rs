@@ -71,7 +71,7 @@ impl Rig {
                 key.replace(Some(AccessKey::parse(ACCESS_KEY.as_bytes())?));
                 Box::new(S3Store::new(
                     &Bucket::new("backups", "files", endpoint, None)?,
-                    &Credentials::from_env().following(key),
+                    &Credentials::from_env().with_shared_key(key),
                 )?)
             }
         };

@@ -39,7 +39,7 @@ async fn tls_is_switched_and_everything_is_rotated_under_load_without_a_refused_
     let mut roll_out = async |secret: &Secret, acks: u64| {
         for half in HALVES {
             deliver(&mut cluster, &half, secret).await?;
-            chat.acks(acks, HEAL_LIMIT).await?;
+            chat.wait_acks(acks, HEAL_LIMIT).await?;
             // Each replica's key files let it call the other half at the first attempt.
             for (caller, callee) in HALVES[0].into_iter().zip(HALVES[1]).flat_map(|(a, b)| [(a, b), (b, a)]) {
                 let status = cluster.admin_with(callee, cluster.secret_of(caller)?)?.status().await;
@@ -59,7 +59,7 @@ async fn tls_is_switched_and_everything_is_rotated_under_load_without_a_refused_
     roll_out(secret.mode(Mode::Send), ACKS_PER_STEP).await?;
     roll_out(secret.mode(Mode::Off), ACKS_PER_STEP).await?;
 
-    let verdict = chat.end().await;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert!(verdict.report.errors.is_empty(), "commands were refused: {:?}", verdict.report.errors);
     assert_eq!(verdict.report.total.reconnects, 0);
@@ -93,13 +93,13 @@ async fn only_a_certificate_of_this_cluster_opens_a_port_and_broken_files_change
         assert!(open.closes().await, "a plain connection stayed open");
     }
 
-    let strangers = [
+    let untrusted = [
         ("another CA", Authority::new("ours")?.issue(NAME)?),
         ("another name", authority.issue("peers.other.chat.svc")?),
         ("a wildcard", authority.issue("*.local.chat.svc")?),
         ("an expired certificate", authority.issue_until(NAME, 2001)?),
     ];
-    let callers = strangers.iter().map(|(who, leaf)| (*who, Caller::Tls(&authority, Some(leaf))));
+    let callers = untrusted.iter().map(|(who, leaf)| (*who, Caller::Tls(&authority, Some(leaf))));
     for (who, caller) in
         callers.chain([("no certificate", Caller::Tls(&authority, None)), ("plain text", Caller::Plain)])
     {
@@ -119,11 +119,11 @@ async fn only_a_certificate_of_this_cluster_opens_a_port_and_broken_files_change
 
     for (broken, cause) in [
         (secret.clone().set(TLS_MODE, "maybe").clone(), "must be off, accept"),
-        (secret.clone().set(TLS_KEY, &strangers[0].1.key).clone(), "must be the unencrypted PEM key"),
+        (secret.clone().set(TLS_KEY, &untrusted[0].1.key).clone(), "must be the unencrypted PEM key"),
         (secret.clone().set(TLS_CA, "").clone(), "must have 1 to 16"),
-        (secret.clone().leaf(&strangers[0].1).clone(), "does not pass verification"),
-        (secret.clone().leaf(&strangers[1].1).clone(), "does not have the cluster's name"),
-        (secret.clone().leaf(&strangers[3].1).clone(), "it has expired"),
+        (secret.clone().leaf(&untrusted[0].1).clone(), "does not pass verification"),
+        (secret.clone().leaf(&untrusted[1].1).clone(), "does not have the cluster's name"),
+        (secret.clone().leaf(&untrusted[3].1).clone(), "it has expired"),
         (secret.clone().set(PEER_TOKEN, "short").clone(), "invalid peer token"),
     ] {
         cluster.mount("c0-0", &broken)?;

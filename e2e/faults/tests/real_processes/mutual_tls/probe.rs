@@ -38,11 +38,11 @@ pub(super) enum Caller<'a> {
 }
 
 /// A connection on which the replica has answered.
-pub(super) struct Open(Box<dyn Io>);
+pub(super) struct OpenConnection(Box<dyn Io>);
 
 impl Caller<'_> {
     /// Sends `first`. None if the replica closes the connection without an answer.
-    pub(super) async fn open(self, address: SocketAddr, first: &[u8]) -> anyhow::Result<Option<Open>> {
+    pub(super) async fn open(self, address: SocketAddr, first: &[u8]) -> anyhow::Result<Option<OpenConnection>> {
         let socket = TcpStream::connect(address).await?;
         let mut stream: Box<dyn Io> = match self {
             Self::Plain => Box::new(socket),
@@ -56,11 +56,11 @@ impl Caller<'_> {
             stream.read_u8().await
         };
         let answer = timeout(LIMIT, exchange).await.context("the replica neither answered nor closed")?;
-        Ok(answer.is_ok().then_some(Open(stream)))
+        Ok(answer.is_ok().then_some(OpenConnection(stream)))
     }
 }
 
-impl Open {
+impl OpenConnection {
     pub(super) async fn closes_within(&mut self, limit: Duration) -> bool {
         timeout(limit, self.0.read_to_end(&mut Vec::new())).await.is_ok()
     }

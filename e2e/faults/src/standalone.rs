@@ -14,16 +14,16 @@ use crate::logs;
 
 /// The process exits with the test.
 #[derive(Debug)]
-pub struct LoneReplica {
+pub struct StandaloneReplica {
     pub client: SocketAddr,
     /// The URL of `/metrics`.
     pub metrics: String,
     child: Child,
-    is_good: bool,
+    passed: bool,
     folder: TempDir,
 }
 
-impl LoneReplica {
+impl StandaloneReplica {
     /// Starts the replica. `flags` follow the flags that every replica needs.
     pub async fn start(flags: &[&str]) -> anyhow::Result<Self> {
         Self::start_logging_to(None, flags).await
@@ -34,9 +34,9 @@ impl LoneReplica {
         let folder = tempfile::Builder::new().prefix("chatcells-lone-").tempdir()?;
         let data = folder.path().join("data");
         let options = crate::Options { replicas: 1, data: Some(data.clone()), ..crate::Options::default() };
-        let mut founder = LocalCluster::start(options).await?;
-        founder.down().await?;
-        founder.forget();
+        let mut bootstrap = LocalCluster::start(options).await?;
+        bootstrap.down().await?;
+        bootstrap.forget();
 
         let [client, peer, admin, metrics] = free_ports()?;
         let log = File::create(folder.path().join("c0-0.log"))?;
@@ -57,7 +57,7 @@ impl LoneReplica {
         command.arg("--peer-token").arg(data.join("peer.token")).args(flags);
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(errors.unwrap_or_else(|| log.into()));
         let child = command.spawn().context("failed to start the replica")?;
-        Ok(Self { client, metrics: format!("http://{metrics}/metrics"), child, is_good: false, folder })
+        Ok(Self { client, metrics: format!("http://{metrics}/metrics"), child, passed: false, folder })
     }
 
     /// The log so far, including the bootstrap.
@@ -67,13 +67,13 @@ impl LoneReplica {
 
     /// Marks the test as passed, so that no logs are printed.
     pub fn finish(mut self) {
-        self.is_good = true;
+        self.passed = true;
     }
 }
 
-impl Drop for LoneReplica {
+impl Drop for StandaloneReplica {
     fn drop(&mut self) {
-        if !self.is_good {
+        if !self.passed {
             eprintln!("{}", logs::tails(&[self.folder.path()]));
         }
         if let Err(error) = self.child.kill().and_then(|()| self.child.wait()) {

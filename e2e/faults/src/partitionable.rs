@@ -14,8 +14,8 @@ use tempfile::TempDir;
 use crate::chatctl::Chatctl;
 use crate::cluster::LocalCluster;
 use crate::network::{Network, Site};
+use crate::permit::ClusterPermit;
 use crate::process::Pid;
-use crate::turn::Turn;
 use crate::wait::await_condition;
 use crate::{logs, metrics};
 
@@ -35,28 +35,28 @@ const ROLE_LIMIT: Duration = Duration::from_secs(20);
 
 /// Three replicas in three networks.
 #[derive(Debug)]
-pub struct ScatteredCell {
+pub struct PartitionableCell {
     pub network: Network,
     replicas: Vec<Child>,
     data: PathBuf,
-    is_good: bool,
+    passed: bool,
     folder: TempDir,
-    _turn: Turn,
+    _permit: ClusterPermit,
 }
 
-impl ScatteredCell {
+impl PartitionableCell {
     /// Needs root.
     pub async fn start() -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new().prefix("chatcells-scattered-").tempdir()?;
         let data = folder.path().join("data");
         let options = crate::Options { data: Some(data.clone()), ..crate::Options::default() };
-        let mut founders = LocalCluster::start(options).await?;
-        founders.down().await?;
-        founders.forget();
+        let mut bootstrap = LocalCluster::start(options).await?;
+        bootstrap.down().await?;
+        bootstrap.forget();
 
-        let turn = Turn::take_all().await;
-        let network = Network::make(REPLICAS.len() as Site)?;
-        let mut cell = Self { network, replicas: Vec::new(), data, is_good: false, folder, _turn: turn };
+        let permit = ClusterPermit::acquire_all().await;
+        let network = Network::create(REPLICAS.len() as Site)?;
+        let mut cell = Self { network, replicas: Vec::new(), data, passed: false, folder, _permit: permit };
         let chatctl = Chatctl::find()?;
         for site in 0..REPLICAS.len() as Site {
             let child = cell.start_replica(&chatctl, site)?;
@@ -134,11 +134,11 @@ impl ScatteredCell {
     }
 
     /// Waits until a site's admin status reports that it is caught up, or that it is not.
-    pub async fn wait_counted_on(&self, site: Site, is_counted_on: bool) -> anyhow::Result<()> {
+    pub async fn wait_caught_up(&self, site: Site, is_caught_up: bool) -> anyhow::Result<()> {
         let address = format!("{}:{ADMIN}", self.network.address(site));
         let admin = crate::admin::client(&self.data, ("local", "c0"), &address)?;
         await_condition("a site says whether it is up to date", ROLE_LIMIT, async || match admin.status().await {
-            Ok(status) if status.catching_up != is_counted_on => Ok(()),
+            Ok(status) if status.catching_up != is_caught_up => Ok(()),
             other => Err(format!("{other:?}")),
         })
         .await
@@ -155,13 +155,13 @@ impl ScatteredCell {
 
     /// Marks the test as passed, so that no logs are printed.
     pub fn finish(mut self) {
-        self.is_good = true;
+        self.passed = true;
     }
 }
 
-impl Drop for ScatteredCell {
+impl Drop for PartitionableCell {
     fn drop(&mut self) {
-        if !self.is_good {
+        if !self.passed {
             let folders: [&Path; 1] = [self.folder.path()];
             eprintln!("{}", logs::tails(&folders));
         }

@@ -8,7 +8,7 @@ use e2e_load::modes::amend::{self, Config};
 const PAIRS: u32 = 12;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_changed_stays_so_on_every_device_when_leaders_die() -> anyhow::Result<()> {
+async fn message_changes_survive_leader_failures_on_every_device() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let config = Config {
         target: cluster.target().await?,
@@ -20,14 +20,14 @@ async fn what_was_changed_stays_so_on_every_device_when_leaders_die() -> anyhow:
         tail_limit_ms: 60_000,
         seed: 1,
     };
-    let people = tokio::spawn(amend::run(config));
-    while !people.is_finished() {
+    let workload = tokio::spawn(amend::run(config));
+    while !workload.is_finished() {
         let old = cluster.leader().await?;
         cluster.pid(&old.name).await?.kill().await?;
         cluster.wait_new_leader(&old).await?;
-        cluster.wait_whole(HEAL_LIMIT).await?;
+        cluster.wait_healthy(HEAL_LIMIT).await?;
     }
-    let report = people.await?;
+    let report = workload.await?;
     println!("{report}");
     assert!(report.violations.is_empty(), "{:#?}", report.violations.examples);
     let counts = report.counts;

@@ -8,50 +8,50 @@ use tokio::process::Command;
 use tokio::time::{Instant, timeout};
 
 /// The longest time that a replica may take to exit after SIGTERM.
-const END_MAX: Duration = Duration::from_secs(10);
+const EXIT_MAX: Duration = Duration::from_secs(10);
 
 /// Leadership is transferred to an up-to-date replica, without an election timeout.
-const HAND_OVER_MAX: Duration = Duration::from_millis(1_500);
+const TRANSFER_MAX: Duration = Duration::from_millis(1_500);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_asked_to_end_hands_over_and_sends_its_clients_elsewhere() -> anyhow::Result<()> {
+async fn a_terminated_leader_transfers_leadership_and_disconnects_its_clients() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let mut chat = Chat::start(&mut cluster).await?;
 
     let leader = cluster.leader().await?.name;
     let pid = cluster.pid(&leader).await?;
-    let (took, wait_status) = cluster.ask_to_end(&leader).await?;
-    assert!(took < END_MAX, "it took {took:?}");
+    let (took, wait_status) = cluster.terminate(&leader).await?;
+    assert!(took < EXIT_MAX, "it took {took:?}");
     assert_eq!(wait_status, 0, "it did not end well");
     assert!(chat.goaways() > 0, "no client was asked to go");
 
     cluster.wait_restarted(&leader, pid).await?;
-    chat.goes_on().await?;
-    cluster.wait_whole(HEAL_LIMIT).await?;
-    let verdict = chat.end().await;
+    chat.wait_progress().await?;
+    cluster.wait_healthy(HEAL_LIMIT).await?;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
-    assert!(verdict.longest_gap() < HAND_OVER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
+    assert!(verdict.longest_gap() < TRANSFER_MAX, "nothing was acked for {:?}", verdict.longest_gap());
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_cluster_that_is_taken_down_ends_in_time_and_comes_back() -> anyhow::Result<()> {
+async fn a_cluster_shuts_down_in_time_and_restarts() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let mut chat = Chat::start(&mut cluster).await?;
 
     let took = cluster.down().await?;
-    assert!(took < END_MAX + Duration::from_secs(2), "it took {took:?}");
+    assert!(took < EXIT_MAX + Duration::from_secs(2), "it took {took:?}");
     cluster.up_again().await?;
 
-    chat.goes_on().await?;
-    chat.end().await.assert_clean();
+    chat.wait_progress().await?;
+    chat.finish().await.assert_clean();
     cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_leader_that_is_drained_hands_over_and_sends_its_clients_away_at_the_rate() -> anyhow::Result<()> {
+async fn a_drained_leader_transfers_leadership_and_disconnects_clients_at_the_given_rate() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let chat = Chat::start(&mut cluster).await?;
     let (leader, data) = (cluster.leader().await?, cluster.data().to_owned());
@@ -72,7 +72,7 @@ async fn a_leader_that_is_drained_hands_over_and_sends_its_clients_away_at_the_r
     // The leader has a third of the 160 clients, and disconnects ten a second.
     assert!(began.elapsed() > Duration::from_secs(4), "all were gone after {:?}", began.elapsed());
     assert_eq!(metrics::value(&leader.metrics, r#"chatcells_raft_role{role="leader"}"#).await?, 0);
-    let verdict = chat.end().await;
+    let verdict = chat.finish().await;
     verdict.assert_clean();
     assert!(verdict.report.total.goaways >= 40, "{:?}", verdict.report.total);
     cluster.finish().await

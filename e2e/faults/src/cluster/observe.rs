@@ -23,8 +23,8 @@ impl LocalCluster {
     /// The current output of `status`.
     pub async fn status(&mut self) -> anyhow::Result<Status> {
         let status = self.chatctl.status(&self.data).await?.context("nothing runs here")?;
-        self.seen.extend(status.replicas().filter_map(|replica| replica.pid));
-        self.seen.extend(status.gateways.iter().filter_map(|gateway| gateway.pid));
+        self.known_pids.extend(status.replicas().filter_map(|replica| replica.pid));
+        self.known_pids.extend(status.gateways.iter().filter_map(|gateway| gateway.pid));
         self.last_status = Some(status.clone());
         Ok(status)
     }
@@ -58,8 +58,8 @@ impl LocalCluster {
     }
 
     /// Waits until the cluster is ready and every replica is a voter.
-    pub async fn wait_whole(&mut self, limit: Duration) -> anyhow::Result<Status> {
-        self.wait_for("all replicas are voters", limit, |status| status.is_whole().then(|| status.clone())).await
+    pub async fn wait_healthy(&mut self, limit: Duration) -> anyhow::Result<Status> {
+        self.wait_for("all replicas are voters", limit, |status| status.is_healthy().then(|| status.clone())).await
     }
 
     /// Waits until the cluster is ready. Some replicas may be down.
@@ -91,7 +91,7 @@ impl LocalCluster {
 
     /// Waits for a move whose range is being copied.
     pub async fn wait_copying(&mut self) -> anyhow::Result<Move> {
-        let copying = |status: &Status| status.moves.iter().find(|under_way| under_way.phase == "Copying").cloned();
+        let copying = |status: &Status| status.moves.iter().find(|range_move| range_move.phase == "Copying").cloned();
         self.wait_for("a range is on its way", MOVE_LIMIT, copying).await
     }
 
@@ -165,8 +165,8 @@ impl LocalCluster {
     /// Waits until some process logged this.
     pub async fn wait_logged(&self, text: &str) -> anyhow::Result<()> {
         await_condition(&format!("somebody says {text:?}"), HEAL_LIMIT, async || {
-            let said = logs::read_all(&[self.folder.path(), &self.data]).map_err(|error| format!("{error:#}"))?;
-            if said.contains(text) { Ok(()) } else { Err("nobody does".to_owned()) }
+            let logged = logs::read_all(&[self.folder.path(), &self.data]).map_err(|error| format!("{error:#}"))?;
+            if logged.contains(text) { Ok(()) } else { Err("nobody does".to_owned()) }
         })
         .await
     }

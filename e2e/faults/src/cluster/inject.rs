@@ -87,19 +87,19 @@ impl LocalCluster {
 
     /// Sends SIGTERM, and returns the time until the replica exited and its wait status. The `up` process is paused
     /// meanwhile.
-    pub async fn ask_to_end(&mut self, replica: &str) -> anyhow::Result<(Duration, i32)> {
+    pub async fn terminate(&mut self, replica: &str) -> anyhow::Result<(Duration, i32)> {
         let pid = self.pid(replica).await?;
         let up = self.up.as_ref().context("the cluster is not up")?.pid();
         up.stop().await?;
-        let ended = async {
+        let exit = async {
             let begin = Instant::now();
             pid.signal(Signal::TERM)?;
-            pid.wait_gone(DOWN_LIMIT).await?;
+            pid.wait_exited(DOWN_LIMIT).await?;
             Ok((begin.elapsed(), pid.wait_status()?))
         };
-        let ended = ended.await;
+        let exit = exit.await;
         up.resume()?;
-        ended
+        exit
     }
 
     /// Sends SIGKILL to the `up` process, and waits for the replicas, which must exit with it.
@@ -108,15 +108,15 @@ impl LocalCluster {
         let mut up = self.up.take().context("the cluster is not up")?;
         up.kill()?;
         for pid in pids {
-            pid.wait_gone(ORPHANS_LIMIT).await.context("a replica outlived its `up`")?;
+            pid.wait_exited(ORPHANS_LIMIT).await.context("a replica outlived its `up`")?;
         }
         Ok(())
     }
 
     /// Waits for a move that is copying, and kills the leaders of its source and target.
     pub async fn kill_both_ends(&mut self) -> anyhow::Result<()> {
-        let under_way = self.wait_copying().await?;
-        for cell in [under_way.from, under_way.to] {
+        let range_move = self.wait_copying().await?;
+        for cell in [range_move.from, range_move.to] {
             let leader = self.leader_of(&cell).await?.name;
             self.pid(&leader).await?.kill().await?;
             println!("{leader} was killed");
@@ -125,7 +125,7 @@ impl LocalCluster {
     }
 
     /// Kills leaders until this replica is elected. All reads then come from it.
-    pub async fn lead(&mut self, replica: &str) -> anyhow::Result<()> {
+    pub async fn make_leader(&mut self, replica: &str) -> anyhow::Result<()> {
         for _ in 0..ELECTIONS_MAX {
             let leader = self.leader().await?;
             if leader.name == replica {
@@ -134,7 +134,7 @@ impl LocalCluster {
             let pid = self.pid(&leader.name).await?;
             pid.kill().await?;
             self.wait_restarted(&leader.name, pid).await?;
-            self.wait_whole(HEAL_LIMIT).await?;
+            self.wait_healthy(HEAL_LIMIT).await?;
         }
         anyhow::bail!("{replica} won none of {ELECTIONS_MAX} elections")
     }

@@ -12,24 +12,26 @@ static STARTS: Mutex<()> = Mutex::const_new(());
 
 /// Held while a cluster runs.
 #[derive(Debug)]
-pub(crate) struct Turn(#[expect(dead_code, reason = "gives the turn back when dropped")] SemaphorePermit<'static>);
+pub(crate) struct ClusterPermit(
+    #[expect(dead_code, reason = "gives the turn back when dropped")] SemaphorePermit<'static>,
+);
 
-impl Turn {
-    pub(crate) async fn take() -> Self {
-        Self::of(1).await
+impl ClusterPermit {
+    pub(crate) async fn acquire() -> Self {
+        Self::acquire_many(1).await
     }
 
     /// Waits until no other cluster runs.
-    pub(crate) async fn take_all() -> Self {
-        Self::of(CLUSTERS_MAX).await
+    pub(crate) async fn acquire_all() -> Self {
+        Self::acquire_many(CLUSTERS_MAX).await
     }
 
-    async fn of(count: u32) -> Self {
+    async fn acquire_many(count: u32) -> Self {
         Self(CLUSTERS.acquire_many(count).await.expect("the semaphore is never closed"))
     }
 }
 
 /// Held while a cluster starts, because a start uses all the CPU time that the running clusters leave.
-pub(crate) async fn to_start() -> MutexGuard<'static, ()> {
+pub(crate) async fn lock_start() -> MutexGuard<'static, ()> {
     STARTS.lock().await
 }
