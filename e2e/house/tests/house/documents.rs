@@ -15,7 +15,7 @@ fn every_command_of_the_readme_is_in_a_quick_start() {
 }
 
 #[test]
-fn every_link_between_documents_leads_somewhere() {
+fn every_link_between_documents_resolves() {
     let files = tree::text_files();
     let documents = files.iter().filter(|file| file.path.ends_with(".md"));
     let broken: Vec<_> = documents
@@ -45,7 +45,7 @@ fn every_alert_has_a_heading_on_the_alerts_page() {
 }
 
 #[test]
-fn the_changelog_knows_this_version() {
+fn the_changelog_has_this_version() {
     let (changelog, version) = (tree::read("CHANGELOG.md"), env!("CARGO_PKG_VERSION"));
     let sections = [format!("\n## {version}\n"), format!("\n## Unreleased\n\nThe next release is {version}.\n")];
     assert!(sections.iter().any(|section| changelog.contains(section)), "CHANGELOG.md has none of {sections:?}");

@@ -12,14 +12,14 @@ const WORDS_MIN: usize = 2;
 const LONGER: [(&str, &str); 0] = [];
 
 #[test]
-fn every_rust_file_starts_with_what_it_is_for() {
+fn every_rust_file_starts_with_its_purpose() {
     let files = tree::rust_files();
     let violations: Vec<_> = files.iter().filter_map(|file| without_purpose(&file.path, &file.text)).collect();
     tree::assert_none("line 1 is `//! What this file is for, and where it stands.`", &violations);
 }
 
 #[test]
-fn no_file_is_longer_than_a_question() {
+fn no_file_exceeds_the_line_limit() {
     let files = tree::rust_files();
     let violations: Vec<_> = files.iter().filter_map(|file| too_long(&file.path, &file.text)).collect();
     tree::assert_none(

@@ -24,12 +24,12 @@ fn a_generated_file_that_no_test_reads_is_caught() {
 
 fn unread(files: &[TextFile]) -> Vec<String> {
     let generated = files.iter().filter(|file| is_generated(&file.path));
-    let lonely = generated.filter(|generated| {
+    let untested = generated.filter(|generated| {
         let (folder, name) = (crate_of(&generated.path, files), generated.path.rsplit('/').next().unwrap_or_default());
         let tests = files.iter().filter(|file| file.path.starts_with(&folder) && file.path.ends_with(".rs"));
         !tests.into_iter().any(|test| test.text.contains("#[test]") && test.text.contains(name))
     });
-    lonely.map(|file| file.path.clone()).collect()
+    untested.map(|file| file.path.clone()).collect()
 }
 
 /// Whether a file is generated. Pages and tests about golden files are not.

@@ -4,14 +4,14 @@
 //! fail.
 
 mod alerts;
-mod arrows;
+mod dependencies;
 mod documents;
 mod files;
 mod generated;
 mod layers;
 mod manifests;
 mod packages;
+mod references;
 mod seams;
 mod tree;
 mod unsafe_code;
-mod words;

@@ -13,19 +13,19 @@ fn every_member_inherits_from_the_workspace() {
         .filter(|file| file.path.ends_with("/Cargo.toml") && !file.text.contains("\n[workspace]\n"))
         .collect();
     assert!(members.len() > 3, "only {} members found", members.len());
-    let violations: Vec<_> = members.iter().flat_map(|file| own_ways(&file.path, &file.text)).collect();
+    let violations: Vec<_> = members.iter().flat_map(|file| not_inherited(&file.path, &file.text)).collect();
     tree::assert_none("declared once, in the root Cargo.toml", &violations);
 }
 
 #[test]
-fn a_member_that_goes_its_own_way_is_caught() {
+fn a_member_that_does_not_inherit_is_caught() {
     let manifest = "[package]\nname = \"a\"\nversion = \"2.0.0\"\nedition.workspace = true\nrust-version.workspace = true\n\
         license.workspace = true\npublish.workspace = true\n\n[dependencies]\nserde = \"1\"\nbytes.workspace = true\n\
         tokio = { workspace = true, features = [\"net\"] }\n\n[dependencies.redb]\nversion = \"4\"\n\n\
         [target.'cfg(unix)'.dependencies]\nrustix = { version = \"1\" }\n";
 
     assert_eq!(
-        own_ways("a/Cargo.toml", manifest),
+        not_inherited("a/Cargo.toml", manifest),
         [
             "a/Cargo.toml: `version.workspace = true` is missing",
             "a/Cargo.toml: `lints.workspace = true` is missing",
@@ -36,7 +36,7 @@ fn a_member_that_goes_its_own_way_is_caught() {
     );
 }
 
-fn own_ways(path: &str, manifest: &str) -> Vec<String> {
+fn not_inherited(path: &str, manifest: &str) -> Vec<String> {
     let mut violations = Vec::new();
     let lines = lines_with_sections(manifest);
     for key in INHERITED {

@@ -86,7 +86,7 @@ fn nothing_but_the_seams_touches_the_machine() {
 }
 
 #[test]
-fn no_allowance_outlives_its_file() {
+fn every_allowed_file_exists() {
     let files = tree::rust_files();
     let stale = ALLOWED.iter().filter(|(allowed, _)| !files.iter().any(|file| file.path.starts_with(allowed)));
     let stale: Vec<_> = stale.map(|(allowed, reason)| format!("{allowed} ({reason})")).collect();
@@ -94,7 +94,7 @@ fn no_allowance_outlives_its_file() {
 }
 
 #[test]
-fn every_way_to_name_the_machine_is_caught() {
+fn every_form_of_an_os_call_is_caught() {
     for (text, what) in [
         ("std::fs::read(path)", "a file"),
         ("use std::{fmt, fs};", "a file"),
@@ -114,7 +114,7 @@ fn every_way_to_name_the_machine_is_caught() {
 }
 
 #[test]
-fn data_comments_and_tests_are_left_alone() {
+fn data_comments_and_tests_are_ignored() {
     for text in [
         "use std::net::SocketAddr;",
         "use std::time::Duration;",

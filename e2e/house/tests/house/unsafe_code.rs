@@ -9,7 +9,7 @@ const ALLOWED: &str = "e2e/sim/src/machine/getrandom.rs";
 const LIFTED: &str = concat!("(", "unsafe_code");
 
 #[test]
-fn unsafe_code_stands_in_one_file() {
+fn unsafe_code_is_in_one_file() {
     let files = tree::rust_files();
     let lifting: Vec<_> = files.iter().filter(|file| file.text.contains(LIFTED)).map(|file| &*file.path).collect();
     assert_eq!(lifting, [ALLOWED]);

@@ -8,16 +8,16 @@ use serde_json::Value;
 use crate::tree;
 
 /// Maps a crate to the workspace crates that it may depend on.
-type Arrows = BTreeMap<String, BTreeSet<String>>;
+type DependencyGraph = BTreeMap<String, BTreeSet<String>>;
 
 /// Crates that a replica must not depend on. The operator's crates would bring a Kubernetes client into every cell.
 const NOT_IN_A_CELL: [&str; 7] =
     ["crds", "operator-adapter", "operator-plan", "operator-controller", "chatctl", "kube", "k8s-openapi"];
 
 #[test]
-fn every_arrow_between_crates_is_in_the_architecture() {
+fn every_dependency_between_crates_is_in_the_architecture() {
     let listed = table(&tree::read("docs/dev/code-map.md"));
-    let violations = unlisted(&listed, &arrows(&metadata()));
+    let violations = unlisted(&listed, &workspace_graph(&metadata()));
     tree::assert_none("docs/dev/code-map.md, \"Crate dependencies\", says otherwise", &violations);
 }
 
@@ -28,42 +28,45 @@ fn a_cell_does_not_depend_on_the_operator() {
 }
 
 #[test]
-fn an_arrow_that_is_not_listed_is_caught() {
+fn an_unlisted_dependency_is_caught() {
     let listed = table(
         "## Crate dependencies\n\n| crate | may name |\n|---|---|\n| `a` | `b` |\n| `b` | nothing |\n\n## Next\n| `b` | `a` |\n",
     );
-    let actual = Arrows::from([("a".into(), BTreeSet::from(["b".into()])), ("b".into(), BTreeSet::from(["a".into()]))]);
+    let actual =
+        DependencyGraph::from([("a".into(), BTreeSet::from(["b".into()])), ("b".into(), BTreeSet::from(["a".into()]))]);
 
     assert_eq!(unlisted(&listed, &actual), ["`b` names `a`"]);
 }
 
 #[test]
-fn a_crate_that_the_architecture_forgot_is_caught() {
+fn an_unlisted_crate_is_caught() {
     let listed = table("## Crate dependencies\n| `a` | nothing |\n");
 
-    let actual = Arrows::from([("new".into(), BTreeSet::new())]);
+    let actual = DependencyGraph::from([("new".into(), BTreeSet::new())]);
     assert_eq!(unlisted(&listed, &actual), ["`new` has no row", "`a` has a row, but is no crate"]);
 }
 
 #[test]
-fn an_arrow_at_e2e_is_caught_even_if_it_is_listed() {
+fn a_dependency_on_e2e_is_caught_even_if_it_is_listed() {
     let listed = table("## Crate dependencies\n| `a` | `e2e-load` |\n| `e2e-load` | nothing |\n");
 
-    let actual =
-        Arrows::from([("a".into(), BTreeSet::from(["e2e-load".into()])), ("e2e-load".into(), BTreeSet::new())]);
+    let actual = DependencyGraph::from([
+        ("a".into(), BTreeSet::from(["e2e-load".into()])),
+        ("e2e-load".into(), BTreeSet::new()),
+    ]);
     assert_eq!(unlisted(&listed, &actual), ["`a` names `e2e-load`: only e2e points at e2e"]);
 }
 
 #[test]
-fn arrows_are_read_from_cargo_whatever_their_kind() {
+fn dependencies_of_every_kind_are_read_from_cargo() {
     let metadata = serde_json::json!({"packages": [
         {"name": "a", "dependencies": [{"name": "b", "path": "/b", "kind": "dev"}, {"name": "serde", "path": null}]},
         {"name": "b", "dependencies": []},
     ]});
 
     assert_eq!(
-        arrows(&metadata),
-        Arrows::from([("a".into(), BTreeSet::from(["b".into()])), ("b".into(), BTreeSet::new())])
+        workspace_graph(&metadata),
+        DependencyGraph::from([("a".into(), BTreeSet::from(["b".into()])), ("b".into(), BTreeSet::new())])
     );
 }
 
@@ -77,7 +80,7 @@ fn the_operator_deep_in_a_cells_tree_is_caught() {
 
 /// Parses the section "Crate dependencies". The first column names a crate, and the second the crates that it may
 /// depend on.
-fn table(document: &str) -> Arrows {
+fn table(document: &str) -> DependencyGraph {
     let section = document
         .lines()
         .skip_while(|line| *line != "## Crate dependencies")
@@ -96,7 +99,7 @@ fn quoted(cell: &str) -> BTreeSet<String> {
     cell.split('`').skip(1).step_by(2).map(str::to_owned).collect()
 }
 
-fn unlisted(listed: &Arrows, actual: &Arrows) -> Vec<String> {
+fn unlisted(listed: &DependencyGraph, actual: &DependencyGraph) -> Vec<String> {
     let mut violations = Vec::new();
     for (from, targets) in actual {
         let Some(allowed) = listed.get(from) else {
@@ -111,8 +114,8 @@ fn unlisted(listed: &Arrows, actual: &Arrows) -> Vec<String> {
             }
         }
     }
-    let gone = listed.keys().filter(|name| !actual.contains_key(*name));
-    violations.extend(gone.map(|name| format!("`{name}` has a row, but is no crate")));
+    let stale = listed.keys().filter(|name| !actual.contains_key(*name));
+    violations.extend(stale.map(|name| format!("`{name}` has a row, but is no crate")));
     violations
 }
 
@@ -127,7 +130,7 @@ fn metadata() -> Value {
 }
 
 /// Every dependency with a path, of any kind: normal, dev, build, for one platform, behind a feature.
-fn arrows(metadata: &Value) -> Arrows {
+fn workspace_graph(metadata: &Value) -> DependencyGraph {
     let packages = metadata["packages"].as_array().expect("cargo metadata lists packages");
     packages
         .iter()
@@ -145,8 +148,8 @@ fn name_of(value: &Value) -> String {
 
 /// Maps each package in a lock file to its dependencies. The file covers every feature and platform, so the check errs
 /// on the safe side.
-fn locked(lock: &str) -> Arrows {
-    let mut packages = Arrows::new();
+fn locked(lock: &str) -> DependencyGraph {
+    let mut packages = DependencyGraph::new();
     for package in lock.split("[[package]]").skip(1) {
         let name = package.lines().find_map(|line| line.strip_prefix("name = ")).expect("a locked package has a name");
         let dependencies = package.lines().filter_map(|line| line.trim_start().strip_prefix('"'));
@@ -156,19 +159,19 @@ fn locked(lock: &str) -> Arrows {
     packages
 }
 
-fn forbidden_below(from: &str, forbidden: &[&str], packages: &Arrows) -> Vec<String> {
-    let mut ways = vec![vec![from.to_owned()]];
+fn forbidden_below(from: &str, forbidden: &[&str], packages: &DependencyGraph) -> Vec<String> {
+    let mut chains = vec![vec![from.to_owned()]];
     let mut seen = BTreeSet::from([from.to_owned()]);
     let mut violations = Vec::new();
-    while let Some(way) = ways.pop() {
-        let last = way.last().expect("a way starts somewhere");
+    while let Some(chain) = chains.pop() {
+        let last = chain.last().expect("a way starts somewhere");
         if forbidden.contains(&last.as_str()) {
-            violations.push(way.join(" -> "));
+            violations.push(chain.join(" -> "));
             continue;
         }
         for next in packages.get(last).into_iter().flatten() {
             if seen.insert(next.clone()) {
-                ways.push([way.clone(), vec![next.clone()]].concat());
+                chains.push([chain.clone(), vec![next.clone()]].concat());
             }
         }
     }

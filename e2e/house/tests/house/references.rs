@@ -9,7 +9,7 @@ const PRIVATE_ROOTS: [&str; 5] = ["work", "root", "home", "Users", "tmp"];
 const PAPERS: [&str; 5] = ["DESIGN", "FACTS", "STYLE", "LOCAL", "PROTOCOL"];
 
 #[test]
-fn no_file_speaks_of_somebodys_machine() {
+fn no_file_has_a_machine_specific_path() {
     let files = tree::text_files();
     let violations: Vec<_> = files.iter().flat_map(|file| private_paths(&file.path, &file.text)).collect();
     tree::assert_none("a path that exists on one machine only", &violations);
