@@ -24,11 +24,11 @@ pub struct Cluster {
 /// A port-forward. It stops on drop, and may stop when a connection is reset.
 pub struct Forward {
     pub address: SocketAddr,
-    _kubectl: Followed,
+    _kubectl: Streaming,
 }
 
 /// A process that is killed on drop, and the lines of its standard output.
-type Followed = (Child, Lines<BufReader<ChildStdout>>);
+type Streaming = (Child, Lines<BufReader<ChildStdout>>);
 
 /// Shuts the nodes down on drop, even if a test fails.
 struct Nodes;
@@ -62,7 +62,7 @@ impl Cluster {
     ///
     /// # Errors
     /// If no kubeconfig can be written.
-    pub async fn within(&self, namespace: &str) -> anyhow::Result<Self> {
+    pub async fn in_namespace(&self, namespace: &str) -> anyhow::Result<Self> {
         Self::of(Arc::clone(&self.nodes), namespace).await
     }
 
@@ -83,7 +83,7 @@ impl Cluster {
     ///
     /// # Errors
     /// If `kubectl` fails.
-    pub async fn ask(&self, pod: &str, path: &str) -> anyhow::Result<String> {
+    pub async fn http_get(&self, pod: &str, path: &str) -> anyhow::Result<String> {
         self.kubectl(&format!("get --raw /api/v1/namespaces/{}/pods/{pod}/proxy{path}", self.namespace)).await
     }
 
@@ -142,7 +142,7 @@ impl Cluster {
     ///
     /// # Errors
     /// If a command fails, or does not print what the page shows.
-    pub async fn follow_page(&self, page: &str) -> anyhow::Result<String> {
+    pub async fn run_page(&self, page: &str) -> anyhow::Result<String> {
         let runner = root().join("e2e/manual/run_page.py").display().to_string();
         run(self.command(&runner, &format!("--namespace {} {page}", self.namespace)), page, "").await
     }
@@ -152,7 +152,7 @@ impl Cluster {
     /// # Errors
     /// If it prints no URL.
     pub async fn chatctl_forward(&self, line: &str) -> anyhow::Result<(Forward, String)> {
-        let (child, mut lines) = follow(self.chatctl_command(line)?, line)?;
+        let (child, mut lines) = spawn_streaming(self.chatctl_command(line)?, line)?;
         let url = lines.next_line().await?.with_context(|| format!("`{line}` has exited"))?;
         let address =
             url.split('/').find_map(|part| part.parse().ok()).with_context(|| format!("no address: {url}"))?;
@@ -163,14 +163,14 @@ impl Cluster {
     ///
     /// # Errors
     /// If it exits before that.
-    pub async fn chatctl_repeats(&self, line: &str, words: &str) -> anyhow::Result<String> {
-        let (_child, mut lines) = follow(self.chatctl_command(line)?, line)?;
-        let mut said = String::new();
-        while said.matches(words).count() < 2 {
-            said += &lines.next_line().await?.with_context(|| format!("`{line}` has ended: {said}"))?;
-            said.push('\n');
+    pub async fn chatctl_until_repeated(&self, line: &str, words: &str) -> anyhow::Result<String> {
+        let (_child, mut lines) = spawn_streaming(self.chatctl_command(line)?, line)?;
+        let mut output = String::new();
+        while output.matches(words).count() < 2 {
+            output += &lines.next_line().await?.with_context(|| format!("`{line}` has ended: {output}"))?;
+            output.push('\n');
         }
-        Ok(said)
+        Ok(output)
     }
 
     /// Forwards a loopback port to a pod's client port through the API server.
@@ -187,10 +187,10 @@ impl Cluster {
     /// If `kubectl port-forward` prints no address.
     pub async fn forward_port(&self, pod: &str, port: u16) -> anyhow::Result<Forward> {
         let line = format!("port-forward --address=127.0.0.1 {pod} :{port}");
-        let (child, mut lines) = follow(self.command("kubectl", &line), &line)?;
-        let said = lines.next_line().await?.with_context(|| format!("`{line}` has ended"))?;
-        let address = said.split(' ').find_map(|word| word.parse().ok());
-        Ok(Forward { address: address.with_context(|| format!("no address: {said}"))?, _kubectl: (child, lines) })
+        let (child, mut lines) = spawn_streaming(self.command("kubectl", &line), &line)?;
+        let output = lines.next_line().await?.with_context(|| format!("`{line}` has ended"))?;
+        let address = output.split(' ').find_map(|word| word.parse().ok());
+        Ok(Forward { address: address.with_context(|| format!("no address: {output}"))?, _kubectl: (child, lines) })
     }
 
     fn chatctl_command(&self, line: &str) -> anyhow::Result<Command> {
@@ -218,8 +218,8 @@ impl Cluster {
             "logs -l app.kubernetes.io/name=chatcells-operator --tail=60 --prefix",
             "logs -l app.kubernetes.io/name=chatcells --tail=15 --prefix",
         ] {
-            let said = self.kubectl(line).await.unwrap_or_else(|error| format!("{error:#}"));
-            eprintln!("$ kubectl {line}\n{said}");
+            let output = self.kubectl(line).await.unwrap_or_else(|error| format!("{error:#}"));
+            eprintln!("$ kubectl {line}\n{output}");
         }
     }
 }
@@ -227,9 +227,9 @@ impl Cluster {
 impl Drop for Nodes {
     fn drop(&mut self) {
         let provider = provider();
-        let ended = Blocking::new(&provider).arg("down").status();
-        if !ended.as_ref().is_ok_and(std::process::ExitStatus::success) {
-            eprintln!("failed to take the cluster down: {ended:?}; try `{} down`", provider.display());
+        let status = Blocking::new(&provider).arg("down").status();
+        if !status.as_ref().is_ok_and(std::process::ExitStatus::success) {
+            eprintln!("failed to take the cluster down: {status:?}; try `{} down`", provider.display());
         }
     }
 }
@@ -273,7 +273,7 @@ async fn script(verb: &str, arguments: &[&str]) -> anyhow::Result<String> {
     run(command, &format!("{} {verb}", provider().display()), "").await
 }
 
-fn follow(mut command: Command, line: &str) -> anyhow::Result<Followed> {
+fn spawn_streaming(mut command: Command, line: &str) -> anyhow::Result<Streaming> {
     command.stdout(Stdio::piped()).kill_on_drop(true);
     let mut child = command.spawn().with_context(|| format!("failed to run `{line}`"))?;
     let lines = BufReader::new(child.stdout.take().context("it has a standard output")?).lines();
@@ -287,8 +287,12 @@ pub(crate) async fn run(mut command: Command, line: &str, input: &str) -> anyhow
     stdin.write_all(input.as_bytes()).await?;
     drop(stdin);
     let output = child.wait_with_output().await?;
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
-    ensure!(output.status.success(), "`{line}` failed: {}", if said.is_empty() { &printed } else { &said[..] }.trim());
+    ensure!(
+        output.status.success(),
+        "`{line}` failed: {}",
+        if stderr.is_empty() { &printed } else { &stderr[..] }.trim()
+    );
     Ok(printed)
 }

@@ -103,7 +103,7 @@ impl<'a> ExternalMetric<'a> {
     ///
     /// # Errors
     /// If `kubectl` fails.
-    pub async fn end(self) -> anyhow::Result<()> {
+    pub async fn delete(self) -> anyhow::Result<()> {
         self.0.kubectl(&format!("delete horizontalpodautoscaler/demo crd/{NAME}.{GROUP}")).await.map(drop)
     }
 }

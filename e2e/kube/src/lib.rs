@@ -5,15 +5,15 @@ mod cluster;
 mod external_metric;
 mod images;
 mod load;
+mod output;
 mod s3;
-mod story;
 mod traefik;
 mod wait;
 
 pub use cluster::{Cluster, Forward, binaries, is_kind, root};
 pub use external_metric::ExternalMetric;
 pub use load::{Load, Outcome};
+pub use output::{report, report_time, scenario};
 pub use s3::S3;
-pub use story::{scenario, tell, tell_time};
 pub use traefik::Traefik;
 pub use wait::until;

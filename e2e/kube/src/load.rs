@@ -7,7 +7,7 @@ use anyhow::{Context, ensure};
 use e2e_load::measure::{Gap, StallProbe, longest_without_stalls, stalled_ms};
 use serde_json::{Value, json};
 
-use crate::{Cluster, tell, until};
+use crate::{Cluster, report, until};
 
 /// The timeout for deliveries in flight and for reading the histories.
 const TAIL_MAX: Duration = Duration::from_secs(90);
@@ -16,7 +16,7 @@ const TAIL_MAX: Duration = Duration::from_secs(90);
 const SECONDS_MAX: u64 = 900;
 
 /// Periods without any ack are reported from this length on, so that they can be compared with the cluster's events.
-const GAP_TOLD_MS: u64 = 500;
+const GAP_REPORTED_MS: u64 = 500;
 
 /// A running or finished load.
 pub struct Load<'a> {
@@ -39,7 +39,7 @@ pub struct Outcome {
     pub stalled: Duration,
     pub failed_connects: u64,
     /// The longest time from the end of a device's session to its next session.
-    pub longest_return: Duration,
+    pub longest_reconnect: Duration,
 }
 
 impl<'a> Load<'a> {
@@ -67,7 +67,7 @@ impl<'a> Load<'a> {
     /// # Errors
     /// If the pod does not start.
     pub async fn through(cluster: &'a Cluster, chat: &str, name: &str, address: &str) -> anyhow::Result<Self> {
-        let name = unused(name);
+        let name = unique_name(name);
         let pod = format!("load-{name}");
         let arguments = format!(
             "chat --run {name} --url {address} --token-key /keys/token-key --pairs 10 --both --rate 200 --seconds {SECONDS_MAX} --json"
@@ -113,7 +113,7 @@ impl<'a> Load<'a> {
     ///
     /// # Errors
     /// If a guarantee was violated. The error includes the checker's findings.
-    pub async fn end(self) -> anyhow::Result<Outcome> {
+    pub async fn finish(self) -> anyhow::Result<Outcome> {
         self.cluster.control("container-kill", &[self.cluster.namespace(), &self.pod, "load", "SIGINT"]).await?;
         let get = format!("pod {}", self.pod);
         until(&format!("{} has ended", self.pod), TAIL_MAX, async || {
@@ -130,7 +130,7 @@ impl<'a> Load<'a> {
         let gaps: Vec<Gap> = serde_json::from_value(summary["gaps"].clone()).context("the result has no gaps")?;
         let waits: Vec<Gap> =
             serde_json::from_value(summary["long_waits"].clone()).context("the result has no waits")?;
-        let stalls = self.probe.end()?;
+        let stalls = self.probe.finish()?;
         let (errors, total) = (&summary["errors"], &summary["total"]);
         let outcome = Outcome {
             acked: total["acked"].as_u64().unwrap_or_default(),
@@ -139,13 +139,13 @@ impl<'a> Load<'a> {
             sender_gap: milliseconds(&summary["sender_gap_max_ms"]),
             stalled: Duration::from_millis(waits.iter().map(|wait| stalled_ms(*wait, &stalls)).max().unwrap_or(0)),
             failed_connects: total["connect_failures"].as_u64().unwrap_or_default(),
-            longest_return: milliseconds(&summary["lost_to_live"]["max_ms"]),
+            longest_reconnect: milliseconds(&summary["lost_to_live"]["max_ms"]),
         };
-        tell(format!("{}: {outcome:?}, errors {errors}, {} silent", self.pod, total["timeouts"]));
+        report(format!("{}: {outcome:?}, errors {errors}, {} silent", self.pod, total["timeouts"]));
         for (who, gaps) in [("all", &gaps), ("some", &waits)] {
-            for gap in gaps.iter().filter(|gap| gap.length_ms >= GAP_TOLD_MS) {
+            for gap in gaps.iter().filter(|gap| gap.length_ms >= GAP_REPORTED_MS) {
                 let stalled = stalled_ms(*gap, &stalls);
-                tell(format!("{}: {who} waited, {gap:?}; the machine stood still for {stalled} ms of it", self.pod));
+                report(format!("{}: {who} waited, {gap:?}; the machine stood still for {stalled} ms of it", self.pod));
             }
         }
         ensure!(outcome.acked > 0, "{} sent nothing", self.pod);
@@ -164,7 +164,7 @@ fn summary(logs: &str) -> Option<Value> {
 
 /// The name, with a number appended if an earlier load used it. Users are named after their load, and scenarios rely on
 /// the ranges that they fall into.
-fn unused(name: &str) -> String {
+fn unique_name(name: &str) -> String {
     static USED: Mutex<Vec<String>> = Mutex::new(Vec::new());
     let mut used = USED.lock().expect("no panic happens under this lock");
     used.push(name.to_owned());

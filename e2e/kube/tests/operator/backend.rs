@@ -10,8 +10,8 @@ use tempfile::NamedTempFile;
 use tokio::process::Command;
 
 use crate::refusals::chat_cluster;
-use crate::runbook::get_rid_of;
-use crate::{HEAL_LIMIT, wish_of};
+use crate::runbook::delete_cluster;
+use crate::{HEAL_LIMIT, patch_spec_of};
 
 const CHAT: &str = "shop";
 
@@ -60,10 +60,10 @@ pub(crate) async fn through_the_server_api(cluster: &Cluster) -> anyhow::Result<
     })
     .await?;
 
-    wish_of(cluster, CHAT, r#"{"api":null}"#).await?;
+    patch_spec_of(cluster, CHAT, r#"{"api":null}"#).await?;
     cluster.kubectl(&format!("wait service/{CHAT}-api --for=delete --timeout=60s")).await?;
     cluster.kubectl("delete secret api-tls shop-signing").await?;
-    get_rid_of(cluster, CHAT).await
+    delete_cluster(cluster, CHAT).await
 }
 
 impl Backend<'_> {

@@ -5,16 +5,16 @@ use std::process::Command;
 
 use crate::install::PREVIOUS_CHART;
 
-const USUAL: &str = "chatcells charts/chatcells -n chat";
-const FOR_ALL: &str = "chatcells charts/chatcells -n chat --set allNamespaces=true,secretNamespaces={team},replicas=1,imagePullSecrets[0].name=registry";
+const DEFAULT: &str = "chatcells charts/chatcells -n chat";
+const ALL_NAMESPACES: &str = "chatcells charts/chatcells -n chat --set allNamespaces=true,secretNamespaces={team},replicas=1,imagePullSecrets[0].name=registry";
 const CUSTOMISED: &str =
     "chatcells charts/chatcells -n chat -f e2e/kube/tests/operator/golden/values.yaml -s templates/operator.yaml";
 
 #[test]
-fn the_chart_renders_what_is_written_down() {
+fn the_chart_matches_the_golden_files() {
     for (file, written, line) in [
-        ("one-namespace.yaml", include_str!("golden/one-namespace.yaml"), USUAL),
-        ("all-namespaces.yaml", include_str!("golden/all-namespaces.yaml"), FOR_ALL),
+        ("one-namespace.yaml", include_str!("golden/one-namespace.yaml"), DEFAULT),
+        ("all-namespaces.yaml", include_str!("golden/all-namespaces.yaml"), ALL_NAMESPACES),
         ("customised.yaml", include_str!("golden/customised.yaml"), CUSTOMISED),
     ] {
         let rendered = template(line).unwrap();
@@ -36,7 +36,7 @@ fn the_overrides_rename_every_object_and_every_reference() {
 fn kubernetes_1_30_is_the_oldest_that_is_accepted() {
     for (version, is_accepted) in [("1.29.9", false), ("1.30.0", true), ("v1.30.2-eks-1", true), ("v1.31.1+k3s1", true)]
     {
-        assert_eq!(template(&format!("{USUAL} --kube-version {version}")).is_ok(), is_accepted, "{version}");
+        assert_eq!(template(&format!("{DEFAULT} --kube-version {version}")).is_ok(), is_accepted, "{version}");
     }
 }
 
@@ -50,7 +50,7 @@ fn an_unusable_value_is_refused_by_name() {
         ("tracing.endpoint=collector:4317", "endpoint"),
         ("tracing.sampleRatio=1.5", "sampleRatio"),
     ] {
-        let refusal = template(&format!("{USUAL} --set {value}")).unwrap_err();
+        let refusal = template(&format!("{DEFAULT} --set {value}")).unwrap_err();
         assert!(refusal.contains(name), "{value}: {refusal}");
     }
 }

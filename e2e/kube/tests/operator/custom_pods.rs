@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use crate::HEAL_LIMIT;
 use crate::refusals::{chat_cluster, refusal};
-use crate::runbook::{get_rid_of, says_of};
+use crate::runbook::{delete_cluster, wait_condition_of};
 
 const CHAT: &str = "custom";
 
@@ -19,7 +19,7 @@ const USER: u32 = 1_000_680_000;
 /// A rolling update that is not paused takes the next pod within this time.
 const PAUSED_FOR: Duration = Duration::from_secs(6);
 
-pub(crate) async fn by_a_template(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn pod_template(cluster: &Cluster) -> anyhow::Result<()> {
     let mut spec = json!({
         "resources": { "requests": { "cpu": 0.05, "memory": "0.25Gi" }, "limits": { "cpu": 2, "memory": "400M" } },
         "storage": { "size": "1G", "annotations": { "example.com/first": "1" } },
@@ -31,7 +31,7 @@ pub(crate) async fn by_a_template(cluster: &Cluster) -> anyhow::Result<()> {
             json!({ "requests": { "cpu": "50m", "memory": "256Mi" }, "limits": { "cpu": "2", "memory": "400M" } });
         ensure!(*resources == expected, "unexpected resources: {resources}");
     }
-    claims_change_without_a_restart(cluster, &mut spec).await?;
+    pvcs_change_without_a_restart(cluster, &mut spec).await?;
 
     let load = Load::on(cluster, CHAT, "custom").await?;
     let customized = template_is_rolled_out(cluster, spec.clone()).await?;
@@ -42,12 +42,12 @@ pub(crate) async fn by_a_template(cluster: &Cluster) -> anyhow::Result<()> {
         let is_plain = pod["spec"]["containers"][1].is_null() && pod["spec"]["securityContext"]["runAsUser"] == 65532;
         ensure!(is_plain, "a pod is still customized: {}", pod["spec"]);
     }
-    load.end().await?;
+    load.finish().await?;
     cluster.kubectl("delete priorityclass custom-chat").await?;
-    get_rid_of(cluster, CHAT).await
+    delete_cluster(cluster, CHAT).await
 }
 
-async fn claims_change_without_a_restart(cluster: &Cluster, spec: &mut Value) -> anyhow::Result<()> {
+async fn pvcs_change_without_a_restart(cluster: &Cluster, spec: &mut Value) -> anyhow::Result<()> {
     let uids = format!("get pods -l chatcells.dev/cluster={CHAT} -o jsonpath={{.items[*].metadata.uid}}");
     let before = cluster.kubectl(&uids).await?;
     spec["storage"] = json!({ "size": 2_000_000_000, "annotations": { "example.com/second": "2" } });
@@ -96,7 +96,7 @@ async fn template_is_rolled_out(cluster: &Cluster, mut spec: Value) -> anyhow::R
 async fn typo_is_refused(cluster: &Cluster, mut spec: Value) -> anyhow::Result<()> {
     spec["podTemplate"]["spec"]["priorityClasName"] = json!("custom-chat");
     apply(cluster, &spec).await?;
-    let message = says_of(cluster, CHAT, "Blocked", "InvalidSpec").await?;
+    let message = wait_condition_of(cluster, CHAT, "Blocked", "InvalidSpec").await?;
     ensure!(message.contains("spec.podTemplate.spec.priorityClasName"), "the typo is not named: {message}");
     Ok(())
 }
@@ -104,13 +104,13 @@ async fn typo_is_refused(cluster: &Cluster, mut spec: Value) -> anyhow::Result<(
 async fn failing_sidecar_costs_one_pod(cluster: &Cluster, mut spec: Value) -> anyhow::Result<()> {
     spec["podTemplate"]["spec"]["containers"][0] = shell("broken", "exit 1");
     apply(cluster, &spec).await?;
-    let message = says_of(cluster, CHAT, "Degraded", "SidecarFailing").await?;
+    let message = wait_condition_of(cluster, CHAT, "Degraded", "SidecarFailing").await?;
     ensure!(message.contains("container broken"), "the sidecar is not named: {message}");
     sleep(PAUSED_FOR).await;
     let pods = list(cluster, "pods").await?;
     let broken = pods.iter().filter(|pod| pod["spec"]["containers"][1]["name"] == "broken").count();
     ensure!(broken == 1, "the rolling update gave the failing sidecar to {broken} pods");
-    says_of(cluster, CHAT, "Available", "Serving").await.map(drop)
+    wait_condition_of(cluster, CHAT, "Available", "Serving").await.map(drop)
 }
 
 /// A container that meets the `restricted` Pod Security Standard.

@@ -4,11 +4,11 @@ use anyhow::{Context, ensure};
 use e2e_conformance::Client;
 use e2e_kube::Cluster;
 
-use crate::secured::write;
+use crate::tls_and_keys::write;
 
-pub(crate) async fn by_the_quick_start(cluster: &Cluster) -> anyhow::Result<()> {
-    let cluster = cluster.within("quick-start").await?;
-    let printed = cluster.follow_page("docs/quickstart-kubernetes.md").await?;
+pub(crate) async fn quick_start(cluster: &Cluster) -> anyhow::Result<()> {
+    let cluster = cluster.in_namespace("quick-start").await?;
+    let printed = cluster.run_page("docs/quickstart-kubernetes.md").await?;
     ensure!(printed.contains("kubectl chat open bob -n quick-start"), "the chart's notes lead nowhere:\n{printed}");
     Ok(())
 }
@@ -20,8 +20,8 @@ pub(crate) async fn through_the_plugin(cluster: &Cluster) -> anyhow::Result<()> 
     let bob_token = cluster.kubectl("chat token bob --ttl 5m").await?;
     let (mut alice, mut bob) = (Client::connect(forward.address).await?, Client::connect(forward.address).await?);
     for (client, user, token) in [(&mut alice, "alice", alice_token), (&mut bob, "bob", bob_token.trim())] {
-        let answer = client.greet(token, "phone").await?;
-        ensure!(answer["t"] == "welcome" && answer["user"] == user, "{user} is answered {answer}");
+        let response = client.hello(token, "phone").await?;
+        ensure!(response["t"] == "welcome" && response["user"] == user, "{user} is answered {response}");
         client.expect_that(|frame| frame["t"] == "live").await?;
     }
     write(&mut alice, &mut bob, 1).await

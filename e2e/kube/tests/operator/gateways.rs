@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context, ensure};
-use e2e_kube::{Cluster, ExternalMetric, Load, tell, until};
+use e2e_kube::{Cluster, ExternalMetric, Load, report, until};
 use serde_json::{Value, json};
 
-use crate::{HEAL_LIMIT, settles, wish};
+use crate::{HEAL_LIMIT, patch_spec, wait_settled};
 
 const GATEWAYS: &str = "chatcells.dev/cluster=demo,chatcells.dev/gateway";
 const REPLICAS: &str = "chatcells.dev/cluster=demo,chatcells.dev/cell";
@@ -16,10 +16,13 @@ const IMAGES: [&str; 2] =
     [concat!("docker.io/chatcells/cell:", env!("CARGO_PKG_VERSION")), "docker.io/chatcells/cell:next"];
 
 pub(crate) async fn behind_the_service(cluster: &Cluster) -> anyhow::Result<()> {
-    let replicas = of_pods(cluster, REPLICAS, "metadata.uid").await?;
-    wish(cluster, r#"{"gateway":{"replicas":2,"resources":{"cpu":"50m","memory":"256Mi"}}}"#).await?;
+    let replicas = pod_fields(cluster, REPLICAS, "metadata.uid").await?;
+    patch_spec(cluster, r#"{"gateway":{"replicas":2,"resources":{"cpu":"50m","memory":"256Mi"}}}"#).await?;
     gateways_serve(cluster, 2).await?;
-    ensure!(of_pods(cluster, REPLICAS, "metadata.uid").await? == replicas, "switching gateways on restarted a replica");
+    ensure!(
+        pod_fields(cluster, REPLICAS, "metadata.uid").await? == replicas,
+        "switching gateways on restarted a replica"
+    );
 
     let load = Load::start(cluster, "gateways").await?;
     let (at_gateways, at_replicas) = (connections(cluster, GATEWAYS).await?, connections(cluster, REPLICAS).await?);
@@ -28,20 +31,20 @@ pub(crate) async fn behind_the_service(cluster: &Cluster) -> anyhow::Result<()> 
     scaled_by_an_autoscaler(cluster).await.context("with an autoscaler")?;
     rolled_with_the_image(cluster).await.context("with another image")?;
 
-    wish(cluster, r#"{"gateway":{"replicas":1}}"#).await?;
+    patch_spec(cluster, r#"{"gateway":{"replicas":1}}"#).await?;
     gateways_serve(cluster, 1).await.context("a change of spec.gateway.replicas overrides the autoscaler's number")?;
 
-    wish(cluster, r#"{"gateway":null}"#).await?;
+    patch_spec(cluster, r#"{"gateway":null}"#).await?;
     until("nothing is left of the gateways", HEAL_LIMIT, async || {
         let left = cluster.kubectl(&format!("get deployments,pods,services,pdb -l {GATEWAYS} -o name")).await?;
         ensure!(left.is_empty(), "there are still {left}");
         Ok(true)
     })
     .await?;
-    settles(cluster).await?;
+    wait_settled(cluster).await?;
     service_selects(cluster, REPLICAS).await?;
-    let outcome = load.end().await?;
-    tell(format!("the longest reconnect took {:?}", outcome.longest_return));
+    let outcome = load.finish().await?;
+    report(format!("the longest reconnect took {:?}", outcome.longest_reconnect));
     let failed = cluster.kubectl("get events --field-selector=reason=FailedPreStopHook").await?;
     ensure!(!failed.contains("demo-gateway"), "a gateway was not drained: {failed}");
     Ok(())
@@ -54,16 +57,16 @@ async fn scaled_by_an_autoscaler(cluster: &Cluster) -> anyhow::Result<()> {
     until("the autoscaler adds a gateway", HEAL_LIMIT, async || Ok(metric.scale_after(DEPLOYMENT, 2).await? == 3))
         .await?;
     // Without the autoscaler, nothing would correct an operator that scales the Deployment back.
-    metric.end().await?;
+    metric.delete().await?;
     gateways_serve(cluster, 3).await
 }
 
 async fn rolled_with_the_image(cluster: &Cluster) -> anyhow::Result<()> {
-    let current = of_pods(cluster, GATEWAYS, "spec.containers[0].image").await?;
+    let current = pod_fields(cluster, GATEWAYS, "spec.containers[0].image").await?;
     let next = IMAGES.into_iter().find(|image| !current.contains(*image)).context("the gateways have both images")?;
-    wish(cluster, &json!({ "image": next }).to_string()).await?;
+    patch_spec(cluster, &json!({ "image": next }).to_string()).await?;
     until("all replicas and gateways run the other image", HEAL_LIMIT * 2, async || {
-        let images = of_pods(cluster, "chatcells.dev/cluster=demo", "spec.containers[0].image").await?;
+        let images = pod_fields(cluster, "chatcells.dev/cluster=demo", "spec.containers[0].image").await?;
         ensure!(images.iter().eq([next]), "the pods have {images:?}");
         Ok(true)
     })
@@ -86,7 +89,7 @@ async fn gateways_serve(cluster: &Cluster, count: usize) -> anyhow::Result<()> {
         Ok(true)
     })
     .await?;
-    settles(cluster).await?;
+    wait_settled(cluster).await?;
     service_selects(cluster, GATEWAYS).await
 }
 
@@ -97,7 +100,7 @@ async fn service_selects(cluster: &Cluster, pods: &str) -> anyhow::Result<()> {
         let ready = endpoints.filter(|endpoint| endpoint["conditions"]["ready"] == true);
         let selected: BTreeSet<String> =
             ready.filter_map(|endpoint| Some(endpoint["targetRef"]["name"].as_str()?.to_owned())).collect();
-        let expected = of_pods(cluster, pods, "metadata.name").await?;
+        let expected = pod_fields(cluster, pods, "metadata.name").await?;
         ensure!(selected == expected, "the ready endpoints are {selected:?}, not {expected:?}");
         Ok(true)
     })
@@ -108,15 +111,15 @@ async fn service_selects(cluster: &Cluster, pods: &str) -> anyhow::Result<()> {
 /// The sum of the gauge `chatcells_connections` over these pods.
 async fn connections(cluster: &Cluster, pods: &str) -> anyhow::Result<f64> {
     let mut sum = 0.0;
-    for pod in of_pods(cluster, pods, "metadata.name").await? {
-        let metrics = cluster.ask(&format!("{pod}:9090"), "/metrics").await?;
+    for pod in pod_fields(cluster, pods, "metadata.name").await? {
+        let metrics = cluster.http_get(&format!("{pod}:9090"), "/metrics").await?;
         let series = metrics.lines().filter(|line| line.split(['{', ' ']).next() == Some("chatcells_connections"));
         sum += series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum::<f64>();
     }
     Ok(sum)
 }
 
-async fn of_pods(cluster: &Cluster, selector: &str, field: &str) -> anyhow::Result<BTreeSet<String>> {
+async fn pod_fields(cluster: &Cluster, selector: &str, field: &str) -> anyhow::Result<BTreeSet<String>> {
     let values = cluster.kubectl(&format!("get pods -l {selector} -o jsonpath={{.items[*].{field}}}")).await?;
     Ok(values.split_whitespace().map(str::to_owned).collect())
 }

@@ -4,7 +4,7 @@ use anyhow::ensure;
 use e2e_kube::{Cluster, ExternalMetric, Load, until};
 use serde_json::json;
 
-use crate::sizes::has_cells;
+use crate::scaling::wait_cells;
 use crate::{HEAL_LIMIT, leader};
 
 const CHAT: &str = "chatcluster/demo";
@@ -31,11 +31,11 @@ pub(crate) async fn adds_and_removes_a_cell(cluster: &Cluster) -> anyhow::Result
     metric.set("1").await?;
     let cells = metric.scale_after(CHAT, 1).await?;
     ensure!(cells == 2, "twice the target load of one cell gives {cells} cells");
-    has_cells(cluster, 2).await?;
+    wait_cells(cluster, 2).await?;
 
     metric.set("400m").await?;
     until("the autoscaler removes a cell", HEAL_LIMIT, async || Ok(metric.scale_after(CHAT, 2).await? == 1)).await?;
-    metric.end().await?;
-    has_cells(cluster, 1).await?;
-    load.end().await.map(drop)
+    metric.delete().await?;
+    wait_cells(cluster, 1).await?;
+    load.finish().await.map(drop)
 }

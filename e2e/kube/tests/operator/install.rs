@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load, tell_time};
+use e2e_kube::{Cluster, Load, report_time};
 use serde_json::json;
 use tokio::time::Instant;
 
 use crate::refusals::chat_cluster;
-use crate::{is_settled, settles};
+use crate::{is_settled, wait_settled};
 
 /// From `apply` to `Ready`, with the images on the nodes.
 const READY_MAX: Duration = Duration::from_secs(20);
@@ -22,7 +22,7 @@ pub(crate) const CURRENT_IMAGES: &str =
 
 /// Installs the previous chart, and upgrades it as `docs/operations/upgrades.md` describes.
 pub(crate) async fn the_operator(cluster: &Cluster) -> anyhow::Result<()> {
-    make_namespace(cluster).await?;
+    create_namespace(cluster).await?;
     cluster.helm(&format!("install chatcells {PREVIOUS_CHART} {CURRENT_IMAGES}")).await?;
     cluster.kubectl("apply --server-side --force-conflicts -f crds/generated/chatcells.yaml").await?;
     cluster.helm("upgrade chatcells charts/chatcells --reset-values --wait --timeout 60s").await?;
@@ -31,7 +31,7 @@ pub(crate) async fn the_operator(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// Another team's operator and chat, in a namespace of their own.
 pub(crate) async fn for_another_team(cluster: &Cluster) -> anyhow::Result<()> {
-    make_namespace(cluster).await?;
+    create_namespace(cluster).await?;
     cluster.helm("install chatcells charts/chatcells --set replicas=1").await?;
     // With the default of half a core per replica, the nodes have room for only one team.
     let chat = chat_cluster("demo", r#"{"resources":{"cpu":"50m"}}"#);
@@ -43,10 +43,10 @@ pub(crate) async fn for_another_team(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.helm(&format!("install team {} --wait --timeout 90s", chart.path().display())).await?;
     let chat = cluster.get("chatcluster demo").await?;
     ensure!(chat["status"]["cells"] == 1, "helm has not waited: {}", chat["status"]);
-    settles(cluster).await.map(drop)
+    wait_settled(cluster).await.map(drop)
 }
 
-pub(crate) async fn make_namespace(cluster: &Cluster) -> anyhow::Result<String> {
+pub(crate) async fn create_namespace(cluster: &Cluster) -> anyhow::Result<String> {
     let metadata =
         json!({ "name": cluster.namespace(), "labels": { "pod-security.kubernetes.io/enforce": "restricted" } });
     let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": metadata });
@@ -54,15 +54,15 @@ pub(crate) async fn make_namespace(cluster: &Cluster) -> anyhow::Result<String> 
 }
 
 /// Whether the operator has this RBAC permission.
-pub(crate) async fn may(cluster: &Cluster, what: &str) -> bool {
-    let asked = format!("auth can-i {what} --as=system:serviceaccount:{}:chatcells-operator", cluster.namespace());
-    cluster.kubectl(&asked).await.is_ok_and(|said| said.trim() == "yes")
+pub(crate) async fn can_i(cluster: &Cluster, what: &str) -> bool {
+    let line = format!("auth can-i {what} --as=system:serviceaccount:{}:chatcells-operator", cluster.namespace());
+    cluster.kubectl(&line).await.is_ok_and(|output| output.trim() == "yes")
 }
 
 /// The operator has the permissions that it needs, and no more.
-pub(crate) async fn few_rights(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn least_privilege(cluster: &Cluster) -> anyhow::Result<()> {
     for what in ["patch statefulsets.apps", "get secrets"] {
-        ensure!(may(cluster, what).await, "the operator may not {what}");
+        ensure!(can_i(cluster, what).await, "the operator may not {what}");
     }
     for what in [
         "list secrets",
@@ -73,7 +73,7 @@ pub(crate) async fn few_rights(cluster: &Cluster) -> anyhow::Result<()> {
         "delete chatclusters.chatcells.dev",
         "list nodes",
     ] {
-        ensure!(!may(cluster, what).await, "the operator may {what}");
+        ensure!(!can_i(cluster, what).await, "the operator may {what}");
     }
     Ok(())
 }
@@ -83,10 +83,10 @@ pub(crate) async fn a_small_cluster(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl("apply -f charts/chatcells/samples/small.yaml").await?;
     cluster.kubectl("wait --for=condition=Ready chatcluster/demo --timeout=60s").await?;
     let took = began.elapsed();
-    tell_time(took, "from apply to Ready");
+    report_time(took, "from apply to Ready");
     ensure!(took < READY_MAX, "it took {took:?} to be ready");
-    settles(cluster).await?;
-    Load::start(cluster, "first").await?.end().await?;
+    wait_settled(cluster).await?;
+    Load::start(cluster, "first").await?.finish().await?;
     ensure!(is_settled(cluster).await?, "a quiet cluster is as wished");
     Ok(())
 }

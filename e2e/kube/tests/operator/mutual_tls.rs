@@ -14,8 +14,8 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 
 use crate::refusals::{chat_cluster, refusal};
-use crate::runbook::get_rid_of;
-use crate::{HEAL_LIMIT, settles, wish, wish_of};
+use crate::runbook::delete_cluster;
+use crate::{HEAL_LIMIT, patch_spec, patch_spec_of, wait_settled};
 
 const PEER_PORT: u16 = 7000;
 const ADMIN_PORT: u16 = 7001;
@@ -24,16 +24,16 @@ const ADMIN_PORT: u16 = 7001;
 const REFUSAL_MAX: Duration = Duration::from_millis(1_800);
 
 pub(crate) async fn switched_and_rotated(cluster: &Cluster) -> anyhow::Result<()> {
-    reports(cluster, "demo", "Required", "TlsRequired").await?;
+    wait_tls_status(cluster, "demo", "Required", "TlsRequired").await?;
     let (load, before) = (Load::start(cluster, "tls").await?, processes(cluster).await?);
 
-    wish(cluster, r#"{"mutualTls":{"enabled":false}}"#).await?;
-    reports(cluster, "demo", "Disabled", "").await?;
+    patch_spec(cluster, r#"{"mutualTls":{"enabled":false}}"#).await?;
+    wait_tls_status(cluster, "demo", "Disabled", "").await?;
     ensure!(answers_plain_text(cluster).await?, "the admin port refuses plain text although TLS is off");
     refusal(cluster.kubectl("chat rotate ca").await, "does not use mutual TLS")?;
 
-    wish(cluster, r#"{"mutualTls":{"enabled":true}}"#).await?;
-    reports(cluster, "demo", "Required", "TlsRequired").await?;
+    patch_spec(cluster, r#"{"mutualTls":{"enabled":true}}"#).await?;
+    wait_tls_status(cluster, "demo", "Required", "TlsRequired").await?;
     ensure!(!answers_plain_text(cluster).await?, "the admin port answers plain text although TLS is required");
 
     for (target, replaced) in [("certificate", "demo-keys:peer-tls.crt"), ("ca", "demo-operator-ca:ca.crt")] {
@@ -43,10 +43,10 @@ pub(crate) async fn switched_and_rotated(cluster: &Cluster) -> anyhow::Result<()
         ensure!(entry(cluster, replaced).await? != old, "`{rotation}` has not replaced {replaced}");
         cluster.kubectl("chat users locate alice").await?;
     }
-    wish(cluster, r#"{"mutualTls":null}"#).await?;
-    settles(cluster).await?;
-    reports(cluster, "demo", "Required", "TlsRequired").await?;
-    ends_undisturbed(cluster, load, &before).await
+    patch_spec(cluster, r#"{"mutualTls":null}"#).await?;
+    wait_settled(cluster).await?;
+    wait_tls_status(cluster, "demo", "Required", "TlsRequired").await?;
+    finish_undisturbed(cluster, load, &before).await
 }
 
 pub(crate) async fn from_a_secret(cluster: &Cluster) -> anyhow::Result<()> {
@@ -54,8 +54,8 @@ pub(crate) async fn from_a_secret(cluster: &Cluster) -> anyhow::Result<()> {
     let [name, neighbor] = ["demo", "neighbor"].map(|chat| format!("peers.{chat}.{}.svc", cluster.namespace()));
     let (first, second) = (Ca::new("first")?, Ca::new("second")?);
 
-    wish(cluster, r#"{"mutualTls":{"secret":"issued"}}"#).await?;
-    reports(cluster, "demo", "Required", "TlsSecretUnusable").await?;
+    patch_spec(cluster, r#"{"mutualTls":{"secret":"issued"}}"#).await?;
+    wait_tls_status(cluster, "demo", "Required", "TlsSecretUnusable").await?;
     for ca in [&first, &second] {
         let working = entry(cluster, "demo-keys:peer-tls.crt").await?;
         ca.publish(cluster, &neighbor).await?;
@@ -66,7 +66,7 @@ pub(crate) async fn from_a_secret(cluster: &Cluster) -> anyhow::Result<()> {
         ensure!(entry(cluster, "demo-keys:peer-tls.crt").await? == working, "an unusable certificate was copied");
 
         ca.publish(cluster, &name).await?;
-        reports(cluster, "demo", "Required", "TlsRequired").await?;
+        wait_tls_status(cluster, "demo", "Required", "TlsRequired").await?;
         let (copy, original) =
             (entry(cluster, "demo-keys:peer-tls.crt").await?, entry(cluster, "issued:tls.crt").await?);
         ensure!(copy == original, "the certificate of the Secret is not in use");
@@ -84,11 +84,11 @@ pub(crate) async fn from_a_secret(cluster: &Cluster) -> anyhow::Result<()> {
         }
     }
 
-    wish(cluster, r#"{"mutualTls":null}"#).await?;
-    settles(cluster).await?;
-    reports(cluster, "demo", "Required", "TlsRequired").await?;
+    patch_spec(cluster, r#"{"mutualTls":null}"#).await?;
+    wait_settled(cluster).await?;
+    wait_tls_status(cluster, "demo", "Required", "TlsRequired").await?;
     cluster.kubectl("delete secret issued").await?;
-    ends_undisturbed(cluster, load, &before).await
+    finish_undisturbed(cluster, load, &before).await
 }
 
 /// A new cluster on the image of the previous release, an upgrade, and a rollback. TLS stays required throughout.
@@ -97,21 +97,21 @@ pub(crate) async fn with_the_previous_image(cluster: &Cluster) -> anyhow::Result
     cluster.load_old_images().await?;
     let spec = json!({ "image": old, "upgrade": { "finalize": "manual" }, "resources": { "cpu": "50m" } });
     cluster.kubectl_with("apply -f -", &chat_cluster("mixed", &spec.to_string())).await?;
-    runs(cluster, old).await?;
-    reports(cluster, "mixed", "Required", "TlsRequired").await?;
+    wait_ready_with_image(cluster, old).await?;
+    wait_tls_status(cluster, "mixed", "Required", "TlsRequired").await?;
     let load = Load::on(cluster, "mixed", "mixed").await?;
     for image in [new, old] {
-        wish_of(cluster, "mixed", &json!({ "image": image }).to_string()).await?;
+        patch_spec_of(cluster, "mixed", &json!({ "image": image }).to_string()).await?;
         tokio::select! {
-            rolled_out = runs(cluster, image) => rolled_out?,
+            rolled_out = wait_ready_with_image(cluster, image) => rolled_out?,
             mode = leaves_required(cluster) => bail!("mutual TLS was {} during the update to {image}", mode?),
         }
-        reports(cluster, "mixed", "Required", "TlsRequired").await?;
+        wait_tls_status(cluster, "mixed", "Required", "TlsRequired").await?;
         cluster.kubectl("chat -c mixed users locate alice").await?;
     }
-    let outcome = load.end().await?;
+    let outcome = load.finish().await?;
     ensure!(outcome.longest_gap < Duration::from_secs(3), "the cell stopped serving: {outcome:?}");
-    get_rid_of(cluster, "mixed").await
+    delete_cluster(cluster, "mixed").await
 }
 
 /// Returns the first mode of the cluster `mixed` that is not `Required`.
@@ -126,7 +126,7 @@ async fn leaves_required(cluster: &Cluster) -> anyhow::Result<Value> {
 }
 
 /// Waits until the cluster `mixed` is ready with this image.
-async fn runs(cluster: &Cluster, image: &str) -> anyhow::Result<()> {
+async fn wait_ready_with_image(cluster: &Cluster, image: &str) -> anyhow::Result<()> {
     let images = "get pods -l chatcells.dev/cluster=mixed -o jsonpath={.items[*].spec.containers[0].image}";
     until(&format!("mixed is ready with {image}"), HEAL_LIMIT, async || {
         let is_rolled_out = cluster.kubectl(images).await? == [image; 3].join(" ");
@@ -137,7 +137,7 @@ async fn runs(cluster: &Cluster, image: &str) -> anyhow::Result<()> {
 }
 
 /// Waits for this mode, and this reason of the condition. An empty reason stands for no condition.
-async fn reports(cluster: &Cluster, chat: &str, mode: &str, reason: &str) -> anyhow::Result<()> {
+async fn wait_tls_status(cluster: &Cluster, chat: &str, mode: &str, reason: &str) -> anyhow::Result<()> {
     until(&format!("mutual TLS is {mode} {reason}"), HEAL_LIMIT, async || {
         let chat = cluster.get(&format!("chatcluster {chat}")).await?;
         let (status, condition) = (&chat["status"]["mutualTls"], condition(&chat));
@@ -166,8 +166,8 @@ async fn processes(cluster: &Cluster) -> anyhow::Result<String> {
     cluster.kubectl(&format!("get pods -l chatcells.dev/cluster=demo -o jsonpath={fields}")).await
 }
 
-async fn ends_undisturbed(cluster: &Cluster, load: Load<'_>, before: &str) -> anyhow::Result<()> {
-    let (outcome, after) = (load.end().await?, processes(cluster).await?);
+async fn finish_undisturbed(cluster: &Cluster, load: Load<'_>, before: &str) -> anyhow::Result<()> {
+    let (outcome, after) = (load.finish().await?, processes(cluster).await?);
     ensure!(after == before, "pods restarted: `{before}` became `{after}`");
     ensure!(outcome.refused == 0 && outcome.failed_connects == 0, "calls were refused: {outcome:?}");
     Ok(())

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load, Traefik, is_kind, tell, until};
+use e2e_kube::{Cluster, Load, Traefik, is_kind, report, until};
 use serde_json::{Value, json};
 
-use crate::{HEAL_LIMIT, settles, wish};
+use crate::{HEAL_LIMIT, patch_spec, wait_settled};
 
 /// For a change that restarts nothing.
 const APPLY_LIMIT: Duration = Duration::from_secs(30);
@@ -33,9 +33,9 @@ pub(crate) async fn service_settings(cluster: &Cluster) -> anyhow::Result<()> {
     }
     let ports = &service["ports"];
     ensure!(ports[0]["port"] == 80 && ports[0]["appProtocol"] == "http" && ports[1].is_null(), "{ports}");
-    Load::start(cluster, "port").await?.end().await?;
+    Load::start(cluster, "port").await?.finish().await?;
 
-    wish(cluster, r#"{"gateway":{"loadBalancerClass":"example.com/other"}}"#).await?;
+    patch_spec(cluster, r#"{"gateway":{"loadBalancerClass":"example.com/other"}}"#).await?;
     await_message(cluster, "Ready", "Failing", "loadBalancerClass").await?;
 
     change(cluster, json!({ "gateway": null })).await?;
@@ -71,20 +71,20 @@ pub(crate) async fn policy_settings(cluster: &Cluster) -> anyhow::Result<()> {
 /// Clients chat through an HTTPRoute and through an Ingress, which the operator creates, updates and deletes.
 pub(crate) async fn through_traefik(cluster: &Cluster) -> anyhow::Result<()> {
     if is_kind() {
-        tell("skipped: Traefik needs the bridge of cluster.sh");
+        report("skipped: Traefik needs the bridge of cluster.sh");
         return Ok(());
     }
     let route = json!({ "parentRefs": [{ "name": Traefik::GATEWAY }], "requestTimeout": "0s" });
-    wish(cluster, &json!({ "gateway": { "port": 80, "httpRoute": route } }).to_string()).await?;
+    patch_spec(cluster, &json!({ "gateway": { "port": 80, "httpRoute": route } }).to_string()).await?;
     await_message(cluster, "Blocked", "RouteUnavailable", "Install the Gateway API CRDs").await?;
     let port = cluster.get("service demo").await?["spec"]["ports"][0]["port"].take();
     ensure!(port == 80, "the missing CRDs have held up the Service, whose port is {port}");
 
     let traefik = Traefik::start(cluster).await?;
     let address = Traefik::address().to_string();
-    settles(cluster).await?;
+    wait_settled(cluster).await?;
     traefik.await_status("http://any.test/readyz", 200).await?;
-    Load::through(cluster, "demo", "route", &address).await?.end().await?;
+    Load::through(cluster, "demo", "route", &address).await?.finish().await?;
     change(cluster, json!({ "gateway": { "httpRoute": { "hostnames": ["chat.test"] } } })).await?;
     traefik.await_status("http://any.test/readyz", 404).await?;
     traefik.await_status("http://chat.test/readyz", 200).await?;
@@ -95,8 +95,8 @@ pub(crate) async fn through_traefik(cluster: &Cluster) -> anyhow::Result<()> {
     traefik.await_status("http://any.test/readyz", 200).await?;
     let load = Load::through(cluster, "demo", "ingress", &address).await?;
     cluster.kubectl(&format!("delete pod {}", crate::leader(cluster).await?)).await?;
-    settles(cluster).await?;
-    load.end().await?;
+    wait_settled(cluster).await?;
+    load.finish().await?;
 
     traefik.create_certificate("public-tls", "chat.test").await?;
     change(cluster, json!({ "gateway": { "ingress": { "hosts": ["chat.test"], "tlsSecret": "public-tls" } } })).await?;
@@ -114,39 +114,42 @@ pub(crate) async fn through_traefik(cluster: &Cluster) -> anyhow::Result<()> {
 /// With `replicaLookup: DNS` the operator follows a restarted replica by its name. By default it needs no DNS.
 pub(crate) async fn by_dns_name(cluster: &Cluster) -> anyhow::Result<()> {
     let addresses = cluster.kubectl("get pod demo-c0-0 -o jsonpath={.status.podIPs[*].ip}").await?;
-    tell(format!("demo-c0-0 has the addresses {addresses}"));
+    report(format!("demo-c0-0 has the addresses {addresses}"));
     let is_ipv6_only = std::env::var("IP_FAMILY").is_ok_and(|family| family == "IPv6");
     ensure!(!is_ipv6_only || !addresses.contains('.'), "IP_FAMILY is IPv6, but a pod has {addresses}");
     change(cluster, json!({ "replicaLookup": "DNS" })).await?;
     let load = Load::start(cluster, "names").await?;
     cluster.kubectl(&format!("delete pod {}", crate::leader(cluster).await?)).await?;
-    settles(cluster).await?;
-    load.end().await?;
+    wait_settled(cluster).await?;
+    load.finish().await?;
     if is_kind() {
         return change(cluster, json!({ "replicaLookup": null })).await;
     }
 
     cluster.control("stop", &["coredns"]).await?;
     await_serving(cluster, "0/3").await?;
-    wish(cluster, r#"{"replicaLookup":null}"#).await?;
+    patch_spec(cluster, r#"{"replicaLookup":null}"#).await?;
     await_serving(cluster, "3/3").await?;
     cluster.control("start", &["coredns"]).await?;
-    settles(cluster).await.map(drop)
+    wait_settled(cluster).await.map(drop)
 }
 
 /// Merges `spec` into that of `demo`, and waits until it is applied.
 async fn change(cluster: &Cluster, spec: Value) -> anyhow::Result<()> {
-    wish(cluster, &spec.to_string()).await?;
-    settles(cluster).await.map(drop)
+    patch_spec(cluster, &spec.to_string()).await?;
+    wait_settled(cluster).await.map(drop)
 }
 
 async fn await_message(cluster: &Cluster, condition: &str, reason: &str, part: &str) -> anyhow::Result<Duration> {
     until(&format!("{condition} has the reason {reason}"), APPLY_LIMIT, async || {
         let conditions = cluster.get("chatcluster demo").await?["status"]["conditions"].take();
-        let says_it = |one: &Value| {
+        let is_expected = |one: &Value| {
             one["type"] == condition && one["reason"] == reason && one["message"].to_string().contains(part)
         };
-        ensure!(conditions.as_array().is_some_and(|all| all.iter().any(says_it)), "the conditions are {conditions}");
+        ensure!(
+            conditions.as_array().is_some_and(|all| all.iter().any(is_expected)),
+            "the conditions are {conditions}"
+        );
         Ok(true)
     })
     .await

@@ -7,45 +7,45 @@ use anyhow::{Context, ensure};
 use e2e_kube::{Cluster, Load, until};
 use tokio::time::sleep;
 
-use crate::deaths::{TAKEOVER_MAX, kill_the_operator, time_a_takeover};
+use crate::failures::{TAKEOVER_MAX, kill_the_operator, time_a_takeover};
 use crate::refusals::refusal;
-use crate::runbook::says;
-use crate::{HEAL_LIMIT, is_settled, leader, settles, wish};
+use crate::runbook::wait_condition;
+use crate::{HEAL_LIMIT, is_settled, leader, patch_spec, wait_settled};
 
 /// An election, plus the time until hung connections time out.
 const FAILOVER_MAX: Duration = Duration::from_secs(6);
 
 /// The operator waits a second for an unresponsive replica, and reconciles twice before it reports a spec change as
 /// observed.
-const ASKED_IN_VAIN: Duration = Duration::from_secs(2);
+const UNRESPONSIVE_REPLICA_DELAY: Duration = Duration::from_secs(2);
 
 /// The length of the API server's outage. Chat does not depend on it.
 const OUTAGE: Duration = Duration::from_secs(60);
 
 /// The leader's node loses power, and the operator is killed meanwhile. One of its two pods may have been on that node.
 pub(crate) async fn power_cut(cluster: &Cluster) -> anyhow::Result<()> {
-    let node = node_of_the_leader(cluster).await?;
+    let node = leader_node(cluster).await?;
     let load = Load::start(cluster, "node").await?;
     cluster.control("node-kill", &[&node]).await?;
-    is_missed(cluster, &node).await?;
-    time_a_takeover(cluster, TAKEOVER_MAX + ASKED_IN_VAIN).await?;
+    wait_failure_detected(cluster, &node).await?;
+    time_a_takeover(cluster, TAKEOVER_MAX + UNRESPONSIVE_REPLICA_DELAY).await?;
     cluster.control("node-restart", &[&node]).await?;
-    heals(cluster, load).await
+    expect_recovery(cluster, load).await
 }
 
 /// The leader's node is partitioned while its replica keeps running. The stale leader must not be trusted when it
 /// returns.
 pub(crate) async fn partitioned(cluster: &Cluster) -> anyhow::Result<()> {
-    let node = node_of_the_leader(cluster).await?;
+    let node = leader_node(cluster).await?;
     let load = Load::start(cluster, "partition").await?;
     cluster.control("partition", &[&node]).await?;
-    is_missed(cluster, &node).await?;
+    wait_failure_detected(cluster, &node).await?;
     cluster.control("heal", &[&node]).await?;
-    heals(cluster, load).await
+    expect_recovery(cluster, load).await
 }
 
 /// The leader's node. A leader on n1, where the load runs, is restarted until another node has the leader.
-async fn node_of_the_leader(cluster: &Cluster) -> anyhow::Result<String> {
+async fn leader_node(cluster: &Cluster) -> anyhow::Result<String> {
     for _ in 0..3 {
         let pod = leader(cluster).await?;
         let node = cluster.kubectl(&format!("get pod {pod} -o jsonpath={{.spec.nodeName}}")).await?;
@@ -53,20 +53,20 @@ async fn node_of_the_leader(cluster: &Cluster) -> anyhow::Result<String> {
             return Ok(node);
         }
         cluster.kubectl(&format!("delete pod {pod}")).await?;
-        settles(cluster).await?;
+        wait_settled(cluster).await?;
     }
     anyhow::bail!("the leader is on n1 again and again")
 }
 
 /// Waits until both Kubernetes and the operator report the failure.
-async fn is_missed(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
+async fn wait_failure_detected(cluster: &Cluster, node: &str) -> anyhow::Result<()> {
     cluster.kubectl(&format!("wait node/{node} --for=condition=Ready=Unknown --timeout=60s")).await?;
-    says(cluster, "Degraded", "ReplicasDown").await
+    wait_condition(cluster, "Degraded", "ReplicasDown").await
 }
 
-async fn heals(cluster: &Cluster, load: Load<'_>) -> anyhow::Result<()> {
-    settles(cluster).await?;
-    let outcome = load.end().await?;
+async fn expect_recovery(cluster: &Cluster, load: Load<'_>) -> anyhow::Result<()> {
+    wait_settled(cluster).await?;
+    let outcome = load.finish().await?;
     ensure!(outcome.sender_gap < FAILOVER_MAX, "a sender waited too long: {outcome:?}");
     Ok(())
 }
@@ -79,8 +79,8 @@ pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
         let uids = claims["items"].as_array().into_iter().flatten().map(|claim| claim["metadata"]["uid"].to_string());
         anyhow::Ok(uids.collect::<BTreeSet<String>>())
     };
-    wish(cluster, r#"{"replaceAfterS":10}"#).await?;
-    settles(cluster).await?;
+    patch_spec(cluster, r#"{"replaceAfterS":10}"#).await?;
+    wait_settled(cluster).await?;
     let before = volumes().await?;
     let pods = cluster.get("pods -l chatcells.dev/cell=c0 --field-selector=spec.nodeName=n3").await?;
     let pod = pods["items"][0]["metadata"]["name"].as_str().context("no replica is on n3")?;
@@ -93,12 +93,12 @@ pub(crate) async fn lost(cluster: &Cluster) -> anyhow::Result<()> {
         Ok(volumes().await?.difference(&before).count() == 1 && is_settled(cluster).await?)
     })
     .await?;
-    says(cluster, "Fragile", "OneNode").await?;
+    wait_condition(cluster, "Fragile", "OneNode").await?;
     cluster.control("node-restart", &["n3"]).await?;
     cluster.kubectl("uncordon n3").await?;
-    wish(cluster, r#"{"replaceAfterS":null}"#).await?;
-    settles(cluster).await?;
-    load.end().await?;
+    patch_spec(cluster, r#"{"replaceAfterS":null}"#).await?;
+    wait_settled(cluster).await?;
+    load.finish().await?;
     Ok(())
 }
 
@@ -110,7 +110,7 @@ pub(crate) async fn drained(cluster: &Cluster) -> anyhow::Result<()> {
     refusal(cluster.kubectl(&format!("{drain} n3 --timeout=3s")).await, "disruption budget")?;
     kill_the_operator(cluster).await?;
     cluster.kubectl("uncordon n2 n3").await?;
-    heals(cluster, load).await
+    expect_recovery(cluster, load).await
 }
 
 pub(crate) async fn without_an_api_server(cluster: &Cluster) -> anyhow::Result<()> {
@@ -119,10 +119,10 @@ pub(crate) async fn without_an_api_server(cluster: &Cluster) -> anyhow::Result<(
     sleep(OUTAGE).await;
     cluster.control("start", &["apiserver"]).await?;
     // The new generation is observed only if the operator reconciles again.
-    until("a wish is taken", HEAL_LIMIT, async || wish(cluster, r#"{"replaceAfterS":599}"#).await.map(|_| true))
+    until("a wish is taken", HEAL_LIMIT, async || patch_spec(cluster, r#"{"replaceAfterS":599}"#).await.map(|_| true))
         .await?;
-    settles(cluster).await?;
-    let outcome = load.end().await?;
+    wait_settled(cluster).await?;
+    let outcome = load.finish().await?;
     ensure!(outcome.longest_gap < Duration::from_secs(1), "nobody was answered for {:?}", outcome.longest_gap);
     Ok(())
 }

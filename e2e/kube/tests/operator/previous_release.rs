@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::refusals::chat_cluster;
-use crate::{HEAL_LIMIT, settles, wish};
+use crate::{HEAL_LIMIT, patch_spec, wait_settled};
 
 const OLD_CELL: &str = "docker.io/chatcells/cell:old";
 const NEW_CELL: &str = "docker.io/chatcells/cell:next";
@@ -33,7 +33,7 @@ pub(crate) async fn from_previous_release(cluster: &Cluster) -> anyhow::Result<(
     let load = Load::start(cluster, "release").await?;
 
     upgrade_operator(cluster).await?;
-    crate::rotation::of_the_peer_token(cluster).await?;
+    crate::rotation::rotate_peer_token(cluster).await?;
     upgrade_cells(cluster, "manual").await?;
     wait_status(cluster, "/upgrade/supportedLevel", Level::NEWEST.get()).await?;
     // An operator that ignored `manual` would finalize during this time.
@@ -46,8 +46,8 @@ pub(crate) async fn from_previous_release(cluster: &Cluster) -> anyhow::Result<(
     upgrade_operator(cluster).await?;
     upgrade_cells(cluster, "automatic").await?;
     wait_status(cluster, "/level", Level::NEWEST.get()).await?;
-    settles(cluster).await?;
-    load.end().await.map(drop)
+    wait_settled(cluster).await?;
+    load.finish().await.map(drop)
 }
 
 async fn install_old(cluster: &Cluster, old_tree: &str) -> anyhow::Result<()> {
@@ -62,7 +62,7 @@ async fn install_old(cluster: &Cluster, old_tree: &str) -> anyhow::Result<()> {
     cluster.kubectl_with("apply -f -", &chat_cluster("demo", &spec)).await?;
     wait_image(cluster, CELL_PODS, OLD_CELL).await?;
     wait_old_level(cluster).await?;
-    settles(cluster).await.map(drop)
+    wait_settled(cluster).await.map(drop)
 }
 
 /// Upgrades the CRDs and the chart. The new operator must manage the old cells without restarting them.
@@ -79,16 +79,16 @@ async fn upgrade_operator(cluster: &Cluster) -> anyhow::Result<()> {
 
 async fn upgrade_cells(cluster: &Cluster, finalize: &str) -> anyhow::Result<()> {
     let upgrade = json!({"finalize": finalize, "finalizeAfterS": FINALIZE_AFTER_S});
-    wish(cluster, &json!({"image": NEW_CELL, "upgrade": upgrade}).to_string()).await?;
+    patch_spec(cluster, &json!({"image": NEW_CELL, "upgrade": upgrade}).to_string()).await?;
     wait_image(cluster, CELL_PODS, NEW_CELL).await?;
-    settles(cluster).await.map(drop)
+    wait_settled(cluster).await.map(drop)
 }
 
 /// Reverts the cells, the operator and the CRDs, in that order.
 async fn roll_back(cluster: &Cluster, old_tree: &str) -> anyhow::Result<()> {
-    wish(cluster, &json!({"image": OLD_CELL}).to_string()).await?;
+    patch_spec(cluster, &json!({"image": OLD_CELL}).to_string()).await?;
     wait_image(cluster, CELL_PODS, OLD_CELL).await?;
-    settles(cluster).await?;
+    wait_settled(cluster).await?;
     let before = cell_processes(cluster).await?;
     cluster.helm("rollback chatcells 1 --wait --timeout 90s").await?;
     apply_crds(cluster, old_tree).await?;
@@ -109,8 +109,8 @@ async fn wait_operator(cluster: &Cluster, image: &str) -> anyhow::Result<()> {
     wait_image(cluster, OPERATOR_PODS, image).await?;
     // Setting or removing a default changes only the generation, which the operator must then observe.
     let is_set = cluster.get("chatcluster demo").await?["spec"]["paused"] == false;
-    wish(cluster, if is_set { r#"{"paused":null}"# } else { r#"{"paused":false}"# }).await?;
-    settles(cluster).await.map(drop)
+    patch_spec(cluster, if is_set { r#"{"paused":null}"# } else { r#"{"paused":false}"# }).await?;
+    wait_settled(cluster).await.map(drop)
 }
 
 /// Waits until all pods with this label have the image.

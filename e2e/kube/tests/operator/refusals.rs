@@ -76,36 +76,36 @@ const CHANGED: &[(&str, &str, &str)] = &[
 const HELD: &str = r#"{"apiVersion":"chatcells.dev/v1alpha1","kind":"RangeMove","metadata":{"name":"held"},
     "spec":{"cluster":"demo","range":"0-1000000000000000","to":"c0","state":"Hold"}}"#;
 
-pub(crate) async fn by_every_rule(cluster: &Cluster) -> anyhow::Result<()> {
-    let mut said = String::new();
+pub(crate) async fn every_validation_rule(cluster: &Cluster) -> anyhow::Result<()> {
+    let mut errors = String::new();
     for (name, spec, why) in NEW {
-        said += &refusal(cluster.kubectl_with("create -f -", &chat_cluster(name, spec)).await, why)?;
+        errors += &refusal(cluster.kubectl_with("create -f -", &chat_cluster(name, spec)).await, why)?;
     }
     cluster.kubectl_with("create -f -", HELD).await?;
     for (object, spec, why) in CHANGED {
         let patch = format!(r#"patch {object} --type=merge -p {{"spec":{spec}}}"#);
-        said += &refusal(cluster.kubectl(&patch).await, why)?;
+        errors += &refusal(cluster.kubectl(&patch).await, why)?;
     }
     cluster.kubectl("delete rangemove/held").await?;
-    said += &of_an_unnoticed_scale_down(cluster).await?;
+    errors += &implicit_scale_down(cluster).await?;
 
     let definitions = cluster.get("-f crds/generated/chatcells.yaml").await?;
     let (tried, untried): (Vec<_>, Vec<_>) =
-        messages(&definitions).into_iter().partition(|message| said.contains(message));
+        messages(&definitions).into_iter().partition(|message| errors.contains(message));
     ensure!(!tried.is_empty() && untried.is_empty(), "no mistake here is refused with {untried:?}");
     Ok(())
 }
 
 /// Autoscaling can be turned off only together with a number of cells. The cluster is paused, so it starts no pod.
-async fn of_an_unnoticed_scale_down(cluster: &Cluster) -> anyhow::Result<String> {
+async fn implicit_scale_down(cluster: &Cluster) -> anyhow::Result<String> {
     let spec = r#"{"paused":true,"autoscaling":{"minCells":2,"maxCells":4}}"#;
     cluster.kubectl_with("create -f -", &chat_cluster("sized", spec)).await?;
     cluster.kubectl("wait chatcluster/sized --for=jsonpath={.status.autoscaling.desiredCells}=2").await?;
     let patch = |spec: &str| format!(r#"patch chatcluster/sized --type=merge -p {{"spec":{spec}}}"#);
-    let said = refusal(cluster.kubectl(&patch(r#"{"autoscaling":null}"#)).await, "would shrink the cluster")?;
+    let errors = refusal(cluster.kubectl(&patch(r#"{"autoscaling":null}"#)).await, "would shrink the cluster")?;
     cluster.kubectl(&patch(r#"{"autoscaling":null,"cells":2}"#)).await?;
     cluster.kubectl("delete chatcluster/sized secret/sized-keys --ignore-not-found").await?;
-    Ok(said)
+    Ok(errors)
 }
 
 pub(crate) fn chat_cluster(name: &str, spec: &str) -> String {
@@ -116,9 +116,9 @@ pub(crate) fn chat_cluster(name: &str, spec: &str) -> String {
 
 /// Expects an error that contains `why`, and returns its text.
 pub(crate) fn refusal(outcome: anyhow::Result<String>, why: &str) -> anyhow::Result<String> {
-    let said = format!("{:#}", outcome.err().with_context(|| format!("expected `{why}`, and it was taken"))?);
-    ensure!(said.contains(why), "expected `{why}`: {said}");
-    Ok(said)
+    let message = format!("{:#}", outcome.err().with_context(|| format!("expected `{why}`, and it was taken"))?);
+    ensure!(message.contains(why), "expected `{why}`: {message}");
+    Ok(message)
 }
 
 /// The messages of all validation rules, at any depth.

@@ -8,7 +8,7 @@ use e2e_kube::{Cluster, Load, until};
 use serde_json::{Value, json};
 
 use crate::refusals::refusal;
-use crate::{HEAL_LIMIT, settles, wish};
+use crate::{HEAL_LIMIT, patch_spec, wait_settled};
 
 const PODS: [&str; 3] = ["demo-c0-0", "demo-c0-1", "demo-c0-2"];
 
@@ -21,12 +21,12 @@ const VALUES: [&str; 3] = [
     "third-0123456789abcdef0123456789abcdef",
 ];
 
-pub(crate) async fn of_both_keys_under_load(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn both_keys_under_load(cluster: &Cluster) -> anyhow::Result<()> {
     let (load, before) = (Load::start(cluster, "rotation").await?, processes(cluster).await?);
     let old = cluster.kubectl("chat token carol").await?;
 
     set_entry(cluster, "demo-keys", "peer-token", VALUES[0]).await?;
-    keys_become(cluster, "KeysOverlap", "the new peer-token is in use").await?;
+    wait_keys_condition(cluster, "KeysOverlap", "the new peer-token is in use").await?;
     cluster.kubectl("chat rotate token-key").await?;
     let new = cluster.kubectl("chat token carol").await?;
     for token in [&old, &new] {
@@ -40,62 +40,62 @@ pub(crate) async fn of_both_keys_under_load(cluster: &Cluster) -> anyhow::Result
     cluster.kubectl(&format!("delete pod {}", PODS[2])).await?;
     until("the restarted replica accepts the previous key", HEAL_LIMIT, async || is_accepted(cluster, &old).await)
         .await?;
-    settles(cluster).await?;
-    load.end().await?;
+    wait_settled(cluster).await?;
+    load.finish().await?;
 
-    wish(cluster, r#"{"keyRotation":{"overlapS":0}}"#).await?;
-    keys_become(cluster, "KeysLoaded", "").await?;
+    patch_spec(cluster, r#"{"keyRotation":{"overlapS":0}}"#).await?;
+    wait_keys_condition(cluster, "KeysLoaded", "").await?;
     ensure!(is_refused(cluster, &old).await?, "the previous token key outlasts the overlap");
-    wish(cluster, r#"{"keyRotation":null}"#).await?;
-    settles(cluster).await.map(drop)
+    patch_spec(cluster, r#"{"keyRotation":null}"#).await?;
+    wait_settled(cluster).await.map(drop)
 }
 
-pub(crate) async fn of_a_key_in_an_existing_secret(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn key_in_an_existing_secret(cluster: &Cluster) -> anyhow::Result<()> {
     let before = processes(cluster).await?;
-    wish(cluster, r#"{"tokens":{"keySecret":{"name":"app","key":"jwt"}}}"#).await?;
-    keys_become(cluster, "TokenSecretUnusable", "app of spec.tokens.keySecret does not exist").await?;
+    patch_spec(cluster, r#"{"tokens":{"keySecret":{"name":"app","key":"jwt"}}}"#).await?;
+    wait_keys_condition(cluster, "TokenSecretUnusable", "app of spec.tokens.keySecret does not exist").await?;
     cluster.kubectl("create secret generic app --from-literal=jwt=short").await?;
-    keys_become(cluster, "TokenSecretUnusable", "5 bytes").await?;
+    wait_keys_condition(cluster, "TokenSecretUnusable", "5 bytes").await?;
 
     let [first, second] = [signed(VALUES[1])?, signed(VALUES[2])?];
     set_entry(cluster, "app", "jwt", VALUES[1]).await?;
-    keys_become(cluster, "KeysOverlap", "token-key").await?;
-    let way = cluster.forward(PODS[0]).await?;
-    let mut forger = Client::connect(way.address).await?;
-    let welcome = forger.greet(&first, "stolen").await?;
+    wait_keys_condition(cluster, "KeysOverlap", "token-key").await?;
+    let forward = cluster.forward(PODS[0]).await?;
+    let mut forger = Client::connect(forward.address).await?;
+    let welcome = forger.hello(&first, "stolen").await?;
     let resume = welcome["rt"].as_str().with_context(|| format!("the key of the Secret is answered {welcome}"))?;
 
     refusal(cluster.kubectl("chat rotate token-key").await, "change it there")?;
     set_entry(cluster, "app", "jwt", VALUES[2]).await?;
     cluster.kubectl("chat rotate token-key --revoke-previous").await?;
-    let code = forger.closed().await?;
+    let code = forger.wait_closed().await?;
     ensure!(code == 4001, "a session of the revoked key is closed with {code}");
-    let way = cluster.forward(PODS[0]).await?;
-    let resumed = Client::connect(way.address).await?.greet(resume, "stolen").await?;
+    let forward = cluster.forward(PODS[0]).await?;
+    let resumed = Client::connect(forward.address).await?.hello(resume, "stolen").await?;
     ensure!(resumed["code"] == 401, "a resume token of the revoked key is answered {resumed}");
     ensure!(is_refused(cluster, &first).await?, "the revoked key is still valid");
     for token in [second, cluster.kubectl("chat token carol").await?] {
         ensure!(is_accepted(cluster, &token).await?, "the new key of the Secret is refused");
     }
 
-    wish(cluster, r#"{"tokens":null}"#).await?;
-    settles(cluster).await?;
+    patch_spec(cluster, r#"{"tokens":null}"#).await?;
+    wait_settled(cluster).await?;
     let after = processes(cluster).await?;
     ensure!(after == before, "spec.tokens.keySecret restarted pods: `{before}` became `{after}`");
     cluster.kubectl("delete secret app").await.map(drop)
 }
 
 /// A step of the upgrade scenario, in which the new operator rotates the token of the previous release's replicas.
-pub(crate) async fn of_the_peer_token(cluster: &Cluster) -> anyhow::Result<()> {
-    keys_become(cluster, "KeysLoaded", "").await?;
+pub(crate) async fn rotate_peer_token(cluster: &Cluster) -> anyhow::Result<()> {
+    wait_keys_condition(cluster, "KeysLoaded", "").await?;
     let before = processes(cluster).await?;
     set_entry(cluster, "demo-keys", "peer-token", VALUES[0]).await?;
-    keys_become(cluster, "KeysOverlap", "the new peer-token is in use").await?;
+    wait_keys_condition(cluster, "KeysOverlap", "the new peer-token is in use").await?;
     cluster.kubectl("chat rotate peer-token --now").await?;
-    keys_become(cluster, "KeysLoaded", "").await?;
+    wait_keys_condition(cluster, "KeysLoaded", "").await?;
     let after = processes(cluster).await?;
     ensure!(after == before, "a rotation restarted pods: `{before}` became `{after}`");
-    settles(cluster).await.map(drop)
+    wait_settled(cluster).await.map(drop)
 }
 
 async fn set_entry(cluster: &Cluster, secret: &str, entry: &str, value: &str) -> anyhow::Result<String> {
@@ -105,7 +105,7 @@ async fn set_entry(cluster: &Cluster, secret: &str, entry: &str, value: &str) ->
 }
 
 /// Waits until `KeysInSync` has this reason, and a message that contains `words`.
-async fn keys_become(cluster: &Cluster, reason: &str, words: &str) -> anyhow::Result<Duration> {
+async fn wait_keys_condition(cluster: &Cluster, reason: &str, words: &str) -> anyhow::Result<Duration> {
     until(&format!("KeysInSync is {reason} {words}"), ROTATION_LIMIT, async || {
         let chat = cluster.get("chatcluster demo").await?;
         let mut conditions = chat["status"]["conditions"].as_array().into_iter().flatten();
@@ -121,21 +121,21 @@ fn signed(key: &str) -> anyhow::Result<String> {
 }
 
 async fn is_accepted(cluster: &Cluster, token: &str) -> anyhow::Result<bool> {
-    Ok(answers(cluster, token).await?.iter().all(|answer| answer["t"] == "welcome"))
+    Ok(responses(cluster, token).await?.iter().all(|response| response["t"] == "welcome"))
 }
 
 async fn is_refused(cluster: &Cluster, token: &str) -> anyhow::Result<bool> {
-    Ok(answers(cluster, token).await?.iter().all(|answer| answer["code"] == 401))
+    Ok(responses(cluster, token).await?.iter().all(|response| response["code"] == 401))
 }
 
 /// Each replica's response to a `hello`.
-async fn answers(cluster: &Cluster, token: &str) -> anyhow::Result<Vec<Value>> {
-    let mut answers = Vec::new();
+async fn responses(cluster: &Cluster, token: &str) -> anyhow::Result<Vec<Value>> {
+    let mut responses = Vec::new();
     for pod in PODS {
-        let way = cluster.forward(pod).await?;
-        answers.push(Client::connect(way.address).await?.greet(token.trim(), "phone").await?);
+        let forward = cluster.forward(pod).await?;
+        responses.push(Client::connect(forward.address).await?.hello(token.trim(), "phone").await?);
     }
-    Ok(answers)
+    Ok(responses)
 }
 
 /// Changes if a pod is replaced or its container restarts.

@@ -3,13 +3,13 @@
 use std::sync::OnceLock;
 
 use anyhow::{Context, ensure};
-use e2e_kube::{Cluster, Load, tell, until};
+use e2e_kube::{Cluster, Load, report, until};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use crate::refusals::{chat_cluster, refusal};
-use crate::sizes::has_cells;
-use crate::{HEAL_LIMIT, leader, settles, wish, wish_of};
+use crate::scaling::wait_cells;
+use crate::{HEAL_LIMIT, leader, patch_spec, patch_spec_of, wait_settled};
 
 const VICTIMS: [&str; 2] = ["demo-c0-1", "demo-c0-2"];
 
@@ -22,71 +22,71 @@ pub(crate) async fn a_field_of_a_later_version(cluster: &Cluster) -> anyhow::Res
     };
     define("add").await?;
     until("the field is taken", HEAL_LIMIT, async || {
-        wish(cluster, r#"{"later":true}"#).await?;
+        patch_spec(cluster, r#"{"later":true}"#).await?;
         Ok(cluster.get("chatcluster demo").await?["spec"]["later"] == true)
     })
     .await?;
     ensure!(
-        says_of(cluster, "demo", "Blocked", "InvalidSpec").await?.contains("field later"),
+        wait_condition_of(cluster, "demo", "Blocked", "InvalidSpec").await?.contains("field later"),
         "the field is not named"
     );
-    says(cluster, "Available", "Serving").await?;
+    wait_condition(cluster, "Available", "Serving").await?;
     refusal(cluster.chatctl("status").await, "cluster demo: not ready: ")?;
-    wish(cluster, r#"{"later":null}"#).await?;
+    patch_spec(cluster, r#"{"later":null}"#).await?;
     define("remove").await?;
-    settles(cluster).await.map(drop)
+    wait_settled(cluster).await.map(drop)
 }
 
 /// A volume is lost before its cell's bootstrap is recorded. That window is a fraction of a second, so the test resets
 /// the cluster-state ConfigMap to it.
-pub(crate) async fn a_founder_is_gone(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn an_initial_member_is_lost(cluster: &Cluster) -> anyhow::Result<()> {
     let begin = async || {
         cluster.kubectl_with("apply -f -", &chat_cluster("young", r#"{"replicas":1}"#)).await?;
-        says_of(cluster, "young", "Ready", "AsWished").await
+        wait_condition_of(cluster, "young", "Ready", "AsWished").await
     };
     begin().await?;
     delete_with_volumes(cluster, &["young-c0-0"]).await?;
-    says_of(cluster, "young", "Blocked", "QuorumLost").await?;
+    wait_condition_of(cluster, "young", "Blocked", "QuorumLost").await?;
     cluster.kubectl(r#"patch configmap/young-cells --type=merge -p {"data":{"c0.founded":null}}"#).await?;
     // The operator does not watch that ConfigMap, so this triggers a reconciliation.
-    wish_of(cluster, "young", r#"{"paused":false}"#).await?;
-    says_of(cluster, "young", "Blocked", "FoundingOnce").await?;
-    get_rid_of(cluster, "young").await?;
+    patch_spec_of(cluster, "young", r#"{"paused":false}"#).await?;
+    wait_condition_of(cluster, "young", "Blocked", "FoundingOnce").await?;
+    delete_cluster(cluster, "young").await?;
     begin().await?;
-    get_rid_of(cluster, "young").await
+    delete_cluster(cluster, "young").await
 }
 
 /// Every cell is offline, so no cell can accept their ranges.
-pub(crate) async fn nobody_takes(cluster: &Cluster) -> anyhow::Result<()> {
-    wish(cluster, r#"{"offline":["c0"]}"#).await?;
-    says(cluster, "Blocked", "NobodyTakes").await?;
-    wish(cluster, r#"{"offline":null}"#).await?;
-    settles(cluster).await?;
+pub(crate) async fn all_cells_are_offline(cluster: &Cluster) -> anyhow::Result<()> {
+    patch_spec(cluster, r#"{"offline":["c0"]}"#).await?;
+    wait_condition(cluster, "Blocked", "NobodyTakes").await?;
+    patch_spec(cluster, r#"{"offline":null}"#).await?;
+    wait_settled(cluster).await?;
     Ok(())
 }
 
 /// Five replicas on three nodes, and no two of them may share one.
-pub(crate) async fn no_node_takes(cluster: &Cluster) -> anyhow::Result<()> {
-    wish(cluster, r#"{"replicas":5,"placement":{"spread":"Required"}}"#).await?;
-    says(cluster, "Degraded", "NoNodeTakes").await?;
-    wish(cluster, r#"{"replicas":null,"placement":null}"#).await?;
-    settles(cluster).await?;
+pub(crate) async fn replicas_are_unschedulable(cluster: &Cluster) -> anyhow::Result<()> {
+    patch_spec(cluster, r#"{"replicas":5,"placement":{"spread":"Required"}}"#).await?;
+    wait_condition(cluster, "Degraded", "NoNodeTakes").await?;
+    patch_spec(cluster, r#"{"replicas":null,"placement":null}"#).await?;
+    wait_settled(cluster).await?;
     Ok(())
 }
 
 /// One replica fails to restart. The others keep serving, and the rolling update waits for it.
 pub(crate) async fn a_missing_secret(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "secret").await?;
-    wish(cluster, r#"{"gateway":{"tlsSecret":"nowhere"}}"#).await?;
-    says(cluster, "Degraded", "ReplicasDown").await?;
-    wish(cluster, r#"{"gateway":null}"#).await?;
-    settles(cluster).await?;
-    load.end().await?;
+    patch_spec(cluster, r#"{"gateway":{"tlsSecret":"nowhere"}}"#).await?;
+    wait_condition(cluster, "Degraded", "ReplicasDown").await?;
+    patch_spec(cluster, r#"{"gateway":null}"#).await?;
+    wait_settled(cluster).await?;
+    load.finish().await?;
     Ok(())
 }
 
 /// Corrupts the operator's ConfigMap and Secret, and restores them.
-pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn operator_state_is_corrupt(cluster: &Cluster) -> anyhow::Result<()> {
     for (object, key, reason) in
         [("configmap/demo-cells", "nextCell", "RecordDamaged"), ("secret/demo-keys", "peer-token", "KeysUnusable")]
     {
@@ -97,10 +97,10 @@ pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result
             cluster.kubectl(&format!("annotate chatcluster/demo --overwrite tried={mark}")).await
         };
         write(json!("junk"), "spoiled").await?;
-        says(cluster, "Blocked", reason).await?;
+        wait_condition(cluster, "Blocked", reason).await?;
         refusal(timeout(HEAL_LIMIT, cluster.chatctl("recover c0 --accept-loss")).await?, "cannot reconcile")?;
         write(good, "mended").await?;
-        settles(cluster).await?;
+        wait_settled(cluster).await?;
     }
     Ok(())
 }
@@ -109,19 +109,19 @@ pub(crate) async fn what_is_kept_is_spoiled(cluster: &Cluster) -> anyhow::Result
 pub(crate) async fn kubernetes_refuses(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl("create quota ports --hard=services.nodeports=0").await?;
     cluster.kubectl("wait quota/ports --for=jsonpath={.status.hard} --timeout=60s").await?;
-    wish(cluster, r#"{"gateway":{"type":"NodePort"}}"#).await?;
-    let why = says_of(cluster, "demo", "Progressing", "Failing").await?;
+    patch_spec(cluster, r#"{"gateway":{"type":"NodePort"}}"#).await?;
+    let why = wait_condition_of(cluster, "demo", "Progressing", "Failing").await?;
     ensure!(why.matches("exceeded quota").count() == 1, "the API server's words are not there once");
     let status = cluster.chatctl("status").await;
-    ensure!(status.as_ref().is_err_and(|said| said.to_string().contains("not ready: ")), "its status is {status:?}");
+    ensure!(status.as_ref().is_err_and(|error| error.to_string().contains("not ready: ")), "its status is {status:?}");
     cluster.kubectl("delete quota/ports").await?;
-    settles(cluster).await?;
-    wish(cluster, r#"{"gateway":null}"#).await?;
-    settles(cluster).await.map(drop)
+    wait_settled(cluster).await?;
+    patch_spec(cluster, r#"{"gateway":null}"#).await?;
+    wait_settled(cluster).await.map(drop)
 }
 
 /// Two of three PVCs are deleted. Their volumes were retained, and are bound again.
-pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn most_pvcs_are_deleted(cluster: &Cluster) -> anyhow::Result<()> {
     let load = Load::start(cluster, "volumes").await?;
     let mut volumes = Vec::new();
     for victim in VICTIMS {
@@ -135,16 +135,16 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
     cluster.kubectl("cordon n1 n2 n3").await?;
     delete_with_volumes(cluster, &VICTIMS).await?;
     until("both volumes are given up", HEAL_LIMIT, async || {
-        let mut given_up = 0;
+        let mut released = 0;
         for (_, volume) in &volumes {
-            given_up += usize::from(cluster.get(&format!("pv {volume}")).await?["status"]["phase"] == "Released");
+            released += usize::from(cluster.get(&format!("pv {volume}")).await?["status"]["phase"] == "Released");
         }
-        Ok(given_up == volumes.len())
+        Ok(released == volumes.len())
     })
     .await?;
     cluster.kubectl("uncordon n1 n2 n3").await?;
-    says(cluster, "Degraded", "QuorumLost").await?;
-    says(cluster, "Blocked", "QuorumLost").await?;
+    wait_condition(cluster, "Degraded", "QuorumLost").await?;
+    wait_condition(cluster, "Blocked", "QuorumLost").await?;
 
     for (victim, volume) in &volumes {
         let claim = json!({ "namespace": cluster.namespace(), "name": format!("data-{victim}") });
@@ -164,8 +164,8 @@ pub(crate) async fn most_volumes_are_gone(cluster: &Cluster) -> anyhow::Result<(
     })
     .await?;
     cluster.kubectl("uncordon n1 n2 n3").await?;
-    settles(cluster).await?;
-    load.end().await?;
+    wait_settled(cluster).await?;
+    load.finish().await?;
     Ok(())
 }
 
@@ -183,26 +183,26 @@ pub(crate) async fn most_volumes_are_lost(cluster: &Cluster) -> anyhow::Result<(
         cluster.kubectl("chat recover c0 --accept-loss").await.map(|_| true)
     })
     .await?;
-    settles(cluster).await?;
-    Load::start(cluster, "recovered").await?.end().await?;
+    wait_settled(cluster).await?;
+    Load::start(cluster, "recovered").await?.finish().await?;
     Ok(())
 }
 
 /// Like [`most_volumes_are_lost`], with a second cell, whose ranges are passed to the recovering replicas.
 pub(crate) async fn one_of_two_cells_is_lost(cluster: &Cluster) -> anyhow::Result<()> {
-    wish(cluster, r#"{"cells":2}"#).await?;
-    has_cells(cluster, 2).await?;
+    patch_spec(cluster, r#"{"cells":2}"#).await?;
+    wait_cells(cluster, 2).await?;
     most_volumes_are_lost(cluster).await?;
-    let told = cluster.kubectl("get pod demo-c0-0 -o jsonpath={.spec.containers[0].args}").await?;
-    ensure!(told.contains("--recover-claims="), "{told}");
-    wish(cluster, r#"{"cells":1}"#).await?;
-    has_cells(cluster, 1).await
+    let arguments = cluster.kubectl("get pod demo-c0-0 -o jsonpath={.spec.containers[0].args}").await?;
+    ensure!(arguments.contains("--recover-claims="), "{arguments}");
+    patch_spec(cluster, r#"{"cells":1}"#).await?;
+    wait_cells(cluster, 1).await
 }
 
 /// Nothing is left of one of two cells. The command line of release 0.1.0 makes it start again empty.
-pub(crate) async fn a_cell_is_given_up(cluster: &Cluster) -> anyhow::Result<()> {
-    wish(cluster, r#"{"cells":2}"#).await?;
-    has_cells(cluster, 2).await?;
+pub(crate) async fn a_lost_cell_restarts_empty(cluster: &Cluster) -> anyhow::Result<()> {
+    patch_spec(cluster, r#"{"cells":2}"#).await?;
+    wait_cells(cluster, 2).await?;
     let cells = async || cluster.kubectl("get chatcells -o jsonpath={.items[*].spec.cell}").await;
     let before = cells().await?;
     let lost = before.split_whitespace().find(|cell| *cell != "c0").context("there is no second cell")?;
@@ -210,14 +210,14 @@ pub(crate) async fn a_cell_is_given_up(cluster: &Cluster) -> anyhow::Result<()> 
     lose_together(cluster, "demo", &pods.each_ref().map(String::as_str)).await?;
     refusal(cluster.kubectl(&format!("chat recover {lost} --accept-loss")).await, "--from nothing")?;
     // It is refused while a new replica has not reported yet that its volume is empty.
-    let order = format!("chat recover c0 --accept-loss --without {lost}");
-    until("the cell starts again", HEAL_LIMIT, async || cluster.kubectl(&order).await.map(|_| true)).await?;
+    let command = format!("chat recover c0 --accept-loss --without {lost}");
+    until("the cell starts again", HEAL_LIMIT, async || cluster.kubectl(&command).await.map(|_| true)).await?;
     let restore = cluster.get("chatcluster demo").await?["status"]["restore"].take();
     ensure!(restore["cells"] == json!([lost]) && restore["emptyRanges"][0].is_string(), "{restore}");
-    has_cells(cluster, 2).await?;
-    Load::start(cluster, "given-up").await?.end().await?;
-    wish(cluster, r#"{"cells":1}"#).await?;
-    has_cells(cluster, 1).await
+    wait_cells(cluster, 2).await?;
+    Load::start(cluster, "given-up").await?.finish().await?;
+    patch_spec(cluster, r#"{"cells":1}"#).await?;
+    wait_cells(cluster, 1).await
 }
 
 /// Deletes these replicas' volumes together, and waits until the operator reports the loss of quorum.
@@ -238,7 +238,7 @@ pub(crate) async fn lose_together(cluster: &Cluster, chat: &str, lost: &[&str]) 
     })
     .await?;
     cluster.kubectl("uncordon n1 n2 n3").await?;
-    says_of(cluster, chat, "Blocked", "QuorumLost").await.map(drop)
+    wait_condition_of(cluster, chat, "Blocked", "QuorumLost").await.map(drop)
 }
 
 async fn delete_with_volumes(cluster: &Cluster, victims: &[&str]) -> anyhow::Result<()> {
@@ -248,27 +248,33 @@ async fn delete_with_volumes(cluster: &Cluster, victims: &[&str]) -> anyhow::Res
 }
 
 /// Waits until `demo` has a true condition of this type and reason.
-pub(crate) async fn says(cluster: &Cluster, kind: &str, reason: &str) -> anyhow::Result<()> {
-    says_of(cluster, "demo", kind, reason).await.map(drop)
+pub(crate) async fn wait_condition(cluster: &Cluster, kind: &str, reason: &str) -> anyhow::Result<()> {
+    wait_condition_of(cluster, "demo", kind, reason).await.map(drop)
 }
 
 /// Like [`wait_condition`], for any cluster. Returns the condition's message.
-pub(crate) async fn says_of(cluster: &Cluster, chat: &str, kind: &str, reason: &str) -> anyhow::Result<String> {
+pub(crate) async fn wait_condition_of(
+    cluster: &Cluster,
+    chat: &str,
+    kind: &str,
+    reason: &str,
+) -> anyhow::Result<String> {
     let message = OnceLock::new();
     until(&format!("{kind} says {reason}"), HEAL_LIMIT, async || {
         let chat = cluster.get(&format!("chatcluster {chat}")).await?;
         let mut conditions = chat["status"]["conditions"].as_array().into_iter().flatten();
-        let said = conditions.find(|one| one["type"] == *kind && one["reason"] == *reason && one["status"] == "True");
-        Ok(said.is_some_and(|one| message.set(one["message"].to_string()).is_ok()))
+        let condition =
+            conditions.find(|one| one["type"] == *kind && one["reason"] == *reason && one["status"] == "True");
+        Ok(condition.is_some_and(|one| message.set(one["message"].to_string()).is_ok()))
     })
     .await?;
     let message = message.into_inner().context("it was said")?;
-    tell(&message);
+    report(&message);
     Ok(message)
 }
 
 /// Deletes a cluster and its retained PVCs, ConfigMaps and Secrets.
-pub(crate) async fn get_rid_of(cluster: &Cluster, chat: &str) -> anyhow::Result<()> {
+pub(crate) async fn delete_cluster(cluster: &Cluster, chat: &str) -> anyhow::Result<()> {
     cluster.kubectl(&format!("delete chatcluster {chat}")).await?;
     cluster.kubectl(&format!("delete pvc,configmap,secret -l chatcells.dev/cluster={chat}")).await.map(drop)
 }

@@ -6,17 +6,17 @@ use serde_json::json;
 use tokio::time::timeout;
 
 use crate::refusals::{chat_cluster, refusal};
-use crate::runbook::get_rid_of;
-use crate::{HEAL_LIMIT, wish_of};
+use crate::runbook::delete_cluster;
+use crate::{HEAL_LIMIT, patch_spec_of};
 
 const CHAT: &str = "fancy";
 
-pub(crate) async fn of_the_samples(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn samples_are_valid(cluster: &Cluster) -> anyhow::Result<()> {
     // Uses a namespace in which no cluster has the samples' names.
     cluster.kubectl("create --dry-run=server -n default -f charts/chatcells/samples").await.map(drop)
 }
 
-pub(crate) async fn of_every_kind(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn remaining_settings(cluster: &Cluster) -> anyhow::Result<()> {
     let spec = json!({
         "replicas": 1,
         "resources": { "cpu": "50m", "memory": "256Mi" },
@@ -37,27 +37,27 @@ pub(crate) async fn of_every_kind(cluster: &Cluster) -> anyhow::Result<()> {
         "updates": "manual",
     });
     cluster.kubectl_with("apply -f -", &chat_cluster(CHAT, &spec.to_string())).await?;
-    waits_for(cluster, "condition=Ready").await?;
+    wait_for(cluster, "condition=Ready").await?;
 
-    wish_of(cluster, CHAT, r#"{"image":"docker.io/chatcells/cell:next"}"#).await?;
-    progress_is(cluster, "UpdatesWait").await?;
-    waits_for(cluster, "condition=Ready").await?;
+    patch_spec_of(cluster, CHAT, r#"{"image":"docker.io/chatcells/cell:next"}"#).await?;
+    wait_progress_reason(cluster, "UpdatesWait").await?;
+    wait_for(cluster, "condition=Ready").await?;
 
-    wish_of(cluster, CHAT, r#"{"paused":true}"#).await?;
+    patch_spec_of(cluster, CHAT, r#"{"paused":true}"#).await?;
     refusal(cluster.chatctl(&format!("scale 2 -c {CHAT}")).await, "is paused")?;
     let generation = cluster.get(&format!("chatcluster {CHAT}")).await?["metadata"]["generation"].clone();
-    waits_for(cluster, &format!("jsonpath={{.status.observedGeneration}}={generation}")).await?;
-    progress_is(cluster, "Paused").await?;
+    wait_for(cluster, &format!("jsonpath={{.status.observedGeneration}}={generation}")).await?;
+    wait_progress_reason(cluster, "Paused").await?;
     timeout(HEAL_LIMIT, cluster.chatctl(&format!("rebalance --dry-run -c {CHAT}"))).await??;
     let sets = cluster.kubectl(&format!("get statefulsets -l chatcells.dev/cluster={CHAT} -o name")).await?;
     ensure!(sets.lines().count() == 1, "it was changed while it was paused: {sets}");
-    get_rid_of(cluster, CHAT).await
+    delete_cluster(cluster, CHAT).await
 }
 
-async fn progress_is(cluster: &Cluster, reason: &str) -> anyhow::Result<()> {
-    waits_for(cluster, &format!(r#"jsonpath={{.status.conditions[?(@.type=="Progressing")].reason}}={reason}"#)).await
+async fn wait_progress_reason(cluster: &Cluster, reason: &str) -> anyhow::Result<()> {
+    wait_for(cluster, &format!(r#"jsonpath={{.status.conditions[?(@.type=="Progressing")].reason}}={reason}"#)).await
 }
 
-async fn waits_for(cluster: &Cluster, what: &str) -> anyhow::Result<()> {
+async fn wait_for(cluster: &Cluster, what: &str) -> anyhow::Result<()> {
     cluster.kubectl(&format!("wait chatcluster/{CHAT} --for={what} --timeout=60s")).await.map(drop)
 }

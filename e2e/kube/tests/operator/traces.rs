@@ -2,21 +2,21 @@
 
 use anyhow::{Context, ensure};
 use e2e_faults::collector::Collector;
-use e2e_kube::{Cluster, Load, is_kind, tell, until};
+use e2e_kube::{Cluster, Load, is_kind, report, until};
 use serde_json::json;
 use tokio::net::UnixListener;
 
-use crate::install::{CURRENT_IMAGES, PREVIOUS_CHART, make_namespace};
+use crate::install::{CURRENT_IMAGES, PREVIOUS_CHART, create_namespace};
 use crate::refusals::chat_cluster;
-use crate::{HEAL_LIMIT, settles};
+use crate::{HEAL_LIMIT, wait_settled};
 
 /// The control plane's address on the bridge between the test nodes, as in `cluster/lib.sh`.
 const ADDRESS: &str = "10.77.0.1";
 const PORT: u16 = 19_418;
 
 /// Upgrades from chart 0.1.0 with `--reuse-values`, renames the operator, and runs it as a random user.
-pub(crate) async fn of_a_release_with_the_usual_values(cluster: &Cluster) -> anyhow::Result<()> {
-    let team = &cluster.within("traced").await?;
+pub(crate) async fn release_with_custom_values(cluster: &Cluster) -> anyhow::Result<()> {
+    let team = &cluster.in_namespace("traced").await?;
     let folder = tempfile::tempdir()?;
     let collector = Collector::start(UnixListener::bind(folder.path().join("collector.sock"))?);
     let relay = format!("socat TCP-LISTEN:{PORT},bind={ADDRESS},fork,reuseaddr UNIX-CONNECT:collector.sock");
@@ -41,7 +41,7 @@ pub(crate) async fn of_a_release_with_the_usual_values(cluster: &Cluster) -> any
     let file = folder.path().join("values.json");
     std::fs::write(&file, values.to_string())?;
 
-    make_namespace(team).await?;
+    create_namespace(team).await?;
     team.kubectl("create priorityclass traced --value=0").await?;
     team.helm(&format!("install chatcells {PREVIOUS_CHART} {CURRENT_IMAGES} --skip-crds --set replicas=1")).await?;
     team.helm("upgrade chatcells charts/chatcells --reuse-values --wait --timeout 60s").await?;
@@ -54,10 +54,10 @@ pub(crate) async fn of_a_release_with_the_usual_values(cluster: &Cluster) -> any
 
     let spec = json!({ "resources": { "cpu": "50m" }, "storage": { "whenDeleted": "Delete" }, "tracing": tracing });
     team.kubectl_with("apply -f -", &chat_cluster("demo", &spec.to_string())).await?;
-    settles(team).await?;
-    Load::start(team, "traced").await?.end().await?;
+    wait_settled(team).await?;
+    Load::start(team, "traced").await?.finish().await?;
     if is_kind() {
-        tell("skipped: the collector needs the bridge of cluster.sh");
+        report("skipped: the collector needs the bridge of cluster.sh");
     } else {
         until("reconciliations and commands are traced", HEAL_LIMIT, async || has_both_traces(&collector)).await?;
     }

@@ -1,11 +1,11 @@
 //! Volumes whose size is enforced, and that run out of space.
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load, tell, until};
+use e2e_kube::{Cluster, Load, report, until};
 
 use crate::refusals::chat_cluster;
-use crate::runbook::{get_rid_of, says_of};
-use crate::{HEAL_LIMIT, wish_of};
+use crate::runbook::{delete_cluster, wait_condition_of};
+use crate::{HEAL_LIMIT, patch_spec_of};
 
 const CHAT: &str = "tight";
 
@@ -16,31 +16,31 @@ pub(crate) async fn can_grow(cluster: &Cluster) -> anyhow::Result<bool> {
 
 /// Uses a cell of one replica, so that no peer can report its usage. It stops at its size limit, and recovers when the
 /// limit is raised.
-pub(crate) async fn that_fill_up(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn fill_up_and_grow(cluster: &Cluster) -> anyhow::Result<()> {
     if !can_grow(cluster).await? {
-        tell("not tried: the volumes of this Kubernetes have no size");
+        report("not tried: the volumes of this Kubernetes have no size");
         return Ok(());
     }
     let spec = r#"{"replicas":1,"resources":{"cpu":"50m"},"storage":{"size":"64Mi","sizeMax":"80Mi"}}"#;
     cluster.kubectl_with("apply -f -", &chat_cluster(CHAT, spec)).await?;
-    says_of(cluster, CHAT, "Ready", "AsWished").await?;
+    wait_condition_of(cluster, CHAT, "Ready", "AsWished").await?;
     let load = Load::on(cluster, CHAT, "tight").await?;
 
     allow_growth(cluster, false).await?;
     fill(cluster, "80").await?;
-    says_of(cluster, CHAT, "Blocked", "VolumesFixed").await?;
+    wait_condition_of(cluster, CHAT, "Blocked", "VolumesFixed").await?;
     allow_growth_step_by_step(cluster).await?;
-    grows_to(cluster, "80Mi").await?;
+    wait_size(cluster, "80Mi").await?;
 
     fill(cluster, "100").await?;
-    let why = says_of(cluster, CHAT, "Blocked", "ReplicaFailed").await?;
+    let why = wait_condition_of(cluster, CHAT, "Blocked", "ReplicaFailed").await?;
     ensure!(why.contains("No space left"), "the replica's own words are missing");
-    wish_of(cluster, CHAT, r#"{"storage":{"sizeMax":"150Mi"}}"#).await?;
-    grows_to(cluster, "150Mi").await?;
+    patch_spec_of(cluster, CHAT, r#"{"storage":{"sizeMax":"150Mi"}}"#).await?;
+    wait_size(cluster, "150Mi").await?;
     cluster.kubectl("delete pod tight-c0-0").await?;
-    says_of(cluster, CHAT, "Ready", "AsWished").await?;
-    load.end().await?;
-    get_rid_of(cluster, CHAT).await
+    wait_condition_of(cluster, CHAT, "Ready", "AsWished").await?;
+    load.finish().await?;
+    delete_cluster(cluster, CHAT).await
 }
 
 /// After the `StorageClass`, a LimitRange and a quota block the expansion, and the operator reports each.
@@ -56,7 +56,7 @@ async fn allow_growth_step_by_step(cluster: &Cluster) -> anyhow::Result<()> {
     allow_growth(cluster, true).await?;
     for (kind, _) in obstacles {
         until(&format!("the {kind} is named"), HEAL_LIMIT, async || {
-            Ok(says_of(cluster, CHAT, "Blocked", "VolumesFixed").await?.contains(kind))
+            Ok(wait_condition_of(cluster, CHAT, "Blocked", "VolumesFixed").await?.contains(kind))
         })
         .await?;
         cluster.kubectl(&format!("delete {kind} small")).await?;
@@ -74,7 +74,7 @@ async fn fill(cluster: &Cluster, percent: &str) -> anyhow::Result<String> {
     cluster.control("volume-fill", &[&node, &volume, percent]).await
 }
 
-async fn grows_to(cluster: &Cluster, size: &str) -> anyhow::Result<()> {
+async fn wait_size(cluster: &Cluster, size: &str) -> anyhow::Result<()> {
     until(&format!("the volume has {size}"), HEAL_LIMIT, async || {
         Ok(cluster.get("pvc data-tight-c0-0").await?["status"]["capacity"]["storage"] == *size)
     })

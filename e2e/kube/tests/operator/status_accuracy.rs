@@ -7,13 +7,13 @@ use e2e_kube::{Cluster, Load, until};
 use serde_json::{Value, json};
 
 use crate::refusals::{chat_cluster, refusal};
-use crate::runbook::{get_rid_of, says_of};
-use crate::{HEAL_LIMIT, settles, wish_of};
+use crate::runbook::{delete_cluster, wait_condition_of};
+use crate::{HEAL_LIMIT, patch_spec_of, wait_settled};
 
 const OPERATOR: &str = "app.kubernetes.io/name=chatcells-operator";
 
 pub(crate) async fn a_stale_status_is_noticed(cluster: &Cluster) -> anyhow::Result<()> {
-    settles(cluster).await?;
+    wait_settled(cluster).await?;
     cluster.chatctl("status -c demo").await?;
     let replicas = cluster.get("deployment chatcells-operator").await?["spec"]["replicas"].clone();
     cluster.kubectl("scale deployment chatcells-operator --replicas=0").await?;
@@ -37,11 +37,11 @@ pub(crate) async fn a_rolling_update_is_labelled_logged_and_no_warning(cluster: 
     let load = Load::on(cluster, CHAT, "truth").await?;
     fill_quota(cluster, "count/pods").await?;
     let (before, earlier) = (uids(cluster, CHAT).await?, events(cluster, CHAT).await?);
-    wish_of(cluster, CHAT, r#"{"image":"docker.io/chatcells/cell:next"}"#).await?;
+    patch_spec_of(cluster, CHAT, r#"{"image":"docker.io/chatcells/cell:next"}"#).await?;
     labels_are_current(cluster, CHAT, "next").await?;
     becomes_ready(cluster, CHAT).await?;
     cluster.kubectl("delete quota/full").await?;
-    load.end().await?;
+    load.finish().await?;
     ensure!(uids(cluster, CHAT).await?.is_disjoint(&before), "a pod was not replaced");
 
     let mut new = events(cluster, CHAT).await?;
@@ -60,7 +60,7 @@ pub(crate) async fn a_rolling_update_is_labelled_logged_and_no_warning(cluster: 
     objects.sort_unstable();
     ensure!(objects == ["c0-0", "c0-1", "c0-2"], "each restart is logged once: {restarts:#?}");
     ensure!(restarts.iter().all(|it| it["reason"].to_string().contains("outdated")), "no reason: {restarts:#?}");
-    get_rid_of(cluster, CHAT).await
+    delete_cluster(cluster, CHAT).await
 }
 
 pub(crate) async fn a_refused_pod_is_reported_and_no_replica_is_evicted_for_it(
@@ -70,14 +70,14 @@ pub(crate) async fn a_refused_pod_is_reported_and_no_replica_is_evicted_for_it(
     create(cluster, CHAT).await?;
     let before = uids(cluster, CHAT).await?;
     fill_quota(cluster, "requests.memory").await?;
-    wish_of(cluster, CHAT, r#"{"resources":{"memory":"320Mi"}}"#).await?;
-    let why = says_of(cluster, CHAT, "Blocked", "PodRefused").await?;
+    patch_spec_of(cluster, CHAT, r#"{"resources":{"memory":"320Mi"}}"#).await?;
+    let why = wait_condition_of(cluster, CHAT, "Blocked", "PodRefused").await?;
     ensure!(why.contains("is not restarted") && why.contains("exceeded quota: full"), "{why}");
-    says_of(cluster, CHAT, "Available", "Serving").await?;
+    wait_condition_of(cluster, CHAT, "Available", "Serving").await?;
     ensure!(uids(cluster, CHAT).await? == before, "a replica was evicted");
 
     cluster.kubectl(&format!("delete pod {CHAT}-c0-1")).await?;
-    let why = says_of(cluster, CHAT, "Degraded", "PodRefused").await?;
+    let why = wait_condition_of(cluster, CHAT, "Degraded", "PodRefused").await?;
     ensure!(why.contains("refused-c0-1 cannot be created") && why.contains("exceeded quota: full"), "{why}");
     refusal(cluster.chatctl(&format!("status -c {CHAT}")).await, "exceeded quota: full")?;
 
@@ -88,19 +88,19 @@ pub(crate) async fn a_refused_pod_is_reported_and_no_replica_is_evicted_for_it(
     cluster.kubectl("delete quota/full").await?;
     becomes_ready(cluster, CHAT).await?;
     let before = uids(cluster, CHAT).await?;
-    wish_of(cluster, CHAT, r#"{"resources":{"memory":"512Mi"}}"#).await?;
-    let why = says_of(cluster, CHAT, "Blocked", "PodRefused").await?;
+    patch_spec_of(cluster, CHAT, r#"{"resources":{"memory":"512Mi"}}"#).await?;
+    let why = wait_condition_of(cluster, CHAT, "Blocked", "PodRefused").await?;
     ensure!(why.contains("maximum memory usage per Container is 400Mi"), "{why}");
     ensure!(uids(cluster, CHAT).await? == before, "a replica was evicted");
-    get_rid_of(cluster, CHAT).await?;
+    delete_cluster(cluster, CHAT).await?;
     cluster.kubectl("delete limitrange/small").await.map(drop)
 }
 
 pub(crate) async fn available_stays_current_while_blocked(cluster: &Cluster) -> anyhow::Result<()> {
     const CHAT: &str = "blocked";
     create(cluster, CHAT).await?;
-    wish_of(cluster, CHAT, r#"{"backup":{"store":"s3://bucket/chat","secret":"missing"}}"#).await?;
-    says_of(cluster, CHAT, "Blocked", "BackupSecretUnusable").await?;
+    patch_spec_of(cluster, CHAT, r#"{"backup":{"store":"s3://bucket/chat","secret":"missing"}}"#).await?;
+    wait_condition_of(cluster, CHAT, "Blocked", "BackupSecretUnusable").await?;
     // The quota keeps the pods from coming back.
     cluster.kubectl("create quota full --hard=count/pods=0").await?;
     cluster.kubectl("wait quota/full --for=jsonpath={.status.used} --timeout=60s").await?;
@@ -109,9 +109,9 @@ pub(crate) async fn available_stays_current_while_blocked(cluster: &Cluster) -> 
         cluster.kubectl(&format!("wait chatcluster/{CHAT} --for=condition=Available=False --timeout=30s")).await;
     cluster.kubectl("delete quota/full").await?;
     noticed?;
-    says_of(cluster, CHAT, "Available", "Serving").await?;
-    says_of(cluster, CHAT, "Blocked", "BackupSecretUnusable").await?;
-    get_rid_of(cluster, CHAT).await
+    wait_condition_of(cluster, CHAT, "Available", "Serving").await?;
+    wait_condition_of(cluster, CHAT, "Blocked", "BackupSecretUnusable").await?;
+    delete_cluster(cluster, CHAT).await
 }
 
 async fn create(cluster: &Cluster, chat: &str) -> anyhow::Result<()> {

@@ -15,21 +15,21 @@ tokio::task_local! {
 /// # Errors
 /// The scenario's error, with its name as context.
 pub async fn scenario(name: &'static str, steps: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
-    let told = async {
+    let timed = async {
         let began = Instant::now();
         steps.await.context(name)?;
-        tell_time(began.elapsed(), "in all");
+        report_time(began.elapsed(), "in all");
         Ok(())
     };
-    SCENARIO.scope(name, told).await
+    SCENARIO.scope(name, timed).await
 }
 
 /// Prints a line for the current scenario.
-pub fn tell(what: impl Display) {
+pub fn report(what: impl Display) {
     println!("{:<39} {what}", SCENARIO.try_with(|name| *name).unwrap_or_default());
 }
 
 /// Like [`report`], with a duration.
-pub fn tell_time(took: Duration, what: &str) {
-    tell(format!("{:>6.1} s  {what}", took.as_secs_f64()));
+pub fn report_time(took: Duration, what: &str) {
+    report(format!("{:>6.1} s  {what}", took.as_secs_f64()));
 }

@@ -8,8 +8,8 @@ use e2e_kube::{Cluster, Load, until};
 use serde_json::Value;
 
 use crate::refusals::{chat_cluster, refusal};
-use crate::runbook::{get_rid_of, says_of};
-use crate::{HEAL_LIMIT, settles, wish, wish_of};
+use crate::runbook::{delete_cluster, wait_condition_of};
+use crate::{HEAL_LIMIT, patch_spec, patch_spec_of, wait_settled};
 
 /// Three replicas are replaced in turn, and a cell waits 10 s before it admits each successor.
 const REBUILD_LIMIT: Duration = Duration::from_secs(180);
@@ -39,18 +39,18 @@ pub(crate) async fn while_hibernated(cluster: &Cluster) -> anyhow::Result<()> {
     const CHAT: &str = "sleepy";
     let spec = r#"{"cells":2,"resources":{"cpu":"50m"},"backup":{"store":"cells"}}"#;
     cluster.kubectl_with("apply -f -", &chat_cluster(CHAT, spec)).await?;
-    says_of(cluster, CHAT, "Ready", "AsWished").await?;
-    says_of(cluster, CHAT, "BackedUp", "Current").await?;
+    wait_condition_of(cluster, CHAT, "Ready", "AsWished").await?;
+    wait_condition_of(cluster, CHAT, "BackedUp", "Current").await?;
     let load = Load::on(cluster, CHAT, "sleepy").await?;
     let (volumes, warned) = (uids(cluster, "pvc", CHAT).await?, warnings(cluster, CHAT).await?);
 
-    wish_of(cluster, CHAT, r#"{"hibernate":true}"#).await?;
-    says_of(cluster, CHAT, "Hibernated", "Hibernated").await?;
+    patch_spec_of(cluster, CHAT, r#"{"hibernate":true}"#).await?;
+    wait_condition_of(cluster, CHAT, "Hibernated", "Hibernated").await?;
     ensure!(uids(cluster, "pods", CHAT).await?.is_empty(), "a hibernated cluster has pods");
-    wish_of(cluster, CHAT, r#"{"hibernate":false}"#).await?;
-    says_of(cluster, CHAT, "Ready", "AsWished").await?;
-    says_of(cluster, CHAT, "BackedUp", "Current").await?;
-    load.end().await?;
+    patch_spec_of(cluster, CHAT, r#"{"hibernate":false}"#).await?;
+    wait_condition_of(cluster, CHAT, "Ready", "AsWished").await?;
+    wait_condition_of(cluster, CHAT, "BackedUp", "Current").await?;
+    load.finish().await?;
 
     ensure!(uids(cluster, "pvc", CHAT).await? == volumes, "a PVC was replaced");
     let logs = cluster.kubectl(&format!("logs -l chatcells.dev/cluster={CHAT} --tail=-1")).await?;
@@ -58,52 +58,52 @@ pub(crate) async fn while_hibernated(cluster: &Cluster) -> anyhow::Result<()> {
     ensure!(rebuilt.is_none(), "a replica did not accept its volume: {rebuilt:?}");
     let after = warnings(cluster, CHAT).await?;
     ensure!(after == warned, "the warnings were {warned:?}, and are now {after:?}");
-    get_rid_of(cluster, CHAT).await
+    delete_cluster(cluster, CHAT).await
 }
 
 /// Covers a cell of three replicas and a cell of one, concurrently.
 pub(crate) async fn when_all_pvcs_are_deleted(cluster: &Cluster) -> anyhow::Result<()> {
     const SINGLE: &str = "single";
     cluster.kubectl_with("apply -f -", &chat_cluster(SINGLE, r#"{"replicas":1,"resources":{"cpu":"50m"}}"#)).await?;
-    says_of(cluster, SINGLE, "Ready", "AsWished").await?;
+    wait_condition_of(cluster, SINGLE, "Ready", "AsWished").await?;
     tokio::try_join!(survives_its_pvcs(cluster, "demo"), survives_its_pvcs(cluster, SINGLE))?;
-    get_rid_of(cluster, SINGLE).await?;
-    settles(cluster).await.map(drop)
+    delete_cluster(cluster, SINGLE).await?;
+    wait_settled(cluster).await.map(drop)
 }
 
 async fn survives_its_pvcs(cluster: &Cluster, chat: &str) -> anyhow::Result<()> {
     let load = Load::on(cluster, chat, &format!("pvcs-{chat}")).await?;
     let old = uids(cluster, "pvc", chat).await?;
     cluster.kubectl(&format!("delete pvc -l chatcells.dev/cluster={chat} --wait=false")).await?;
-    says_of(cluster, chat, "Degraded", "VolumeDeleting").await?;
+    wait_condition_of(cluster, chat, "Degraded", "VolumeDeleting").await?;
     until(&format!("every PVC of {chat} is replaced"), REBUILD_LIMIT, async || {
         Ok(uids(cluster, "pvc", chat).await?.is_disjoint(&old))
     })
     .await?;
-    says_of(cluster, chat, "Ready", "AsWished").await?;
+    wait_condition_of(cluster, chat, "Ready", "AsWished").await?;
     let warned = warnings(cluster, chat).await?;
     ensure!(warned.iter().any(|reason| reason == "VolumeDeleting"), "{chat} has only the warnings {warned:?}");
-    load.end().await.map(drop)
+    load.finish().await.map(drop)
 }
 
 pub(crate) async fn when_the_namespace_is_deleted(cluster: &Cluster) -> anyhow::Result<()> {
     const REFUSED: &str = "deletion protection is enabled for ChatCluster demo";
-    let cluster = &cluster.within("doomed").await?;
+    let cluster = &cluster.in_namespace("doomed").await?;
     cluster.helm("install chatcells charts/chatcells --create-namespace --set replicas=1").await?;
     let spec = r#"{"cells":2,"replicas":1,"resources":{"cpu":"50m"},"deletionProtection":true}"#;
     cluster.kubectl_with("apply -f -", &chat_cluster("demo", spec)).await?;
-    settles(cluster).await?;
-    Load::start(cluster, "doomed").await?.end().await?;
+    wait_settled(cluster).await?;
+    Load::start(cluster, "doomed").await?.finish().await?;
     for object in ["pvc/data-demo-c0-0", "secret/demo-keys", "configmap/demo-cells", "namespace/doomed"] {
         refusal(cluster.kubectl(&format!("delete {object} --wait=false")).await, REFUSED)?;
     }
     cluster.kubectl("annotate pvc/data-demo-c1-0 chatcells.dev/allow-deletion=true").await?;
     cluster.kubectl("delete pvc/data-demo-c1-0 --dry-run=server").await?;
     cluster.kubectl("annotate pvc/data-demo-c1-0 chatcells.dev/allow-deletion-").await?;
-    wish(cluster, r#"{"cells":1}"#).await?;
+    patch_spec(cluster, r#"{"cells":1}"#).await?;
     until("the operator has deleted a PVC", HEAL_LIMIT, async || Ok(uids(cluster, "pvc", "demo").await?.len() == 1))
         .await?;
-    settles(cluster).await?;
+    wait_settled(cluster).await?;
     let (kept, messages) = (uids(cluster, "pvc,secret,configmap", "demo").await?, export(cluster).await?);
 
     // Simulates an API server that has not discovered the CRD yet.
@@ -123,8 +123,8 @@ pub(crate) async fn when_the_namespace_is_deleted(cluster: &Cluster) -> anyhow::
     ensure!(restore["phase"] == "Done", "volumes under new PVCs have not begun a new era: {restore}");
     let after = export(cluster).await?;
     ensure!(after == messages, "the user had {messages}, and now has {after}");
-    wish(cluster, r#"{"deletionProtection":false}"#).await?;
-    crate::end::of_another_team(cluster).await
+    patch_spec(cluster, r#"{"deletionProtection":false}"#).await?;
+    crate::deletion::remove_team(cluster).await
 }
 
 /// The number of messages in the export of one of the load's users.
@@ -147,7 +147,7 @@ async fn move_to_a_new_namespace(cluster: &Cluster) -> anyhow::Result<()> {
         cluster.kubectl(&format!("patch pv {volumes} --type=merge -p {patch}")).await
     };
     reclaim("Retain").await?;
-    wish(cluster, r#"{"deletionProtection":false}"#).await?;
+    patch_spec(cluster, r#"{"deletionProtection":false}"#).await?;
     cluster.kubectl("wait namespace/doomed --for=delete --timeout=120s").await?;
 
     cluster.kubectl("create namespace doomed").await?;
@@ -156,7 +156,7 @@ async fn move_to_a_new_namespace(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl_with("create -f -", &data).await?;
     cluster.helm("install chatcells charts/chatcells --set replicas=1").await?;
     cluster.kubectl_with("create -f -", &chat).await?;
-    settles(cluster).await?;
+    wait_settled(cluster).await?;
     reclaim("Delete").await.map(drop)
 }
 

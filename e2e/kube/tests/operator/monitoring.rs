@@ -12,7 +12,7 @@ use crate::HEAL_LIMIT;
 const QUIET: Duration = Duration::from_secs(17);
 
 /// Each change of a condition is an event of its `ChatCluster`.
-pub(crate) async fn by_events(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn events_report_conditions(cluster: &Cluster) -> anyhow::Result<()> {
     let events = cluster.get("events.v1.events.k8s.io --field-selector=regarding.kind=ChatCluster").await?;
     let reasons: BTreeSet<&str> =
         events["items"].as_array().into_iter().flatten().filter_map(|event| event["reason"].as_str()).collect();
@@ -21,41 +21,42 @@ pub(crate) async fn by_events(cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 /// An alert on a metric that is not exported never fires, and a dashboard panel stays empty.
-pub(crate) async fn by_alerts(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn alerts_use_existing_metrics(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.helm("lint --strict charts/chatcells").await?;
     let chart = cluster.helm("template chatcells charts/chatcells --set monitoring=true").await?;
     ensure!(chart.contains("kind: PodMonitor") && chart.contains("kind: PrometheusRule"), "{chart}");
     // These exist only with TLS, which this cluster lacks. The protocol test `tls_and_keys` reads them.
-    let mut written = metrics("chatcells_certificate_start_time_seconds chatcells_certificate_end_time_seconds");
+    let mut exported = metrics("chatcells_certificate_start_time_seconds chatcells_certificate_end_time_seconds");
     // Only with a backup: the test of the metrics reference reads them.
-    written.extend(metrics("chatcells_backup_lag_seconds chatcells_backup_base_age_seconds"));
+    exported.extend(metrics("chatcells_backup_lag_seconds chatcells_backup_base_age_seconds"));
     // Only with the server API, a subscription and the hook: the same test reads them.
-    written.extend(metrics(
+    exported.extend(metrics(
         "chatcells_api_requests_total chatcells_api_request_duration_seconds_bucket chatcells_hook_calls_total \
          chatcells_hook_duration_seconds_bucket chatcells_subscription_backlog_age_seconds chatcells_subscription_requests_total",
     ));
     // Only once the data has been growing for a while.
-    written.extend(metrics("chatcells_operator_cluster_capacity_full_in_days"));
+    exported.extend(metrics("chatcells_operator_cluster_capacity_full_in_days"));
     for label in ["chatcells", "chatcells-operator"] {
         let pods = cluster.get(&format!("pods -l app.kubernetes.io/name={label}")).await?;
         for pod in pods["items"].as_array().into_iter().flatten() {
             let name = pod["metadata"]["name"].as_str().unwrap_or_default();
-            written.extend(metrics(&cluster.ask(&format!("{name}:9090"), "/metrics").await?));
+            exported.extend(metrics(&cluster.http_get(&format!("{name}:9090"), "/metrics").await?));
         }
     }
     let alerts = metrics(include_str!("../../../../charts/chatcells/alerts.yaml"));
     let dashboard = metrics(include_str!("../../../../charts/chatcells/dashboard.json"));
-    for (who, asked) in [("alerts", alerts), ("the dashboard", dashboard)] {
-        let unknown: Vec<_> = asked.difference(&written).collect();
-        ensure!(asked.len() > 5 && unknown.is_empty(), "{who} ask for metrics that nobody writes: {unknown:?}");
+    for (who, queried) in [("alerts", alerts), ("the dashboard", dashboard)] {
+        let unknown: Vec<_> = queried.difference(&exported).collect();
+        ensure!(queried.len() > 5 && unknown.is_empty(), "{who} ask for metrics that nobody writes: {unknown:?}");
     }
     Ok(())
 }
 
 /// A support bundle contains everything except secrets.
-pub(crate) async fn by_a_helper(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn top_and_support_bundle(cluster: &Cluster) -> anyhow::Result<()> {
     let context = cluster.kubectl("config current-context").await?;
-    let top = timeout(HEAL_LIMIT, cluster.chatctl_repeats(&format!("top --context {context}"), "MESSAGES/S")).await??;
+    let top = timeout(HEAL_LIMIT, cluster.chatctl_until_repeated(&format!("top --context {context}"), "MESSAGES/S"))
+        .await??;
     ensure!(top.contains("3/3"), "{top}");
     let folder = std::env::temp_dir().join(format!("chat-bundle-{}", std::process::id()));
     cluster.chatctl(&format!("bundle {}", folder.display())).await?;
@@ -82,7 +83,7 @@ pub(crate) async fn by_a_helper(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// An idle operator makes no API calls, except for its lease, the watches that it renews, and the keys Secret, which it
 /// polls.
-pub(crate) async fn while_nothing_happens(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn an_idle_operator_is_quiet(cluster: &Cluster) -> anyhow::Result<()> {
     let before = (calls(cluster, "GET").await?, calls(cluster, "WATCH").await?);
     sleep(QUIET).await;
     let (reads, watches) = (calls(cluster, "GET").await? - before.0, calls(cluster, "WATCH").await? - before.1);
@@ -98,7 +99,7 @@ async fn calls(cluster: &Cluster, method: &str) -> anyhow::Result<f64> {
     let pods = cluster.get("pods -l app.kubernetes.io/name=chatcells-operator").await?;
     for pod in pods["items"].as_array().into_iter().flatten() {
         let name = pod["metadata"]["name"].as_str().unwrap_or_default();
-        let text = cluster.ask(&format!("{name}:9090"), "/metrics").await?;
+        let text = cluster.http_get(&format!("{name}:9090"), "/metrics").await?;
         if !text.lines().any(|line| line == "chatcells_operator_leads 1") {
             continue;
         }

@@ -8,11 +8,11 @@ use e2e_kube::{Cluster, until};
 use serde_json::{Value, json};
 
 use crate::refusals::refusal;
-use crate::{HEAL_LIMIT, settles, wish};
+use crate::{HEAL_LIMIT, patch_spec, wait_settled};
 
 const PODS: [&str; 2] = ["demo-c0-0", "demo-c0-1"];
 
-pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn custom_certificate_and_jwks(cluster: &Cluster) -> anyhow::Result<()> {
     let (first, one) = (Certificate::new()?, SigningKey::new("one")?);
     publish(cluster, &first, &one).await?;
     let spec = json!({
@@ -22,25 +22,26 @@ pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Resu
         // Every namespace has it.
         "authoritiesConfigMap": "kube-root-ca.crt",
     });
-    wish(cluster, &spec.to_string()).await?;
-    settles(cluster).await?;
+    patch_spec(cluster, &spec.to_string()).await?;
+    wait_settled(cluster).await?;
     let logs = cluster.kubectl(&format!("logs {}", PODS[0])).await?;
     ensure!(logs.contains("loaded a custom CA bundle"), "the platform's authority is not trusted:\n{logs}");
-    let ask = async |scheme: &str| cluster.ask(&format!("{scheme}demo-c0-0:8080"), "/").await;
-    let (secured, plain) = (ask("https:").await, ask("").await);
-    let is_page = |answer: &anyhow::Result<String>| answer.as_ref().is_ok_and(|page| page.contains("page.js"));
+    let get_page = async |scheme: &str| cluster.http_get(&format!("{scheme}demo-c0-0:8080"), "/").await;
+    let (secured, plain) = (get_page("https:").await, get_page("").await);
+    let is_page =
+        |page_response: &anyhow::Result<String>| page_response.as_ref().is_ok_and(|page| page.contains("page.js"));
     ensure!(is_page(&secured), "there is no chat page by TLS: {secured:?}");
     ensure!(!is_page(&plain), "the clients' port speaks without TLS: {plain:?}");
     refusal(cluster.kubectl("chat token alice").await, "only accepts tokens from its identity provider")?;
-    let forged = answer(cluster, &first, &SigningKey::new("one")?).await?;
+    let forged = hello_response(cluster, &first, &SigningKey::new("one")?).await?;
     ensure!(forged["code"] == 401, "a forged token is answered {forged}");
 
-    let ways = [cluster.forward(PODS[0]).await?, cluster.forward(PODS[1]).await?];
-    let mut alice = Client::connect_trusting(ways[0].address, &first).await?;
-    let mut bob = Client::connect_trusting(ways[1].address, &first).await?;
+    let forwards = [cluster.forward(PODS[0]).await?, cluster.forward(PODS[1]).await?];
+    let mut alice = Client::connect_trusting(forwards[0].address, &first).await?;
+    let mut bob = Client::connect_trusting(forwards[1].address, &first).await?;
     for (client, user) in [(&mut alice, "alice"), (&mut bob, "bob")] {
-        let said = client.greet(&one.token(user), "phone").await?;
-        ensure!(said["t"] == "welcome", "{user} is answered {said}");
+        let welcome = client.hello(&one.token(user), "phone").await?;
+        ensure!(welcome["t"] == "welcome", "{user} is answered {welcome}");
         client.expect_that(|frame| frame["t"] == "live").await?;
     }
     write(&mut alice, &mut bob, 1).await?;
@@ -53,14 +54,14 @@ pub(crate) async fn by_tls_and_published_keys(cluster: &Cluster) -> anyhow::Resu
     // A kubelet refreshes a pod's files within a minute or two, and immediately when the pod changes.
     cluster.kubectl(&format!("annotate pod {} renewed=true", PODS[0])).await?;
     until("the renewed certificate and the new key are taken", HEAL_LIMIT, async || {
-        Ok(answer(cluster, &second, &two).await?["t"] == "welcome")
+        Ok(hello_response(cluster, &second, &two).await?["t"] == "welcome")
     })
     .await?;
     // Uses the connections that were opened before the renewal.
     write(&mut alice, &mut bob, 2).await?;
 
-    wish(cluster, r#"{"gateway":null,"tokens":null,"push":null,"authoritiesConfigMap":null}"#).await?;
-    settles(cluster).await?;
+    patch_spec(cluster, r#"{"gateway":null,"tokens":null,"push":null,"authoritiesConfigMap":null}"#).await?;
+    wait_settled(cluster).await?;
     cluster.kubectl("delete secret/chat-tls secret/chat-push configmap/chat-keys").await.map(drop)
 }
 
@@ -82,9 +83,9 @@ async fn publish(cluster: &Cluster, certificate: &Certificate, key: &SigningKey)
 }
 
 /// The response to a `hello`, over a new port-forward, because a refused handshake may close it.
-async fn answer(cluster: &Cluster, trusted: &Certificate, key: &SigningKey) -> anyhow::Result<Value> {
-    let way = cluster.forward(PODS[0]).await?;
-    Client::connect_trusting(way.address, trusted).await?.greet(&key.token("carol"), "phone").await
+async fn hello_response(cluster: &Cluster, trusted: &Certificate, key: &SigningKey) -> anyhow::Result<Value> {
+    let forward = cluster.forward(PODS[0]).await?;
+    Client::connect_trusting(forward.address, trusted).await?.hello(&key.token("carol"), "phone").await
 }
 
 /// Returns when Bob has the message.

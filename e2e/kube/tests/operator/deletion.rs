@@ -1,12 +1,12 @@
 //! Deleting a cluster, with and without its data.
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load, tell, until};
+use e2e_kube::{Cluster, Load, report, until};
 use serde_json::Value;
 
 use crate::refusals::refusal;
-use crate::runbook::says;
-use crate::{HEAL_LIMIT, settles, wish};
+use crate::runbook::wait_condition;
+use crate::{HEAL_LIMIT, patch_spec, wait_settled};
 
 async fn volumes(cluster: &Cluster) -> anyhow::Result<Vec<Value>> {
     let claims = cluster.get("pvc").await?;
@@ -20,30 +20,31 @@ async fn no_pods(cluster: &Cluster) -> anyhow::Result<bool> {
 }
 
 /// The API server refuses the deletion, regardless of the caller.
-pub(crate) async fn not_while_it_is_protected(cluster: &Cluster) -> anyhow::Result<()> {
-    let protect = async |is_wished: bool| wish(cluster, &format!(r#"{{"deletionProtection":{is_wished}}}"#)).await;
+pub(crate) async fn refused_while_protected(cluster: &Cluster) -> anyhow::Result<()> {
+    let protect =
+        async |is_enabled: bool| patch_spec(cluster, &format!(r#"{{"deletionProtection":{is_enabled}}}"#)).await;
     protect(true).await?;
     refusal(cluster.kubectl("delete chatcluster demo").await, "set spec.deletionProtection to false first")?;
     protect(false).await?;
-    settles(cluster).await?;
+    wait_settled(cluster).await?;
     Ok(())
 }
 
 /// The volumes are retained, and a new cluster with the same name continues with them.
-pub(crate) async fn and_another_beginning(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn recreate_on_retained_volumes(cluster: &Cluster) -> anyhow::Result<()> {
     let before = volumes(cluster).await?;
     cluster.kubectl("delete chatcluster demo").await?;
     until("no pod is left", HEAL_LIMIT, async || no_pods(cluster).await).await?;
     ensure!(volumes(cluster).await? == before, "the volumes are not what they were");
     cluster.kubectl("apply -f charts/chatcells/samples/small.yaml").await?;
-    settles(cluster).await?;
+    wait_settled(cluster).await?;
     ensure!(volumes(cluster).await? == before, "the cluster went on with other volumes");
-    Load::start(cluster, "again").await?.end().await?;
-    asks_of_one_user(cluster).await
+    Load::start(cluster, "again").await?.finish().await?;
+    run_user_commands(cluster).await
 }
 
 /// Runs the `users` commands on a user of the load that has just finished.
-async fn asks_of_one_user(cluster: &Cluster) -> anyhow::Result<()> {
+async fn run_user_commands(cluster: &Cluster) -> anyhow::Result<()> {
     const USER: &str = "again-0a";
     let folder = tempfile::tempdir()?;
     let file = |name: &str| folder.path().join(name).display().to_string();
@@ -53,7 +54,7 @@ async fn asks_of_one_user(cluster: &Cluster) -> anyhow::Result<()> {
     let located = cluster.kubectl(&format!("chat users locate {USER}")).await?;
     ensure!(located.contains(" is at home in c"), "{located}");
     for command in ["pushes", "revoke"] {
-        tell(cluster.chatctl(&format!("users {command} {USER}")).await?.trim());
+        report(cluster.chatctl(&format!("users {command} {USER}")).await?.trim());
     }
     let erased = cluster.kubectl(&format!("chat users erase {USER} --yes")).await?;
     ensure!(erased.contains("an export of again-0a is now empty"), "{erased}");
@@ -62,8 +63,8 @@ async fn asks_of_one_user(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn grown(cluster: &Cluster) -> anyhow::Result<()> {
-    settles(cluster).await?;
+async fn wait_expanded(cluster: &Cluster) -> anyhow::Result<()> {
+    wait_settled(cluster).await?;
     until("every volume has grown", HEAL_LIMIT, async || {
         let claims = cluster.get("pvc").await?;
         let mut claims = claims["items"].as_array().into_iter().flatten();
@@ -73,16 +74,16 @@ async fn grown(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(crate) async fn of_everything(cluster: &Cluster) -> anyhow::Result<()> {
-    wish(cluster, r#"{"storage":{"size":"11Gi","whenDeleted":"Delete"}}"#).await?;
+pub(crate) async fn delete_everything(cluster: &Cluster) -> anyhow::Result<()> {
+    patch_spec(cluster, r#"{"storage":{"size":"11Gi","whenDeleted":"Delete"}}"#).await?;
     if crate::volumes::can_grow(cluster).await? {
-        grown(cluster).await?;
+        wait_expanded(cluster).await?;
     } else {
-        says(cluster, "Blocked", "VolumesFixed").await?;
-        wish(cluster, r#"{"storage":{"size":"10Gi"}}"#).await?;
-        settles(cluster).await?;
+        wait_condition(cluster, "Blocked", "VolumesFixed").await?;
+        patch_spec(cluster, r#"{"storage":{"size":"10Gi"}}"#).await?;
+        wait_settled(cluster).await?;
     }
-    refusal(wish(cluster, r#"{"storage":{"size":"9Gi"}}"#).await, "volumes cannot shrink")?;
+    refusal(patch_spec(cluster, r#"{"storage":{"size":"9Gi"}}"#).await, "volumes cannot shrink")?;
     cluster.kubectl("delete chatcluster demo").await?;
     until("no volume and no secret is left", HEAL_LIMIT, async || {
         let left = cluster.get("pvc,secrets,configmaps -l chatcells.dev/cluster=demo").await?;
@@ -99,7 +100,7 @@ pub(crate) async fn of_everything(cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 /// Removes a team's installation, to make room for the scenarios that need the whole Kubernetes cluster.
-pub(crate) async fn of_another_team(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn remove_team(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl("delete chatcluster demo").await?;
     cluster.helm("uninstall chatcells").await?;
     until("no pod is left", HEAL_LIMIT, async || no_pods(cluster).await).await?;
@@ -107,7 +108,7 @@ pub(crate) async fn of_another_team(cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 /// A first installation, without any earlier chart.
-pub(crate) async fn and_a_fresh_install(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn fresh_install(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl("delete -f crds/generated/chatcells.yaml").await?;
     cluster.helm("install chatcells charts/chatcells --create-namespace").await?;
     cluster.kubectl("apply -f charts/chatcells/samples/small.yaml").await?;
