@@ -6,11 +6,11 @@
 #[allow(dead_code, reason = "the tests use all of it")]
 mod fake;
 
-use fake::{FakeServer, KEY, Manners};
+use fake::{Behavior, FakeServer, KEY};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() {
-    let server = FakeServer::start(Manners::default(), 2).await;
+    let server = FakeServer::start(Behavior::default(), 2).await;
     println!("key {KEY}");
     server.addresses.iter().for_each(|address| println!("url {address}"));
     std::future::pending::<()>().await;

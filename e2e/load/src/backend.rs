@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use crate::net::http::{Http, post, wrong};
+use crate::net::http::{Http, invalid_data, post};
 
 const ALLOW: &[u8] = b"HTTP/1.1 200 OK\r\nContent-Length: 18\r\n\r\n{\"action\":\"allow\"}";
 
@@ -51,12 +51,12 @@ impl Posts {
         let address = self.replicas[connection % self.replicas.len()];
         let (mut http, headers, mut done) = (Http::new(address), format!("Authorization: Bearer {}\r\n", self.key), 0);
         while done < self.requests_per_connection && Instant::now() < end {
-            http.ask(post(self.path, address, &headers, &bodies(connection, done)));
-            let answer = poll_fn(|cx| http.poll_answer(cx)).await?;
-            match answer.status {
+            http.send(post(self.path, address, &headers, &bodies(connection, done)));
+            let response = poll_fn(|cx| http.poll_response(cx)).await?;
+            match response.status {
                 200 => done += 1,
                 429 | 503 => sleep(RETRY_PAUSE).await,
-                _ => return Err(wrong(&String::from_utf8_lossy(&answer.body))),
+                _ => return Err(invalid_data(&String::from_utf8_lossy(&response.body))),
             }
         }
         Ok(done)
@@ -94,5 +94,5 @@ fn request_len(received: &[u8]) -> io::Result<Option<usize>> {
     };
     let length = request.headers.iter().find(|header| header.name.eq_ignore_ascii_case("content-length"));
     let body_len = length.and_then(|header| str::from_utf8(header.value).ok()?.parse::<usize>().ok());
-    Ok(Some(head_len + body_len.ok_or_else(|| wrong("a request without a length"))?))
+    Ok(Some(head_len + body_len.ok_or_else(|| invalid_data("a request without a length"))?))
 }

@@ -4,11 +4,11 @@
 //! Fault-injection tests use [`chat::Run`]. The `load` binary is for manual use.
 
 pub mod backend;
-pub mod cast;
 pub mod chat;
 pub mod check;
 pub mod clock;
 pub mod compare;
+pub mod dataset;
 pub mod measure;
 pub mod mix;
 pub mod modes;

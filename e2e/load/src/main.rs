@@ -16,8 +16,8 @@ fn main() -> ExitCode {
         Err(error) => Err(error.into()),
     };
     match result {
-        Ok(cli::Verdict::Kept) => ExitCode::SUCCESS,
-        Ok(cli::Verdict::Broken) => ExitCode::from(1),
+        Ok(cli::Verdict::Passed) => ExitCode::SUCCESS,
+        Ok(cli::Verdict::Failed) => ExitCode::from(1),
         Err(error) => {
             eprintln!("load: {error:#}");
             ExitCode::from(2)

@@ -15,9 +15,9 @@ pub fn mix_all(parts: &[u64]) -> u64 {
 
 /// A seeded pseudorandom number generator for jitter and random choices.
 #[derive(Debug, Clone)]
-pub struct Dice(u64);
+pub struct Prng(u64);
 
-impl Dice {
+impl Prng {
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -35,12 +35,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_seed_throws_the_same_numbers() {
-        let throw = |seed| {
-            let mut dice = Dice::new(seed);
-            [dice.below(1000), dice.below(1000), dice.below(1000)]
+    fn the_same_seed_yields_the_same_numbers() {
+        let draw = |seed| {
+            let mut rng = Prng::new(seed);
+            [rng.below(1000), rng.below(1000), rng.below(1000)]
         };
-        assert_eq!(throw(7), throw(7));
-        assert_ne!(throw(7), throw(8));
+        assert_eq!(draw(7), draw(7));
+        assert_ne!(draw(7), draw(8));
     }
 }

@@ -47,7 +47,7 @@ pub enum Error {
 }
 
 #[derive(Default)]
-struct Found<'a> {
+struct Fields<'a> {
     t: &'a [u8],
     k: &'a [u8],
     u: u64,
@@ -63,24 +63,24 @@ struct Found<'a> {
 
 /// Reads one line.
 pub fn scan(line: &[u8]) -> Result<Line<'_>, Error> {
-    let found = fields(line)?;
-    let covers = found.n.max(1);
-    let useq = found.u;
-    Ok(match found.t {
-        b"ev" => match found.k {
-            b"msg" => Line::Message { useq, covers, message: found.message },
-            b"dlvd" => found.watermark(Watermark::Delivered),
-            b"read" => found.watermark(Watermark::Read),
-            b"conv" => Line::Conversation { useq, covers, conversation: found.message.conversation },
+    let parsed = fields(line)?;
+    let covers = parsed.n.max(1);
+    let useq = parsed.u;
+    Ok(match parsed.t {
+        b"ev" => match parsed.k {
+            b"msg" => Line::Message { useq, covers, message: parsed.message },
+            b"dlvd" => parsed.watermark(Watermark::Delivered),
+            b"read" => parsed.watermark(Watermark::Read),
+            b"conv" => Line::Conversation { useq, covers, conversation: parsed.message.conversation },
             _ => Line::OtherEvent { useq, covers },
         },
-        b"ok" if found.message.cseq > 0 => Line::Sent {
-            id: id(found.id)?,
-            conversation: found.message.conversation,
-            cseq: found.message.cseq,
-            again: found.again,
+        b"ok" if parsed.message.cseq > 0 => Line::Sent {
+            id: id(parsed.id)?,
+            conversation: parsed.message.conversation,
+            cseq: parsed.message.cseq,
+            again: parsed.again,
         },
-        b"page" => Line::Page { id: id(found.id)?, messages: found.messages, more: found.more },
+        b"page" => Line::Page { id: id(parsed.id)?, messages: parsed.messages, more: parsed.more },
         _ => Line::Other,
     })
 }
@@ -99,11 +99,11 @@ pub fn messages(array: &[u8]) -> impl Iterator<Item = Result<Message<'_>, Error>
         };
         let (object, after) = rest.split_at(len);
         rest = after;
-        Some(fields(object).map(|found| found.message))
+        Some(fields(object).map(|parsed| parsed.message))
     })
 }
 
-impl<'a> Found<'a> {
+impl<'a> Fields<'a> {
     fn watermark(&self, kind: Watermark) -> Line<'a> {
         Line::Watermark { useq: self.u, covers: self.n.max(1), kind, user: self.user, upto: self.upto }
     }
@@ -113,14 +113,14 @@ fn id(number: u64) -> Result<u32, Error> {
     u32::try_from(number).map_err(|_| Error::NotANumber)
 }
 
-fn fields(line: &[u8]) -> Result<Found<'_>, Error> {
-    let mut found = Found::default();
+fn fields(line: &[u8]) -> Result<Fields<'_>, Error> {
+    let mut parsed = Fields::default();
     let mut rest = skip(line, b"").strip_prefix(b"{").ok_or(Error::NotAnObject)?;
     loop {
         rest = skip(rest, b",");
         let Some(after_quote) = rest.strip_prefix(b"\"") else {
             let closed = rest.strip_prefix(b"}").is_some_and(|tail| skip(tail, b"").is_empty());
-            return if closed { Ok(found) } else { Err(Error::NotAnObject) };
+            return if closed { Ok(parsed) } else { Err(Error::NotAnObject) };
         };
         let end = memchr::memchr(b'"', after_quote).ok_or(Error::NotAnObject)?;
         let (key, after_key) = (&after_quote[..end], &after_quote[end + 1..]);
@@ -128,21 +128,21 @@ fn fields(line: &[u8]) -> Result<Found<'_>, Error> {
         let len = value_len(value).ok_or(Error::NotAnObject)?;
         let (raw, after_value) = value.split_at(len);
         match key {
-            b"t" => found.t = text(raw),
-            b"k" => found.k = text(raw),
-            b"u" => found.u = number(raw)?,
-            b"n" => found.n = number(raw)?,
-            b"id" => found.id = number(raw)?,
-            b"conv" => found.message.conversation = text(raw),
-            b"cseq" => found.message.cseq = number(raw)?,
-            b"from" => found.message.from = text(raw),
-            b"mid" => found.message.mid = text(raw),
-            b"body" => found.message.body = raw,
-            b"user" => found.user = text(raw),
-            b"upto" => found.upto = number(raw)?,
-            b"dup" => found.again = raw == b"true",
-            b"more" => found.more = raw == b"true",
-            b"msgs" => found.messages = raw,
+            b"t" => parsed.t = text(raw),
+            b"k" => parsed.k = text(raw),
+            b"u" => parsed.u = number(raw)?,
+            b"n" => parsed.n = number(raw)?,
+            b"id" => parsed.id = number(raw)?,
+            b"conv" => parsed.message.conversation = text(raw),
+            b"cseq" => parsed.message.cseq = number(raw)?,
+            b"from" => parsed.message.from = text(raw),
+            b"mid" => parsed.message.mid = text(raw),
+            b"body" => parsed.message.body = raw,
+            b"user" => parsed.user = text(raw),
+            b"upto" => parsed.upto = number(raw)?,
+            b"dup" => parsed.again = raw == b"true",
+            b"more" => parsed.more = raw == b"true",
+            b"msgs" => parsed.messages = raw,
             _ => {}
         }
         rest = after_value;
@@ -246,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_object_is_an_error() {
+    fn a_line_that_is_not_an_object_is_an_error() {
         for line in
             [&b"["[..], b"{", b"{\"t\"", b"{\"t\":", b"{\"t\":\"ev", b"{}x", b"", b"{\"u\":\"7\"}", b"{\"u\":-1}"]
         {

@@ -5,7 +5,7 @@
 
 use std::sync::LazyLock;
 
-use crate::mix::Dice;
+use crate::mix::Prng;
 
 /// The longest passage, which is the largest body that the protocol accepts.
 pub const PASSAGE_LEN_MAX: usize = cell_protocol::limits::BODY_LEN_MAX;
@@ -52,39 +52,39 @@ pub fn passage(choice: u64, len: usize) -> &'static [u8] {
 }
 
 fn compose(len: usize) -> Vec<u8> {
-    let mut dice = Dice::new(0);
+    let mut rng = Prng::new(0);
     let mut vocabulary: Vec<String> = WORDS.split_whitespace().map(str::to_owned).collect();
-    vocabulary.resize_with(1 << VOCABULARY_BITS, || rare_word(&mut dice));
+    vocabulary.resize_with(1 << VOCABULARY_BITS, || rare_word(&mut rng));
     let mut text = Vec::with_capacity(len);
     while text.len() < len {
         let start = text.len();
-        for _ in 0..3 + dice.below(12) {
-            text.extend_from_slice(vocabulary[rank(&mut dice)].as_bytes());
+        for _ in 0..3 + rng.below(12) {
+            text.extend_from_slice(vocabulary[rank(&mut rng)].as_bytes());
             text.push(b' ');
         }
         text[start].make_ascii_uppercase();
         text.pop();
-        text.extend_from_slice(pick(&SENTENCE_ENDS, &mut dice).as_bytes());
+        text.extend_from_slice(pick(&SENTENCE_ENDS, &mut rng).as_bytes());
     }
     text
 }
 
 /// Each doubling of the rank is equally likely, from a first group of four words on.
-fn rank(dice: &mut Dice) -> usize {
-    let first = 4 << dice.below(VOCABULARY_BITS - 2);
-    (first + dice.below(first) - 4) as usize
+fn rank(rng: &mut Prng) -> usize {
+    let first = 4 << rng.below(VOCABULARY_BITS - 2);
+    (first + rng.below(first) - 4) as usize
 }
 
-fn rare_word(dice: &mut Dice) -> String {
+fn rare_word(rng: &mut Prng) -> String {
     let mut word = String::new();
-    for _ in 0..=dice.below(3) {
-        word.extend([pick(&ONSETS, dice), pick(&VOWELS, dice)]);
+    for _ in 0..=rng.below(3) {
+        word.extend([pick(&ONSETS, rng), pick(&VOWELS, rng)]);
     }
-    word + pick(&ENDINGS, dice)
+    word + pick(&ENDINGS, rng)
 }
 
-fn pick(choices: &[&'static str], dice: &mut Dice) -> &'static str {
-    choices[dice.below(choices.len() as u64) as usize]
+fn pick(choices: &[&'static str], rng: &mut Prng) -> &'static str {
+    choices[rng.below(choices.len() as u64) as usize]
 }
 
 #[cfg(test)]

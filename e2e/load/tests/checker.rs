@@ -10,7 +10,7 @@ use std::time::Duration;
 use e2e_load::chat::{Config, Load, Report, Run, Senders, run};
 use e2e_load::check::Kind;
 use e2e_load::net::Target;
-use fake::{FakeServer, KEY, Lie, Manners};
+use fake::{Behavior, Bug, FakeServer, KEY};
 
 fn config(server: &FakeServer) -> Config {
     let target = Target::new(server.urls(), KEY).unwrap();
@@ -27,8 +27,8 @@ fn config(server: &FakeServer) -> Config {
     }
 }
 
-async fn report_on(manners: Manners, change: impl FnOnce(&mut Config)) -> Report {
-    let server = FakeServer::start(manners, 2).await;
+async fn report_on(behavior: Behavior, change: impl FnOnce(&mut Config)) -> Report {
+    let server = FakeServer::start(behavior, 2).await;
     let mut config = config(&server);
     change(&mut config);
     run(config).await.unwrap()
@@ -40,20 +40,20 @@ fn ends_by_count(config: &mut Config) {
 }
 
 /// Runs against a server that has this bug and regularly breaks connections.
-async fn lied_to(lie: Lie) -> Report {
-    report_on(Manners { lie: Some(lie), breaks_every: Some(101), ..Manners::default() }, |_| {}).await
+async fn run_with_bug(bug: Bug) -> Report {
+    report_on(Behavior { bug: Some(bug), breaks_every: Some(101), ..Behavior::default() }, |_| {}).await
 }
 
 #[track_caller]
-fn assert_saw(report: &Report, kinds: &[Kind]) {
+fn assert_detected(report: &Report, kinds: &[Kind]) {
     for kind in kinds {
         assert!(report.violations.count(*kind) > 0, "{kind:?} was not seen, but {:#?}", report.violations);
     }
 }
 
 #[tokio::test]
-async fn an_honest_server_passes() {
-    let report = report_on(Manners::default(), ends_by_count).await;
+async fn a_correct_server_passes() {
+    let report = report_on(Behavior::default(), ends_by_count).await;
     report.assert_clean();
     assert_eq!((report.total.sent, report.total.acked, report.total.done), (900, 900, 900));
     assert_eq!((report.total.delivered, report.total.echoed), (1800, 1800));
@@ -62,10 +62,10 @@ async fn an_honest_server_passes() {
 }
 
 #[tokio::test]
-async fn an_honest_server_passes_through_broken_connections_refusals_and_goaways() {
-    let manners =
-        Manners { breaks_every: Some(37), refuses_every: Some(23), goaway_after: Some(29), ..Manners::default() };
-    let report = report_on(manners, ends_by_count).await;
+async fn a_correct_server_passes_through_broken_connections_refusals_and_goaways() {
+    let behavior =
+        Behavior { breaks_every: Some(37), refuses_every: Some(23), goaway_after: Some(29), ..Behavior::default() };
+    let report = report_on(behavior, ends_by_count).await;
     report.assert_clean();
     assert_eq!((report.total.acked, report.total.done, report.history.messages), (900, 900, 900));
     let total = report.total;
@@ -75,8 +75,8 @@ async fn an_honest_server_passes_through_broken_connections_refusals_and_goaways
 }
 
 #[tokio::test]
-async fn a_run_can_break_all_connections_and_says_how_long_it_took_until_all_were_back() {
-    let report = report_on(Manners::default(), |config| {
+async fn a_run_can_break_all_connections_and_reports_the_time_to_reconnect() {
+    let report = report_on(Behavior::default(), |config| {
         config.messages_per_sender = None;
         config.break_at_seconds = Some(1.0);
     })
@@ -88,8 +88,8 @@ async fn a_run_can_break_all_connections_and_says_how_long_it_took_until_all_wer
 }
 
 #[tokio::test]
-async fn an_honest_server_passes_when_all_connections_break_at_once() {
-    let server = FakeServer::start(Manners::default(), 2).await;
+async fn a_correct_server_passes_when_all_connections_break_at_once() {
+    let server = FakeServer::start(Behavior::default(), 2).await;
     let run = Run::connect(Config { messages_per_sender: None, ..config(&server) }).await.unwrap();
     run.start();
     let mut progress = run.progress();
@@ -108,20 +108,20 @@ async fn an_honest_server_passes_when_all_connections_break_at_once() {
 }
 
 #[tokio::test]
-async fn devices_that_cannot_come_back_are_seen_though_nothing_was_on_its_way() {
-    let server = FakeServer::start(Manners { lie: Some(Lie::TakesNobodyBack), ..Manners::default() }, 2).await;
+async fn devices_that_cannot_reconnect_are_detected_with_nothing_in_transit() {
+    let server = FakeServer::start(Behavior { bug: Some(Bug::DropsEveryResume), ..Behavior::default() }, 2).await;
     let run = Run::connect(Config { seconds: 0.2, ..config(&server) }).await.unwrap();
     run.progress().wait_for(|progress| progress.live == 12).await.unwrap();
     server.cut_all();
     run.progress().wait_for(|progress| progress.live == 0).await.unwrap();
     run.start();
-    assert_saw(&run.finish().await, &[Kind::TimedOut]);
+    assert_detected(&run.finish().await, &[Kind::TimedOut]);
 }
 
 #[tokio::test]
 async fn an_open_loop_keeps_its_schedule() {
     let (open, began) = (Load::Open { inflight: 16, per_sender_per_s: 50.0 }, tokio::time::Instant::now());
-    let report = report_on(Manners::default(), |config| {
+    let report = report_on(Behavior::default(), |config| {
         config.load = open;
         config.messages_per_sender = Some(100);
         ends_by_count(config);
@@ -138,87 +138,87 @@ async fn an_open_loop_keeps_its_schedule() {
 }
 
 #[tokio::test]
-async fn a_server_that_acks_and_drops_is_seen() {
-    assert_saw(&lied_to(Lie::DropsAnAckedMessage).await, &[Kind::Reordered, Kind::Lost]);
+async fn a_server_that_acks_and_drops_is_detected() {
+    assert_detected(&run_with_bug(Bug::DropsAnAckedMessage).await, &[Kind::Reordered, Kind::Lost]);
 }
 
 #[tokio::test]
-async fn a_message_shown_twice_is_seen() {
-    assert_saw(&lied_to(Lie::ShowsOneTwice).await, &[Kind::Duplicated]);
+async fn a_message_delivered_twice_is_detected() {
+    assert_detected(&run_with_bug(Bug::DeliversOneTwice).await, &[Kind::Duplicated]);
 }
 
 #[tokio::test]
-async fn a_message_stored_twice_is_seen() {
-    assert_saw(&lied_to(Lie::StoresOneTwice).await, &[Kind::Duplicated, Kind::CseqMismatch]);
+async fn a_message_stored_twice_is_detected() {
+    assert_detected(&run_with_bug(Bug::StoresOneTwice).await, &[Kind::Duplicated, Kind::CseqMismatch]);
 }
 
 #[tokio::test]
-async fn two_events_in_each_others_place_are_seen() {
-    assert_saw(&lied_to(Lie::SwapsTwoEvents).await, &[Kind::UseqGap, Kind::UseqRepeated, Kind::Reordered]);
+async fn two_swapped_events_are_detected() {
+    assert_detected(&run_with_bug(Bug::SwapsTwoEvents).await, &[Kind::UseqGap, Kind::UseqRepeated, Kind::Reordered]);
 }
 
 #[tokio::test]
-async fn two_messages_stored_in_the_wrong_order_are_seen() {
+async fn two_messages_stored_in_the_wrong_order_are_detected() {
     // Uses one sender, because no order is guaranteed between two.
-    let manners = Manners { lie: Some(Lie::SwapsTwoMessages), ..Manners::default() };
-    assert_saw(&report_on(manners, |config| config.senders = Senders::One).await, &[Kind::Reordered]);
+    let behavior = Behavior { bug: Some(Bug::SwapsTwoMessages), ..Behavior::default() };
+    assert_detected(&report_on(behavior, |config| config.senders = Senders::One).await, &[Kind::Reordered]);
 }
 
 #[tokio::test]
-async fn a_skipped_useq_is_seen() {
-    assert_saw(&lied_to(Lie::SkipsAUseq).await, &[Kind::UseqGap]);
+async fn a_skipped_useq_is_detected() {
+    assert_detected(&run_with_bug(Bug::SkipsAUseq).await, &[Kind::UseqGap]);
 }
 
 #[tokio::test]
-async fn a_resume_that_is_off_by_one_is_seen() {
-    assert_saw(&lied_to(Lie::ResumesTooLate).await, &[Kind::UseqGap]);
-    assert_saw(&lied_to(Lie::ResumesTooEarly).await, &[Kind::UseqRepeated]);
+async fn a_resume_that_is_off_by_one_is_detected() {
+    assert_detected(&run_with_bug(Bug::ResumesTooLate).await, &[Kind::UseqGap]);
+    assert_detected(&run_with_bug(Bug::ResumesTooEarly).await, &[Kind::UseqRepeated]);
 }
 
 #[tokio::test]
-async fn an_event_lost_at_a_reconnect_is_seen() {
-    assert_saw(&lied_to(Lie::LosesOneAtReconnect).await, &[Kind::HeadTooLow, Kind::UseqGap]);
+async fn an_event_lost_at_a_reconnect_is_detected() {
+    assert_detected(&run_with_bug(Bug::LosesOneAtReconnect).await, &[Kind::HeadTooLow, Kind::UseqGap]);
 }
 
 #[tokio::test]
-async fn a_changed_body_is_seen() {
-    assert_saw(&lied_to(Lie::ChangesABody).await, &[Kind::WrongContent]);
+async fn a_changed_body_is_detected() {
+    assert_detected(&run_with_bug(Bug::ChangesABody).await, &[Kind::WrongContent]);
 }
 
 #[tokio::test]
-async fn an_ack_with_another_number_is_seen() {
-    assert_saw(&lied_to(Lie::AcksAnotherCseq).await, &[Kind::CseqMismatch]);
+async fn an_ack_with_another_number_is_detected() {
+    assert_detected(&run_with_bug(Bug::AcksAnotherCseq).await, &[Kind::CseqMismatch]);
 }
 
 #[tokio::test]
-async fn a_message_that_the_history_lacks_is_seen() {
-    assert_saw(&lied_to(Lie::HidesOneFromHistory).await, &[Kind::CseqGap, Kind::Lost]);
+async fn a_message_missing_from_the_history_is_detected() {
+    assert_detected(&run_with_bug(Bug::HidesOneFromHistory).await, &[Kind::CseqGap, Kind::Lost]);
 }
 
 #[tokio::test]
-async fn a_delivery_reported_before_its_ack_is_seen() {
-    assert_saw(&lied_to(Lie::ReportsDeliveryTooEarly).await, &[Kind::DeliveredTooEarly]);
+async fn a_delivery_reported_before_its_ack_is_detected() {
+    assert_detected(&run_with_bug(Bug::ReportsDeliveryTooEarly).await, &[Kind::DeliveredTooEarly]);
 }
 
 #[tokio::test]
-async fn a_message_forgotten_after_its_ack_is_seen() {
-    assert_saw(&lied_to(Lie::ForgetsTheNewest).await, &[Kind::Duplicated, Kind::Lost]);
+async fn a_message_forgotten_after_its_ack_is_detected() {
+    assert_detected(&run_with_bug(Bug::ForgetsTheNewest).await, &[Kind::Duplicated, Kind::Lost]);
 }
 
 #[tokio::test]
-async fn a_cursor_that_is_not_honoured_is_seen_and_nothing_else() {
-    let report = lied_to(Lie::RefusesToResume).await;
-    assert_saw(&report, &[Kind::ResumeRefused]);
+async fn a_refused_cursor_is_the_only_violation_detected() {
+    let report = run_with_bug(Bug::RefusesToResume).await;
+    assert_detected(&report, &[Kind::ResumeRefused]);
     assert_eq!(report.violations.total(), report.violations.count(Kind::ResumeRefused), "{:#?}", report.violations);
 }
 
 #[tokio::test]
-async fn a_device_that_is_left_out_is_seen() {
-    assert_saw(&lied_to(Lie::SkipsADevice).await, &[Kind::UseqGap]);
+async fn a_skipped_device_is_detected() {
+    assert_detected(&run_with_bug(Bug::SkipsADevice).await, &[Kind::UseqGap]);
 }
 
 #[tokio::test]
-async fn servers_that_are_not_there_are_named() {
+async fn unreachable_servers_are_named() {
     let target = Target::new(vec!["127.0.0.1:1".parse().unwrap()], KEY).unwrap();
     let config = Config { connect_limit_ms: 300, ..Config::new(target, "t", 1) };
     let error = run(config).await.unwrap_err().to_string();
@@ -227,7 +227,7 @@ async fn servers_that_are_not_there_are_named() {
 
 #[tokio::test]
 async fn a_stop_ends_the_sending_early() {
-    let server = FakeServer::start(Manners::default(), 1).await;
+    let server = FakeServer::start(Behavior::default(), 1).await;
     let run = Run::connect(Config { seconds: 60.0, messages_per_sender: None, ..config(&server) }).await.unwrap();
     run.start();
     run.stopper().stop();

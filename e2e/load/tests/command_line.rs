@@ -8,7 +8,7 @@ mod fake;
 use std::path::Path;
 use std::process::{Output, Stdio};
 
-use fake::{FakeServer, KEY, Lie, Manners};
+use fake::{Behavior, Bug, FakeServer, KEY};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
@@ -38,7 +38,7 @@ fn json(output: &Output) -> serde_json::Value {
 
 #[tokio::test]
 async fn three_processes_chat_as_one() {
-    let (server, folder) = (FakeServer::start(Manners::default(), 2).await, tempfile::tempdir().unwrap());
+    let (server, folder) = (FakeServer::start(Behavior::default(), 2).await, tempfile::tempdir().unwrap());
     let arguments = "chat --pairs 10 --processes 3 --seconds 1.5 --warmup 0.2 --both --devices 2 --json";
     let output = load(&server, folder.path(), arguments, "").await;
     let report = json(&output);
@@ -51,32 +51,32 @@ async fn three_processes_chat_as_one() {
 }
 
 #[tokio::test]
-async fn a_broken_promise_is_exit_code_1_with_an_example() {
-    let manners = Manners { lie: Some(Lie::ChangesABody), ..Manners::default() };
-    let (server, folder) = (FakeServer::start(manners, 1).await, tempfile::tempdir().unwrap());
+async fn a_violation_is_exit_code_1_with_an_example() {
+    let behavior = Behavior { bug: Some(Bug::ChangesABody), ..Behavior::default() };
+    let (server, folder) = (FakeServer::start(behavior, 1).await, tempfile::tempdir().unwrap());
     let output = load(&server, folder.path(), "chat --pairs 3 --seconds 1 --warmup 0 --tail 1", "").await;
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("WrongContent at ") && said.contains("another body than the sent one"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{printed}");
+    assert!(printed.contains("WrongContent at ") && printed.contains("another body than the sent one"), "{printed}");
 }
 
 #[tokio::test]
-async fn nothing_to_talk_to_is_exit_code_2() {
-    let (server, folder) = (FakeServer::start(Manners::default(), 1).await, tempfile::tempdir().unwrap());
+async fn a_run_that_cannot_start_is_exit_code_2() {
+    let (server, folder) = (FakeServer::start(Behavior::default(), 1).await, tempfile::tempdir().unwrap());
     let output = load(&server, folder.path(), "chat --pairs 1 --seconds 1 --warmup 2", "").await;
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("a run lasts longer than its warm-up"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains("a run lasts longer than its warm-up"), "{printed}");
 
     let output = load(&server, folder.path(), "history --pages 1 --run nobody", "").await;
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("was the store filled"), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains("was the store filled"), "{printed}");
 }
 
 #[tokio::test]
 async fn failover_reports_each_marked_kill() {
-    let (server, folder) = (FakeServer::start(Manners::default(), 1).await, tempfile::tempdir().unwrap());
+    let (server, folder) = (FakeServer::start(Behavior::default(), 1).await, tempfile::tempdir().unwrap());
     let arguments = "failover --kills 3 --pairs 2 --seconds 1 --json";
     let output = load(&server, folder.path(), arguments, "kill 1000\nnonsense\nkill 2000\n").await;
     let report = json(&output);
@@ -87,8 +87,8 @@ async fn failover_reports_each_marked_kill() {
 }
 
 #[tokio::test]
-async fn what_is_filled_can_be_read() {
-    let (server, folder) = (FakeServer::start(Manners::default(), 1).await, tempfile::tempdir().unwrap());
+async fn a_filled_store_can_be_read() {
+    let (server, folder) = (FakeServer::start(Behavior::default(), 1).await, tempfile::tempdir().unwrap());
     let output = load(&server, folder.path(), "fill --messages 995 --pairs 10 --run full --json", "").await;
     assert_eq!(json(&output)["total"]["done"], 1000);
     let output = load(&server, folder.path(), "history --pages 100 --pairs 10 --run full --json", "").await;
@@ -97,13 +97,13 @@ async fn what_is_filled_can_be_read() {
 }
 
 #[tokio::test]
-async fn idle_and_resume_say_what_they_did() {
-    let (server, folder) = (FakeServer::start(Manners::default(), 1).await, tempfile::tempdir().unwrap());
-    let us = std::process::id();
-    let arguments = format!("idle --connections 50 --seconds 0.2 --server-pid {us} --json");
+async fn idle_and_resume_report_their_results() {
+    let (server, folder) = (FakeServer::start(Behavior::default(), 1).await, tempfile::tempdir().unwrap());
+    let own_pid = std::process::id();
+    let arguments = format!("idle --connections 50 --seconds 0.2 --server-pid {own_pid} --json");
     let report = json(&load(&server, folder.path(), &arguments, "").await);
     assert_eq!((&report["connections"], &report["lost"]), (&50.into(), &0.into()));
-    assert_eq!(report["servers"][0]["pid"], us);
+    assert_eq!(report["servers"][0]["pid"], own_pid);
 
     let output = load(&server, folder.path(), "resume --connections 4 --seconds 0.3 --json", "").await;
     let report = json(&output);

@@ -9,7 +9,7 @@ use e2e_load::chat::{Config, run};
 use e2e_load::check::Kind;
 use e2e_load::modes::{history, idle, resume};
 use e2e_load::net::Target;
-use fake::{FakeServer, KEY, Lie, Manners};
+use fake::{Behavior, Bug, FakeServer, KEY};
 
 fn target(server: &FakeServer) -> Target {
     Target::new(server.urls(), KEY).unwrap()
@@ -30,8 +30,8 @@ fn resume_config(server: &FakeServer) -> resume::Config {
 }
 
 #[tokio::test]
-async fn devices_come_back_and_get_their_ten_events() {
-    let server = FakeServer::start(Manners::default(), 2).await;
+async fn devices_resume_and_get_their_ten_events() {
+    let server = FakeServer::start(Behavior::default(), 2).await;
     let report = resume::run(&resume_config(&server)).await.unwrap();
     assert!(report.violations.is_empty(), "{:?}", report.violations);
     assert_eq!((report.failures, report.last_failure), (0, None));
@@ -40,7 +40,7 @@ async fn devices_come_back_and_get_their_ten_events() {
 
 #[tokio::test]
 async fn resumes_at_a_rate_are_spread_evenly() {
-    let server = FakeServer::start(Manners::default(), 1).await;
+    let server = FakeServer::start(Behavior::default(), 1).await;
     let config = resume::Config { rate_per_s: Some(40.0), ..resume_config(&server) };
     let report = resume::run(&config).await.unwrap();
     assert_eq!(report.resumes, 20);
@@ -48,15 +48,15 @@ async fn resumes_at_a_rate_are_spread_evenly() {
 }
 
 #[tokio::test]
-async fn a_resume_without_all_events_is_seen() {
-    let server = FakeServer::start(Manners { lie: Some(Lie::ResumesTooLate), ..Manners::default() }, 1).await;
+async fn a_resume_without_all_events_is_detected() {
+    let server = FakeServer::start(Behavior { bug: Some(Bug::ResumesTooLate), ..Behavior::default() }, 1).await;
     let report = resume::run(&resume_config(&server)).await.unwrap();
     assert!(report.violations.count(Kind::UseqGap) > 0, "{report:?}");
 }
 
 #[tokio::test]
 async fn idle_sessions_are_held() {
-    let server = FakeServer::start(Manners::default(), 2).await;
+    let server = FakeServer::start(Behavior::default(), 2).await;
     let config = idle::Config {
         target: target(&server),
         run: "t".into(),
@@ -66,12 +66,12 @@ async fn idle_sessions_are_held() {
         answer_limit_ms: 2_000,
         seed: 1,
     };
-    let outcome = idle::Held::open(config).await.unwrap().finish();
+    let outcome = idle::IdleSessions::open(config).await.unwrap().finish();
     assert_eq!((outcome.opened, outcome.lost), (100, 0));
 }
 
-async fn pages_of(lie: Option<Lie>) -> history::Report {
-    let server = FakeServer::start(Manners { lie, ..Manners::default() }, 1).await;
+async fn pages_of(bug: Option<Bug>) -> history::Report {
+    let server = FakeServer::start(Behavior { bug, ..Behavior::default() }, 1).await;
     let fill = Config { messages_per_sender: Some(130), verify: false, ..Config::new(target(&server), "t", 2) };
     run(fill).await.unwrap().assert_clean();
     let config = history::Config {
@@ -98,7 +98,7 @@ async fn pages_of_a_filled_store_are_read_and_right() {
 }
 
 #[tokio::test]
-async fn a_page_that_lacks_a_message_is_seen() {
-    let report = pages_of(Some(Lie::HidesOneFromHistory)).await;
+async fn a_page_that_lacks_a_message_is_detected() {
+    let report = pages_of(Some(Bug::HidesOneFromHistory)).await;
     assert!(report.violations.count(Kind::Lost) > 0, "{:?}", report.violations);
 }

@@ -3,7 +3,7 @@
 use cell_types::KeyRange;
 use serde::{Deserialize, Serialize};
 
-use crate::cast::BODY_LEN_MIN;
+use crate::dataset::BODY_LEN_MIN;
 use crate::net::{Target, Transport};
 
 /// The largest body that the protocol accepts.
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shares_of_processes_are_all_pairs_once() {
+    fn a_split_covers_every_pair_once() {
         let parts = Config { server_pids: vec![7], ..config() }.split(3);
         let ranges: Vec<_> = parts.iter().map(|part| (part.first_pair, part.pairs)).collect();
         assert_eq!(ranges, [(0, 3), (3, 3), (6, 4)]);
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn senseless_configurations_are_refused() {
+    fn invalid_configurations_are_refused() {
         assert_eq!(config().check(), Ok(()));
         assert_eq!(Config { pairs: 0, ..config() }.check(), Err(Error::NoPairs));
         assert_eq!(Config { devices: 33, ..config() }.check(), Err(Error::Devices(33)));

@@ -6,14 +6,14 @@ use std::time::Duration;
 use cell_protocol::CloseCode;
 use tokio::sync::watch;
 
-use super::link::{End, Link};
+use super::link::{Disconnect, Link};
 use super::outbox::Outbox;
 use super::shared::{Phase, Shared, SharedPair, lock};
-use crate::cast::Side;
 use crate::chat::config::{Load, Senders};
 use crate::check::{DeviceIndex, Kind};
 use crate::clock::{Nanos, SECOND};
-use crate::mix::{Dice, mix_all};
+use crate::dataset::Side;
+use crate::mix::{Prng, mix_all};
 use crate::net::{Backoff, Buffers, connect};
 
 /// The additional state of a device that sends.
@@ -24,7 +24,7 @@ pub(super) struct Sender {
     pub(super) schedule: Option<(Nanos, Nanos)>,
     pub(super) last_ack: Nanos,
     /// Set after a permanent refusal. Nothing more is sent.
-    pub(super) is_broken: bool,
+    pub(super) has_failed: bool,
     /// All of `messages_per_sender` are sent and acknowledged.
     pub(super) is_finished: bool,
 }
@@ -40,7 +40,7 @@ pub(super) struct Device {
     pub(super) peer: String,
     pub(super) name: String,
     pub(super) sender: Option<Sender>,
-    pub(super) dice: Dice,
+    pub(super) rng: Prng,
     pub(super) backoff: Backoff,
     pub(super) resume_token: Option<String>,
     /// The limit from the last `welcome`. It is kept because a resumed poll gets no `welcome`.
@@ -64,13 +64,13 @@ impl Device {
             (pair.index, side, mailbox.device, pair.name(side).to_owned(), pair.name(side.other()).to_owned())
         };
         let config = &shared.config;
-        let place = mix_all(&[config.seed, u64::from(pair_index), side as u64, u64::from(device)]);
+        let seed = mix_all(&[config.seed, u64::from(pair_index), side as u64, u64::from(device)]);
         let sends = device == 0 && (side == Side::A || config.senders == Senders::Both);
         let sender = sends.then(|| Sender {
             outbox: Outbox::default(),
-            schedule: schedule(config.load, place),
+            schedule: schedule(config.load, seed),
             last_ack: 0,
-            is_broken: false,
+            has_failed: false,
             is_finished: false,
         });
         Self {
@@ -80,7 +80,7 @@ impl Device {
             peer,
             name: crate::check::pair::device_name(device),
             sender,
-            dice: Dice::new(place),
+            rng: Prng::new(seed),
             backoff: Backoff::new(config.backoff_max_ms),
             resume_token: None,
             inflight_max: 1,
@@ -101,18 +101,18 @@ impl Device {
         let mut phase = self.shared.phase.subscribe();
         let limit = Duration::from_millis(self.shared.config.answer_limit_ms);
         while *phase.borrow_and_update() != Phase::End {
-            let openings = Arc::clone(&self.shared.openings);
+            let connect_permits = Arc::clone(&self.shared.connect_permits);
             let permit = if self.was_live {
                 None
             } else {
-                Some(openings.acquire_owned().await.expect("the semaphore is never closed"))
+                Some(connect_permits.acquire_owned().await.expect("the semaphore is never closed"))
             };
             let url = self.shared.config.target.urls[self.url].clone();
             match connect(&url, self.shared.config.transport, Buffers::Chat, limit).await {
                 Ok(connection) => {
                     let end =
-                        Box::pin(Link::new(permit, self.inflight_max).hold(&mut self, connection, &mut phase)).await;
-                    self.ended(end);
+                        Box::pin(Link::new(permit, self.inflight_max).serve(&mut self, connection, &mut phase)).await;
+                    self.on_disconnect(end);
                 }
                 Err(error) => {
                     drop(permit);
@@ -129,8 +129,8 @@ impl Device {
     /// Waits for the backoff or the end of the run, and picks a random server for the next attempt.
     async fn wait(&mut self, phase: &mut watch::Receiver<Phase>) {
         let urls = self.shared.config.target.urls.len() as u64;
-        self.url = self.dice.below(urls) as usize;
-        let wait = self.backoff.next(&mut self.dice);
+        self.url = self.rng.below(urls) as usize;
+        let wait = self.backoff.next(&mut self.rng);
         // The caller handles both the end of the run and a closed phase channel.
         tokio::select! {
             () = tokio::time::sleep(wait) => {}
@@ -139,7 +139,7 @@ impl Device {
     }
 
     /// Updates the device's state and the counters after a connection has ended.
-    fn ended(&mut self, end: End) {
+    fn on_disconnect(&mut self, end: Disconnect) {
         self.out.clear();
         if let Some(sender) = &mut self.sender {
             sender.outbox.disconnected();
@@ -147,13 +147,13 @@ impl Device {
         let mut pair = lock(&self.pair);
         let mut stats = self.shared.stats();
         let code = match end {
-            End::RunOver | End::Left | End::Broke => return,
-            End::Silent => {
+            Disconnect::RunOver | Disconnect::GoAway | Disconnect::Injected => return,
+            Disconnect::TimedOut => {
                 stats.counters.timeouts += 1;
                 return;
             }
-            End::Broken => 1006,
-            End::Closed(code) => code,
+            Disconnect::SocketError => 1006,
+            Disconnect::Closed(code) => code,
         };
         *stats.closes.entry(code).or_default() += 1;
         match code {
@@ -162,25 +162,35 @@ impl Device {
             4300..=4399 => {
                 pair.mailbox_mut(self.index).drop_cursor();
                 // No event of a run is old enough to be trimmed.
-                pair.blame(self.index, Kind::ResumeRefused, format_args!("closed with {code}"), &mut stats.violations);
+                pair.report_violation(
+                    self.index,
+                    Kind::ResumeRefused,
+                    format_args!("closed with {code}"),
+                    &mut stats.violations,
+                );
             }
             4400..=4499 => {
                 self.resume_token = None;
-                pair.blame(self.index, Kind::WrongClose, format_args!("closed with {code}"), &mut stats.violations);
+                pair.report_violation(
+                    self.index,
+                    Kind::WrongClose,
+                    format_args!("closed with {code}"),
+                    &mut stats.violations,
+                );
             }
             _ => {}
         }
     }
 }
 
-fn schedule(load: Load, place: u64) -> Option<(Nanos, Nanos)> {
+fn schedule(load: Load, seed: u64) -> Option<(Nanos, Nanos)> {
     match load {
         Load::Closed { .. } => None,
         Load::Open { per_sender_per_s, .. } => {
             // A rate of one message in years yields a schedule without a second message.
             let interval = ((SECOND as f64 / per_sender_per_s) as Nanos).max(1);
             // Senders start at random offsets in the first interval, so that the total load is even.
-            Some((place % interval, interval))
+            Some((seed % interval, interval))
         }
     }
 }

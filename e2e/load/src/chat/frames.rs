@@ -7,10 +7,10 @@ use super::lines::PING_ID;
 use super::link::Link;
 use super::shared::{Shared, lock};
 use super::stats::Stats;
-use crate::cast::Side;
 use crate::check::{DeviceIndex, Kind, Pair};
 use crate::clock::{MILLI, Nanos};
-use crate::mix::Dice;
+use crate::dataset::Side;
+use crate::mix::Prng;
 use crate::net::Backoff;
 use crate::scan::{Line, scan};
 
@@ -25,7 +25,7 @@ struct Reader<'a> {
     index: DeviceIndex,
     side: Side,
     sender: &'a mut Option<Sender>,
-    dice: &'a mut Dice,
+    rng: &'a mut Prng,
     backoff: &'a mut Backoff,
     resume_token: &'a mut Option<String>,
     inflight_max: &'a mut usize,
@@ -38,8 +38,8 @@ struct Reader<'a> {
 
 impl Link {
     /// Handles a message from the server.
-    pub(super) fn take(&mut self, device: &mut Device, text: &str, now: Nanos) {
-        let Device { shared, pair, index, side, sender, dice, backoff, .. } = device;
+    pub(super) fn on_message(&mut self, device: &mut Device, text: &str, now: Nanos) {
+        let Device { shared, pair, index, side, sender, rng, backoff, .. } = device;
         let Device { resume_token, inflight_max, was_live, lost_at, scratch, .. } = device;
         let mut pair = lock(pair);
         let mut stats = shared.stats();
@@ -50,7 +50,7 @@ impl Link {
             index: *index,
             side: *side,
             sender,
-            dice,
+            rng,
             backoff,
             resume_token,
             inflight_max,
@@ -79,7 +79,8 @@ impl Reader<'_> {
             Ok(Line::Message { useq, covers, message }) => {
                 self.event(useq, covers);
                 let violations = &mut self.stats.violations;
-                let arrival = self.pair.on_message(&self.shared.cast, self.index, &message, self.scratch, violations);
+                let arrival =
+                    self.pair.on_message(&self.shared.dataset, self.index, &message, self.scratch, violations);
                 match arrival {
                     Some(arrival) if arrival.from != self.side => {
                         self.stats.counters.delivered += 1;
@@ -102,19 +103,19 @@ impl Reader<'_> {
                 self.pair.check_conversation(self.index, conversation, &mut self.stats.violations);
             }
             Ok(Line::OtherEvent { useq, covers }) => self.event(useq, covers),
-            Ok(Line::Page { .. }) => self.blame(Kind::BadFrame, "a page that nobody asked for"),
+            Ok(Line::Page { .. }) => self.report_violation(Kind::BadFrame, "a page that nobody asked for"),
             Ok(Line::Other) => match parse_server(line) {
                 Ok(frame) => self.frame(frame),
-                Err(error) => self.blame(Kind::BadFrame, format_args!("{error:?}: {line}")),
+                Err(error) => self.report_violation(Kind::BadFrame, format_args!("{error:?}: {line}")),
             },
             // A message may end in a line break.
             Err(_) if line.trim().is_empty() => {}
-            Err(error) => self.blame(Kind::BadFrame, format_args!("{error}: {line}")),
+            Err(error) => self.report_violation(Kind::BadFrame, format_args!("{error}: {line}")),
         }
     }
 
-    fn blame(&mut self, kind: Kind, detail: impl std::fmt::Display) {
-        self.pair.blame(self.index, kind, detail, &mut self.stats.violations);
+    fn report_violation(&mut self, kind: Kind, detail: impl std::fmt::Display) {
+        self.pair.report_violation(self.index, kind, detail, &mut self.stats.violations);
     }
 
     fn event(&mut self, useq: u64, covers: u64) {
@@ -123,12 +124,12 @@ impl Reader<'_> {
     }
 
     fn sent(&mut self, id: u32, conversation: &[u8], cseq: u64, again: bool) {
-        let answered = self.sender.as_mut().filter(|_| id != PING_ID).and_then(|sender| {
-            let is_known = sender.outbox.answered(id);
+        let matched = self.sender.as_mut().filter(|_| id != PING_ID).and_then(|sender| {
+            let is_known = sender.outbox.complete(id);
             is_known.then_some(sender)
         });
-        let Some(sender) = answered else {
-            return self.blame(Kind::BadFrame, format_args!("an answer to {id}, which is not asked"));
+        let Some(sender) = matched else {
+            return self.report_violation(Kind::BadFrame, format_args!("an answer to {id}, which is not asked"));
         };
         self.stats.counters.acked += 1;
         self.stats.counters.acked_again += u64::from(again);
@@ -136,7 +137,7 @@ impl Reader<'_> {
         if let Some(due) = self.pair.ledger(self.side).due(id) {
             self.stats.to_ack.record_nanos(self.now.saturating_sub(due));
             let gap = self.now.saturating_sub(due.max(sender.last_ack));
-            self.stats.waited((self.pair.index, self.side as u8), gap, self.now);
+            self.stats.record_wait((self.pair.index, self.side as u8), gap, self.now);
         }
         sender.last_ack = self.now;
         self.pair.check_conversation(self.index, conversation, &mut self.stats.violations);
@@ -159,7 +160,7 @@ impl Reader<'_> {
             | ServerFrame::Presence { .. }
             | ServerFrame::Unknown => {}
             ServerFrame::Answer { .. } | ServerFrame::Event(_) => {
-                self.blame(Kind::BadFrame, format_args!("not expected: {frame:?}"));
+                self.report_violation(Kind::BadFrame, format_args!("not expected: {frame:?}"));
             }
         }
     }
@@ -167,15 +168,18 @@ impl Reader<'_> {
     fn welcome(&mut self, welcome: Welcome) {
         let cursor = self.pair.mailbox(self.index).cursor().map(|cursor| cursor.useq);
         match (&welcome.fresh, cursor.filter(|_| self.link.offered_resume)) {
-            (Some(why), Some(useq)) => self.blame(Kind::ResumeRefused, format_args!("from {useq}: {why:?}")),
-            (None, None) => self.blame(Kind::BadFrame, "resumed, though no cursor was sent"),
+            (Some(why), Some(useq)) => self.report_violation(Kind::ResumeRefused, format_args!("from {useq}: {why:?}")),
+            (None, None) => self.report_violation(Kind::BadFrame, "resumed, though no cursor was sent"),
             (None, Some(useq)) if welcome.head.get() < useq => {
-                self.blame(Kind::HeadTooLow, format_args!("welcome's head {} is below {useq}", welcome.head));
+                self.report_violation(
+                    Kind::HeadTooLow,
+                    format_args!("welcome's head {} is below {useq}", welcome.head),
+                );
             }
             (Some(_), None) | (None, Some(_)) => {}
         }
         if welcome.user.as_str() != self.pair.name(self.side) {
-            self.blame(Kind::WrongContent, format_args!("welcome to {}", welcome.user));
+            self.report_violation(Kind::WrongContent, format_args!("welcome to {}", welcome.user));
         }
         let counters = &mut self.stats.counters;
         *if welcome.fresh.is_some() { &mut counters.fresh } else { &mut counters.resumed } += 1;
@@ -192,23 +196,23 @@ impl Reader<'_> {
     fn snapshot(&mut self, snapshot: &Snapshot) {
         // An unannounced snapshot could hide missing events.
         if !std::mem::take(&mut self.link.awaits_snapshot) {
-            self.blame(Kind::BadFrame, "a snapshot that no welcome has announced");
+            self.report_violation(Kind::BadFrame, "a snapshot that no welcome has announced");
         }
         let violations = &mut self.stats.violations;
-        self.pair.on_snapshot(&self.shared.cast, self.index, &self.link.ep, snapshot, self.scratch, violations);
+        self.pair.on_snapshot(&self.shared.dataset, self.index, &self.link.ep, snapshot, self.scratch, violations);
     }
 
     fn live(&mut self, head: u64) {
         let useq = self.pair.mailbox(self.index).cursor().map_or(0, |cursor| cursor.useq);
         if head < self.link.head || useq < head {
-            let promised = self.link.head;
-            self.blame(
+            let announced = self.link.head;
+            self.report_violation(
                 Kind::HeadTooLow,
-                format_args!("live at {head} with events up to {useq}, welcome said {promised}"),
+                format_args!("live at {head} with events up to {useq}, welcome said {announced}"),
             );
         }
         if self.link.is_live {
-            return self.blame(Kind::BadFrame, "live twice");
+            return self.report_violation(Kind::BadFrame, "live twice");
         }
         self.link.is_live = true;
         self.link.permit = None;
@@ -220,7 +224,7 @@ impl Reader<'_> {
         if let Some(lost_at) = self.lost_at.take() {
             self.stats.to_return.record_nanos(self.now.saturating_sub(lost_at));
         }
-        self.shared.moved.notify_one();
+        self.shared.changed.notify_one();
     }
 
     fn error(&mut self, error: &ErrorFrame) {
@@ -229,19 +233,19 @@ impl Reader<'_> {
             self.stats.counters.refusals += 1;
             *self.stats.errors.entry(error.code.name().to_owned()).or_default() += 1;
         } else {
-            self.blame(Kind::Refused, format_args!("{}: {}", error.code.name(), error.message));
+            self.report_violation(Kind::Refused, format_args!("{}: {}", error.code.name(), error.message));
         }
         let Some(id) = error.id.filter(|id| *id != PING_ID) else { return };
-        let wait = error.retry_ms.unwrap_or(RETRY_MS) + self.dice.below(RETRY_MS);
+        let wait = error.retry_ms.unwrap_or(RETRY_MS) + self.rng.below(RETRY_MS);
         let Some(sender) = self.sender else { return };
         let is_known = if is_temporary {
             sender.outbox.refused(id, self.now + wait * MILLI)
         } else {
-            sender.is_broken = true;
-            sender.outbox.answered(id)
+            sender.has_failed = true;
+            sender.outbox.complete(id)
         };
         if !is_known {
-            self.blame(Kind::BadFrame, format_args!("a refusal of {id}, which is not asked"));
+            self.report_violation(Kind::BadFrame, format_args!("a refusal of {id}, which is not asked"));
         }
     }
 }

@@ -6,8 +6,8 @@ use cell_protocol::limits::VERSION;
 use cell_protocol::{ClientFrame, ClientMessage, Hello, Resume, write_client};
 use cell_types::Useq;
 
-use crate::cast::{Cast, Side};
 use crate::check::Cursor;
+use crate::dataset::{Dataset, Side};
 
 /// A send's request ID is its message number, so pings use the highest ID.
 pub(super) const PING_ID: u32 = u32::MAX;
@@ -47,7 +47,7 @@ pub(super) fn hello(device: &str, token: String, cursor: Option<&Cursor>, out: &
     write_client(&ClientFrame { ack: None, message: ClientMessage::Hello(hello) }, line(out));
 }
 
-pub(super) fn send(cast: &Cast, send: &Send<'_>, out: &mut Vec<u8>) {
+pub(super) fn send(dataset: &Dataset, send: &Send<'_>, out: &mut Vec<u8>) {
     let out = line(out);
     let Send { pair, from, number, body_len, to, is_pipelined } = *send;
     match to {
@@ -55,12 +55,12 @@ pub(super) fn send(cast: &Cast, send: &Send<'_>, out: &mut Vec<u8>) {
         To::Conversation(id) => write!(out, r#"{{"t":"send","id":{number},"to":{{"conv":"{id}"}},"mid":""#),
     }
     .expect(IN_MEMORY);
-    cast.write_mid(pair, from, number, out);
+    dataset.write_mid(pair, from, number, out);
     out.extend_from_slice(b"\",\"body\":");
-    cast.write_body(pair, from, number, body_len, out);
+    dataset.write_body(pair, from, number, body_len, out);
     if is_pipelined {
         out.extend_from_slice(b",\"after\":\"");
-        cast.write_mid(pair, from, number - 1, out);
+        dataset.write_mid(pair, from, number - 1, out);
         out.push(b'"');
     }
     out.push(b'}');
@@ -81,14 +81,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_line_is_what_the_protocol_says() {
-        let cast = Cast::new("r");
+    fn every_line_conforms_to_the_protocol() {
+        let dataset = Dataset::new("r");
         let mut out = Vec::new();
         let cursor = Cursor { ep: "k1".into(), useq: 7 };
         hello("d0", "token".into(), Some(&cursor), &mut out);
         let first = Send { pair: 1, from: Side::A, number: 4, body_len: 100, to: To::User("r-1b"), is_pipelined: true };
-        send(&cast, &first, &mut out);
-        send(&cast, &Send { number: 5, to: To::Conversation("c"), is_pipelined: false, ..first }, &mut out);
+        send(&dataset, &first, &mut out);
+        send(&dataset, &Send { number: 5, to: To::Conversation("c"), is_pipelined: false, ..first }, &mut out);
         ack(9, &mut out);
         ping(&mut out);
 

@@ -11,23 +11,23 @@ use super::device::Device;
 use super::lines;
 use super::shared::{Phase, lock};
 use crate::clock::{MILLI, Nanos, SECOND};
-use crate::net::{Connection, Heard};
+use crate::net::{Connection, Inbound};
 
 /// The most messages that are read between two writes, so that a flood cannot delay acks.
 const READS_MAX: usize = 64;
 
 /// Why a connection ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum Disconnect {
     RunOver,
     /// The device left because of a `goaway`.
-    Left,
+    GoAway,
     /// The run dropped the connection deliberately.
-    Broke,
+    Injected,
     /// The server sent nothing for too long.
-    Silent,
+    TimedOut,
     /// The socket failed.
-    Broken,
+    SocketError,
     Closed(u16),
 }
 
@@ -47,7 +47,7 @@ pub(super) struct Link {
     pub(super) inflight_max: usize,
     /// When to disconnect after a `goaway`.
     pub(super) leaves_at: Option<Nanos>,
-    pub(super) heard_at: Nanos,
+    pub(super) read_at: Nanos,
     pub(super) wrote_at: Nanos,
     pub(super) pinged: bool,
     /// Data was written but is not flushed to the socket yet.
@@ -69,7 +69,7 @@ impl Link {
             heartbeat: 25 * SECOND,
             inflight_max,
             leaves_at: None,
-            heard_at: 0,
+            read_at: 0,
             wrote_at: 0,
             pinged: false,
             is_dirty: false,
@@ -78,22 +78,22 @@ impl Link {
     }
 
     /// Serves the connection until it or the run ends.
-    pub(super) async fn hold(
+    pub(super) async fn serve(
         mut self,
         device: &mut Device,
         mut connection: Connection,
         phase: &mut watch::Receiver<Phase>,
-    ) -> End {
+    ) -> Disconnect {
         let clock = device.shared.clock;
         self.began_at = clock.now();
-        self.heard_at = self.began_at;
+        self.read_at = self.began_at;
         self.hello(device);
-        let mut armed = self.heard_at;
+        let mut armed = self.read_at;
         let mut timer = pin!(sleep_until(clock.at(armed)));
         let end = loop {
             let now = clock.now();
             let current = *phase.borrow_and_update();
-            if let Some(end) = self.verdict(device, current, now) {
+            if let Some(end) = self.reason_to_end(device, current, now) {
                 break end;
             }
             if !self.is_dirty {
@@ -102,7 +102,7 @@ impl Link {
                     self.wrote_at = now;
                     let text = String::from_utf8(std::mem::take(&mut device.out)).expect("lines are written as UTF-8");
                     if connection.start_send(text).is_err() {
-                        break End::Broken;
+                        break Disconnect::SocketError;
                     }
                     self.is_dirty = true;
                 }
@@ -119,7 +119,7 @@ impl Link {
                 },
                 () = &mut timer => {}
                 changed = phase.changed() => if changed.is_err() {
-                    break End::RunOver;
+                    break Disconnect::RunOver;
                 },
             }
         };
@@ -127,7 +127,7 @@ impl Link {
             device.shared.stats().live -= 1;
             device.lost_at = Some(clock.now());
         }
-        if end == End::RunOver {
+        if end == Disconnect::RunOver {
             // The run is over, so a failed close does not matter.
             drop(connection.close().await);
         }
@@ -149,7 +149,12 @@ impl Link {
 
     /// Reads the available frames. Returns `Some(end)` if the connection has ended, and `None` if there may be
     /// something to write.
-    fn poll(&mut self, device: &mut Device, connection: &mut Connection, cx: &mut Context<'_>) -> Poll<Option<End>> {
+    fn poll(
+        &mut self,
+        device: &mut Device,
+        connection: &mut Connection,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Disconnect>> {
         let mut handled = 0;
         if self.is_dirty {
             match connection.poll_flush(cx) {
@@ -157,22 +162,22 @@ impl Link {
                     self.is_dirty = false;
                     handled += usize::from(self.has_more);
                 }
-                Poll::Ready(Err(_)) => return Poll::Ready(Some(End::Broken)),
+                Poll::Ready(Err(_)) => return Poll::Ready(Some(Disconnect::SocketError)),
                 // Whatever becomes due meanwhile is written when the socket has room.
                 Poll::Pending => self.has_more = true,
             }
         }
         while handled < READS_MAX {
             match connection.poll_next(cx) {
-                Poll::Ready(Ok(Heard::Lines(text))) => {
+                Poll::Ready(Ok(Inbound::Lines(text))) => {
                     let now = device.shared.clock.now();
-                    self.heard_at = now;
+                    self.read_at = now;
                     self.pinged = false;
-                    self.take(device, text.as_str(), now);
+                    self.on_message(device, text.as_str(), now);
                     handled += 1;
                 }
-                Poll::Ready(Ok(Heard::Closed(code))) => return Poll::Ready(Some(End::Closed(code))),
-                Poll::Ready(Err(_)) => return Poll::Ready(Some(End::Broken)),
+                Poll::Ready(Ok(Inbound::Closed(code))) => return Poll::Ready(Some(Disconnect::Closed(code))),
+                Poll::Ready(Err(_)) => return Poll::Ready(Some(Disconnect::SocketError)),
                 Poll::Pending if handled == 0 => return Poll::Pending,
                 Poll::Pending => break,
             }
@@ -181,20 +186,20 @@ impl Link {
     }
 
     /// The reason to end this connection now, if any.
-    fn verdict(&self, device: &Device, phase: Phase, now: Nanos) -> Option<End> {
+    fn reason_to_end(&self, device: &Device, phase: Phase, now: Nanos) -> Option<Disconnect> {
         let limit = device.shared.config.answer_limit_ms * MILLI;
         if phase == Phase::End {
-            return Some(End::RunOver);
+            return Some(Disconnect::RunOver);
         }
         if self.leaves_at.is_some_and(|at| now >= at) {
-            return Some(End::Left);
+            return Some(Disconnect::GoAway);
         }
         if self.breaks_at(device, phase).is_some_and(|at| now >= at) {
-            return Some(End::Broke);
+            return Some(Disconnect::Injected);
         }
         let oldest = device.sender.as_ref().and_then(|sender| sender.outbox.oldest_sent());
-        let waits = oldest.is_some_and(|sent| now >= sent + limit);
-        (waits || now >= self.heard_at + self.silence_max(limit)).then_some(End::Silent)
+        let is_overdue = oldest.is_some_and(|sent| now >= sent + limit);
+        (is_overdue || now >= self.read_at + self.silence_max(limit)).then_some(Disconnect::TimedOut)
     }
 
     /// When the run deliberately drops this connection.

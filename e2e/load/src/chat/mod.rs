@@ -6,15 +6,15 @@ pub mod run;
 pub mod stats;
 
 mod device;
-mod due;
 mod frames;
 mod lines;
 mod link;
 mod outbox;
+mod schedule;
 mod shared;
 mod verify;
 
 pub use config::{Config, Load, Senders};
-pub use report::{Report, ServerUse, Summary};
+pub use report::{Report, ServerUsage, Summary};
 pub use run::{Error, Run, run};
 pub use stats::{Counters, Progress};

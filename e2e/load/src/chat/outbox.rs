@@ -58,7 +58,7 @@ impl Outbox {
     }
 
     /// Removes a send after its final response. Returns whether it was in flight.
-    pub(super) fn answered(&mut self, number: u32) -> bool {
+    pub(super) fn complete(&mut self, number: u32) -> bool {
         let Some(at) = self.position(number) else { return false };
         self.slots.remove(at);
         true
@@ -113,18 +113,18 @@ mod tests {
     }
 
     #[test]
-    fn what_is_refused_goes_out_again_in_order_after_the_wait() {
+    fn refused_sends_are_retried_in_order_after_the_delay() {
         let mut outbox = three_sent();
-        assert!(outbox.refused(2, 100) && outbox.refused(1, 90) && outbox.answered(0));
+        assert!(outbox.refused(2, 100) && outbox.refused(1, 90) && outbox.complete(0));
         assert_eq!(outbox.wakes_at(), Some(100));
         assert_eq!(take(&mut outbox, 99), []);
         assert_eq!(take(&mut outbox, 100), [(1, true), (2, true)]);
     }
 
     #[test]
-    fn after_a_reconnect_all_that_is_unanswered_goes_out_again() {
+    fn unacknowledged_sends_are_retried_after_a_reconnect() {
         let mut outbox = three_sent();
-        assert!(outbox.answered(1));
+        assert!(outbox.complete(1));
         outbox.disconnected();
         assert_eq!(take(&mut outbox, 6), [(0, true), (2, true)]);
     }
@@ -132,7 +132,7 @@ mod tests {
     #[test]
     fn a_second_answer_is_not_expected() {
         let mut outbox = three_sent();
-        assert!(outbox.answered(1) && !outbox.answered(1) && !outbox.refused(1, 0));
-        assert!(outbox.refused(0, 0) && !outbox.answered(0), "refused, and not sent again yet");
+        assert!(outbox.complete(1) && !outbox.complete(1) && !outbox.refused(1, 0));
+        assert!(outbox.refused(0, 0) && !outbox.complete(0), "refused, and not sent again yet");
     }
 }

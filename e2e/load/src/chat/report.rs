@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use super::stats::Counters;
 use crate::check::Violations;
-use crate::measure::{Calm, Gap, Histogram, Quantiles, Waits, common_gaps};
+use crate::measure::{CpuRecovery, Gap, Histogram, Quantiles, Waits, common_gaps};
 
 /// A server's resource usage during the measured time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ServerUse {
+pub struct ServerUsage {
     pub pid: u32,
     /// `None` if the process had exited by the end.
     pub cpu_ms: Option<u64>,
@@ -21,13 +21,13 @@ pub struct ServerUse {
 
 /// How much the verification of the stored histories read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HistoryFigures {
+pub struct HistoryStats {
     pub conversations: u64,
     pub pages: u64,
     pub messages: u64,
 }
 
-impl HistoryFigures {
+impl HistoryStats {
     pub(super) fn add(&mut self, other: &Self) {
         self.conversations += other.conversations;
         self.pages += other.pages;
@@ -53,7 +53,8 @@ pub struct Report {
     /// The time from the end of a live session to the device's next one.
     pub to_return: Histogram,
     /// If the run dropped all connections: the servers' CPU load before, and how long it stayed higher afterwards.
-    pub calm: Option<Calm>,
+    #[serde(rename = "calm")]
+    pub cpu_recovery: Option<CpuRecovery>,
     /// The periods without any ack while messages were being sent, oldest first.
     pub gaps: Vec<Gap>,
     pub gap_ms: u64,
@@ -65,9 +66,9 @@ pub struct Report {
     pub unanswered: u64,
     pub errors: BTreeMap<String, u64>,
     pub closes: BTreeMap<u16, u64>,
-    pub servers: Vec<ServerUse>,
+    pub servers: Vec<ServerUsage>,
     pub generator_cpu_ms: u64,
-    pub history: HistoryFigures,
+    pub history: HistoryStats,
     pub violations: Violations,
 }
 
@@ -82,7 +83,7 @@ impl Report {
         self.to_deliver.add(&other.to_deliver);
         self.to_done.add(&other.to_done);
         self.to_return.add(&other.to_return);
-        self.calm = self.calm.or(other.calm);
+        self.cpu_recovery = self.cpu_recovery.or(other.cpu_recovery);
         self.gaps = common_gaps(&self.gaps, &other.gaps, self.gap_ms);
         self.sender_gaps.add(&other.sender_gaps);
         self.waits.add(&other.waits);
@@ -124,7 +125,7 @@ impl Report {
             send_to_deliver: self.to_deliver.quantiles(),
             send_to_done: self.to_done.quantiles(),
             lost_to_live: self.to_return.quantiles(),
-            calm: self.calm,
+            cpu_recovery: self.cpu_recovery,
             server_cpu_s_per_1000: per_1000_done(server_cpu_ms).filter(|_| !self.servers.is_empty()),
             generator_cpu_us_per_message: per_1000_done(self.generator_cpu_ms).map(|seconds| seconds * 1000.0),
             servers: self.servers.clone(),
@@ -160,11 +161,12 @@ pub struct Summary {
     pub send_to_done: Quantiles,
     /// The time that disconnected devices took to become live again.
     pub lost_to_live: Quantiles,
-    pub calm: Option<Calm>,
+    #[serde(rename = "calm")]
+    pub cpu_recovery: Option<CpuRecovery>,
     /// CPU-seconds of all servers per 1,000 done messages.
     pub server_cpu_s_per_1000: Option<f64>,
     pub generator_cpu_us_per_message: Option<f64>,
-    pub servers: Vec<ServerUse>,
+    pub servers: Vec<ServerUsage>,
     pub gaps: Vec<Gap>,
     pub longest_gap_ms: u64,
     /// The 99th percentile, over senders, of the longest wait for an ack.
@@ -177,7 +179,7 @@ pub struct Summary {
     pub unanswered: u64,
     pub errors: BTreeMap<String, u64>,
     pub closes: BTreeMap<u16, u64>,
-    pub history: HistoryFigures,
+    pub history: HistoryStats,
     pub violations: Violations,
 }
 
@@ -219,7 +221,7 @@ impl fmt::Display for Summary {
         if let Some(us) = self.generator_cpu_us_per_message {
             row(f, "generator CPU per done message", &format_args!("{us:.1} us"))?;
         }
-        for ServerUse { pid, cpu_ms, rss_start_kib, rss_end_kib } in &self.servers {
+        for ServerUsage { pid, cpu_ms, rss_start_kib, rss_end_kib } in &self.servers {
             let cpu = cpu_ms.map_or("gone".to_owned(), |ms| format!("{:.2} s CPU", ms as f64 / 1000.0));
             let value = format_args!("{cpu}, RSS {} -> {} MiB", rss_start_kib / 1024, rss_end_kib / 1024);
             row(f, &format!("server {pid}"), &value)?;
@@ -241,13 +243,13 @@ impl fmt::Display for Summary {
         if !self.errors.is_empty() || !self.closes.is_empty() {
             row(f, "temporary errors, closes", &format_args!("{:?}, {:?}", self.errors, self.closes))?;
         }
-        if let Some(Calm { percent_before, after_ms }) = self.calm {
-            let calm = after_ms
+        if let Some(CpuRecovery { percent_before, after_ms }) = self.cpu_recovery {
+            let cpu_recovery = after_ms
                 .map_or("not calm again".to_owned(), |ms| format!("calm again after {:.1} s", ms as f64 / 1000.0));
             row(
                 f,
                 "servers when all connections broke",
-                &format_args!("{percent_before:.0} % of a core before, {calm}"),
+                &format_args!("{percent_before:.0} % of a core before, {cpu_recovery}"),
             )?;
         }
         let gaps = format_args!(

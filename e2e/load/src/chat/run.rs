@@ -10,7 +10,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use super::config::{self, Config};
 use super::device::Device;
-use super::report::{HistoryFigures, Report, ServerUse};
+use super::report::{HistoryStats, Report, ServerUsage};
 use super::shared::{Phase, Shared, SharedPair, lock};
 use super::stats::{Counters, Progress};
 use super::verify::verify;
@@ -22,10 +22,10 @@ use crate::measure::{Histogram, LoadCurve, ProcessSample, own_cpu_ms};
 const TICK: Duration = Duration::from_millis(50);
 
 /// The interval between samples of the servers' CPU load.
-const LOOK: Duration = Duration::from_millis(500);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long sessions have to close.
-const GOODBYE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The run could not start.
 #[derive(Debug, thiserror::Error)]
@@ -68,9 +68,9 @@ impl Run {
     pub async fn connect(config: Config) -> Result<Self, Error> {
         config.check()?;
         let shared = Arc::new(Shared::new(config));
-        let (config, cast) = (&shared.config, &shared.cast);
+        let (config, dataset) = (&shared.config, &shared.dataset);
         let indices = config.first_pair..config.first_pair + config.pairs;
-        let pair = |index| Arc::new(SharedPair::new(Pair::new(cast, index, config.devices, config.body_len)));
+        let pair = |index| Arc::new(SharedPair::new(Pair::new(dataset, index, config.devices, config.body_len)));
         let pairs: Vec<_> = indices.map(pair).collect();
         let mut devices = JoinSet::new();
         for pair in &pairs {
@@ -78,14 +78,14 @@ impl Run {
                 devices.spawn(Device::new(Arc::clone(&shared), Arc::clone(pair), DeviceIndex(index)).run());
             }
         }
-        let (teller, progress) = watch::channel(Progress::default());
-        devices.spawn(tell_progress(Arc::clone(&shared), teller));
+        let (publisher, progress) = watch::channel(Progress::default());
+        devices.spawn(publish_progress(Arc::clone(&shared), publisher));
 
         let limit = Duration::from_millis(config.connect_limit_ms);
         let wanted = config.connections();
         let all_live = async {
             while shared.stats().live < wanted {
-                shared.moved.notified().await;
+                shared.changed.notified().await;
             }
         };
         if timeout(limit, all_live).await.is_err() {
@@ -127,30 +127,30 @@ impl Run {
         let mut curve = LoadCurve::default();
         tokio::select! {
             () = self.send_for(measured) => {}
-            never = follow(&self.shared, &mut curve) => match never {},
+            never = sample_load(&self.shared, &mut curve) => match never {},
         }
         let end = Sample::take(&self.shared);
 
         self.shared.stats().gaps.stop(end.at);
-        let broke_at = self.shared.phase.borrow().breaks_at(config);
-        let calm = broke_at.and_then(|at| curve.calm(at));
+        let dropped_at = self.shared.phase.borrow().breaks_at(config);
+        let cpu_recovery = dropped_at.and_then(|at| curve.recovery(at));
         self.shared.phase.send_replace(Phase::Tail);
         self.wait_for_tail().await;
         self.shared.phase.send_replace(Phase::End);
-        let goodbye = async {
-            while let Some(ended) = self.devices.join_next().await {
-                ended.expect("a device has panicked, so it has not checked all");
+        let closing = async {
+            while let Some(result) = self.devices.join_next().await {
+                result.expect("a device has panicked, so it has not checked all");
             }
         };
-        if timeout(GOODBYE, goodbye).await.is_err() {
+        if timeout(CLOSE_TIMEOUT, closing).await.is_err() {
             self.devices.abort_all();
         }
 
         let unanswered = self.check_pairs();
         let verified = self.shared.config.verify;
         let history =
-            if verified { Box::pin(verify(&self.shared, &self.pairs)).await } else { HistoryFigures::default() };
-        Report { calm, ..self.report(&start, &end, unanswered, history) }
+            if verified { Box::pin(verify(&self.shared, &self.pairs)).await } else { HistoryStats::default() };
+        Report { cpu_recovery, ..self.report(&start, &end, unanswered, history) }
     }
 
     /// Lets senders run for this long, until a stop, or until all have sent their messages.
@@ -159,7 +159,7 @@ impl Run {
         let per_sender = self.shared.config.messages_per_sender;
         let all_sent = async {
             while per_sender.is_none_or(|count| self.acked() < senders * u64::from(count)) {
-                self.shared.moved.notified().await;
+                self.shared.changed.notified().await;
             }
         };
         tokio::select! {
@@ -178,17 +178,17 @@ impl Run {
         let limit = Duration::from_millis(self.shared.config.tail_limit_ms);
         let mut tick = interval(TICK);
         // Disconnected devices count too, because a sender that cannot reconnect has nothing in transit.
-        let away = || self.shared.config.connections() - self.shared.stats().live;
+        let disconnected = || self.shared.config.connections() - self.shared.stats().live;
         let settled = async {
-            while !self.pairs.iter().all(|pair| lock(pair).is_settled()) || away() > 0 {
+            while !self.pairs.iter().all(|pair| lock(pair).is_settled()) || disconnected() > 0 {
                 tick.tick().await;
             }
         };
         if timeout(limit, settled).await.is_err() {
             let unsettled = self.pairs.iter().filter(|pair| !lock(pair).is_settled()).count();
-            let (away, seconds) = (away(), limit.as_secs_f64());
+            let (disconnected, seconds) = (disconnected(), limit.as_secs_f64());
             let detail = format!(
-                "after {seconds} s {unsettled} pairs have messages on their way, and {away} devices are not connected"
+                "after {seconds} s {unsettled} pairs have messages on their way, and {disconnected} devices are not connected"
             );
             self.shared.stats().violations.push(Kind::TimedOut, &"the tail", detail);
         }
@@ -200,7 +200,7 @@ impl Run {
         for pair in &self.pairs {
             let pair = lock(pair);
             pair.finish(&mut self.shared.stats().violations);
-            for side in crate::cast::Side::BOTH {
+            for side in crate::dataset::Side::BOTH {
                 let ledger = pair.ledger(side);
                 unanswered += u64::from(ledger.issued()) - ledger.acked_total();
             }
@@ -208,12 +208,12 @@ impl Run {
         unanswered
     }
 
-    fn report(&self, start: &Sample, end: &Sample, unanswered: u64, history: HistoryFigures) -> Report {
+    fn report(&self, start: &Sample, end: &Sample, unanswered: u64, history: HistoryStats) -> Report {
         let config = &self.shared.config;
         let stats = self.shared.stats();
         let servers = start.servers.iter().map(|first| {
             let last = end.servers.iter().find(|last| last.pid == first.pid);
-            ServerUse {
+            ServerUsage {
                 pid: first.pid,
                 cpu_ms: last.map(|last| last.cpu_ms.saturating_sub(first.cpu_ms)),
                 rss_start_kib: first.rss_kib,
@@ -233,7 +233,7 @@ impl Run {
             to_deliver: stats.to_deliver.clone(),
             to_done: stats.to_done.clone(),
             to_return: stats.to_return.clone(),
-            calm: None,
+            cpu_recovery: None,
             gaps: stats.gaps.gaps().to_vec(),
             gap_ms: config.gap_ms,
             sender_gaps,
@@ -268,17 +268,17 @@ impl Sample {
     }
 }
 
-async fn follow(shared: &Shared, curve: &mut LoadCurve) -> Infallible {
-    let mut ticks = interval(LOOK);
+async fn sample_load(shared: &Shared, curve: &mut LoadCurve) -> Infallible {
+    let mut ticks = interval(SAMPLE_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        curve.look(shared.clock.now(), ProcessSample::take_all(&shared.config.server_pids));
+        curve.record(shared.clock.now(), ProcessSample::take_all(&shared.config.server_pids));
     }
 }
 
 /// Publishes the progress until the run ends.
-async fn tell_progress(shared: Arc<Shared>, teller: watch::Sender<Progress>) {
+async fn publish_progress(shared: Arc<Shared>, publisher: watch::Sender<Progress>) {
     let mut tick = interval(TICK);
     tick.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let phase = shared.phase.subscribe();
@@ -298,6 +298,6 @@ async fn tell_progress(shared: Arc<Shared>, teller: watch::Sender<Progress>) {
                 violations: stats.violations.total(),
             }
         };
-        teller.send_replace(progress);
+        publisher.send_replace(progress);
     }
 }

@@ -6,13 +6,13 @@ use tokio::sync::{Notify, Semaphore, watch};
 
 use super::config::Config;
 use super::stats::Stats;
-use crate::cast::Cast;
 use crate::check::Pair;
 use crate::clock::{Clock, Nanos, SECOND};
+use crate::dataset::Dataset;
 
 /// The most concurrent first handshakes. More would only queue in the server and time out together. Reconnects need no
 /// permit.
-const OPENINGS_MAX: usize = 256;
+const HANDSHAKES_MAX: usize = 256;
 
 /// The phase of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,12 +29,12 @@ pub(super) enum Phase {
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) config: Config,
-    pub(super) cast: Cast,
+    pub(super) dataset: Dataset,
     pub(super) clock: Clock,
     pub(super) phase: watch::Sender<Phase>,
-    pub(super) openings: Arc<Semaphore>,
+    pub(super) connect_permits: Arc<Semaphore>,
     /// Notified when a session becomes live, or a sender has sent all its messages.
-    pub(super) moved: Notify,
+    pub(super) changed: Notify,
     stats: Mutex<Stats>,
 }
 
@@ -50,11 +50,11 @@ impl Shared {
     pub(super) fn new(config: Config) -> Self {
         let clock = Clock::start();
         Self {
-            cast: Cast::new(&config.run).within(config.within),
+            dataset: Dataset::new(&config.run).within(config.within),
             clock,
             phase: watch::Sender::new(Phase::Connect),
-            openings: Arc::new(Semaphore::new(OPENINGS_MAX)),
-            moved: Notify::new(),
+            connect_permits: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
+            changed: Notify::new(),
             stats: Mutex::new(Stats::new(clock, config.gap_ms)),
             config,
         }

@@ -127,10 +127,10 @@ impl Stats {
     }
 
     /// Records that the sender of this pair and side waited for `gap` until the ack at `now`.
-    pub(super) fn waited(&mut self, sender: (u32, u8), gap: Nanos, now: Nanos) {
+    pub(super) fn record_wait(&mut self, sender: (u32, u8), gap: Nanos, now: Nanos) {
         let longest = self.sender_gaps.entry(sender).or_default();
         *longest = gap.max(*longest);
-        self.waits.note(self.clock.unix_ms(now), gap / MILLI);
+        self.waits.record(self.clock.unix_ms(now), gap / MILLI);
     }
 
     /// Discards the latencies of the warm-up.

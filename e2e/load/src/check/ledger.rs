@@ -25,9 +25,9 @@ pub struct Ledger {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Entry {
     /// It is the first `cseq` reported for the message, or the same as before.
-    Fits,
+    Consistent,
     /// This other `cseq` was reported before.
-    Differs(u32),
+    Conflict(u32),
     /// No such message was sent.
     NeverSent,
 }
@@ -73,21 +73,21 @@ impl Ledger {
     }
 
     /// Records the `cseq` under which an event, a snapshot or a page shows a message.
-    pub fn place(&mut self, number: u32, cseq: u32) -> Entry {
+    pub fn record(&mut self, number: u32, cseq: u32) -> Entry {
         let Some(entry) = self.cseqs.get_mut(number as usize) else { return Entry::NeverSent };
         match *entry & !ACKED {
             0 => {
                 *entry |= cseq;
-                Entry::Fits
+                Entry::Consistent
             }
-            known if known == cseq => Entry::Fits,
-            known => Entry::Differs(known),
+            known if known == cseq => Entry::Consistent,
+            known => Entry::Conflict(known),
         }
     }
 
     /// Records the `ok` for a message.
     pub fn ack(&mut self, number: u32, cseq: u32) -> Entry {
-        let entry = self.place(number, cseq);
+        let entry = self.record(number, cseq);
         if let Some(state) = self.cseqs.get_mut(number as usize)
             && *state & ACKED == 0
         {
@@ -133,14 +133,14 @@ mod tests {
     }
 
     #[test]
-    fn two_numbers_for_one_message_are_seen_whoever_says_them() {
+    fn two_numbers_for_one_message_conflict_whatever_their_source() {
         let mut ledger = three_sent();
-        assert_eq!(ledger.place(0, 1), Entry::Fits);
-        assert_eq!(ledger.ack(0, 1), Entry::Fits);
-        assert_eq!(ledger.place(0, 7), Entry::Differs(1));
-        assert_eq!(ledger.ack(1, 2), Entry::Fits);
-        assert_eq!(ledger.place(1, 3), Entry::Differs(2));
-        assert_eq!(ledger.place(3, 4), Entry::NeverSent);
+        assert_eq!(ledger.record(0, 1), Entry::Consistent);
+        assert_eq!(ledger.ack(0, 1), Entry::Consistent);
+        assert_eq!(ledger.record(0, 7), Entry::Conflict(1));
+        assert_eq!(ledger.ack(1, 2), Entry::Consistent);
+        assert_eq!(ledger.record(1, 3), Entry::Conflict(2));
+        assert_eq!(ledger.record(3, 4), Entry::NeverSent);
     }
 
     #[test]

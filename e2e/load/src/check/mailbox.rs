@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 
 use super::Kind;
-use crate::cast::Side;
 use crate::clock::Nanos;
+use crate::dataset::Side;
 
 /// The most skipped ranges that a device remembers, to distinguish a late message from a repeated one.
 const MISSING_MAX: usize = 64;
@@ -111,7 +111,7 @@ impl Mailbox {
     }
 
     /// Counts a message that only a snapshot covered.
-    pub fn caught_up(&mut self, from: Side) {
+    pub fn cover_by_snapshot(&mut self, from: Side) {
         let next = &mut self.next_number[from.index()];
         *next += 1;
         self.acked_number[from.index()] = self.acked_number[from.index()].max(*next);

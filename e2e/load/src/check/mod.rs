@@ -8,7 +8,7 @@ pub mod pair;
 pub mod view;
 pub mod violation;
 
-pub use group::Hearing;
+pub use group::MemberCheck;
 pub use history::HistoryCheck;
 pub use ledger::Ledger;
 pub use mailbox::{Cursor, Mailbox};

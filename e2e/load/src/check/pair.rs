@@ -7,8 +7,8 @@ use cell_protocol::{Conversation, Snapshot};
 use super::ledger::{Entry, Ledger};
 use super::view::with_message;
 use super::{Kind, Mailbox, Violations};
-use crate::cast::{Cast, Side};
 use crate::clock::Nanos;
+use crate::dataset::{Dataset, Side};
 use crate::scan::{Message, Watermark};
 
 /// The index of a device in its pair. A's devices come before B's.
@@ -27,9 +27,9 @@ pub struct Pair {
 }
 
 /// The user and device that detected a violation.
-struct Place<'a>(&'a str, u32);
+struct Location<'a>(&'a str, u32);
 
-impl fmt::Display for Place<'_> {
+impl fmt::Display for Location<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.0, device_name(self.1))
     }
@@ -48,11 +48,11 @@ pub struct Arrival {
 }
 
 impl Pair {
-    pub fn new(cast: &Cast, index: u32, devices_per_user: u32, body_len: usize) -> Self {
+    pub fn new(dataset: &Dataset, index: u32, devices_per_user: u32, body_len: usize) -> Self {
         let devices = |side| (0..devices_per_user).map(move |device| Mailbox::new(side, device));
         Self {
             index,
-            names: Side::BOTH.map(|side| cast.user(index, side)),
+            names: Side::BOTH.map(|side| dataset.user(index, side)),
             conversation: Vec::new(),
             ledgers: [Ledger::default(), Ledger::default()],
             mailboxes: devices(Side::A).chain(devices(Side::B)).collect(),
@@ -86,20 +86,26 @@ impl Pair {
     }
 
     /// A device's name for reports, such as `alice/d0`.
-    pub fn place(&self, device: DeviceIndex) -> impl fmt::Display {
+    pub fn location(&self, device: DeviceIndex) -> impl fmt::Display {
         let mailbox = self.mailbox(device);
-        Place(self.name(mailbox.side), mailbox.device)
+        Location(self.name(mailbox.side), mailbox.device)
     }
 
     /// Records a violation that a device detected.
-    pub fn blame(&self, device: DeviceIndex, kind: Kind, detail: impl fmt::Display, violations: &mut Violations) {
-        violations.push(kind, &self.place(device), detail);
+    pub fn report_violation(
+        &self,
+        device: DeviceIndex,
+        kind: Kind,
+        detail: impl fmt::Display,
+        violations: &mut Violations,
+    ) {
+        violations.push(kind, &self.location(device), detail);
     }
 
     /// Identifies a message's sender and number, after checking its ID and every byte of its body.
     pub fn identify(
         &self,
-        cast: &Cast,
+        dataset: &Dataset,
         message: &Message<'_>,
         scratch: &mut Vec<u8>,
     ) -> Result<(Side, u32), (Kind, String)> {
@@ -109,14 +115,14 @@ impl Pair {
         };
         let from = Side::BOTH.into_iter().find(|side| self.name(*side).as_bytes() == message.from);
         let Some(from) = from else { return Err(wrong("from somebody else")) };
-        let Some(number) = Cast::number(message.body) else { return Err(wrong("a body that nobody sent")) };
+        let Some(number) = Dataset::number(message.body) else { return Err(wrong("a body that nobody sent")) };
         scratch.clear();
-        cast.write_body(self.index, from, number, self.body_len, scratch);
+        dataset.write_body(self.index, from, number, self.body_len, scratch);
         if scratch != message.body {
             return Err(wrong("another body than the sent one"));
         }
         scratch.clear();
-        cast.write_mid(self.index, from, number, scratch);
+        dataset.write_mid(self.index, from, number, scratch);
         if scratch != message.mid {
             return Err(wrong("another mid than the sent one"));
         }
@@ -129,42 +135,42 @@ impl Pair {
             self.conversation = id.to_vec();
         } else if self.conversation != id {
             let detail = format!("{} is not theirs", String::from_utf8_lossy(id));
-            self.blame(device, Kind::WrongConversation, detail, violations);
+            self.report_violation(device, Kind::WrongConversation, detail, violations);
         }
     }
 
     /// Checks any event's position in the mailbox.
     pub fn on_event(&mut self, device: DeviceIndex, useq: u64, covers: u64, now: Nanos, violations: &mut Violations) {
         if let Err((kind, detail)) = self.mailbox_mut(device).event(useq, covers, now) {
-            self.blame(device, kind, detail, violations);
+            self.report_violation(device, kind, detail, violations);
         }
     }
 
     /// Checks a `msg` event, or a message in a snapshot.
     pub fn on_message(
         &mut self,
-        cast: &Cast,
+        dataset: &Dataset,
         device: DeviceIndex,
         message: &Message<'_>,
         scratch: &mut Vec<u8>,
         violations: &mut Violations,
     ) -> Option<Arrival> {
         self.check_conversation(device, message.conversation, violations);
-        let (from, number) = match self.identify(cast, message, scratch) {
+        let (from, number) = match self.identify(dataset, message, scratch) {
             Ok(sent) => sent,
             Err((kind, detail)) => {
-                self.blame(device, kind, detail, violations);
+                self.report_violation(device, kind, detail, violations);
                 return None;
             }
         };
         let Ok(cseq @ 1..) = u32::try_from(message.cseq) else {
-            self.blame(device, Kind::BadFrame, format_args!("cseq {}", message.cseq), violations);
+            self.report_violation(device, Kind::BadFrame, format_args!("cseq {}", message.cseq), violations);
             return None;
         };
         if let Err((kind, detail)) = self.mailbox_mut(device).message(from, number, cseq) {
-            self.blame(device, kind, detail, violations);
+            self.report_violation(device, kind, detail, violations);
         }
-        let entry = self.ledger_mut(from).place(number, cseq);
+        let entry = self.ledger_mut(from).record(number, cseq);
         self.check_entry(device, from, number, cseq, entry, violations);
         Some(Arrival { from, number })
     }
@@ -172,7 +178,7 @@ impl Pair {
     /// Checks a snapshot, and the pair's conversation if the snapshot contains it.
     pub fn on_snapshot(
         &mut self,
-        cast: &Cast,
+        dataset: &Dataset,
         device: DeviceIndex,
         ep: &str,
         snapshot: &Snapshot,
@@ -187,13 +193,13 @@ impl Pair {
         let Some(shown) = shown else { return };
         self.check_conversation(device, shown.id.to_string().as_bytes(), violations);
         for view in &shown.last {
-            with_message(view, |message| match self.identify(cast, message, scratch) {
+            with_message(view, |message| match self.identify(dataset, message, scratch) {
                 Ok((from, number)) => {
                     let cseq = u32::try_from(message.cseq).unwrap_or(u32::MAX);
-                    let entry = self.ledger_mut(from).place(number, cseq);
+                    let entry = self.ledger_mut(from).record(number, cseq);
                     self.check_entry(device, from, number, cseq, entry, violations);
                 }
-                Err((kind, detail)) => self.blame(device, kind, detail, violations),
+                Err((kind, detail)) => self.report_violation(device, kind, detail, violations),
             });
         }
     }
@@ -202,7 +208,7 @@ impl Pair {
     pub fn on_sent(&mut self, device: DeviceIndex, number: u32, cseq: u64, violations: &mut Violations) {
         let from = self.mailbox(device).side;
         let Ok(cseq @ 1..) = u32::try_from(cseq) else {
-            return self.blame(device, Kind::BadFrame, format_args!("cseq {cseq}"), violations);
+            return self.report_violation(device, Kind::BadFrame, format_args!("cseq {cseq}"), violations);
         };
         let entry = self.ledger_mut(from).ack(number, cseq);
         self.check_entry(device, from, number, cseq, entry, violations);
@@ -218,14 +224,14 @@ impl Pair {
         violations: &mut Violations,
     ) {
         match entry {
-            Entry::Fits => {}
-            Entry::Differs(known) => {
+            Entry::Consistent => {}
+            Entry::Conflict(known) => {
                 let detail = format_args!("{from:?}'s {number} is {cseq}, {known} was said before");
-                self.blame(device, Kind::CseqMismatch, detail, violations);
+                self.report_violation(device, Kind::CseqMismatch, detail, violations);
             }
             Entry::NeverSent => {
                 let detail = format_args!("{from:?} never sent {number}");
-                self.blame(device, Kind::WrongContent, detail, violations);
+                self.report_violation(device, Kind::WrongContent, detail, violations);
             }
         }
     }
@@ -247,7 +253,7 @@ impl Pair {
         let acked = self.devices_of(side).map(Mailbox::acked_cseq).max().unwrap_or(0);
         if upto > u64::from(acked) {
             let detail = format_args!("dlvd up to {upto}, acked up to {acked}");
-            self.blame(device, Kind::DeliveredTooEarly, detail, violations);
+            self.report_violation(device, Kind::DeliveredTooEarly, detail, violations);
         }
     }
 
@@ -262,13 +268,13 @@ impl Pair {
             // A message that only a snapshot covered counts as delivered once its `cseq` is known.
             let ledger = &self.ledgers[from.index()];
             while ledger.cseq(mailbox.next_number(from)).is_some_and(|cseq| cseq < mailbox.snapshot_below()) {
-                mailbox.caught_up(from);
+                mailbox.cover_by_snapshot(from);
             }
         }
-        let shown = self.mailboxes.iter().map(|mailbox| mailbox.next_number(from)).min().unwrap_or(0);
-        let taken = self.devices_of(from.other()).map(|mailbox| mailbox.acked_number(from)).min().unwrap_or(0);
+        let delivered = self.mailboxes.iter().map(|mailbox| mailbox.next_number(from)).min().unwrap_or(0);
+        let acked = self.devices_of(from.other()).map(|mailbox| mailbox.acked_number(from)).min().unwrap_or(0);
         let ledger = self.ledger_mut(from);
-        ledger.done(ledger.acked_below().min(shown).min(taken), each);
+        ledger.done(ledger.acked_below().min(delivered).min(acked), each);
     }
 
     /// Whether no sent message is still in transit.
@@ -281,14 +287,20 @@ impl Pair {
         for (index, mailbox) in self.mailboxes.iter().enumerate() {
             for from in Side::BOTH {
                 let ledger = self.ledger(from);
-                let never = (mailbox.next_number(from)..ledger.issued()).filter(|number| ledger.is_acked(*number));
-                for number in never {
+                let undelivered =
+                    (mailbox.next_number(from)..ledger.issued()).filter(|number| ledger.is_acked(*number));
+                for number in undelivered {
                     let detail = format_args!("{from:?}'s {number}, acked as {}", ledger.cseq(number).unwrap_or(0));
-                    self.blame(DeviceIndex(index), Kind::Undelivered, detail, violations);
+                    self.report_violation(DeviceIndex(index), Kind::Undelivered, detail, violations);
                 }
             }
             for (low, high) in mailbox.missing() {
-                self.blame(DeviceIndex(index), Kind::Undelivered, format_args!("messages {low} to {high}"), violations);
+                self.report_violation(
+                    DeviceIndex(index),
+                    Kind::Undelivered,
+                    format_args!("messages {low} to {high}"),
+                    violations,
+                );
             }
         }
     }

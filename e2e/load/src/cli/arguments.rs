@@ -306,7 +306,7 @@ mod tests {
 
     use super::*;
 
-    fn refusal(line: &str) -> String {
+    fn error_of(line: &str) -> String {
         Arguments::try_parse_from(line.split(' ')).expect_err(line).to_string()
     }
 
@@ -317,17 +317,17 @@ mod tests {
 
     #[test]
     fn bad_arguments_are_refused_with_the_reason() {
-        assert!(refusal("load chat").contains("--data <DIR>"));
-        assert!(refusal("load chat --url chat.example").contains("is no server's address"));
-        assert!(refusal("load chat --url 127.0.0.1:1 --rate 0").contains("must be above 0"));
-        assert!(refusal("load chat --url 127.0.0.1:1 --seconds soon").contains("is no number"));
-        assert!(refusal("load fill --url 127.0.0.1:1").contains("--messages"));
-        assert!(refusal("load history --url 127.0.0.1:1 --pages 1 --limit 500").contains("1..=100"));
-        assert!(refusal("load dance --url 127.0.0.1:1").contains("unrecognized subcommand"));
+        assert!(error_of("load chat").contains("--data <DIR>"));
+        assert!(error_of("load chat --url chat.example").contains("is no server's address"));
+        assert!(error_of("load chat --url 127.0.0.1:1 --rate 0").contains("must be above 0"));
+        assert!(error_of("load chat --url 127.0.0.1:1 --seconds soon").contains("is no number"));
+        assert!(error_of("load fill --url 127.0.0.1:1").contains("--messages"));
+        assert!(error_of("load history --url 127.0.0.1:1 --pages 1 --limit 500").contains("1..=100"));
+        assert!(error_of("load dance --url 127.0.0.1:1").contains("unrecognized subcommand"));
     }
 
     #[test]
-    fn the_least_that_is_needed_is_an_address() {
+    fn an_address_is_the_only_required_argument() {
         assert!(Arguments::try_parse_from("load chat --url 127.0.0.1:1".split(' ')).is_ok());
     }
 }

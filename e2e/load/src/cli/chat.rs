@@ -5,8 +5,8 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use e2e_load::chat::{Config, Load, Progress, Report, Senders, Summary};
 use e2e_load::modes::failover::{Outage, median_and_max, outages, parse_mark};
-use e2e_load::processes::coordinator::News;
-use e2e_load::processes::{Outcome, Task, Team, ToWorker};
+use e2e_load::processes::coordinator::PoolEvent;
+use e2e_load::processes::{Outcome, Task, ToWorker, WorkerPool};
 use serde::Serialize;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::sync::mpsc;
@@ -19,7 +19,7 @@ use super::{Verdict, print};
 const CONNECTIONS_PER_PROCESS: u64 = 15_000;
 
 /// A rate over a shorter interval is meaningless.
-const TELL_MS_MIN: u64 = 500;
+const PROGRESS_INTERVAL_MS_MIN: u64 = 500;
 
 /// How long to continue after the last kill: enough for an election, a restart and a quiet period.
 const AFTER_LAST_KILL: Duration = Duration::from_secs(8);
@@ -150,12 +150,12 @@ fn config(common: &Common, shape: &Shape, pairs: u32) -> anyhow::Result<Config> 
 /// early.
 async fn run(config: &Config, shape: &Shape, stop: impl Future<Output = ()>) -> anyhow::Result<Report> {
     config.check()?;
-    let enough = config.connections().div_ceil(CONNECTIONS_PER_PROCESS);
-    let processes = shape.processes.unwrap_or(u32::try_from(enough).context("too many connections")?);
+    let needed = config.connections().div_ceil(CONNECTIONS_PER_PROCESS);
+    let processes = shape.processes.unwrap_or(u32::try_from(needed).context("too many connections")?);
     eprintln!("run {}: {} connections, {processes} processes", config.run, config.connections());
     let tasks = config.split(processes).into_iter().map(|part| Task::Chat(Box::new(part))).collect();
-    let mut team = Team::start(tasks).await?;
-    team.say(&ToWorker::Go).await?;
+    let mut pool = WorkerPool::start(tasks).await?;
+    pool.broadcast(&ToWorker::Go).await?;
     let mut stop = std::pin::pin!(async {
         tokio::select! {
             () = stop => {}
@@ -165,16 +165,16 @@ async fn run(config: &Config, shape: &Shape, stop: impl Future<Output = ()>) -> 
     let (mut is_stopped, mut last) = (false, Progress::default());
     let outcomes = loop {
         tokio::select! {
-            news = team.news() => match news? {
-                News::Progress(now) => {
-                    tell(&last, &now);
+            event = pool.next_event() => match event? {
+                PoolEvent::Progress(now) => {
+                    print_progress(&last, &now);
                     last = now;
                 }
-                News::Done(outcomes) => break outcomes,
+                PoolEvent::Done(outcomes) => break outcomes,
             },
             () = &mut stop, if !is_stopped => {
                 is_stopped = true;
-                team.say(&ToWorker::Stop).await?;
+                pool.broadcast(&ToWorker::Stop).await?;
             }
         }
     };
@@ -188,10 +188,10 @@ async fn run(config: &Config, shape: &Shape, stop: impl Future<Output = ()>) -> 
 }
 
 /// Prints a progress line, about once per second.
-fn tell(last: &Progress, now: &Progress) {
+fn print_progress(last: &Progress, now: &Progress) {
     let elapsed_ms = now.elapsed_ms.saturating_sub(last.elapsed_ms);
     // The counters do not advance while histories are read.
-    if elapsed_ms < TELL_MS_MIN {
+    if elapsed_ms < PROGRESS_INTERVAL_MS_MIN {
         return;
     }
     let seconds = elapsed_ms as f64 / 1000.0;

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::arguments::Common;
 
 /// The exit code of `chatctl status` if no cluster is running.
-const NOTHING_RUNS: i32 = 4;
+const EXIT_NOT_RUNNING: i32 = 4;
 
 /// The servers of the cluster under test.
 #[derive(Debug)]
@@ -62,20 +62,20 @@ impl Cluster {
 }
 
 fn status(data: &Path, chatctl: Option<&Path>) -> anyhow::Result<Status> {
-    let program = chatctl.map_or_else(beside_us, Path::to_path_buf);
+    let program = chatctl.map_or_else(default_chatctl, Path::to_path_buf);
     let output = Command::new(&program)
         .args(["status", "-o", "json", "--data"])
         .arg(data)
         .output()
         .with_context(|| format!("failed to run {}", program.display()))?;
-    ensure!(output.status.code() != Some(NOTHING_RUNS), "no cluster runs on {}", data.display());
+    ensure!(output.status.code() != Some(EXIT_NOT_RUNNING), "no cluster runs on {}", data.display());
     serde_json::from_slice(&output.stdout).with_context(|| {
-        let said = String::from_utf8_lossy(&output.stderr);
-        format!("`{} status` said nothing of use ({}): {said}", program.display(), output.status)
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        format!("`{} status` said nothing of use ({}): {stderr}", program.display(), output.status)
     })
 }
 
-pub(super) fn beside_us() -> PathBuf {
-    let beside = std::env::current_exe().ok().map(|us| us.with_file_name("chatctl"));
-    beside.filter(|path| path.exists()).unwrap_or_else(|| "chatctl".into())
+pub(super) fn default_chatctl() -> PathBuf {
+    let sibling = std::env::current_exe().ok().map(|executable| executable.with_file_name("chatctl"));
+    sibling.filter(|path| path.exists()).unwrap_or_else(|| "chatctl".into())
 }

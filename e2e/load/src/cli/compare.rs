@@ -13,7 +13,7 @@ use e2e_load::nats;
 use e2e_load::net::Url;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::cluster::beside_us;
+use super::cluster::default_chatctl;
 use super::{Verdict, print};
 
 /// With two connections per sender, this stays below the 20,000 descriptors that a process may hold.
@@ -185,7 +185,7 @@ pub(super) async fn nats(arguments: NatsArguments) -> anyhow::Result<Verdict> {
 
 impl Rounds {
     fn chatctl(&self) -> PathBuf {
-        self.chatctl.clone().unwrap_or_else(beside_us)
+        self.chatctl.clone().unwrap_or_else(default_chatctl)
     }
 
     fn folder(&self) -> PathBuf {
@@ -203,7 +203,7 @@ impl Rounds {
         let table = match result {
             Err(error) if error.is::<Violated>() => {
                 eprintln!("load: {error:#}");
-                return Ok(Verdict::Broken);
+                return Ok(Verdict::Failed);
             }
             result => result?,
         };
@@ -215,6 +215,6 @@ impl Rounds {
                 std::fs::write(&path, text).with_context(|| format!("failed to write {}", path.display()))?;
             }
         }
-        Ok(Verdict::Kept)
+        Ok(Verdict::Passed)
     }
 }

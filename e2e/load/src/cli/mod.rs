@@ -12,13 +12,13 @@ use arguments::Command;
 /// Whether a run upheld all guarantees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    Kept,
-    Broken,
+    Passed,
+    Failed,
 }
 
 impl Verdict {
     fn of(violations: &e2e_load::check::Violations) -> Self {
-        if violations.is_empty() { Self::Kept } else { Self::Broken }
+        if violations.is_empty() { Self::Passed } else { Self::Failed }
     }
 }
 
@@ -39,7 +39,7 @@ pub(crate) async fn run(arguments: Arguments) -> anyhow::Result<Verdict> {
         Command::Nats(arguments) => Box::pin(compare::nats(arguments)).await,
         Command::Worker => {
             Box::pin(e2e_load::processes::worker::work()).await?;
-            Ok(Verdict::Kept)
+            Ok(Verdict::Passed)
         }
     }
 }

@@ -7,8 +7,8 @@ use e2e_load::chat::config::check_run_name;
 use e2e_load::clock::{Clock, SECOND};
 use e2e_load::measure::ProcessSample;
 use e2e_load::modes::{amend, group, history, idle, presence, resume};
-use e2e_load::processes::coordinator::News;
-use e2e_load::processes::{Outcome, Task, Team, ToWorker};
+use e2e_load::processes::coordinator::PoolEvent;
+use e2e_load::processes::{Outcome, Task, ToWorker, WorkerPool};
 
 use super::arguments::{
     AmendArguments, GroupArguments, HistoryArguments, IdleArguments, PresenceArguments, ResumeArguments,
@@ -76,14 +76,14 @@ pub(super) async fn idle(arguments: &IdleArguments) -> anyhow::Result<Verdict> {
             seed: common.seed,
         }))
     });
-    let mut team = Team::start(tasks.collect()).await?;
+    let mut pool = WorkerPool::start(tasks.collect()).await?;
     let opened_at = clock.now();
     let open = ProcessSample::take_all(&server_pids);
     eprintln!("{connections} sessions are open, holding them for {seconds} s");
     tokio::time::sleep(Duration::from_secs_f64(*seconds)).await;
     let end = ProcessSample::take_all(&server_pids);
-    team.say(&ToWorker::Go).await?;
-    let News::Done(outcomes) = team.news().await? else { bail!("idle workers tell no progress") };
+    pool.broadcast(&ToWorker::Go).await?;
+    let PoolEvent::Done(outcomes) = pool.next_event().await? else { bail!("idle workers tell no progress") };
     let lost = outcomes.iter().map(|outcome| if let Outcome::Idle(idle) = outcome { idle.lost } else { 0 }).sum();
     let connections = u64::from(*connections);
     let report = idle::Report {
@@ -95,7 +95,7 @@ pub(super) async fn idle(arguments: &IdleArguments) -> anyhow::Result<Verdict> {
     };
     print(&report, common.json)?;
     // A running server must not close a session that sends its heartbeats.
-    Ok(if lost == 0 { Verdict::Kept } else { Verdict::Broken })
+    Ok(if lost == 0 { Verdict::Passed } else { Verdict::Failed })
 }
 
 /// `load presence`.
@@ -120,7 +120,7 @@ pub(super) async fn presence(arguments: &PresenceArguments) -> anyhow::Result<Ve
     };
     let report = Box::pin(presence::run(config)).await?;
     print(&report, common.json)?;
-    Ok(if report.lost == 0 { Verdict::Kept } else { Verdict::Broken })
+    Ok(if report.lost == 0 { Verdict::Passed } else { Verdict::Failed })
 }
 
 /// `load resume`.

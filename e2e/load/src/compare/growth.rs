@@ -19,7 +19,7 @@ use super::workload::{ANSWER_LIMIT_MS, BODY_LEN, Chat};
 use super::{Violated, in_turn, temporary_folder};
 use crate::chat;
 use crate::modes::history;
-use crate::net::session::Opening;
+use crate::net::session::SessionOptions;
 use crate::net::{Buffers, Session, Target};
 
 /// How much worse the large store may be.
@@ -173,7 +173,7 @@ async fn restart(cluster: &LocalCluster) -> anyhow::Result<Duration> {
 }
 
 async fn open_session(target: &Target) -> anyhow::Result<()> {
-    let opening = Opening {
+    let opening = SessionOptions {
         url: &target.urls[0],
         device: "probe",
         token: target.token("probe"),

@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn only_what_lasts_long_enough_while_acks_are_expected_is_a_gap() {
+    async fn only_a_long_pause_while_acks_are_expected_is_a_gap() {
         let clock = Clock::start();
         let mut finder = GapFinder::new(clock, 100);
         finder.ack(50 * MILLI);

@@ -1,6 +1,6 @@
 //! Measurements: latencies, gaps between acks, stalls of the machine, and the CPU time and memory of processes.
 
-pub mod calm;
+pub mod cpu_recovery;
 pub mod gaps;
 pub mod histogram;
 pub mod process;
@@ -8,7 +8,7 @@ mod stalls;
 pub mod usage;
 mod waits;
 
-pub use calm::{Calm, LoadCurve};
+pub use cpu_recovery::{CpuRecovery, LoadCurve};
 pub use gaps::{Gap, GapFinder, common_gaps};
 pub use histogram::{Histogram, Quantiles};
 pub use process::{ProcessSample, own_cpu_ms};

@@ -16,7 +16,7 @@ pub enum Error {
     #[error("failed to read {path}")]
     Read { path: String, source: std::io::Error },
     #[error("{path} has not the expected form")]
-    Form { path: String },
+    Malformed { path: String },
 }
 
 /// One sample of a process's usage.
@@ -32,8 +32,8 @@ pub struct ProcessSample {
 impl ProcessSample {
     pub fn take(pid: u32) -> Result<Self, Error> {
         let (stat, status) = (format!("/proc/{pid}/stat"), format!("/proc/{pid}/status"));
-        let cpu_ms = cpu_ms(&read(&stat)?).ok_or(Error::Form { path: stat })?;
-        let rss_kib = kib(&read(&status)?, "VmRSS:").ok_or(Error::Form { path: status })?;
+        let cpu_ms = cpu_ms(&read(&stat)?).ok_or(Error::Malformed { path: stat })?;
+        let rss_kib = kib(&read(&status)?, "VmRSS:").ok_or(Error::Malformed { path: status })?;
         Ok(Self { pid, cpu_ms, rss_kib })
     }
 
@@ -46,7 +46,7 @@ impl ProcessSample {
 /// The most resident memory that a process has had.
 pub fn peak_rss_kib(pid: u32) -> Result<u64, Error> {
     let status = format!("/proc/{pid}/status");
-    kib(&read(&status)?, "VmHWM:").ok_or(Error::Form { path: status })
+    kib(&read(&status)?, "VmHWM:").ok_or(Error::Malformed { path: status })
 }
 
 /// CPU time of this process so far; 0 where there is no /proc.
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_is_gone_is_left_out() {
+    fn a_process_that_has_exited_is_left_out() {
         assert_eq!(ProcessSample::take_all(&[u32::MAX]), []);
     }
 }

@@ -14,7 +14,7 @@ use super::{Gap, GapFinder, common_gaps};
 use crate::clock::Clock;
 
 /// The pause between two syncs. A stall is overestimated by at most this much.
-const REST: Duration = Duration::from_millis(20);
+const SYNC_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Shorter delays are normal on a busy machine.
 const STALL_MS_MIN: u64 = 100;
@@ -40,7 +40,7 @@ impl StallProbe {
         let thread = std::thread::Builder::new().name("stall probe".into()).spawn(move || {
             let mut stalls = GapFinder::new(clock, STALL_MS_MIN);
             stalls.start(clock.now());
-            while stopped.recv_timeout(REST) == Err(RecvTimeoutError::Timeout) {
+            while stopped.recv_timeout(SYNC_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 sync()?;
                 stalls.ack(clock.now());
             }
@@ -53,7 +53,7 @@ impl StallProbe {
     ///
     /// # Errors
     /// If the page could not be written.
-    pub fn end(self) -> io::Result<Vec<Gap>> {
+    pub fn finish(self) -> io::Result<Vec<Gap>> {
         drop(self.stop);
         self.thread.join().expect("the probe does not panic")
     }
@@ -98,7 +98,7 @@ mod tests {
                 outcome()
             });
             begun.recv().unwrap();
-            probe.unwrap().end()
+            probe.unwrap().finish()
         };
         assert!(probe(|| Ok(())).unwrap()[0].length_ms >= 300);
         assert!(probe(|| Err(io::ErrorKind::StorageFull.into())).is_err());

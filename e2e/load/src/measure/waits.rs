@@ -17,7 +17,7 @@ const SLOTS_MAX: usize = 72_000;
 pub struct Waits(BTreeMap<u64, u64>);
 
 impl Waits {
-    pub fn note(&mut self, end_unix_ms: u64, length_ms: u64) {
+    pub fn record(&mut self, end_unix_ms: u64, length_ms: u64) {
         let longest = self.0.entry(end_unix_ms / SLOT_MS).or_default();
         *longest = length_ms.max(*longest);
         if self.0.len() > SLOTS_MAX {
@@ -27,7 +27,7 @@ impl Waits {
 
     /// Merges the waits of another process.
     pub fn add(&mut self, other: &Self) {
-        other.0.iter().for_each(|(slot, length_ms)| self.note(slot * SLOT_MS, *length_ms));
+        other.0.iter().for_each(|(slot, length_ms)| self.record(slot * SLOT_MS, *length_ms));
     }
 
     /// The longest wait that overlaps this range of Unix milliseconds, or comes within 50 ms of it.
@@ -47,18 +47,18 @@ impl Waits {
     /// The waits of at least this length, in order. Where they overlap, only the longest is kept. Their times are
     /// accurate to 50 ms.
     pub fn at_least(&self, length_ms_min: u64) -> Vec<Gap> {
-        let (mut found, mut last_end) = (Vec::<Gap>::new(), 0);
+        let (mut waits, mut last_end) = (Vec::<Gap>::new(), 0);
         for (slot, &length_ms) in self.0.iter().filter(|(_, length_ms)| **length_ms >= length_ms_min) {
             let end = slot * SLOT_MS + SLOT_MS / 2;
             let wait = Gap { start_unix_ms: end.saturating_sub(length_ms), length_ms };
-            match found.last_mut().filter(|_| wait.start_unix_ms <= last_end) {
+            match waits.last_mut().filter(|_| wait.start_unix_ms <= last_end) {
                 Some(last) if last.length_ms < length_ms => *last = wait,
                 Some(_) => {}
-                None => found.push(wait),
+                None => waits.push(wait),
             }
             last_end = end;
         }
-        found
+        waits
     }
 }
 
@@ -70,13 +70,13 @@ mod tests {
     fn a_wait_counts_for_all_the_time_that_it_lasts() {
         let mut waits = Waits::default();
         for (end, length) in [(900, 700), (1_010, 30), (1_020, 5), (2_000, 400)] {
-            waits.note(end, length);
+            waits.record(end, length);
         }
         assert_eq!(waits.longest_ms(1_000..=1_100), Some(30));
         assert_eq!(waits.longest_ms(1_000..=1_600), Some(400));
         assert_eq!(waits.longest_ms(3_000..=3_100), None);
         assert_eq!(waits.longest_by_part_ms(700..=2_000, 300), [30, 400, 400, 700]);
-        waits.note(2_060, 150);
+        waits.record(2_060, 150);
         let long = waits.at_least(100).into_iter().map(|wait| (wait.start_unix_ms, wait.length_ms));
         assert_eq!(long.collect::<Vec<_>>(), [(225, 700), (1_625, 400)]);
     }

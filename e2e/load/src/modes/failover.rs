@@ -6,7 +6,7 @@ use crate::measure::Gap;
 
 /// A gap that begins up to this long after a kill is attributed to it, because a follower's death is noticed later than
 /// the leader's.
-const BELONGS_MS: u64 = 2_000;
+const AFTER_MS: u64 = 2_000;
 
 /// A gap may begin this long before its kill. That allows for the clocks of two processes on one machine, and for the
 /// last acks in flight.
@@ -27,14 +27,14 @@ pub fn parse_mark(line: &str) -> Option<u64> {
 
 /// The outage of each kill.
 pub fn outages(kills: &[u64], gaps: &[Gap]) -> Vec<Outage> {
-    let of = |kill: u64| {
+    let outage_of = |kill: u64| {
         let near = gaps.iter().filter(|gap| {
-            gap.start_unix_ms + BEFORE_MS >= kill && gap.start_unix_ms <= kill + BELONGS_MS && gap.end_unix_ms() > kill
+            gap.start_unix_ms + BEFORE_MS >= kill && gap.start_unix_ms <= kill + AFTER_MS && gap.end_unix_ms() > kill
         });
         let longest = near.max_by_key(|gap| gap.length_ms);
         Outage { kill_unix_ms: kill, until_ack_ms: longest.map_or(0, |gap| gap.end_unix_ms() - kill) }
     };
-    kills.iter().map(|kill| of(*kill)).collect()
+    kills.iter().map(|kill| outage_of(*kill)).collect()
 }
 
 /// The median and the longest outage, in milliseconds.
@@ -53,9 +53,9 @@ mod tests {
         let gap = |start_unix_ms, length_ms| Gap { start_unix_ms, length_ms };
         let gaps = [gap(900, 600), gap(2_100, 120), gap(9_000, 5_000)];
         let outage = |kill_unix_ms, until_ack_ms| Outage { kill_unix_ms, until_ack_ms };
-        let found = outages(&[1_000, 5_000], &gaps);
-        assert_eq!(found, [outage(1_000, 500), outage(5_000, 0)]);
-        assert_eq!(median_and_max(&found), Some((0, 500)));
+        let measured = outages(&[1_000, 5_000], &gaps);
+        assert_eq!(measured, [outage(1_000, 500), outage(5_000, 0)]);
+        assert_eq!(median_and_max(&measured), Some((0, 500)));
         assert_eq!(median_and_max(&[]), None);
     }
 

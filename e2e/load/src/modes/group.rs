@@ -15,17 +15,17 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
-use crate::check::{Hearing, Violations};
+use crate::check::{MemberCheck, Violations};
 use crate::clock::{Clock, Nanos, SECOND, unix_ms};
 use crate::measure::{Histogram, Quantiles};
-use crate::net::session::{self, Opening};
+use crate::net::session::{self, SessionOptions};
 use crate::net::{Buffers, Session, Target};
 
 /// The most users in one command.
 const USERS_MAX: usize = 256;
 
 /// The most concurrent handshakes.
-const OPENINGS_MAX: usize = 64;
+const HANDSHAKES_MAX: usize = 64;
 
 /// The pause before the first message, so that the load from adding the members is not measured.
 const WARM_UP: Duration = Duration::from_secs(2);
@@ -57,7 +57,8 @@ pub struct Report {
     pub members: u32,
     pub messages: u64,
     /// Messages that never reached some member.
-    pub unheard: u64,
+    #[serde(rename = "unheard")]
+    pub missed: u64,
     /// Heads with new messages that a member would have had to fetch.
     pub heads_without_messages: u64,
     pub send_to_ack: Quantiles,
@@ -81,15 +82,15 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
     let mut writer = open(config, name(config.members), config.members).await?;
     let sessions: Vec<Session> = stream::iter(0..config.members)
         .map(|index| Box::pin(open(config, name(index), index)))
-        .buffered(OPENINGS_MAX)
+        .buffered(HANDSHAKES_MAX)
         .try_collect()
         .await?;
     let users: Vec<UserId> =
         (0..config.members).map(|index| name(index).parse().expect("names here are letters and digits")).collect();
     let (first, others) = users.split_at(users.len().min(USERS_MAX));
-    let group = make(&mut writer, first).await?;
+    let group = create_group(&mut writer, first).await?;
 
-    let (tell_end, end) = watch::channel(None);
+    let (end_sender, end) = watch::channel(None);
     let mut listening = JoinSet::new();
     for (index, member) in users.iter().cloned().zip(sessions).enumerate() {
         listening.spawn(listen(index, member, group, clock, end.clone()));
@@ -106,32 +107,33 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
         let to = SendTo::Conversation(Ok(group));
         let text = String::from_utf8_lossy(crate::text::passage(crate::mix::mix(at), 130));
         let body = Body::from_checked(format!("\"{at} {text}\"").into_bytes().into());
-        match writer.ask(Command::Send { to, mid: mid(at), body, after: None, re: None, files: Vec::new() }).await? {
+        match writer.request(Command::Send { to, mid: mid(at), body, after: None, re: None, files: Vec::new() }).await?
+        {
             Answer::Sent { cseq, .. } => sent.push((cseq.get(), at)),
             other => return Err(Error::OutOfPlace(format!("{other:?}"))),
         }
         to_ack.record_nanos(clock.now() - at);
     }
     let deadline = Instant::now() + Duration::from_millis(config.answer_limit_ms);
-    tell_end.send_replace(Some(End { last: sent.last().map_or(0, |(cseq, _)| *cseq), deadline }));
-    let (mut heard, mut violations, mut heads_without_messages) = (Vec::new(), Violations::default(), 0);
+    end_sender.send_replace(Some(End { last: sent.last().map_or(0, |(cseq, _)| *cseq), deadline }));
+    let (mut checks, mut violations, mut heads_without_messages) = (Vec::new(), Violations::default(), 0);
     while let Some(member) = listening.join_next().await {
-        let (mut hearing, plain_heads) = member.expect("a listener does not panic")?;
+        let (mut check, plain_heads) = member.expect("a listener does not panic")?;
         heads_without_messages += plain_heads;
-        violations.add(std::mem::take(&mut hearing.violations));
-        heard.push(hearing);
+        violations.add(std::mem::take(&mut check.violations));
+        checks.push(check);
     }
-    let (mut to_last, mut unheard) = (Histogram::default(), 0);
+    let (mut to_last, mut missed) = (Histogram::default(), 0);
     for (cseq, at) in &sent {
-        match heard.iter().map(|member| member.knew(*cseq)).collect::<Option<Vec<_>>>() {
+        match checks.iter().map(|member| member.arrival_time(*cseq)).collect::<Option<Vec<_>>>() {
             Some(times) => to_last.record_nanos(times.into_iter().max().unwrap_or(*at).saturating_sub(*at)),
-            None => unheard += 1,
+            None => missed += 1,
         }
     }
     Ok(Report {
         members: config.members,
         messages: sent.len() as u64,
-        unheard,
+        missed,
         heads_without_messages,
         send_to_ack: to_ack.quantiles(),
         send_to_last_member: to_last.quantiles(),
@@ -141,7 +143,7 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
 
 async fn open(config: &Config, user: String, index: u32) -> Result<Session, Error> {
     let urls = &config.target.urls;
-    let opening = Opening {
+    let opening = SessionOptions {
         url: &urls[index as usize % urls.len()],
         device: "group",
         token: config.target.token(&user),
@@ -150,16 +152,16 @@ async fn open(config: &Config, user: String, index: u32) -> Result<Session, Erro
         limit: Duration::from_millis(config.answer_limit_ms),
     };
     let mut session = Session::open(opening).await?.0;
-    match session.ask(Command::Inline).await {
+    match session.request(Command::Inline).await {
         // A server below feature level 6 refuses it. The report counts its heads as without messages.
         Ok(_) | Err(session::Error::Refused(_)) => Ok(session),
         Err(error) => Err(error.into()),
     }
 }
 
-async fn make(writer: &mut Session, users: &[UserId]) -> Result<ConversationId, Error> {
+async fn create_group(writer: &mut Session, users: &[UserId]) -> Result<ConversationId, Error> {
     let (name, users, history) = ("everybody".to_owned(), users.to_vec(), GroupHistory::default());
-    match writer.ask(Command::MakeGroup { mid: mid(0), name, users, history }).await? {
+    match writer.request(Command::MakeGroup { mid: mid(0), name, users, history }).await? {
         Answer::Made { conversation } => Ok(conversation),
         other => Err(Error::OutOfPlace(format!("{other:?}"))),
     }
@@ -168,7 +170,7 @@ async fn make(writer: &mut Session, users: &[UserId]) -> Result<ConversationId, 
 async fn add(writer: &mut Session, conversation: ConversationId, others: &[UserId]) -> Result<(), Error> {
     for (part, users) in (1..).zip(others.chunks(USERS_MAX)) {
         let command = Command::AddMembers { mid: mid(part), conversation: Ok(conversation), users: users.to_vec() };
-        writer.ask(command).await?;
+        writer.request(command).await?;
     }
     Ok(())
 }
@@ -186,10 +188,10 @@ async fn listen(
     group: ConversationId,
     clock: Clock,
     mut end: watch::Receiver<Option<End>>,
-) -> Result<(Hearing, u64), Error> {
-    let (mut hearing, mut plain_heads, mut batches) = (Hearing::of(member), 0, index);
+) -> Result<(MemberCheck, u64), Error> {
+    let (mut check, mut plain_heads, mut batches) = (MemberCheck::of(member), 0, index);
     loop {
-        let newest = hearing.newest();
+        let newest = check.newest();
         let is_over = async {
             // The channel closes without an end only if the run has failed.
             let End { last, deadline } = (*end.wait_for(Option::is_some).await.ok()?)?;
@@ -201,22 +203,22 @@ async fn listen(
         let events = tokio::select! {
             events = session.events() => events?,
             last = is_over => {
-                hearing.end(last.unwrap_or(newest));
-                return Ok((hearing, plain_heads));
+                check.finish(last.unwrap_or(newest));
+                return Ok((check, plain_heads));
             }
         };
         for event in events {
             match event.kind {
                 EventKind::Message(message) if message.conversation == group => {
-                    hearing.message(message.cseq.get(), clock.now());
+                    check.message(message.cseq.get(), clock.now());
                 }
                 EventKind::Head { conversation, cseq, .. } if conversation == group => {
-                    plain_heads += u64::from(cseq.get() > hearing.newest());
-                    hearing.head(cseq.get(), clock.now());
+                    plain_heads += u64::from(cseq.get() > check.newest());
+                    check.head(cseq.get(), clock.now());
                 }
                 EventKind::InlineHead { conversation, cseq, messages, .. } if conversation == group => {
-                    plain_heads += u64::from(cseq.get() > hearing.newest() + messages.len() as u64);
-                    hearing.head(cseq.get(), clock.now());
+                    plain_heads += u64::from(cseq.get() > check.newest() + messages.len() as u64);
+                    check.head(cseq.get(), clock.now());
                 }
                 _ => {}
             }
@@ -230,7 +232,7 @@ async fn listen(
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{} members, {} messages, {} not heard by all", self.members, self.messages, self.unheard)?;
+        writeln!(f, "{} members, {} messages, {} not heard by all", self.members, self.messages, self.missed)?;
         writeln!(f, "{} heads came without their messages", self.heads_without_messages)?;
         for (name, q) in [("send to ack", &self.send_to_ack), ("send to the last member", &self.send_to_last_member)] {
             let Quantiles { p50_ms, p99_ms, max_ms, .. } = q;

@@ -8,12 +8,12 @@ use cell_types::{ConversationId, Cseq};
 use futures_util::{StreamExt, stream};
 use serde::Serialize;
 
-use crate::cast::{Cast, Side};
 use crate::check::{Kind, Pair, Violations, with_message};
 use crate::clock::{Clock, SECOND};
+use crate::dataset::{Dataset, Side};
 use crate::measure::{Histogram, ProcessSample, Quantiles};
-use crate::mix::Dice;
-use crate::net::session::{self, Opening};
+use crate::mix::Prng;
+use crate::net::session::{self, SessionOptions};
 use crate::net::{Buffers, Session, Target};
 
 /// Sessions per concurrent reader. Each session reads its share of the pages from one conversation.
@@ -66,7 +66,7 @@ struct Tally {
 /// Reads the pages.
 pub async fn run(config: &Config) -> Result<Report, Error> {
     let clock = Clock::start();
-    let cast = Cast::new(&config.run);
+    let dataset = Dataset::new(&config.run);
     let cpu = || ProcessSample::take_all(&config.server_pids).iter().map(|sample| sample.cpu_ms).sum::<u64>();
     let cpu_before = cpu();
     let sessions = (u64::from(config.at_a_time) * SESSIONS_PER_LANE).min(config.pages).max(1);
@@ -74,7 +74,7 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
     let mut readers = stream::iter(0..sessions)
         .map(|reader| {
             let pages = config.pages * (reader + 1) / sessions - config.pages * reader / sessions;
-            Box::pin(read_pages(config, &cast, clock, reader, pages))
+            Box::pin(read_pages(config, &dataset, clock, reader, pages))
         })
         .buffer_unordered(config.at_a_time as usize);
     while let Some(tally) = readers.next().await {
@@ -97,13 +97,13 @@ pub async fn run(config: &Config) -> Result<Report, Error> {
 }
 
 /// Reads pages of one random conversation.
-async fn read_pages(config: &Config, cast: &Cast, clock: Clock, reader: u64, pages: u64) -> Result<Tally, Error> {
-    let mut dice = Dice::new(config.seed.wrapping_mul(1_000_003).wrapping_add(reader));
-    let index = dice.below(u64::from(config.pairs)) as u32;
-    let user = cast.user(index, Side::A);
+async fn read_pages(config: &Config, dataset: &Dataset, clock: Clock, reader: u64, pages: u64) -> Result<Tally, Error> {
+    let mut rng = Prng::new(config.seed.wrapping_mul(1_000_003).wrapping_add(reader));
+    let index = rng.below(u64::from(config.pairs)) as u32;
+    let user = dataset.user(index, Side::A);
     let failed = |source| Error::Session { user: user.clone(), source };
-    let opening = Opening {
-        url: &config.target.urls[dice.below(config.target.urls.len() as u64) as usize],
+    let opening = SessionOptions {
+        url: &config.target.urls[rng.below(config.target.urls.len() as u64) as usize],
         // Each reader has its own device, because two readers may pick the same user.
         device: &format!("r{reader}"),
         token: config.target.token(&user),
@@ -115,13 +115,13 @@ async fn read_pages(config: &Config, cast: &Cast, clock: Clock, reader: u64, pag
     let shown = opened.snapshot.and_then(|snapshot| snapshot.conversations.into_iter().next());
     let Some(conversation) = shown else { return Err(Error::Empty { user }) };
     let mut tally = Tally::default();
-    let mut checker = PageCheck { pair: Pair::new(cast, index, 1, config.body_len), cast, scratch: Vec::new() };
+    let mut checker = PageCheck { pair: Pair::new(dataset, index, 1, config.body_len), dataset, scratch: Vec::new() };
     for _ in 0..pages {
-        let page = random_page(conversation.head.get(), &mut dice);
+        let page = random_page(conversation.head.get(), &mut rng);
         let command = Command::History { conversation: Ok(conversation.id), page, limit: Some(config.limit) };
-        let asked = clock.now();
-        let answer = session.ask(command).await.map_err(failed)?;
-        tally.times.record_nanos(clock.now() - asked);
+        let sent_at = clock.now();
+        let answer = session.request(command).await.map_err(failed)?;
+        tally.times.record_nanos(clock.now() - sent_at);
         let Answer::Page { messages, .. } = answer else {
             return Err(failed(session::Error::OutOfPlace("an answer that is no page".into())));
         };
@@ -135,9 +135,9 @@ async fn read_pages(config: &Config, cast: &Cast, clock: Clock, reader: u64, pag
     Ok(tally)
 }
 
-fn random_page(head: u64, dice: &mut Dice) -> Page {
-    let at = Cseq::new(1 + dice.below(head));
-    if dice.below(2) == 0 { Page::Before(at) } else { Page::After(at) }
+fn random_page(head: u64, rng: &mut Prng) -> Page {
+    let at = Cseq::new(1 + rng.below(head));
+    if rng.below(2) == 0 { Page::Before(at) } else { Page::After(at) }
 }
 
 /// The first `cseq` of the page, and its number of messages.
@@ -154,7 +154,7 @@ fn expected(page: Page, head: u64, limit: u64) -> (u64, u64) {
 
 struct PageCheck<'a> {
     pair: Pair,
-    cast: &'a Cast,
+    dataset: &'a Dataset,
     scratch: Vec<u8>,
 }
 
@@ -175,7 +175,7 @@ impl PageCheck<'_> {
             if view.cseq.get() != due || view.conversation != conversation {
                 violations.push(Kind::CseqGap, &place, format_args!("{} where {due} was due", view.cseq));
             }
-            let identified = with_message(view, |message| self.pair.identify(self.cast, message, &mut self.scratch));
+            let identified = with_message(view, |message| self.pair.identify(self.dataset, message, &mut self.scratch));
             if let Err((kind, detail)) = identified {
                 violations.push(kind, &place, detail);
             }

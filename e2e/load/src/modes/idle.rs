@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
 use crate::measure::ProcessSample;
-use crate::mix::Dice;
-use crate::net::session::{self, Opening};
+use crate::mix::Prng;
+use crate::net::session::{self, SessionOptions};
 use crate::net::{Backoff, Buffers, Session, Target};
 
 /// The most concurrent handshakes in one process.
-const OPENINGS_MAX: usize = 64;
+const HANDSHAKES_MAX: usize = 64;
 
 /// Attempts for one session before the run fails.
 const ATTEMPTS_MAX: u32 = 10;
@@ -54,17 +54,17 @@ pub struct Outcome {
 
 /// Open sessions, kept alive.
 #[derive(Debug)]
-pub struct Held {
+pub struct IdleSessions {
     sessions: JoinSet<()>,
     outcome: Outcome,
     lost: Arc<AtomicU64>,
 }
 
-impl Held {
+impl IdleSessions {
     pub async fn open(config: Config) -> Result<Self, Error> {
         let mut opening = stream::iter(config.first..config.first + config.count)
             .map(|index| Box::pin(open_one(&config, index)))
-            .buffer_unordered(OPENINGS_MAX);
+            .buffer_unordered(HANDSHAKES_MAX);
         let lost = Arc::new(AtomicU64::new(0));
         let mut held = Self { sessions: JoinSet::new(), outcome: Outcome::default(), lost };
         while let Some(result) = opening.next().await {
@@ -96,13 +96,13 @@ fn user_id(config: &Config, index: u32) -> UserId {
 
 async fn open_one(config: &Config, index: u32) -> Result<(Session, Duration), Error> {
     let user = name(config, index);
-    let mut dice = Dice::new(config.seed ^ u64::from(index));
+    let mut rng = Prng::new(config.seed ^ u64::from(index));
     let mut backoff = Backoff::new(2_000);
     let urls = &config.target.urls;
     let mut attempt = 0;
     loop {
         attempt += 1;
-        let opening = Opening {
+        let opening = SessionOptions {
             url: &urls[(index + attempt - 1) as usize % urls.len()],
             device: "idle",
             token: config.target.token(&user),
@@ -114,12 +114,12 @@ async fn open_one(config: &Config, index: u32) -> Result<(Session, Duration), Er
             Ok((mut session, opened)) => {
                 let users: Vec<UserId> = (1..=config.watching).map(|n| user_id(config, index + n)).collect();
                 if !users.is_empty() {
-                    session.ask(Command::Watch { users }).await.map_err(|source| Error { user, source })?;
+                    session.request(Command::Watch { users }).await.map_err(|source| Error { user, source })?;
                 }
                 return Ok((session, opened.heartbeat));
             }
             Err(error) if error.is_temporary() && attempt < ATTEMPTS_MAX => {
-                tokio::time::sleep(backoff.next(&mut dice)).await;
+                tokio::time::sleep(backoff.next(&mut rng)).await;
             }
             Err(source) => return Err(Error { user, source }),
         }

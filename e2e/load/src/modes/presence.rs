@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::measure::ProcessSample;
-use crate::net::session::{self, Opened, Opening};
+use crate::net::session::{self, SessionInfo, SessionOptions};
 use crate::net::{Buffers, Session, Target};
 use crate::processes::worker::with_causes;
 
@@ -22,13 +22,13 @@ use crate::processes::worker::with_causes;
 const PERIOD: Duration = Duration::from_secs(60);
 
 /// How long a user stays connected. The rest of the period is enough to be reported offline, which takes 30 to 40 s.
-const STAY: Duration = Duration::from_secs(15);
+const ONLINE_FOR: Duration = Duration::from_secs(15);
 
 /// The time from the first `watch` until all disconnected users have been reported offline.
-const KNOWN_AFTER: Duration = Duration::from_secs(45);
+const SETTLE_TIME: Duration = Duration::from_secs(45);
 
 /// The most concurrent handshakes.
-const OPENINGS_MAX: usize = 64;
+const HANDSHAKES_MAX: usize = 64;
 
 #[derive(Debug, Clone)]
 pub struct Config {
@@ -62,7 +62,8 @@ pub struct Round {
     pub watched_percent: f64,
     pub unwatched_percent: f64,
     /// Presence updates per second, counted per watcher and user.
-    pub told_per_s: f64,
+    #[serde(rename = "told_per_s")]
+    pub updates_per_s: f64,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -77,58 +78,58 @@ pub struct Report {
 
 /// The state that all sessions share.
 #[derive(Debug)]
-struct Scene {
+struct Shared {
     config: Config,
-    told: AtomicU64,
+    updates: AtomicU64,
     lost: Mutex<(u64, Option<String>)>,
     /// The number of watchers that have applied the latest switch between watching and not watching.
-    obedient: watch::Sender<u32>,
+    switched: watch::Sender<u32>,
 }
 
 /// Opens all sessions, and measures alternately with and without watching.
 pub async fn run(config: Config) -> Result<Report, Error> {
-    let (obedient, mut obeying) = watch::channel(0);
-    let scene = Arc::new(Scene { config, told: AtomicU64::new(0), lost: Mutex::default(), obedient });
-    let config = &scene.config;
+    let (switched, mut switched_count) = watch::channel(0);
+    let shared = Arc::new(Shared { config, updates: AtomicU64::new(0), lost: Mutex::default(), switched });
+    let config = &shared.config;
     let (watches, is_watching) = watch::channel(false);
     let mut sessions = JoinSet::new();
     let mut opening = stream::iter(0..config.watchers)
-        .map(|index| Box::pin(scene.open_watcher(index)))
-        .buffer_unordered(OPENINGS_MAX);
+        .map(|index| Box::pin(shared.open_watcher(index)))
+        .buffer_unordered(HANDSHAKES_MAX);
     while let Some((index, session, heartbeat)) = opening.try_next().await? {
-        sessions.spawn(Box::pin(look_on(Arc::clone(&scene), index, session, heartbeat, is_watching.clone())));
+        sessions.spawn(Box::pin(run_watcher(Arc::clone(&shared), index, session, heartbeat, is_watching.clone())));
     }
     let start = Instant::now();
     for index in 0..config.users {
-        sessions.spawn(Box::pin(come_and_go(Arc::clone(&scene), index, start)));
+        sessions.spawn(Box::pin(run_user(Arc::clone(&shared), index, start)));
     }
     sleep(PERIOD).await;
     let mut rounds = Vec::new();
     for _ in 0..config.rounds {
         let mut percents = [0.0; 2];
-        let mut told_per_s = 0.0;
+        let mut updates_per_s = 0.0;
         for (percent, is_on) in percents.iter_mut().zip([true, false]) {
-            scene.obedient.send_replace(0);
+            shared.switched.send_replace(0);
             watches.send_replace(is_on);
             // This cannot fail, because `shared` holds the channel's sender.
-            drop(obeying.wait_for(|obedient| *obedient == config.watchers).await);
+            drop(switched_count.wait_for(|switched| *switched == config.watchers).await);
             if is_on {
-                sleep(KNOWN_AFTER).await;
+                sleep(SETTLE_TIME).await;
             }
-            let told = scene.told.load(Ordering::Relaxed);
-            *percent = scene.measure().await;
-            told_per_s += (scene.told.load(Ordering::Relaxed) - told) as f64 / config.seconds;
+            let updates = shared.updates.load(Ordering::Relaxed);
+            *percent = shared.measure().await;
+            updates_per_s += (shared.updates.load(Ordering::Relaxed) - updates) as f64 / config.seconds;
         }
         let [watched_percent, unwatched_percent] = percents;
         eprintln!("{watched_percent:.1} % of a core with watching, {unwatched_percent:.1} % without");
-        rounds.push(Round { watched_percent, unwatched_percent, told_per_s });
+        rounds.push(Round { watched_percent, unwatched_percent, updates_per_s });
     }
     let watched_by = f64::from(config.watchers) * f64::from(config.watching) / f64::from(config.users);
-    let (lost, last_failure) = lock(&scene.lost).clone();
+    let (lost, last_failure) = lock(&shared.lost).clone();
     Ok(Report { users: config.users, watched_by, rounds, lost, last_failure })
 }
 
-impl Scene {
+impl Shared {
     async fn measure(&self) -> f64 {
         let cpu_ms =
             || -> u64 { ProcessSample::take_all(&self.config.server_pids).iter().map(|sample| sample.cpu_ms).sum() };
@@ -137,11 +138,16 @@ impl Scene {
         (cpu_ms() - before) as f64 / (start.elapsed().as_secs_f64() * 10.0)
     }
 
-    async fn open(&self, user: &str, index: u32, known: Option<&Opened>) -> Result<(Session, Opened), session::Error> {
+    async fn open(
+        &self,
+        user: &str,
+        index: u32,
+        known: Option<&SessionInfo>,
+    ) -> Result<(Session, SessionInfo), session::Error> {
         let Target { urls, .. } = &self.config.target;
         let resume = known.map(|known| Resume { ep: known.ep.clone(), useq: Useq::new(known.useq) });
         let token = known.map(|known| known.resume_token.clone());
-        let opening = Opening {
+        let opening = SessionOptions {
             url: &urls[index as usize % urls.len()],
             device: "d0",
             token: token.unwrap_or_else(|| self.config.target.token(user)),
@@ -164,7 +170,7 @@ impl Scene {
         format!("{}-user{}", self.config.run, index % self.config.users)
     }
 
-    fn lose(&self, why: &session::Error) {
+    fn record_loss(&self, why: &session::Error) {
         let mut lost = lock(&self.lost);
         *lost = (lost.0 + 1, Some(with_causes(why)));
     }
@@ -176,50 +182,50 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// Runs one user, who connects at the same offset in each period.
-async fn come_and_go(scene: Arc<Scene>, index: u32, start: Instant) {
-    let user = scene.user(index);
-    let mut comes_at = start + PERIOD * index / scene.config.users;
+async fn run_user(shared: Arc<Shared>, index: u32, start: Instant) {
+    let user = shared.user(index);
+    let mut connect_at = start + PERIOD * index / shared.config.users;
     let mut known = None;
     loop {
-        sleep_until(comes_at).await;
-        match scene.open(&user, index, known.as_ref()).await {
+        sleep_until(connect_at).await;
+        match shared.open(&user, index, known.as_ref()).await {
             Ok((mut session, opened)) => {
-                if let Ok(why) = timeout(STAY, session.hold(opened.heartbeat)).await {
-                    scene.lose(&why);
+                if let Ok(why) = timeout(ONLINE_FOR, session.hold(opened.heartbeat)).await {
+                    shared.record_loss(&why);
                 }
                 known = Some(opened);
                 // A failed close does not matter.
                 drop(session.close().await);
             }
-            Err(why) => scene.lose(&why),
+            Err(why) => shared.record_loss(&why),
         }
-        comes_at += PERIOD;
+        connect_at += PERIOD;
     }
 }
 
 /// Runs one watcher, which watches the next few users while `is_watching`.
-async fn look_on(
-    scene: Arc<Scene>,
+async fn run_watcher(
+    shared: Arc<Shared>,
     index: u32,
     mut session: Session,
     heartbeat: Duration,
     mut is_watching: watch::Receiver<bool>,
 ) {
-    let first = index * scene.config.watching;
-    let users = (first..first + scene.config.watching).map(|index| scene.user(index));
+    let first = index * shared.config.watching;
+    let users = (first..first + shared.config.watching).map(|index| shared.user(index));
     let users: Vec<UserId> = users.map(|user| user.parse().expect("a run's name makes valid users")).collect();
     loop {
         let is_on = *is_watching.borrow_and_update();
         let users = if is_on { users.clone() } else { Vec::new() };
-        if let Err(why) = session.ask(Command::Watch { users }).await {
-            return scene.lose(&why);
+        if let Err(why) = session.request(Command::Watch { users }).await {
+            return shared.record_loss(&why);
         }
-        scene.obedient.send_modify(|obedient| *obedient += 1);
-        let told = |count: usize| {
-            scene.told.fetch_add(count as u64, Ordering::Relaxed);
+        shared.switched.send_modify(|switched| *switched += 1);
+        let updates = |count: usize| {
+            shared.updates.fetch_add(count as u64, Ordering::Relaxed);
         };
         tokio::select! {
-            why = session.hold_told(heartbeat, told) => return scene.lose(&why),
+            why = session.hold_with_presence(heartbeat, updates) => return shared.record_loss(&why),
             changed = is_watching.changed() => if changed.is_err() {
                 return;
             },
@@ -237,12 +243,12 @@ impl fmt::Display for Report {
         if let Some(failure) = last_failure {
             writeln!(f, "the last failure: {failure}")?;
         }
-        for Round { watched_percent, unwatched_percent, told_per_s } in rounds {
+        for Round { watched_percent, unwatched_percent, updates_per_s } in rounds {
             let costs = watched_percent - unwatched_percent;
             writeln!(
                 f,
                 "servers: {watched_percent:.1} % of a core with watching, {unwatched_percent:.1} % without: \
-                 {costs:.1} % to tell {told_per_s:.0} times a second"
+                 {costs:.1} % to tell {updates_per_s:.0} times a second"
             )?;
         }
         Ok(())

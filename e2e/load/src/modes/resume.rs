@@ -8,11 +8,11 @@ use cell_types::{Body, MessageId, Useq};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
 
-use crate::cast::{BODY_LEN_MIN, Cast, Side};
 use crate::check::{Kind, Violations};
 use crate::clock::{Clock, MILLI, SECOND};
+use crate::dataset::{BODY_LEN_MIN, Dataset, Side};
 use crate::measure::{Histogram, ProcessSample, Quantiles, own_cpu_ms};
-use crate::net::session::{self, Opening};
+use crate::net::session::{self, SessionOptions};
 use crate::net::{Buffers, Session, Target};
 
 /// The number of users that are prepared concurrently.
@@ -65,7 +65,7 @@ pub struct Report {
 
 /// A disconnected device whose cursor is some events behind.
 #[derive(Debug)]
-struct Sleeper {
+struct OfflineDevice {
     user: String,
     token: String,
     ep: String,
@@ -75,16 +75,16 @@ struct Sleeper {
 
 /// Prepares the users, then resumes them in turn.
 pub async fn run(config: &Config) -> Result<Report, Error> {
-    let cast = Cast::new(&config.run);
-    let sleepers: Vec<Sleeper> = stream::iter(0..config.users)
-        .map(|index| Box::pin(prepare(config, &cast, index)))
+    let dataset = Dataset::new(&config.run);
+    let devices: Vec<OfflineDevice> = stream::iter(0..config.users)
+        .map(|index| Box::pin(prepare(config, &dataset, index)))
         .buffer_unordered(PREPARING_MAX)
         .try_collect()
         .await?;
     let clock = Clock::start();
     let (cpu_before, own_before) = (cpu_ms(&config.server_pids), own_cpu_ms());
     let at_a_time = config.at_a_time.min(config.users).max(1);
-    let lanes = (0..at_a_time).map(|lane| Box::pin(resume_in_turn(config, &sleepers, lane, at_a_time, clock)));
+    let lanes = (0..at_a_time).map(|lane| Box::pin(resume_in_turn(config, &devices, lane, at_a_time, clock)));
     let tallies = futures_util::future::join_all(lanes).await;
     let seconds = clock.now() as f64 / SECOND as f64;
     let server_cpu_s = (cpu_ms(&config.server_pids).saturating_sub(cpu_before)) as f64 / 1000.0;
@@ -130,24 +130,29 @@ impl Tally {
 }
 
 /// Fills a mailbox: another user sends, and the device receives everything and disconnects.
-async fn prepare(config: &Config, cast: &Cast, index: u32) -> Result<Sleeper, Error> {
-    let user = cast.user(index, Side::B);
-    fill_and_leave(config, cast, index, &user).await.map_err(|source| Error { user, source })
+async fn prepare(config: &Config, dataset: &Dataset, index: u32) -> Result<OfflineDevice, Error> {
+    let user = dataset.user(index, Side::B);
+    fill_and_leave(config, dataset, index, &user).await.map_err(|source| Error { user, source })
 }
 
-async fn fill_and_leave(config: &Config, cast: &Cast, index: u32, user: &str) -> Result<Sleeper, session::Error> {
-    let friend = cast.user(index, Side::A);
-    let (mut sender, _) = Session::open(opening(config, index, config.target.token(&friend), None)).await?;
-    let (mut device, opened) = Session::open(opening(config, index, config.target.token(user), None)).await?;
+async fn fill_and_leave(
+    config: &Config,
+    dataset: &Dataset,
+    index: u32,
+    user: &str,
+) -> Result<OfflineDevice, session::Error> {
+    let peer = dataset.user(index, Side::A);
+    let (mut sender, _) = Session::open(session_options(config, index, config.target.token(&peer), None)).await?;
+    let (mut device, opened) = Session::open(session_options(config, index, config.target.token(user), None)).await?;
     let user_id: cell_types::UserId = user.parse().expect("names of a cast are user ids");
     for number in 0..config.events {
         let (mut mid, mut body) = (Vec::new(), Vec::new());
-        cast.write_mid(index, Side::A, number, &mut mid);
-        cast.write_body(index, Side::A, number, BODY_LEN, &mut body);
+        dataset.write_mid(index, Side::A, number, &mut mid);
+        dataset.write_body(index, Side::A, number, BODY_LEN, &mut body);
         let mid: MessageId = String::from_utf8_lossy(&mid).parse().expect("a cast makes UUIDs");
         let to = SendTo::User(user_id.clone());
         sender
-            .ask(Command::Send {
+            .request(Command::Send {
                 to,
                 mid,
                 body: Body::from_checked(body.into()),
@@ -162,7 +167,7 @@ async fn fill_and_leave(config: &Config, cast: &Cast, index: u32, user: &str) ->
     device.wait_for(head).await?;
     device.close().await?;
     sender.close().await?;
-    Ok(Sleeper {
+    Ok(OfflineDevice {
         user: user.to_owned(),
         token: opened.resume_token,
         ep: opened.ep,
@@ -171,8 +176,8 @@ async fn fill_and_leave(config: &Config, cast: &Cast, index: u32, user: &str) ->
     })
 }
 
-fn opening(config: &Config, index: u32, token: String, resume: Option<Resume>) -> Opening<'_> {
-    Opening {
+fn session_options(config: &Config, index: u32, token: String, resume: Option<Resume>) -> SessionOptions<'_> {
+    SessionOptions {
         url: &config.target.urls[index as usize % config.target.urls.len()],
         device: "d0",
         token,
@@ -183,7 +188,7 @@ fn opening(config: &Config, index: u32, token: String, resume: Option<Resume>) -
 }
 
 /// Each lane handles every `step`-th user, so that no device is opened twice at the same time.
-async fn resume_in_turn(config: &Config, sleepers: &[Sleeper], lane: u32, step: u32, clock: Clock) -> Tally {
+async fn resume_in_turn(config: &Config, devices: &[OfflineDevice], lane: u32, step: u32, clock: Clock) -> Tally {
     let end = (config.seconds * SECOND as f64) as u64;
     // Turns that are overdue at the end are still taken, because a stall at the end would otherwise not show in the
     // times.
@@ -199,25 +204,25 @@ async fn resume_in_turn(config: &Config, sleepers: &[Sleeper], lane: u32, step: 
             break;
         }
         tokio::time::sleep_until(clock.at(due)).await;
-        let sleeper = &sleepers[index as usize];
-        let resume = Resume { ep: sleeper.ep.clone(), useq: Useq::new(sleeper.cursor) };
+        let device = &devices[index as usize];
+        let resume = Resume { ep: device.ep.clone(), useq: Useq::new(device.cursor) };
         let turn_url = index.wrapping_add(turn as u32);
-        match Session::open(opening(config, turn_url, sleeper.token.clone(), Some(resume))).await {
+        match Session::open(session_options(config, turn_url, device.token.clone(), Some(resume))).await {
             Ok((session, opened)) => {
                 tally.times.record_nanos(clock.now().saturating_sub(due));
                 tally.resumes += 1;
                 if let Some(why) = opened.fresh {
-                    tally.violations.push(Kind::ResumeRefused, &sleeper.user, format_args!("{why:?}"));
-                } else if opened.useq < sleeper.head || opened.events < u64::from(config.events) {
-                    let detail = format_args!("{} events up to {}, not {}", opened.events, opened.useq, sleeper.head);
-                    tally.violations.push(Kind::HeadTooLow, &sleeper.user, detail);
+                    tally.violations.push(Kind::ResumeRefused, &device.user, format_args!("{why:?}"));
+                } else if opened.useq < device.head || opened.events < u64::from(config.events) {
+                    let detail = format_args!("{} events up to {}, not {}", opened.events, opened.useq, device.head);
+                    tally.violations.push(Kind::HeadTooLow, &device.user, detail);
                 }
                 // A failed close does not matter.
                 drop(session.close().await);
             }
             Err(session::Error::Gap { last, useq }) => {
-                let detail = format_args!("event {useq} came after {last}, at a resume from {}", sleeper.cursor);
-                tally.violations.push(Kind::UseqGap, &sleeper.user, detail);
+                let detail = format_args!("event {useq} came after {last}, at a resume from {}", device.cursor);
+                tally.violations.push(Kind::UseqGap, &device.user, detail);
             }
             Err(error) => {
                 tally.failures += 1;

@@ -16,9 +16,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::client::{Client, await_routes};
 use super::stream::{Publisher, Received, Stream};
-use super::{OPENINGS_MAX, WAIT_MAX};
-use crate::cast::Cast;
+use super::{HANDSHAKES_MAX, WAIT_MAX};
 use crate::check::Violations;
+use crate::dataset::Dataset;
 use crate::measure::own_cpu_ms;
 
 #[derive(Debug, Clone)]
@@ -55,7 +55,7 @@ pub struct Run {
 /// What the tasks of a run share.
 struct Shared {
     config: Config,
-    cast: Cast,
+    dataset: Dataset,
     is_stopping: AtomicBool,
     progress: Vec<Progress>,
 }
@@ -76,7 +76,7 @@ impl Run {
             let publisher = Publisher::connect(server(pair), &stream, pair).await?;
             anyhow::Ok((publisher, Client::subscribe(server(pair + 1), &stream.subject(pair)).await?))
         };
-        let pairs = stream::iter(0..config.pairs).map(connect).buffered(OPENINGS_MAX).try_collect().await?;
+        let pairs = stream::iter(0..config.pairs).map(connect).buffered(HANDSHAKES_MAX).try_collect().await?;
         await_routes(&config.servers, &stream.name).await?;
         Ok(Self { config, stream, pairs })
     }
@@ -85,7 +85,8 @@ impl Run {
     pub async fn finish(self) -> anyhow::Result<Report> {
         let Self { config, stream, pairs } = self;
         let progress = pairs.iter().map(|_| Progress::default()).collect();
-        let shared = Arc::new(Shared { cast: Cast::new(&config.run), config, is_stopping: false.into(), progress });
+        let shared =
+            Arc::new(Shared { dataset: Dataset::new(&config.run), config, is_stopping: false.into(), progress });
         let mut tasks = JoinSet::new();
         for (pair, (publisher, recipient)) in (0..).zip(pairs) {
             let (sent, all_sent) = oneshot::channel();
@@ -128,7 +129,7 @@ async fn send(
 ) -> anyhow::Result<Violations> {
     loop {
         while publisher.sent - publisher.acked < shared.config.inflight && !shared.is_stopping.load(Relaxed) {
-            publisher.publish(&shared.cast, shared.config.body_len);
+            publisher.publish(&shared.dataset, shared.config.body_len);
         }
         if publisher.acked == publisher.sent {
             // A recipient that has failed reports its own error.
@@ -151,7 +152,7 @@ async fn receive(
     while expected.is_none_or(|count| received.count < count) {
         tokio::select! {
             biased;
-            read = client.exchange(|message| received.check(&shared.cast, message.payload, &mut violations)) => read?,
+            read = client.exchange(|message| received.check(&shared.dataset, message.payload, &mut violations)) => read?,
             // A sender that has failed reports its own error.
             count = &mut all_sent, if expected.is_none() => expected = Some(count.unwrap_or(0)),
         }

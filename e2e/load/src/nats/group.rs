@@ -13,10 +13,10 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};
 
 use super::client::{Client, await_routes};
 use super::stream::{Publisher, Received, Stream};
-use super::{OPENINGS_MAX, WAIT_MAX};
-use crate::cast::Cast;
+use super::{HANDSHAKES_MAX, WAIT_MAX};
 use crate::check::Violations;
 use crate::clock::{Clock, Nanos};
+use crate::dataset::Dataset;
 use crate::measure::{Histogram, Quantiles};
 
 /// As in `load group`.
@@ -45,24 +45,24 @@ pub struct Report {
 
 /// Subscribes the members, publishes, and collects when each message arrived.
 pub async fn run(config: &Config) -> anyhow::Result<Report> {
-    let (clock, cast) = (Clock::start(), Arc::new(Cast::new(&config.run)));
+    let (clock, dataset) = (Clock::start(), Arc::new(Dataset::new(&config.run)));
     let stream = Stream::create(&config.servers, &config.run).await?;
     let (server, subject) = (|index: u32| config.servers[index as usize % config.servers.len()], stream.subject(0));
     let mut publisher = Publisher::connect(server(config.members), &stream, 0).await?;
     let subscribing = stream::iter(0..config.members).map(|member| Client::subscribe(server(member), &subject));
-    let members: Vec<Client> = subscribing.buffered(OPENINGS_MAX).try_collect().await?;
+    let members: Vec<Client> = subscribing.buffered(HANDSHAKES_MAX).try_collect().await?;
     await_routes(&config.servers, &stream.name).await?;
 
     let messages = (config.rate_per_s * config.seconds).ceil() as u32;
     let mut listening: JoinSet<_> =
-        members.into_iter().map(|member| listen(member, Arc::clone(&cast), clock, messages)).collect();
+        members.into_iter().map(|member| listen(member, Arc::clone(&dataset), clock, messages)).collect();
     let mut ticks = interval_at(Instant::now() + WARM_UP, Duration::from_secs_f64(1.0 / config.rate_per_s));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut sent_at, mut to_ack) = (Vec::new(), Histogram::default());
     for _ in 0..messages {
         ticks.tick().await;
         let at = clock.now();
-        publisher.publish(&cast, BODY_LEN);
+        publisher.publish(&dataset, BODY_LEN);
         while publisher.acked < publisher.sent {
             timeout(WAIT_MAX, publisher.exchange()).await.context("JetStream did not acknowledge a message")??;
         }
@@ -73,7 +73,7 @@ pub async fn run(config: &Config) -> anyhow::Result<Report> {
     // The connections stay open until all have finished, so that closing them does not delay the last message.
     let (mut last_at, mut violations, mut finished) = (sent_at.clone(), Violations::default(), Vec::new());
     while let Some(member) = timeout(WAIT_MAX, listening.join_next()).await.context("a member missed a message")? {
-        let Heard { client, arrivals, violations: seen } = member??;
+        let MemberResult { client, arrivals, violations: seen } = member??;
         last_at.iter_mut().zip(arrivals).for_each(|(last, at)| *last = at.max(*last));
         violations.add(seen);
         finished.push(client);
@@ -90,19 +90,24 @@ pub async fn run(config: &Config) -> anyhow::Result<Report> {
     })
 }
 
-struct Heard {
+struct MemberResult {
     client: Client,
     arrivals: Vec<Nanos>,
     violations: Violations,
 }
 
-async fn listen(mut client: Client, cast: Arc<Cast>, clock: Clock, messages: u32) -> anyhow::Result<Heard> {
+async fn listen(
+    mut client: Client,
+    dataset: Arc<Dataset>,
+    clock: Clock,
+    messages: u32,
+) -> anyhow::Result<MemberResult> {
     let (mut received, mut arrivals, mut violations) = (Received::new(0, BODY_LEN), Vec::new(), Violations::default());
     while received.count < messages {
-        client.exchange(|message| received.check(&cast, message.payload, &mut violations)).await?;
+        client.exchange(|message| received.check(&dataset, message.payload, &mut violations)).await?;
         arrivals.resize(received.count as usize, clock.now());
     }
-    Ok(Heard { client, arrivals, violations })
+    Ok(MemberResult { client, arrivals, violations })
 }
 
 impl fmt::Display for Report {

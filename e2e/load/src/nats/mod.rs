@@ -20,4 +20,4 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The most concurrent handshakes.
-const OPENINGS_MAX: usize = 64;
+const HANDSHAKES_MAX: usize = 64;

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep, timeout};
 use super::client::Client;
 use super::protocol::{self, Message};
 use super::{POLL_INTERVAL, WAIT_MAX};
-use crate::cast::{Cast, Side};
 use crate::check::{Kind, Violations};
+use crate::dataset::{Dataset, Side};
 
 /// JetStream drops requests while it has no leader.
 const REQUEST_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -106,11 +106,11 @@ impl Publisher {
     }
 
     /// Queues the next message, with the id and the body that a chat run would send.
-    pub(super) fn publish(&mut self, cast: &Cast, body_len: usize) {
+    pub(super) fn publish(&mut self, dataset: &Dataset, body_len: usize) {
         self.scratch.clear();
-        cast.write_mid(self.conversation, Side::A, self.sent, &mut self.scratch);
+        dataset.write_mid(self.conversation, Side::A, self.sent, &mut self.scratch);
         let id_len = self.scratch.len();
-        cast.write_body(self.conversation, Side::A, self.sent, body_len, &mut self.scratch);
+        dataset.write_body(self.conversation, Side::A, self.sent, body_len, &mut self.scratch);
         let (id, body) = self.scratch.split_at(id_len);
         let reply_to = format_args!("{}{}", self.inbox, self.sent);
         protocol::publish_once(&self.subject, reply_to, id, body, &mut self.client.out);
@@ -151,11 +151,11 @@ impl Received {
     }
 
     /// The body must be the next one of the conversation, byte for byte.
-    pub(super) fn check(&mut self, cast: &Cast, body: &[u8], violations: &mut Violations) {
+    pub(super) fn check(&mut self, dataset: &Dataset, body: &[u8], violations: &mut Violations) {
         self.scratch.clear();
-        cast.write_body(self.conversation, Side::A, self.count, self.body_len, &mut self.scratch);
+        dataset.write_body(self.conversation, Side::A, self.count, self.body_len, &mut self.scratch);
         if body != self.scratch {
-            let number = Cast::number(body);
+            let number = Dataset::number(body);
             let kind =
                 if number.is_some_and(|number| number != self.count) { Kind::Reordered } else { Kind::WrongContent };
             let place = format_args!("conversation {}", self.conversation);
@@ -171,20 +171,20 @@ mod tests {
 
     #[test]
     fn a_skipped_message_and_a_changed_byte_are_violations() {
-        let cast = Cast::new("r");
+        let dataset = Dataset::new("r");
         let body = |number| {
             let mut body = Vec::new();
-            cast.write_body(3, Side::A, number, 150, &mut body);
+            dataset.write_body(3, Side::A, number, 150, &mut body);
             body
         };
         let (mut received, mut violations) = (Received::new(3, 150), Violations::default());
-        received.check(&cast, &body(0), &mut violations);
+        received.check(&dataset, &body(0), &mut violations);
         assert!(violations.is_empty());
 
         let mut changed = body(1);
         changed[100] ^= 1;
-        received.check(&cast, &changed, &mut violations);
-        received.check(&cast, &body(3), &mut violations);
+        received.check(&dataset, &changed, &mut violations);
+        received.check(&dataset, &body(3), &mut violations);
         assert_eq!((violations.count(Kind::WrongContent), violations.count(Kind::Reordered)), (1, 1));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::mix::Dice;
+use crate::mix::Prng;
 
 /// The protocol's first bound.
 const FIRST_MS: u64 = 200;
@@ -26,8 +26,8 @@ impl Backoff {
     }
 
     /// Returns the delay after a failed attempt.
-    pub fn next(&mut self, dice: &mut Dice) -> Duration {
-        let wait = dice.below(self.bound_ms + 1);
+    pub fn next(&mut self, rng: &mut Prng) -> Duration {
+        let wait = rng.below(self.bound_ms + 1);
         self.bound_ms = (self.bound_ms * 2).min(self.max_ms);
         Duration::from_millis(wait)
     }
@@ -39,11 +39,11 @@ mod tests {
 
     #[test]
     fn the_bound_doubles_up_to_the_cap_and_starts_over_when_live() {
-        let mut dice = Dice::new(1);
+        let mut rng = Prng::new(1);
         let mut backoff = Backoff::new(1000);
         for bound in [200, 400, 800, 1000, 1000] {
             assert_eq!(backoff.bound_ms, bound);
-            assert!(backoff.next(&mut dice) <= Duration::from_millis(bound));
+            assert!(backoff.next(&mut rng) <= Duration::from_millis(bound));
         }
         backoff.reset();
         assert_eq!(backoff.bound_ms, 200);

@@ -79,8 +79,8 @@ async fn open(url: &Url, buffers: Buffers) -> Result<Connection, Error> {
         .max_frame_size(Some(SERVER_FRAME_LEN_MAX));
     let (connection, response) =
         tokio_tungstenite::client_async_with_config(request, stream, Some(config)).await.map_err(handshake)?;
-    let taken = response.headers().get("sec-websocket-protocol");
-    if taken.is_some_and(|name| name == SUBPROTOCOL) {
+    let accepted = response.headers().get("sec-websocket-protocol");
+    if accepted.is_some_and(|name| name == SUBPROTOCOL) {
         Ok(Connection::WebSocket(Box::new(connection)))
     } else {
         Err(Error::Subprotocol { url: url.clone() })

@@ -48,7 +48,7 @@ pub enum Error {
 
 /// What was received from a server.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Heard {
+pub enum Inbound {
     /// One frame per line.
     Lines(Utf8Bytes),
     /// The connection was closed with this code.
@@ -68,8 +68,8 @@ impl Connection {
     pub fn start_send(&mut self, lines: String) -> Result<(), Error> {
         match self {
             Self::WebSocket(socket) => Ok(socket.start_send_unpin(Message::text(lines)).map_err(Box::new)?),
-            Self::Stream(stream) => Ok(stream.say(&lines)?),
-            Self::Poll(polls) => Ok(polls.say(&lines)?),
+            Self::Stream(stream) => Ok(stream.queue(&lines)?),
+            Self::Poll(polls) => Ok(polls.queue(&lines)?),
         }
     }
 
@@ -82,7 +82,7 @@ impl Connection {
         }
     }
 
-    pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Heard, Error>> {
+    pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Inbound, Error>> {
         let socket = match self {
             Self::WebSocket(socket) => socket,
             Self::Stream(stream) => return Ok(ready!(stream.poll_next(cx))?).into(),
@@ -90,12 +90,12 @@ impl Connection {
         };
         loop {
             return Poll::Ready(match ready!(socket.poll_next_unpin(cx)) {
-                Some(Ok(Message::Text(text))) => Ok(Heard::Lines(text)),
-                Some(Ok(Message::Close(close))) => Ok(Heard::Closed(close.map_or(1005, |close| close.code.into()))),
+                Some(Ok(Message::Text(text))) => Ok(Inbound::Lines(text)),
+                Some(Ok(Message::Close(close))) => Ok(Inbound::Closed(close.map_or(1005, |close| close.code.into()))),
                 Some(Ok(_)) => continue,
                 Some(Err(error)) => Err(Box::new(error).into()),
                 // RFC 6455: closed without a close frame.
-                None => Ok(Heard::Closed(1006)),
+                None => Ok(Inbound::Closed(1006)),
             });
         }
     }

@@ -22,13 +22,13 @@ type Connecting = Pin<Box<dyn Future<Output = io::Result<TcpStream>> + Send>>;
 
 pub(crate) struct Http {
     address: SocketAddr,
-    way: Way,
+    socket: Socket,
     out: Vec<u8>,
     /// Bytes that were received and not consumed yet.
     pub(super) received: Vec<u8>,
 }
 
-enum Way {
+enum Socket {
     Connecting(Connecting),
     Open(TcpStream),
 }
@@ -45,15 +45,15 @@ pub(super) struct Head {
 
 /// A complete response.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) body: Vec<u8>,
 }
 
 impl Http {
     pub(crate) fn new(address: SocketAddr) -> Self {
-        let way = Way::Connecting(Box::pin(connect::tcp(address)));
-        Self { address, way, out: Vec::new(), received: Vec::new() }
+        let socket = Socket::Connecting(Box::pin(connect::tcp(address)));
+        Self { address, socket, out: Vec::new(), received: Vec::new() }
     }
 
     pub(super) fn address(&self) -> SocketAddr {
@@ -61,8 +61,8 @@ impl Http {
     }
 
     /// Queues a request. It reconnects first if the server has closed the connection, as it may between two requests.
-    pub(crate) fn ask(&mut self, request: Vec<u8>) {
-        if let Way::Open(stream) = &self.way
+    pub(crate) fn send(&mut self, request: Vec<u8>) {
+        if let Socket::Open(stream) = &self.socket
             && !matches!(stream.try_read(&mut [0]), Err(error) if error.kind() == ErrorKind::WouldBlock)
         {
             *self = Self::new(self.address);
@@ -71,14 +71,14 @@ impl Http {
     }
 
     /// Polls until the response is complete.
-    pub(crate) fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Answer>> {
+    pub(crate) fn poll_response(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Response>> {
         loop {
             if let Some(head) = read_head(&self.received)? {
-                let Some(len) = head.body_len else { return Err(wrong("an answer without a length")).into() };
+                let Some(len) = head.body_len else { return Err(invalid_data("an answer without a length")).into() };
                 if self.received.len() >= head.len + len {
                     let body = self.received[head.len..head.len + len].to_vec();
                     self.received.drain(..head.len + len);
-                    return Ok(Answer { status: head.status, body }).into();
+                    return Ok(Response { status: head.status, body }).into();
                 }
             }
             ready!(self.poll_more(cx))?;
@@ -87,10 +87,10 @@ impl Http {
 
     /// Writes the pending output, and then reads once.
     pub(super) fn poll_more(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if let Way::Connecting(connecting) = &mut self.way {
-            self.way = Way::Open(ready!(connecting.as_mut().poll(cx))?);
+        if let Socket::Connecting(connecting) = &mut self.socket {
+            self.socket = Socket::Open(ready!(connecting.as_mut().poll(cx))?);
         }
-        let Way::Open(stream) = &mut self.way else { return Poll::Pending };
+        let Socket::Open(stream) = &mut self.socket else { return Poll::Pending };
         while !self.out.is_empty() {
             let written = ready!(Pin::new(&mut *stream).poll_write(cx, &self.out))?;
             self.out.drain(..written);
@@ -117,26 +117,26 @@ pub(super) fn read_head(received: &[u8]) -> io::Result<Option<Head>> {
     let Some(len) = received.windows(4).position(|bytes| bytes == b"\r\n\r\n").map(|at| at + 4) else {
         return Ok(None);
     };
-    let head = str::from_utf8(&received[..len]).map_err(|_| wrong("a head that is no text"))?;
+    let head = str::from_utf8(&received[..len]).map_err(|_| invalid_data("a head that is no text"))?;
     let mut lines = head.lines();
     let status = lines.next().and_then(|line| line.strip_prefix("HTTP/1.1 ")?.get(..3)?.parse().ok());
-    let status = status.ok_or_else(|| wrong("no status line of HTTP/1.1"))?;
-    let (mut body_len, mut is_in_pieces) = (None, false);
+    let status = status.ok_or_else(|| invalid_data("no status line of HTTP/1.1"))?;
+    let (mut body_len, mut is_chunked) = (None, false);
     for (name, value) in lines.filter_map(|line| line.split_once(':')) {
         if name.eq_ignore_ascii_case("content-length") {
-            body_len = Some(value.trim().parse().map_err(|_| wrong("a length that is no number"))?);
+            body_len = Some(value.trim().parse().map_err(|_| invalid_data("a length that is no number"))?);
         }
-        is_in_pieces |= name.eq_ignore_ascii_case("transfer-encoding");
+        is_chunked |= name.eq_ignore_ascii_case("transfer-encoding");
     }
     // Only a stream is chunked, and it has no length.
-    if is_in_pieces && body_len.is_some() {
-        return Err(wrong("a body in pieces"));
+    if is_chunked && body_len.is_some() {
+        return Err(invalid_data("a body in pieces"));
     }
     Ok(Some(Head { status, len, body_len }))
 }
 
 /// The frames of a response, one per line. For a refusal, its `err` frame and its close code.
-pub(super) fn read_frames(answer: &Answer) -> io::Result<(Utf8Bytes, Option<u16>)> {
+pub(super) fn read_frames(response: &Response) -> io::Result<(Utf8Bytes, Option<u16>)> {
     #[derive(Deserialize)]
     struct Frames<'a> {
         #[serde(borrow)]
@@ -146,13 +146,13 @@ pub(super) fn read_frames(answer: &Answer) -> io::Result<(Utf8Bytes, Option<u16>
     struct Refusal {
         close: Option<u16>,
     }
-    if answer.status == 200 {
-        let Frames { frames } = serde_json::from_slice(&answer.body)?;
+    if response.status == 200 {
+        let Frames { frames } = serde_json::from_slice(&response.body)?;
         let lines: Vec<&str> = frames.into_iter().map(RawValue::get).collect();
         return Ok((lines.join("\n").into(), None));
     }
-    let Refusal { close } = serde_json::from_slice(&answer.body)?;
-    let frame = String::from_utf8(answer.body.clone()).map_err(|_| wrong("a refusal that is no text"))?;
+    let Refusal { close } = serde_json::from_slice(&response.body)?;
+    let frame = String::from_utf8(response.body.clone()).map_err(|_| invalid_data("a refusal that is no text"))?;
     // A refusal without a close code is treated like a broken connection.
     Ok((frame.into(), Some(close.unwrap_or(1006))))
 }
@@ -166,7 +166,7 @@ pub(crate) fn post(path: &str, address: SocketAddr, headers: &str, body: &str) -
     (head + body).into_bytes()
 }
 
-pub(crate) fn wrong(what: &str) -> io::Error {
+pub(crate) fn invalid_data(what: &str) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, what)
 }
 
@@ -175,19 +175,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_head_says_how_long_the_body_is() {
+    fn a_head_gives_the_length_of_the_body() {
         let head = b"HTTP/1.1 200 OK\r\ncontent-length: 12\r\nX: y\r\n\r\n{}";
         assert_eq!(read_head(head).unwrap(), Some(Head { status: 200, len: head.len() - 2, body_len: Some(12) }));
         assert_eq!(read_head(&head[..20]).unwrap(), None);
-        let in_pieces = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nContent-Length: 2\r\n\r\n";
-        for wrong in ["HTTP/1.0 200 OK\r\n\r\n", in_pieces, "HTTP/1.1 200 OK\r\nContent-Length: some\r\n\r\n"] {
-            assert!(read_head(wrong.as_bytes()).is_err(), "{wrong}");
+        let chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nContent-Length: 2\r\n\r\n";
+        for invalid in ["HTTP/1.0 200 OK\r\n\r\n", chunked, "HTTP/1.1 200 OK\r\nContent-Length: some\r\n\r\n"] {
+            assert!(read_head(invalid.as_bytes()).is_err(), "{invalid}");
         }
     }
 
     #[test]
     fn frames_are_lines_and_a_refusal_closes() {
-        let read = |status, body: &str| read_frames(&Answer { status, body: body.into() }).unwrap();
+        let read = |status, body: &str| read_frames(&Response { status, body: body.into() }).unwrap();
         assert_eq!(read(200, r#"{"frames":[{"t":"a"},{"b": [1]}]}"#), ("{\"t\":\"a\"}\n{\"b\": [1]}".into(), None));
         let refusal = r#"{"t":"err","code":401,"close":4201}"#;
         assert_eq!(read(401, refusal), (refusal.into(), Some(4201)));

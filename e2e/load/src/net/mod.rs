@@ -12,6 +12,6 @@ pub mod target;
 
 pub use backoff::Backoff;
 pub use connect::{Buffers, connect};
-pub use connection::{Connection, Heard, Transport};
+pub use connection::{Connection, Inbound, Transport};
 pub use session::Session;
 pub use target::{Target, Url};

@@ -11,15 +11,15 @@ use cell_types::Useq;
 use serde_json::Value;
 
 use super::commands::Commands;
-use super::connection::Heard;
-use super::http::{Answer, Http, post, read_frames};
+use super::connection::Inbound;
+use super::http::{Http, Response, post, read_frames};
 use crate::scan::{Line, scan};
 
 /// A device that polls.
 #[derive(Debug)]
 pub struct Polls {
-    news: Http,
-    is_asked: bool,
+    events: Http,
+    in_flight: bool,
     commands: Commands,
     /// The position up to which the client has all events. The next poll sends it.
     cursor: Option<Resume>,
@@ -33,8 +33,8 @@ pub struct Polls {
 impl Polls {
     pub(super) fn new(address: SocketAddr) -> Self {
         Self {
-            news: Http::new(address),
-            is_asked: false,
+            events: Http::new(address),
+            in_flight: false,
             commands: Commands::new(address),
             cursor: None,
             owes_ack: false,
@@ -43,10 +43,10 @@ impl Polls {
         }
     }
 
-    pub(super) fn say(&mut self, lines: &str) -> io::Result<()> {
+    pub(super) fn queue(&mut self, lines: &str) -> io::Result<()> {
         for line in split_lines(lines) {
             let Some(useq) = parse_ack(line) else {
-                self.commands.say(line)?;
+                self.commands.queue(line)?;
                 continue;
             };
             self.owes_ack = false;
@@ -57,25 +57,25 @@ impl Polls {
         Ok(())
     }
 
-    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Heard>> {
+    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Inbound>> {
         if let Some(code) = self.closed {
-            return Ok(Heard::Closed(code)).into();
+            return Ok(Inbound::Closed(code)).into();
         }
-        while let Poll::Ready(answer) = self.commands.poll_answer(cx) {
-            if let Some(heard) = self.answered(&answer?)? {
-                return Ok(heard).into();
+        while let Poll::Ready(response) = self.commands.poll_response(cx) {
+            if let Some(inbound) = self.on_response(&response?)? {
+                return Ok(inbound).into();
             }
         }
         loop {
-            if !self.is_asked {
+            if !self.in_flight {
                 let Some(request) = self.request().filter(|_| !self.owes_ack) else { return Poll::Pending };
-                self.news.ask(request);
-                self.is_asked = true;
+                self.events.send(request);
+                self.in_flight = true;
             }
-            let answer = ready!(self.news.poll_answer(cx))?;
-            self.is_asked = false;
-            if let Some(heard) = self.answered(&answer)? {
-                return Ok(heard).into();
+            let response = ready!(self.events.poll_response(cx))?;
+            self.in_flight = false;
+            if let Some(inbound) = self.on_response(&response)? {
+                return Ok(inbound).into();
             }
         }
     }
@@ -90,14 +90,14 @@ impl Polls {
         let wait_ms = if self.is_live { POLL_WAIT_MS_MAX } else { 0 };
         let (token, device) = (&hello.token, &hello.device);
         let body = format!("{{\"tok\":\"{token}\",\"dev\":\"{device}\",\"resume\":{resume},\"wait_ms\":{wait_ms}}}");
-        Some(post(POLL_PATH, self.news.address(), "", &body))
+        Some(post(POLL_PATH, self.events.address(), "", &body))
     }
 
     /// The frames of a response, or `None` if it has nothing to pass on.
-    fn answered(&mut self, answer: &Answer) -> io::Result<Option<Heard>> {
-        let (lines, closed) = read_frames(answer)?;
+    fn on_response(&mut self, response: &Response) -> io::Result<Option<Inbound>> {
+        let (lines, closed) = read_frames(response)?;
         self.closed = closed;
-        let mut news = Vec::new();
+        let mut frames = Vec::new();
         for line in split_lines(&lines) {
             match scan(line.as_bytes()) {
                 Ok(Line::Other) => match parse_server(line) {
@@ -115,9 +115,9 @@ impl Polls {
                 Ok(Line::Sent { .. } | Line::Page { .. }) | Err(_) => {}
                 Ok(_) => self.owes_ack = true,
             }
-            news.push(line);
+            frames.push(line);
         }
-        Ok((!news.is_empty()).then(|| Heard::Lines(news.join("\n").into())))
+        Ok((!frames.is_empty()).then(|| Inbound::Lines(frames.join("\n").into())))
     }
 }
 

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use super::connect::{self, Buffers};
-use super::connection::{self, Connection, Heard, Transport};
+use super::connection::{self, Connection, Inbound, Transport};
 use super::target::Url;
 
 /// The session failed or ended.
@@ -50,7 +50,7 @@ impl Error {
 
 /// The result of the handshake.
 #[derive(Debug, Clone)]
-pub struct Opened {
+pub struct SessionInfo {
     pub ep: String,
     pub resume_token: String,
     pub head: u64,
@@ -72,12 +72,12 @@ pub struct Session {
     next_id: u32,
     useq: u64,
     /// The received events, if the caller wants them.
-    kept: Option<Vec<Event>>,
+    recorded: Option<Vec<Event>>,
 }
 
 /// The options for opening a session.
 #[derive(Debug)]
-pub struct Opening<'a> {
+pub struct SessionOptions<'a> {
     pub url: &'a Url,
     pub device: &'a str,
     pub token: String,
@@ -89,35 +89,35 @@ pub struct Opening<'a> {
 
 impl Session {
     /// Connects, sends `hello` and reads up to `live`.
-    pub async fn open(opening: Opening<'_>) -> Result<(Self, Opened), Error> {
-        Self::begin(opening, None).await
+    pub async fn open(options: SessionOptions<'_>) -> Result<(Self, SessionInfo), Error> {
+        Self::begin(options, None).await
     }
 
     /// Like [`Self::open`], and records every event for [`Self::take_recorded`].
-    pub async fn open_keeping(opening: Opening<'_>) -> Result<(Self, Opened), Error> {
-        Self::begin(opening, Some(Vec::new())).await
+    pub async fn open_recording(options: SessionOptions<'_>) -> Result<(Self, SessionInfo), Error> {
+        Self::begin(options, Some(Vec::new())).await
     }
 
-    async fn begin(opening: Opening<'_>, kept: Option<Vec<Event>>) -> Result<(Self, Opened), Error> {
-        let Opening { url, device, token, resume, buffers, limit } = opening;
+    async fn begin(options: SessionOptions<'_>, recorded: Option<Vec<Event>>) -> Result<(Self, SessionInfo), Error> {
+        let SessionOptions { url, device, token, resume, buffers, limit } = options;
         let connection = connect::connect(url, Transport::WebSocket, buffers, limit).await?;
         let useq = resume.as_ref().map_or(0, |resume| resume.useq.get());
-        let mut session = Self { connection, limit, next_id: 0, useq, kept };
+        let mut session = Self { connection, limit, next_id: 0, useq, recorded };
         let device = device.parse::<DeviceId>().expect("device names here are letters and digits");
         let hello = Hello { version: cell_protocol::limits::VERSION, device, token, resume };
         session.write(&ClientFrame { ack: None, message: ClientMessage::Hello(hello) }).await?;
-        let opened = timeout(limit, Box::pin(session.opening())).await.map_err(|_| Error::TimedOut(limit))??;
+        let opened = timeout(limit, Box::pin(session.handshake())).await.map_err(|_| Error::TimedOut(limit))??;
         Ok((session, opened))
     }
 
-    async fn opening(&mut self) -> Result<Opened, Error> {
+    async fn handshake(&mut self) -> Result<SessionInfo, Error> {
         let (mut opened, mut is_live) = (None, false);
         while !is_live {
             let message = self.read().await?;
             for frame in frames(&message) {
                 match (frame?, &mut opened) {
                     (ServerFrame::Welcome(welcome), None) => {
-                        opened = Some(Opened {
+                        opened = Some(SessionInfo {
                             ep: welcome.ep,
                             resume_token: welcome.resume_token,
                             head: welcome.head.get(),
@@ -162,15 +162,15 @@ impl Session {
         if useq.checked_sub(event.covers) != Some(last) {
             return Err(Error::Gap { last, useq });
         }
-        if let Some(kept) = &mut self.kept {
-            kept.push(event.clone());
+        if let Some(recorded) = &mut self.recorded {
+            recorded.push(event.clone());
         }
         Ok(())
     }
 
     /// The events that were recorded since the last call.
-    pub fn take_kept(&mut self) -> Vec<Event> {
-        self.kept.as_mut().map(std::mem::take).unwrap_or_default()
+    pub fn take_recorded(&mut self) -> Vec<Event> {
+        self.recorded.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// The `useq` of the last event.
@@ -179,28 +179,30 @@ impl Session {
     }
 
     /// Sends a command together with an ack of the events so far, and waits for its response.
-    pub async fn ask(&mut self, command: Command) -> Result<Answer, Error> {
+    pub async fn request(&mut self, command: Command) -> Result<Answer, Error> {
         self.next_id += 1;
         let id = self.next_id;
         let ack = (self.useq > 0).then(|| Useq::new(self.useq));
         self.write(&ClientFrame { ack, message: ClientMessage::Command { id, command } }).await?;
         let limit = self.limit;
-        timeout(limit, Box::pin(self.answer(id))).await.map_err(|_| Error::TimedOut(limit))?
+        timeout(limit, Box::pin(self.response_to(id))).await.map_err(|_| Error::TimedOut(limit))?
     }
 
-    async fn answer(&mut self, asked: u32) -> Result<Answer, Error> {
+    async fn response_to(&mut self, request_id: u32) -> Result<Answer, Error> {
         loop {
             let message = self.read().await?;
-            let mut answered = None;
+            let mut result = None;
             for frame in frames(&message) {
                 match frame? {
-                    ServerFrame::Answer { id, answer } if id == asked => answered = Some(Ok(answer)),
-                    ServerFrame::Error(error) if error.id == Some(asked) => answered = Some(Err(Error::Refused(error))),
+                    ServerFrame::Answer { id, answer } if id == request_id => result = Some(Ok(answer)),
+                    ServerFrame::Error(error) if error.id == Some(request_id) => {
+                        result = Some(Err(Error::Refused(error)))
+                    }
                     ServerFrame::Event(event) => self.event(&event)?,
                     _ => {}
                 }
             }
-            if let Some(answer) = answered {
+            if let Some(answer) = result {
                 return answer;
             }
         }
@@ -246,11 +248,11 @@ impl Session {
 
     /// Keeps the session alive until the server closes it, by sending `{}` at the interval `every`.
     pub async fn hold(&mut self, every: Duration) -> Error {
-        self.hold_told(every, |_| {}).await
+        self.hold_with_presence(every, |_| {}).await
     }
 
     /// Like [`Self::hold`], and calls `on_presence` with the number of users in each presence frame.
-    pub async fn hold_told(&mut self, every: Duration, mut told: impl FnMut(usize)) -> Error {
+    pub async fn hold_with_presence(&mut self, every: Duration, mut on_presence: impl FnMut(usize)) -> Error {
         let mut beat = tokio::time::interval(every);
         beat.tick().await;
         loop {
@@ -258,7 +260,7 @@ impl Session {
                 message = self.read() => match message {
                     Ok(message) => for frame in frames(&message) {
                         if let Ok(ServerFrame::Presence { users, .. }) = frame {
-                            told(users.len());
+                            on_presence(users.len());
                         }
                     },
                     Err(error) => return error,
@@ -287,8 +289,8 @@ impl Session {
 
     async fn read(&mut self) -> Result<Utf8Bytes, Error> {
         match poll_fn(|cx| self.connection.poll_next(cx)).await? {
-            Heard::Lines(lines) => Ok(lines),
-            Heard::Closed(code) => Err(Error::Closed { code }),
+            Inbound::Lines(lines) => Ok(lines),
+            Inbound::Closed(code) => Err(Error::Closed { code }),
         }
     }
 }

@@ -11,8 +11,8 @@ use serde::Deserialize;
 use tokio_tungstenite::tungstenite::Utf8Bytes;
 
 use super::commands::Commands;
-use super::connection::Heard;
-use super::http::{Answer, Http, read_frames, read_head, wrong};
+use super::connection::Inbound;
+use super::http::{Http, Response, invalid_data, read_frames, read_head};
 
 /// An event stream, and the connection for its commands.
 #[derive(Debug)]
@@ -27,8 +27,8 @@ pub struct EventStream {
 
 #[derive(Debug, PartialEq, Eq)]
 enum Stage {
-    Silent,
-    Asked,
+    Idle,
+    Requested,
     Open,
 }
 
@@ -37,33 +37,33 @@ impl EventStream {
         Self {
             events: Http::new(address),
             text: Vec::new(),
-            stage: Stage::Silent,
+            stage: Stage::Idle,
             commands: Commands::new(address),
             closed: None,
         }
     }
 
-    pub(super) fn say(&mut self, lines: &str) -> io::Result<()> {
-        split_lines(lines).try_for_each(|line| self.commands.say(line))
+    pub(super) fn queue(&mut self, lines: &str) -> io::Result<()> {
+        split_lines(lines).try_for_each(|line| self.commands.queue(line))
     }
 
-    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Heard>> {
+    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Inbound>> {
         if let Some(code) = self.closed {
-            return Ok(Heard::Closed(code)).into();
+            return Ok(Inbound::Closed(code)).into();
         }
-        if self.stage == Stage::Silent {
+        if self.stage == Stage::Idle {
             let Some(request) = self.request() else { return Poll::Pending };
-            self.events.ask(request);
-            self.stage = Stage::Asked;
+            self.events.send(request);
+            self.stage = Stage::Requested;
         }
-        while let Poll::Ready(answer) = self.commands.poll_answer(cx) {
-            let heard = self.answered(&answer?)?;
+        while let Poll::Ready(response) = self.commands.poll_response(cx) {
+            let inbound = self.on_response(&response?)?;
             // The response to an ack has no frames.
-            if heard != Heard::Lines(Utf8Bytes::default()) {
-                return Ok(heard).into();
+            if inbound != Inbound::Lines(Utf8Bytes::default()) {
+                return Ok(inbound).into();
             }
         }
-        if self.stage == Stage::Asked {
+        if self.stage == Stage::Requested {
             let head = loop {
                 match read_head(&self.events.received)? {
                     Some(head) => break head,
@@ -71,8 +71,8 @@ impl EventStream {
                 }
             };
             if head.status != 200 {
-                let answer = ready!(self.events.poll_answer(cx))?;
-                return self.answered(&answer).into();
+                let response = ready!(self.events.poll_response(cx))?;
+                return self.on_response(&response).into();
             }
             self.events.received.drain(..head.len);
             self.stage = Stage::Open;
@@ -82,8 +82,8 @@ impl EventStream {
             let (lines, closed) = take_events(&mut self.text)?;
             self.closed = closed;
             match closed {
-                _ if !lines.is_empty() => return Ok(Heard::Lines(lines.into())).into(),
-                Some(code) => return Ok(Heard::Closed(code)).into(),
+                _ if !lines.is_empty() => return Ok(Inbound::Lines(lines.into())).into(),
+                Some(code) => return Ok(Inbound::Closed(code)).into(),
                 None => ready!(self.events.poll_more(cx))?,
             }
         }
@@ -102,10 +102,10 @@ impl EventStream {
         Some(request.into_bytes())
     }
 
-    fn answered(&mut self, answer: &Answer) -> io::Result<Heard> {
-        let (lines, closed) = read_frames(answer)?;
+    fn on_response(&mut self, response: &Response) -> io::Result<Inbound> {
+        let (lines, closed) = read_frames(response)?;
         self.closed = closed;
-        Ok(Heard::Lines(lines))
+        Ok(Inbound::Lines(lines))
     }
 }
 
@@ -113,7 +113,7 @@ impl EventStream {
 fn take_chunks(received: &mut Vec<u8>, text: &mut Vec<u8>) -> io::Result<()> {
     let mut rest = received.as_slice();
     while let httparse::Status::Complete((start, len)) =
-        httparse::parse_chunk_size(rest).map_err(|_| wrong("a stream without chunks"))?
+        httparse::parse_chunk_size(rest).map_err(|_| invalid_data("a stream without chunks"))?
     {
         let whole = usize::try_from(len).ok().and_then(|len| rest[start..].split_at_checked(len));
         let Some((chunk, [_, _, after @ ..])) = whole else { break };
@@ -133,11 +133,11 @@ fn take_events(received: &mut Vec<u8>) -> io::Result<(String, Option<u16>)> {
     let Some(end) = received.windows(2).rposition(|bytes| bytes == b"\n\n").map(|at| at + 2) else {
         return Ok((String::new(), None));
     };
-    let text = str::from_utf8(&received[..end]).map_err(|_| wrong("events that are no text"))?;
+    let text = str::from_utf8(&received[..end]).map_err(|_| invalid_data("events that are no text"))?;
     let (mut lines, mut closed) = (String::new(), None);
     for event in text.split_terminator("\n\n") {
         let data = event.lines().find_map(|line| line.strip_prefix("data: "));
-        let data = data.ok_or_else(|| wrong("an event without data"))?;
+        let data = data.ok_or_else(|| invalid_data("an event without data"))?;
         if event.lines().any(|line| line == "event: close") {
             closed = Some(serde_json::from_str::<Close>(data)?.code);
             break;

@@ -22,7 +22,7 @@ pub enum Error {
     #[error("failed to talk with worker {worker}")]
     Pipe { worker: usize, source: std::io::Error },
     #[error("worker {worker} ended without a report")]
-    Gone { worker: usize },
+    Exited { worker: usize },
     #[error("worker {worker}: {cause}")]
     Failed { worker: usize, cause: String },
     #[error("worker {worker} said something else than expected: {line}")]
@@ -31,7 +31,7 @@ pub enum Error {
 
 /// A set of workers that are ready.
 #[derive(Debug)]
-pub struct Team {
+pub struct WorkerPool {
     workers: Vec<Worker>,
     lines: mpsc::Receiver<(usize, Option<String>)>,
     _readers: JoinSet<()>,
@@ -48,12 +48,12 @@ struct Worker {
 
 /// An update from the workers.
 #[derive(Debug)]
-pub enum News {
+pub enum PoolEvent {
     Progress(Progress),
     Done(Vec<Outcome>),
 }
 
-impl Team {
+impl WorkerPool {
     /// Starts one worker for each task and waits until all are ready.
     pub async fn start(tasks: Vec<Task>) -> Result<Self, Error> {
         Self::start_with(&std::env::current_exe().map_err(Error::Spawn)?, tasks).await
@@ -83,28 +83,28 @@ impl Team {
                 }
             });
             let mut worker = Worker { stdin, last: Progress::default(), outcome: None, _child: child };
-            worker.say(index, &ToWorker::Task(task)).await?;
+            worker.send(index, &ToWorker::Task(task)).await?;
             workers.push(worker);
         }
-        let mut team = Self { workers, lines, _readers: readers };
-        for _ in 0..team.workers.len() {
-            let (worker, message) = team.next().await?;
+        let mut pool = Self { workers, lines, _readers: readers };
+        for _ in 0..pool.workers.len() {
+            let (worker, message) = pool.next().await?;
             let FromWorker::Ready = message else {
                 return Err(Error::Protocol { worker, line: format!("{message:?}") });
             };
         }
-        Ok(team)
+        Ok(pool)
     }
 
-    pub async fn say(&mut self, message: &ToWorker) -> Result<(), Error> {
+    pub async fn broadcast(&mut self, message: &ToWorker) -> Result<(), Error> {
         for (index, worker) in self.workers.iter_mut().enumerate() {
-            worker.say(index, message).await?;
+            worker.send(index, message).await?;
         }
         Ok(())
     }
 
     /// The next update: about once per second, and at the end. Cancel-safe.
-    pub async fn news(&mut self) -> Result<News, Error> {
+    pub async fn next_event(&mut self) -> Result<PoolEvent, Error> {
         loop {
             match self.next().await? {
                 (worker, FromWorker::Progress(progress)) => {
@@ -113,13 +113,13 @@ impl Team {
                     if worker == 0 {
                         let mut sum = Progress::default();
                         self.workers.iter().for_each(|worker| sum.add(&worker.last));
-                        return Ok(News::Progress(sum));
+                        return Ok(PoolEvent::Progress(sum));
                     }
                 }
                 (worker, FromWorker::Done(outcome)) => {
                     self.workers[worker].outcome = Some(outcome);
                     if self.workers.iter().all(|worker| worker.outcome.is_some()) {
-                        return Ok(News::Done(
+                        return Ok(PoolEvent::Done(
                             self.workers.iter_mut().filter_map(|worker| worker.outcome.take()).collect(),
                         ));
                     }
@@ -131,12 +131,12 @@ impl Team {
 
     async fn next(&mut self) -> Result<(usize, FromWorker), Error> {
         loop {
-            let (worker, line) = self.lines.recv().await.ok_or(Error::Gone { worker: 0 })?;
+            let (worker, line) = self.lines.recv().await.ok_or(Error::Exited { worker: 0 })?;
             let Some(line) = line else {
                 if self.workers[worker].outcome.is_some() {
                     continue;
                 }
-                return Err(Error::Gone { worker });
+                return Err(Error::Exited { worker });
             };
             return match serde_json::from_str(&line) {
                 Ok(FromWorker::Failed(cause)) => Err(Error::Failed { worker, cause }),
@@ -148,7 +148,7 @@ impl Team {
 }
 
 impl Worker {
-    async fn say(&mut self, worker: usize, message: &ToWorker) -> Result<(), Error> {
+    async fn send(&mut self, worker: usize, message: &ToWorker) -> Result<(), Error> {
         let mut line = serde_json::to_string(message).expect("messages to workers are plain data");
         line.push('\n');
         self.stdin.write_all(line.as_bytes()).await.map_err(|source| Error::Pipe { worker, source })

@@ -4,5 +4,5 @@ pub mod coordinator;
 pub mod message;
 pub mod worker;
 
-pub use coordinator::{Error, Team};
+pub use coordinator::{Error, WorkerPool};
 pub use message::{FromWorker, Outcome, Task, ToWorker};

@@ -27,7 +27,7 @@ pub async fn work() -> Result<(), Error> {
         }
         Task::Idle(config) => Box::pin(work_idle(*config, &mut input)).await?.map(Outcome::Idle),
     };
-    say(&match result {
+    send(&match result {
         Ok(outcome) => FromWorker::Done(outcome),
         Err(cause) => FromWorker::Failed(cause),
     })
@@ -41,7 +41,7 @@ async fn work_chat(
         Ok(run) => run,
         Err(error) => return Ok(Err(with_causes(&error))),
     };
-    say(&FromWorker::Ready)?;
+    send(&FromWorker::Ready)?;
     let (mut progress, stopper) = (run.progress(), run.stopper());
     match next(input).await? {
         ToWorker::Go => {}
@@ -55,13 +55,13 @@ async fn work_chat(
     loop {
         tokio::select! {
             report = &mut finish => return Ok(Ok(report)),
-            said = next(input) => match said? {
+            message = next(input) => match message? {
                 ToWorker::Stop => stopper.stop(),
                 other => return Err(Error::Protocol(format!("{other:?}"))),
             },
             _ = second.tick() => {
                 let now = *progress.borrow_and_update();
-                say(&FromWorker::Progress(now))?;
+                send(&FromWorker::Progress(now))?;
             }
         }
     }
@@ -71,11 +71,11 @@ async fn work_idle(
     config: idle::Config,
     input: &mut Lines<BufReader<Stdin>>,
 ) -> Result<Result<idle::Outcome, String>, Error> {
-    let held = match Box::pin(idle::Held::open(config)).await {
+    let held = match Box::pin(idle::IdleSessions::open(config)).await {
         Ok(held) => held,
         Err(error) => return Ok(Err(with_causes(&error))),
     };
-    say(&FromWorker::Ready)?;
+    send(&FromWorker::Ready)?;
     next(input).await?;
     Ok(Ok(held.finish()))
 }
@@ -87,12 +87,12 @@ pub fn with_causes(error: &dyn std::error::Error) -> String {
 }
 
 async fn next(input: &mut Lines<BufReader<Stdin>>) -> Result<ToWorker, Error> {
-    let gone = || std::io::Error::new(std::io::ErrorKind::UnexpectedEof, "the coordinator is gone");
-    let line = input.next_line().await?.ok_or_else(gone)?;
+    let closed = || std::io::Error::new(std::io::ErrorKind::UnexpectedEof, "the coordinator is gone");
+    let line = input.next_line().await?.ok_or_else(closed)?;
     serde_json::from_str(&line).map_err(|error| Error::Protocol(error.to_string()))
 }
 
-fn say(message: &FromWorker) -> Result<(), Error> {
+fn send(message: &FromWorker) -> Result<(), Error> {
     let line = serde_json::to_string(message).map_err(std::io::Error::from)?;
     let mut out = std::io::stdout().lock();
     writeln!(out, "{line}")?;

@@ -16,11 +16,11 @@ pub(crate) const KEY: &str = "a key of a test";
 
 /// A planted bug. Unless its variant states otherwise, it triggers once, at its `TRIGGER_AT`th opportunity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lie {
+pub(crate) enum Bug {
     /// Answers `ok` and stores nothing.
     DropsAnAckedMessage,
     /// Delivers one message twice, under a new `useq`.
-    ShowsOneTwice,
+    DeliversOneTwice,
     /// Stores a message under two numbers.
     StoresOneTwice,
     /// Delivers two messages in swapped order.
@@ -48,15 +48,15 @@ pub(crate) enum Lie {
     /// Treats every cursor as unknown.
     RefusesToResume,
     /// Breaks every connection that has a cursor.
-    TakesNobodyBack,
+    DropsEveryResume,
     /// Delivers a message to only one of two devices.
     SkipsADevice,
 }
 
 /// How the server behaves.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Manners {
-    pub(crate) lie: Option<Lie>,
+pub(crate) struct Behavior {
+    pub(crate) bug: Option<Bug>,
     /// Breaks the connection at every nth command, after executing it and before responding.
     pub(crate) breaks_every: Option<u64>,
     /// Refuses every nth send with 503.
@@ -91,8 +91,8 @@ impl Shared {
 }
 
 impl FakeServer {
-    pub(crate) async fn start(manners: Manners, listeners: usize) -> Self {
-        let shared = Arc::new(Shared { state: Mutex::new(State::new(manners)), cut: Notify::new() });
+    pub(crate) async fn start(behavior: Behavior, listeners: usize) -> Self {
+        let shared = Arc::new(Shared { state: Mutex::new(State::new(behavior)), cut: Notify::new() });
         let mut tasks = JoinSet::new();
         let mut addresses = Vec::new();
         for _ in 0..listeners {

@@ -18,7 +18,7 @@ use tokio_tungstenite::tungstenite::handshake::server::{ErrorResponse, Request, 
 use tokio_tungstenite::tungstenite::http::HeaderValue;
 
 use super::state::Recipient;
-use super::{KEY, Lie, Shared};
+use super::{Bug, KEY, Shared};
 
 const EP: &str = "k1";
 
@@ -28,7 +28,7 @@ struct Session {
     device: String,
     /// The index of the next event to deliver.
     next: usize,
-    told: watch::Receiver<usize>,
+    updates: watch::Receiver<usize>,
     commands: u64,
     out: String,
 }
@@ -37,12 +37,12 @@ pub(crate) async fn serve(stream: TcpStream, shared: Arc<Shared>) {
     let cut = Arc::clone(&shared);
     tokio::select! {
         () = cut.cut() => {}
-        _ = Box::pin(talk(stream, shared)) => {}
+        _ = Box::pin(run_session(stream, shared)) => {}
     }
 }
 
 /// Returns `None` to break the connection.
-async fn talk(stream: TcpStream, shared: Arc<Shared>) -> Option<()> {
+async fn run_session(stream: TcpStream, shared: Arc<Shared>) -> Option<()> {
     stream.set_nodelay(true).ok()?;
     #[expect(clippy::result_large_err, reason = "the callback's type is the library's")]
     let subprotocol = |_: &Request, mut response: Response| -> Result<Response, ErrorResponse> {
@@ -65,7 +65,7 @@ async fn talk(stream: TcpStream, shared: Arc<Shared>) -> Option<()> {
                 Message::Close(_) => return None,
                 _ => {}
             },
-            changed = session.told.changed() => changed.ok()?,
+            changed = session.updates.changed() => changed.ok()?,
         }
         session.events();
         session.flush(&mut socket).await?;
@@ -76,13 +76,13 @@ impl Session {
     fn open(shared: Arc<Shared>, hello: Hello) -> Option<Self> {
         let user = check_token(&hello.token)?;
         let mut state = shared.state();
-        let told = state.subscribe(&user);
+        let updates = state.subscribe(&user);
         let head = state.head(&user);
-        let lie = state.manners.lie;
-        if lie == Some(Lie::TakesNobodyBack) && hello.resume.is_some() {
+        let bug = state.behavior.bug;
+        if bug == Some(Bug::DropsEveryResume) && hello.resume.is_some() {
             return None;
         }
-        let resume = hello.resume.filter(|_| lie != Some(Lie::RefusesToResume));
+        let resume = hello.resume.filter(|_| bug != Some(Bug::RefusesToResume));
         let fresh = if resume.is_some() { None } else { Some(WhyFresh::New) };
         let resumed_at = resume.map_or(head, |resume| resume.useq.get());
         let mut next = state.index_after(&user, resumed_at);
@@ -91,15 +91,15 @@ impl Session {
         drop(state);
         let mut lost = false;
         if fresh.is_none() && end > 0 {
-            match lie {
-                Some(Lie::ResumesTooLate) if next < end => next += 1,
-                Some(Lie::ResumesTooEarly) if next > 0 => next -= 1,
-                Some(Lie::LosesOneAtReconnect) => lost = next < end,
+            match bug {
+                Some(Bug::ResumesTooLate) if next < end => next += 1,
+                Some(Bug::ResumesTooEarly) if next > 0 => next -= 1,
+                Some(Bug::LosesOneAtReconnect) => lost = next < end,
                 _ => {}
             }
         }
         let device = hello.device.to_string();
-        let mut session = Self { shared, user, device, next, told, commands: 0, out: String::new() };
+        let mut session = Self { shared, user, device, next, updates, commands: 0, out: String::new() };
         let limits = Limits { frame: 131_072, body: 65_536, inflight: 64, window: 512 };
         session.write(&ServerFrame::Welcome(Welcome {
             user: session.user.clone(),
@@ -138,10 +138,10 @@ impl Session {
         let (mut events, next) = state.events_from(&self.user, self.next);
         self.next = next;
         let is_message = |(_, line): &(u64, Arc<str>)| line.contains("\"k\":\"msg\"");
-        if events.len() >= 2 && events[..2].iter().all(is_message) && state.lies(Lie::SwapsTwoEvents) {
+        if events.len() >= 2 && events[..2].iter().all(is_message) && state.triggers(Bug::SwapsTwoEvents) {
             events.swap(0, 1);
         }
-        let skips = self.device == "d1" && !events.is_empty() && state.lies(Lie::SkipsADevice);
+        let skips = self.device == "d1" && !events.is_empty() && state.triggers(Bug::SkipsADevice);
         for (_, line) in events.iter().skip(usize::from(skips)) {
             self.line_out(line);
         }
@@ -157,7 +157,7 @@ impl Session {
         let shared = Arc::clone(&self.shared);
         let mut state = shared.state();
         state.commands += 1;
-        let breaks = state.manners.breaks_every.is_some_and(|every| state.commands.is_multiple_of(every));
+        let breaks = state.behavior.breaks_every.is_some_and(|every| state.commands.is_multiple_of(every));
         let answer = match command {
             Command::Send { to, mid, body, after, .. } => {
                 let to = match to {
@@ -172,7 +172,7 @@ impl Session {
             Command::Ping => Ok(Answer::Pong { now: Timestamp::from_millis(1) }),
             other => panic!("the generator does not ask this: {other:?}"),
         };
-        let leaves = state.manners.goaway_after == Some(self.commands);
+        let leaves = state.behavior.goaway_after == Some(self.commands);
         drop(state);
         if breaks {
             return None;

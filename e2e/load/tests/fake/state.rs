@@ -9,19 +9,19 @@ use cell_protocol::{
 use cell_types::{Body, ConversationId, Cseq, MessageId, Timestamp, Useq, UserId};
 use tokio::sync::watch;
 
-use super::{Lie, Manners};
+use super::{Behavior, Bug};
 
 /// The opportunity at which a bug triggers. It is late enough for a normal run to be in progress.
-const LIE_AT: u64 = 40;
+const TRIGGER_AT: u64 = 40;
 
 #[derive(Debug)]
 pub(crate) struct State {
-    pub(crate) manners: Manners,
+    pub(crate) behavior: Behavior,
     users: HashMap<UserId, User>,
     conversations: HashMap<ConversationId, Conversation>,
     pub(crate) commands: u64,
     sends: u64,
-    chances: u64,
+    opportunities: u64,
 }
 
 #[derive(Debug)]
@@ -29,7 +29,7 @@ struct User {
     /// The serialized events by `useq`. A planted bug may skip a number or use one twice.
     events: Vec<(u64, Arc<str>)>,
     head: u64,
-    told: watch::Sender<usize>,
+    updates: watch::Sender<usize>,
 }
 
 #[derive(Debug)]
@@ -44,26 +44,26 @@ struct Conversation {
 
 impl Default for User {
     fn default() -> Self {
-        Self { events: Vec::new(), head: 0, told: watch::Sender::new(0) }
+        Self { events: Vec::new(), head: 0, updates: watch::Sender::new(0) }
     }
 }
 
 impl State {
-    pub(crate) fn new(manners: Manners) -> Self {
-        Self { manners, users: HashMap::new(), conversations: HashMap::new(), commands: 0, sends: 0, chances: 0 }
+    pub(crate) fn new(behavior: Behavior) -> Self {
+        Self { behavior, users: HashMap::new(), conversations: HashMap::new(), commands: 0, sends: 0, opportunities: 0 }
     }
 
     /// Whether this bug triggers now.
-    pub(crate) fn lies(&mut self, lie: Lie) -> bool {
-        if self.manners.lie != Some(lie) {
+    pub(crate) fn triggers(&mut self, bug: Bug) -> bool {
+        if self.behavior.bug != Some(bug) {
             return false;
         }
-        self.chances += 1;
-        self.chances == LIE_AT
+        self.opportunities += 1;
+        self.opportunities == TRIGGER_AT
     }
 
     pub(crate) fn subscribe(&mut self, user: &UserId) -> watch::Receiver<usize> {
-        self.users.entry(user.clone()).or_default().told.subscribe()
+        self.users.entry(user.clone()).or_default().updates.subscribe()
     }
 
     pub(crate) fn head(&self, user: &UserId) -> u64 {
@@ -94,13 +94,13 @@ impl State {
     }
 
     fn push(&mut self, user: &UserId, kind: EventKind) {
-        let skips = matches!(kind, EventKind::Message(_)) && self.lies(Lie::SkipsAUseq);
+        let skips = matches!(kind, EventKind::Message(_)) && self.triggers(Bug::SkipsAUseq);
         let user = self.users.entry(user.clone()).or_default();
         user.head += if skips { 2 } else { 1 };
         let mut line = Vec::new();
         write_server(&ServerFrame::Event(Event { useq: Useq::new(user.head), covers: 1, kind }), &mut line);
         user.events.push((user.head, String::from_utf8(line).unwrap().into()));
-        user.told.send_replace(user.events.len());
+        user.updates.send_replace(user.events.len());
     }
 
     pub(crate) fn send(
@@ -112,12 +112,12 @@ impl State {
         after: Option<MessageId>,
     ) -> Outcome {
         self.sends += 1;
-        let refuses = self.manners.refuses_every.is_some_and(|every| self.sends.is_multiple_of(every));
+        let refuses = self.behavior.refuses_every.is_some_and(|every| self.sends.is_multiple_of(every));
         let id = match to {
             Recipient::User(to) => {
                 let id = ConversationId::direct(from, &to);
                 if !self.conversations.contains_key(&id) {
-                    self.found(id, [from.clone(), to]);
+                    self.create_conversation(id, [from.clone(), to]);
                 }
                 id
             }
@@ -139,18 +139,18 @@ impl State {
         }
         let cseq = Cseq::new(conversation.messages.len() as u64 + 1);
         conversation.sent.insert((from.clone(), mid), (cseq, body.clone()));
-        if self.lies(Lie::DropsAnAckedMessage) {
+        if self.triggers(Bug::DropsAnAckedMessage) {
             return sent(id, cseq, false);
         }
-        let body = if self.lies(Lie::ChangesABody) { change(&body) } else { body };
+        let body = if self.triggers(Bug::ChangesABody) { change(&body) } else { body };
         let message = message(id, cseq, from, mid, body);
-        if self.lies(Lie::ForgetsTheNewest) {
+        if self.triggers(Bug::ForgetsTheNewest) {
             // The message is delivered and acked, and then its number is reused.
             self.deliver(id, message);
             self.conversations.get_mut(&id).unwrap().messages.pop();
             return sent(id, cseq, false);
         }
-        if self.lies(Lie::SwapsTwoMessages) {
+        if self.triggers(Bug::SwapsTwoMessages) {
             self.conversations.get_mut(&id).unwrap().held = Some(message);
             return sent(id, cseq.next(), false);
         }
@@ -160,14 +160,14 @@ impl State {
             return sent(id, cseq, false);
         }
         self.deliver(id, message.clone());
-        if self.lies(Lie::StoresOneTwice) {
+        if self.triggers(Bug::StoresOneTwice) {
             self.deliver(id, message.with(|it| it.cseq = cseq.next()));
         }
-        let said = if self.lies(Lie::AcksAnotherCseq) { cseq.next() } else { cseq };
-        sent(id, said, false)
+        let acked_cseq = if self.triggers(Bug::AcksAnotherCseq) { cseq.next() } else { cseq };
+        sent(id, acked_cseq, false)
     }
 
-    fn found(&mut self, id: ConversationId, members: [UserId; 2]) {
+    fn create_conversation(&mut self, id: ConversationId, members: [UserId; 2]) {
         let conversation = Conversation {
             members: members.clone(),
             messages: Vec::new(),
@@ -188,7 +188,7 @@ impl State {
         let members = conversation.members.clone();
         for user in &members {
             self.push(user, EventKind::Message(message.clone()));
-            if self.lies(Lie::ShowsOneTwice) {
+            if self.triggers(Bug::DeliversOneTwice) {
                 self.push(user, EventKind::Message(message.clone()));
             }
         }
@@ -196,7 +196,7 @@ impl State {
 
     /// Handles a device's ack: the other member of its conversation gets `dlvd`.
     pub(crate) fn acked(&mut self, user: &UserId, useq: u64) {
-        let early = self.lies(Lie::ReportsDeliveryTooEarly);
+        let early = self.triggers(Bug::ReportsDeliveryTooEarly);
         let Some(mailbox) = self.users.get(user) else { return };
         let acked = mailbox.events.iter().rev().find(|(u, line)| *u <= useq && line.contains("\"k\":\"msg\""));
         let Some((_, line)) = acked else { return };
@@ -229,8 +229,8 @@ impl State {
             Page::Before(_) => chosen[chosen.len().saturating_sub(limit)..].to_vec(),
             _ => chosen.into_iter().take(limit).collect(),
         };
-        if self.manners.lie == Some(Lie::HidesOneFromHistory) {
-            messages.retain(|message| message.cseq.get() != LIE_AT);
+        if self.behavior.bug == Some(Bug::HidesOneFromHistory) {
+            messages.retain(|message| message.cseq.get() != TRIGGER_AT);
         }
         Answer::Page { conversation: id, messages, more }
     }

@@ -8,16 +8,16 @@ use cell_types::{ConversationId, Useq};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Config;
-use super::shown::Shown;
-use crate::mix::Dice;
-use crate::net::session::{Error, Opening};
+use super::state::ConversationState;
+use crate::mix::Prng;
+use crate::net::session::{Error, SessionOptions};
 use crate::net::{Backoff, Buffers, Session};
 
 /// The longest delay between attempts.
 const BACKOFF_MAX_MS: u64 = 1_000;
 
 /// The interval between checks of whether everything has arrived.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Why the device stopped retrying.
 #[derive(Debug, thiserror::Error)]
@@ -39,13 +39,13 @@ pub(super) struct Device<'a> {
     session: Option<Session>,
     /// The position up to which the mailbox was read.
     cursor: Option<Resume>,
-    pub(super) shown: Shown,
+    pub(super) state: ConversationState,
     /// The messages that arrived as events, for the user who responds to them.
-    pub(super) news: Vec<Message>,
+    pub(super) inbox: Vec<Message>,
     /// The number of connections after the first.
     pub(super) reconnects: u64,
     backoff: Backoff,
-    dice: Dice,
+    rng: Prng,
 }
 
 impl<'a> Device<'a> {
@@ -57,23 +57,23 @@ impl<'a> Device<'a> {
             url: seed as usize,
             session: None,
             cursor: None,
-            shown: Shown::default(),
-            news: Vec::new(),
+            state: ConversationState::default(),
+            inbox: Vec::new(),
             reconnects: 0,
             backoff: Backoff::new(BACKOFF_MAX_MS),
-            dice: Dice::new(config.seed ^ seed),
+            rng: Prng::new(config.seed ^ seed),
         }
     }
 
     /// Retries a command until it has a response.
-    pub(super) async fn ask(&mut self, command: Command) -> Result<Answer, Failure> {
+    pub(super) async fn request(&mut self, command: Command) -> Result<Answer, Failure> {
         let limit = Duration::from_millis(self.config.tail_limit_ms);
-        let give_up_at = Instant::now() + limit;
+        let deadline = Instant::now() + limit;
         loop {
             let last = match self.session().await {
                 Ok(session) => {
-                    let answer = session.ask(command.clone()).await;
-                    self.take();
+                    let answer = session.request(command.clone()).await;
+                    self.apply_events();
                     match answer {
                         Ok(answer) => return Ok(answer),
                         Err(Error::Refused(refusal)) if !refusal.code.is_temporary() => {
@@ -84,7 +84,7 @@ impl<'a> Device<'a> {
                 }
                 Err(error) => error,
             };
-            self.after(last, give_up_at, limit).await?;
+            self.back_off(last, deadline, limit).await?;
         }
     }
 
@@ -100,26 +100,26 @@ impl<'a> Device<'a> {
                         session.events().await?;
                         session.acknowledge().await
                     };
-                    let came = timeout(left, receive).await;
-                    self.take();
-                    came.ok().and_then(Result::err)
+                    let result = timeout(left, receive).await;
+                    self.apply_events();
+                    result.ok().and_then(Result::err)
                 }
                 Err(error) => Some(error),
             };
             if let Some(error) = failed {
-                self.after(error, Instant::now() + limit, limit).await?;
+                self.back_off(error, Instant::now() + limit, limit).await?;
             }
         }
         Ok(())
     }
 
     /// Reads the whole conversation from its history pages.
-    pub(super) async fn read(&mut self, conversation: ConversationId) -> Result<Shown, Failure> {
-        let mut pages = Shown::default();
+    pub(super) async fn read(&mut self, conversation: ConversationId) -> Result<ConversationState, Failure> {
+        let mut pages = ConversationState::default();
         loop {
             let page = Page::After(pages.last());
             let command = Command::History { conversation: Ok(conversation), page, limit: Some(100) };
-            match self.ask(command).await? {
+            match self.request(command).await? {
                 Answer::Page { messages, more: PageMore::OneWay(more), .. } => {
                     let is_last = !more || messages.is_empty();
                     pages.page(messages);
@@ -131,7 +131,7 @@ impl<'a> Device<'a> {
             }
         }
         // This is the user's only conversation.
-        match self.ask(Command::Conversations { cursor: None, limit: Some(1) }).await? {
+        match self.request(Command::Conversations { cursor: None, limit: Some(1) }).await? {
             Answer::Conversations { conversations, .. } => {
                 pages.own = conversations.first().map(|view| view.own).unwrap_or_default();
                 Ok(pages)
@@ -144,7 +144,7 @@ impl<'a> Device<'a> {
         if self.session.is_none() {
             let urls = &self.config.target.urls;
             self.url += 1;
-            let opening = Opening {
+            let opening = SessionOptions {
                 url: &urls[self.url % urls.len()],
                 device: self.name,
                 token: self.config.target.token(&self.user),
@@ -152,7 +152,7 @@ impl<'a> Device<'a> {
                 buffers: Buffers::Chat,
                 limit: Duration::from_millis(self.config.answer_limit_ms),
             };
-            let (session, opened) = Session::open_keeping(opening).await?;
+            let (session, opened) = Session::open_recording(opening).await?;
             if let Some(why) = opened.fresh.filter(|_| self.cursor.is_some()) {
                 return Err(Error::OutOfPlace(format!("a cursor was not honoured: {why:?}")));
             }
@@ -160,49 +160,49 @@ impl<'a> Device<'a> {
             self.cursor = Some(Resume { ep: opened.ep, useq: Useq::new(opened.useq) });
             self.session = Some(session);
             self.backoff.reset();
-            self.take();
+            self.apply_events();
         }
         Ok(self.session.as_mut().expect("it was just opened"))
     }
 
     /// Applies the events that the session has received.
-    fn take(&mut self) {
+    fn apply_events(&mut self) {
         let (Some(session), Some(cursor)) = (&mut self.session, &mut self.cursor) else { return };
-        for event in session.take_kept() {
+        for event in session.take_recorded() {
             cursor.useq = event.useq;
             if let EventKind::Message(message) = &event.kind {
-                self.news.push(message.clone());
+                self.inbox.push(message.clone());
             }
-            self.shown.event(event.kind);
+            self.state.event(event.kind);
         }
     }
 
     /// Backs off before the next attempt, and drops the connection if it has failed.
-    async fn after(&mut self, error: Error, give_up_at: Instant, limit: Duration) -> Result<(), Failure> {
+    async fn back_off(&mut self, error: Error, deadline: Instant, limit: Duration) -> Result<(), Failure> {
         if !error.is_temporary() {
             return Err(Failure::Broken(error));
         }
-        if Instant::now() >= give_up_at {
+        if Instant::now() >= deadline {
             return Err(Failure::Unanswered { limit, last: error });
         }
         if !matches!(error, Error::Refused(_)) {
             self.session = None;
         }
-        sleep(self.backoff.next(&mut self.dice)).await;
+        sleep(self.backoff.next(&mut self.rng)).await;
         Ok(())
     }
 
     /// Waits until the device's state satisfies `is_complete`. Returns false on a timeout.
-    pub(super) async fn settle(&mut self, is_there: impl Fn(&Shown) -> bool) -> Result<bool, Failure> {
+    pub(super) async fn settle(&mut self, is_complete: impl Fn(&ConversationState) -> bool) -> Result<bool, Failure> {
         let until = Instant::now() + Duration::from_millis(self.config.tail_limit_ms);
-        while !is_there(&self.shown) && Instant::now() < until {
-            self.listen(LOOK).await?;
+        while !is_complete(&self.state) && Instant::now() < until {
+            self.listen(POLL_INTERVAL).await?;
         }
-        Ok(is_there(&self.shown))
+        Ok(is_complete(&self.state))
     }
 
     /// The device's name for reports.
-    pub(super) fn place(&self) -> String {
+    pub(super) fn location(&self) -> String {
         format!("{}/{}", self.user, self.name)
     }
 }

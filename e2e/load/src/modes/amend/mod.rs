@@ -3,7 +3,7 @@
 
 mod device;
 mod pair;
-mod shown;
+mod state;
 
 use std::fmt;
 
@@ -50,7 +50,8 @@ pub struct Report {
     pub pairs: u32,
     #[serde(flatten)]
     pub counts: Counts,
-    pub ask_to_answer: Quantiles,
+    #[serde(rename = "ask_to_answer")]
+    pub command_to_response: Quantiles,
     pub violations: Violations,
 }
 
@@ -69,7 +70,7 @@ pub async fn run(config: Config) -> Report {
         to_ack.add(&pair.to_ack);
         violations.add(pair.violations);
     }
-    Report { pairs: config.pairs, counts, ask_to_answer: to_ack.quantiles(), violations }
+    Report { pairs: config.pairs, counts, command_to_response: to_ack.quantiles(), violations }
 }
 
 impl fmt::Display for Report {
@@ -80,7 +81,7 @@ impl fmt::Display for Report {
             "{} pairs: {sent} sent, {edited} edits, {deleted} deleted, {reacted} reactions, {hidden} hidden",
             self.pairs
         )?;
-        let Quantiles { p50_ms, p99_ms, max_ms, .. } = self.ask_to_answer;
+        let Quantiles { p50_ms, p99_ms, max_ms, .. } = self.command_to_response;
         writeln!(f, "command to answer, ms: p50 {p50_ms:.2}  p99 {p99_ms:.2}  max {max_ms:.2}")?;
         writeln!(f, "{reconnects} reconnects, {messages_read} messages read from histories")?;
         writeln!(f, "violations {}", self.violations.total())?;

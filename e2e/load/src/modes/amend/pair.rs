@@ -9,7 +9,7 @@ use cell_types::{Body, ConversationId, Cseq, MessageId, Reaction, Timestamp, Ttl
 use tokio::time::{Instant, sleep};
 
 use super::device::{Device, Failure};
-use super::shown::{Message, Shown};
+use super::state::{ConversationState, Message};
 use super::{Config, Counts};
 use crate::check::{Kind, Violations};
 use crate::clock::{Nanos, unix_ms};
@@ -34,7 +34,7 @@ pub(super) struct Outcome {
 }
 
 /// An operation that was acknowledged.
-enum Deed {
+enum Operation {
     Sent { body: Body, re: Option<Cseq> },
     Edited { body: Body },
     Deleted,
@@ -47,7 +47,7 @@ struct Actor<'a> {
     conversation: ConversationId,
     run: u64,
     next_mid: u32,
-    deeds: Vec<(Cseq, Deed)>,
+    operations: Vec<(Cseq, Operation)>,
     to_ack: Histogram,
 }
 
@@ -78,30 +78,30 @@ async fn chat(config: &Config, index: u32, outcome: &mut Outcome) -> Result<(), 
         conversation,
         run: unix_ms() << 1 | side as u64,
         next_mid: 0,
-        deeds: Vec::new(),
+        operations: Vec::new(),
         to_ack: Histogram::default(),
     });
     // All devices connect before the first message.
     for device in others.iter_mut().chain([&mut writer.device, &mut reader.device]) {
-        device.ask(Command::Ping).await?;
+        device.request(Command::Ping).await?;
     }
     if is_timed {
         // A timer can only be set once the first message has created the conversation.
         writer.send(&SendTo::User(users[1].clone()), "first", None).await?;
         let ttl = Ttl::try_from(TIMER_MS).ok();
-        writer.ask(Command::SetTimer { conversation: Ok(conversation), ttl }).await?;
+        writer.request(Command::SetTimer { conversation: Ok(conversation), ttl }).await?;
     }
     let until = Instant::now() + Duration::from_secs_f64(config.seconds);
     let [second_a, second_b] = &mut others;
     let listen = Duration::from_secs_f64(config.seconds);
-    let (wrote, answered, one, other) = tokio::join!(
+    let (wrote, responded, one, other) = tokio::join!(
         writer.write(&users[1], until, config, is_timed),
-        reader.answer(&users[0], until, is_timed),
+        reader.respond(&users[0], until, is_timed),
         second_a.listen(listen),
         second_b.listen(listen),
     );
-    wrote.and(answered).and(one).and(other)?;
-    let own = reader.turn_away(&users[0]).await?;
+    wrote.and(responded).and(one).and(other)?;
+    let own = reader.mute_and_block(&users[0]).await?;
     match writer.send(&SendTo::Conversation(Ok(conversation)), "are you there?", None).await {
         Err(Failure::Refused(refusal)) if refusal.code == ErrorCode::Blocked => {}
         sent => outcome.violations.push(
@@ -111,23 +111,25 @@ async fn chat(config: &Config, index: u32, outcome: &mut Outcome) -> Result<(), 
         ),
     }
 
-    let deeds = [(&users[0], std::mem::take(&mut writer.deeds)), (&users[1], std::mem::take(&mut reader.deeds))];
-    for (_, deeds) in &deeds {
-        outcome.counts.count(deeds.iter().map(|(_, deed)| deed));
+    let operations =
+        [(&users[0], std::mem::take(&mut writer.operations)), (&users[1], std::mem::take(&mut reader.operations))];
+    for (_, operations) in &operations {
+        outcome.counts.count(operations.iter().map(|(_, operation)| operation));
     }
     for actor in [&writer, &reader] {
         outcome.to_ack.add(&actor.to_ack);
     }
     let mut devices = [writer.device, reader.device].into_iter().chain(others).collect::<Vec<_>>();
-    let mut expected = [0, 1].map(|side| expected(&deeds, &users[side]));
+    let mut expected = [0, 1].map(|side| expected(&operations, &users[side]));
     expected[1].own = own;
     for device in &mut devices {
         let expected = &expected[usize::from(device.user == names[1])];
         // A message that has expired meanwhile has no body, so only the counts are compared.
-        let is_there = |shown: &Shown| if is_timed { shown.len() == expected.len() } else { shown == expected };
-        if !device.settle(is_there).await? {
-            let why = device.shown.differs(expected).unwrap_or_default();
-            outcome.violations.push(Kind::Undelivered, &device.place(), why);
+        let is_complete =
+            |state: &ConversationState| if is_timed { state.len() == expected.len() } else { state == expected };
+        if !device.settle(is_complete).await? {
+            let why = device.state.differs(expected).unwrap_or_default();
+            outcome.violations.push(Kind::Undelivered, &device.location(), why);
         }
     }
     if is_timed {
@@ -136,13 +138,13 @@ async fn chat(config: &Config, index: u32, outcome: &mut Outcome) -> Result<(), 
     for (device, expected) in devices.iter_mut().zip(&expected) {
         let pages = device.read(conversation).await?;
         outcome.counts.messages_read += pages.len() as u64;
-        let wrong = match (pages.len(), pages.legible()) {
+        let mismatch = match (pages.len(), pages.readable()) {
             // The first message was sent before the timer was set.
-            (all, legible) if is_timed => (all != expected.len() || legible != 1)
-                .then(|| format!("{legible} of {all} messages are legible after the end of all but one")),
+            (all, readable) if is_timed => (all != expected.len() || readable != 1)
+                .then(|| format!("{readable} of {all} messages are legible after the end of all but one")),
             _ => pages.differs(expected),
         };
-        if let Some(why) = wrong {
+        if let Some(why) = mismatch {
             outcome.violations.push(Kind::Amendment, &format_args!("the history of {}", device.user), why);
         }
     }
@@ -151,24 +153,28 @@ async fn chat(config: &Config, index: u32, outcome: &mut Outcome) -> Result<(), 
 }
 
 /// The state that a user must see after all acknowledged operations.
-fn expected(deeds: &[(&UserId, Vec<(Cseq, Deed)>)], to: &UserId) -> Shown {
-    let mut shown = Shown::default();
-    let all = || deeds.iter().flat_map(|(by, deeds)| deeds.iter().map(move |(cseq, deed)| (*by, *cseq, deed)));
-    for (_, cseq, deed) in all() {
-        if let Deed::Sent { body, re } = deed {
+fn expected(operations: &[(&UserId, Vec<(Cseq, Operation)>)], to: &UserId) -> ConversationState {
+    let mut state = ConversationState::default();
+    let all = || {
+        operations
+            .iter()
+            .flat_map(|(by, operations)| operations.iter().map(move |(cseq, operation)| (*by, *cseq, operation)))
+    };
+    for (_, cseq, operation) in all() {
+        if let Operation::Sent { body, re } = operation {
             let (body, re, reactions) = (body.clone(), *re, Default::default());
-            shown.set(cseq, Message::Says { body, rev: 0, re, reactions });
+            state.set(cseq, Message::Says { body, rev: 0, re, reactions });
         }
     }
-    for (by, cseq, deed) in all() {
-        match deed {
-            Deed::Sent { .. } => {}
-            Deed::Edited { body: says } => shown.amend(cseq, |body, rev, _| {
+    for (by, cseq, operation) in all() {
+        match operation {
+            Operation::Sent { .. } => {}
+            Operation::Edited { body: edited } => state.amend(cseq, |body, rev, _| {
                 *rev += 1;
-                *body = says.clone();
+                *body = edited.clone();
             }),
-            Deed::Deleted => shown.set(cseq, Message::Deleted),
-            Deed::Reacted { reaction, on } => shown.amend(cseq, |_, _, reactions| {
+            Operation::Deleted => state.set(cseq, Message::Deleted),
+            Operation::Reacted { reaction, on } => state.amend(cseq, |_, _, reactions| {
                 let put = (by.clone(), reaction.clone());
                 if *on {
                     reactions.insert(put)
@@ -176,22 +182,22 @@ fn expected(deeds: &[(&UserId, Vec<(Cseq, Deed)>)], to: &UserId) -> Shown {
                     reactions.remove(&put)
                 };
             }),
-            Deed::Hidden if by == to => shown.set(cseq, Message::Hidden),
-            Deed::Hidden => {}
+            Operation::Hidden if by == to => state.set(cseq, Message::Hidden),
+            Operation::Hidden => {}
         }
     }
-    shown
+    state
 }
 
 impl Counts {
-    fn count<'a>(&mut self, deeds: impl Iterator<Item = &'a Deed>) {
-        for deed in deeds {
-            *match deed {
-                Deed::Sent { .. } => &mut self.sent,
-                Deed::Edited { .. } => &mut self.edited,
-                Deed::Deleted => &mut self.deleted,
-                Deed::Reacted { .. } => &mut self.reacted,
-                Deed::Hidden => &mut self.hidden,
+    fn count<'a>(&mut self, operations: impl Iterator<Item = &'a Operation>) {
+        for operation in operations {
+            *match operation {
+                Operation::Sent { .. } => &mut self.sent,
+                Operation::Edited { .. } => &mut self.edited,
+                Operation::Deleted => &mut self.deleted,
+                Operation::Reacted { .. } => &mut self.reacted,
+                Operation::Hidden => &mut self.hidden,
             } += 1;
         }
     }
@@ -214,8 +220,8 @@ impl Actor<'_> {
                 }
                 3 => {}
                 _ => {
-                    self.ask(Command::Delete { conversation: Ok(self.conversation), cseq }).await?;
-                    self.deeds.push((cseq, Deed::Deleted));
+                    self.request(Command::Delete { conversation: Ok(self.conversation), cseq }).await?;
+                    self.operations.push((cseq, Operation::Deleted));
                 }
             }
             next += pause.unwrap_or_default();
@@ -228,20 +234,20 @@ impl Actor<'_> {
     }
 
     /// Replies to, reacts to or hides the other user's messages.
-    async fn answer(&mut self, other: &UserId, until: Instant, is_timed: bool) -> Result<(), Failure> {
+    async fn respond(&mut self, other: &UserId, until: Instant, is_timed: bool) -> Result<(), Failure> {
         while Instant::now() < until {
-            let news = std::mem::take(&mut self.device.news);
-            if news.is_empty() {
+            let inbox = std::mem::take(&mut self.device.inbox);
+            if inbox.is_empty() {
                 self.device.listen(Duration::from_millis(5)).await?;
             }
-            for message in news.into_iter().filter(|message| message.from == *other) {
+            for message in inbox.into_iter().filter(|message| message.from == *other) {
                 let cseq = message.cseq;
                 match cseq.get() % 5 {
                     _ if is_timed => {}
                     0 => self.react(cseq, "👍", true).await?,
                     1 => {
-                        self.ask(Command::Hide { conversation: Ok(self.conversation), cseq }).await?;
-                        self.deeds.push((cseq, Deed::Hidden));
+                        self.request(Command::Hide { conversation: Ok(self.conversation), cseq }).await?;
+                        self.operations.push((cseq, Operation::Hidden));
                     }
                     2 => drop(self.send(&SendTo::Conversation(Ok(self.conversation)), "an answer", Some(cseq)).await?),
                     3 => {
@@ -259,20 +265,20 @@ impl Actor<'_> {
 
     /// Mutes and archives the conversation, and blocks the other user. Returns the settings that this user's devices
     /// must then show.
-    async fn turn_away(&mut self, other: &UserId) -> Result<OwnView, Failure> {
+    async fn mute_and_block(&mut self, other: &UserId) -> Result<OwnView, Failure> {
         let own = OwnView { blocked: true, mute_until: Timestamp::from_millis(unix_ms() + 3_600_000), archived: true };
         let (conversation, archived) = (Ok(self.conversation), Some(own.archived));
-        self.ask(Command::Arrange { conversation, mute_until: Some(own.mute_until), archived }).await?;
-        self.ask(Command::Block { user: other.clone(), on: own.blocked }).await?;
+        self.request(Command::Arrange { conversation, mute_until: Some(own.mute_until), archived }).await?;
+        self.request(Command::Block { user: other.clone(), on: own.blocked }).await?;
         Ok(own)
     }
 
     async fn send(&mut self, to: &SendTo, text: &str, re: Option<Cseq>) -> Result<Cseq, Failure> {
         let (mid, body) = (self.mid(), body(text));
         let command = Command::Send { to: to.clone(), mid, body: body.clone(), after: None, re, files: Vec::new() };
-        match self.ask(command).await? {
+        match self.request(command).await? {
             Answer::Sent { cseq, .. } => {
-                self.deeds.push((cseq, Deed::Sent { body, re }));
+                self.operations.push((cseq, Operation::Sent { body, re }));
                 Ok(cseq)
             }
             other => Err(Failure::Broken(Error::OutOfPlace(format!("{other:?}")))),
@@ -282,24 +288,24 @@ impl Actor<'_> {
     async fn edit(&mut self, cseq: Cseq, text: &str) -> Result<(), Failure> {
         let (mid, body) = (self.mid(), body(text));
         let conversation = Ok(self.conversation);
-        self.ask(Command::Edit { mid, conversation, cseq, body: body.clone() }).await?;
-        self.deeds.push((cseq, Deed::Edited { body }));
+        self.request(Command::Edit { mid, conversation, cseq, body: body.clone() }).await?;
+        self.operations.push((cseq, Operation::Edited { body }));
         Ok(())
     }
 
     async fn react(&mut self, cseq: Cseq, reaction: &str, on: bool) -> Result<(), Failure> {
         let reaction: Reaction = reaction.parse().expect("an emoji is a reaction");
         let command = Command::React { conversation: Ok(self.conversation), cseq, reaction: reaction.clone(), on };
-        self.ask(command).await?;
-        self.deeds.push((cseq, Deed::Reacted { reaction, on }));
+        self.request(command).await?;
+        self.operations.push((cseq, Operation::Reacted { reaction, on }));
         Ok(())
     }
 
-    async fn ask(&mut self, command: Command) -> Result<Answer, Failure> {
-        let asked_at = Instant::now();
-        let answer = self.device.ask(command).await?;
-        self.to_ack.record_nanos(asked_at.elapsed().as_nanos() as Nanos);
-        Ok(answer)
+    async fn request(&mut self, command: Command) -> Result<Answer, Failure> {
+        let sent_at = Instant::now();
+        let response = self.device.request(command).await?;
+        self.to_ack.record_nanos(sent_at.elapsed().as_nanos() as Nanos);
+        Ok(response)
     }
 
     /// A message ID that differs between runs.

@@ -7,16 +7,16 @@ use super::device::{Device, Sender};
 use super::lines::{self, To};
 use super::link::Link;
 use super::shared::{Phase, Shared, lock};
-use crate::cast::Side;
 use crate::check::{DeviceIndex, Ledger, Pair};
 use crate::clock::{MILLI, Nanos};
+use crate::dataset::Side;
 use crate::net::Transport;
 
 /// The most messages of one sender that may be in transit to slow devices. It bounds the checker's memory.
-const UNDERWAY_MAX: u32 = 10_000;
+const IN_TRANSIT_MAX: u32 = 10_000;
 
 /// The granularity of timers here and in the runtime. A message that is due within this time is sent now.
-const TIMER_GRAIN: Nanos = MILLI;
+const TIMER_GRANULARITY: Nanos = MILLI;
 
 /// An upper bound for a message's envelope: two IDs, two names and the other fields.
 const ENVELOPE_LEN: usize = 512;
@@ -30,7 +30,7 @@ impl Link {
         let mut pair = lock(pair);
         if self.is_live {
             self.ping(config, now, out);
-            if let Some(sender) = sender.as_mut().filter(|sender| !sender.is_broken) {
+            if let Some(sender) = sender.as_mut().filter(|sender| !sender.has_failed) {
                 if let Phase::Send(start) = phase {
                     self.issue(shared, sender, pair.ledger_mut(*side), start, now);
                 }
@@ -42,7 +42,7 @@ impl Link {
 
     /// Pings after a period of silence in either direction, which shows both sides that the other is alive.
     fn ping(&mut self, config: &Config, now: Nanos, out: &mut Vec<u8>) {
-        let is_silent = now >= self.heard_at + config.answer_limit_ms * MILLI || now >= self.wrote_at + self.heartbeat;
+        let is_silent = now >= self.read_at + config.answer_limit_ms * MILLI || now >= self.wrote_at + self.heartbeat;
         if is_silent && !self.pinged {
             self.pinged = true;
             lines::ping(out);
@@ -57,14 +57,14 @@ impl Link {
         while sender.outbox.len() < inflight
             && sender.outbox.is_open(now)
             && ledger.issued() < issued_max
-            && ledger.issued() - ledger.done_below() < UNDERWAY_MAX
+            && ledger.issued() - ledger.done_below() < IN_TRANSIT_MAX
         {
             let Some(due) = due_now(sender.schedule, start, ledger.issued(), now) else { break };
             sender.outbox.push(ledger.issue(due));
         }
         if !sender.is_finished && ledger.acked_total() >= u64::from(issued_max) {
             sender.is_finished = true;
-            shared.moved.notify_one();
+            shared.changed.notify_one();
         }
     }
 
@@ -88,7 +88,11 @@ impl Link {
         for outgoing in sender.outbox.take_waiting(now) {
             let number = outgoing.number;
             let is_pipelined = number > 0 && !pair.ledger(from).is_acked(number - 1);
-            lines::send(&shared.cast, &lines::Send { pair: pair.index, from, number, body_len, to, is_pipelined }, out);
+            lines::send(
+                &shared.dataset,
+                &lines::Send { pair: pair.index, from, number, body_len, to, is_pipelined },
+                out,
+            );
             *if outgoing.is_retry { &mut retries } else { &mut sent } += 1;
             if out.len() + body_len + ENVELOPE_LEN > FRAME_LEN_MAX {
                 self.has_more = true;
@@ -106,8 +110,8 @@ impl Link {
     pub(super) fn wakes_at(&self, device: &Device, phase: Phase, now: Nanos) -> Nanos {
         let config = &device.shared.config;
         let limit = config.answer_limit_ms * MILLI;
-        let ping_at = (self.heard_at + limit).min(self.wrote_at + self.heartbeat);
-        let mut at = if self.is_live && !self.pinged { ping_at } else { self.heard_at + self.silence_max(limit) };
+        let ping_at = (self.read_at + limit).min(self.wrote_at + self.heartbeat);
+        let mut at = if self.is_live && !self.pinged { ping_at } else { self.read_at + self.silence_max(limit) };
         at = at.min(self.leaves_at.unwrap_or(Nanos::MAX)).min(self.breaks_at(device, phase).unwrap_or(Nanos::MAX));
         let pair = lock(&device.pair);
         if let Some((since, _)) = pair.mailbox(device.index).unacked() {
@@ -118,7 +122,7 @@ impl Link {
             at = at.min(sender.outbox.oldest_sent().map_or(Nanos::MAX, |sent| sent + limit));
             let ledger = pair.ledger(device.side);
             if let Phase::Send(start) = phase
-                && !sender.is_broken
+                && !sender.has_failed
                 && ledger.issued() < config.messages_per_sender.unwrap_or(u32::MAX)
                 && sender.outbox.len() < config.load.inflight().min(self.inflight_max)
             {
@@ -161,7 +165,7 @@ fn acknowledge(shared: &Shared, pair: &mut Pair, device: DeviceIndex, now: Nanos
 fn due_now(schedule: Option<(Nanos, Nanos)>, start: Nanos, number: u32, now: Nanos) -> Option<Nanos> {
     let Some((first, interval)) = schedule else { return Some(now) };
     let due = start + first + u64::from(number) * interval;
-    (due <= now + TIMER_GRAIN).then_some(due.min(now))
+    (due <= now + TIMER_GRANULARITY).then_some(due.min(now))
 }
 
 #[cfg(test)]
@@ -169,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_late_message_counts_from_its_time_and_an_early_one_from_when_it_goes_out() {
+    fn a_late_message_counts_from_its_schedule_and_an_early_one_from_its_send() {
         let schedule = Some((5 * MILLI, 10 * MILLI));
         let start = 100 * MILLI;
         assert_eq!(due_now(schedule, start, 0, 103 * MILLI), None);

@@ -38,14 +38,14 @@ impl Side {
 
 /// Generates the users and messages of a run.
 #[derive(Debug, Clone)]
-pub struct Cast {
+pub struct Dataset {
     run: String,
     /// The key range in which all users are placed.
     within: KeyRange,
     salt: u64,
 }
 
-impl Cast {
+impl Dataset {
     /// `run` is part of every user name, so runs with different names share no users.
     pub fn new(run: &str) -> Self {
         let salt = run.bytes().fold(run.len() as u64, |state, byte| mix(state ^ u64::from(byte)));
@@ -110,7 +110,7 @@ mod tests {
 
     fn mid(number: u32) -> String {
         let mut out = Vec::new();
-        Cast::new("r1").write_mid(3, Side::B, number, &mut out);
+        Dataset::new("r1").write_mid(3, Side::B, number, &mut out);
         String::from_utf8(out).unwrap()
     }
 
@@ -124,30 +124,30 @@ mod tests {
     }
 
     #[test]
-    fn a_body_has_the_length_asked_for_and_says_its_number() {
-        let cast = Cast::new("r1");
+    fn a_body_has_the_requested_length_and_contains_its_number() {
+        let dataset = Dataset::new("r1");
         for (number, len) in [(0, BODY_LEN_MIN), (4_000_000_000, BODY_LEN_MIN), (77, 150), (4095, 65_536)] {
             let mut body = Vec::new();
-            cast.write_body(9, Side::A, number, len, &mut body);
+            dataset.write_body(9, Side::A, number, len, &mut body);
             assert_eq!(body.len(), len);
-            assert_eq!(Cast::number(&body), Some(number));
+            assert_eq!(Dataset::number(&body), Some(number));
             assert!(serde_json::from_slice::<String>(&body).is_ok());
         }
     }
 
     #[test]
     fn names_are_user_ids_and_differ_by_pair_and_side() {
-        let cast = Cast::new("r1");
-        assert!(cast.user(1, Side::A).parse::<UserId>().is_ok());
-        assert_ne!(cast.user(1, Side::A), cast.user(1, Side::B));
-        assert_ne!(cast.user(1, Side::A), cast.user(11, Side::A));
+        let dataset = Dataset::new("r1");
+        assert!(dataset.user(1, Side::A).parse::<UserId>().is_ok());
+        assert_ne!(dataset.user(1, Side::A), dataset.user(1, Side::B));
+        assert_ne!(dataset.user(1, Side::A), dataset.user(11, Side::A));
     }
 
     #[test]
-    fn users_live_in_the_range_that_is_asked_for() {
+    fn users_are_placed_in_the_requested_range() {
         let within: KeyRange = "0-1000000000000000".parse().unwrap();
-        let cast = Cast::new("r1").within(within);
-        let names: std::collections::BTreeSet<String> = (0..100).map(|pair| cast.user(pair, Side::A)).collect();
+        let dataset = Dataset::new("r1").within(within);
+        let names: std::collections::BTreeSet<String> = (0..100).map(|pair| dataset.user(pair, Side::A)).collect();
         assert!(names.len() == 100 && names.iter().all(|name| within.contains(PlacementKey::of_user(name))));
     }
 }

@@ -16,7 +16,7 @@ pub(super) enum Message {
 
 /// The state of a conversation as one user sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Shown {
+pub(super) struct ConversationState {
     messages: BTreeMap<Cseq, Message>,
     /// The user's settings for the conversation.
     pub(super) own: OwnView,
@@ -34,7 +34,7 @@ impl From<cell_protocol::Message> for Message {
     }
 }
 
-impl Shown {
+impl ConversationState {
     /// Adds a page of messages.
     pub(super) fn page(&mut self, messages: Vec<cell_protocol::Message>) {
         self.messages.extend(messages.into_iter().map(|view| (view.cseq, view.into())));
@@ -62,9 +62,9 @@ impl Shown {
             EventKind::Message(view) if self.messages.get(&view.cseq) != Some(&Message::Hidden) => {
                 self.page(vec![view])
             }
-            EventKind::Edited { cseq, rev: new, body: says, .. } => self.amend(cseq, |body, rev, _| {
+            EventKind::Edited { cseq, rev: new, body: edited_body, .. } => self.amend(cseq, |body, rev, _| {
                 if new > *rev {
-                    (*body, *rev) = (says, new);
+                    (*body, *rev) = (edited_body, new);
                 }
             }),
             EventKind::Deleted { cseq, .. } if self.messages.get(&cseq) != Some(&Message::Hidden) => {
@@ -95,7 +95,7 @@ impl Shown {
     }
 
     /// The number of messages that still have a body.
-    pub(super) fn legible(&self) -> usize {
+    pub(super) fn readable(&self) -> usize {
         self.messages.values().filter(|message| matches!(message, Message::Says { .. })).count()
     }
 
@@ -108,7 +108,7 @@ impl Shown {
                 .then(|| format!("it is set to {:?}, and should be {:?}", self.own, expected.own));
         };
         let one =
-            |shown: &Self| shown.messages.get(&first).map_or("nothing".to_owned(), |message| format!("{message:?}"));
+            |state: &Self| state.messages.get(&first).map_or("nothing".to_owned(), |message| format!("{message:?}"));
         Some(format!("message {first} is {}, and should be {}", one(self), one(expected)))
     }
 }
@@ -131,7 +131,7 @@ mod tests {
         ConversationId::direct(&user("a"), &user("b"))
     }
 
-    fn said(cseq: u64, text: &str) -> EventKind {
+    fn posted(cseq: u64, text: &str) -> EventKind {
         EventKind::Message(cell_protocol::Message::new(
             conversation(),
             Cseq::new(cseq),
@@ -151,27 +151,27 @@ mod tests {
         EventKind::Reacted { conversation, cseq, user: user("b"), reaction, on }
     }
 
-    fn shown(events: impl IntoIterator<Item = EventKind>) -> Shown {
-        let mut shown = Shown::default();
-        events.into_iter().for_each(|event| shown.event(event));
-        shown
+    fn state(events: impl IntoIterator<Item = EventKind>) -> ConversationState {
+        let mut state = ConversationState::default();
+        events.into_iter().for_each(|event| state.event(event));
+        state
     }
 
     #[test]
-    fn of_several_edits_the_last_revision_counts_and_reactions_are_put_on_and_taken_back() {
-        let events = [said(1, "one"), edited(1, 2, "third"), edited(1, 1, "second"), reacted(1, true)];
+    fn the_highest_revision_wins_and_reactions_are_added_and_removed() {
+        let events = [posted(1, "one"), edited(1, 2, "third"), edited(1, 1, "second"), reacted(1, true)];
         let page = |reactions: &[(UserId, Reaction)]| {
             let reactions = reactions.iter().cloned().collect();
-            let mut shown = Shown::default();
-            shown.set(Cseq::new(1), Message::Says { body: body("third"), rev: 2, re: None, reactions });
-            shown
+            let mut expected = ConversationState::default();
+            expected.set(Cseq::new(1), Message::Says { body: body("third"), rev: 2, re: None, reactions });
+            expected
         };
-        assert_eq!(shown(events.clone()), page(&[(user("b"), "👍".parse().unwrap())]));
-        assert_eq!(shown(events.into_iter().chain([reacted(1, false)])), page(&[]));
+        assert_eq!(state(events.clone()), page(&[(user("b"), "👍".parse().unwrap())]));
+        assert_eq!(state(events.into_iter().chain([reacted(1, false)])), page(&[]));
     }
 
     #[test]
-    fn what_is_hidden_stays_hidden_whatever_comes_later() {
+    fn a_hidden_message_stays_hidden() {
         let hidden = EventKind::Hidden { conversation: conversation(), cseq: Cseq::new(1) };
         let deleted = EventKind::Deleted {
             conversation: conversation(),
@@ -179,18 +179,18 @@ mod tests {
             rev: 1,
             ts: Timestamp::from_millis(1),
         };
-        let shown = shown([hidden, said(1, "one"), edited(1, 1, "two"), deleted]);
-        assert_eq!((shown.len(), shown.legible()), (1, 0));
-        assert_eq!(shown.messages[&Cseq::new(1)], Message::Hidden);
+        let state = state([hidden, posted(1, "one"), edited(1, 1, "two"), deleted]);
+        assert_eq!((state.len(), state.readable()), (1, 0));
+        assert_eq!(state.messages[&Cseq::new(1)], Message::Hidden);
     }
 
     #[test]
-    fn a_device_that_missed_an_amendment_is_seen() {
-        let expected = shown([said(1, "one"), said(2, "two"), edited(2, 1, "deux"), reacted(1, true)]);
+    fn a_device_that_missed_an_amendment_is_detected() {
+        let expected = state([posted(1, "one"), posted(2, "two"), edited(2, 1, "deux"), reacted(1, true)]);
         let without = |missed: usize| {
-            let events = [said(1, "one"), said(2, "two"), edited(2, 1, "deux"), reacted(1, true)];
-            let taken = events.into_iter().enumerate().filter(|(place, _)| *place != missed);
-            shown(taken.map(|(_, event)| event)).differs(&expected)
+            let events = [posted(1, "one"), posted(2, "two"), edited(2, 1, "deux"), reacted(1, true)];
+            let taken = events.into_iter().enumerate().filter(|(index, _)| *index != missed);
+            state(taken.map(|(_, event)| event)).differs(&expected)
         };
         assert_eq!(without(9), None);
         assert!(without(1).is_some_and(|why| why.starts_with("message 2 is nothing")));
@@ -199,9 +199,9 @@ mod tests {
     }
 
     #[test]
-    fn a_device_that_does_not_know_whom_its_user_blocks_is_seen() {
-        let blocked = shown([said(1, "one"), EventKind::Blocked { user: user("b"), on: true }]);
-        let why = shown([said(1, "one")]).differs(&blocked).unwrap();
+    fn a_device_that_missed_a_block_is_detected() {
+        let blocked = state([posted(1, "one"), EventKind::Blocked { user: user("b"), on: true }]);
+        let why = state([posted(1, "one")]).differs(&blocked).unwrap();
         assert!(why.contains("blocked: false") && why.contains("blocked: true"), "{why}");
     }
 }
