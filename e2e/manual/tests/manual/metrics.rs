@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use e2e_conformance::receiver::{Receiver, SECRET};
 use e2e_conformance::tls::Certificate;
-use e2e_faults::{LoneReplica, await_condition, metrics};
+use e2e_faults::{StandaloneReplica, await_condition, metrics};
 use serde_json::json;
 
 use crate::table_cell;
@@ -57,7 +57,7 @@ async fn replica_exposition() -> anyhow::Result<String> {
         std::fs::write(&file, contents)?;
         flags.push(format!("--{flag}={}", file.display()));
     }
-    let replica = LoneReplica::start(&flags.iter().map(String::as_str).collect::<Vec<_>>()).await?;
+    let replica = StandaloneReplica::start(&flags.iter().map(String::as_str).collect::<Vec<_>>()).await?;
     let exposition = await_condition("the replica is the leader and has a backup", START_TIMEOUT, async || {
         let text = metrics::scrape(&replica.metrics).await.map_err(|error| format!("{error:#}"))?;
         if text.contains("chatcells_backup_base_age_seconds") { Ok(text) } else { Err(text) }
