@@ -5,13 +5,13 @@ use std::hash::Hash;
 
 use stateright::{Checker, Expectation, HasDiscoveries, Model};
 
-use crate::founding::Founding;
+use crate::bootstrap::Bootstrap;
 use crate::joining::Joining;
 use crate::moving::Moving;
 use crate::restoring::Restoring;
 use crate::resyncing::Resyncing;
 
-impl Check for Founding {}
+impl Check for Bootstrap {}
 impl Check for Joining {}
 impl Check for Moving {}
 impl Check for Restoring {}
@@ -30,12 +30,12 @@ pub(crate) trait Check:
     #[track_caller]
     fn assert_safe(&self, states_min: usize) {
         let checker = self.clone().checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
-        let found = checker.discoveries();
+        let discoveries = checker.discoveries();
         for property in self.properties() {
-            let is_found = found.contains_key(property.name);
+            let is_discovered = discoveries.contains_key(property.name);
             match property.expectation {
-                Expectation::Sometimes => assert!(is_found, "never reached: {}", property.name),
-                _ if is_found => panic!("broken: {}\n{}", property.name, self.shortest_path(property.name)),
+                Expectation::Sometimes => assert!(is_discovered, "never reached: {}", property.name),
+                _ if is_discovered => panic!("broken: {}\n{}", property.name, self.shortest_path(property.name)),
                 _ => {}
             }
         }
@@ -52,10 +52,10 @@ pub(crate) trait Check:
 
     /// Explores all states, and returns the violated properties.
     fn broken(&self) -> Vec<&'static str> {
-        let found = self.clone().checker().spawn_bfs().join().discoveries();
+        let discoveries = self.clone().checker().spawn_bfs().join().discoveries();
         let properties = self.properties().into_iter();
         let broken = properties.filter(|property| !matches!(property.expectation, Expectation::Sometimes));
-        broken.map(|property| property.name).filter(|name| found.contains_key(name)).collect()
+        broken.map(|property| property.name).filter(|name| discoveries.contains_key(name)).collect()
     }
 
     /// Formats a shortest counterexample: the initial state, one action per line, and the violating state.

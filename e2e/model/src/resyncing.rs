@@ -75,7 +75,7 @@ struct Mailbox {
 
 /// Delivers the event after `prev`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-struct Parcel {
+struct DeliveryRecord {
     lineages: Vec<(Era, usize)>,
     prev: usize,
     event: u8,
@@ -102,8 +102,8 @@ pub struct State {
     since: Era,
     stage: Stage,
     /// The events that the conversation had at the walk. The mailbox must have them at `Done`.
-    mark: usize,
-    parcel: Option<Parcel>,
+    watermark: usize,
+    delivery: Option<DeliveryRecord>,
     receipt: Option<usize>,
     events: u8,
 }
@@ -113,8 +113,8 @@ pub enum Action {
     Send,
     Pack,
     /// The delivery may arrive again later.
-    TakeParcel,
-    SettleParcel,
+    AcceptDelivery,
+    SettleDelivery,
     StoreConversation,
     StoreMailbox,
     /// If it is neither of the two, a third cell is restored.
@@ -134,9 +134,9 @@ impl Resyncing {
 
     /// How many events a mailbox of this era shares with the last of the lineages.
     fn shared_with(&self, known: Era, lineages: &[(Era, usize)]) -> usize {
-        let place = lineages.iter().position(|(era, _)| *era == known);
-        let Some(place) = place.or((!self.has(Safeguard::UnknownEraIsZero)).then_some(0)) else { return 0 };
-        let mut forks = lineages[place + 1..].iter().map(|(_, shared)| *shared);
+        let index = lineages.iter().position(|(era, _)| *era == known);
+        let Some(index) = index.or((!self.has(Safeguard::UnknownEraIsZero)).then_some(0)) else { return 0 };
+        let mut forks = lineages[index + 1..].iter().map(|(_, shared)| *shared);
         if self.has(Safeguard::LowestFork) { forks.min() } else { forks.next_back() }.unwrap_or(0)
     }
 }
@@ -167,12 +167,13 @@ impl State {
         if model.has(Safeguard::DeliveryIsForked) {
             conversation.fork(self.conversation_era);
         }
-        self.parcel = Some(Parcel { lineages: conversation.lineages, prev, event: conversation.events[prev] });
+        self.delivery =
+            Some(DeliveryRecord { lineages: conversation.lineages, prev, event: conversation.events[prev] });
         Some(())
     }
 
-    fn take_parcel(&mut self, model: &Resyncing) -> Option<()> {
-        let (Parcel { lineages, prev, event }, mailbox) = (self.parcel.as_ref()?, &mut self.mailbox);
+    fn accept_delivery(&mut self, model: &Resyncing) -> Option<()> {
+        let (DeliveryRecord { lineages, prev, event }, mailbox) = (self.delivery.as_ref()?, &mut self.mailbox);
         let era = lineages.last()?.0;
         if mailbox.era < era {
             mailbox.events.truncate(model.shared_with(mailbox.era, lineages));
@@ -190,10 +191,10 @@ impl State {
         if self.stage == Stage::Done || !model.has(Safeguard::SinceOldestOpenOrder) {
             self.since = self.era;
         }
-        (self.stage, self.mark) = (Stage::Resyncing, 0);
+        (self.stage, self.watermark) = (Stage::Resyncing, 0);
         if conversation {
             (self.conversation, self.conversation_era) = (self.backups.0.clone(), self.era);
-            (self.parcel, self.receipt) = (None, None);
+            (self.delivery, self.receipt) = (None, None);
         }
         if mailbox {
             (self.mailbox, self.mailbox_era) = (self.backups.1.clone(), self.era);
@@ -205,8 +206,8 @@ impl State {
         self.conversation.fork(self.conversation_era);
         let is_affected = self.conversation_era.max(self.mailbox_era) >= self.since;
         if is_affected && model.has(Safeguard::Resync) && !self.conversation.events.is_empty() {
-            self.mark = self.conversation.events.len();
-            self.conversation.outbox.get_or_insert(self.mark - 1);
+            self.watermark = self.conversation.events.len();
+            self.conversation.outbox.get_or_insert(self.watermark - 1);
         }
         self.stage = Stage::Delivering;
     }
@@ -233,7 +234,7 @@ impl Model for Resyncing {
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        actions.extend([Action::Pack, Action::TakeParcel, Action::SettleParcel]);
+        actions.extend([Action::Pack, Action::AcceptDelivery, Action::SettleDelivery]);
         actions.extend((state.events < self.events_max).then_some(Action::Send));
         if state.era < self.restores_max {
             actions.extend([Action::StoreConversation, Action::StoreMailbox]);
@@ -241,7 +242,7 @@ impl Model for Resyncing {
                 actions.extend([false, true].map(|mailbox| Action::Restore { conversation, mailbox }));
             }
         }
-        let is_delivered = state.conversation.outbox.is_none_or(|taken| taken >= state.mark);
+        let is_delivered = state.conversation.outbox.is_none_or(|accepted| accepted >= state.watermark);
         actions.extend(match state.stage {
             Stage::Resyncing => Some(Action::Walk),
             Stage::Delivering => (is_delivered || !self.has(Safeguard::WaitForBacklog)).then_some(Action::EndResync),
@@ -255,8 +256,8 @@ impl Model for Resyncing {
         match action {
             Action::Send => state.send(self),
             Action::Pack => state.pack(self)?,
-            Action::TakeParcel => state.take_parcel(self)?,
-            Action::SettleParcel => {
+            Action::AcceptDelivery => state.accept_delivery(self)?,
+            Action::SettleDelivery => {
                 let (upto, conversation) = (state.receipt.take()?, &mut state.conversation);
                 conversation.outbox = conversation.outbox.and((upto < conversation.events.len()).then_some(upto));
             }
@@ -280,9 +281,9 @@ impl Model for Resyncing {
                 state.mailbox.era < state.conversation_era || state.is_prefix()
             }),
             Property::always(AGREES_AT_DONE, |_, state: &State| {
-                let due =
-                    if state.conversation.outbox.is_some() { state.mark } else { state.conversation.events.len() };
-                state.stage != Stage::Done || (state.is_prefix() && state.mailbox.events.len() >= due)
+                let required =
+                    if state.conversation.outbox.is_some() { state.watermark } else { state.conversation.events.len() };
+                state.stage != Stage::Done || (state.is_prefix() && state.mailbox.events.len() >= required)
             }),
             Property::sometimes("a mailbox followed every fork", |model: &Self, state: &State| {
                 state.conversation.lineages.len() > model.restores_max.into() && state.mailbox.era == state.era

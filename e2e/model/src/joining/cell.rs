@@ -48,7 +48,7 @@ impl Volume {
 pub struct Cell {
     pub mounted: [Volume; SLOTS],
     /// The volume that was lost last.
-    pub away: Option<Volume>,
+    pub lost: Option<Volume>,
     pub next_volume: VolumeId,
     /// The longest log that any leader has committed.
     pub committed: Vec<Entry>,
@@ -56,10 +56,10 @@ pub struct Cell {
 
 impl Cell {
     /// Creates a cell of nodes 1 to 3, with its leader in this slot.
-    pub fn founded(leader: Slot) -> Self {
-        let founders = Membership::default().uniform((1..=SLOTS as NodeId).collect());
-        let log = vec![Entry { term: 1, command: Command::ChangeMembership(founders) }];
-        let founder = |slot| Volume {
+    pub fn bootstrapped(leader: Slot) -> Self {
+        let initial_members = Membership::default().uniform((1..=SLOTS as NodeId).collect());
+        let log = vec![Entry { term: 1, command: Command::ChangeMembership(initial_members) }];
+        let initial_member = |slot| Volume {
             id: slot as VolumeId,
             node: Some(slot as NodeId + 1),
             term: 1,
@@ -67,7 +67,12 @@ impl Cell {
             committed: log.len(),
             log: log.clone(),
         };
-        Self { mounted: [0, 1, 2].map(founder), away: None, next_volume: SLOTS as VolumeId, committed: log.clone() }
+        Self {
+            mounted: [0, 1, 2].map(initial_member),
+            lost: None,
+            next_volume: SLOTS as VolumeId,
+            committed: log.clone(),
+        }
     }
 
     /// Mounts an empty volume and returns the old one.
@@ -91,7 +96,7 @@ impl Cell {
         let willing = self.reachable(membership.all_voters(), |voter| voter.progress() <= candidate.progress());
         let others: Vec<_> = willing.without(own).iter().collect();
         let sets = (0..1_u8 << others.len()).map(|chosen| {
-            let chosen = others.iter().enumerate().filter(|(place, _)| chosen & 1 << place != 0);
+            let chosen = others.iter().enumerate().filter(|(index, _)| chosen & 1 << index != 0);
             chosen.map(|(_, node)| *node).collect::<Nodes>().with(own)
         });
         let is_smallest = |nodes: &Nodes| {

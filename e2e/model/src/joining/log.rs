@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::Fence;
+use super::Safeguard;
 
 pub type NodeId = u8;
 
@@ -131,18 +131,18 @@ pub fn membership(log: &[Entry]) -> Membership {
 }
 
 /// Computes the registry from the applied entries, like `register_volume` and `retire_node`.
-pub fn registry(applied: &[Entry], without: Option<Fence>) -> Vec<Registered> {
-    let founder = |slot| Registered { node: slot as NodeId + 1, slot, volume: slot as VolumeId, retired: false };
-    let mut registry: Vec<_> = (0..SLOTS).map(founder).collect();
+pub fn registry(applied: &[Entry], without: Option<Safeguard>) -> Vec<Registered> {
+    let initial_member = |slot| Registered { node: slot as NodeId + 1, slot, volume: slot as VolumeId, retired: false };
+    let mut registry: Vec<_> = (0..SLOTS).map(initial_member).collect();
     for entry in applied {
         match entry.command {
             Command::RegisterVolume { slot, volume } => {
                 let is_known = registry.iter().any(|known| known.volume == volume);
-                if is_known && without != Some(Fence::OncePerVolume) {
+                if is_known && without != Some(Safeguard::OncePerVolume) {
                     continue;
                 }
                 let node = match without {
-                    Some(Fence::FreshNodeIds) => slot as NodeId + 1,
+                    Some(Safeguard::FreshNodeIds) => slot as NodeId + 1,
                     _ => registry.len() as NodeId + 1,
                 };
                 registry.push(Registered { node, slot, volume, retired: false });

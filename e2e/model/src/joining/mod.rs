@@ -16,11 +16,11 @@ use stateright::{Model, Property};
 use steps::{Step, View};
 
 /// The slot that loses its volumes. A cell of three survives one loss at a time.
-const UNLUCKY: Slot = 2;
+const VICTIM: Slot = 2;
 
 /// The safeguards that keep a cell consistent while its members change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fence {
+pub enum Safeguard {
     /// A new volume gets a node ID that was never used before.
     FreshNodeIds,
     /// A volume that registers again gets the same node ID.
@@ -41,7 +41,7 @@ pub struct Joining {
     /// This includes the three initial volumes.
     pub volumes_max: u8,
     pub entries_max: usize,
-    pub without: Option<Fence>,
+    pub without: Option<Safeguard>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,18 +70,18 @@ pub enum Action {
     },
     LoseVolume,
     /// The most recently lost volume returns, and its replacement is lost.
-    FindVolume,
-    PutBackEarlyCopy,
+    ReturnVolume,
+    RestoreEarlyCopy,
 }
 
 impl Joining {
-    fn has(&self, fence: Fence) -> bool {
-        self.without != Some(fence)
+    fn has(&self, safeguard: Safeguard) -> bool {
+        self.without != Some(safeguard)
     }
 
     fn next_steps(&self, leader: &Volume) -> Vec<Step> {
         let Some(me) = leader.node else { return Vec::new() };
-        if self.has(Fence::AppliedFirst) && leader.applied() != leader.log {
+        if self.has(Safeguard::AppliedFirst) && leader.applied() != leader.log {
             return Vec::new();
         }
         View { me, membership: membership(&leader.log), registered: self.registry(leader.applied()) }.next_steps()
@@ -93,7 +93,7 @@ impl Joining {
             Step::Retire(node) => return leader.propose_once(Command::RetireNode(node)),
             Step::AddLearner(node) => Membership { learners: now.learners.with(node), ..now },
             Step::Remove(node) => Membership { learners: now.learners.without(node), ..now },
-            Step::ChangeVoters(voters) if self.has(Fence::JointChange) => now.joint(voters),
+            Step::ChangeVoters(voters) if self.has(Safeguard::JointChange) => now.joint(voters),
             Step::ChangeVoters(voters) => now.uniform(voters),
             Step::LeaveJoint => now.uniform(now.voters),
         };
@@ -124,7 +124,7 @@ impl Model for Joining {
     type Action = Action;
 
     fn init_states(&self) -> Vec<Cell> {
-        vec![Cell::founded(0), Cell::founded(UNLUCKY)]
+        vec![Cell::bootstrapped(0), Cell::bootstrapped(VICTIM)]
     }
 
     fn actions(&self, cell: &Cell, actions: &mut Vec<Action>) {
@@ -143,14 +143,14 @@ impl Model for Joining {
                 actions.extend(self.next_steps(volume).into_iter().map(|step| Action::Step { leader: slot, step }));
             }
         }
-        if cell.mounted[UNLUCKY].node.is_some() {
+        if cell.mounted[VICTIM].node.is_some() {
             actions.push(Action::LoseVolume);
         }
-        if cell.away.is_some() {
-            actions.push(Action::FindVolume);
+        if cell.lost.is_some() {
+            actions.push(Action::ReturnVolume);
         }
-        if !self.has(Fence::NoEarlyCopy) {
-            actions.push(Action::PutBackEarlyCopy);
+        if !self.has(Safeguard::NoEarlyCopy) {
+            actions.push(Action::RestoreEarlyCopy);
         }
     }
 
@@ -163,21 +163,21 @@ impl Model for Joining {
             Action::Step { leader, step } => self.step(&mut cell.mounted[leader], step),
             Action::Tick { slot } => {
                 let own = cell.mounted[slot].node;
-                let is_retired = |seen: &Registered| seen.retired && Some(seen.node) == own;
+                let is_retired = |entry: &Registered| entry.retired && Some(entry.node) == own;
                 if cell.mounted.iter().any(|peer| self.registry(peer.applied()).iter().any(is_retired)) {
                     cell.replace_volume(slot);
                 }
             }
-            Action::LoseVolume => cell.away = Some(cell.replace_volume(UNLUCKY)),
-            Action::FindVolume => std::mem::swap(cell.away.as_mut()?, &mut cell.mounted[UNLUCKY]),
-            Action::PutBackEarlyCopy => cell.mounted[UNLUCKY] = Volume::empty(cell.mounted[UNLUCKY].id),
+            Action::LoseVolume => cell.lost = Some(cell.replace_volume(VICTIM)),
+            Action::ReturnVolume => std::mem::swap(cell.lost.as_mut()?, &mut cell.mounted[VICTIM]),
+            Action::RestoreEarlyCopy => cell.mounted[VICTIM] = Volume::empty(cell.mounted[VICTIM].id),
         }
         (cell != *last).then_some(cell)
     }
 
     fn within_boundary(&self, cell: &Cell) -> bool {
-        let is_near = |volume: &Volume| volume.term <= self.terms_max && volume.log.len() <= self.entries_max;
-        cell.next_volume <= self.volumes_max && cell.mounted.iter().all(is_near)
+        let is_within_bounds = |volume: &Volume| volume.term <= self.terms_max && volume.log.len() <= self.entries_max;
+        cell.next_volume <= self.volumes_max && cell.mounted.iter().all(is_within_bounds)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -192,46 +192,46 @@ mod tests {
 
     const ONE_JOINS: Joining = Joining { terms_max: 2, volumes_max: 4, entries_max: 10, without: None };
 
-    fn without(fence: Fence) -> Joining {
-        Joining { without: Some(fence), ..ONE_JOINS }
+    fn without(safeguard: Safeguard) -> Joining {
+        Joining { without: Some(safeguard), ..ONE_JOINS }
     }
 
     #[test]
-    fn a_cell_stays_whole_while_a_replica_is_replaced_under_three_leaders() {
+    fn a_cell_stays_consistent_while_a_replica_is_replaced_under_three_leaders() {
         Joining { terms_max: 3, ..ONE_JOINS }.assert_safe(400_000);
     }
 
     #[test]
-    fn a_cell_stays_whole_while_two_volumes_join_in_one_slot() {
+    fn a_cell_stays_consistent_while_two_volumes_join_in_one_slot() {
         Joining { volumes_max: 5, entries_max: 9, ..ONE_JOINS }.assert_safe(1_000_000);
     }
 
     #[test]
     fn a_new_volume_under_an_old_node_id_forgets_what_was_committed() {
-        without(Fence::FreshNodeIds).assert_breaks("what was committed stays");
+        without(Safeguard::FreshNodeIds).assert_breaks("what was committed stays");
     }
 
     #[test]
     fn without_a_joint_change_the_old_and_the_new_voters_follow_two_leaders() {
-        without(Fence::JointChange).assert_breaks("one leader can commit");
-        without(Fence::JointChange).assert_breaks("what was committed stays");
+        without(Safeguard::JointChange).assert_breaks("one leader can commit");
+        without(Safeguard::JointChange).assert_breaks("what was committed stays");
     }
 
     #[test]
     fn a_volume_that_is_registered_at_each_request_has_two_node_ids() {
-        without(Fence::OncePerVolume).assert_breaks("a volume has one node id");
+        without(Safeguard::OncePerVolume).assert_breaks("a volume has one node id");
     }
 
     #[test]
     fn an_early_copy_of_a_volume_gets_its_node_id_back_and_forgets_what_was_committed() {
-        without(Fence::NoEarlyCopy).assert_breaks("what was committed stays");
+        without(Safeguard::NoEarlyCopy).assert_breaks("what was committed stays");
     }
 
     /// A leader without a quorum plans again after `STEP_TIMEOUT`, whatever its log contains, and may then remove a
     /// live voter. That only costs a copy.
     #[test]
     fn a_leader_that_has_not_applied_its_log_gives_a_retired_node_a_vote() {
-        without(Fence::AppliedFirst).assert_breaks("a retired node has no vote");
-        assert_eq!(without(Fence::AppliedFirst).broken(), ["a retired node has no vote"]);
+        without(Safeguard::AppliedFirst).assert_breaks("a retired node has no vote");
+        assert_eq!(without(Safeguard::AppliedFirst).broken(), ["a retired node has no vote"]);
     }
 }

@@ -4,7 +4,7 @@ use stateright::Property;
 
 use super::cell::Cell;
 use super::log::{Command, Entry, NodeId, SLOTS, VolumeId, membership};
-use super::{Joining, UNLUCKY};
+use super::{Joining, VICTIM};
 
 pub(super) fn all(model: &Joining) -> Vec<Property<Joining>> {
     let mut properties = vec![
@@ -27,8 +27,8 @@ pub(super) fn all(model: &Joining) -> Vec<Property<Joining>> {
             !model.registry(&cell.committed).iter().any(|known| known.retired && voters.contains(known.node))
         }),
         Property::sometimes("a lost volume is found when another one has its vote", |_, cell: &Cell| {
-            let lost = UNLUCKY as NodeId + 1;
-            cell.mounted[UNLUCKY].node == Some(lost) && !membership(&cell.committed).all_voters().contains(lost)
+            let lost = VICTIM as NodeId + 1;
+            cell.mounted[VICTIM].node == Some(lost) && !membership(&cell.committed).all_voters().contains(lost)
         }),
         Property::sometimes("a leader ends the joint change of another one", |_, cell: &Cell| {
             let is_change = |entry: &&Entry| matches!(entry.command, Command::ChangeMembership(_));

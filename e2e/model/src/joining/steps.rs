@@ -33,48 +33,50 @@ impl View {
         }
     }
 
-    fn seen(&self, node: NodeId) -> Option<&Registered> {
-        self.registered.iter().find(|seen| seen.node == node)
+    fn registration(&self, node: NodeId) -> Option<&Registered> {
+        self.registered.iter().find(|entry| entry.node == node)
     }
 
     fn voter_of(&self, node: NodeId) -> Option<NodeId> {
-        let slot = self.seen(node)?.slot;
-        self.membership.voters.iter().find(|voter| self.seen(*voter).is_some_and(|seen| seen.slot == slot))
+        let slot = self.registration(node)?.slot;
+        self.membership.voters.iter().find(|voter| self.registration(*voter).is_some_and(|entry| entry.slot == slot))
     }
 
     fn remove_retired(&self) -> Option<Step> {
-        let is_retired = |node: &NodeId| self.seen(*node).is_none_or(|seen| seen.retired);
+        let is_retired = |node: &NodeId| self.registration(*node).is_none_or(|entry| entry.retired);
         self.membership.learners.iter().find(is_retired).map(Step::Remove)
     }
 
     fn retire_replaced(&self) -> Option<Step> {
-        let is_replaced =
-            |node: &NodeId| self.seen(*node).is_some() && self.voter_of(*node).is_none_or(|voter| voter > *node);
+        let is_replaced = |node: &NodeId| {
+            self.registration(*node).is_some() && self.voter_of(*node).is_none_or(|voter| voter > *node)
+        };
         self.membership.learners.iter().find(is_replaced).map(Step::Retire)
     }
 
     /// The voter in a live volume's slot, if it can be replaced.
-    fn open(&self, node: NodeId) -> Option<NodeId> {
+    fn replaceable_voter(&self, node: NodeId) -> Option<NodeId> {
         self.voter_of(node).filter(|voter| *voter != self.me)
     }
 
     fn promote(&self) -> impl Iterator<Item = Step> {
         let voters = self.membership.voters;
-        let promoted = move |node| Some(Step::ChangeVoters(voters.without(self.open(node)?).with(node)));
+        let promoted = move |node| Some(Step::ChangeVoters(voters.without(self.replaceable_voter(node)?).with(node)));
         self.membership.learners.iter().filter_map(promoted)
     }
 
-    fn outsiders(&self) -> impl Iterator<Item = NodeId> {
-        let live = self.registered.iter().filter(|seen| !seen.retired).map(|seen| seen.node);
+    fn non_voters(&self) -> impl Iterator<Item = NodeId> {
+        let live = self.registered.iter().filter(|entry| !entry.retired).map(|entry| entry.node);
         live.filter(|node| !self.membership.voters.contains(*node))
     }
 
     fn add_learner(&self) -> impl Iterator<Item = Step> {
-        let joins = |node: &NodeId| !self.membership.learners.contains(*node) && self.open(*node).is_some();
-        self.outsiders().filter(joins).map(Step::AddLearner)
+        let joins =
+            |node: &NodeId| !self.membership.learners.contains(*node) && self.replaceable_voter(*node).is_some();
+        self.non_voters().filter(joins).map(Step::AddLearner)
     }
 
     fn retire_forgotten(&self) -> impl Iterator<Item = Step> {
-        self.outsiders().map(Step::Retire)
+        self.non_voters().map(Step::Retire)
     }
 }

@@ -10,9 +10,9 @@ use super::rows::{MessageId, Rows};
 pub enum Command {
     FreezeRange(Attempt),
     ReleaseRange(Attempt),
-    TakeBack(Attempt, Option<Answer>),
+    AbortMove(Attempt, Option<Answer>),
     ForgetRows(Epoch),
-    RetireCell,
+    DecommissionCell,
     OfferRange(Attempt, Term),
     StageRows(StageRows),
     InstallRange(Attempt, Rows),
@@ -52,9 +52,9 @@ impl Command {
         match self {
             Self::FreezeRange(attempt) => cell.freeze_range(attempt, model),
             Self::ReleaseRange(attempt) => cell.release_range(attempt, model),
-            Self::TakeBack(attempt, refused) => cell.take_back(attempt, refused.is_some(), model),
+            Self::AbortMove(attempt, refused) => cell.abort_move(attempt, refused.is_some(), model),
             Self::ForgetRows(epoch) => cell.forget_rows(epoch, model),
-            Self::RetireCell => cell.retire(model),
+            Self::DecommissionCell => cell.decommission(model),
             Self::OfferRange(attempt, term) => cell.offer_range(attempt, term, model),
             Self::StageRows(chunk) => cell.stage_rows(&chunk, model),
             Self::InstallRange(attempt, rows) => return Some((attempt, cell.install_range(attempt, &rows, model)?)),
@@ -69,9 +69,9 @@ impl fmt::Debug for Command {
         match self {
             Self::FreezeRange(attempt) => write!(f, "FreezeRange({attempt:?})"),
             Self::ReleaseRange(attempt) => write!(f, "ReleaseRange({attempt:?})"),
-            Self::TakeBack(attempt, refused) => write!(f, "TakeBack({attempt:?}, {refused:?})"),
+            Self::AbortMove(attempt, refused) => write!(f, "TakeBack({attempt:?}, {refused:?})"),
             Self::ForgetRows(epoch) => write!(f, "ForgetRows({epoch})"),
-            Self::RetireCell => write!(f, "RetireCell"),
+            Self::DecommissionCell => write!(f, "RetireCell"),
             Self::OfferRange(attempt, term) => write!(f, "OfferRange({attempt:?}, term {term})"),
             Self::StageRows(StageRows { attempt, term, number, since, now }) => {
                 write!(f, "StageRows({attempt:?}, term {term}, number {number}, {since:?} to {now:?})")

@@ -91,11 +91,11 @@ pub struct Cell {
     pub concluded: Claim,
     /// How many moves started here.
     pub moves: u8,
-    pub is_retired: bool,
+    pub is_decommissioned: bool,
 }
 
 impl Cell {
-    pub fn founded(id: CellId) -> Self {
+    pub fn bootstrapped(id: CellId) -> Self {
         Self {
             id,
             epoch: (id == 0).then_some(1),
@@ -105,7 +105,7 @@ impl Cell {
             deleting: None,
             concluded: Claim::default(),
             moves: 0,
-            is_retired: false,
+            is_decommissioned: false,
         }
     }
 
@@ -139,30 +139,30 @@ impl Cell {
         self.outgoing = Some(Outgoing { attempt, to, is_frozen: false });
     }
 
-    fn sent(&mut self, attempt: Attempt, model: &Moving) -> Option<&mut Outgoing> {
+    fn outgoing_of(&mut self, attempt: Attempt, model: &Moving) -> Option<&mut Outgoing> {
         let is_same = |outgoing: &&mut Outgoing| outgoing.attempt == attempt || !model.has(Fence::EndNamesAttempt);
         self.outgoing.as_mut().filter(is_same)
     }
 
     pub fn freeze_range(&mut self, attempt: Attempt, model: &Moving) {
-        if let Some(outgoing) = self.sent(attempt, model) {
+        if let Some(outgoing) = self.outgoing_of(attempt, model) {
             outgoing.is_frozen = true;
         }
     }
 
     pub fn release_range(&mut self, attempt: Attempt, model: &Moving) {
-        if let Some(Outgoing { attempt, to, .. }) = self.sent(attempt, model).copied() {
+        if let Some(Outgoing { attempt, to, .. }) = self.outgoing_of(attempt, model).copied() {
             (self.epoch, self.outgoing, self.deleting) = (None, None, Some(attempt.epoch));
             self.concluded.merge(Claim { epoch: attempt.epoch + 1, cell: to }, model);
         }
     }
 
     /// Aborts a move. Without the target's refusal, this is only allowed while no install can have been requested.
-    pub fn take_back(&mut self, attempt: Attempt, is_refused: bool, model: &Moving) {
-        let Some(outgoing) = self.sent(attempt, model).copied() else { return };
+    pub fn abort_move(&mut self, attempt: Attempt, is_refused: bool, model: &Moving) {
+        let Some(outgoing) = self.outgoing_of(attempt, model).copied() else { return };
         if !outgoing.is_frozen || is_refused || !model.has(Fence::RefusedFirst) {
             self.outgoing = None;
-            self.epoch = Some(outgoing.attempt.epoch + u8::from(model.has(Fence::TakeBackRaisesEpoch)));
+            self.epoch = Some(outgoing.attempt.epoch + u8::from(model.has(Fence::AbortRaisesEpoch)));
         }
     }
 
@@ -173,22 +173,22 @@ impl Cell {
         }
     }
 
-    pub fn retire(&mut self, model: &Moving) {
+    pub fn decommission(&mut self, model: &Moving) {
         // A cell that owns nothing has no outgoing move.
         let is_empty = self.epoch.is_none() && self.incoming.is_none() && self.deleting.is_none();
-        self.is_retired |= is_empty || !model.has(Fence::EmptyBeforeRetired);
+        self.is_decommissioned |= is_empty || !model.has(Fence::EmptyBeforeDecommission);
     }
 }
 
 /// The target's commands.
 impl Cell {
-    fn received(&mut self, attempt: Attempt, model: &Moving) -> Option<&mut Incoming> {
+    fn incoming_of(&mut self, attempt: Attempt, model: &Moving) -> Option<&mut Incoming> {
         let is_same = |incoming: &&mut Incoming| incoming.attempt == attempt || !model.has(Fence::AttemptIsNamed);
         self.incoming.as_mut().filter(is_same)
     }
 
     pub fn offer_range(&mut self, attempt: Attempt, term: Term, model: &Moving) {
-        if self.is_retired && model.has(Fence::RetiredForEver) {
+        if self.is_decommissioned && model.has(Fence::DecommissionIsFinal) {
             return;
         }
         if let Some(incoming) = self.incoming.as_mut().filter(|incoming| incoming.attempt == attempt) {
@@ -223,9 +223,9 @@ impl Cell {
     pub fn stage_rows(&mut self, chunk: &StageRows, model: &Moving) {
         let mut rows = self.rows;
         let lacks = model.lacks();
-        let Some(incoming) = self.received(chunk.attempt, model) else {
+        let Some(incoming) = self.incoming_of(chunk.attempt, model) else {
             if self.epoch.is_some() && !model.has(Fence::StagedBeforeInstalled) {
-                self.rows.take(&chunk.since, &chunk.now, lacks, &mut Digest::default());
+                self.rows.apply_delta(&chunk.since, &chunk.now, lacks, &mut Digest::default());
             }
             return;
         };
@@ -235,7 +235,7 @@ impl Cell {
             incoming.next = chunk.number + 1;
             incoming.copied = chunk.now;
             if chunk.number == 0 || model.has(Fence::WholeDeltas) {
-                rows.take(&chunk.since, &chunk.now, lacks, &mut incoming.digest);
+                rows.apply_delta(&chunk.since, &chunk.now, lacks, &mut incoming.digest);
             }
             self.rows = rows;
         }

@@ -28,12 +28,12 @@ fences! {
     /// The move of a frozen range is aborted only after the target has refused it.
     RefusedFirst => "one cell serves",
     /// Aborting a move raises the range's epoch.
-    TakeBackRaisesEpoch => "the range can move on",
+    AbortRaisesEpoch => "the range can move on",
     /// A range is released only when the target has installed it.
     InstalledFirst => "what was acknowledged stays",
     /// Gossip about a later epoch releases a range only if it names another owner, because a refusal also announces a
     /// later epoch.
-    NewsNamesTheOwner => "what was acknowledged stays",
+    GossipNamesTheOwner => "what was acknowledged stays",
     /// A command that deletes rows names the epoch at which they were released.
     ForgetNamesEpoch => "what was acknowledged stays",
 
@@ -70,7 +70,7 @@ fences! {
     /// Among the claims about a range, the highest epoch wins, not the latest claim.
     HighestEpochCounts => "late news hides no owner",
     /// A cell is decommissioned only if it owns, sends, receives and deletes nothing.
-    EmptyBeforeRetired => "a retired cell owns nothing",
+    EmptyBeforeDecommission => "a retired cell owns nothing",
     /// A decommissioned cell accepts no offer.
-    RetiredForEver => "a retired cell owns nothing",
+    DecommissionIsFinal => "a retired cell owns nothing",
 }

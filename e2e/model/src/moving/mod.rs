@@ -14,7 +14,7 @@ pub mod rows;
 use action::{Action, Command};
 use cell::{Answer, Attempt, Cell, CellId, StageRows, Term};
 use fences::Fence;
-use rows::{Lacks, MESSAGES, MessageId, Rows};
+use rows::{MESSAGES, MessageId, Omissions, Rows};
 use stateright::{Model, Property};
 
 /// One range and the cells that it may move between.
@@ -28,7 +28,7 @@ pub struct Moving {
 
 /// The messages sent for an attempt. Each may arrive late, repeatedly, or never.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Said {
+pub struct AttemptMessages {
     attempt: Attempt,
     to: CellId,
     /// The term of the last leader that drove it.
@@ -53,7 +53,7 @@ pub struct Leader {
 pub struct State {
     cells: Vec<Cell>,
     leaders: Vec<Leader>,
-    said: Vec<Said>,
+    messages: Vec<AttemptMessages>,
     /// The sent chunks, sorted so that their send order does not matter.
     staged: Vec<StageRows>,
     elections: u8,
@@ -69,47 +69,49 @@ impl Moving {
         self.without != Some(fence)
     }
 
-    pub fn lacks(&self) -> Lacks {
-        Lacks { dedupe: !self.has(Fence::DedupeMoves), tombstones: !self.has(Fence::Tombstones) }
+    pub fn lacks(&self) -> Omissions {
+        Omissions { dedupe: !self.has(Fence::DedupeMoves), tombstones: !self.has(Fence::Tombstones) }
     }
 
     /// Applies a command. Most arrive too late to change anything, and produce no new state.
     fn apply(&self, last: &State, cell: CellId, command: Command) -> Option<State> {
-        let place = usize::from(cell);
-        let mut cell = last.cells[place];
+        let index = usize::from(cell);
+        let mut cell = last.cells[index];
         let answer = command.apply(&mut cell, self);
-        let is_news = answer.is_some_and(|(attempt, answer)| {
-            last.said.iter().any(|said| said.attempt == attempt && !said.answers.contains(&Some(answer)))
+        let is_new = answer.is_some_and(|(attempt, answer)| {
+            last.messages
+                .iter()
+                .any(|messages| messages.attempt == attempt && !messages.answers.contains(&Some(answer)))
         });
-        if cell == last.cells[place] && !is_news {
+        if cell == last.cells[index] && !is_new {
             return None;
         }
         let mut state = last.clone();
-        state.cells[place] = cell;
+        state.cells[index] = cell;
         if let Some((attempt, answer)) = answer {
-            let said = state.said.iter_mut().filter(|said| said.attempt == attempt);
-            said.for_each(|said| said.answers[answer as usize] = Some(answer));
+            let messages = state.messages.iter_mut().filter(|messages| messages.attempt == attempt);
+            messages.for_each(|messages| messages.answers[answer as usize] = Some(answer));
         }
         Some(state)
     }
 
-    fn commands(&self, said: &Said, actions: &mut Vec<Action>) {
-        let Said { attempt, to, .. } = *said;
+    fn commands(&self, messages: &AttemptMessages, actions: &mut Vec<Action>) {
+        let AttemptMessages { attempt, to, .. } = *messages;
         let mut add = |cell, command| actions.push(Action::Apply { cell, command });
         add(attempt.source, Command::FreezeRange(attempt));
-        add(attempt.source, Command::TakeBack(attempt, None));
-        let [is_installed, is_refused] = said.answers.map(|answer| answer.is_some());
+        add(attempt.source, Command::AbortMove(attempt, None));
+        let [is_installed, is_refused] = messages.answers.map(|answer| answer.is_some());
         if is_refused {
-            add(attempt.source, Command::TakeBack(attempt, Some(Answer::Refused)));
+            add(attempt.source, Command::AbortMove(attempt, Some(Answer::Refused)));
         }
         // The target also announces the owner that results from its answer.
-        let is_told = is_refused && !self.has(Fence::NewsNamesTheOwner);
-        if is_installed || (said.frozen.is_some() && (is_told || !self.has(Fence::InstalledFirst))) {
+        let is_announced = is_refused && !self.has(Fence::GossipNamesTheOwner);
+        if is_installed || (messages.frozen.is_some() && (is_announced || !self.has(Fence::InstalledFirst))) {
             add(attempt.source, Command::ReleaseRange(attempt));
         }
-        (1..=said.term).for_each(|term| add(to, Command::OfferRange(attempt, term)));
+        (1..=messages.term).for_each(|term| add(to, Command::OfferRange(attempt, term)));
         add(to, Command::RefuseRange(attempt));
-        if let Some(rows) = said.frozen {
+        if let Some(rows) = messages.frozen {
             add(to, Command::InstallRange(attempt, rows));
         }
     }
@@ -122,7 +124,7 @@ impl State {
         let Some(outgoing) = self.cells[source].outgoing else { return };
         self.leaders[source].sent = Some((0, Rows::default()));
         let (attempt, term) = (outgoing.attempt, self.leaders[source].term);
-        self.said.push(Said { attempt, to, term, frozen: None, answers: [None; 2] });
+        self.messages.push(AttemptMessages { attempt, to, term, frozen: None, answers: [None; 2] });
     }
 
     fn copy_rows(&mut self, cell: CellId) {
@@ -136,8 +138,8 @@ impl State {
         if number == 0 || since != source.rows {
             let chunk = StageRows { attempt, term, number, since, now: source.rows };
             self.leaders[usize::from(cell)].sent = Some((number + 1, source.rows));
-            if let Err(place) = self.staged.binary_search(&chunk) {
-                self.staged.insert(place, chunk);
+            if let Err(index) = self.staged.binary_search(&chunk) {
+                self.staged.insert(index, chunk);
             }
         }
     }
@@ -147,8 +149,8 @@ impl State {
         *leader = Leader { term: leader.term + 1, sent: None, ..*leader };
         self.elections += 1;
         if let Some(outgoing) = self.cells[usize::from(cell)].outgoing {
-            let said = self.said.iter_mut().filter(|said| said.attempt == outgoing.attempt);
-            said.for_each(|said| said.term = leader.term);
+            let messages = self.messages.iter_mut().filter(|messages| messages.attempt == outgoing.attempt);
+            messages.for_each(|messages| messages.term = leader.term);
         }
     }
 
@@ -161,20 +163,20 @@ impl State {
 
     /// Updates the history variables from the cells' new state.
     fn record(&mut self) {
-        for (place, cell) in self.cells.iter().enumerate() {
+        for (index, cell) in self.cells.iter().enumerate() {
             if let Some(epoch) = cell.epoch {
-                self.owners[usize::from(epoch)] |= 1 << place;
+                self.owners[usize::from(epoch)] |= 1 << index;
             }
             if let Some(epoch) = cell.deleting {
-                self.leaders[place].forgets |= 1 << epoch;
+                self.leaders[index].forgets |= 1 << epoch;
             }
             match cell.outgoing {
                 Some(outgoing) if outgoing.is_frozen => {
-                    let said = self.said.iter_mut().filter(|said| said.attempt == outgoing.attempt);
-                    said.for_each(|said| said.frozen = said.frozen.or(Some(cell.rows)));
+                    let messages = self.messages.iter_mut().filter(|messages| messages.attempt == outgoing.attempt);
+                    messages.for_each(|messages| messages.frozen = messages.frozen.or(Some(cell.rows)));
                 }
                 Some(_) => {}
-                None => self.leaders[place].sent = None,
+                None => self.leaders[index].sent = None,
             }
         }
     }
@@ -186,9 +188,9 @@ impl Model for Moving {
 
     fn init_states(&self) -> Vec<State> {
         let mut state = State {
-            cells: (0..self.cells).map(Cell::founded).collect(),
+            cells: (0..self.cells).map(Cell::bootstrapped).collect(),
             leaders: vec![Leader { term: 1, sent: None, forgets: 0 }; self.cells.into()],
-            said: Vec::new(),
+            messages: Vec::new(),
             staged: Vec::new(),
             elections: 0,
             answers: [0; MESSAGES],
@@ -206,13 +208,13 @@ impl Model for Moving {
                 actions.extend((1..=MESSAGES as MessageId).map(|message| Action::Send { cell: id, id: message }));
                 actions.push(Action::Delete { cell: id, id: 1 });
             }
-            if cell.may_start(self) && state.said.len() < self.moves_max {
+            if cell.may_start(self) && state.messages.len() < self.moves_max {
                 // Cells that have not taken part yet are symmetric, so one represents all of them.
-                let others = (0..self.cells).filter(|to| *to != id && usize::from(*to) <= state.said.len() + 1);
+                let others = (0..self.cells).filter(|to| *to != id && usize::from(*to) <= state.messages.len() + 1);
                 actions.extend(others.map(|to| Action::StartMove { cell: id, to }));
             }
-            if !cell.is_retired {
-                actions.push(Action::Apply { cell: id, command: Command::RetireCell });
+            if !cell.is_decommissioned {
+                actions.push(Action::Apply { cell: id, command: Command::DecommissionCell });
             }
             if cell.outgoing.is_some() {
                 actions.push(Action::CopyRows { cell: id });
@@ -223,10 +225,10 @@ impl Model for Moving {
             let forgets = (1..8).filter(|epoch| state.leaders[usize::from(id)].forgets & 1 << epoch != 0);
             actions.extend(forgets.map(|epoch| Action::Apply { cell: id, command: Command::ForgetRows(epoch) }));
         }
-        state.said.iter().for_each(|said| self.commands(said, actions));
+        state.messages.iter().for_each(|messages| self.commands(messages, actions));
         let chunk = |chunk: &StageRows| {
-            let said = state.said.iter().find(|said| said.attempt == chunk.attempt)?;
-            Some(Action::Apply { cell: said.to, command: Command::StageRows(*chunk) })
+            let messages = state.messages.iter().find(|messages| messages.attempt == chunk.attempt)?;
+            Some(Action::Apply { cell: messages.to, command: Command::StageRows(*chunk) })
         };
         actions.extend(state.staged.iter().filter_map(chunk));
     }
@@ -261,17 +263,17 @@ mod tests {
     const TWO_CELLS: Moving = Moving { cells: 2, moves_max: 2, elections_max: 1, without: None };
 
     #[test]
-    fn a_range_moves_whole_while_leaders_change() {
+    fn a_range_moves_intact_while_leaders_change() {
         TWO_CELLS.assert_safe(1_000_000);
     }
 
     #[test]
-    fn a_range_moves_whole_among_three_cells() {
+    fn a_range_moves_intact_among_three_cells() {
         Moving { cells: 3, elections_max: 0, ..TWO_CELLS }.assert_safe(400_000);
     }
 
     #[test]
-    fn without_any_one_of_its_fences_a_range_comes_to_harm() {
+    fn each_safeguard_is_needed() {
         for fence in Fence::ALL {
             println!("without {fence:?}");
             Moving { without: Some(*fence), ..TWO_CELLS }.assert_breaks(fence.broken_without());

@@ -23,11 +23,11 @@ pub(super) fn all() -> Vec<Property<Moving>> {
         Property::always("what was acknowledged stays", |_, state: &State| {
             let Some(owner) = state.owner() else { return false };
             state.answers.iter().zip(1..).filter(|(numbers, _)| **numbers != 0).all(|(numbers, id): (_, MessageId)| {
-                let is_there = |number| {
+                let is_stored = |number| {
                     owner.rows.number(id) == Some(number)
                         && (owner.rows.has(id, number) || (id == 1 && state.is_deleted))
                 };
-                (1..8).filter(|number| numbers & 1 << number != 0).all(is_there)
+                (1..8).filter(|number| numbers & 1 << number != 0).all(is_stored)
             })
         }),
         Property::always("what was deleted stays deleted", |_, state: &State| {
@@ -37,20 +37,20 @@ pub(super) fn all() -> Vec<Property<Moving>> {
         Property::always("a whole copy can be installed", |model: &Moving, state: &State| {
             state.cells.iter().all(|cell| {
                 cell.incoming.is_none_or(|incoming| {
-                    let said = state.said.iter().find(|said| said.attempt == incoming.attempt);
-                    let is_whole = said.and_then(|said| said.frozen) == Some(incoming.copied);
-                    !is_whole || incoming.digest == incoming.copied.digest(model.lacks())
+                    let messages = state.messages.iter().find(|messages| messages.attempt == incoming.attempt);
+                    let is_complete = messages.and_then(|messages| messages.frozen) == Some(incoming.copied);
+                    !is_complete || incoming.digest == incoming.copied.digest(model.lacks())
                 })
             })
         }),
         Property::always("the range can move on", |model: &Moving, state: &State| can_move_on(model, &state.cells)),
         Property::always("late news hides no owner", |model: &Moving, state: &State| {
-            let mut heard = Claim::default();
-            state.news().for_each(|claim| heard.merge(claim, model));
-            state.owner().is_some_and(|owner| owner.id == heard.cell)
+            let mut merged = Claim::default();
+            state.claims().for_each(|claim| merged.merge(claim, model));
+            state.owner().is_some_and(|owner| owner.id == merged.cell)
         }),
         Property::always("a retired cell owns nothing", |_, state: &State| {
-            state.cells.iter().all(|cell| !cell.is_retired || cell.epoch.is_none())
+            state.cells.iter().all(|cell| !cell.is_decommissioned || cell.epoch.is_none())
         }),
         Property::sometimes("it moved away and back", |_, state: &State| state.owners.starts_with(&[0, 1, 2, 1])),
         Property::sometimes("it moved after it was taken back", |_, state: &State| {
@@ -65,7 +65,7 @@ impl State {
     }
 
     /// All ownership claims that cells have made, with the oldest last.
-    fn news(&self) -> impl Iterator<Item = Claim> {
+    fn claims(&self) -> impl Iterator<Item = Claim> {
         let owners = (0..8).zip(&self.owners).rev().flat_map(|(epoch, owners)| {
             let owners = (0..8).filter(move |cell| owners & 1 << cell != 0);
             owners.map(move |cell| Claim { epoch, cell })

@@ -15,11 +15,11 @@ const OFFERS_MAX: u8 = 4;
 pub fn can_move_on(model: &Moving, cells: &[Cell]) -> bool {
     let mut cells = cells.to_vec();
     for source in 0..cells.len() {
-        end_move(model, &mut cells, source);
+        finish_move(model, &mut cells, source);
     }
     let Some(first) = cells.iter().position(|cell| cell.serves(model)) else { return false };
     let others = (1..cells.len()).map(|step| (first + step) % cells.len());
-    let live: Vec<_> = others.filter(|place| !cells[*place].is_retired).collect();
+    let live: Vec<_> = others.filter(|index| !cells[*index].is_decommissioned).collect();
     if live.is_empty() {
         return true;
     }
@@ -27,11 +27,11 @@ pub fn can_move_on(model: &Moving, cells: &[Cell]) -> bool {
     sources.zip(live.iter().chain([&first])).all(|(source, to)| move_range(model, &mut cells, *source, *to).is_some())
 }
 
-fn end_move(model: &Moving, cells: &mut [Cell], source: usize) {
+fn finish_move(model: &Moving, cells: &mut [Cell], source: usize) {
     let Some(outgoing) = cells[source].outgoing else { return };
     match cells[usize::from(outgoing.to)].refuse_range(outgoing.attempt, model) {
         Some(Answer::Installed) => cells[source].release_range(outgoing.attempt, model),
-        Some(Answer::Refused) => cells[source].take_back(outgoing.attempt, true, model),
+        Some(Answer::Refused) => cells[source].abort_move(outgoing.attempt, true, model),
         None => {}
     }
 }

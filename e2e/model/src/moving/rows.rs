@@ -35,7 +35,7 @@ pub struct Digest(u16);
 
 /// What a copy omits when a safeguard is missing.
 #[derive(Debug, Clone, Copy)]
-pub struct Lacks {
+pub struct Omissions {
     pub dedupe: bool,
     pub tombstones: bool,
 }
@@ -75,7 +75,7 @@ impl Rows {
     }
 
     /// Applies the differences between two states of the source, and updates the digest.
-    pub fn take(&mut self, since: &Self, now: &Self, lacks: Lacks, digest: &mut Digest) {
+    pub fn apply_delta(&mut self, since: &Self, now: &Self, lacks: Omissions, digest: &mut Digest) {
         // The first pass of a copy sends each row only once.
         let is_first = since.is_empty();
         for row in 0..ROWS {
@@ -89,7 +89,7 @@ impl Rows {
         }
     }
 
-    pub fn digest(&self, lacks: Lacks) -> Digest {
+    pub fn digest(&self, lacks: Omissions) -> Digest {
         let rows = if lacks.dedupe { 0..=MESSAGES } else { 0..=ROWS - 1 };
         Digest(rows.map(|row| hash(row, self.0[row])).sum())
     }

@@ -121,7 +121,7 @@ impl Cell {
         })
     }
 
-    pub fn take_back(&mut self) {
+    pub fn abort_move(&mut self) {
         self.outgoing = None;
         if let Some(rows) = self.owned {
             self.own(Rows { epoch: rows.epoch + 1, ..rows });
@@ -131,13 +131,13 @@ impl Cell {
     pub fn release_range(&mut self) {
         if let Some((outgoing, rows)) = self.outgoing.zip(self.owned) {
             self.conclude(rows.epoch + 1, outgoing.to);
-            self.set_aside();
+            self.release_and_keep();
         }
     }
 
     pub fn fence(&mut self, era: Era, cells: [bool; CELLS_MAX], model: &Restoring) {
-        if self.outgoing.is_some_and(|of| cells[of.to] && !of.is_frozen) && model.has(Safeguard::UnfrozenIsTakenBack) {
-            self.take_back();
+        if self.outgoing.is_some_and(|of| cells[of.to] && !of.is_frozen) && model.has(Safeguard::UnfrozenIsAborted) {
+            self.abort_move();
         }
         self.incoming.take_if(|(source, _)| cells[*source] && model.has(Safeguard::IncomingIsDropped));
         self.restore = Some(Restore { era, cells, has_entered: false });
@@ -162,7 +162,7 @@ impl Cell {
 
     pub fn enter(&mut self, has_won: bool, model: &Restoring) {
         if self.outgoing.is_some_and(|outgoing| self.is_fenced(outgoing.to)) {
-            self.set_aside();
+            self.release_and_keep();
         }
         let Some(restore) = &mut self.restore else { return };
         restore.has_entered = true;
@@ -179,7 +179,7 @@ impl Cell {
         }
     }
 
-    fn set_aside(&mut self) {
+    fn release_and_keep(&mut self) {
         (self.outgoing, self.kept) = (None, self.owned.take());
     }
 

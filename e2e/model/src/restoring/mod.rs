@@ -149,7 +149,7 @@ impl Restoring {
             Progress::Offered if !outgoing.is_frozen => actions.push(Action::FreezeRange { at }),
             Progress::Started | Progress::Offered => {}
         }
-        for target in state.places(self).filter(|target| state.cells[*target].name == outgoing.to) {
+        for target in state.indexes(self).filter(|target| state.cells[*target].name == outgoing.to) {
             let is_connected = source.accepts(&state.cells[target]) && state.cells[target].accepts(source);
             // A zombie may have sent it before the fence.
             if outgoing.is_frozen && (is_connected || at == ZOMBIE) {
@@ -165,7 +165,7 @@ impl Restoring {
 
 impl State {
     /// The indexes of the running cells, including the zombie.
-    fn places(&self, model: &Restoring) -> impl Iterator<Item = usize> {
+    fn indexes(&self, model: &Restoring) -> impl Iterator<Item = usize> {
         (0..model.cells).filter(|cell| self.health[*cell] == Health::Up).chain(self.has_zombie.then_some(ZOMBIE))
     }
 
@@ -179,7 +179,7 @@ impl State {
     }
 
     /// No cell is lost, no restore is open and nothing moves.
-    fn is_at_rest(&self) -> bool {
+    fn is_idle(&self) -> bool {
         self.order.is_none() && !self.needs_order && self.running().all(|cell| cell.outgoing.is_none())
     }
 
@@ -191,7 +191,7 @@ impl State {
         Some(())
     }
 
-    fn take(&mut self, action: Action, model: &Restoring) -> Option<()> {
+    fn apply(&mut self, action: Action, model: &Restoring) -> Option<()> {
         match action {
             Action::Write { at } => {
                 let (rows, write) = (self.cells[at].owned.as_mut()?, 2 << self.writes);
@@ -221,18 +221,18 @@ impl State {
             }
             Action::EndMove { at } => match self.cells[at].outgoing?.progress {
                 Progress::Installed => self.cells[at].release_range(),
-                _ => self.cells[at].take_back(),
+                _ => self.cells[at].abort_move(),
             },
             Action::ForgetRows { at } => self.cells[at].kept = None,
             Action::Lose { cell, is_zombie } => {
-                let gone = Cell { name: cell, incarnation: self.cells[cell].incarnation, ..Cell::default() };
-                let lost = std::mem::replace(&mut self.cells[cell], gone);
+                let empty = Cell { name: cell, incarnation: self.cells[cell].incarnation, ..Cell::default() };
+                let lost = std::mem::replace(&mut self.cells[cell], empty);
                 if is_zombie {
                     (self.cells[ZOMBIE], self.has_zombie) = (lost, true);
                 }
                 (self.health[cell], self.needs_order, self.losses) = (Health::Lost, true, self.losses + 1);
             }
-            Action::Order => self.give_order(model),
+            Action::Order => self.start_order(model),
             Action::Proceed { from_nothing } => self.proceed(from_nothing, model)?,
         }
         Some(())
@@ -264,7 +264,7 @@ impl Model for Restoring {
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        for at in state.places(self) {
+        for at in state.indexes(self) {
             self.actions_of(state, at, actions);
             if at != ZOMBIE && state.losses < self.losses_max {
                 actions.push(Action::Lose { cell: at, is_zombie: false });
@@ -280,7 +280,7 @@ impl Model for Restoring {
 
     fn next_state(&self, last: &State, action: Action) -> Option<State> {
         let mut state = last.clone();
-        state.take(action, self)?;
+        state.apply(action, self)?;
         Some(state)
     }
 
@@ -294,13 +294,13 @@ impl Model for Restoring {
                 state.served().all(|rows| state.stored & !rows.writes == 0)
             }),
             Property::always(COPY_IS_USED, |_, state: &State| {
-                !state.is_copy_ignored && (!state.is_at_rest() || state.served().count() > 0)
+                !state.is_copy_ignored && (!state.is_idle() || state.served().count() > 0)
             }),
             Property::sometimes("a healthy cell's copy entered a new era", |_, state: &State| {
                 state.running().any(|cell| cell.incarnation == 0 && cell.served().is_some_and(|rows| rows.era() > 0))
             }),
             Property::sometimes("every loss had a restore of its own", |model: &Self, state: &State| {
-                state.is_at_rest() && state.running().any(|cell| cell.incarnation == model.losses_max)
+                state.is_idle() && state.running().any(|cell| cell.incarnation == model.losses_max)
             }),
         ]
     }

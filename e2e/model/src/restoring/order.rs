@@ -62,7 +62,7 @@ impl Order {
 }
 
 impl State {
-    pub(super) fn give_order(&mut self, model: &Restoring) {
+    pub(super) fn start_order(&mut self, model: &Restoring) {
         let earlier =
             self.order.filter(|it| it.phase < Phase::Finish && model.has(Safeguard::ReplacementNamesCellsAgain));
         for (cell, health) in self.health.iter_mut().enumerate() {

@@ -14,7 +14,7 @@ pub enum Safeguard {
     /// The fence drops unfinished copies from the named cells, because their `InstallRange` may be in flight.
     IncomingIsDropped,
     /// The fence aborts the moves to the named cells that are not frozen.
-    UnfrozenIsTakenBack,
+    UnfrozenIsAborted,
     /// A range that is frozen for a named cell stays frozen, whatever that cell answers.
     FrozenStaysFrozen,
     /// No move starts during a restore.
@@ -42,7 +42,7 @@ impl Safeguard {
         Self::Fence,
         Self::FencesAreLearned,
         Self::IncomingIsDropped,
-        Self::UnfrozenIsTakenBack,
+        Self::UnfrozenIsAborted,
         Self::FrozenStaysFrozen,
         Self::NoMoveStarts,
         Self::NoOfferIsAccepted,
@@ -66,7 +66,7 @@ impl Safeguard {
             | Self::ServerKeepsRange => ONE_SERVER,
             Self::FrozenStaysFrozen | Self::EraIsRaised | Self::ReplacementNamesCellsAgain => ERA_LOSES_NOTHING,
             Self::KeptUntilStored | Self::HighestEpochWins => STORED_STAYS,
-            Self::UnfrozenIsTakenBack | Self::NoMoveStarts | Self::KeptDuringRestore => COPY_IS_USED,
+            Self::UnfrozenIsAborted | Self::NoMoveStarts | Self::KeptDuringRestore => COPY_IS_USED,
         }
     }
 }
