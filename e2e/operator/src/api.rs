@@ -43,7 +43,7 @@ pub struct Selector {
 
 impl Selector {
     /// Whether the object has the label.
-    pub fn chooses(&self, object: &Value) -> bool {
+    pub fn matches(&self, object: &Value) -> bool {
         let label = &object["metadata"]["labels"][&self.label];
         self.value.as_ref().map_or(!label.is_null(), |value| *label == **value)
     }
@@ -57,7 +57,7 @@ impl Call {
 }
 
 /// An HTTP status code and a body.
-pub type Answer = (u16, Value);
+pub type ApiResponse = (u16, Value);
 
 /// A watch event, with the object's current state or its last state before deletion.
 #[derive(Debug, Clone)]
@@ -65,7 +65,7 @@ pub struct Change {
     pub version: u64,
     pub kind: String,
     /// `ADDED`, `MODIFIED` or `DELETED`.
-    pub what: &'static str,
+    pub event_type: &'static str,
     pub object: Value,
 }
 
@@ -80,7 +80,7 @@ pub struct Api {
     /// The objects, by kind and name.
     pub objects: BTreeMap<(String, String), Value>,
     /// Whether an operator has overwritten a newer term with an older one.
-    pub term_went_back: bool,
+    pub term_regressed: bool,
     /// The number of nodes, which limits the pods of a cell whose replicas must not share one. `None` means no limit.
     pub nodes: Option<usize>,
     /// If set, volume expansion is refused with this message.
@@ -102,13 +102,13 @@ impl Default for Api {
         let (objects, applied) = (BTreeMap::new(), BTreeMap::new());
         let now = "2026-01-01T00:00:00Z".into();
         let changes = Vec::new();
-        let (term_went_back, nodes, growth_refused, quota_used_up) = (false, None, None, None);
+        let (term_regressed, nodes, growth_refused, quota_used_up) = (false, None, None, None);
         Self {
             version: 0,
             changes,
             now,
             objects,
-            term_went_back,
+            term_regressed,
             nodes,
             growth_refused,
             quota_used_up,
@@ -126,7 +126,7 @@ pub fn text(value: &Value) -> &str {
 }
 
 /// Whether a condition of an object has this status.
-pub fn says(object: &Value, condition: &str, status: &str) -> bool {
+pub fn has_condition(object: &Value, condition: &str, status: &str) -> bool {
     let conditions = object["status"]["conditions"].as_array();
     conditions.is_some_and(|all| all.iter().any(|one| one["type"] == *condition && one["status"] == *status))
 }
@@ -134,19 +134,19 @@ pub fn says(object: &Value, condition: &str, status: &str) -> bool {
 /// Whether a `ChatCluster` matches its spec and has no work pending, as `kubectl wait` and similar tools would judge
 /// it.
 pub fn is_settled(cluster: &Value) -> bool {
-    says(cluster, "Ready", "True")
-        && says(cluster, "Progressing", "False")
+    has_condition(cluster, "Ready", "True")
+        && has_condition(cluster, "Progressing", "False")
         && cluster["status"]["observedGeneration"] == cluster["metadata"]["generation"]
 }
 
 /// An error response.
-pub fn refusal(code: u16, reason: &str) -> Answer {
+pub fn error_response(code: u16, reason: &str) -> ApiResponse {
     let status = json!({ "kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": reason, "message": reason, "code": code });
     (code, status)
 }
 
-fn forbidden(why: &str) -> Answer {
-    let (code, mut status) = refusal(403, "Forbidden");
+fn forbidden(why: &str) -> ApiResponse {
+    let (code, mut status) = error_response(403, "Forbidden");
     status["message"] = json!(why);
     (code, status)
 }
@@ -169,8 +169,8 @@ impl Api {
         std::mem::take(&mut self.changes)
     }
 
-    fn changed(&mut self, kind: &str, what: &'static str, object: Value) {
-        self.changes.push(Change { version: self.version, kind: kind.to_owned(), what, object });
+    fn changed(&mut self, kind: &str, event_type: &'static str, object: Value) {
+        self.changes.push(Change { version: self.version, kind: kind.to_owned(), event_type, object });
     }
 
     pub fn get(&self, kind: &str, name: &str) -> Option<&Value> {
@@ -187,7 +187,7 @@ impl Api {
     }
 
     /// Marks an object for deletion with the current time.
-    pub fn end(&mut self, kind: &str, name: &str) {
+    pub fn mark_deleted(&mut self, kind: &str, name: &str) {
         let now = json!(self.now);
         self.change(kind, name, |object| {
             if object["metadata"]["deletionTimestamp"].is_null() {
@@ -203,7 +203,7 @@ impl Api {
     pub fn put(&mut self, kind: &str, name: &str, mut object: Value) {
         self.version += 1;
         let before = self.get(kind, name);
-        let what = if before.is_some() { "MODIFIED" } else { "ADDED" };
+        let event_type = if before.is_some() { "MODIFIED" } else { "ADDED" };
         let metadata = &mut object["metadata"];
         metadata["resourceVersion"] = json!(self.version.to_string());
         metadata["name"] = json!(name);
@@ -220,7 +220,7 @@ impl Api {
                 object["metadata"]["generation"] = json!(generation + i64::from(is_new));
             }
         }
-        self.changed(kind, what, object.clone());
+        self.changed(kind, event_type, object.clone());
         self.objects.insert((kind.to_owned(), name.to_owned()), object);
     }
 
@@ -238,7 +238,7 @@ impl Api {
     ///
     /// # Panics
     /// If the request creates an object without a name.
-    pub fn answer(&mut self, call: &Call) -> Answer {
+    pub fn handle(&mut self, call: &Call) -> ApiResponse {
         let Call { method, kind, name, body, .. } = call;
         let is_new =
             method == "POST" || call.is_apply && name.as_ref().is_some_and(|name| self.get(kind, name).is_none());
@@ -258,11 +258,11 @@ impl Api {
         let live = self.get(kind, name).cloned();
         match (method.as_str(), live) {
             ("PATCH", live) if call.is_apply => self.apply(kind, name, live, body),
-            (_, None) => refusal(404, "NotFound"),
+            (_, None) => error_response(404, "NotFound"),
             ("GET", Some(live)) => (200, live),
             ("DELETE", Some(live)) => self.delete(kind, name, &live, body),
             ("POST", Some(live)) if call.is_eviction => self.evict(name, &live, &body["deleteOptions"]),
-            ("PUT" | "PATCH", Some(live)) if differs(&live, body) => refusal(409, "Conflict"),
+            ("PUT" | "PATCH", Some(live)) if has_version_conflict(&live, body) => error_response(409, "Conflict"),
             ("PUT", Some(_)) => self.stored(kind, name, body.clone()),
             ("PATCH", Some(_))
                 if let Some(why) = self.growth_refused
@@ -274,10 +274,10 @@ impl Api {
                 let patch = if call.is_status { json!({ "status": body["status"] }) } else { body.clone() };
                 let term = live["status"]["operatorTerm"].as_i64();
                 merge(&mut live, &patch);
-                self.term_went_back |= live["status"]["operatorTerm"].as_i64() < term;
+                self.term_regressed |= live["status"]["operatorTerm"].as_i64() < term;
                 self.stored(kind, name, live)
             }
-            _ => refusal(405, "MethodNotAllowed"),
+            _ => error_response(405, "MethodNotAllowed"),
         }
     }
 
@@ -287,25 +287,25 @@ impl Api {
     }
 
     /// Handles the dry run of a creation. Admission precedes the check of the name.
-    fn dry_run(&self, kind: &str, body: &Value) -> Answer {
+    fn dry_run(&self, kind: &str, body: &Value) -> ApiResponse {
         if !self.admits(&body["spec"]) {
             return forbidden("admission webhook \"images.example\" denied the request: the image is not signed");
         }
         match self.get(kind, text(&body["metadata"]["name"])) {
-            Some(_) => refusal(409, "AlreadyExists"),
+            Some(_) => error_response(409, "AlreadyExists"),
             None => (201, body.clone()),
         }
     }
 
-    fn stored(&mut self, kind: &str, name: &str, object: Value) -> Answer {
+    fn stored(&mut self, kind: &str, name: &str, object: Value) -> ApiResponse {
         self.put(kind, name, object);
         (200, self.get(kind, name).cloned().unwrap_or_default())
     }
 
-    fn create(&mut self, kind: &str, body: &Value) -> Answer {
+    fn create(&mut self, kind: &str, body: &Value) -> ApiResponse {
         let name = body["metadata"]["name"].as_str().expect("a new object has a name").to_owned();
         if self.get(kind, &name).is_some() {
-            return refusal(409, "AlreadyExists");
+            return error_response(409, "AlreadyExists");
         }
         let mut object = body.clone();
         if let Some(texts) = object["stringData"].as_object().cloned() {
@@ -321,25 +321,25 @@ impl Api {
         let (version, last) = page.after.clone().unwrap_or((self.version, String::new()));
         let from = self.objects.range((Excluded((kind.clone(), last)), Unbounded));
         let all = from.take_while(|((of, _), _)| of == kind);
-        let mut chosen = all.filter(|(_, object)| selector.as_ref().is_none_or(|selector| selector.chooses(object)));
-        let items: Vec<_> = chosen.by_ref().take(page.limit.unwrap_or(usize::MAX)).collect();
-        let next = items.last().filter(|_| chosen.next().is_some()).map(|((_, name), _)| format!("{version}.{name}"));
+        let mut selected = all.filter(|(_, object)| selector.as_ref().is_none_or(|selector| selector.matches(object)));
+        let items: Vec<_> = selected.by_ref().take(page.limit.unwrap_or(usize::MAX)).collect();
+        let next = items.last().filter(|_| selected.next().is_some()).map(|((_, name), _)| format!("{version}.{name}"));
         let items: Vec<&Value> = items.into_iter().map(|(_, object)| object).collect();
         let metadata = json!({ "resourceVersion": version.to_string(), "continue": next.unwrap_or_default() });
         json!({ "kind": "List", "apiVersion": "v1", "metadata": metadata, "items": items })
     }
 
-    fn apply(&mut self, kind: &str, name: &str, live: Option<Value>, body: &Value) -> Answer {
-        if live.as_ref().is_some_and(|live| differs(live, body)) {
-            return refusal(409, "Conflict");
+    fn apply(&mut self, kind: &str, name: &str, live: Option<Value>, body: &Value) -> ApiResponse {
+        if live.as_ref().is_some_and(|live| has_version_conflict(live, body)) {
+            return error_response(409, "Conflict");
         }
         if live.is_none() && !body["metadata"]["resourceVersion"].is_null() {
-            return refusal(409, "Conflict");
+            return error_response(409, "Conflict");
         }
         let key = (kind.to_owned(), name.to_owned());
         let mut object = live.unwrap_or_else(|| json!({}));
         if let Some(last) = self.applied.get(&key) {
-            forget(&mut object, last, body);
+            prune(&mut object, last, body);
         }
         merge(&mut object, body);
         self.applied.insert(key, body.clone());
@@ -347,29 +347,30 @@ impl Api {
     }
 
     /// Evicts a pod if the disruption budgets allow it.
-    pub fn evict(&mut self, name: &str, live: &Value, how: &Value) -> Answer {
-        let healthy = |pod: &Value| says(pod, "Ready", "True") && pod["metadata"]["deletionTimestamp"].is_null();
+    pub fn evict(&mut self, name: &str, live: &Value, options: &Value) -> ApiResponse {
+        let healthy =
+            |pod: &Value| has_condition(pod, "Ready", "True") && pod["metadata"]["deletionTimestamp"].is_null();
         let forbids = |budget: &Value| {
-            let chosen = |object: &Value| {
+            let selected = |object: &Value| {
                 let labels = budget["spec"]["selector"]["matchLabels"].as_object();
                 labels.is_some_and(|all| all.iter().all(|(label, value)| object["metadata"]["labels"][label] == *value))
             };
             let wanted: u64 = self
                 .all("statefulsets")
                 .iter()
-                .filter(|set| chosen(set))
+                .filter(|set| selected(set))
                 .filter_map(|set| set["spec"]["replicas"].as_u64())
                 .sum();
-            let there = self.all("pods").iter().filter(|pod| chosen(pod) && healthy(pod)).count() as u64;
-            let away_max = budget["spec"]["maxUnavailable"].as_u64().unwrap_or_default();
-            chosen(live) && there + away_max <= wanted
+            let available = self.all("pods").iter().filter(|pod| selected(pod) && healthy(pod)).count() as u64;
+            let unavailable_max = budget["spec"]["maxUnavailable"].as_u64().unwrap_or_default();
+            selected(live) && available + unavailable_max <= wanted
         };
         if healthy(live) && self.all("poddisruptionbudgets").iter().any(forbids) {
-            let (code, mut status) = refusal(429, "TooManyRequests");
+            let (code, mut status) = error_response(429, "TooManyRequests");
             status["details"] = json!({ "causes": [{ "reason": "DisruptionBudget" }] });
             return (code, status);
         }
-        match self.delete("pods", name, live, how) {
+        match self.delete("pods", name, live, options) {
             (200, _) => (201, json!({ "kind": "Status", "apiVersion": "v1", "status": "Success", "code": 201 })),
             refused => refused,
         }
@@ -377,14 +378,14 @@ impl Api {
 
     /// Deletes an object. Pods and PVCs only get a deletion timestamp: a pod is removed when it has terminated, and a
     /// PVC when no pod uses it.
-    fn delete(&mut self, kind: &str, name: &str, live: &Value, body: &Value) -> Answer {
+    fn delete(&mut self, kind: &str, name: &str, live: &Value, body: &Value) -> ApiResponse {
         let uid = &body["preconditions"]["uid"];
         if !uid.is_null() && *uid != live["metadata"]["uid"] {
-            return refusal(409, "Conflict");
+            return error_response(409, "Conflict");
         }
         let takes_time = kind == "persistentvolumeclaims" || (kind == "pods" && body["gracePeriodSeconds"] != 0);
         if takes_time {
-            self.end(kind, name);
+            self.mark_deleted(kind, name);
         } else {
             self.remove(kind, name);
         }
@@ -393,7 +394,7 @@ impl Api {
 }
 
 /// Whether the request names a different resource version.
-fn differs(live: &Value, body: &Value) -> bool {
+fn has_version_conflict(live: &Value, body: &Value) -> bool {
     let version = &body["metadata"]["resourceVersion"];
     !version.is_null() && *version != live["metadata"]["resourceVersion"]
 }
@@ -414,13 +415,13 @@ fn merge(into: &mut Value, patch: &Value) {
 }
 
 /// Removes the fields that the previous apply set and this one omits.
-fn forget(object: &mut Value, last: &Value, next: &Value) {
+fn prune(object: &mut Value, last: &Value, next: &Value) {
     let (Some(fields), Some(last)) = (object.as_object_mut(), last.as_object()) else { return };
     for (key, value) in last {
         if next.get(key).is_none() {
             fields.remove(key);
         } else if let Some(field) = fields.get_mut(key) {
-            forget(field, value, &next[key]);
+            prune(field, value, &next[key]);
         }
     }
 }

@@ -4,7 +4,9 @@ mod restore;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cell_admin::{CellIdentity, Durability, Found, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status};
+use cell_admin::{
+    Bootstrap, CellIdentity, Durability, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status,
+};
 use cell_types::restore::{CellRestore, Load, StoreUse};
 use cell_types::{
     CellName, ClusterId, Epoch, Era, KeyRange, Level, Lifecycle, MoveStatus, NodeId, ReplicaCount, ReplicaName, Role,
@@ -27,7 +29,7 @@ pub struct Cells {
     /// The cells that have ever received a call.
     pub cells: BTreeMap<CellName, Cell>,
     /// The invariant violations so far.
-    pub broken: Vec<String>,
+    pub violations: Vec<String>,
     /// The PVC UIDs of the volumes that were lost through no fault of the operator.
     pub destroyed: BTreeSet<String>,
     /// The volume usage that every replica reports.
@@ -57,7 +59,7 @@ pub struct Cells {
 #[derive(Debug, Clone, Default)]
 pub struct Cell {
     /// The volumes of the initial members that have received the bootstrap call.
-    told: BTreeSet<String>,
+    called: BTreeSet<String>,
     /// The PVC UID of each voter's volume. The map is empty before bootstrap.
     voters: BTreeMap<ReplicaName, String>,
     wanted: u32,
@@ -67,7 +69,7 @@ pub struct Cell {
     /// Moves that it reports as in progress, and that their targets do not know yet. Requested moves complete at once.
     pub moves: Vec<MoveStatus>,
     /// Whether it is decommissioned.
-    pub retired: bool,
+    pub is_decommissioned: bool,
     /// Its feature level.
     pub level: Level,
     /// The eras in which it was restored, oldest first.
@@ -127,11 +129,11 @@ impl Cell {
             last.map(|last| self.voters.remove(&last));
             return;
         }
-        let told = pod(api, cluster, leader).map(|pod| pod["spec"].to_string()).unwrap_or_default();
+        let leader_spec = pod(api, cluster, leader).map(|pod| pod["spec"].to_string()).unwrap_or_default();
         let joins = |replica: &ReplicaName| {
             !self.voters.contains_key(replica)
                 && started_as(api, cluster, replica) == self.incarnation()
-                && told.contains(&format!("{cluster}-{replica}."))
+                && leader_spec.contains(&format!("{cluster}-{replica}."))
         };
         let mut slots = (0..self.wanted).map(|ordinal| ReplicaName::in_cell(name, ordinal)).filter(joins);
         let joined = slots.find_map(|replica| Some((replica.clone(), volume(api, cluster, &replica)?)));
@@ -151,7 +153,7 @@ impl Cells {
         Self {
             cluster,
             cells: BTreeMap::new(),
-            broken: Vec::new(),
+            violations: Vec::new(),
             destroyed: BTreeSet::new(),
             space: None,
             messages_per_s: None,
@@ -168,37 +170,41 @@ impl Cells {
     }
 
     /// Advances time: voters rejoin, leaders are elected, and violations are recorded.
-    pub fn pass_time(&mut self, api: &Api) {
+    pub fn tick(&mut self, api: &Api) {
         let cluster = &self.cluster;
         for (name, cell) in &mut self.cells {
             cell.begin_era(api, cluster);
             let lost = cell.voters.iter().find(|(replica, uid)| claim(api, cluster, replica) != Some(uid));
-            if let Some((lost, uid)) = lost.map(|(lost, uid)| (lost.clone(), uid.clone())).filter(|_| !cell.retired) {
+            if let Some((lost, uid)) =
+                lost.map(|(lost, uid)| (lost.clone(), uid.clone())).filter(|_| !cell.is_decommissioned)
+            {
                 if !self.destroyed.contains(&uid) {
                     cell.voters.remove(&lost);
-                    self.broken.push(format!("the volume of {lost} was deleted, and {name} needs it"));
+                    self.violations.push(format!("the volume of {lost} was deleted, and {name} needs it"));
                 } else if let Some(empty) = volume(api, cluster, &lost).filter(|_| cell.leader.is_some()) {
                     // A cell admits the replacement volume by itself.
                     cell.voters.insert(lost, empty);
                 }
             }
             let pod = |replica: &ReplicaName| pod(api, cluster, replica);
-            let ends = |replica: &&ReplicaName| {
+            let is_terminating = |replica: &&ReplicaName| {
                 pod(replica).is_some_and(|pod| !pod["metadata"]["deletionTimestamp"].is_null())
             };
             let is_away = |replica: &&ReplicaName| {
-                !ends(replica) && pod(replica).is_none_or(|pod| pod["status"]["podIP"].is_null())
+                !is_terminating(replica) && pod(replica).is_none_or(|pod| pod["status"]["podIP"].is_null())
             };
-            let (ending, away) = (cell.voters.keys().filter(ends).count(), cell.voters.keys().filter(is_away).count());
+            let (terminating, away) =
+                (cell.voters.keys().filter(is_terminating).count(), cell.voters.keys().filter(is_away).count());
             let is_lost =
                 cell.voters.values().filter(|uid| self.destroyed.contains(*uid)).count() * 2 > cell.voters.len();
-            if ending > 0 && (ending + away) * 2 > cell.voters.len() && !cell.retired && !is_lost {
-                self.broken.push(format!("{name} lost its majority: {ending} end, and {away} are not back yet"));
+            if terminating > 0 && (terminating + away) * 2 > cell.voters.len() && !cell.is_decommissioned && !is_lost {
+                self.violations
+                    .push(format!("{name} lost its majority: {terminating} end, and {away} are not back yet"));
             }
             let is_too_old =
                 |replica: &&ReplicaName| level_supported(api, cluster, replica).is_some_and(|level| level < cell.level);
             if let Some(old) = cell.voters.keys().find(is_too_old) {
-                self.broken
+                self.violations
                     .push(format!("{name} is at level {}, which the image of {old} does not support", cell.level));
             }
             cell.change_voters(api, cluster, name);
@@ -233,7 +239,7 @@ impl Cells {
         all.sort();
         let twice = all.windows(2).find(|pair| pair[0].0.overlaps(pair[1].0));
         if let Some([(range, one), (_, other)]) = twice {
-            self.broken.push(format!("{one} and {other} both own {range}"));
+            self.violations.push(format!("{one} and {other} both own {range}"));
         }
     }
 
@@ -244,8 +250,8 @@ impl Cells {
     }
 
     /// The number of cells that are bootstrapped and not decommissioned.
-    pub fn living(&self) -> usize {
-        self.cells.values().filter(|cell| !cell.retired && !cell.voters.is_empty()).count()
+    pub fn active(&self) -> usize {
+        self.cells.values().filter(|cell| !cell.is_decommissioned && !cell.voters.is_empty()).count()
     }
 
     /// A replica's status, or `None` if it is not running.
@@ -258,9 +264,9 @@ impl Cells {
         let cell = self.cells.get(&name).unwrap_or(&nothing);
         let is_voter = cell.voters.get(replica) == Some(&uid);
         let leads = is_voter && cell.leader.as_ref() == Some(replica);
-        let lifecycle = match (is_voter, cell.told.contains(&uid)) {
+        let lifecycle = match (is_voter, cell.called.contains(&uid)) {
             (true, _) => Lifecycle::Running,
-            (false, true) => Lifecycle::Founding,
+            (false, true) => Lifecycle::Bootstrapping,
             (false, false) => Lifecycle::Empty,
         };
         let ranges = cell.ranges.iter().map(|(range, epoch)| OwnedRange { range: *range, epoch: *epoch });
@@ -281,13 +287,13 @@ impl Cells {
             loads: self.messages_per_s.filter(|_| leads).map(|rate| cell.range_loads(rate)).unwrap_or_default(),
             moves: cell.moves.clone(),
             arrived: Vec::new(),
-            took_too_long: Vec::new(),
+            cutover_timed_out: Vec::new(),
             outranked: Vec::new(),
             measuring: false,
-            receives: Vec::new(),
-            retired: is_voter && cell.retired,
+            incoming: Vec::new(),
+            decommissioned: is_voter && cell.is_decommissioned,
             voters: cell.voters.keys().cloned().collect(),
-            voters_wanted: ReplicaCount::try_from(cell.wanted).ok().filter(|_| is_voter),
+            desired_voters: ReplicaCount::try_from(cell.wanted).ok().filter(|_| is_voter),
             log_index: index,
             committed_index: index,
             applied_index: index,
@@ -324,15 +330,15 @@ impl Cells {
     ///
     /// # Panics
     /// If the replica does not belong to a cell.
-    pub fn obey(&mut self, api: &Api, replica: &ReplicaName, term: u64, call: &Call) -> Result<(), Refusal> {
+    pub fn execute(&mut self, api: &Api, replica: &ReplicaName, term: u64, call: &Call) -> Result<(), Refusal> {
         let status = self.status(api, replica).ok_or_else(|| Refusal::Unavailable("it does not run".into()))?;
         if term < self.term {
             return Err(Refusal::StaleTerm(format!("{term} is older than {}", self.term)));
         }
         self.term = term;
         let name = replica.cell().expect("a replica's name says its cell");
-        if let Call::Found(found) = call {
-            return self.found(&name, replica, found);
+        if let Call::Bootstrap(request) = call {
+            return self.bootstrap(&name, replica, request);
         }
         if let Call::Load(era, source) = call {
             return self.load(api, &name, replica, *era, *source);
@@ -342,8 +348,8 @@ impl Cells {
         }
         let cell = self.cells.get_mut(&name).expect("it has a leader");
         match call {
-            Call::HandOver(hand_over) => {
-                cell.leader = hand_over.to.clone().filter(|to| cell.voters.contains_key(to)).or(cell.leader.take())
+            Call::TransferLeadership(transfer) => {
+                cell.leader = transfer.to.clone().filter(|to| cell.voters.contains_key(to)).or(cell.leader.take())
             }
             Call::Split(key) => {
                 let range = *cell
@@ -369,7 +375,7 @@ impl Cells {
                 let level = cell.level;
                 let target = self.cells.entry(to.clone()).or_default();
                 if target.level < level {
-                    self.broken.push(format!("{range} moved from level {level} to {to} at level {}", target.level));
+                    self.violations.push(format!("{range} moved from level {level} to {to} at level {}", target.level));
                 }
                 target.ranges.insert(*range, epoch.next());
             }
@@ -381,39 +387,42 @@ impl Cells {
                 cell.level = cell.level.max(*level);
             }
             Call::RestoreStep(era, step) => cell.take_step(*era, step)?,
-            Call::Retire if !cell.ranges.is_empty() => return Err(Refusal::Conflict("it owns something".into())),
-            Call::Retire => cell.retired = true,
+            Call::Decommission if !cell.ranges.is_empty() => return Err(Refusal::Conflict("it owns something".into())),
+            Call::Decommission => cell.is_decommissioned = true,
             _ => {}
         }
         Ok(())
     }
 
-    fn found(&mut self, name: &CellName, replica: &ReplicaName, found: &Found) -> Result<(), Refusal> {
-        let gives_all = !found.ranges.is_empty();
+    fn bootstrap(&mut self, name: &CellName, replica: &ReplicaName, request: &Bootstrap) -> Result<(), Refusal> {
+        let gives_all = !request.ranges.is_empty();
         let others_own = self.cells.iter().any(|(other, cell)| other != name && !cell.ranges.is_empty());
         if gives_all && others_own {
-            self.broken.push(format!("{name} is founded with keys that others own"));
+            self.violations.push(format!("{name} is founded with keys that others own"));
         }
         let cell = self.cells.entry(name.clone()).or_default();
-        if cell.retired {
-            self.broken.push(format!("{name} has ended, and its name is used again"));
+        if cell.is_decommissioned {
+            self.violations.push(format!("{name} has ended, and its name is used again"));
         }
-        if !cell.voters.is_empty() && !cell.told.contains(&uid(found, replica)) {
-            self.broken.push(format!("{name} is founded twice"));
+        if !cell.voters.is_empty() && !cell.called.contains(&uid(request, replica)) {
+            self.violations.push(format!("{name} is founded twice"));
         }
-        cell.told.insert(uid(found, replica));
-        if cell.voters.is_empty() && found.founders.keys().all(|replica| cell.told.contains(&uid(found, replica))) {
-            cell.voters = found.founders.keys().map(|replica| (replica.clone(), uid(found, replica))).collect();
-            cell.wanted = found.voters.get();
-            cell.level = found.level;
-            cell.ranges = found.ranges.iter().map(|owned| (owned.range, owned.epoch)).collect();
+        cell.called.insert(uid(request, replica));
+        if cell.voters.is_empty()
+            && request.initial_members.keys().all(|replica| cell.called.contains(&uid(request, replica)))
+        {
+            cell.voters =
+                request.initial_members.keys().map(|replica| (replica.clone(), uid(request, replica))).collect();
+            cell.wanted = request.voters.get();
+            cell.level = request.level;
+            cell.ranges = request.ranges.iter().map(|owned| (owned.range, owned.epoch)).collect();
         }
         Ok(())
     }
 }
 
 /// The PVC UID of an initial member's volume.
-fn uid(found: &Found, replica: &ReplicaName) -> String {
-    let digits = found.founders[replica].to_string();
+fn uid(request: &Bootstrap, replica: &ReplicaName) -> String {
+    let digits = request.initial_members[replica].to_string();
     format!("uid-{}", u128::from_str_radix(&digits, 16).expect("a volume's id is written in hexadecimal digits"))
 }

@@ -8,28 +8,28 @@ use serde_json::{Value, json};
 use crate::api::{Api, text};
 
 /// Runs each controller once. They create pods and mark them for deletion, and the caller starts and removes them.
-pub fn look(api: &mut Api) {
-    tidy(api);
-    crate::deployments::look(api);
+pub fn reconcile(api: &mut Api) {
+    clean_up(api);
+    crate::deployments::reconcile(api);
     for set in names(api, "statefulsets", |_| true) {
-        look_after(api, &set);
+        reconcile_stateful_set(api, &set);
     }
 }
 
 /// Removes orphaned objects and deleted PVCs that are unused.
-pub fn tidy(api: &mut Api) {
+pub fn clean_up(api: &mut Api) {
     collect_garbage(api);
     remove_volumes(api);
 }
 
 /// The names of the objects of a kind that match a predicate.
-pub fn names(api: &Api, kind: &str, is_meant: impl Fn(&Value) -> bool) -> Vec<String> {
-    api.named(kind, "").filter(|(_, object)| is_meant(object)).map(|(name, _)| name.clone()).collect()
+pub fn names(api: &Api, kind: &str, predicate: impl Fn(&Value) -> bool) -> Vec<String> {
+    api.named(kind, "").filter(|(_, object)| predicate(object)).map(|(name, _)| name.clone()).collect()
 }
 
 /// Simulates the kubelets terminating deleted pods. Each pod still responds for one more tick.
-pub fn end_pods(api: &mut Api) {
-    for name in names(api, "pods", |pod| is_going(pod) && pod["status"]["unheard"] != true) {
+pub fn terminate_pods(api: &mut Api) {
+    for name in names(api, "pods", |pod| is_deleting(pod) && pod["status"]["unheard"] != true) {
         if api.get("pods", &name).is_some_and(|pod| pod["status"]["ending"] == true) {
             api.remove("pods", &name);
         } else {
@@ -40,7 +40,7 @@ pub fn end_pods(api: &mut Api) {
 
 /// Simulates the kubelets starting new pods. Every start gets a new address.
 pub fn start_pods(api: &mut Api, mut address: impl FnMut() -> String) {
-    for name in names(api, "pods", |pod| text(&pod["status"]["podIP"]).is_empty() && !is_going(pod)) {
+    for name in names(api, "pods", |pod| text(&pod["status"]["podIP"]).is_empty() && !is_deleting(pod)) {
         if !has_node(api, &name) {
             let why = "0/2 nodes are available: 2 node(s) didn't match pod topology spread constraints.";
             let refused =
@@ -59,14 +59,14 @@ fn has_node(api: &Api, pod: &str) -> bool {
     let constraints = pod["spec"]["topologySpreadConstraints"].as_array();
     let is_strict = constraints.is_some_and(|all| all.iter().any(|one| one["whenUnsatisfiable"] == "DoNotSchedule"));
     let cell = &pod["metadata"]["labels"]["chatcells.dev/cell"];
-    let is_beside = |other: &Value| {
+    let is_sibling = |other: &Value| {
         other["metadata"]["labels"]["chatcells.dev/cell"] == *cell && !other["status"]["podIP"].is_null()
     };
-    !is_strict || names(api, "pods", is_beside).len() < nodes
+    !is_strict || names(api, "pods", is_sibling).len() < nodes
 }
 
 /// Whether an object has a deletion timestamp.
-pub fn is_going(object: &Value) -> bool {
+pub fn is_deleting(object: &Value) -> bool {
     !object["metadata"]["deletionTimestamp"].is_null()
 }
 
@@ -86,7 +86,7 @@ fn collect_garbage(api: &mut Api) {
 
 /// Removes deleted PVCs that no pod uses.
 fn remove_volumes(api: &mut Api) {
-    for claim in names(api, "persistentvolumeclaims", is_going) {
+    for claim in names(api, "persistentvolumeclaims", is_deleting) {
         if !api.claims_linger && api.get("pods", claim.trim_start_matches("data-")).is_none() {
             api.remove("persistentvolumeclaims", &claim);
         }
@@ -94,7 +94,7 @@ fn remove_volumes(api: &mut Api) {
 }
 
 /// Reconciles the pods and PVCs of one StatefulSet.
-pub fn look_after(api: &mut Api, name: &str) {
+pub fn reconcile_stateful_set(api: &mut Api, name: &str) {
     let Some(set) = api.get("statefulsets", name).cloned() else { return };
     let spec = &set["spec"];
     let wanted = spec["replicas"].as_u64().unwrap_or(1);
@@ -104,15 +104,15 @@ pub fn look_after(api: &mut Api, name: &str) {
     let stem = format!("{name}-");
     let is_one_too_many = |pod: &&String| pod[stem.len()..].parse::<u64>().is_ok_and(|ordinal| ordinal >= wanted);
     let too_many: Vec<String> = api.named("pods", &stem).map(|(pod, _)| pod).filter(is_one_too_many).cloned().collect();
-    too_many.iter().for_each(|pod| api.end("pods", pod));
+    too_many.iter().for_each(|pod| api.mark_deleted("pods", pod));
     let owner = json!([{ "uid": set["metadata"]["uid"] }]);
-    let stay = spec["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] != "Delete";
-    let claim_owner = if stay { Value::Null } else { owner.clone() };
+    let is_retained = spec["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] != "Delete";
+    let claim_owner = if is_retained { Value::Null } else { owner.clone() };
     for ordinal in 0..wanted {
         let (pod, claim) = (format!("{name}-{ordinal}"), format!("data-{name}-{ordinal}"));
         let mut labels = spec["template"]["metadata"]["labels"].clone();
         match api.get("persistentvolumeclaims", &claim) {
-            Some(claim) if is_going(claim) => continue,
+            Some(claim) if is_deleting(claim) => continue,
             Some(_) => {}
             None => {
                 let metadata = json!({ "labels": labels, "ownerReferences": claim_owner });

@@ -4,25 +4,25 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use serde_json::{Value, json};
 
-use crate::api::{Api, says, text};
-use crate::controllers::{is_going, names};
+use crate::api::{Api, has_condition, text};
+use crate::controllers::{is_deleting, names};
 
 const HASH_LABEL: &str = "pod-template-hash";
 
 /// Creates or deletes at most one pod of each Deployment.
-pub(crate) fn look(api: &mut Api) {
+pub(crate) fn reconcile(api: &mut Api) {
     for deployment in api.all("deployments") {
         let (name, template) = (text(&deployment["metadata"]["name"]), &deployment["spec"]["template"]);
         let mut hasher = DefaultHasher::new();
         template.to_string().hash(&mut hasher);
         let hash = format!("{:x}", hasher.finish());
-        let pods = |is_meant: &dyn Fn(&Value) -> bool| {
+        let pods = |predicate: &dyn Fn(&Value) -> bool| {
             let is_owned = |pod: &Value| pod["metadata"]["ownerReferences"][0]["uid"] == deployment["metadata"]["uid"];
-            names(api, "pods", |pod| is_owned(pod) && !is_going(pod) && is_meant(pod))
+            names(api, "pods", |pod| is_owned(pod) && !is_deleting(pod) && predicate(pod))
         };
         let is_new = |pod: &Value| pod["metadata"]["labels"][HASH_LABEL] == *hash;
         let (new, old) = (pods(&is_new), pods(&|pod| !is_new(pod)));
-        let ready = pods(&|pod| says(pod, "Ready", "True")).len();
+        let ready = pods(&|pod| has_condition(pod, "Ready", "True")).len();
         let wanted = deployment["spec"]["replicas"].as_u64().and_then(|count| count.try_into().ok()).unwrap_or(1_usize);
 
         if new.len() < wanted && new.len() + old.len() <= wanted {
@@ -32,7 +32,7 @@ pub(crate) fn look(api: &mut Api) {
             let free = (0..).map(|number| format!("{name}-{hash}{number}")).find(|pod| api.get("pods", pod).is_none());
             api.put("pods", &free.unwrap_or_default(), json!({ "metadata": metadata, "spec": template["spec"] }));
         } else if let Some(surplus) = old.first().or(new.last()).filter(|_| ready > wanted || wanted == 0) {
-            api.end("pods", surplus);
+            api.mark_deleted("pods", surplus);
         }
         let status = json!({
             "observedGeneration": deployment["metadata"]["generation"],

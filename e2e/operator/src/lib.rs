@@ -7,8 +7,8 @@ pub mod api;
 pub mod cells;
 pub mod controllers;
 mod deployments;
-pub mod news;
 pub mod request;
+pub mod watch;
 
-pub use api::{Answer, Api, Call, text};
+pub use api::{Api, ApiResponse, Call, text};
 pub use cells::Cells;

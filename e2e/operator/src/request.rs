@@ -7,17 +7,17 @@ use kube::client::Body;
 use serde_json::Value;
 pub use tower::BoxError;
 
-use crate::api::{Answer, Call, Page, Selector};
+use crate::api::{ApiResponse, Call, Page, Selector};
 
 /// Creates a Kubernetes client whose requests go to `handler`.
-pub fn client<F, A>(answer: F) -> Client
+pub fn client<F, A>(handler: F) -> Client
 where
     F: Fn(Call) -> A + Clone + Send + Sync + 'static,
-    A: Future<Output = Result<Answer, BoxError>> + Send + 'static,
+    A: Future<Output = Result<ApiResponse, BoxError>> + Send + 'static,
 {
-    let serve = move |asked: Request<Body>| {
-        let answer = answer.clone();
-        async move { answer(read(asked).await).await.map(respond::<Body>) }
+    let serve = move |request: Request<Body>| {
+        let handler = handler.clone();
+        async move { handler(read(request).await).await.map(respond::<Body>) }
     };
     Client::new(tower::service_fn(serve), "chat")
 }
@@ -66,7 +66,7 @@ where
 ///
 /// # Panics
 /// If the status code is invalid.
-pub fn respond<B: From<Vec<u8>>>((code, body): Answer) -> Response<B> {
+pub fn respond<B: From<Vec<u8>>>((code, body): ApiResponse) -> Response<B> {
     let response = Response::builder().status(code).header("content-type", "application/json");
     response.body(B::from(body.to_string().into_bytes())).expect("a code and JSON make an answer")
 }

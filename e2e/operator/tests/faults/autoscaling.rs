@@ -4,7 +4,7 @@ use e2e_operator::text;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::life::{NOW, Operator, in_its_time};
+use crate::lifecycle::{NOW, Operator, with_paused_time};
 
 fn spec(autoscaling: &Value) -> Value {
     json!({ "cells": 1, "capacity": { "messagesPerSecond": 100 }, "autoscaling": autoscaling })
@@ -17,20 +17,20 @@ fn autoscaled() -> Value {
 /// Lets the operator converge at this time and load. Returns the number of cells.
 async fn settle_at(operator: &mut Operator, second: i64, messages_per_s: u64) -> usize {
     NOW.set(Timestamp::from_second(second).unwrap());
-    operator.server.way().kubernetes.cells.messages_per_s = Some(messages_per_s);
+    operator.server.state().kubernetes.cells.messages_per_s = Some(messages_per_s);
     operator.settle().await.unwrap();
-    let way = operator.server.way();
-    assert_eq!(way.kubernetes.cells.broken, Vec::<String>::new());
-    way.kubernetes.cells.living()
+    let state = operator.server.state();
+    assert_eq!(state.kubernetes.cells.violations, Vec::<String>::new());
+    state.kubernetes.cells.active()
 }
 
 fn cluster(operator: &Operator) -> Value {
-    operator.server.way().kubernetes.api.get("chatclusters", "demo").unwrap().clone()
+    operator.server.state().kubernetes.api.get("chatclusters", "demo").unwrap().clone()
 }
 
 /// The reason of each of the autoscaler's events, with its note up to the colon.
 fn events(operator: &Operator) -> Vec<String> {
-    let events = operator.server.way().kubernetes.api.all("events");
+    let events = operator.server.state().kubernetes.api.all("events");
     let line =
         |event: &Value| format!("{} {}", text(&event["reason"]), text(&event["note"]).split(':').next().unwrap());
     events.iter().filter(|event| event["action"] == "Autoscale").map(line).collect()
@@ -38,7 +38,7 @@ fn events(operator: &Operator) -> Vec<String> {
 
 #[test]
 fn timers_and_the_chosen_number_survive_restarts_of_the_operator() {
-    in_its_time(async {
+    with_paused_time(async {
         let operator = &mut Operator::settled(&autoscaled().to_string()).await;
         assert_eq!(settle_at(operator, 0, 120).await, 1);
         operator.restart();
@@ -61,28 +61,28 @@ fn timers_and_the_chosen_number_survive_restarts_of_the_operator() {
 
 #[test]
 fn a_running_timer_costs_no_write() {
-    in_its_time(async {
+    with_paused_time(async {
         let operator = &mut Operator::settled(&autoscaled().to_string()).await;
         settle_at(operator, 0, 120).await;
         // The new load reaches the status of the cluster and its cell with a delay.
         settle_at(operator, 60, 120).await;
-        let writes = operator.server.way().writes.len();
+        let writes = operator.server.state().writes.len();
         for second in [65, 70, 99] {
             settle_at(operator, second, 120).await;
         }
-        assert_eq!(operator.server.way().writes.len(), writes);
+        assert_eq!(operator.server.state().writes.len(), writes);
     });
 }
 
 #[test]
 fn turning_it_on_keeps_the_cells_and_turning_it_off_follows_the_spec() {
-    in_its_time(async {
+    with_paused_time(async {
         let operator = &mut Operator::settled(r#"{"cells":2}"#).await;
-        operator.wish(&autoscaled().to_string());
+        operator.apply_spec(&autoscaled().to_string());
         assert_eq!(settle_at(operator, 0, 100).await, 2);
         assert_eq!(events(operator), [""; 0]);
 
-        operator.wish(r#"{"cells":3}"#);
+        operator.apply_spec(r#"{"cells":3}"#);
         assert_eq!(settle_at(operator, 1, 100).await, 3);
         assert_eq!(cluster(operator)["status"]["autoscaling"], Value::Null);
         assert_eq!(events(operator), ["ScaledUp scaling up from 2 to 3 cells"]);
@@ -91,14 +91,14 @@ fn turning_it_on_keeps_the_cells_and_turning_it_off_follows_the_spec() {
 
 #[test]
 fn a_pause_does_not_count_as_a_waiting_period() {
-    in_its_time(async {
+    with_paused_time(async {
         let operator = &mut Operator::settled(&autoscaled().to_string()).await;
         settle_at(operator, 0, 120).await;
         let mut paused = autoscaled();
         paused["paused"] = json!(true);
-        operator.wish(&paused.to_string());
+        operator.apply_spec(&paused.to_string());
         assert_eq!(settle_at(operator, 200, 120).await, 1);
-        operator.wish(&autoscaled().to_string());
+        operator.apply_spec(&autoscaled().to_string());
         assert_eq!(settle_at(operator, 300, 120).await, 1);
         assert_eq!(settle_at(operator, 400, 120).await, 2);
     });
@@ -106,7 +106,7 @@ fn a_pause_does_not_count_as_a_waiting_period() {
 
 #[test]
 fn reaching_the_maximum_gives_one_warning() {
-    in_its_time(async {
+    with_paused_time(async {
         let operator = &mut Operator::settled(&spec(&json!({ "maxCells": 1 })).to_string()).await;
         for second in [0, 1_000, 2_000] {
             assert_eq!(settle_at(operator, second, 120).await, 1);

@@ -8,23 +8,23 @@ pub(crate) enum Bug {
     /// An object is deleted by its name alone.
     DeleteWithoutUid,
     /// The cluster-state ConfigMap is written without a resource version.
-    RecordWithoutVersion,
+    StateWithoutVersion,
     /// Volumes are deleted with their StatefulSet, although they should be retained.
-    VolumesGoWithSet,
+    VolumesDeletedWithSet,
     /// The status is written from a stale observation.
     StatusWithoutVersion,
     /// A cell's initial members are not recorded.
-    FoundersForgotten,
+    InitialMembersForgotten,
     /// The next cell number is not recorded.
     NextCellForgotten,
     /// A cell's decommissioning is not recorded.
-    EndForgotten,
+    DecommissionForgotten,
     /// A volume is deleted with its pod.
-    VolumeGoesWithPod,
+    VolumeDeletedWithPod,
     /// The keys are regenerated in every reconciliation.
-    KeysMadeAnew,
+    KeysRegenerated,
     /// The cluster-state ConfigMap is deleted with its `ChatCluster`, while the volumes remain.
-    RecordGoesWithCluster,
+    StateDeletedWithCluster,
     /// Pods are restarted even if other replicas of their cell are down.
     RestartPastBudget,
     /// A replica of a departing cell is deleted with its volume before the cell is drained.
@@ -34,21 +34,21 @@ pub(crate) enum Bug {
 impl Bug {
     pub(crate) const ALL: [Self; 12] = [
         Self::DeleteWithoutUid,
-        Self::RecordWithoutVersion,
-        Self::VolumesGoWithSet,
+        Self::StateWithoutVersion,
+        Self::VolumesDeletedWithSet,
         Self::StatusWithoutVersion,
-        Self::FoundersForgotten,
+        Self::InitialMembersForgotten,
         Self::NextCellForgotten,
-        Self::EndForgotten,
-        Self::VolumeGoesWithPod,
-        Self::KeysMadeAnew,
-        Self::RecordGoesWithCluster,
+        Self::DecommissionForgotten,
+        Self::VolumeDeletedWithPod,
+        Self::KeysRegenerated,
+        Self::StateDeletedWithCluster,
         Self::RestartPastBudget,
         Self::DeleteBeforeDrain,
     ];
 
     /// Changes a request as the buggy operator would send it. Returns any additional requests.
-    pub(crate) fn spoil(self, call: &mut Call) -> Vec<Call> {
+    pub(crate) fn corrupt(self, call: &mut Call) -> Vec<Call> {
         let is = |kind: &str| call.kind == kind && call.is_write();
         let without_version =
             |body: &mut Value| drop(body["metadata"].as_object_mut().unwrap().remove("resourceVersion"));
@@ -59,19 +59,19 @@ impl Bug {
             Self::DeleteWithoutUid if call.is_eviction => {
                 drop(call.body["deleteOptions"].as_object_mut().unwrap().remove("preconditions"))
             }
-            Self::RecordWithoutVersion if is("configmaps") => without_version(&mut call.body),
-            Self::VolumesGoWithSet if is("statefulsets") && call.is_apply => {
+            Self::StateWithoutVersion if is("configmaps") => without_version(&mut call.body),
+            Self::VolumesDeletedWithSet if is("statefulsets") && call.is_apply => {
                 call.body["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] = "Delete".into();
             }
             Self::StatusWithoutVersion if call.is_status => without_version(&mut call.body),
-            Self::FoundersForgotten if is("configmaps") => {
+            Self::InitialMembersForgotten if is("configmaps") => {
                 call.body["data"].as_object_mut().unwrap().retain(|key, _| !key.starts_with('c') || key.contains('.'));
             }
             Self::NextCellForgotten if is("configmaps") => call.body["data"]["nextCell"] = "0".into(),
-            Self::EndForgotten if is("configmaps") => {
+            Self::DecommissionForgotten if is("configmaps") => {
                 call.body["data"].as_object_mut().unwrap().retain(|key, _| !key.ends_with(".ended"));
             }
-            Self::VolumeGoesWithPod if (call.method == "DELETE" && call.kind == "pods") || call.is_eviction => {
+            Self::VolumeDeletedWithPod if (call.method == "DELETE" && call.kind == "pods") || call.is_eviction => {
                 let name = call.name.as_ref().map(|name| format!("data-{name}"));
                 return vec![delete(call, "persistentvolumeclaims", name)];
             }
@@ -79,8 +79,8 @@ impl Bug {
                 let doomed = [("persistentvolumeclaims", "data-demo-c1-0"), ("pods", "demo-c1-0")];
                 return doomed.map(|(kind, name)| delete(call, kind, Some(name.into()))).into();
             }
-            Self::KeysMadeAnew if call.method == "GET" && call.kind == "secrets" => call.name = Some("none".into()),
-            Self::RecordGoesWithCluster if is("configmaps") => {
+            Self::KeysRegenerated if call.method == "GET" && call.kind == "secrets" => call.name = Some("none".into()),
+            Self::StateDeletedWithCluster if is("configmaps") => {
                 call.body["metadata"]["ownerReferences"] = serde_json::json!([{ "uid": "cluster" }]);
             }
             Self::RestartPastBudget if call.is_eviction => {
@@ -93,7 +93,7 @@ impl Bug {
     }
 }
 
-fn delete(beside: &Call, kind: &str, name: Option<String>) -> Call {
+fn delete(template: &Call, kind: &str, name: Option<String>) -> Call {
     let (method, kind) = ("DELETE".into(), kind.into());
-    Call { method, kind, name, is_eviction: false, is_status: false, body: Value::Null, ..beside.clone() }
+    Call { method, kind, name, is_eviction: false, is_status: false, body: Value::Null, ..template.clone() }
 }

@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use e2e_operator::text;
 use serde_json::json;
 
-use crate::life::{Operator, in_its_time};
+use crate::lifecycle::{Operator, with_paused_time};
 
 /// The UIDs of all PVCs.
 pub(crate) fn volumes(operator: &Operator) -> BTreeSet<String> {
-    let claims = operator.server.way().kubernetes.api.all("persistentvolumeclaims");
+    let claims = operator.server.state().kubernetes.api.all("persistentvolumeclaims");
     claims.iter().map(|claim| text(&claim["metadata"]["uid"]).to_owned()).collect()
 }
 
 /// Marks all PVCs as deleted a while ago, like `kubectl delete pvc --all`. Returns their UIDs.
 pub(crate) fn delete_all_volumes(operator: &Operator) -> BTreeSet<String> {
     let old = volumes(operator);
-    let kubernetes = &mut operator.server.way().kubernetes;
+    let kubernetes = &mut operator.server.state().kubernetes;
     kubernetes.cells.destroyed.extend(old.iter().cloned());
     for claim in kubernetes.api.all("persistentvolumeclaims") {
         kubernetes.api.change("persistentvolumeclaims", text(&claim["metadata"]["name"]), |claim| {
@@ -28,10 +28,10 @@ pub(crate) fn delete_all_volumes(operator: &Operator) -> BTreeSet<String> {
 
 /// The status and the reason of a condition, separated by a space.
 pub(crate) fn condition(operator: &Operator, kind: &str) -> String {
-    let way = operator.server.way();
-    let conditions = way.kubernetes.api.get("chatclusters", "demo").unwrap()["status"]["conditions"].as_array();
-    let found = conditions.into_iter().flatten().find(|condition| condition["type"] == kind);
-    found.map(|found| format!("{} {}", text(&found["status"]), text(&found["reason"]))).unwrap_or_default()
+    let state = operator.server.state();
+    let conditions = state.kubernetes.api.get("chatclusters", "demo").unwrap()["status"]["conditions"].as_array();
+    let matching = conditions.into_iter().flatten().find(|condition| condition["type"] == kind);
+    matching.map(|matching| format!("{} {}", text(&matching["status"]), text(&matching["reason"]))).unwrap_or_default()
 }
 
 #[test]
@@ -41,14 +41,14 @@ fn all_volumes_are_replaced_while_the_cluster_stays_available() {
     {
         // A rolling update at the same time must not restart a second replica, or the only one.
         for image in ["first", "next"] {
-            in_its_time(async {
+            with_paused_time(async {
                 let mut operator = Operator::settled(spec).await;
                 let old = delete_all_volumes(&operator);
-                operator.wish(&spec.replacen('{', &format!(r#"{{"image":"{image}","#), 1));
-                operator.look().await;
+                operator.apply_spec(&spec.replacen('{', &format!(r#"{{"image":"{image}","#), 1));
+                operator.reconcile().await;
                 assert_eq!(condition(&operator, "Degraded"), "True VolumeDeleting", "{spec}");
                 for _ in 0..100 {
-                    operator.look().await;
+                    operator.reconcile().await;
                     assert!(condition(&operator, "Blocked").starts_with("False"), "{spec} {image}");
                     if !spec.contains(r#""replicas":1"#) {
                         assert_eq!(condition(&operator, "Available"), "True Serving", "{spec} {image}");
@@ -64,11 +64,11 @@ fn all_volumes_are_replaced_while_the_cluster_stays_available() {
 
 #[test]
 fn no_drain_may_evict_a_single_replica_from_a_deleted_volume() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(r#"{"cells":1,"replicas":1}"#).await;
         delete_all_volumes(&operator);
-        operator.look().await;
-        let way = operator.server.way();
-        assert_eq!(way.kubernetes.api.get("poddisruptionbudgets", "demo-c0").unwrap()["spec"]["maxUnavailable"], 0);
+        operator.reconcile().await;
+        let state = operator.server.state();
+        assert_eq!(state.kubernetes.api.get("poddisruptionbudgets", "demo-c0").unwrap()["spec"]["maxUnavailable"], 0);
     });
 }

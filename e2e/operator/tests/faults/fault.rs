@@ -6,9 +6,9 @@ use cell_admin::client::Error;
 use cell_admin::{Status, StoredCluster};
 use cell_types::UserId;
 use cell_types::restore::{LoadSource, Loaded};
-use e2e_operator::api::refusal;
+use e2e_operator::api::error_response;
 use e2e_operator::request::BoxError;
-use e2e_operator::{Answer, Api, Call as Asked, Cells, controllers, request, text};
+use e2e_operator::{Api, ApiResponse, Call as ReplicaCall, Cells, controllers, request, text};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use k8s_openapi::jiff::SignedDuration;
@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use crate::bug::Bug;
 use crate::kubernetes::Kubernetes;
-use crate::life::NOW;
+use crate::lifecycle::NOW;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
@@ -70,7 +70,7 @@ impl Mode {
 }
 
 /// The number of reconciliations until disconnected watches recover.
-const DEAF_FOR: usize = 12;
+const WATCH_OUTAGE_ROUNDS: usize = 12;
 
 /// A fault at one call of a run, counted from 1.
 #[derive(Debug, Clone, Copy)]
@@ -80,7 +80,7 @@ pub(crate) struct Fault {
 }
 
 #[derive(Clone, Default)]
-pub(crate) struct Way {
+pub(crate) struct ServerState {
     pub(crate) kubernetes: Kubernetes,
     pub(crate) fault: Option<Fault>,
     pub(crate) bug: Option<Bug>,
@@ -88,24 +88,24 @@ pub(crate) struct Way {
     /// The numbers of the calls that were writes.
     pub(crate) writes: Vec<usize>,
     /// The numbers of the calls that the planted bug changed.
-    pub(crate) spoiled: Vec<usize>,
+    pub(crate) corrupted: Vec<usize>,
     /// The call that the fault hit.
-    pub(crate) hit: Option<Asked>,
+    pub(crate) hit: Option<ReplicaCall>,
     /// Whether the operator's process has crashed.
     pub(crate) has_crashed: bool,
-    pub(crate) late: Option<Asked>,
+    pub(crate) late: Option<ReplicaCall>,
     /// The remaining reconciliations until the watches deliver events again.
-    pub(crate) deaf_for: usize,
+    pub(crate) watch_outage: usize,
     /// The first response to each read.
-    early: Vec<(String, Answer)>,
+    first_responses: Vec<(String, ApiResponse)>,
 }
 
 /// The API server as a client sees it. Clones share its state.
 #[derive(Clone, Default)]
-pub(crate) struct Server(Arc<Mutex<Way>>);
+pub(crate) struct Server(Arc<Mutex<ServerState>>);
 
 impl Server {
-    pub(crate) fn way(&self) -> MutexGuard<'_, Way> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, ServerState> {
         self.0.lock().unwrap()
     }
 
@@ -113,7 +113,7 @@ impl Server {
     pub(crate) fn client(&self) -> Client {
         let server = self.clone();
         request::client(move |call| {
-            let answer = server.way().take(call);
+            let answer = server.state().handle(call);
             async move {
                 match answer {
                     None => std::future::pending().await,
@@ -125,7 +125,7 @@ impl Server {
 
     /// Calls a replica. Returns `None` if its pod has another address, or refuses the connection.
     fn reach<T>(&self, at: &Address, ask: impl FnOnce(&mut Cells, &Api) -> T) -> Option<T> {
-        let kubernetes = &mut self.way().kubernetes;
+        let kubernetes = &mut self.state().kubernetes;
         let name = format!("demo-{}", at.replica);
         let pod = kubernetes.api.get("pods", &name)?;
         let is_reached = text(&pod["status"]["podIP"]) == at.ip && kubernetes.mounts.admits(&name, &at.tls);
@@ -133,21 +133,21 @@ impl Server {
     }
 }
 
-impl Way {
+impl ServerState {
     /// Handles a call. Returns `None` if no response will ever arrive.
-    fn take(&mut self, mut call: Asked) -> Option<Result<Answer, BoxError>> {
+    fn handle(&mut self, mut call: ReplicaCall) -> Option<Result<ApiResponse, BoxError>> {
         self.calls += 1;
         if call.is_write() {
             self.writes.push(self.calls);
         }
         if let Some(bug) = self.bug {
-            let careful = call.clone();
-            let more = bug.spoil(&mut call);
-            if !more.is_empty() || call != careful {
-                self.spoiled.push(self.calls);
+            let original = call.clone();
+            let more = bug.corrupt(&mut call);
+            if !more.is_empty() || call != original {
+                self.corrupted.push(self.calls);
             }
             for more in more {
-                self.kubernetes.api.answer(&more);
+                self.kubernetes.api.handle(&more);
             }
         }
         let mode = self.fault.filter(|fault| fault.at == self.calls).map(|fault| fault.mode);
@@ -163,39 +163,39 @@ impl Way {
                 (self.has_crashed, self.late) = (true, Some(call));
                 return None;
             }
-            Some(Mode::ServerError) => return Some(Ok(refusal(500, "InternalError"))),
-            Some(Mode::TooManyRequests) => return Some(Ok(refusal(429, "TooManyRequests"))),
+            Some(Mode::ServerError) => return Some(Ok(error_response(500, "InternalError"))),
+            Some(Mode::TooManyRequests) => return Some(Ok(error_response(429, "TooManyRequests"))),
             Some(Mode::ClockSkew) => NOW.set(NOW.get() + SignedDuration::from_mins([5, -5][self.calls % 2])),
-            Some(Mode::Deaf) => self.deaf_for = DEAF_FOR,
-            Some(Mode::Drain) => self.drain_beside(&call),
-            Some(Mode::Conflict) if call.is_write() => return Some(Ok(refusal(409, "Conflict"))),
+            Some(Mode::Deaf) => self.watch_outage = WATCH_OUTAGE_ROUNDS,
+            Some(Mode::Drain) => self.evict_sibling(&call),
+            Some(Mode::Conflict) if call.is_write() => return Some(Ok(error_response(409, "Conflict"))),
             _ => {}
         }
-        let question = format!("{} {:?}", call.kind, call.name);
-        let early = self.early.iter().find(|(asked, _)| *asked == question).map(|(_, answer)| answer.clone());
-        let answer = self.kubernetes.api.answer(&call);
-        if !call.is_write() && early.is_none() && answer.0 == 200 {
-            self.early.push((question, answer.clone()));
+        let key = format!("{} {:?}", call.kind, call.name);
+        let first = self.first_responses.iter().find(|(known, _)| *known == key).map(|(_, answer)| answer.clone());
+        let answer = self.kubernetes.api.handle(&call);
+        if !call.is_write() && first.is_none() && answer.0 == 200 {
+            self.first_responses.push((key, answer.clone()));
         }
-        match (mode, early) {
+        match (mode, first) {
             (Some(Mode::CrashAfter), _) => {
                 self.has_crashed = true;
                 None
             }
             (Some(Mode::LostReply), _) => Some(Err("the connection was reset".into())),
-            (Some(Mode::Stale), Some(early)) if !call.is_write() => Some(Ok(early)),
+            (Some(Mode::Stale), Some(first)) if !call.is_write() => Some(Ok(first)),
             _ => Some(Ok(answer)),
         }
     }
 }
 
-impl Way {
-    fn drain_beside(&mut self, call: &Asked) {
+impl ServerState {
+    fn evict_sibling(&mut self, call: &ReplicaCall) {
         let api = &mut self.kubernetes.api;
         let pod = call.name.as_ref().filter(|_| call.kind == "pods").and_then(|name| api.get("pods", name));
         let cell = pod.map_or("c0", |pod| text(&pod["metadata"]["labels"]["chatcells.dev/cell"])).to_owned();
         let of_cell = |pod: &Value| pod["metadata"]["labels"]["chatcells.dev/cell"] == *cell;
-        let others = controllers::names(api, "pods", |pod| of_cell(pod) && !controllers::is_going(pod));
+        let others = controllers::names(api, "pods", |pod| of_cell(pod) && !controllers::is_deleting(pod));
         if let Some(other) = others.into_iter().find(|other| Some(other) != call.name.as_ref()) {
             let live = api.get("pods", &other).cloned().unwrap_or_default();
             api.evict(&other, &live, &Value::Null);
@@ -207,24 +207,24 @@ impl Replicas for Server {
     fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<Status>> {
         async move {
             let status = self.reach(at, |cells, api| cells.status(api, &at.replica)).flatten()?;
-            Some(Status { keys: self.way().kubernetes.mounts.loaded(&format!("demo-{}", at.replica)), ..status })
+            Some(Status { keys: self.state().kubernetes.mounts.loaded(&format!("demo-{}", at.replica)), ..status })
         }
         .boxed()
     }
 
-    fn ask<'a>(&'a self, at: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>> {
-        let asked = self.reach(at, |cells, api| cells.obey(api, &at.replica, at.fence.term.get(), call));
-        async move { asked.ok_or(Error::TimedOut)?.map_err(Error::Refused) }.boxed()
+    fn call<'a>(&'a self, at: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>> {
+        let result = self.reach(at, |cells, api| cells.execute(api, &at.replica, at.fence.term.get(), call));
+        async move { result.ok_or(Error::TimedOut)?.map_err(Error::Refused) }.boxed()
     }
 
     fn inspect<'a>(&'a self, at: &'a Address, source: LoadSource) -> BoxFuture<'a, Result<Loaded, Error>> {
-        let asked = self.reach(at, |cells, api| cells.inspect(api, &at.replica, source));
-        async move { asked.ok_or(Error::TimedOut)?.map_err(Error::Refused) }.boxed()
+        let result = self.reach(at, |cells, api| cells.inspect(api, &at.replica, source));
+        async move { result.ok_or(Error::TimedOut)?.map_err(Error::Refused) }.boxed()
     }
 
     fn stored_cluster<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Result<StoredCluster, Error>> {
-        let asked = self.reach(at, |cells, api| cells.stored_cluster(api, &at.replica));
-        async move { asked.ok_or(Error::TimedOut)?.map_err(Error::Refused) }.boxed()
+        let result = self.reach(at, |cells, api| cells.stored_cluster(api, &at.replica));
+        async move { result.ok_or(Error::TimedOut)?.map_err(Error::Refused) }.boxed()
     }
 
     fn erase(
@@ -233,7 +233,7 @@ impl Replicas for Server {
         (user, _): (UserId, Option<cell_types::Timestamp>),
         _: Vec<cell_types::KeyRange>,
     ) -> BoxFuture<'static, anyhow::Result<()>> {
-        self.way().kubernetes.cells.erased.push(user);
+        self.state().kubernetes.cells.erased.push(user);
         async { Ok(()) }.boxed()
     }
 }

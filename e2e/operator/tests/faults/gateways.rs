@@ -1,48 +1,48 @@
 //! Gateways are created, updated and removed with the spec, and the client Service always has a ready pod.
 
 use cell_types::Level;
-use e2e_operator::api::{is_settled, says};
+use e2e_operator::api::{has_condition, is_settled};
 use e2e_operator::cells::PREVIOUS_IMAGE;
 use e2e_operator::{controllers, text};
 use serde_json::{Value, json};
 
-use crate::life::{Operator, in_its_time};
+use crate::lifecycle::{Operator, with_paused_time};
 
 const TWO: &str = r#"{"cells":1,"gateway":{"replicas":2}}"#;
 const NAME: &str = "demo-gateway";
 
 /// More than a rolling update of three replicas and three gateways needs.
-const LOOKS: usize = 80;
+const ROUNDS: usize = 80;
 
 fn get(operator: &Operator, kind: &str, name: &str) -> Value {
-    operator.server.way().kubernetes.api.get(kind, name).cloned().unwrap_or_default()
+    operator.server.state().kubernetes.api.get(kind, name).cloned().unwrap_or_default()
 }
 
 /// The ready pods that the client Service selects.
 fn endpoints(operator: &Operator) -> Vec<String> {
     let selector = get(operator, "services", "demo")["spec"]["selector"].take();
-    controllers::names(&operator.server.way().kubernetes.api, "pods", |pod| {
+    controllers::names(&operator.server.state().kubernetes.api, "pods", |pod| {
         let mut labels = selector.as_object().unwrap().iter();
         let is_selected = labels.all(|(label, value)| pod["metadata"]["labels"][label] == *value);
-        is_selected && says(pod, "Ready", "True") && !controllers::is_going(pod)
+        is_selected && has_condition(pod, "Ready", "True") && !controllers::is_deleting(pod)
     })
 }
 
 fn gateways(operator: &Operator) -> Vec<Value> {
-    operator.server.way().kubernetes.api.named("pods", NAME).map(|(_, pod)| pod.clone()).collect()
+    operator.server.state().kubernetes.api.named("pods", NAME).map(|(_, pod)| pod.clone()).collect()
 }
 
 fn reason(operator: &Operator, condition: &str) -> String {
     let conditions = get(operator, "chatclusters", "demo")["status"]["conditions"].take();
-    let found = conditions.as_array().unwrap().iter().find(|one| one["type"] == condition);
-    found.map(|one| text(&one["reason"]).to_owned()).unwrap_or_default()
+    let matching = conditions.as_array().unwrap().iter().find(|one| one["type"] == condition);
+    matching.map(|one| text(&one["reason"]).to_owned()).unwrap_or_default()
 }
 
 /// Applies a spec, and checks the Service after every reconciliation.
 async fn change(operator: &mut Operator, spec: &str) {
-    operator.wish(spec);
-    for _ in 0..LOOKS {
-        Box::pin(operator.look()).await;
+    operator.apply_spec(spec);
+    for _ in 0..ROUNDS {
+        Box::pin(operator.reconcile()).await;
         assert!(!endpoints(operator).is_empty(), "the Service has no endpoint on the way to {spec}");
     }
     operator.settle().await.unwrap();
@@ -50,7 +50,7 @@ async fn change(operator: &mut Operator, spec: &str) {
 
 #[test]
 fn gateways_are_switched_on_and_off_without_a_gap_or_a_trace() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         let kept = |operator: &Operator| {
             let objects = [("services", "demo"), ("statefulsets", "demo-c0"), ("networkpolicies", "demo")];
@@ -67,18 +67,18 @@ fn gateways_are_switched_on_and_off_without_a_gap_or_a_trace() {
 
         change(&mut operator, r#"{"cells":1}"#).await;
         assert_eq!(kept(&operator), before);
-        let way = operator.server.way();
-        assert_eq!(way.kubernetes.api.objects.keys().find(|(_, name)| name.starts_with(NAME)), None);
-        assert!(way.kubernetes.api.get("chatclusters", "demo").unwrap()["status"]["gateways"].is_null());
+        let state = operator.server.state();
+        assert_eq!(state.kubernetes.api.objects.keys().find(|(_, name)| name.starts_with(NAME)), None);
+        assert!(state.kubernetes.api.get("chatclusters", "demo").unwrap()["status"]["gateways"].is_null());
     });
 }
 
 #[test]
 fn an_autoscaler_keeps_its_number_until_the_spec_names_another() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(TWO).await;
         let scale = |operator: &Operator, pods: u32| {
-            let api = &mut operator.server.way().kubernetes.api;
+            let api = &mut operator.server.state().kubernetes.api;
             api.change("deployments", NAME, |deployment| deployment["spec"]["replicas"] = json!(pods));
         };
         scale(&operator, 3);
@@ -91,14 +91,14 @@ fn an_autoscaler_keeps_its_number_until_the_spec_names_another() {
         assert_eq!(gateways(&operator).len(), 1);
 
         scale(&operator, 0);
-        operator.look_often(LOOKS).await;
+        operator.reconcile_times(ROUNDS).await;
         assert_eq!(endpoints(&operator), ["demo-c0-0", "demo-c0-1", "demo-c0-2"]);
     });
 }
 
 #[test]
 fn gateways_keep_their_template_until_a_replica_serves_with_the_new_spec_and_are_scaled_meanwhile() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(TWO).await;
         change(&mut operator, r#"{"cells":1,"updates":"manual","image":"next","gateway":{"replicas":3}}"#).await;
         let images: Vec<_> =
@@ -109,13 +109,13 @@ fn gateways_keep_their_template_until_a_replica_serves_with_the_new_spec_and_are
 
 #[test]
 fn the_supported_level_is_that_of_the_gateways_if_it_is_lower() {
-    in_its_time(async {
+    with_paused_time(async {
         let spec = r#"{"cells":1,"mutualTls":{"enabled":false},"gateway":{"replicas":2}}"#;
         let mut operator = Operator::settled(spec).await;
         let pod = text(&gateways(&operator)[0]["metadata"]["name"]).to_owned();
         let downgrade = |pod: &mut Value| pod["spec"]["containers"][0]["image"] = json!(PREVIOUS_IMAGE);
-        operator.server.way().kubernetes.api.change("pods", &pod, downgrade);
-        operator.look_often(3).await;
+        operator.server.state().kubernetes.api.change("pods", &pod, downgrade);
+        operator.reconcile_times(3).await;
         let upgrade = get(&operator, "chatclusters", "demo")["status"]["upgrade"].take();
         assert_eq!(upgrade["supportedLevel"], json!(Level::OLDEST));
     });
@@ -123,15 +123,15 @@ fn the_supported_level_is_that_of_the_gateways_if_it_is_lower() {
 
 #[test]
 fn gateways_stop_and_start_with_hibernation() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(TWO).await;
-        operator.wish(r#"{"cells":1,"hibernate":true,"gateway":{"replicas":2}}"#);
-        operator.look_often(LOOKS).await;
+        operator.apply_spec(r#"{"cells":1,"hibernate":true,"gateway":{"replicas":2}}"#);
+        operator.reconcile_times(ROUNDS).await;
         let cluster = get(&operator, "chatclusters", "demo");
-        assert!(says(&cluster, "Hibernated", "True") && !is_settled(&cluster), "{cluster}");
-        assert_eq!(operator.server.way().kubernetes.api.all("pods"), Vec::<Value>::new());
+        assert!(has_condition(&cluster, "Hibernated", "True") && !is_settled(&cluster), "{cluster}");
+        assert_eq!(operator.server.state().kubernetes.api.all("pods"), Vec::<Value>::new());
 
-        operator.wish(TWO);
+        operator.apply_spec(TWO);
         operator.settle().await.unwrap();
         assert!(endpoints(&operator).iter().all(|pod| pod.starts_with(NAME)) && gateways(&operator).len() == 2);
     });

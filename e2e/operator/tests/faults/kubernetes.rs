@@ -14,16 +14,16 @@ pub(crate) struct Kubernetes {
 
 impl Kubernetes {
     /// Advances time by one tick, in which each controller runs once.
-    pub(crate) fn pass_time(&mut self) {
-        controllers::end_pods(&mut self.api);
+    pub(crate) fn tick(&mut self) {
+        controllers::terminate_pods(&mut self.api);
         // Pods that are created in this tick start in the next one.
         controllers::start_pods(&mut self.api, || {
             self.addresses += 1;
             format!("10.0.{}.{}", self.addresses / 250, self.addresses % 250)
         });
-        controllers::look(&mut self.api);
-        self.cells.broken.extend(self.mounts.refresh(&self.api));
-        self.cells.pass_time(&self.api);
+        controllers::reconcile(&mut self.api);
+        self.cells.violations.extend(self.mounts.refresh(&self.api));
+        self.cells.tick(&self.api);
         self.cells.answer_probes(&mut self.api);
     }
 }

@@ -6,7 +6,7 @@ use e2e_operator::text;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::life::{NOW, Operator, in_its_time};
+use crate::lifecycle::{NOW, Operator, with_paused_time};
 
 /// Shorter than the cache's lifetime, so the end of the period must be noticed from cached objects.
 const PERIOD_S: i64 = 100;
@@ -24,7 +24,7 @@ const NEWEST: u32 = Level::NEWEST.get();
 async fn upgraded(cells: u32, finalize: &str) -> Operator {
     let mut operator = Operator::settled(&spec(cells, PREVIOUS_IMAGE, finalize)).await;
     assert_eq!(reported(&operator), json!([OLDEST, OLDEST, null]));
-    operator.wish(&spec(cells, "next", finalize));
+    operator.apply_spec(&spec(cells, "next", finalize));
     settle_at(&mut operator, 0).await;
     assert_eq!(reported(&operator), json!([OLDEST, NEWEST, "1970-01-01T00:00:00Z"]));
     operator
@@ -34,30 +34,30 @@ async fn settle_at(operator: &mut Operator, second: i64) {
     NOW.set(Timestamp::from_second(second).unwrap());
     operator.settle().await.unwrap();
     operator.check().await.unwrap();
-    assert_eq!(operator.server.way().kubernetes.cells.broken, Vec::<String>::new());
+    assert_eq!(operator.server.state().kubernetes.cells.violations, Vec::<String>::new());
 }
 
 /// `level`, `upgrade.supportedLevel` and `upgrade.supportedSince` of the status.
 fn reported(operator: &Operator) -> Value {
-    let way = operator.server.way();
-    let status = &way.kubernetes.api.get("chatclusters", "demo").unwrap()["status"];
+    let state = operator.server.state();
+    let status = &state.kubernetes.api.get("chatclusters", "demo").unwrap()["status"];
     json!([status["level"], status["upgrade"]["supportedLevel"], status["upgrade"]["supportedSince"]])
 }
 
 fn cell_levels(operator: &Operator) -> Vec<u32> {
-    operator.server.way().kubernetes.cells.cells.values().map(|cell| cell.level.get()).collect()
+    operator.server.state().kubernetes.cells.cells.values().map(|cell| cell.level.get()).collect()
 }
 
 /// The first part of the note of each `LevelRaised` event.
 fn raised(operator: &Operator) -> Vec<String> {
-    let events = operator.server.way().kubernetes.api.all("events");
+    let events = operator.server.state().kubernetes.api.all("events");
     let raised = events.iter().filter(|event| event["reason"] == "LevelRaised");
     raised.map(|event| text(&event["note"]).split(';').next().unwrap().to_owned()).collect()
 }
 
 #[test]
 fn a_new_cluster_starts_at_the_newest_level() {
-    in_its_time(async {
+    with_paused_time(async {
         let operator = Operator::settled(&spec(2, "next", "manual")).await;
         assert_eq!(cell_levels(&operator), [NEWEST; 2]);
         assert_eq!(reported(&operator), json!([NEWEST, NEWEST, null]));
@@ -66,12 +66,12 @@ fn a_new_cluster_starts_at_the_newest_level() {
 
 #[test]
 fn manual_finalization_never_raises_the_level() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = upgraded(1, "manual").await;
         settle_at(&mut operator, 1_000 * PERIOD_S).await;
         assert_eq!(cell_levels(&operator), [OLDEST]);
 
-        operator.wish(&spec(1, "next", "automatic"));
+        operator.apply_spec(&spec(1, "next", "automatic"));
         settle_at(&mut operator, 1_000 * PERIOD_S).await;
         assert_eq!(cell_levels(&operator), [NEWEST], "the period has long ended");
     });
@@ -79,7 +79,7 @@ fn manual_finalization_never_raises_the_level() {
 
 #[test]
 fn automatic_finalization_waits_for_the_period_across_a_restart_of_the_operator() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = upgraded(2, "automatic").await;
         operator.restart();
         settle_at(&mut operator, PERIOD_S - 1).await;
@@ -94,13 +94,13 @@ fn automatic_finalization_waits_for_the_period_across_a_restart_of_the_operator(
 
 #[test]
 fn a_rollback_cancels_the_period_and_the_next_upgrade_waits_again() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = upgraded(1, "automatic").await;
-        operator.wish(&spec(1, PREVIOUS_IMAGE, "automatic"));
+        operator.apply_spec(&spec(1, PREVIOUS_IMAGE, "automatic"));
         settle_at(&mut operator, PERIOD_S / 2).await;
         assert_eq!(reported(&operator), json!([OLDEST, OLDEST, null]));
 
-        operator.wish(&spec(1, "next", "automatic"));
+        operator.apply_spec(&spec(1, "next", "automatic"));
         settle_at(&mut operator, 2 * PERIOD_S).await;
         settle_at(&mut operator, 3 * PERIOD_S - 1).await;
         assert_eq!(cell_levels(&operator), [OLDEST]);
@@ -111,9 +111,9 @@ fn a_rollback_cancels_the_period_and_the_next_upgrade_waits_again() {
 
 #[test]
 fn a_rollback_that_the_operator_first_sees_after_the_period_is_not_finalized() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = upgraded(1, "automatic").await;
-        operator.wish(&spec(1, PREVIOUS_IMAGE, "automatic"));
+        operator.apply_spec(&spec(1, PREVIOUS_IMAGE, "automatic"));
         settle_at(&mut operator, PERIOD_S).await;
         assert_eq!(cell_levels(&operator), [OLDEST]);
     });
@@ -121,14 +121,14 @@ fn a_rollback_that_the_operator_first_sees_after_the_period_is_not_finalized() {
 
 #[test]
 fn an_added_cell_starts_at_the_level_of_the_cluster() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = upgraded(1, "automatic").await;
-        operator.wish(&spec(2, "next", "automatic"));
+        operator.apply_spec(&spec(2, "next", "automatic"));
         settle_at(&mut operator, 1).await;
         assert_eq!(cell_levels(&operator), [OLDEST; 2]);
 
         settle_at(&mut operator, PERIOD_S).await;
-        operator.wish(&spec(3, "next", "automatic"));
+        operator.apply_spec(&spec(3, "next", "automatic"));
         settle_at(&mut operator, PERIOD_S).await;
         assert_eq!(cell_levels(&operator), [NEWEST; 3]);
         assert_eq!(raised(&operator).len(), 2, "c2 did not need to be raised");

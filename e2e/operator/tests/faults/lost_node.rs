@@ -1,29 +1,33 @@
 //! Permanently lost nodes, and replicas that share a node or must not.
 
-use e2e_operator::api::says;
+use e2e_operator::api::has_condition;
 use e2e_operator::text;
 
 use crate::fault::{Fault, Mode, Server};
-use crate::life::{Operator, in_its_time};
+use crate::lifecycle::{Operator, with_paused_time};
 use crate::pairs::{Operation, destroy};
 
 /// Enough reconciliations to replace a lost replica and try to schedule its successor.
-const LOOKS: usize = 20;
+const ROUNDS: usize = 20;
 
 #[test]
-fn a_replica_that_no_node_takes_is_told_of() {
-    in_its_time(async {
+fn an_unschedulable_replica_is_reported() {
+    with_paused_time(async {
         let mut operator = Operator::start(&Server::default());
-        operator.server.way().kubernetes.api.nodes = Some(3);
-        operator.wish(r#"{"cells":1,"placement":{"spread":"Required"}}"#);
+        operator.server.state().kubernetes.api.nodes = Some(3);
+        operator.apply_spec(r#"{"cells":1,"placement":{"spread":"Required"}}"#);
         operator.settle().await.unwrap();
-        operator.server.way().kubernetes.api.nodes = Some(2);
+        operator.server.state().kubernetes.api.nodes = Some(2);
         destroy(&operator, Operation::NodeLoss);
-        operator.look_often(LOOKS).await;
+        operator.reconcile_times(ROUNDS).await;
         {
-            let api = &mut operator.server.way().kubernetes.api;
+            let api = &mut operator.server.state().kubernetes.api;
             let cluster = api.get("chatclusters", "demo").unwrap();
-            assert!(says(cluster, "Available", "True") && says(cluster, "Degraded", "True"), "{}", cluster["status"]);
+            assert!(
+                has_condition(cluster, "Available", "True") && has_condition(cluster, "Degraded", "True"),
+                "{}",
+                cluster["status"]
+            );
             let conditions = cluster["status"]["conditions"].as_array().unwrap();
             let degraded = conditions.iter().find(|condition| condition["type"] == "Degraded").unwrap();
             assert_eq!(degraded["reason"], "NoNodeTakes");
@@ -39,17 +43,17 @@ fn a_replica_that_no_node_takes_is_told_of() {
 }
 
 #[test]
-fn a_cell_that_would_stop_with_one_node_is_told_of_and_ready() {
-    in_its_time(async {
+fn a_cell_that_depends_on_one_node_is_reported_and_stays_ready() {
+    with_paused_time(async {
         let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         for (last, is_fragile) in [(Some("n1"), "True"), (None, "True"), (Some("n3"), "False"), (None, "False")] {
             for (ordinal, node) in [Some("n1"), Some("n2"), last].into_iter().enumerate() {
-                let api = &mut operator.server.way().kubernetes.api;
+                let api = &mut operator.server.state().kubernetes.api;
                 api.change("pods", &format!("demo-c0-{ordinal}"), |pod| pod["spec"]["nodeName"] = node.into());
             }
             operator.settle().await.unwrap();
-            let api = &operator.server.way().kubernetes.api;
-            assert!(says(api.get("chatclusters", "demo").unwrap(), "Fragile", is_fragile), "{last:?}");
+            let api = &operator.server.state().kubernetes.api;
+            assert!(has_condition(api.get("chatclusters", "demo").unwrap(), "Fragile", is_fragile), "{last:?}");
         }
     });
 }
@@ -58,20 +62,20 @@ fn a_cell_that_would_stop_with_one_node_is_told_of_and_ready() {
 #[test]
 fn a_lost_replica_gets_a_new_volume_whichever_write_fails() {
     let replace = |fault: Option<usize>| {
-        in_its_time(async {
+        with_paused_time(async {
             let mut operator = Operator::settled(r#"{"cells":1}"#).await;
             let server = operator.server.clone();
             let volume = || {
-                let way = server.way();
-                let claim = way.kubernetes.api.get("persistentvolumeclaims", "data-demo-c0-1");
+                let state = server.state();
+                let claim = state.kubernetes.api.get("persistentvolumeclaims", "data-demo-c0-1");
                 claim.map(|claim| claim["metadata"]["uid"].clone())
             };
-            let (lost, before) = (volume(), server.way().calls);
+            let (lost, before) = (volume(), server.state().calls);
             destroy(&operator, Operation::NodeLoss);
-            server.way().fault = fault.map(|at| Fault { at, mode: Mode::ServerError });
-            operator.look_often(LOOKS).await;
+            server.state().fault = fault.map(|at| Fault { at, mode: Mode::ServerError });
+            operator.reconcile_times(ROUNDS).await;
             assert_ne!(volume(), lost, "call {fault:?} failed");
-            server.way().writes.iter().copied().filter(|call| *call > before).collect::<Vec<_>>()
+            server.state().writes.iter().copied().filter(|call| *call > before).collect::<Vec<_>>()
         })
     };
     let writes = replace(None);

@@ -10,7 +10,7 @@ use e2e_operator::cells::PREVIOUS_IMAGE;
 use e2e_operator::{Api, text};
 use serde_json::Value;
 
-use crate::life::NOW;
+use crate::lifecycle::NOW;
 
 #[derive(Clone, Default)]
 pub(crate) struct Mounts {

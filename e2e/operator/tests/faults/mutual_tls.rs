@@ -7,13 +7,13 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use crate::fault::{Fault, Mode};
-use crate::life::{NOW, Operator, in_its_time};
+use crate::lifecycle::{NOW, Operator, with_paused_time};
 
 const DEFAULT: &str = r#"{"cells":1}"#;
 const DAY: SignedDuration = SignedDuration::from_hours(24);
 
 fn object(operator: &Operator, kind: &str, name: &str) -> Value {
-    operator.server.way().kubernetes.api.get(kind, name).cloned().unwrap_or_default()
+    operator.server.state().kubernetes.api.get(kind, name).cloned().unwrap_or_default()
 }
 
 fn status(operator: &Operator) -> Value {
@@ -35,11 +35,11 @@ fn file(operator: &Operator, name: &str) -> Value {
 }
 
 fn pod_uids(operator: &Operator) -> Vec<Value> {
-    operator.server.way().kubernetes.api.all("pods").iter().map(|pod| pod["metadata"]["uid"].clone()).collect()
+    operator.server.state().kubernetes.api.all("pods").iter().map(|pod| pod["metadata"]["uid"].clone()).collect()
 }
 
 fn request(operator: &Operator, what: &str, value: &str) {
-    operator.server.way().kubernetes.api.change("chatclusters", "demo", |cluster| {
+    operator.server.state().kubernetes.api.change("chatclusters", "demo", |cluster| {
         cluster["metadata"]["annotations"][format!("chatcells.dev/rotate-{what}")] = json!(value);
     });
 }
@@ -48,17 +48,17 @@ fn request(operator: &Operator, what: &str, value: &str) {
 async fn settle(operator: &mut Operator) {
     NOW.set(NOW.get() + SignedDuration::from_secs(5));
     operator.settle().await.unwrap();
-    assert_eq!(operator.server.way().kubernetes.cells.broken, Vec::<String>::new());
+    assert_eq!(operator.server.state().kubernetes.cells.violations, Vec::<String>::new());
 }
 
 async fn change(operator: &mut Operator, spec: Value) {
-    operator.wish(&spec.to_string());
+    operator.apply_spec(&spec.to_string());
     settle(operator).await;
 }
 
 #[test]
 fn a_new_cluster_requires_tls_and_a_field_switches_it_without_a_restart() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(DEFAULT).await;
         let pods = pod_uids(&operator);
         assert_eq!(reported(&operator), ["Required", "TlsRequired"]);
@@ -78,9 +78,9 @@ fn a_new_cluster_requires_tls_and_a_field_switches_it_without_a_restart() {
 
 #[test]
 fn a_cluster_from_an_earlier_operator_stays_as_it_is() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(r#"{"cells":1,"mutualTls":{"enabled":false}}"#).await;
-        operator.server.way().kubernetes.api.change("secrets", "demo-keys", |keys| {
+        operator.server.state().kubernetes.api.change("secrets", "demo-keys", |keys| {
             keys["data"].as_object_mut().unwrap().remove("peer-tls-state").unwrap();
         });
         let keys = object(&operator, "secrets", "demo-keys");
@@ -92,13 +92,13 @@ fn a_cluster_from_an_earlier_operator_stays_as_it_is() {
 
 #[test]
 fn an_image_change_never_lowers_the_mode() {
-    in_its_time(async {
+    with_paused_time(async {
         let spec = |image| json!({ "cells": 2, "image": image, "upgrade": { "finalize": "manual" } });
         let mut operator = Operator::settled(&spec(PREVIOUS_IMAGE).to_string()).await;
         change(&mut operator, spec("next")).await;
-        operator.wish(&spec(PREVIOUS_IMAGE).to_string());
+        operator.apply_spec(&spec(PREVIOUS_IMAGE).to_string());
         for _ in 0..100 {
-            operator.look().await;
+            operator.reconcile().await;
             assert_eq!(status(&operator)["mode"], "Required", "a replica without TLS is not reached");
         }
         let mut without_tls = spec(PREVIOUS_IMAGE);
@@ -110,7 +110,7 @@ fn an_image_change_never_lowers_the_mode() {
 
 #[test]
 fn for_three_years_the_certificate_always_has_a_month_left() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(DEFAULT).await;
         let first_ca = status(&operator)["caExpires"].take();
         for _ in 0..44 {
@@ -127,7 +127,7 @@ fn for_three_years_the_certificate_always_has_a_month_left() {
 #[test]
 fn an_operator_that_returns_after_the_certificate_or_the_ca_expired_repairs_the_cluster() {
     for days in [100, 1_000] {
-        in_its_time(async {
+        with_paused_time(async {
             let mut operator = Operator::settled(DEFAULT).await;
             let pods = pod_uids(&operator);
             NOW.set(NOW.get() + days * DAY);
@@ -141,17 +141,17 @@ fn an_operator_that_returns_after_the_certificate_or_the_ca_expired_repairs_the_
 
 #[test]
 fn a_requested_rotation_waits_for_a_late_replica_and_names_it() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(DEFAULT).await;
         let certificate = file(&operator, "peer-tls.crt");
-        operator.server.way().kubernetes.mounts.frozen.insert("demo-c0-1".into());
+        operator.server.state().kubernetes.mounts.frozen.insert("demo-c0-1".into());
         request(&operator, "ca", "one");
         settle(&mut operator).await;
         assert_eq!(reported(&operator), ["Required", "CertificatesRotating"]);
         assert!(text(&condition(&operator)["message"]).contains("demo-c0-1"));
         assert_eq!([&file(&operator, "peer-tls.crt"), &status(&operator)["rotatedCa"]], [&certificate, &Value::Null]);
 
-        operator.server.way().kubernetes.mounts.frozen.clear();
+        operator.server.state().kubernetes.mounts.frozen.clear();
         request(&operator, "certificate", "two");
         settle(&mut operator).await;
         assert_ne!(file(&operator, "peer-tls.crt"), certificate);
@@ -162,15 +162,15 @@ fn a_requested_rotation_waits_for_a_late_replica_and_names_it() {
 #[test]
 fn a_rotation_survives_a_crash_after_any_write() {
     let rotate = |crash_after: Option<usize>| {
-        in_its_time(async {
+        with_paused_time(async {
             let mut operator = Operator::settled(DEFAULT).await;
-            let (ca, before) = (object(&operator, "secrets", "demo-operator-ca"), operator.server.way().writes.len());
-            operator.server.way().fault = crash_after.map(|at| Fault { at, mode: Mode::CrashAfter });
+            let (ca, before) = (object(&operator, "secrets", "demo-operator-ca"), operator.server.state().writes.len());
+            operator.server.state().fault = crash_after.map(|at| Fault { at, mode: Mode::CrashAfter });
             request(&operator, "ca", "one");
             settle(&mut operator).await;
             assert_eq!(status(&operator)["rotatedCa"], "one");
             assert_ne!(object(&operator, "secrets", "demo-operator-ca")["data"], ca["data"]);
-            operator.server.way().writes[before..].to_vec()
+            operator.server.state().writes[before..].to_vec()
         })
     };
     rotate(None).into_iter().for_each(|write| drop(rotate(Some(write))));
@@ -178,20 +178,20 @@ fn a_rotation_survives_a_crash_after_any_write() {
 
 #[test]
 fn a_deleted_ca_is_replaced_but_a_foreign_secret_of_its_name_is_kept() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(DEFAULT).await;
         let (certificate, foreign) = (file(&operator, "peer-tls.crt"), json!({ "data": { "other": "MA==" } }));
-        operator.server.way().kubernetes.api.remove("secrets", "demo-operator-ca");
-        operator.server.way().kubernetes.api.put("secrets", "demo-operator-ca", foreign.clone());
+        operator.server.state().kubernetes.api.remove("secrets", "demo-operator-ca");
+        operator.server.state().kubernetes.api.put("secrets", "demo-operator-ca", foreign.clone());
         operator.restart();
-        operator.look_often(5).await;
+        operator.reconcile_times(5).await;
         assert!(object(&operator, "chatclusters", "demo")["status"].to_string().contains("does not belong"));
         assert_eq!(object(&operator, "secrets", "demo-operator-ca")["data"], foreign["data"]);
 
-        operator.server.way().kubernetes.api.remove("secrets", "demo-operator-ca");
+        operator.server.state().kubernetes.api.remove("secrets", "demo-operator-ca");
         settle(&mut operator).await;
         assert_ne!(file(&operator, "peer-tls.crt"), certificate);
-        assert_eq!(operator.server.way().kubernetes.mounts.mode("demo-c0-0"), TlsMode::Require);
+        assert_eq!(operator.server.state().kubernetes.mounts.mode("demo-c0-0"), TlsMode::Require);
     });
 }
 
@@ -204,17 +204,17 @@ async fn issued_elsewhere() -> Value {
 
 #[test]
 fn a_secret_is_copied_also_with_a_new_ca_and_an_unusable_one_is_reported() {
-    in_its_time(async {
+    with_paused_time(async {
         let (first, second) = (issued_elsewhere().await, issued_elsewhere().await);
         NOW.set(NOW.get() + DAY);
         let mut operator = Operator::settled(r#"{"cells":1,"mutualTls":{"secret":"issued"}}"#).await;
         assert_eq!(reported(&operator), ["Required", "TlsSecretUnusable"]);
-        operator.server.way().kubernetes.api.put("secrets", "issued", json!({}));
+        operator.server.state().kubernetes.api.put("secrets", "issued", json!({}));
 
         let mut mismatched = second.clone();
         mismatched["tls.key"] = first["tls.key"].clone();
         for (data, used, cause) in [(&first, &first, ""), (&mismatched, &first, "tls.key"), (&second, &second, "")] {
-            operator.server.way().kubernetes.api.change("secrets", "issued", |secret| secret["data"] = data.clone());
+            operator.server.state().kubernetes.api.change("secrets", "issued", |secret| secret["data"] = data.clone());
             settle(&mut operator).await;
             assert_eq!(file(&operator, "peer-tls.crt"), used["tls.crt"]);
             assert_eq!(condition(&operator)["status"], if cause.is_empty() { "True" } else { "False" });

@@ -4,7 +4,7 @@ use e2e_operator::text;
 use serde_json::json;
 
 use crate::fault::Server;
-use crate::life::{Operator, in_its_time};
+use crate::lifecycle::{Operator, with_paused_time};
 
 /// An operation on a cluster of two cells, or a failure in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,35 +42,35 @@ const MOMENTS: [usize; 4] = [0, 2, 5, 11];
 const VICTIM: &str = "demo-c0-1";
 
 /// Runs each pair at one moment or at all of them. Returns the number of runs, and the failures.
-pub(crate) fn live_all(every_moment: bool) -> (usize, Vec<String>) {
+pub(crate) fn run_all(every_moment: bool) -> (usize, Vec<String>) {
     let pairs = ALL.into_iter().flat_map(|one| ALL.map(|other| (one, other))).enumerate();
-    let moments = |place: usize| if every_moment { &MOMENTS[..] } else { &MOMENTS[place % MOMENTS.len()..][..1] };
+    let moments = |index: usize| if every_moment { &MOMENTS[..] } else { &MOMENTS[index % MOMENTS.len()..][..1] };
     let pairs: Vec<_> =
-        pairs.flat_map(|(place, pair)| moments(place).iter().map(move |&looks| (pair, looks))).collect();
-    let broken = pairs.iter().filter_map(|&((one, other), looks)| {
-        let lived = in_its_time(live(one, other, looks));
-        lived.err().map(|what| format!("{one:?}, after {looks} looks {other:?}: {what}"))
+        pairs.flat_map(|(index, pair)| moments(index).iter().map(move |&rounds| (pair, rounds))).collect();
+    let failures = pairs.iter().filter_map(|&((one, other), rounds)| {
+        let result = with_paused_time(run(one, other, rounds));
+        result.err().map(|what| format!("{one:?}, after {rounds} looks {other:?}: {what}"))
     });
-    let broken = broken.collect();
-    (pairs.len(), broken)
+    let failures = failures.collect();
+    (pairs.len(), failures)
 }
 
-async fn live(one: Operation, other: Operation, looks: usize) -> Result<(), String> {
+async fn run(one: Operation, other: Operation, rounds: usize) -> Result<(), String> {
     let mut operator = Operator::start(&Server::default());
-    operator.wish(r#"{"cells":2,"image":"first"}"#);
+    operator.apply_spec(r#"{"cells":2,"image":"first"}"#);
     operator.settle().await?;
     Box::pin(begin(&mut operator, one)).await;
-    operator.look_often(looks).await;
+    operator.reconcile_times(rounds).await;
     Box::pin(begin(&mut operator, other)).await;
     operator.settle().await?;
     operator.check().await?;
-    let way = operator.server.way();
-    let asked = way.kubernetes.api.get("rangemoves", "wanted");
+    let state = operator.server.state();
+    let request = state.kubernetes.api.get("rangemoves", "wanted");
     let is_open = |status: &&serde_json::Value| matches!(status["phase"].as_str(), Some("Moving" | "Blocked"));
-    if let Some(status) = asked.map(|asked| &asked["status"]).filter(is_open) {
+    if let Some(status) = request.map(|request| &request["status"]).filter(is_open) {
         return Err(format!("the move does not end: {status}"));
     }
-    way.kubernetes.cells.broken.first().map_or(Ok(()), |what| Err(what.clone()))
+    state.kubernetes.cells.violations.first().map_or(Ok(()), |what| Err(what.clone()))
 }
 
 async fn begin(operator: &mut Operator, operation: Operation) {
@@ -80,17 +80,17 @@ async fn begin(operator: &mut Operator, operation: Operation) {
         Operation::Reverse => {
             change(operator, "cells", json!(4));
             for _ in 0..4 {
-                Box::pin(operator.look()).await;
+                Box::pin(operator.reconcile()).await;
             }
             change(operator, "cells", json!(2));
         }
         Operation::Upgrade => change(operator, "image", json!("next")),
         Operation::Drain => {
-            until_whole(operator).await;
-            end(operator, "pods", VICTIM, "2026-01-01T00:00:00Z");
+            until_healthy(operator).await;
+            mark_deleted(operator, "pods", VICTIM, "2026-01-01T00:00:00Z");
         }
         Operation::NodeLoss | Operation::VolumeLoss => {
-            until_whole(operator).await;
+            until_healthy(operator).await;
             destroy(operator, operation);
         }
         Operation::OperatorRestart => operator.restart(),
@@ -99,25 +99,25 @@ async fn begin(operator: &mut Operator, operation: Operation) {
 }
 
 fn change(operator: &Operator, field: &str, value: serde_json::Value) {
-    let api = &mut operator.server.way().kubernetes.api;
+    let api = &mut operator.server.state().kubernetes.api;
     api.change("chatclusters", "demo", |cluster| cluster["spec"][field] = value);
 }
 
 /// Waits until every replica of the victim's cell is running. A disruption budget requires that, and a cell cannot
 /// survive two losses at once.
-async fn until_whole(operator: &mut Operator) {
+async fn until_healthy(operator: &mut Operator) {
     loop {
-        let is_whole = {
-            let api = &operator.server.way().kubernetes.api;
-            let is_there = |pod: &serde_json::Value| {
+        let is_healthy = {
+            let api = &operator.server.state().kubernetes.api;
+            let is_running = |pod: &serde_json::Value| {
                 pod["metadata"]["deletionTimestamp"].is_null() && !pod["status"]["podIP"].is_null()
             };
-            (0..3).all(|ordinal| api.get("pods", &format!("demo-c0-{ordinal}")).is_some_and(is_there))
+            (0..3).all(|ordinal| api.get("pods", &format!("demo-c0-{ordinal}")).is_some_and(is_running))
         };
-        if is_whole {
+        if is_healthy {
             return;
         }
-        Box::pin(operator.look()).await;
+        Box::pin(operator.reconcile()).await;
     }
 }
 
@@ -125,21 +125,21 @@ async fn until_whole(operator: &mut Operator) {
 pub(crate) fn destroy(operator: &Operator, operation: Operation) {
     let claim = format!("data-{VICTIM}");
     {
-        let kubernetes = &mut operator.server.way().kubernetes;
+        let kubernetes = &mut operator.server.state().kubernetes;
         let Some(volume) = kubernetes.api.get("persistentvolumeclaims", &claim) else { return };
         kubernetes.cells.destroyed.insert(text(&volume["metadata"]["uid"]).to_owned());
     }
     if operation == Operation::VolumeLoss {
-        end(operator, "persistentvolumeclaims", &claim, "2026-01-01T00:00:00Z");
-        return end(operator, "pods", VICTIM, "2026-01-01T00:00:00Z");
+        mark_deleted(operator, "persistentvolumeclaims", &claim, "2026-01-01T00:00:00Z");
+        return mark_deleted(operator, "pods", VICTIM, "2026-01-01T00:00:00Z");
     }
     // The pod was deleted long ago, and its node never confirms the termination.
-    end(operator, "pods", VICTIM, "1969-01-01T00:00:00Z");
-    let api = &mut operator.server.way().kubernetes.api;
+    mark_deleted(operator, "pods", VICTIM, "1969-01-01T00:00:00Z");
+    let api = &mut operator.server.state().kubernetes.api;
     api.change("pods", VICTIM, |pod| pod["status"] = json!({ "unheard": true }));
 }
 
-fn end(operator: &Operator, kind: &str, name: &str, since: &str) {
-    let api = &mut operator.server.way().kubernetes.api;
+fn mark_deleted(operator: &Operator, kind: &str, name: &str, since: &str) {
+    let api = &mut operator.server.state().kubernetes.api;
     api.change(kind, name, |object| object["metadata"]["deletionTimestamp"] = json!(since));
 }

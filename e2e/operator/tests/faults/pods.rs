@@ -4,19 +4,19 @@ use e2e_operator::controllers::names;
 use serde_json::json;
 
 use crate::fault::Server;
-use crate::life::{Operator, in_its_time};
+use crate::lifecycle::{Operator, with_paused_time};
 
 #[test]
-fn a_pod_has_time_to_send_all_its_clients_away() {
-    in_its_time(async {
+fn a_pod_has_time_to_drain_all_its_clients() {
+    with_paused_time(async {
         let mut operator = Operator::start(&Server::default());
         for (spec, rate, grace) in [
             ("{}", "--rate=2000", 45),
             (r#"{"limits":{"connectionsMax":10001},"gateway":{"drainRate":100}}"#, "--rate=100", 121),
         ] {
-            operator.wish(spec);
+            operator.apply_spec(spec);
             operator.settle().await.unwrap();
-            let pod = operator.server.way().kubernetes.api.get("pods", "demo-c0-0").unwrap()["spec"].clone();
+            let pod = operator.server.state().kubernetes.api.get("pods", "demo-c0-0").unwrap()["spec"].clone();
             let hook = pod["containers"][0]["lifecycle"]["preStop"]["exec"]["command"].as_array().unwrap();
             assert_eq!((hook.last(), &pod["terminationGracePeriodSeconds"]), (Some(&json!(rate)), &json!(grace)));
         }
@@ -24,14 +24,14 @@ fn a_pod_has_time_to_send_all_its_clients_away() {
 }
 
 #[test]
-fn retained_volumes_of_a_cell_that_has_ended_stay_and_are_never_used_again() {
-    in_its_time(async {
+fn retained_volumes_of_a_decommissioned_cell_are_kept_and_never_reused() {
+    with_paused_time(async {
         let mut operator = Operator::start(&Server::default());
         for (cells, policy) in [(2, "Retain"), (1, "Retain"), (2, "Delete"), (1, "Delete")] {
-            operator.wish(&json!({ "cells": cells, "storage": { "whenScaled": policy } }).to_string());
+            operator.apply_spec(&json!({ "cells": cells, "storage": { "whenScaled": policy } }).to_string());
             operator.settle().await.unwrap();
         }
-        let api = &operator.server.way().kubernetes.api;
+        let api = &operator.server.state().kubernetes.api;
         let retained = names(api, "persistentvolumeclaims", |claim| {
             claim["metadata"]["labels"]["chatcells.dev/retained"] == "true"
         });
@@ -43,26 +43,26 @@ fn retained_volumes_of_a_cell_that_has_ended_stay_and_are_never_used_again() {
 /// When scaling from three replicas to five, restarts bypass the disruption budget. Only the replica that is already
 /// unavailable may be restarted.
 #[test]
-fn none_is_restarted_while_another_one_has_not_caught_up() {
-    in_its_time(async {
+fn no_replica_is_restarted_while_another_has_not_caught_up() {
+    with_paused_time(async {
         let mut operator = Operator::start(&Server::default());
         let server = operator.server.clone();
         let uids = || {
             ["demo-c0-0", "demo-c0-1"]
-                .map(|pod| Some(server.way().kubernetes.api.get("pods", pod)?["metadata"]["uid"].clone()))
+                .map(|pod| Some(server.state().kubernetes.api.get("pods", pod)?["metadata"]["uid"].clone()))
         };
-        operator.wish(r#"{"cells":1}"#);
+        operator.apply_spec(r#"{"cells":1}"#);
         operator.settle().await.unwrap();
         let before = uids();
-        server.way().kubernetes.cells.unreached.insert("c0-2".parse().unwrap());
-        operator.wish(r#"{"cells":1,"replicas":5}"#);
-        operator.look_often(20).await;
+        server.state().kubernetes.cells.unreached.insert("c0-2".parse().unwrap());
+        operator.apply_spec(r#"{"cells":1,"replicas":5}"#);
+        operator.reconcile_times(20).await;
         assert_eq!(uids(), before);
-        server.way().kubernetes.cells.behind.insert("c0-2".parse().unwrap());
-        server.way().kubernetes.cells.unreached.clear();
-        operator.look_often(20).await;
+        server.state().kubernetes.cells.behind.insert("c0-2".parse().unwrap());
+        server.state().kubernetes.cells.unreached.clear();
+        operator.reconcile_times(20).await;
         assert_eq!(uids(), before, "it does not know itself how far behind it is");
-        server.way().kubernetes.cells.behind.clear();
+        server.state().kubernetes.cells.behind.clear();
         operator.settle().await.unwrap();
         assert_ne!(uids(), before);
     });
@@ -70,37 +70,41 @@ fn none_is_restarted_while_another_one_has_not_caught_up() {
 
 /// The new cell is removed from the spec for one reconciliation, so its PVCs are deleted while its pods still respond.
 #[test]
-fn no_cell_is_founded_on_volumes_that_are_about_to_go() {
-    for looks in 1..10 {
-        in_its_time(async {
+fn no_cell_is_bootstrapped_on_volumes_that_are_being_deleted() {
+    for rounds in 1..10 {
+        with_paused_time(async {
             let mut operator = Operator::settled(r#"{"cells":1}"#).await;
-            for (cells, looks) in [(2, looks), (1, 1), (2, 0)] {
-                operator.wish(&json!({ "cells": cells }).to_string());
-                operator.look_often(looks).await;
+            for (cells, rounds) in [(2, rounds), (1, 1), (2, 0)] {
+                operator.apply_spec(&json!({ "cells": cells }).to_string());
+                operator.reconcile_times(rounds).await;
             }
             operator.settle().await.unwrap();
-            assert_eq!(operator.server.way().kubernetes.cells.broken, Vec::<String>::new(), "after {looks} looks");
+            assert_eq!(
+                operator.server.state().kubernetes.cells.violations,
+                Vec::<String>::new(),
+                "after {rounds} looks"
+            );
         });
     }
 }
 
 /// Kubernetes removes a PVC some time after its pod. Nothing can read it meanwhile, so no pod is started to inspect it.
 #[test]
-fn a_cell_that_was_taken_back_is_not_started_again_for_its_deleted_claims() {
-    for looks in 1..5 {
-        in_its_time(async {
+fn a_reverted_cell_is_not_restarted_for_its_deleted_pvcs() {
+    for rounds in 1..5 {
+        with_paused_time(async {
             let mut operator = Operator::settled(r#"{"cells":1}"#).await;
-            operator.server.way().kubernetes.api.claims_linger = true;
-            operator.wish(r#"{"cells":2}"#);
-            operator.look_often(looks).await;
-            operator.wish(r#"{"cells":1}"#);
-            operator.look_often(40).await;
+            operator.server.state().kubernetes.api.claims_linger = true;
+            operator.apply_spec(r#"{"cells":2}"#);
+            operator.reconcile_times(rounds).await;
+            operator.apply_spec(r#"{"cells":1}"#);
+            operator.reconcile_times(40).await;
             for _ in 0..3 {
-                operator.look().await;
-                let set = operator.server.way().kubernetes.api.get("statefulsets", "demo-c1").cloned().unwrap();
-                assert_eq!(set["spec"]["replicas"], 0, "after {looks} looks");
+                operator.reconcile().await;
+                let set = operator.server.state().kubernetes.api.get("statefulsets", "demo-c1").cloned().unwrap();
+                assert_eq!(set["spec"]["replicas"], 0, "after {rounds} looks");
             }
-            operator.server.way().kubernetes.api.claims_linger = false;
+            operator.server.state().kubernetes.api.claims_linger = false;
             operator.settle().await.unwrap();
             operator.check().await.unwrap();
         });
@@ -108,13 +112,13 @@ fn a_cell_that_was_taken_back_is_not_started_again_for_its_deleted_claims() {
 }
 
 #[test]
-fn what_a_late_write_makes_of_a_forgotten_cell_is_removed() {
-    in_its_time(async {
+fn an_object_that_a_late_write_recreates_for_a_removed_cell_is_deleted() {
+    with_paused_time(async {
         let mut operator = Operator::settled(r#"{"cells":2}"#).await;
-        let late = operator.server.way().kubernetes.api.get("chatcells", "demo-c1").cloned().unwrap();
-        operator.wish(r#"{"cells":1}"#);
+        let late = operator.server.state().kubernetes.api.get("chatcells", "demo-c1").cloned().unwrap();
+        operator.apply_spec(r#"{"cells":1}"#);
         operator.settle().await.unwrap();
-        operator.server.way().kubernetes.api.put("chatcells", "demo-c1", late);
+        operator.server.state().kubernetes.api.put("chatcells", "demo-c1", late);
         operator.settle().await.unwrap();
         operator.check().await.unwrap();
     });
@@ -123,9 +127,9 @@ fn what_a_late_write_makes_of_a_forgotten_cell_is_removed() {
 /// On nodes without zones, nothing else keeps the replicas apart.
 #[test]
 fn replicas_avoid_the_nodes_of_their_own_cell_only() {
-    in_its_time(async {
+    with_paused_time(async {
         let operator = Operator::settled(r#"{"cells":2}"#).await;
-        let api = &operator.server.way().kubernetes.api;
+        let api = &operator.server.state().kubernetes.api;
         let rules = &api.get("pods", "demo-c1-0").unwrap()["spec"]["affinity"]["podAntiAffinity"];
         let term = &rules["preferredDuringSchedulingIgnoredDuringExecution"][0]["podAffinityTerm"];
         let labels = term["labelSelector"]["matchLabels"].as_object().unwrap();
@@ -137,16 +141,16 @@ fn replicas_avoid_the_nodes_of_their_own_cell_only() {
 
 /// A kubelet reports a probe some time after the process has begun to respond.
 #[test]
-fn replicas_that_answer_are_not_taken_for_hanging() {
-    in_its_time(async {
+fn responsive_replicas_are_not_treated_as_hung() {
+    with_paused_time(async {
         let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         let unprobed = json!([{ "name": "cell", "image": "first", "imageID": "", "ready": false, "restartCount": 0, "started": false }]);
         for pod in ["demo-c0-0", "demo-c0-1", "demo-c0-2"] {
-            let api = &mut operator.server.way().kubernetes.api;
+            let api = &mut operator.server.state().kubernetes.api;
             api.change("pods", pod, |pod| pod["status"]["containerStatuses"] = unprobed.clone());
         }
-        operator.wish(r#"{"cells":1,"image":"next"}"#);
+        operator.apply_spec(r#"{"cells":1,"image":"next"}"#);
         operator.settle().await.unwrap();
-        assert_eq!(operator.server.way().kubernetes.cells.broken, [""; 0]);
+        assert_eq!(operator.server.state().kubernetes.cells.violations, [""; 0]);
     });
 }

@@ -2,11 +2,11 @@
 
 use cell_types::restore::StoreUse;
 use cell_types::{Epoch, KeyRange};
-use e2e_operator::api::says;
+use e2e_operator::api::has_condition;
 use e2e_operator::text;
 use serde_json::{Value, json};
 
-use crate::life::{Operator, Step, in_its_time};
+use crate::lifecycle::{Operator, Step, with_paused_time};
 
 const IN_CELLS: &str = r#"{"cells":2,"backup":{"store":"cells"}}"#;
 const FROM_STORE: &str = r#"{"cells":2,"restore":{"store":"s3://bucket/old","secret":"store"}}"#;
@@ -16,11 +16,11 @@ pub(crate) const OF_A_CELL: [Step; 3] = [Step::Spec(IN_CELLS), Step::Restore, St
 pub(crate) const OF_A_CLUSTER: [Step; 1] = [Step::FromStore];
 
 /// Reconciliations within which a loss is reported, or a restore is done.
-const LOOKS_MAX: usize = 200;
+const ROUNDS_MAX: usize = 200;
 
 impl Operator {
     fn object(&self, kind: &str, name: &str) -> Value {
-        self.server.way().kubernetes.api.get(kind, name).cloned().unwrap_or_default()
+        self.server.state().kubernetes.api.get(kind, name).cloned().unwrap_or_default()
     }
 
     fn cluster_status(&self) -> Value {
@@ -35,13 +35,13 @@ impl Operator {
     }
 
     pub(crate) fn request(&self, field: &str, request: &Value) {
-        let api = &mut self.server.way().kubernetes.api;
+        let api = &mut self.server.state().kubernetes.api;
         api.change("chatcells", "demo-c1", |cell| cell["spec"][field] = request.clone());
     }
 
     /// The stores then have a note that alice was erased.
     fn note_erasure(&self) {
-        let cells = &mut self.server.way().kubernetes.cells;
+        let cells = &mut self.server.state().kubernetes.cells;
         (cells.noted_erasures, cells.erased) = (vec!["alice".parse().unwrap()], Vec::new());
     }
 
@@ -50,12 +50,12 @@ impl Operator {
         for pod in (0..volumes).map(|ordinal| format!("demo-c1-{ordinal}")) {
             let claim = format!("data-{pod}");
             let uid = text(&self.object("persistentvolumeclaims", &claim)["metadata"]["uid"]).to_owned();
-            let kubernetes = &mut self.server.way().kubernetes;
+            let kubernetes = &mut self.server.state().kubernetes;
             kubernetes.cells.destroyed.insert(uid);
             kubernetes.api.remove("pods", &pod);
             kubernetes.api.remove("persistentvolumeclaims", &claim);
         }
-        self.look_often(4).await;
+        self.reconcile_times(4).await;
     }
 
     pub(crate) async fn restore_from_backup(&mut self) -> Result<(), String> {
@@ -73,12 +73,12 @@ impl Operator {
 
     /// Sends the request, and again only if it was refused. Each request may restore the cell once.
     async fn order(&mut self, field: &str, request: &Value) -> Result<(), String> {
-        let eras = |operator: &Self| operator.server.way().kubernetes.cells.cells[&"c1".parse().unwrap()].eras.len();
+        let eras = |operator: &Self| operator.server.state().kubernetes.cells.cells[&"c1".parse().unwrap()].eras.len();
         let (earlier, eras_before) = (self.cluster_status()["restore"]["era"].take(), eras(self));
         self.request(field, request);
         let mut requests = 1;
-        for _ in 0..LOOKS_MAX {
-            Box::pin(self.look()).await;
+        for _ in 0..ROUNDS_MAX {
+            Box::pin(self.reconcile()).await;
             let (cell, restore) = (self.object("chatcells", "demo-c1"), self.cluster_status()["restore"].take());
             let (is_removed, is_started) = (cell["spec"][field].is_null(), restore["era"] != earlier);
             if is_removed && is_started && restore["phase"] == "Done" {
@@ -100,14 +100,14 @@ impl Operator {
         let (low, high) = KeyRange::ALL.split(cell_types::PlacementKey::new(1 << 63)).unwrap();
         let stored = [("c1", low), ("c4", high)];
         let stored = stored.map(|(cell, range)| (cell.parse().unwrap(), [(range, Epoch::new(2))].into()));
-        self.server.way().kubernetes.cells.other_store = stored.into();
+        self.server.state().kubernetes.cells.other_store = stored.into();
         self.note_erasure();
         self.create_secret();
     }
 
     pub(crate) async fn restore_from_store(&mut self) -> Result<(), String> {
         self.fill_store();
-        self.wish(FROM_STORE);
+        self.apply_spec(FROM_STORE);
         self.settle().await?;
         let restore = self.cluster_status()["restore"].take();
         if restore["phase"] != "Done" || restore["cells"] != json!(["c1", "c4"]) {
@@ -117,20 +117,20 @@ impl Operator {
     }
 
     fn check_erasure(&self) -> Result<(), String> {
-        let is_repeated = self.server.way().kubernetes.cells.erased.iter().any(|user| user.as_str() == "alice");
+        let is_repeated = self.server.state().kubernetes.cells.erased.iter().any(|user| user.as_str() == "alice");
         if is_repeated { Ok(()) } else { Err("the restore is done, and an erasure was not repeated".to_owned()) }
     }
 
     fn create_secret(&self) {
         // 64 zeros in Base64.
         let secret = json!({ "data": { "backup.key": "MDAw".repeat(21) + "MA==" } });
-        self.server.way().kubernetes.api.put("secrets", "store", secret);
+        self.server.state().kubernetes.api.put("secrets", "store", secret);
     }
 
     /// The UIDs of the pods with this prefix. A UID changes when its pod is replaced.
     fn pod_uids(&self, prefix: &str) -> Vec<Value> {
-        let way = self.server.way();
-        way.kubernetes.api.named("pods", prefix).map(|(_, pod)| pod["metadata"]["uid"].clone()).collect()
+        let state = self.server.state();
+        state.kubernetes.api.named("pods", prefix).map(|(_, pod)| pod["metadata"]["uid"].clone()).collect()
     }
 }
 
@@ -140,9 +140,9 @@ pub(crate) fn from_backup() -> Value {
 
 #[test]
 fn a_restore_leaves_the_healthy_cell_running_and_stays_in_the_status() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(IN_CELLS).await;
-        assert!(says(&operator.object("chatclusters", "demo"), "BackedUp", "True"));
+        assert!(has_condition(&operator.object("chatclusters", "demo"), "BackedUp", "True"));
         assert_eq!(operator.cluster_status()["members"][1]["backup"]["storedUntil"], "1970-01-01T00:00:01.000Z");
         let healthy = operator.pod_uids("demo-c0-");
 
@@ -157,18 +157,18 @@ fn a_restore_leaves_the_healthy_cell_running_and_stays_in_the_status() {
 
 #[test]
 fn a_refusal_and_a_dry_run_are_reported_and_never_carried_out() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(IN_CELLS).await;
         let state = operator.object("configmaps", "demo-cells");
         operator.request("restore", &from_backup());
-        operator.look_often(2).await;
+        operator.reconcile_times(2).await;
         assert!(text(&operator.object("chatcells", "demo-c1")["status"]["notRecovered"]).contains("c1"));
 
         operator.lose(3).await;
         let mut dry_run = from_backup();
         dry_run["dryRun"] = json!(true);
         operator.request("restore", &dry_run);
-        operator.look_often(20).await;
+        operator.reconcile_times(20).await;
         let cell = operator.object("chatcells", "demo-c1");
         assert!(text(&cell["status"]["request"]["report"]).contains("c1"), "{cell}");
         assert_eq!(operator.object("configmaps", "demo-cells"), state);
@@ -177,11 +177,11 @@ fn a_refusal_and_a_dry_run_are_reported_and_never_carried_out() {
 
 #[test]
 fn no_pod_restarts_while_the_secret_is_missing() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(r#"{"cells":1}"#).await;
         let (pods, mut keys) = (operator.pod_uids(""), operator.object("secrets", "demo-keys")["data"].take());
-        operator.wish(r#"{"cells":1,"backup":{"store":"s3://bucket/chat","secret":"store"}}"#);
-        operator.look_often(20).await;
+        operator.apply_spec(r#"{"cells":1,"backup":{"store":"s3://bucket/chat","secret":"store"}}"#);
+        operator.reconcile_times(20).await;
         let expected = ["BackupSecretUnusable", "the Secret store of spec.backup.secret does not exist"];
         assert_eq!(operator.condition("Blocked"), expected);
         assert_eq!(operator.pod_uids(""), pods);
@@ -198,32 +198,32 @@ fn no_pod_restarts_while_the_secret_is_missing() {
 
 #[test]
 fn spec_restore_blocks_a_cluster_that_was_bootstrapped() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::settled(r#"{"cells":2}"#).await;
         let pods = operator.pod_uids("");
-        operator.wish(FROM_STORE);
-        operator.look_often(20).await;
+        operator.apply_spec(FROM_STORE);
+        operator.reconcile_times(20).await;
         assert_eq!(["Blocked", "Ready"].map(|kind| operator.condition(kind)[0].clone()), ["RestoreNotFollowed"; 2]);
         assert_eq!((operator.pod_uids(""), operator.cluster_status()["restore"].take()), (pods, Value::Null));
-        operator.wish(r#"{"cells":2}"#);
+        operator.apply_spec(r#"{"cells":2}"#);
         operator.settle().await.unwrap();
     });
 }
 
 #[test]
 fn a_cluster_whose_store_holds_a_backup_waits_for_spec_restore() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::start(&Default::default());
         operator.fill_store();
-        operator.server.way().kubernetes.cells.store_use = StoreUse::Occupied("demo".parse().unwrap());
+        operator.server.state().kubernetes.cells.store_use = StoreUse::Occupied("demo".parse().unwrap());
         let store = json!({ "store": "s3://bucket/old", "secret": "store" });
-        operator.wish(&json!({ "cells": 2, "backup": store }).to_string());
-        operator.look_often(30).await;
+        operator.apply_spec(&json!({ "cells": 2, "backup": store }).to_string());
+        operator.reconcile_times(30).await;
         let [reason, message] = operator.condition("Blocked");
         assert!(reason == "StoreHoldsBackup" && message.contains("spec.restore"), "{reason}: {message}");
-        assert_eq!(operator.server.way().kubernetes.cells.living(), 0);
+        assert_eq!(operator.server.state().kubernetes.cells.active(), 0);
 
-        operator.wish(&json!({ "cells": 2, "backup": store, "restore": store }).to_string());
+        operator.apply_spec(&json!({ "cells": 2, "backup": store, "restore": store }).to_string());
         operator.settle().await.unwrap();
         assert_eq!(operator.cluster_status()["restore"]["cells"], json!(["c1", "c4"]));
     });
@@ -231,7 +231,7 @@ fn a_cluster_whose_store_holds_a_backup_waits_for_spec_restore() {
 
 #[test]
 fn a_restored_cluster_takes_the_settings_that_its_spec_omits() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::start(&Default::default());
         operator.fill_store();
         let spec = json!({
@@ -242,14 +242,14 @@ fn a_restored_cluster_takes_the_settings_that_its_spec_omits() {
         });
         let key = json!({ "name": "backend", "sha256": "0".repeat(64), "scopes": ["write"], "created": 1 });
         let settings = json!({ "spec": spec, "secrets": { "the token key": "other" }, "apiKeys": { "keys": [key] } });
-        operator.server.way().kubernetes.cells.other_settings = Some(settings.to_string());
-        operator.wish(FROM_STORE);
-        operator.look_often(30).await;
+        operator.server.state().kubernetes.cells.other_settings = Some(settings.to_string());
+        operator.apply_spec(FROM_STORE);
+        operator.reconcile_times(30).await;
         let [_, message] = operator.condition("Blocked");
         assert!(message.contains("the ConfigMap authorities"), "{message}");
-        assert_eq!(operator.server.way().kubernetes.cells.living(), 0);
+        assert_eq!(operator.server.state().kubernetes.cells.active(), 0);
 
-        operator.server.way().kubernetes.api.put("configmaps", "authorities", json!({}));
+        operator.server.state().kubernetes.api.put("configmaps", "authorities", json!({}));
         operator.settle().await.unwrap();
         let spec = operator.object("chatclusters", "demo")["spec"].take();
         assert_eq!((&spec["permissions"], &spec["image"]), (&json!({ "createGroups": false }), &Value::Null));
@@ -261,13 +261,13 @@ fn a_restored_cluster_takes_the_settings_that_its_spec_omits() {
 
 #[test]
 fn a_store_that_cannot_be_read_blocks_a_new_cluster() {
-    in_its_time(async {
+    with_paused_time(async {
         let mut operator = Operator::start(&Default::default());
         operator.create_secret();
-        operator.wish(FROM_STORE);
-        operator.look_often(20).await;
+        operator.apply_spec(FROM_STORE);
+        operator.reconcile_times(20).await;
         let [reason, message] = operator.condition("Blocked");
         assert!(reason == "RestoreFailed" && message.contains("cluster.json"), "{reason}: {message}");
-        assert_eq!(operator.server.way().kubernetes.cells.living(), 0);
+        assert_eq!(operator.server.state().kubernetes.cells.active(), 0);
     });
 }

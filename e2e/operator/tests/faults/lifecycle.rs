@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use e2e_operator::api::is_settled;
-use e2e_operator::{Api, news, text};
+use e2e_operator::{Api, text, watch};
 use k8s_openapi::jiff::Timestamp;
-use operator_controller::cluster::{Context, Guarded, KNOWN_FOR, reconcile};
+use operator_controller::cluster::{CACHE_TTL, Context, Guarded, reconcile};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -53,59 +53,59 @@ pub(crate) const STEPS: [Step; 11] = [
 ];
 
 /// The number of reconciliations within which the operator must converge.
-const LOOKS_MAX: usize = 400;
+const ROUNDS_MAX: usize = 400;
 
 /// The number of reconciliations before a spec is replaced half-way.
 const HALF_WAY: usize = 12;
 
 /// The operator has converged after this many reconciliations without a write.
-const CALM: usize = 3;
+const QUIET_ROUNDS: usize = 3;
 
 /// The result of running a sequence of steps.
-pub(crate) struct Life {
+pub(crate) struct Run {
     pub(crate) calls: usize,
     /// The numbers of the calls that were writes.
     pub(crate) writes: Vec<usize>,
     /// The numbers of the calls that the planted bug changed.
-    pub(crate) spoiled: Vec<usize>,
+    pub(crate) corrupted: Vec<usize>,
     /// The call that the fault hit.
     pub(crate) hit: String,
-    pub(crate) broken: Vec<String>,
+    pub(crate) violations: Vec<String>,
     /// Every reason that ever appeared in the `ChatCluster`'s conditions.
     pub(crate) reasons: BTreeSet<String>,
 }
 
 /// Runs a future with paused time, which advances whenever the future waits.
-pub(crate) fn in_its_time<T>(life: impl Future<Output = T>) -> T {
+pub(crate) fn with_paused_time<T>(test: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     NOW.set(Timestamp::UNIX_EPOCH);
-    runtime.block_on(life)
+    runtime.block_on(test)
 }
 
-impl Life {
-    pub(crate) fn live(bug: Option<Bug>, fault: Option<Fault>) -> Self {
+impl Run {
+    pub(crate) fn full(bug: Option<Bug>, fault: Option<Fault>) -> Self {
         let server = Server::default();
-        (server.way().bug, server.way().fault) = (bug, fault);
-        Self::through(&server, &STEPS)
+        (server.state().bug, server.state().fault) = (bug, fault);
+        Self::of_steps(&server, &STEPS)
     }
 
     /// Runs some of the steps with a new operator process.
-    pub(crate) fn through(server: &Server, steps: &[Step]) -> Self {
-        in_its_time(async {
+    pub(crate) fn of_steps(server: &Server, steps: &[Step]) -> Self {
+        with_paused_time(async {
             let mut operator = Operator::start(server);
-            let mut broken = Vec::new();
+            let mut violations = Vec::new();
             for (number, step) in steps.iter().enumerate() {
-                if let Err(error) = Box::pin(operator.follow(step)).await {
-                    broken.push(format!("step {number}: {error}"));
+                if let Err(error) = Box::pin(operator.perform(step)).await {
+                    violations.push(format!("step {number}: {error}"));
                     break;
                 }
             }
-            let way = server.way();
-            broken.extend(way.kubernetes.cells.broken.iter().take(3).cloned());
-            let hit = way.hit.as_ref().map(|call| format!("{} {} {:?}", call.method, call.kind, call.name));
-            let (calls, writes, spoiled) = (way.calls, way.writes.clone(), way.spoiled.clone());
+            let state = server.state();
+            violations.extend(state.kubernetes.cells.violations.iter().take(3).cloned());
+            let hit = state.hit.as_ref().map(|call| format!("{} {} {:?}", call.method, call.kind, call.name));
+            let (calls, writes, corrupted) = (state.calls, state.writes.clone(), state.corrupted.clone());
             let (hit, reasons) = (hit.unwrap_or_default(), operator.reasons);
-            Self { calls, writes, spoiled, hit, broken, reasons }
+            Self { calls, writes, corrupted, hit, violations, reasons }
         })
     }
 }
@@ -130,7 +130,7 @@ fn context(server: &Server, leadership: i64) -> Arc<Context> {
         cell_image: "first".into(),
         meters: Arc::default(),
         terms: Default::default(),
-        memory: Arc::default(),
+        cache: Arc::default(),
         erasures: Default::default(),
     })
 }
@@ -143,7 +143,7 @@ impl Operator {
     /// Starts an operator, and lets it converge to `spec`.
     pub(crate) async fn settled(spec: &str) -> Self {
         let mut operator = Self::start(&Server::default());
-        operator.wish(spec);
+        operator.apply_spec(spec);
         operator.settle().await.unwrap();
         operator
     }
@@ -154,41 +154,41 @@ impl Operator {
         self.context = context(&self.server, self.processes);
     }
 
-    async fn follow(&mut self, step: &Step) -> Result<(), String> {
+    async fn perform(&mut self, step: &Step) -> Result<(), String> {
         match step {
-            Step::Spec(spec) | Step::HalfWay(spec) => self.wish(spec),
+            Step::Spec(spec) | Step::HalfWay(spec) => self.apply_spec(spec),
             Step::Move(state, _) => self.move_range(state),
             Step::Restore => self.restore_from_backup().await?,
             Step::Recover => self.recover_from_replica().await?,
             Step::FromStore => self.restore_from_store().await?,
             Step::DeleteAndApply => {
-                let spec = self.server.way().kubernetes.api.get("chatclusters", "demo").unwrap()["spec"].to_string();
-                self.server.way().kubernetes.api.remove("chatclusters", "demo");
+                let spec = self.server.state().kubernetes.api.get("chatclusters", "demo").unwrap()["spec"].to_string();
+                self.server.state().kubernetes.api.remove("chatclusters", "demo");
                 for _ in 0..3 {
-                    Box::pin(self.look()).await;
+                    Box::pin(self.reconcile()).await;
                 }
-                self.wish(&spec);
+                self.apply_spec(&spec);
             }
         }
         if let Step::HalfWay(_) = step {
             for _ in 0..HALF_WAY {
-                Box::pin(self.look()).await;
+                Box::pin(self.reconcile()).await;
             }
             return Ok(());
         }
         self.settle().await?;
-        if let Some(what) = self.arrive_late() {
+        if let Some(what) = self.deliver_late_call() {
             return Err(format!("a call of a deposed process destroyed {what}"));
         }
         // No watch event follows a stale response, so the operator trusts it until its cache expires.
-        if self.server.way().fault.is_some_and(|fault| fault.mode == Mode::Stale) {
-            NOW.set(NOW.get() + KNOWN_FOR);
+        if self.server.state().fault.is_some_and(|fault| fault.mode == Mode::Stale) {
+            NOW.set(NOW.get() + CACHE_TTL);
         }
         self.settle().await?;
         if let Step::Move(_, phase) = step {
-            let way = self.server.way();
-            let wanted = way.kubernetes.api.get("rangemoves", "wanted").cloned().unwrap_or_default();
-            let owner = way.kubernetes.cells.owner_of_the_first_key();
+            let server_state = self.server.state();
+            let wanted = server_state.kubernetes.api.get("rangemoves", "wanted").cloned().unwrap_or_default();
+            let owner = server_state.kubernetes.cells.owner_of_the_first_key();
             let is_moved = owner.is_some_and(|owner| owner.as_str() == "c0");
             if wanted["status"]["phase"] != *phase || is_moved != (*phase == "Done") {
                 return Err(format!("{owner:?} has the range that is to be {phase}: {}", wanted["status"]));
@@ -198,8 +198,8 @@ impl Operator {
     }
 
     /// Creates a `RangeMove` for the first keys, unless one with this name exists.
-    pub(crate) fn ask_for_move(&self, name: &str, to: &str) {
-        let api = &mut self.server.way().kubernetes.api;
+    pub(crate) fn request_move(&self, name: &str, to: &str) {
+        let api = &mut self.server.state().kubernetes.api;
         if api.get("rangemoves", name).is_none() {
             let spec = json!({ "cluster": "demo", "range": "0-1000000000000000", "to": to });
             let object = json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "RangeMove", "spec": spec });
@@ -208,35 +208,35 @@ impl Operator {
     }
 
     pub(crate) fn move_range(&self, state: &str) {
-        self.ask_for_move("wanted", "c0");
-        let api = &mut self.server.way().kubernetes.api;
+        self.request_move("wanted", "c0");
+        let api = &mut self.server.state().kubernetes.api;
         api.change("rangemoves", "wanted", |wanted| wanted["spec"]["state"] = json!(state));
     }
 
     /// Delivers the delayed call of a deposed process. Returns a description if it deletes a pod, PVC or StatefulSet,
     /// or overwrites the cluster state.
-    fn arrive_late(&self) -> Option<String> {
-        let mut way = self.server.way();
-        let late = way.late.take()?;
-        let api = &mut way.kubernetes.api;
-        let living = |api: &Api| {
+    fn deliver_late_call(&self) -> Option<String> {
+        let mut state = self.server.state();
+        let late = state.late.take()?;
+        let api = &mut state.kubernetes.api;
+        let existing = |api: &Api| {
             let all = ["pods", "persistentvolumeclaims", "statefulsets"].iter().flat_map(|kind| api.all(kind));
-            let living = all.filter(|object| object["metadata"]["deletionTimestamp"].is_null());
+            let existing = all.filter(|object| object["metadata"]["deletionTimestamp"].is_null());
             let records = api.all("configmaps").into_iter().map(|record| record["data"].to_string());
-            living
+            existing
                 .map(|object| text(&object["metadata"]["uid"]).to_owned())
                 .chain(records)
                 .collect::<BTreeSet<String>>()
         };
-        let before = living(api);
-        api.answer(&late);
-        let after = living(api);
+        let before = existing(api);
+        api.handle(&late);
+        let after = existing(api);
         before.difference(&after).next().map(|_| format!("{} {}", late.kind, late.name.unwrap_or_default()))
     }
 
-    pub(crate) fn wish(&self, spec: &str) {
+    pub(crate) fn apply_spec(&self, spec: &str) {
         let spec: Value = serde_json::from_str(spec).unwrap();
-        let api = &mut self.server.way().kubernetes.api;
+        let api = &mut self.server.state().kubernetes.api;
         if api.get("chatclusters", "demo").is_none() {
             api.put(
                 "chatclusters",
@@ -248,83 +248,89 @@ impl Operator {
     }
 
     /// Runs one reconciliation, and then advances time by one tick.
-    pub(crate) async fn look(&mut self) {
-        let seen = {
-            let way = &mut *self.server.way();
-            if way.deaf_for == 0 {
-                news::tell(&mut way.kubernetes.api, &self.context.memory);
+    pub(crate) async fn reconcile(&mut self) {
+        let observed = {
+            let state = &mut *self.server.state();
+            if state.watch_outage == 0 {
+                watch::notify(&mut state.kubernetes.api, &self.context.cache);
             }
-            way.deaf_for = way.deaf_for.saturating_sub(1);
-            way.kubernetes.api.get("chatclusters", "demo").cloned()
+            state.watch_outage = state.watch_outage.saturating_sub(1);
+            state.kubernetes.api.get("chatclusters", "demo").cloned()
         };
         // A cluster that was just deleted is still reconciled once.
-        let gone = || json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "ChatCluster", "metadata": { "name": "demo", "namespace": "chat" }, "spec": {} });
-        let seen: Guarded = serde_json::from_value(seen.unwrap_or_else(gone)).unwrap();
+        let deleted = || json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "ChatCluster", "metadata": { "name": "demo", "namespace": "chat" }, "spec": {} });
+        let observed: Guarded = serde_json::from_value(observed.unwrap_or_else(deleted)).unwrap();
         // The next reconciliation retries whatever fails.
-        let looked = Box::pin(reconcile(Arc::new(seen), self.context.clone()));
-        drop(timeout(Duration::from_secs(60), looked).await);
-        if std::mem::take(&mut self.server.way().has_crashed) {
+        let reconciliation = Box::pin(reconcile(Arc::new(observed), self.context.clone()));
+        drop(timeout(Duration::from_secs(60), reconciliation).await);
+        if std::mem::take(&mut self.server.state().has_crashed) {
             self.restart();
         }
-        let kubernetes = &mut self.server.way().kubernetes;
+        let kubernetes = &mut self.server.state().kubernetes;
         let conditions = kubernetes.api.get("chatclusters", "demo").map(|cluster| &cluster["status"]["conditions"]);
         let conditions = conditions.and_then(Value::as_array).into_iter().flatten();
         self.reasons.extend(conditions.map(|condition| text(&condition["reason"]).to_owned()));
-        kubernetes.pass_time();
+        kubernetes.tick();
     }
 
-    pub(crate) async fn look_often(&mut self, looks: usize) {
-        for _ in 0..looks {
-            Box::pin(self.look()).await;
+    pub(crate) async fn reconcile_times(&mut self, rounds: usize) {
+        for _ in 0..rounds {
+            Box::pin(self.reconcile()).await;
         }
     }
 
     pub(crate) async fn settle(&mut self) -> Result<(), String> {
-        let mut calm = 0;
-        for _ in 0..LOOKS_MAX {
-            let before = self.server.way().writes.len();
+        let mut quiet_rounds = 0;
+        for _ in 0..ROUNDS_MAX {
+            let before = self.server.state().writes.len();
             // An operator without watch events is quiet even if there is work to do.
-            let hears = self.server.way().deaf_for == 0;
-            Box::pin(self.look()).await;
-            calm = if hears && self.server.way().writes.len() == before && self.is_ready() { calm + 1 } else { 0 };
-            if calm == CALM {
+            let is_watching = self.server.state().watch_outage == 0;
+            Box::pin(self.reconcile()).await;
+            quiet_rounds = if is_watching && self.server.state().writes.len() == before && self.is_ready() {
+                quiet_rounds + 1
+            } else {
+                0
+            };
+            if quiet_rounds == QUIET_ROUNDS {
                 return Ok(());
             }
         }
-        let cluster = self.server.way().kubernetes.api.get("chatclusters", "demo").cloned();
+        let cluster = self.server.state().kubernetes.api.get("chatclusters", "demo").cloned();
         Err(format!("it never comes to rest: {}", cluster.unwrap_or_default()["status"]))
     }
 
     fn is_ready(&self) -> bool {
-        let way = self.server.way();
-        way.kubernetes.api.get("chatclusters", "demo").is_some_and(is_settled)
+        let state = self.server.state();
+        state.kubernetes.api.get("chatclusters", "demo").is_some_and(is_settled)
     }
 
     pub(crate) async fn check(&self) -> Result<(), String> {
-        let way = self.server.way();
-        let (api, cells) = (&way.kubernetes.api, &way.kubernetes.cells);
-        if api.term_went_back {
+        let state = self.server.state();
+        let (api, cells) = (&state.kubernetes.api, &state.kubernetes.cells);
+        if api.term_regressed {
             return Err("an older operator's term was written over a newer one".into());
         }
-        let wished = api.get("chatclusters", "demo").unwrap()["spec"]["cells"].as_u64().unwrap();
-        if cells.living() as u64 != wished {
-            return Err(format!("{} cells live, and {wished} are wished", cells.living()));
+        let desired = api.get("chatclusters", "demo").unwrap()["spec"]["cells"].as_u64().unwrap();
+        if cells.active() as u64 != desired {
+            return Err(format!("{} cells live, and {desired} are wished", cells.active()));
         }
         let (sets, claims) = (api.all("statefulsets").len() as u64, api.all("persistentvolumeclaims").len() as u64);
         let replicas = api.get("chatclusters", "demo").unwrap()["spec"]["replicas"].as_u64().unwrap_or(3);
-        if (sets, claims) != (wished, replicas * wished) {
-            return Err(format!("{sets} StatefulSets and {claims} volumes for {wished} cells"));
+        if (sets, claims) != (desired, replicas * desired) {
+            return Err(format!("{sets} StatefulSets and {claims} volumes for {desired} cells"));
         }
         let spec = &api.get("chatclusters", "demo").unwrap()["spec"];
         let size = spec["storage"]["size"].as_str().unwrap_or("10Gi");
-        let asked = |claim: &Value| text(&claim["spec"]["resources"]["requests"]["storage"]).to_owned();
+        let requested = |claim: &Value| text(&claim["spec"]["resources"]["requests"]["storage"]).to_owned();
         // A volume never shrinks, so it may be larger than the spec.
-        if let Some(small) = api.all("persistentvolumeclaims").iter().map(asked).find(|asked| asked.as_str() < size) {
+        if let Some(small) =
+            api.all("persistentvolumeclaims").iter().map(requested).find(|requested| requested.as_str() < size)
+        {
             return Err(format!("a volume has {small}, and {size} are wished"));
         }
         let known = api.all("chatcells").len() as u64;
-        if known != wished {
-            return Err(format!("{known} ChatCells for {wished} cells"));
+        if known != desired {
+            return Err(format!("{known} ChatCells for {desired} cells"));
         }
         let image = api.get("chatclusters", "demo").unwrap()["spec"]["image"].as_str().unwrap_or("first").to_owned();
         let outdated = api.all("pods").into_iter().find(|pod| text(&pod["spec"]["containers"][0]["image"]) != image);

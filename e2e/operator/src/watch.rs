@@ -1,6 +1,6 @@
 //! Delivers watch events to the operator.
 
-use operator_controller::cluster::{CLUSTER_LABEL, Memory};
+use operator_controller::cluster::{CLUSTER_LABEL, ObjectCache};
 use serde_json::Value;
 
 use crate::api::Api;
@@ -9,7 +9,7 @@ use crate::api::Api;
 ///
 /// # Panics
 /// If an object has no valid metadata.
-pub fn tell(api: &mut Api, memory: &Memory) {
+pub fn notify(api: &mut Api, memory: &ObjectCache) {
     for change in api.changes() {
         let Value::Object(mut object) = change.object else { continue };
         let metadata = object.remove("metadata").unwrap_or_default();
@@ -18,7 +18,7 @@ pub fn tell(api: &mut Api, memory: &Memory) {
         let cluster = metadata["labels"][CLUSTER_LABEL].as_str().or(named.as_str()).map(str::to_owned);
         let metadata = serde_json::from_value(metadata).expect("every object has metadata");
         if let Some(cluster) = cluster {
-            memory.heard("chat", &cluster, &metadata);
+            memory.on_event("chat", &cluster, &metadata);
         }
     }
 }

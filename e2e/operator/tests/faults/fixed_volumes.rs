@@ -4,45 +4,51 @@
 use e2e_operator::text;
 use serde_json::json;
 
-use crate::life::{Operator, in_its_time};
+use crate::lifecycle::{Operator, with_paused_time};
 
 /// Enough reconciliations to bootstrap and fill a cell.
-const LOOKS: usize = 60;
+const ROUNDS: usize = 60;
 
 #[test]
-fn volumes_that_cannot_grow_hold_up_nothing_else() {
+fn volumes_that_cannot_grow_block_nothing_else() {
     // This is the exact message of a real API server.
     let why = "persistentvolumeclaims is forbidden: only dynamically provisioned pvc can be resized and the storageclass that \
                provisions the pvc must support resize";
-    hold_up_nothing_else(why, "allowVolumeExpansion: true");
+    assert_blocks_nothing_else(why, "allowVolumeExpansion: true");
 }
 
 #[test]
-fn nor_do_volumes_that_a_quota_or_a_limit_keeps_small() {
-    hold_up_nothing_else("is forbidden: exceeded quota: disks, requested: requests.storage=10Gi", "ResourceQuota");
-    hold_up_nothing_else("is forbidden: maximum storage usage per PersistentVolumeClaim is 15Gi", "LimitRange");
+fn volumes_capped_by_a_quota_or_a_limit_block_nothing_else() {
+    assert_blocks_nothing_else(
+        "is forbidden: exceeded quota: disks, requested: requests.storage=10Gi",
+        "ResourceQuota",
+    );
+    assert_blocks_nothing_else("is forbidden: maximum storage usage per PersistentVolumeClaim is 15Gi", "LimitRange");
 }
 
-fn hold_up_nothing_else(why: &'static str, advice: &str) {
-    in_its_time(async {
+fn assert_blocks_nothing_else(why: &'static str, advice: &str) {
+    with_paused_time(async {
         let mut operator = Operator::settled(r#"{"cells":1}"#).await;
-        operator.server.way().kubernetes.api.growth_refused = Some(why);
-        operator.wish(r#"{"cells":2,"image":"next","storage":{"size":"20Gi"}}"#);
-        operator.look_often(LOOKS).await;
+        operator.server.state().kubernetes.api.growth_refused = Some(why);
+        operator.apply_spec(r#"{"cells":2,"image":"next","storage":{"size":"20Gi"}}"#);
+        operator.reconcile_times(ROUNDS).await;
         {
-            let kubernetes = &mut operator.server.way().kubernetes;
-            assert_eq!(kubernetes.cells.living(), 2);
+            let kubernetes = &mut operator.server.state().kubernetes;
+            assert_eq!(kubernetes.cells.active(), 2);
             let pods = kubernetes.api.all("pods");
             assert!(pods.iter().all(|pod| text(&pod["spec"]["containers"][0]["image"]) == "next"));
             let status = &kubernetes.api.get("chatclusters", "demo").unwrap()["status"];
-            let says =
+            let condition =
                 |kind: &str| status["conditions"].as_array().unwrap().iter().find(|one| one["type"] == *kind).unwrap();
-            assert_eq!((&says("Available")["status"], &says("Ready")["status"]), (&json!("True"), &json!("False")));
             assert_eq!(
-                (&says("Blocked")["status"], &says("Blocked")["reason"]),
+                (&condition("Available")["status"], &condition("Ready")["status"]),
+                (&json!("True"), &json!("False"))
+            );
+            assert_eq!(
+                (&condition("Blocked")["status"], &condition("Blocked")["reason"]),
                 (&json!("True"), &json!("VolumesFixed"))
             );
-            let message = text(&says("Blocked")["message"]);
+            let message = text(&condition("Blocked")["message"]);
             for part in ["data-demo-c0-0", "from 10Gi to 20Gi", why, advice] {
                 assert!(message.contains(part), "{message}");
             }
