@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use clap::Parser;
-use e2e_operator::api::says;
+use e2e_operator::api::has_condition;
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};
@@ -44,13 +44,13 @@ struct Cli {
 }
 
 /// The interval between ticks of the controllers, nodes and cells.
-const PACE: Duration = Duration::from_millis(250);
+const TICK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The number of spec changes whose latency is measured.
 const CHANGES: u32 = 200;
 
 /// Reconciling ten thousand cells takes half a minute when everything runs on two cores.
-const LOOKED_AT_WITHIN: Duration = Duration::from_secs(180);
+const RECONCILED_WITHIN: Duration = Duration::from_secs(180);
 
 /// The time limit for those changes. Fewer samples suffice when each takes long.
 const CHANGES_WITHIN: Duration = Duration::from_secs(30);
@@ -69,9 +69,9 @@ async fn main() -> Result<()> {
     let time = tokio::spawn(async move {
         loop {
             let began = Instant::now();
-            replicas.pass_time().await;
+            replicas.tick().await;
             // With thousands of cells a tick takes a while, so this leaves time for the operator.
-            sleep(PACE.max(3 * began.elapsed())).await;
+            sleep(TICK_INTERVAL.max(3 * began.elapsed())).await;
         }
     });
     tokio::select! {
@@ -88,13 +88,14 @@ async fn measure(cli: &Cli, server: &Server, port: u16) -> Result<()> {
         let object = json!({ "apiVersion": "chatcells.dev/v1alpha1", "kind": "ChatCluster", "spec": spec });
         server.with(|api| api.put("chatclusters", &name(number), object));
     }
-    let beside = std::env::current_exe()?.with_file_name("operator");
-    let operator = Operator::start(cli.operator.as_ref().unwrap_or(&beside), port)?;
+    let default_binary = std::env::current_exe()?.with_file_name("operator");
+    let operator = Operator::start(cli.operator.as_ref().unwrap_or(&default_binary), port)?;
     let began = Instant::now();
     loop {
         sleep(Duration::from_secs(1)).await;
-        let ready = server
-            .with(|api| api.named("chatclusters", "").filter(|(_, cluster)| says(cluster, "Ready", "True")).count());
+        let ready = server.with(|api| {
+            api.named("chatclusters", "").filter(|(_, cluster)| has_condition(cluster, "Ready", "True")).count()
+        });
         if ready == cli.clusters as usize {
             break;
         }
@@ -112,11 +113,11 @@ async fn measure(cli: &Cli, server: &Server, port: u16) -> Result<()> {
     // Waits for the remaining work to finish.
     sleep(Duration::from_secs(15)).await;
 
-    let (calls, busy) = (server.calls(), operator.busy()?);
+    let (calls, cpu) = (server.calls(), operator.cpu_time()?);
     sleep(Duration::from_secs(cli.quiet)).await;
-    let busy = (operator.busy()? - busy).as_secs_f64() / cli.quiet as f64;
-    println!("quiet for {} s: {:.1} % of a core, {} MiB", cli.quiet, busy * 100.0, operator.memory()?.0);
-    tell(&calls, &server.calls(), cli.quiet);
+    let cpu = (operator.cpu_time()? - cpu).as_secs_f64() / cli.quiet as f64;
+    println!("quiet for {} s: {:.1} % of a core, {} MiB", cli.quiet, cpu * 100.0, operator.memory()?.0);
+    print_call_rates(&calls, &server.calls(), cli.quiet);
 
     let (mut waits, began) = (Vec::new(), Instant::now());
     for change in (0..CHANGES).take_while(|_| began.elapsed() < CHANGES_WITHIN) {
@@ -134,7 +135,7 @@ fn name(number: u32) -> String {
 }
 
 /// Prints the rates of API calls in a period, with the most frequent first.
-fn tell(before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>, seconds: u64) {
+fn print_call_rates(before: &BTreeMap<String, u64>, after: &BTreeMap<String, u64>, seconds: u64) {
     let mut new: Vec<(u64, &String)> =
         after.iter().map(|(what, count)| (count - before.get(what).copied().unwrap_or_default(), what)).collect();
     new.sort_by(|one, other| other.cmp(one));
@@ -153,10 +154,10 @@ async fn change_one(server: &Server, cluster: &str, change: u32) -> Result<Durat
             object["spec"]["gateway"] = json!({ "annotations": { "change": change.to_string() } })
         })
     });
-    let deadline = changed + LOOKED_AT_WITHIN;
+    let deadline = changed + RECONCILED_WITHIN;
     loop {
-        if let Some(looked) = server.looked_at(cluster).filter(|looked| *looked > changed) {
-            return Ok(looked - changed);
+        if let Some(read_at) = server.last_read(cluster).filter(|read_at| *read_at > changed) {
+            return Ok(read_at - changed);
         }
         ensure!(Instant::now() < deadline, "nobody looks after {cluster}");
         sleep(Duration::from_millis(2)).await;

@@ -45,7 +45,7 @@ impl Operator {
     }
 
     /// The CPU time since its start.
-    pub(crate) fn busy(&self) -> Result<Duration> {
+    pub(crate) fn cpu_time(&self) -> Result<Duration> {
         Ok(Duration::from_millis(ProcessSample::take(self.child.id())?.cpu_ms))
     }
 }

@@ -9,7 +9,8 @@ use anyhow::{Context as _, Result};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use cell_admin::{
-    Admin, CellIdentity, Found, HandOver, MoveRange, Refusal, SetVoters, Status, StoredCluster, Token, service,
+    Admin, Bootstrap, CellIdentity, MoveRange, Refusal, SetVoters, Status, StoredCluster, Token, TransferLeadership,
+    service,
 };
 use cell_types::compaction::Compaction;
 use cell_types::restore::{LoadSource, Loaded, RestoreStep};
@@ -77,9 +78,9 @@ impl Replicas {
     }
 
     /// Advances the nodes, controllers and cells by one tick.
-    pub(crate) async fn pass_time(&self) {
+    pub(crate) async fn tick(&self) {
         // Each step locks separately, because it takes a while with thousands of cells, and requests are waiting.
-        self.server.with(controllers::end_pods);
+        self.server.with(controllers::terminate_pods);
         {
             let inner = &mut *self.inner();
             self.server.with(|api| {
@@ -99,14 +100,14 @@ impl Replicas {
                 }
             });
         }
-        self.server.with(controllers::tidy);
+        self.server.with(controllers::clean_up);
         let sets = self.server.with(|api| controllers::names(api, "statefulsets", |_| true));
         for some in sets.chunks(SETS_AT_ONCE) {
-            self.server.with(|api| some.iter().for_each(|set| controllers::look_after(api, set)));
+            self.server.with(|api| some.iter().for_each(|set| controllers::reconcile_stateful_set(api, set)));
             sleep(Duration::from_millis(1)).await;
         }
         let inner = &mut *self.inner();
-        self.server.with(|api| inner.clusters.values_mut().for_each(|cells| cells.pass_time(api)));
+        self.server.with(|api| inner.clusters.values_mut().for_each(|cells| cells.tick(api)));
     }
 
     /// Serves until the process exits.
@@ -119,16 +120,16 @@ impl Replicas {
             let (connection, peer) = listener.accept().await?;
             if peer.ip().is_loopback() {
                 // A connection to a deleted pod gets no response.
-                tokio::spawn(self.clone().answer(connection));
+                tokio::spawn(self.clone().serve_connection(connection));
             }
         }
     }
 
-    async fn answer(self, connection: TcpStream) -> Option<()> {
+    async fn serve_connection(self, connection: TcpStream) -> Option<()> {
         let ip = connection.local_addr().ok()?.ip();
         let (pod, token) = self.find(ip)?;
-        let one = One { replicas: self, pod };
-        let router = tonic::transport::Server::builder().add_service(service(one, token.into()));
+        let replica = ReplicaService { replicas: self, pod };
+        let router = tonic::transport::Server::builder().add_service(service(replica, token.into()));
         router.serve_with_incoming(stream::iter([Ok::<_, std::io::Error>(connection)])).await.ok()
     }
 
@@ -144,91 +145,91 @@ impl Replicas {
 }
 
 /// The admin service of one replica.
-struct One {
+struct ReplicaService {
     replicas: Replicas,
     pod: Pod,
 }
 
-impl One {
-    fn ask<T>(&self, ask: impl FnOnce(&mut Cells, &Api) -> T) -> T {
+impl ReplicaService {
+    fn with_cells<T>(&self, ask: impl FnOnce(&mut Cells, &Api) -> T) -> T {
         let (mut inner, cluster) = (self.replicas.inner(), &self.pod.cluster);
         let cells = inner.clusters.entry(cluster.clone()).or_insert_with(|| Cells::of(cluster.clone()));
         self.replicas.server.with(|api| ask(cells, api))
     }
 
-    fn told(&self) -> Option<Status> {
-        self.ask(|cells, api| cells.status(api, &self.pod.replica))
+    fn current_status(&self) -> Option<Status> {
+        self.with_cells(|cells, api| cells.status(api, &self.pod.replica))
     }
 
-    fn obey(&self, call: &Call) -> Result<(), Refusal> {
-        self.ask(|cells, api| cells.obey(api, &self.pod.replica, 0, call))
+    fn execute(&self, call: &Call) -> Result<(), Refusal> {
+        self.with_cells(|cells, api| cells.execute(api, &self.pod.replica, 0, call))
     }
 }
 
-impl Admin for One {
+impl Admin for ReplicaService {
     fn identity(&self) -> CellIdentity {
         let cell = self.pod.replica.cell().expect("a pod of a cell is called like it");
         CellIdentity { cluster: self.pod.cluster.clone(), cell, incarnation: Incarnation::new(1) }
     }
 
     async fn status(&self) -> Status {
-        match self.told() {
+        match self.current_status() {
             Some(status) => status,
             // The replica has stopped meanwhile.
             None => std::future::pending().await,
         }
     }
 
-    async fn found(&self, found: Found) -> Result<(), Refusal> {
-        self.obey(&Call::Found(found))
+    async fn bootstrap(&self, request: Bootstrap) -> Result<(), Refusal> {
+        self.execute(&Call::Bootstrap(request))
     }
 
-    async fn hand_over(&self, hand_over: HandOver) -> Result<(), Refusal> {
-        self.obey(&Call::HandOver(hand_over))
+    async fn transfer_leadership(&self, transfer: TransferLeadership) -> Result<(), Refusal> {
+        self.execute(&Call::TransferLeadership(transfer))
     }
 
     async fn set_voters(&self, set: SetVoters) -> Result<(), Refusal> {
-        self.obey(&Call::SetVoters(set))
+        self.execute(&Call::SetVoters(set))
     }
 
     async fn split(&self, at: PlacementKey) -> Result<(), Refusal> {
-        self.obey(&Call::Split(at))
+        self.execute(&Call::Split(at))
     }
 
     async fn merge(&self, at: PlacementKey) -> Result<(), Refusal> {
-        self.obey(&Call::Merge(at))
+        self.execute(&Call::Merge(at))
     }
 
     async fn move_range(&self, move_range: MoveRange) -> Result<(), Refusal> {
-        self.obey(&Call::MoveRange(move_range))
+        self.execute(&Call::MoveRange(move_range))
     }
 
-    async fn take_back(&self, range: KeyRange) -> Result<(), Refusal> {
-        self.obey(&Call::TakeBack(range))
+    async fn abort_move(&self, range: KeyRange) -> Result<(), Refusal> {
+        self.execute(&Call::AbortMove(range))
     }
 
     async fn activate(&self, level: Level) -> Result<(), Refusal> {
-        self.obey(&Call::Activate(level))
+        self.execute(&Call::Activate(level))
     }
 
-    async fn retire(&self) -> Result<(), Refusal> {
-        self.obey(&Call::Retire)
+    async fn decommission(&self) -> Result<(), Refusal> {
+        self.execute(&Call::Decommission)
     }
 
     async fn restore_step(&self, era: Era, step: RestoreStep) -> Result<(), Refusal> {
-        self.obey(&Call::RestoreStep(era, step))
+        self.execute(&Call::RestoreStep(era, step))
     }
 
     async fn inspect(&self, source: LoadSource) -> Result<Loaded, Refusal> {
-        self.ask(|cells, api| cells.inspect(api, &self.pod.replica, source))
+        self.with_cells(|cells, api| cells.inspect(api, &self.pod.replica, source))
     }
 
     async fn load(&self, era: Era, source: LoadSource) -> Result<(), Refusal> {
-        self.obey(&Call::Load(era, source))
+        self.execute(&Call::Load(era, source))
     }
 
     async fn stored_cluster(&self) -> Result<StoredCluster, Refusal> {
-        self.ask(|cells, api| cells.stored_cluster(api, &self.pod.replica))
+        self.with_cells(|cells, api| cells.stored_cluster(api, &self.pod.replica))
     }
 
     async fn backup_now(&self) -> Result<u64, Refusal> {
