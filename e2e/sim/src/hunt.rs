@@ -7,24 +7,24 @@ use std::time::Duration;
 use cell_types::planted::Planted;
 
 use crate::check::Finding;
-use crate::plan::{BUGS_OF_MOVES, Plan};
-use crate::restore::{self, BUGS_OF_RESTORES, Scenario};
-use crate::world::{self, Telling};
+use crate::plan::{MOVE_BUGS, Plan};
+use crate::restore::{self, RESTORE_BUGS, Scenario};
+use crate::simulation::{self, TraceMode};
 
 /// The result for one bug.
 #[derive(Debug, Clone)]
 pub struct Hunt {
     pub bug: Planted,
     /// The number of runs, including the last one.
-    pub worlds: u64,
+    pub runs: u64,
     /// Their total simulated time.
     pub simulated: Duration,
     /// The seed of the run that detected the bug, and its finding.
-    pub found: Option<(u64, Finding)>,
+    pub detection: Option<(u64, Finding)>,
 }
 
 /// Plants each bug in the runs of its seeds, in order, until it is detected. Works on `jobs` bugs in parallel.
-pub fn hunt(bugs: &[(Planted, Range<u64>)], jobs: usize, told: impl Fn(&Hunt) + Sync) -> Vec<Hunt> {
+pub fn hunt(bugs: &[(Planted, Range<u64>)], jobs: usize, on_result: impl Fn(&Hunt) + Sync) -> Vec<Hunt> {
     let waiting = Mutex::new(bugs.iter());
     let hunts = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
@@ -32,8 +32,8 @@ pub fn hunt(bugs: &[(Planted, Range<u64>)], jobs: usize, told: impl Fn(&Hunt) + 
             scope.spawn(|| {
                 let next = || waiting.lock().expect("nobody panics meanwhile").next().cloned();
                 while let Some((bug, seeds)) = next() {
-                    let hunt = look_for(bug, seeds);
-                    told(&hunt);
+                    let hunt = search(bug, seeds);
+                    on_result(&hunt);
                     hunts.lock().expect("nobody panics meanwhile").push(hunt);
                 }
             });
@@ -44,18 +44,18 @@ pub fn hunt(bugs: &[(Planted, Range<u64>)], jobs: usize, told: impl Fn(&Hunt) + 
     hunts
 }
 
-fn look_for(bug: Planted, seeds: Range<u64>) -> Hunt {
-    let mut hunt = Hunt { bug, worlds: 0, simulated: Duration::ZERO, found: None };
+fn search(bug: Planted, seeds: Range<u64>) -> Hunt {
+    let mut hunt = Hunt { bug, runs: 0, simulated: Duration::ZERO, detection: None };
     for seed in seeds {
-        let outcome = if BUGS_OF_RESTORES.contains(&bug) {
-            restore::run(&Scenario::of(seed).with_bug(bug), &Telling::Silent)
+        let outcome = if RESTORE_BUGS.contains(&bug) {
+            restore::run(&Scenario::of(seed).with_bug(bug), &TraceMode::Silent)
         } else {
-            world::run(&Plan::of(seed).with_bug(bug), &Telling::Silent)
+            simulation::run(&Plan::of(seed).with_bug(bug), &TraceMode::Silent)
         };
-        hunt.worlds += 1;
+        hunt.runs += 1;
         hunt.simulated += outcome.simulated;
         if let Some(finding) = outcome.findings.into_iter().next().filter(|finding| shows_harm(bug, finding)) {
-            hunt.found = Some((seed, finding));
+            hunt.detection = Some((seed, finding));
             break;
         }
     }
@@ -67,7 +67,7 @@ fn look_for(bug: Planted, seeds: Range<u64>) -> Hunt {
 fn shows_harm(bug: Planted, finding: &Finding) -> bool {
     match &*finding.check {
         "copies are equal" => bug == Planted::CopyLacksRows,
-        "replicas go on" | "no panics" => !BUGS_OF_MOVES.contains(&bug) && !BUGS_OF_RESTORES.contains(&bug),
+        "replicas go on" | "no panics" => !MOVE_BUGS.contains(&bug) && !RESTORE_BUGS.contains(&bug),
         _ => true,
     }
 }

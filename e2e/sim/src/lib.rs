@@ -17,6 +17,6 @@ pub mod power;
 pub mod reached;
 pub mod restore;
 pub mod shrink;
-pub mod story;
+pub mod simulation;
 pub mod swarm;
-pub mod world;
+pub mod trace;

@@ -9,7 +9,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 
 use crate::machine::Process;
-use crate::story;
+use crate::trace;
 
 /// With a single subscriber, `tracing` lets the first thread that reaches a callsite decide for all threads whether it
 /// is enabled. A concurrent silent run would thus disable it (`Rebuilder::JustOne` in tracing-core).
@@ -17,7 +17,7 @@ static SECOND_SUBSCRIBER: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(No
 
 /// Sends logs to this thread's trace until the guard is dropped. The filter uses the syntax of `tracing`, such as
 /// `info,cell_raft=debug`.
-pub(crate) fn tell(filter: &str) -> DefaultGuard {
+pub(crate) fn capture(filter: &str) -> DefaultGuard {
     LazyLock::force(&SECOND_SUBSCRIBER);
     let logs = tracing_subscriber::fmt()
         .with_env_filter(EnvFilter::new(filter))
@@ -41,7 +41,7 @@ impl<'a> MakeWriter<'a> for Lines {
 impl io::Write for Lines {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let process = Process::current().map_or_else(|| "the world".to_owned(), |process| process.name());
-        story::tell(|| format!("{process} says {}", String::from_utf8_lossy(bytes).trim_end()));
+        trace::log(|| format!("{process} says {}", String::from_utf8_lossy(bytes).trim_end()));
         Ok(bytes.len())
     }
 

@@ -15,8 +15,8 @@ pub struct Counts(BTreeMap<Reached, u64>);
 
 impl Counts {
     /// How often this state was reached.
-    pub fn of(&self, what: Reached) -> u64 {
-        self.0.get(&what).copied().unwrap_or_default()
+    pub fn of(&self, state: Reached) -> u64 {
+        self.0.get(&state).copied().unwrap_or_default()
     }
 
     /// The sum over all states.
@@ -26,11 +26,11 @@ impl Counts {
 
     /// Adds the counts of another run.
     pub fn merge(&mut self, other: Self) {
-        other.0.into_iter().for_each(|(what, count)| self.add(what, count));
+        other.0.into_iter().for_each(|(state, count)| self.add(state, count));
     }
 
-    fn add(&mut self, what: Reached, count: u64) {
-        *self.0.entry(what).or_default() += count;
+    fn add(&mut self, state: Reached, count: u64) {
+        *self.0.entry(state).or_default() += count;
     }
 }
 
@@ -56,7 +56,7 @@ reached! {
     LogPurged = "log purged",
     SnapshotInstalled = "snapshot installed",
     ReplicaJoined = "replica joined on a new volume",
-    VolumeSetAside = "volume set aside",
+    VolumeQuarantined = "volume set aside",
     ReplicaFailed = "replica stopped by a fault",
     MailboxTrimmed = "mailbox trimmed",
     SendRepeated = "repeated send recognised",
@@ -68,30 +68,30 @@ reached! {
     StartedOver = "session started over",
     SessionMoved = "session moved to a new home",
     /// A member of a large group received a `head`, after which it fetches the messages.
-    HeadTold = "told how far a big group has got",
+    HeadReceived = "told how far a big group has got",
     WindowFilled = "window filled",
     Replaced = "session replaced",
-    ToldToGo = "client told to go elsewhere",
+    GoAwayReceived = "client told to go elsewhere",
     RangeSplit = "range split",
     RangesMerged = "ranges merged",
     RangeMoved = "range moved",
-    RangeTakenBack = "range taken back",
-    CellFounded = "cell founded by the planner",
-    CellRetired = "cell retired",
+    MoveAborted = "range taken back",
+    CellBootstrapped = "cell founded by the planner",
+    CellDecommissioned = "cell retired",
     SendBlocked = "send refused: blocked",
     MessageHidden = "message hidden",
     Muted = "conversation muted",
     Archived = "conversation archived",
-    MessageEnded = "message ended by itself",
+    MessageExpired = "message ended by itself",
     Pushed = "device told by push",
-    OnlineTold = "told who is online",
-    OfflineTold = "told who went",
+    OnlineReported = "told who is online",
+    OfflineReported = "told who went",
     PresenceHidden = "not shown who is there",
 }
 
 impl Reached {
     pub fn closed(code: u16) -> Option<Self> {
-        let known = [(CloseCode::Replaced, Self::Replaced), (CloseCode::GoAway, Self::ToldToGo)];
+        let known = [(CloseCode::Replaced, Self::Replaced), (CloseCode::GoAway, Self::GoAwayReceived)];
         known.into_iter().find(|(known, _)| known.code() == code).map(|(_, reached)| reached)
     }
 
@@ -118,19 +118,19 @@ impl Reached {
             Command::Hide { .. } => Some(Self::MessageHidden),
             Command::Arrange { mute_until: Some(until), .. } if until.as_millis() > 0 => Some(Self::Muted),
             Command::Arrange { archived: Some(true), .. } => Some(Self::Archived),
-            Command::Watch { .. } => Some(Self::OnlineTold),
+            Command::Watch { .. } => Some(Self::OnlineReported),
             _ => None,
         }
     }
 }
 
 /// Counts one occurrence of a state.
-pub fn reach(what: Reached) {
-    reach_by(what, 1);
+pub fn reach(state: Reached) {
+    reach_by(state, 1);
 }
 
-pub fn reach_by(what: Reached, count: u64) {
-    COUNTS.with_borrow_mut(|counts| counts.add(what, count));
+pub fn reach_by(state: Reached, count: u64) {
+    COUNTS.with_borrow_mut(|counts| counts.add(state, count));
 }
 
 /// Returns and resets the counts of this thread's run.

@@ -1,17 +1,17 @@
 //! Shrinks a plan to a minimal one that still violates the same guarantee.
 
 use crate::plan::{Plan, Sizes};
-use crate::world::{self, Telling};
+use crate::simulation::{self, TraceMode};
 
 /// Replaces the plan with a smaller one until no candidate fails `check`. Calls `on_progress` after each step.
-pub fn shrink(mut plan: Plan, check: &str, mut told: impl FnMut(&Plan)) -> Plan {
-    let breaks = |plan: &Plan| {
-        let findings = world::run(plan, &Telling::Silent).findings;
+pub fn shrink(mut plan: Plan, check: &str, mut on_progress: impl FnMut(&Plan)) -> Plan {
+    let fails = |plan: &Plan| {
+        let findings = simulation::run(plan, &TraceMode::Silent).findings;
         findings.iter().any(|finding| finding.check == check)
     };
-    while let Some(smaller) = smaller(&plan).into_iter().find(breaks) {
+    while let Some(smaller) = smaller(&plan).into_iter().find(fails) {
         plan = smaller;
-        told(&plan);
+        on_progress(&plan);
     }
     plan
 }
@@ -30,13 +30,13 @@ fn smaller(plan: &Plan) -> Vec<Plan> {
         len /= 2;
     }
     let sizes = &plan.sizes;
-    candidates.extend((1..sizes.scales.len()).map(|place| {
+    candidates.extend((1..sizes.scales.len()).map(|index| {
         let mut steadier = plan.clone();
-        steadier.sizes.scales.remove(place);
+        steadier.sizes.scales.remove(index);
         steadier
     }));
     let last_ms = plan.faults.iter().map(|fault| fault.at_ms + fault.for_ms).max().unwrap_or_default();
-    let calmer = [
+    let simpler = [
         Sizes { cells: sizes.cells.max(2) - 1, ..sizes.clone() },
         Sizes { moves: None, ..sizes.clone() },
         Sizes { users: sizes.users.div_ceil(2).max(2), ..sizes.clone() },
@@ -49,6 +49,7 @@ fn smaller(plan: &Plan) -> Vec<Plan> {
         Sizes { late_ms: 0, ..sizes.clone() },
         Sizes { body_len_max: sizes.body_len_max.min(60), ..sizes.clone() },
     ];
-    candidates.extend(calmer.into_iter().filter(|calmer| calmer != sizes).map(|sizes| Plan { sizes, ..plan.clone() }));
+    candidates
+        .extend(simpler.into_iter().filter(|simpler| simpler != sizes).map(|sizes| Plan { sizes, ..plan.clone() }));
     candidates
 }

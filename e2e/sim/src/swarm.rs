@@ -8,26 +8,26 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::check::Finding;
-use crate::plan::{Plan, What};
+use crate::plan::{FaultKind, Plan};
 use crate::reached::{Counts, Reached};
-use crate::world::{self, Outcome, Telling};
+use crate::simulation::{self, Outcome, TraceMode};
 
 /// The aggregated results of several runs.
 #[derive(Debug, Default)]
 pub struct Totals {
-    pub worlds: u64,
+    pub runs: u64,
     pub simulated: Duration,
     pub messages: u64,
     /// The longest time from healing to the first served read.
     pub served_after: Duration,
     pub faults: BTreeMap<&'static str, u64>,
     pub reached: Counts,
-    pub broken: Vec<Broken>,
+    pub failures: Vec<Failure>,
 }
 
 /// A violated guarantee, and the data to replay it.
 #[derive(Debug)]
-pub struct Broken {
+pub struct Failure {
     seed: u64,
     variant: Variant,
     finding: Finding,
@@ -49,7 +49,7 @@ pub struct Variant {
 
 impl Variant {
     pub fn of(self, plan: Plan) -> Plan {
-        let plan = if self.operated { plan.under_an_operator() } else { plan };
+        let plan = if self.operated { plan.with_operator() } else { plan };
         let plan = if self.gateways { plan.with_gateways() } else { plan };
         if self.backend { plan.with_backend() } else { plan }
     }
@@ -68,7 +68,9 @@ pub fn run(seeds: Range<u64>, variant: Variant, jobs: usize, mut is_enough: impl
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= seeds.end || ended.send((seed, world::run(&plan(seed), &Telling::Silent))).is_err() {
+                    if seed >= seeds.end
+                        || ended.send((seed, simulation::run(&plan(seed), &TraceMode::Silent))).is_err()
+                    {
                         return;
                     }
                 }
@@ -76,21 +78,21 @@ pub fn run(seeds: Range<u64>, variant: Variant, jobs: usize, mut is_enough: impl
         }
         drop(ended);
         for (seed, outcome) in outcomes {
-            let known = totals.broken.len();
+            let known = totals.failures.len();
             totals.add(seed, variant, outcome);
-            totals.broken[known..].iter().for_each(|broken| println!("{broken}"));
+            totals.failures[known..].iter().for_each(|failure| println!("{failure}"));
             if is_enough(&totals) {
                 is_over.store(true, Ordering::Relaxed);
             }
         }
     });
-    totals.broken.sort_by_key(|broken| broken.seed);
+    totals.failures.sort_by_key(|failure| failure.seed);
     totals
 }
 
 impl Totals {
     fn add(&mut self, seed: u64, variant: Variant, outcome: Outcome) {
-        self.worlds += 1;
+        self.runs += 1;
         self.simulated += outcome.simulated;
         self.messages += outcome.messages;
         self.served_after = self.served_after.max(outcome.served_after);
@@ -98,7 +100,7 @@ impl Totals {
             *self.faults.entry(kind).or_default() += 1;
         }
         self.reached.merge(outcome.reached);
-        self.broken.extend(outcome.findings.into_iter().map(|finding| Broken { seed, variant, finding }));
+        self.failures.extend(outcome.findings.into_iter().map(|finding| Failure { seed, variant, finding }));
     }
 
     fn hours(&self) -> f64 {
@@ -110,7 +112,7 @@ impl Totals {
         format!(
             "{} worlds, {:.2} simulated hours, {} messages, {} faults, {} new leaders, {} snapshots, {} joins, {} \
              trims, {} repeats, {} moves, {} broken promises",
-            self.worlds,
+            self.runs,
             self.hours(),
             self.messages,
             self.faults.values().sum::<u64>(),
@@ -120,13 +122,13 @@ impl Totals {
             self.reached.of(Reached::MailboxTrimmed),
             self.reached.of(Reached::SendRepeated),
             self.reached.of(Reached::RangeMoved),
-            self.broken.len(),
+            self.failures.len(),
         )
     }
 
     /// The faults and states that no run has covered.
-    pub fn holes(&self) -> Vec<&'static str> {
-        let faults = What::KINDS.into_iter().filter(|kind| !self.faults.contains_key(kind));
+    pub fn coverage_gaps(&self) -> Vec<&'static str> {
+        let faults = FaultKind::KINDS.into_iter().filter(|kind| !self.faults.contains_key(kind));
         let states = Reached::ALL.iter().filter(|state| self.reached.of(**state) == 0).map(|state| state.text());
         faults.chain(states).collect()
     }
@@ -139,7 +141,7 @@ impl fmt::Display for Totals {
             writeln!(f, "  {name:<34}{count:>9}")
         };
         row("FAULTS", self.faults.values().sum())?;
-        for kind in What::KINDS {
+        for kind in FaultKind::KINDS {
             row(kind, self.faults.get(kind).copied().unwrap_or_default())?;
         }
         row("STATES", self.reached.total())?;
@@ -151,7 +153,7 @@ impl fmt::Display for Totals {
     }
 }
 
-impl fmt::Display for Broken {
+impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let flag = |is_set, flag| if is_set { flag } else { "" };
         let Variant { operated, backend, gateways } = self.variant;

@@ -4,7 +4,7 @@
 use cell_types::Level;
 use e2e_sim::plan::Plan;
 use e2e_sim::reached::Reached;
-use e2e_sim::world::{self, Telling};
+use e2e_sim::simulation::{self, TraceMode};
 
 #[test]
 fn a_rolling_upgrade_loses_nothing_and_ends_at_the_newest_level() {
@@ -12,7 +12,7 @@ fn a_rolling_upgrade_loses_nothing_and_ends_at_the_newest_level() {
     let (mut moves, mut faults) = (0, 0);
     for seed in seeds {
         let plan = Plan::of(seed).with_rollout();
-        let outcome = world::run(&plan, &Telling::Silent);
+        let outcome = simulation::run(&plan, &TraceMode::Silent);
         assert_eq!(outcome.findings, [], "{plan:?}");
         assert_eq!(outcome.levels.iter().min(), Some(&Level::NEWEST), "{plan:?}");
         moves += outcome.reached.of(Reached::RangeMoved);

@@ -5,7 +5,7 @@ use cell_types::planted::Planted;
 use e2e_sim::hunt::hunt;
 
 /// Needing more runs than this indicates a gap in the checkers or the faults.
-const WORLDS_MAX: u64 = 200;
+const RUNS_MAX: u64 = 200;
 
 /// The first seed for each bug that is rarely triggered. It is the seed that last detected the bug, so that this test
 /// takes only minutes.
@@ -34,16 +34,16 @@ const FIRST_SEEDS: [(Planted, u64); 20] = [
 
 #[test]
 #[ignore = "long"]
-fn every_planted_bug_is_found() {
+fn every_planted_bug_is_detected() {
     let jobs = std::thread::available_parallelism().map_or(1, usize::from);
-    let bugs: Vec<_> = Planted::ALL.iter().map(|bug| (*bug, first_seed(*bug)..first_seed(*bug) + WORLDS_MAX)).collect();
+    let bugs: Vec<_> = Planted::ALL.iter().map(|bug| (*bug, first_seed(*bug)..first_seed(*bug) + RUNS_MAX)).collect();
     let hunts = hunt(&bugs, jobs, |hunt| {
-        let by = hunt.found.as_ref().map_or("nobody", |(_, finding)| &finding.check);
-        println!("{}: {by}, after {} worlds", hunt.bug.name(), hunt.worlds);
+        let by = hunt.detection.as_ref().map_or("nobody", |(_, finding)| &finding.check);
+        println!("{}: {by}, after {} worlds", hunt.bug.name(), hunt.runs);
     });
-    let missed: Vec<_> = hunts.iter().filter(|hunt| hunt.found.is_none()).map(|hunt| hunt.bug.name()).collect();
+    let missed: Vec<_> = hunts.iter().filter(|hunt| hunt.detection.is_none()).map(|hunt| hunt.bug.name()).collect();
     assert_eq!(missed, Vec::<&str>::new());
-    for (bug, (_, finding)) in hunts.iter().filter_map(|hunt| Some((hunt.bug, hunt.found.as_ref()?))) {
+    for (bug, (_, finding)) in hunts.iter().filter_map(|hunt| Some((hunt.bug, hunt.detection.as_ref()?))) {
         assert!(bug != Planted::CopyLacksRows || finding.check == "copies are equal", "no alert: {finding:?}");
     }
 }

@@ -2,7 +2,7 @@
 #![cfg(simulation)]
 
 use e2e_sim::restore::{Loss, Scenario, run, run_all};
-use e2e_sim::world::Telling;
+use e2e_sim::simulation::TraceMode;
 
 #[test]
 fn lost_cells_are_restored() {
@@ -25,14 +25,14 @@ fn a_cell_stops_when_a_stale_volume_has_lost_committed_entries() {
 
 #[test]
 fn a_restore_replays_by_its_seed() {
-    let [first, second] = [(); 2].map(|()| run(&Scenario::of(1), &Telling::Silent).hash);
+    let [first, second] = [(); 2].map(|()| run(&Scenario::of(1), &TraceMode::Silent).hash);
     assert_eq!(first, second);
 }
 
 fn assert_clean(scenarios: impl Iterator<Item = Scenario> + Send) {
-    let (jobs, mut broken) = (std::thread::available_parallelism().map_or(1, usize::from), Vec::new());
-    run_all(scenarios, jobs, &Telling::Silent, |scenario, outcome| {
-        broken.extend(outcome.findings.iter().map(|finding| format!("seed {}: {finding}", scenario.seed)));
+    let (jobs, mut failures) = (std::thread::available_parallelism().map_or(1, usize::from), Vec::new());
+    run_all(scenarios, jobs, &TraceMode::Silent, |scenario, outcome| {
+        failures.extend(outcome.findings.iter().map(|finding| format!("seed {}: {finding}", scenario.seed)));
     });
-    assert_eq!(broken, Vec::<String>::new());
+    assert_eq!(failures, Vec::<String>::new());
 }

@@ -3,29 +3,30 @@
 #![cfg(simulation)]
 
 use e2e_sim::network::Direction;
-use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
+use e2e_sim::plan::{Fault, FaultKind, FaultTarget, Moves, Plan, Scale, Sizes, Step, Trigger};
 use e2e_sim::reached::Reached;
-use e2e_sim::world::{self, Telling};
+use e2e_sim::simulation::{self, TraceMode};
 
 fn scales(scales: &[(u64, u32)]) -> Vec<Scale> {
     scales.iter().map(|(at_ms, cells)| Scale { at_ms: *at_ms, cells: *cells }).collect()
 }
 
 #[test]
-fn cells_come_and_go_while_people_chat() {
+fn cells_are_added_and_removed_while_users_chat() {
     let scales = scales(&[(0, 1), (2_000, 4), (40_000, 2)]);
-    let outcome = world::run(&Plan::calm(1, Sizes { cells: 4, scales, ..Sizes::usual() }), &Telling::Silent);
+    let outcome =
+        simulation::run(&Plan::without_faults(1, Sizes { cells: 4, scales, ..Sizes::typical() }), &TraceMode::Silent);
     assert_eq!(outcome.findings, []);
-    assert_eq!(outcome.reached.of(Reached::CellFounded), 3);
-    assert_eq!(outcome.reached.of(Reached::CellRetired), 2);
+    assert_eq!(outcome.reached.of(Reached::CellBootstrapped), 3);
+    assert_eq!(outcome.reached.of(Reached::CellDecommissioned), 2);
     assert!(outcome.messages > 100 && outcome.reached.of(Reached::RangeMoved) > 0);
 }
 
 #[test]
-fn a_planner_that_meets_faults_and_other_wishes_half_way_ends_up_with_what_is_wished() {
+fn the_planner_converges_despite_faults_and_changes_half_way() {
     for seed in 1..4 {
-        let plan = Plan::of(seed).under_a_planner();
-        let outcome = world::run(&plan, &Telling::Silent);
+        let plan = Plan::of(seed).with_planner();
+        let outcome = simulation::run(&plan, &TraceMode::Silent);
         assert_eq!(outcome.findings, [], "{plan:?}");
     }
 }
@@ -33,44 +34,50 @@ fn a_planner_that_meets_faults_and_other_wishes_half_way_ends_up_with_what_is_wi
 #[test]
 fn a_range_that_outruns_its_copy_moves_in_parts() {
     let scales = scales(&[(0, 1), (5_000, 2)]);
-    let sizes = Sizes { cells: 2, scales, users: 12, sends_ms: 100, chaos_ms: 30_000, ..Sizes::usual() };
-    let outcome = world::run(&Plan::calm(1, Sizes { changed_rows_max: Some(16), ..sizes }), &Telling::Silent);
+    let sizes = Sizes { cells: 2, scales, users: 12, sends_ms: 100, chaos_ms: 30_000, ..Sizes::typical() };
+    let outcome =
+        simulation::run(&Plan::without_faults(1, Sizes { changed_rows_max: Some(16), ..sizes }), &TraceMode::Silent);
     assert_eq!(outcome.findings, []);
-    let counts =
-        [Reached::RangeTakenBack, Reached::RangeSplit, Reached::RangeMoved].map(|what| outcome.reached.of(what));
+    let counts = [Reached::MoveAborted, Reached::RangeSplit, Reached::RangeMoved].map(|what| outcome.reached.of(what));
     assert!(matches!(counts, [(1..), (2..), (1..)]), "{counts:?}");
 }
 
 #[test]
-fn copies_that_are_outrun_among_faults_lose_nothing() {
-    let taken_back = |seed, changed_rows_max| {
-        let mut plan = Plan::of(seed).over_cells(2);
+fn outrun_copies_lose_nothing_under_faults() {
+    let aborted = |seed, changed_rows_max| {
+        let mut plan = Plan::of(seed).with_cells(2);
         plan.sizes.changed_rows_max = changed_rows_max;
-        let outcome = world::run(&plan, &Telling::Silent);
+        let outcome = simulation::run(&plan, &TraceMode::Silent);
         assert_eq!(outcome.findings, [], "{plan:?}");
-        outcome.reached.of(Reached::RangeTakenBack)
+        outcome.reached.of(Reached::MoveAborted)
     };
-    let [outrun, usual] = [Some(10), None].map(|limit| (1..4).map(|seed| taken_back(seed, limit)).sum::<u64>());
+    let [outrun, usual] = [Some(10), None].map(|limit| (1..4).map(|seed| aborted(seed, limit)).sum::<u64>());
     assert!(outrun > usual, "{outrun} moves were given up, and {usual} without the limit");
 }
 
 /// Lets the planner move half of the keys to a second cell at `rate_kib` KiB per second, with no other moves. Returns
 /// the trace.
-fn one_move(rate_kib: u64, fault: Option<(Step, What)>) -> Vec<String> {
-    let moves = Some(Moves { wishes_ms: u32::MAX.into(), rate_kib: Some(rate_kib) });
+fn one_move(rate_kib: u64, fault: Option<(Step, FaultKind)>) -> Vec<String> {
+    let moves = Some(Moves { interval_ms: u32::MAX.into(), rate_kib: Some(rate_kib) });
     let scales = scales(&[(0, 1), (20_000, 2)]);
-    let sizes = Sizes { cells: 2, scales, moves, body_len_max: 2_000, chaos_ms: 50_000, ..Sizes::usual() };
-    let mut plan = Plan::calm(1, sizes);
-    let upon = |step| Some(Upon { step, nth: None, after_us: 0 });
-    plan.faults.extend(fault.map(|(step, what)| Fault { at_ms: 0, upon: upon(step), for_ms: 2_000, cell: 0, what }));
+    let sizes = Sizes { cells: 2, scales, moves, body_len_max: 2_000, chaos_ms: 50_000, ..Sizes::typical() };
+    let mut plan = Plan::without_faults(1, sizes);
+    let trigger = |step| Some(Trigger { step, nth: None, after_us: 0 });
+    plan.faults.extend(fault.map(|(step, what)| Fault {
+        at_ms: 0,
+        trigger: trigger(step),
+        for_ms: 2_000,
+        cell: 0,
+        what,
+    }));
     let logs = "cell_server::mover=info,cell_gateway::session::commands=debug".into();
-    let outcome = world::run(&plan, &Telling::Told { logs });
+    let outcome = simulation::run(&plan, &TraceMode::Verbose { logs });
     assert_eq!(outcome.findings, [], "{plan:?}");
-    outcome.story
+    outcome.trace
 }
 
-fn lines_with<'a>(story: &'a [String], words: &str) -> Vec<&'a String> {
-    story.iter().filter(|line| line.contains(words)).collect()
+fn lines_with<'a>(lines: &'a [String], words: &str) -> Vec<&'a String> {
+    lines.iter().filter(|line| line.contains(words)).collect()
 }
 
 #[cfg(test)]
@@ -79,10 +86,10 @@ fn seconds_of(line: &str) -> f64 {
 }
 
 #[test]
-fn a_copy_is_as_slow_as_its_rate_says() {
+fn a_copy_obeys_its_rate_limit() {
     let seconds = |rate_kib| {
-        let story = one_move(rate_kib, None);
-        let at = |words| seconds_of(lines_with(&story, words)[0]);
+        let lines = one_move(rate_kib, None);
+        let at = |words| seconds_of(lines_with(&lines, words)[0]);
         at("range move completed") - at("range move started")
     };
     // About 200 messages of 1 KB have been written by then.
@@ -91,29 +98,29 @@ fn a_copy_is_as_slow_as_its_rate_says() {
 }
 
 #[test]
-fn the_next_leader_goes_on_with_the_same_attempt() {
-    let story = one_move(20, Some((Step::RowsStaged, What::Kill(Aim::Leader))));
+fn the_next_leader_continues_the_same_attempt() {
+    let lines = one_move(20, Some((Step::RowsStaged, FaultKind::Kill(FaultTarget::Leader))));
     let attempt = |line: &String| line.rsplit_once("attempt=").unwrap().1.to_owned();
-    let begun: Vec<_> = lines_with(&story, "range move started").into_iter().map(attempt).collect();
+    let begun: Vec<_> = lines_with(&lines, "range move started").into_iter().map(attempt).collect();
     assert!(matches!(&begun[..], [first, second] if first == second), "{begun:?}");
-    assert_eq!(lines_with(&story, "range move completed").len(), 1);
+    assert_eq!(lines_with(&lines, "range move completed").len(), 1);
 }
 
 #[test]
-fn a_range_whose_hand_over_takes_too_long_stays_and_then_moves_in_parts() {
-    let story = one_move(20_000, Some((Step::RangeFrozen, What::CutCell(Direction::Both))));
+fn a_slow_cutover_is_aborted_and_the_range_moves_in_parts() {
+    let lines = one_move(20_000, Some((Step::RangeFrozen, FaultKind::CutCell(Direction::Both))));
     for words in ["cutover rolled back", "so the range moves in two parts", "range move completed"] {
-        assert!(!lines_with(&story, words).is_empty(), "nobody says `{words}`: {:#?}", lines_with(&story, "range"));
+        assert!(!lines_with(&lines, words).is_empty(), "nobody says `{words}`: {:#?}", lines_with(&lines, "range"));
     }
 }
 
 #[test]
-fn what_was_held_for_a_range_that_stays_goes_again_at_once() {
-    let story = one_move(20_000, Some((Step::RangeFrozen, What::CutCell(Direction::Both))));
-    let stayed = seconds_of(lines_with(&story, "cutover rolled back")[0]);
+fn held_commands_are_resent_as_soon_as_a_cutover_is_aborted() {
+    let lines = one_move(20_000, Some((Step::RangeFrozen, FaultKind::CutCell(Direction::Both))));
+    let aborted_at = seconds_of(lines_with(&lines, "cutover rolled back")[0]);
     let trace = |line: &str| line.split_whitespace().find(|word| word.starts_with("trace=")).unwrap().to_owned();
-    let sent = lines_with(&story, "command forwarded to its home cell");
-    let (before, after): (Vec<&String>, Vec<_>) = sent.into_iter().partition(|line| seconds_of(line) < stayed);
+    let sent = lines_with(&lines, "command forwarded to its home cell");
+    let (before, after): (Vec<&String>, Vec<_>) = sent.into_iter().partition(|line| seconds_of(line) < aborted_at);
     let again = after.iter().find(|line| before.iter().any(|earlier| trace(earlier) == trace(line))).unwrap();
-    assert!(seconds_of(again) - stayed < 0.002, "it stayed at {stayed}: {again}");
+    assert!(seconds_of(again) - aborted_at < 0.002, "it stayed at {aborted_at}: {again}");
 }

@@ -1,16 +1,16 @@
 //! Runs with several cells. Clients connect through any of them, and each cell has its own faults.
 #![cfg(simulation)]
 
-use e2e_sim::plan::{Aim, Fault, Moves, Plan, Scale, Sizes, Step, Upon, What};
+use e2e_sim::plan::{Fault, FaultKind, FaultTarget, Moves, Plan, Scale, Sizes, Step, Trigger};
 use e2e_sim::reached::Reached;
-use e2e_sim::world::{self, Telling};
+use e2e_sim::simulation::{self, TraceMode};
 
 #[test]
-fn cells_side_by_side_keep_their_promises() {
+fn several_cells_keep_their_guarantees() {
     let mut faults = 0;
     for (seed, cells) in [(1, 2), (2, 3), (3, 2)] {
-        let plan = Plan::of(seed).over_cells(cells);
-        let outcome = world::run(&plan, &Telling::Silent);
+        let plan = Plan::of(seed).with_cells(cells);
+        let outcome = simulation::run(&plan, &TraceMode::Silent);
         assert_eq!(outcome.findings, [], "{plan:?}");
         assert!(outcome.messages > 0);
         faults += outcome.faults.len();
@@ -19,10 +19,10 @@ fn cells_side_by_side_keep_their_promises() {
 }
 
 #[test]
-fn ranges_move_between_cells_while_people_chat() {
-    let moves = Some(Moves { wishes_ms: 500, rate_kib: None });
-    let plan = Plan::calm(1, Sizes { cells: 2, replicas: 1, moves, ..Sizes::usual() });
-    let outcome = world::run(&plan, &Telling::Silent);
+fn ranges_move_between_cells_while_users_chat() {
+    let moves = Some(Moves { interval_ms: 500, rate_kib: None });
+    let plan = Plan::without_faults(1, Sizes { cells: 2, replicas: 1, moves, ..Sizes::typical() });
+    let outcome = simulation::run(&plan, &TraceMode::Silent);
     assert_eq!(outcome.findings, []);
     for state in [Reached::RangeSplit, Reached::RangesMerged, Reached::RangeMoved] {
         assert!(outcome.reached.of(state) > 0, "never reached: {}", state.text());
@@ -30,35 +30,41 @@ fn ranges_move_between_cells_while_people_chat() {
 }
 
 #[test]
-fn a_fault_comes_at_the_moment_of_its_step() {
-    let fault = |at_ms, upon, what| Fault { at_ms, upon, for_ms: 1_000, cell: 0, what };
-    let upon = |step| Some(Upon { step, nth: None, after_us: 0 });
-    let mut plan = Plan::calm(1, Sizes { chaos_ms: 40_000, ..Sizes::usual() });
+fn a_fault_is_triggered_by_its_step() {
+    let fault = |at_ms, trigger, what| Fault { at_ms, trigger, for_ms: 1_000, cell: 0, what };
+    let trigger = |step| Some(Trigger { step, nth: None, after_us: 0 });
+    let mut plan = Plan::without_faults(1, Sizes { chaos_ms: 40_000, ..Sizes::typical() });
     plan.faults = vec![
-        fault(500, upon(Step::VolumeRegistered), What::Kill(Aim::Leader)),
-        fault(500, upon(Step::NodeRetired), What::PowerLoss(Aim::Leader)),
-        fault(1_000, None, What::LoseVolume(Aim::Follower)),
+        fault(500, trigger(Step::VolumeRegistered), FaultKind::Kill(FaultTarget::Leader)),
+        fault(500, trigger(Step::NodeRetired), FaultKind::PowerLoss(FaultTarget::Leader)),
+        fault(1_000, None, FaultKind::LoseVolume(FaultTarget::Follower)),
     ];
-    let outcome = world::run(&plan, &Telling::Silent);
+    let outcome = simulation::run(&plan, &TraceMode::Silent);
     assert_eq!(outcome.faults, ["kill", "power loss", "lost volume"], "all that was waited for came");
     assert_eq!(outcome.findings, []);
     // No volume is lost, so the triggers never fire.
     plan.faults.pop();
-    assert_eq!(world::run(&plan, &Telling::Silent).faults, [""; 0]);
+    assert_eq!(simulation::run(&plan, &TraceMode::Silent).faults, [""; 0]);
 }
 
 /// The gateways have been retrying with a growing backoff since the old leader was killed.
 #[test]
-fn gateways_of_another_cell_turn_to_a_new_leader_as_soon_as_they_hear_of_it() {
+fn gateways_of_another_cell_switch_to_a_new_leader_as_soon_as_it_is_announced() {
     let later_by = |seed| {
-        let mut plan = Plan::calm(seed, Sizes { cells: 2, chaos_ms: 10_000, ..Sizes::usual() });
-        plan.faults = vec![Fault { at_ms: 5_000, upon: None, for_ms: 4_000, cell: 0, what: What::Kill(Aim::Leader) }];
-        let outcome = world::run(&plan, &Telling::Told { logs: "cell_server::uplink::serve=debug".into() });
+        let mut plan = Plan::without_faults(seed, Sizes { cells: 2, chaos_ms: 10_000, ..Sizes::typical() });
+        plan.faults = vec![Fault {
+            at_ms: 5_000,
+            trigger: None,
+            for_ms: 4_000,
+            cell: 0,
+            what: FaultKind::Kill(FaultTarget::Leader),
+        }];
+        let outcome = simulation::run(&plan, &TraceMode::Verbose { logs: "cell_server::uplink::serve=debug".into() });
         assert_eq!(outcome.findings, [], "{plan:?}");
-        let since_death = outcome.story.iter().skip_while(|line| !line.contains("kill"));
+        let since_death = outcome.trace.iter().skip_while(|line| !line.contains("kill"));
         let linked = |cell: &str| {
-            let is_it = |line: &&String| line.contains("gateway link opened") && line.contains(cell);
-            since_death.clone().find(is_it).unwrap().split_whitespace().next().unwrap().parse::<f64>().unwrap()
+            let is_match = |line: &&String| line.contains("gateway link opened") && line.contains(cell);
+            since_death.clone().find(is_match).unwrap().split_whitespace().next().unwrap().parse::<f64>().unwrap()
         };
         linked("from=c1") - linked("from=c0")
     };
@@ -68,14 +74,15 @@ fn gateways_of_another_cell_turn_to_a_new_leader_as_soon_as_they_hear_of_it() {
 
 /// The backlog for a cell is never dropped, however long the cell is down.
 #[test]
-fn a_cell_that_was_down_for_an_hour_gets_all_that_was_said_meanwhile() {
+fn a_cell_that_was_down_for_an_hour_receives_its_whole_backlog() {
     const HOUR_MS: u64 = 3_600_000;
-    let sizes = Sizes { cells: 3, replicas: 1, users: 48, sends_ms: 200_000, groups: true, ..Sizes::usual() };
+    let sizes = Sizes { cells: 3, replicas: 1, users: 48, sends_ms: 200_000, groups: true, ..Sizes::typical() };
     // The planner gives it a third of the users first.
     let scales = vec![Scale { at_ms: 0, cells: 3 }];
-    let mut plan = Plan::calm(1, Sizes { scales, chaos_ms: 60_000 + HOUR_MS, ..sizes });
-    plan.faults = vec![Fault { at_ms: 60_000, upon: None, for_ms: HOUR_MS, cell: 1, what: What::PowerLossOfAll }];
-    let outcome = world::run(&plan, &Telling::Silent);
+    let mut plan = Plan::without_faults(1, Sizes { scales, chaos_ms: 60_000 + HOUR_MS, ..sizes });
+    plan.faults =
+        vec![Fault { at_ms: 60_000, trigger: None, for_ms: HOUR_MS, cell: 1, what: FaultKind::PowerLossOfAll }];
+    let outcome = simulation::run(&plan, &TraceMode::Silent);
     assert_eq!(outcome.findings, []);
     assert_eq!(outcome.faults.len(), 1);
     assert!(outcome.messages > 500, "people went on chatting: {}", outcome.messages);

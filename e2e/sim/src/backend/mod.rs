@@ -4,7 +4,7 @@
 //! `workload` makes the calls, `receiver` is the other end of the webhook and the hook, and `guarantees` has the final
 //! checks.
 
-mod promises;
+mod guarantees;
 mod receiver;
 mod workload;
 
@@ -24,15 +24,15 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use crate::check::Checks;
-use crate::client::Mood;
+use crate::client::RunPhase;
 use crate::cluster::Cluster;
 use crate::machine::Seed;
-pub use promises::History;
+pub use guarantees::History;
 pub(crate) use receiver::is_rejected;
 use receiver::{Accepted, HookEndpoint, Webhook};
 
 /// Planted bugs that can only be detected in a run with a backend.
-pub const BUGS_OF_BACKENDS: [Planted; 4] = [
+pub const BACKEND_BUGS: [Planted; 4] = [
     Planted::EventAckedWhenSent,
     Planted::SubscriptionsLeftBehind,
     Planted::RejectedMessageStored,
@@ -70,7 +70,7 @@ impl Backend {
     /// Configures every replica. Call it before the cluster starts.
     pub fn attach(cluster: &Cluster, checks: &Checks, history: History, seed: Seed) -> Arc<Self> {
         let inner = Inner {
-            random: seed.fork("backend", 0).numbers(),
+            random: seed.fork("backend", 0).rng(),
             is_healthy: false,
             accepted: BTreeMap::new(),
             created: Vec::new(),
@@ -94,7 +94,7 @@ impl Backend {
     }
 
     /// Waits until the subscriptions are active, and then uses the API for as long as users chat.
-    pub async fn start(self: &Arc<Self>, mood: &watch::Receiver<Mood>) {
+    pub async fn start(self: &Arc<Self>, run_phase: &watch::Receiver<RunPhase>) {
         let activation = async {
             while !self.are_active().await {
                 sleep(RETRY_PAUSE).await;
@@ -103,11 +103,13 @@ impl Backend {
         if timeout(ACTIVE_WITHIN, activation).await.is_err() {
             return self
                 .checks
-                .found(promises::EVENTS, format!("the subscriptions are not active after {ACTIVE_WITHIN:?}"));
+                .report(guarantees::EVENTS, format!("the subscriptions are not active after {ACTIVE_WITHIN:?}"));
         }
         tokio::spawn(self.clone().pull());
-        let writers =
-            [tokio::spawn(self.clone().manage_groups(mood.clone())), tokio::spawn(self.clone().import(mood.clone()))];
+        let writers = [
+            tokio::spawn(self.clone().manage_groups(run_phase.clone())),
+            tokio::spawn(self.clone().import(run_phase.clone())),
+        ];
         self.lock().writers.extend(writers);
     }
 
@@ -120,7 +122,7 @@ impl Backend {
     /// Calls random replicas until the outcome is known.
     async fn call(&self, request: Request) -> Outcome {
         loop {
-            let replica = self.cluster.some_replica(&mut self.lock().random);
+            let replica = self.cluster.random_replica(&mut self.lock().random);
             match replica.call_api(request.clone()).await {
                 Some(Err(failure)) if matches!(failure.problem, Problem::Protocol(code) if code.is_temporary()) => {}
                 Some(outcome) => return outcome,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cell_api::model;
 use cell_api::op::{EventsOp, Request};
-use cell_server::application::{Endpoint, Post, Posted};
+use cell_server::application::{Endpoint, PostRequest, PostResponse};
 use cell_types::{ConversationId, Eseq, MessageId};
 use futures_util::future::BoxFuture;
 use rand::RngExt;
@@ -14,8 +14,8 @@ use serde::Deserialize;
 use tokio::time::sleep;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Backend, POSTED, PULLED, RETRY_PAUSE, name, promises};
-use crate::story;
+use super::{Backend, POSTED, PULLED, RETRY_PAUSE, guarantees, name};
+use crate::trace;
 
 /// The webhook's receiver is down in every third period of this length.
 const OUTAGE: Duration = Duration::from_secs(4);
@@ -44,16 +44,16 @@ pub(super) struct Message {
 pub(super) struct Webhook(pub(super) Weak<Backend>);
 
 impl Endpoint for Webhook {
-    fn post(&self, post: Post) -> BoxFuture<'_, Result<Posted, String>> {
+    fn post(&self, post: PostRequest) -> BoxFuture<'_, Result<PostResponse, String>> {
         Box::pin(async move {
             let backend = self.0.upgrade().ok_or("the run has ended")?;
-            backend.travel().await;
-            let is_down = (story::now().as_secs() / OUTAGE.as_secs()) % 3 == 1;
+            backend.network_delay().await;
+            let is_down = (trace::now().as_secs() / OUTAGE.as_secs()) % 3 == 1;
             if (is_down && !backend.lock().is_healthy) || backend.fails(0.1) {
                 return Ok(posted(500, ""));
             }
             backend.accept(POSTED, &post.body);
-            backend.travel().await;
+            backend.network_delay().await;
             if backend.fails(0.1) { Err("the response was lost".into()) } else { Ok(posted(204, "")) }
         })
     }
@@ -69,11 +69,11 @@ struct HookCall {
 }
 
 impl Endpoint for HookEndpoint {
-    fn post(&self, post: Post) -> BoxFuture<'_, Result<Posted, String>> {
+    fn post(&self, post: PostRequest) -> BoxFuture<'_, Result<PostResponse, String>> {
         Box::pin(async move {
             let backend = self.0.upgrade().ok_or("the run has ended")?;
             let call: HookCall = serde_json::from_slice(&post.body).expect("a call of the hook has a type and a mid");
-            backend.travel().await;
+            backend.network_delay().await;
             if backend.fails(0.01) {
                 sleep(post.timeout).await;
                 return Err("no response in time".into());
@@ -97,7 +97,7 @@ impl Backend {
             let pull = EventsOp::Pull { name: name(PULLED), limit, wait_ms: 2_000, lease_ms: 1_000 };
             let pulled = match self.call(Request::Events(pull)).await.and_then(|json| json.parse::<model::Pulled>()) {
                 Ok(pulled) => pulled,
-                Err(failure) => return self.checks.found(promises::EVENTS, format!("a pull failed: {failure:?}")),
+                Err(failure) => return self.checks.report(guarantees::EVENTS, format!("a pull failed: {failure:?}")),
             };
             let Some(ack) = pulled.ack.filter(|_| !self.fails(0.1)) else {
                 sleep(RETRY_PAUSE).await;
@@ -105,7 +105,7 @@ impl Backend {
             };
             self.accept(PULLED, &serde_json::to_vec(&pulled.events).expect("events are JSON"));
             if let Err(failure) = self.call(Request::Events(EventsOp::Ack { name: name(PULLED), ack })).await {
-                return self.checks.found(promises::EVENTS, format!("an ack failed: {failure:?}"));
+                return self.checks.report(guarantees::EVENTS, format!("an ack failed: {failure:?}"));
             }
         }
     }
@@ -113,11 +113,11 @@ impl Backend {
     fn accept(&self, subscription: &'static str, batch: &[u8]) {
         match serde_json::from_slice::<Vec<Accepted>>(batch) {
             Ok(events) => self.lock().accepted.entry(subscription).or_default().extend(events),
-            Err(error) => self.checks.found(promises::EVENTS, format!("{subscription} got a bad batch: {error}")),
+            Err(error) => self.checks.report(guarantees::EVENTS, format!("{subscription} got a bad batch: {error}")),
         }
     }
 
-    async fn travel(&self) {
+    async fn network_delay(&self) {
         let delay_ms = self.lock().random.random_range(0..20);
         sleep(Duration::from_millis(delay_ms)).await;
     }
@@ -128,6 +128,6 @@ impl Backend {
     }
 }
 
-fn posted(status: u16, body: &'static str) -> Posted {
-    Posted { status, retry_after: None, body: Bytes::from_static(body.as_bytes()) }
+fn posted(status: u16, body: &'static str) -> PostResponse {
+    PostResponse { status, retry_after: None, body: Bytes::from_static(body.as_bytes()) }
 }

@@ -13,9 +13,9 @@ use rand::seq::IndexedRandom;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::promises::IMPORTS;
+use super::guarantees::IMPORTS;
 use super::{Backend, History};
-use crate::client::Mood;
+use crate::client::RunPhase;
 use crate::machine::EPOCH_MS;
 
 const USERS: u32 = 5;
@@ -25,8 +25,8 @@ const GROUPS: u32 = 8;
 const IMPORTED_AT: Timestamp = Timestamp::from_millis(EPOCH_MS - 86_400_000);
 
 impl Backend {
-    pub(super) async fn manage_groups(self: Arc<Self>, mood: watch::Receiver<Mood>) {
-        while *mood.borrow() == Mood::Lively {
+    pub(super) async fn manage_groups(self: Arc<Self>, run_phase: watch::Receiver<RunPhase>) {
+        while *run_phase.borrow() == RunPhase::Active {
             let (id, op) = draw(&mut self.lock().random);
             let creates = matches!(op, ConversationOp::CreateGroup(_));
             match self.call(Request::Conversation(id, op.clone())).await {
@@ -35,16 +35,16 @@ impl Backend {
                 // The operation is drawn without regard to what exists.
                 Err(failure)
                     if matches!(failure.problem, Problem::Conflict | Problem::Protocol(ErrorCode::NotFound)) => {}
-                Err(failure) => return self.checks.found("the API serves", format!("{op:?} failed: {failure:?}")),
+                Err(failure) => return self.checks.report("the API serves", format!("{op:?} failed: {failure:?}")),
             }
             self.pause(300).await;
         }
     }
 
     /// Imports direct conversations in batches, and repeats earlier batches.
-    pub(super) async fn import(self: Arc<Self>, mood: watch::Receiver<Mood>) {
+    pub(super) async fn import(self: Arc<Self>, run_phase: watch::Receiver<RunPhase>) {
         let mut batches: Vec<Import> = Vec::new();
-        while *mood.borrow() == Mood::Lively {
+        while *run_phase.borrow() == RunPhase::Active {
             let batch = self.next_batch(&batches);
             let end = Cseq::new(batch.after.get() + batch.messages.len() as u64);
             match self.call(Request::Import(batch.clone())).await {
@@ -61,7 +61,7 @@ impl Backend {
                     batches.retain(|known| known.conversation != batch.conversation);
                     self.lock().imported.remove(&batch.conversation);
                 }
-                Err(failure) => return self.checks.found(IMPORTS, format!("{batch:?} failed: {failure:?}")),
+                Err(failure) => return self.checks.report(IMPORTS, format!("{batch:?} failed: {failure:?}")),
             }
             self.pause(1_000).await;
         }
@@ -95,7 +95,7 @@ impl Backend {
 
 fn draw(random: &mut SmallRng) -> (ConversationId, ConversationOp) {
     let key = format!("order-{}", random.random_range(0..GROUPS));
-    let (mid, who) = (MessageId::from_u128(random.random()), user(random.random_range(0..USERS)));
+    let (mid, member) = (MessageId::from_u128(random.random()), user(random.random_range(0..USERS)));
     let (cseq, on, body) = (Cseq::new(random.random_range(1..4)), random.random_bool(0.7), body(random.random()));
     let id = ConversationId::group_with_key(&key);
     let op = match random.random_range(0..100) {
@@ -103,14 +103,14 @@ fn draw(random: &mut SmallRng) -> (ConversationId, ConversationOp) {
             let (name, users, history) = (key.clone(), (0..3).map(user).collect(), GroupHistory::Join);
             ConversationOp::CreateGroup(NewGroup { mid, name, users, owner: None, key: Some(key), data: None, history })
         }
-        25..65 => ConversationOp::Send(NewMessage { from: who, to_user: None, mid, body, re: None, system: !on }),
+        25..65 => ConversationOp::Send(NewMessage { from: member, to_user: None, mid, body, re: None, system: !on }),
         65..75 => {
             let change = if on { MemberChange::Add } else { MemberChange::Remove };
-            ConversationOp::ChangeMembers { mid, change, users: vec![who], role: None }
+            ConversationOp::ChangeMembers { mid, change, users: vec![member], role: None }
         }
         75..80 => ConversationOp::Edit { cseq, mid, body },
         80..83 => ConversationOp::DeleteMessage(cseq),
-        83..88 => ConversationOp::React { cseq, user: who, reaction: "+1".parse().expect("a reaction"), on },
+        83..88 => ConversationOp::React { cseq, user: member, reaction: "+1".parse().expect("a reaction"), on },
         88..93 => ConversationOp::Pin { cseq, on },
         93..98 => ConversationOp::Update { mid, name: None, data: Some(body) },
         _ => ConversationOp::Delete(mid),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_protocol::{Answer, Command};
 use cell_types::{ConversationId, Cseq, MessageId};
 
-use super::{Check, Seen, Violation, Who, name};
+use super::{Check, ClientInfo, Observation, Violation, name};
 
 #[derive(Default)]
 pub(super) struct AppliedAsSent {
@@ -18,7 +18,7 @@ pub(super) struct AppliedAsSent {
 struct Connection {
     sends: u64,
     /// The position of each message's latest send. A rejected message gets a new position when it is sent again.
-    places: BTreeMap<MessageId, u64>,
+    positions: BTreeMap<MessageId, u64>,
     /// The applied sends by position. Deduplicated retries are excluded, because they report the result of an earlier
     /// send.
     applied: BTreeMap<ConversationId, BTreeMap<u64, Cseq>>,
@@ -29,29 +29,32 @@ impl Check for AppliedAsSent {
         "applied as sent"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
-        match seen {
-            Seen::Asked { command: Command::Send { mid, .. } } => {
-                let connection = self.connections.entry(who.connection).or_default();
-                connection.places.insert(*mid, connection.sends);
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, _: Duration) -> Result<(), Violation> {
+        match observation {
+            Observation::Request { command: Command::Send { mid, .. } } => {
+                let connection = self.connections.entry(client.connection).or_default();
+                connection.positions.insert(*mid, connection.sends);
                 connection.sends += 1;
             }
-            Seen::Answered {
+            Observation::Response {
                 command: Command::Send { mid, .. },
                 answer: Ok(Answer::Sent { conversation, cseq, again: false, .. }),
                 ..
             } => {
-                let connection = self.connections.entry(who.connection).or_default();
-                let place = connection.places.remove(mid).ok_or("a send that was not seen")?;
+                let connection = self.connections.entry(client.connection).or_default();
+                let position = connection.positions.remove(mid).ok_or("a send that was not seen")?;
                 let applied = connection.applied.entry(*conversation).or_default();
-                let before = applied.range(..place).next_back().filter(|(_, other)| *other > cseq);
-                let behind = applied.range(place..).next().filter(|(_, other)| *other < cseq);
+                let before = applied.range(..position).next_back().filter(|(_, other)| *other > cseq);
+                let behind = applied.range(position..).next().filter(|(_, other)| *other < cseq);
                 if let Some((_, other)) = before.or(behind) {
-                    return Err(format!("{}'s {mid}, number {cseq}, has changed places with {other}", name(&who.user)));
+                    return Err(format!(
+                        "{}'s {mid}, number {cseq}, has changed places with {other}",
+                        name(&client.user)
+                    ));
                 }
-                applied.insert(place, *cseq);
+                applied.insert(position, *cseq);
             }
-            Seen::Closed { .. } => drop(self.connections.remove(&who.connection)),
+            Observation::Closed { .. } => drop(self.connections.remove(&client.connection)),
             _ => {}
         }
         Ok(())

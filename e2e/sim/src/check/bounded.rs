@@ -8,7 +8,7 @@ use cell_protocol::{Event, EventKind};
 use cell_raft::Status;
 use cell_types::Useq;
 
-use super::{Check, Seen, Violation, Who, name};
+use super::{Check, ClientInfo, Observation, Violation, name};
 use crate::network::Slot;
 use crate::reached::{Reached, reach};
 
@@ -26,32 +26,32 @@ impl Check for Bounded {
         "bounded"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
-        match seen {
-            Seen::Acked(upto) => {
-                if let Some(window) = self.windows.get_mut(&who.connection) {
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, _: Duration) -> Result<(), Violation> {
+        match observation {
+            Observation::Acked(upto) => {
+                if let Some(window) = self.windows.get_mut(&client.connection) {
                     while window.pop_front_if(|(useq, _)| *useq <= upto).is_some() {}
                 }
             }
-            Seen::Event(event) => {
-                let window = self.windows.entry(who.connection).or_default();
+            Observation::Event(event) => {
+                let window = self.windows.entry(client.connection).or_default();
                 window.push_back((event.useq, body_len(event)));
                 let bytes: usize = window.iter().rev().skip(1).map(|(_, len)| len).sum();
                 if window.len() as u64 == WINDOW_EVENTS_MAX || bytes + body_len(event) > WINDOW_BYTES_MAX {
                     reach(Reached::WindowFilled);
                 }
                 if window.len() as u64 > WINDOW_EVENTS_MAX || bytes > WINDOW_BYTES_MAX {
-                    let (user, events) = (name(&who.user), window.len());
-                    return Err(format!("{user}'s {} has {events} unacked events, {bytes} bytes", who.device));
+                    let (user, events) = (name(&client.user), window.len());
+                    return Err(format!("{user}'s {} has {events} unacked events, {bytes} bytes", client.device));
                 }
             }
-            Seen::Closed { .. } => drop(self.windows.remove(&who.connection)),
+            Observation::Closed { .. } => drop(self.windows.remove(&client.connection)),
             _ => {}
         }
         Ok(())
     }
 
-    fn replica(&mut self, replica: Slot, status: &Status) -> Result<(), Violation> {
+    fn on_status(&mut self, replica: Slot, status: &Status) -> Result<(), Violation> {
         if status.log_bytes > LOG_BYTES_MAX {
             return Err(format!("{replica} keeps {} bytes of log", status.log_bytes));
         }

@@ -11,11 +11,11 @@ use cell_protocol::{Command, ErrorCode, Target};
 use cell_types::{ConversationId, Cseq, MemberChange, Timestamp, UserId};
 
 use super::truth::{Group, Mailbox};
-use super::{Check, Seen, Truth, Violation, Who, name};
+use super::{Check, ClientInfo, Observation, Truth, Violation, name};
 
 /// A group's event as it appears in a mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum What<'a> {
+enum GroupEvent<'a> {
     /// The entry that announces the group to a new member.
     Introduced,
     Message(Cseq),
@@ -36,47 +36,47 @@ impl Check for GroupsComplete {
         "groups complete"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
-        if let Seen::Answered { command: Command::Send { to, .. }, answer: Err(error), .. } = seen
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, _: Duration) -> Result<(), Violation> {
+        if let Observation::Response { command: Command::Send { to, .. }, answer: Err(error), .. } = observation
             && let Target::Conversation(Ok(group)) = to
             && error.code == ErrorCode::NotFound
         {
-            self.refused.insert((*group, who.user.clone()));
+            self.refused.insert((*group, client.user.clone()));
         }
-        if let Seen::Asked { command: Command::Block { user, on: true } } = seen {
-            self.blocks.insert((who.user.clone(), user.clone()));
+        if let Observation::Request { command: Command::Block { user, on: true } } = observation {
+            self.blocks.insert((client.user.clone(), user.clone()));
         }
         Ok(())
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
         let mailboxes: BTreeMap<_, _> =
             truth.mailboxes.iter().map(|(user, mailbox)| (user, by_group(mailbox))).collect();
         for (id, group) in &truth.groups {
-            let (whole, known) = (&truth.mailboxes[&group.maker], &mailboxes[&group.maker]);
+            let (reference, known) = (&truth.mailboxes[&group.creator], &mailboxes[&group.creator]);
             let events = known.get(id).map(Vec::as_slice).unwrap_or_default();
-            let is_big = |mailbox: &Mailbox| {
+            let is_large = |mailbox: &Mailbox| {
                 let is_head =
                     |kind: &MailboxKind| matches!(kind, MailboxKind::Head { conversation, .. } if conversation == id);
                 mailbox.entries.iter().any(|(_, entry)| is_head(&entry.kind))
             };
-            if whole.floor.get() > 0 || truth.mailboxes.values().any(is_big) {
+            if reference.floor.get() > 0 || truth.mailboxes.values().any(is_large) {
                 continue;
             }
-            let messages: Vec<_> = events.iter().filter_map(|what| what.as_message()).collect();
+            let messages: Vec<_> = events.iter().filter_map(|event| event.as_message()).collect();
             let head = truth.conversations.get(id).map_or(0, |known| known.messages.len() as u64);
             if !messages.iter().copied().eq((1..=head).map(Cseq::new)) {
-                return Err(format!("{} made a group with {head} messages and got {messages:?}", name(&group.maker)));
+                return Err(format!("{} made a group with {head} messages and got {messages:?}", name(&group.creator)));
             }
             for (user, mailbox) in &truth.mailboxes {
                 let got = mailboxes[user].get(id).map(Vec::as_slice).unwrap_or_default();
-                let expected = of_member(user, group, events);
-                let is_complete = |expected: &[What<'_>]| {
+                let expected = events_for(user, group, events);
+                let is_complete = |expected: &[GroupEvent<'_>]| {
                     if mailbox.floor.get() > 0 { expected.ends_with(got) } else { got == expected }
                 };
-                let left_out = Group { maker: group.maker.clone(), users: Vec::new() };
-                if self.blocks.contains(&(user.clone(), group.maker.clone()))
-                    && is_complete(&of_member(user, &left_out, events))
+                let left_out = Group { creator: group.creator.clone(), users: Vec::new() };
+                if self.blocks.contains(&(user.clone(), group.creator.clone()))
+                    && is_complete(&events_for(user, &left_out, events))
                 {
                     continue;
                 }
@@ -84,9 +84,9 @@ impl Check for GroupsComplete {
                     let user = name(user);
                     return Err(format!("{user} got {got:?} of a group, and was to get {expected:?}: {group:?}"));
                 }
-                let goes = |what: &What<'_>| matches!(what, What::Member(whose, MemberChange::Remove | MemberChange::Leave, _) if *whose == user);
-                let is_always_in = expected == events && !events.is_empty() && !events.iter().any(goes);
-                if is_always_in && self.refused.contains(&(*id, user.clone())) {
+                let leaves = |event: &GroupEvent<'_>| matches!(event, GroupEvent::Member(member, MemberChange::Remove | MemberChange::Leave, _) if *member == user);
+                let is_always_member = expected == events && !events.is_empty() && !events.iter().any(leaves);
+                if is_always_member && self.refused.contains(&(*id, user.clone())) {
                     return Err(format!("{} was always in a group, and was told not to be: {group:?}", name(user)));
                 }
             }
@@ -95,45 +95,48 @@ impl Check for GroupsComplete {
     }
 }
 
-impl What<'_> {
+impl GroupEvent<'_> {
     fn as_message(&self) -> Option<Cseq> {
         if let Self::Message(cseq) = self { Some(*cseq) } else { None }
     }
 }
 
 /// A mailbox's events for each group, in order.
-fn by_group(mailbox: &Mailbox) -> BTreeMap<ConversationId, Vec<What<'_>>> {
+fn by_group(mailbox: &Mailbox) -> BTreeMap<ConversationId, Vec<GroupEvent<'_>>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (_, entry) in &mailbox.entries {
-        let (id, what) = match &entry.kind {
-            MailboxKind::Group { conversation, .. } => (conversation, What::Introduced),
-            MailboxKind::Message { conversation, message } => (conversation, What::Message(message.cseq)),
+        let (id, event) = match &entry.kind {
+            MailboxKind::Group { conversation, .. } => (conversation, GroupEvent::Introduced),
+            MailboxKind::Message { conversation, message } => (conversation, GroupEvent::Message(message.cseq)),
             MailboxKind::Member { conversation, user, change, ts, .. } => {
-                (conversation, What::Member(user, *change, *ts))
+                (conversation, GroupEvent::Member(user, *change, *ts))
             }
             _ => continue,
         };
-        groups.entry(*id).or_default().push(what);
+        groups.entry(*id).or_default().push(event);
     }
     groups
 }
 
 /// The events of a group that this user must receive.
-fn of_member<'a>(user: &UserId, group: &Group, events: &[What<'a>]) -> Vec<What<'a>> {
-    let mut is_in = group.maker == *user || group.users.contains(user);
+fn events_for<'a>(user: &UserId, group: &Group, events: &[GroupEvent<'a>]) -> Vec<GroupEvent<'a>> {
+    let mut is_member = group.creator == *user || group.users.contains(user);
     let mut theirs = Vec::new();
-    for what in events {
-        let own_change =
-            if let What::Member(whose, change, _) = what { Some(change).filter(|_| *whose == user) } else { None };
+    for event in events {
+        let own_change = if let GroupEvent::Member(member, change, _) = event {
+            Some(change).filter(|_| *member == user)
+        } else {
+            None
+        };
         if own_change == Some(&MemberChange::Add) {
-            theirs.push(What::Introduced);
-            is_in = true;
+            theirs.push(GroupEvent::Introduced);
+            is_member = true;
         }
-        if is_in {
-            theirs.push(*what);
+        if is_member {
+            theirs.push(*event);
         }
         if matches!(own_change, Some(MemberChange::Remove | MemberChange::Leave)) {
-            is_in = false;
+            is_member = false;
         }
     }
     theirs
@@ -144,15 +147,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_gets_what_happens_between_coming_and_going() {
+    fn a_member_receives_the_events_between_joining_and_leaving() {
         let [alice, bob, carol]: [UserId; 3] = ["alice", "bob", "carol"].map(|name| name.parse().unwrap());
-        let group = Group { maker: alice.clone(), users: vec![bob.clone()] };
-        let at = |user, change| What::Member(user, change, Timestamp::from_millis(1));
-        let message = |cseq| What::Message(Cseq::new(cseq));
-        let (comes, goes) = (at(&carol, MemberChange::Add), at(&carol, MemberChange::Leave));
-        let events = [What::Introduced, message(1), comes, message(2), goes, message(3)];
-        assert_eq!(of_member(&alice, &group, &events), events);
-        assert_eq!(of_member(&bob, &group, &events), events);
-        assert_eq!(of_member(&carol, &group, &events), [What::Introduced, comes, message(2), goes]);
+        let group = Group { creator: alice.clone(), users: vec![bob.clone()] };
+        let at = |user, change| GroupEvent::Member(user, change, Timestamp::from_millis(1));
+        let message = |cseq| GroupEvent::Message(Cseq::new(cseq));
+        let (joins, leaves) = (at(&carol, MemberChange::Add), at(&carol, MemberChange::Leave));
+        let events = [GroupEvent::Introduced, message(1), joins, message(2), leaves, message(3)];
+        assert_eq!(events_for(&alice, &group, &events), events);
+        assert_eq!(events_for(&bob, &group, &events), events);
+        assert_eq!(events_for(&carol, &group, &events), [GroupEvent::Introduced, joins, message(2), leaves]);
     }
 }

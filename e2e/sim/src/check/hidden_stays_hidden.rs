@@ -7,24 +7,24 @@ use std::time::Duration;
 use cell_protocol::{Answer, Command, EventKind, Message};
 use cell_types::{ConversationId, ConversationKind, Cseq, Useq, UserId};
 
-use super::{Check, Seen, Truth, Violation, Who, name};
+use super::{Check, ClientInfo, Observation, Truth, Violation, name};
 
-type Place = (UserId, ConversationId, Cseq);
+type MessageKey = (UserId, ConversationId, Cseq);
 
 #[derive(Default)]
 pub(super) struct HiddenStaysHidden {
     /// When each `hide` was first acknowledged.
-    answered: BTreeMap<Place, Duration>,
+    acked: BTreeMap<MessageKey, Duration>,
     /// The first `Hidden` entry for each message in the user's mailbox, and when a device received it.
-    told: BTreeMap<Place, (Useq, Duration)>,
+    notified: BTreeMap<MessageKey, (Useq, Duration)>,
     /// When each connection began.
     began: BTreeMap<u64, Duration>,
 }
 
 impl HiddenStaysHidden {
-    fn check_mailbox(&self, who: &Who, messages: &[Message], asked: Duration) -> Result<(), Violation> {
-        let is_told = |place: &Place| self.told.get(place).is_some_and(|(_, at)| *at < asked);
-        messages.iter().try_for_each(|message| shows(who, message, is_told))
+    fn check_mailbox(&self, client: &ClientInfo, messages: &[Message], sent_at: Duration) -> Result<(), Violation> {
+        let is_notified = |key: &MessageKey| self.notified.get(key).is_some_and(|(_, at)| *at < sent_at);
+        messages.iter().try_for_each(|message| check_message(client, message, is_notified))
     }
 }
 
@@ -33,42 +33,49 @@ impl Check for HiddenStaysHidden {
         "hidden stays hidden"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, now: Duration) -> Result<(), Violation> {
-        match seen {
-            Seen::Hello { .. } => drop(self.began.insert(who.connection, now)),
-            Seen::Closed { .. } => drop(self.began.remove(&who.connection)),
-            Seen::Answered { command: Command::Hide { conversation: Ok(id), cseq }, answer: Ok(_), .. } => {
-                self.answered.entry((who.user.clone(), *id, *cseq)).or_insert(now);
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, now: Duration) -> Result<(), Violation> {
+        match observation {
+            Observation::Hello { .. } => drop(self.began.insert(client.connection, now)),
+            Observation::Closed { .. } => drop(self.began.remove(&client.connection)),
+            Observation::Response { command: Command::Hide { conversation: Ok(id), cseq }, answer: Ok(_), .. } => {
+                self.acked.entry((client.user.clone(), *id, *cseq)).or_insert(now);
             }
-            Seen::Answered { asked, answer: Ok(Answer::Page { messages, .. }), .. } => {
-                let is_answered = |place: &Place| self.answered.get(place).is_some_and(|at| *at < asked);
-                return messages.iter().try_for_each(|message| shows(who, message, is_answered));
+            Observation::Response { sent_at, answer: Ok(Answer::Page { messages, .. }), .. } => {
+                let is_acked = |key: &MessageKey| self.acked.get(key).is_some_and(|at| *at < sent_at);
+                return messages.iter().try_for_each(|message| check_message(client, message, is_acked));
             }
-            Seen::Answered { asked, answer: Ok(Answer::Conversations { conversations, .. }), .. } => {
-                return conversations.iter().try_for_each(|known| self.check_mailbox(who, &known.last, asked));
+            Observation::Response { sent_at, answer: Ok(Answer::Conversations { conversations, .. }), .. } => {
+                return conversations.iter().try_for_each(|known| self.check_mailbox(client, &known.last, sent_at));
             }
-            Seen::Snapshot(snapshot) => {
-                let began = self.began.get(&who.connection).copied().unwrap_or_default();
-                return snapshot.conversations.iter().try_for_each(|known| self.check_mailbox(who, &known.last, began));
+            Observation::Snapshot(snapshot) => {
+                let began = self.began.get(&client.connection).copied().unwrap_or_default();
+                return snapshot
+                    .conversations
+                    .iter()
+                    .try_for_each(|known| self.check_mailbox(client, &known.last, began));
             }
-            Seen::Event(event) => {
-                let began = self.began.get(&who.connection).copied().unwrap_or_default();
+            Observation::Event(event) => {
+                let began = self.began.get(&client.connection).copied().unwrap_or_default();
                 // The body must be absent if this entry was written after the `Hidden` entry, or if the connection
                 // began after it.
-                let is_told =
-                    |place: &Place| self.told.get(place).is_some_and(|(useq, at)| *useq < event.useq || *at < began);
+                let is_notified = |key: &MessageKey| {
+                    self.notified.get(key).is_some_and(|(useq, at)| *useq < event.useq || *at < began)
+                };
                 match &event.kind {
-                    EventKind::Message(message) => return shows(who, message, is_told),
+                    EventKind::Message(message) => return check_message(client, message, is_notified),
                     EventKind::Edited { conversation, cseq, .. } => {
-                        let place = (who.user.clone(), *conversation, *cseq);
-                        if is_told(&place) {
-                            return Err(format!("{} is told of an edit of {cseq}, which is hidden", name(&who.user)));
+                        let key = (client.user.clone(), *conversation, *cseq);
+                        if is_notified(&key) {
+                            return Err(format!(
+                                "{} is told of an edit of {cseq}, which is hidden",
+                                name(&client.user)
+                            ));
                         }
                     }
                     EventKind::Hidden { conversation, cseq } => {
-                        let place = (who.user.clone(), *conversation, *cseq);
-                        let told = self.told.entry(place).or_insert((event.useq, now));
-                        told.0 = told.0.min(event.useq);
+                        let key = (client.user.clone(), *conversation, *cseq);
+                        let notified = self.notified.entry(key).or_insert((event.useq, now));
+                        notified.0 = notified.0.min(event.useq);
                     }
                     _ => {}
                 }
@@ -78,10 +85,10 @@ impl Check for HiddenStaysHidden {
         Ok(())
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
-        let direct = self.answered.keys().filter(|(_, id, _)| id.kind() == ConversationKind::Direct);
-        for place @ (user, _, cseq) in direct {
-            if !truth.hidden.contains(place) {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
+        let direct = self.acked.keys().filter(|(_, id, _)| id.kind() == ConversationKind::Direct);
+        for key @ (user, _, cseq) in direct {
+            if !truth.hidden.contains(key) {
                 return Err(format!("{} has hidden message {cseq}, and can see it", name(user)));
             }
         }
@@ -89,10 +96,14 @@ impl Check for HiddenStaysHidden {
     }
 }
 
-fn shows(who: &Who, message: &Message, is_hidden: impl Fn(&Place) -> bool) -> Result<(), Violation> {
+fn check_message(
+    client: &ClientInfo,
+    message: &Message,
+    is_hidden: impl Fn(&MessageKey) -> bool,
+) -> Result<(), Violation> {
     let Message { conversation, cseq, body, .. } = message;
-    if body.is_some() && is_hidden(&(who.user.clone(), *conversation, *cseq)) {
-        return Err(format!("{} has hidden message {cseq}, and is shown {message:?}", name(&who.user)));
+    if body.is_some() && is_hidden(&(client.user.clone(), *conversation, *cseq)) {
+        return Err(format!("{} has hidden message {cseq}, and is shown {message:?}", name(&client.user)));
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use cell_protocol::{Answer, Command, EventKind, Page, Target};
 use cell_types::{ConversationId, ConversationKind, Cseq, MessageId, UserId};
 
-use super::{Check, Seen, Violation, Who, name};
+use super::{Check, ClientInfo, Observation, Violation, name};
 
 #[derive(Default)]
 struct History {
@@ -22,14 +22,14 @@ struct History {
 
 impl History {
     /// The highest `cseq` that a response had named before `sent_at`.
-    fn floor(&self, asked: Duration) -> Cseq {
-        let ended = self.known.partition_point(|(at, _)| *at < asked);
+    fn floor(&self, sent_at: Duration) -> Cseq {
+        let ended = self.known.partition_point(|(at, _)| *at < sent_at);
         ended.checked_sub(1).map_or(Cseq::ZERO, |last| self.known[last].1)
     }
 
-    fn ends(&mut self, now: Duration, place: Cseq) {
-        if self.known.last().is_none_or(|(_, highest)| *highest < place) {
-            self.known.push((now, place));
+    fn record(&mut self, now: Duration, cseq: Cseq) {
+        if self.known.last().is_none_or(|(_, highest)| *highest < cseq) {
+            self.known.push((now, cseq));
         }
     }
 }
@@ -46,28 +46,32 @@ impl Check for Linearizable {
         "linearizable"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, now: Duration) -> Result<(), Violation> {
-        match seen {
-            Seen::Asked { command: Command::Send { to, mid, .. } } => {
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, now: Duration) -> Result<(), Violation> {
+        match observation {
+            Observation::Request { command: Command::Send { to, mid, .. } } => {
                 let conversation = match to {
-                    Target::User(other) => ConversationId::direct(&who.user, other),
+                    Target::User(other) => ConversationId::direct(&client.user, other),
                     Target::Conversation(Ok(conversation)) => *conversation,
                     Target::Conversation(Err(_)) => return Ok(()),
                 };
-                self.sent.entry((conversation, who.user.clone(), *mid)).or_insert(now);
+                self.sent.entry((conversation, client.user.clone(), *mid)).or_insert(now);
             }
-            Seen::Answered { command: Command::Send { mid, .. }, answer: Ok(answer), .. } => {
+            Observation::Response { command: Command::Send { mid, .. }, answer: Ok(answer), .. } => {
                 let Answer::Sent { conversation, cseq, .. } = answer else { return Ok(()) };
                 let history = self.histories.entry(*conversation).or_default();
-                let began = self.sent.get(&(*conversation, who.user.clone(), *mid)).copied().unwrap_or(now);
+                let began = self.sent.get(&(*conversation, client.user.clone(), *mid)).copied().unwrap_or(now);
                 let floor = history.floor(began);
                 if *cseq <= floor {
-                    let user = name(&who.user);
+                    let user = name(&client.user);
                     return Err(format!("{user}'s {mid} became {cseq}, and {floor} was known before it was sent"));
                 }
-                history.ends(now, *cseq);
+                history.record(now, *cseq);
             }
-            Seen::Answered { command: Command::History { page: Page::Newest, .. }, asked, answer: Ok(answer) } => {
+            Observation::Response {
+                command: Command::History { page: Page::Newest, .. },
+                sent_at,
+                answer: Ok(answer),
+            } => {
                 let Answer::Page { conversation, messages, .. } = answer else { return Ok(()) };
                 // A group's history may be invisible to a member.
                 if conversation.kind() == ConversationKind::Group {
@@ -75,17 +79,17 @@ impl Check for Linearizable {
                 }
                 let history = self.histories.entry(*conversation).or_default();
                 let head = messages.last().map_or(Cseq::ZERO, |last| last.cseq);
-                let floor = history.floor(asked);
+                let floor = history.floor(sent_at);
                 if head < floor {
-                    let user = name(&who.user);
+                    let user = name(&client.user);
                     return Err(format!("{user} read up to {head}, and {floor} was known before the question"));
                 }
-                history.ends(now, head);
+                history.record(now, head);
             }
             // A message that was delivered to a device also counts as known.
-            Seen::Event(event) => {
+            Observation::Event(event) => {
                 if let EventKind::Message(message) = &event.kind {
-                    self.histories.entry(message.conversation).or_default().ends(now, message.cseq);
+                    self.histories.entry(message.conversation).or_default().record(now, message.cseq);
                 }
             }
             _ => {}

@@ -13,7 +13,7 @@ impl Check for ListedOnce {
         "listed once"
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
         for (user, list) in &truth.lists {
             let mut listed = BTreeSet::new();
             if let Some(twice) = list.iter().find(|conversation| !listed.insert(**conversation)) {
@@ -37,19 +37,19 @@ mod tests {
     use crate::check::truth::Conversation;
 
     #[test]
-    fn a_conversation_that_is_listed_twice_or_not_at_all_is_found() {
+    fn detects_a_conversation_that_is_listed_twice_or_not_at_all() {
         let (alice, bob): (UserId, UserId) = ("alice".parse().unwrap(), "bob".parse().unwrap());
-        let ends = |conversation, list: Vec<ConversationId>| {
+        let verdict = |conversation, list: Vec<ConversationId>| {
             let mut truth = Truth::default();
             let members = BTreeSet::from([alice.clone(), bob.clone()]);
             truth.conversations.insert(conversation, Conversation { members, messages: Vec::new() });
             truth.lists.insert(alice.clone(), list);
-            ListedOnce.end(&truth)
+            ListedOnce.finish(&truth)
         };
         for id in [ConversationId::direct(&alice, &bob), ConversationId::group(&bob, MessageId::from_u128(1))] {
-            assert_eq!(ends(id, vec![id]), Ok(()));
-            assert!(ends(id, vec![id, id]).is_err());
-            assert!(ends(id, vec![]).is_err());
+            assert_eq!(verdict(id, vec![id]), Ok(()));
+            assert!(verdict(id, vec![id, id]).is_err());
+            assert!(verdict(id, vec![]).is_err());
         }
     }
 }

@@ -17,7 +17,7 @@ impl Check for MailboxComplete {
         "mailbox complete"
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
         for (user, mailbox) in &truth.mailboxes {
             let last = in_order(user, mailbox)?;
             let is_theirs = |(id, known): &(&ConversationId, &Conversation)| {
@@ -38,9 +38,9 @@ impl Check for MailboxComplete {
 /// Returns the last `cseq` of each direct conversation, or an error if messages are out of order or missing.
 fn in_order(user: &UserId, mailbox: &Mailbox) -> Result<BTreeMap<ConversationId, Cseq>, Violation> {
     let mut last = BTreeMap::new();
-    for ((useq, entry), place) in mailbox.entries.iter().zip(mailbox.floor.get() + 1..) {
-        if useq.get() != place {
-            return Err(format!("{}'s mailbox has entry {useq} in place {place}", name(user)));
+    for ((useq, entry), position) in mailbox.entries.iter().zip(mailbox.floor.get() + 1..) {
+        if useq.get() != position {
+            return Err(format!("{}'s mailbox has entry {useq} in place {position}", name(user)));
         }
         let MailboxKind::Message { conversation, message } = &entry.kind else { continue };
         if conversation.kind() == ConversationKind::Group {

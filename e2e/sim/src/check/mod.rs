@@ -4,9 +4,6 @@ mod acked_is_durable;
 mod amendments_arrive;
 mod applied_as_sent;
 mod bounded;
-mod decisions_arrive;
-mod decisions_hold;
-mod diary;
 mod exactly_once;
 mod groups_complete;
 mod heads_arrive;
@@ -14,23 +11,26 @@ mod hidden_stays_hidden;
 mod linearizable;
 mod listed_once;
 mod mailbox_complete;
-mod mailbox_goes_on;
-mod members_as_asked;
-mod messages_end;
+mod mailbox_continuity;
+mod mailbox_history;
+mod members_as_requested;
+mod messages_expire;
 mod never_trimmed_unacked;
-mod nothing_passed_over;
+mod no_needless_out_of_order;
+mod nothing_skipped;
+mod observation;
 mod one_history;
 mod one_order;
 mod one_owner;
-mod order_is_kept_inside;
 mod presence_is_true;
-mod pushes_go_on;
+mod push_delivery;
 mod receipts_are_true;
 mod receipts_arrive;
 mod register;
 mod replaced_by_later;
-mod seen;
 mod seen_once;
+mod settings_arrive;
+mod settings_hold;
 #[cfg(test)]
 mod tests;
 mod truth;
@@ -49,9 +49,9 @@ use cell_raft::Status;
 use cell_types::{ConversationId, Cseq, Epoch, PushRegistration, UserId};
 
 use crate::network::Slot;
-use crate::story;
-use diary::Diary;
-pub use seen::{Seen, Who};
+use crate::trace;
+use mailbox_history::MailboxHistory;
+pub use observation::{ClientInfo, Observation};
 pub use truth::Truth;
 use truth::{Group, Mailbox};
 
@@ -64,42 +64,53 @@ pub trait Check: Send {
     fn name(&self) -> &'static str;
 
     /// Called for each frame on a client's connection.
-    fn client(&mut self, _who: &Who, _seen: Seen<'_>, _now: Duration) -> Result<(), Violation> {
+    fn on_client(
+        &mut self,
+        _client: &ClientInfo,
+        _observation: Observation<'_>,
+        _now: Duration,
+    ) -> Result<(), Violation> {
         Ok(())
     }
 
     /// Called when a replica's status changes.
-    fn replica(&mut self, _replica: Slot, _status: &Status) -> Result<(), Violation> {
+    fn on_status(&mut self, _replica: Slot, _status: &Status) -> Result<(), Violation> {
         Ok(())
     }
 
     /// Called with a replica's state digest.
-    fn applied(&mut self, _at: Applied, _digest: u64) -> Result<(), Violation> {
+    fn on_digest(&mut self, _at: Applied, _digest: u64) -> Result<(), Violation> {
         Ok(())
     }
 
     /// Called with a replica's state of a mailbox that its cell owns at `epoch`.
-    fn mailbox(&mut self, _at: Applied, _epoch: Epoch, _user: &UserId, _now: &MailboxBounds) -> Result<(), Violation> {
+    fn on_mailbox(
+        &mut self,
+        _at: Applied,
+        _epoch: Epoch,
+        _user: &UserId,
+        _now: &MailboxBounds,
+    ) -> Result<(), Violation> {
         Ok(())
     }
 
     /// Called with the ranges that a replica's cell owns.
-    fn ranges(&mut self, _at: Applied, _owned: &[OwnedRange]) -> Result<(), Violation> {
+    fn on_ranges(&mut self, _at: Applied, _owned: &[OwnedRange]) -> Result<(), Violation> {
         Ok(())
     }
 
     /// Called when the push provider accepts a notification for a device.
-    fn pushed(&mut self, _to: &PushRegistration, _now: Duration) -> Result<(), Violation> {
+    fn on_push(&mut self, _to: &PushRegistration, _now: Duration) -> Result<(), Violation> {
         Ok(())
     }
 
     /// Called with the final state, once the cluster is idle.
-    fn end(&mut self, _truth: &Truth) -> Result<(), Violation> {
+    fn finish(&mut self, _truth: &Truth) -> Result<(), Violation> {
         Ok(())
     }
 
     /// Called after [`Self::finish`], once this user has been offline for long enough that every watcher must know.
-    fn farewell(&mut self, _gone: &UserId) -> Result<(), Violation> {
+    fn after_departure(&mut self, _departed: &UserId) -> Result<(), Violation> {
         Ok(())
     }
 }
@@ -135,7 +146,7 @@ struct Inner {
     findings: Vec<Finding>,
     connections: u64,
     last_event: Duration,
-    diary: Diary,
+    mailbox_history: MailboxHistory,
     groups: BTreeMap<ConversationId, Group>,
     shown: BTreeMap<u32, (UserId, BTreeMap<ConversationId, Cseq>)>,
 }
@@ -148,17 +159,17 @@ impl Checks {
             Box::<exactly_once::ExactlyOnce>::default(),
             Box::<one_order::OneOrder>::default(),
             Box::<applied_as_sent::AppliedAsSent>::default(),
-            Box::<order_is_kept_inside::OrderIsKeptInside>::default(),
+            Box::<no_needless_out_of_order::NoNeedlessOutOfOrder>::default(),
             Box::<mailbox_complete::MailboxComplete>::default(),
             Box::<groups_complete::GroupsComplete>::default(),
             Box::<heads_arrive::HeadsArrive>::default(),
             Box::<seen_once::SeenOnce>::default(),
-            Box::<nothing_passed_over::NothingPassedOver>::default(),
-            Box::<members_as_asked::MembersAsAsked>::default(),
-            Box::<watermarks::WatermarksNeverBack>::default(),
+            Box::<nothing_skipped::NothingSkipped>::default(),
+            Box::<members_as_requested::MembersAsRequested>::default(),
+            Box::<watermarks::WatermarksNeverDecrease>::default(),
             Box::<receipts_are_true::ReceiptsAreTrue>::default(),
             Box::<receipts_arrive::ReceiptsArrive>::default(),
-            Box::<mailbox_goes_on::MailboxGoesOn>::default(),
+            Box::<mailbox_continuity::MailboxContinuity>::default(),
             Box::<never_trimmed_unacked::NeverTrimmedUnacked>::default(),
             Box::new(replaced_by_later::ReplacedByLater::new(skew)),
             Box::<one_history::OneHistory>::default(),
@@ -167,12 +178,12 @@ impl Checks {
             Box::<bounded::Bounded>::default(),
             Box::<linearizable::Linearizable>::default(),
             Box::<amendments_arrive::AmendmentsArrive>::default(),
-            Box::<decisions_hold::DecisionsHold>::default(),
-            Box::<decisions_arrive::DecisionsArrive>::default(),
+            Box::<settings_hold::SettingsHold>::default(),
+            Box::<settings_arrive::SettingsArrive>::default(),
             Box::<hidden_stays_hidden::HiddenStaysHidden>::default(),
-            Box::<messages_end::MessagesEnd>::default(),
+            Box::<messages_expire::MessagesExpire>::default(),
             Box::<presence_is_true::PresenceIsTrue>::default(),
-            Box::<pushes_go_on::PushesGoOn>::default(),
+            Box::<push_delivery::PushDelivery>::default(),
         ];
         Self::only(checks)
     }
@@ -184,19 +195,19 @@ impl Checks {
             findings: Vec::new(),
             connections: 0,
             last_event: Duration::ZERO,
-            diary: Diary::default(),
+            mailbox_history: MailboxHistory::default(),
             groups: BTreeMap::new(),
             shown: BTreeMap::new(),
         })))
     }
 
-    pub fn client(&self, who: &Who, seen: Seen<'_>) {
-        let now = story::now();
-        if let Seen::Asked { command: Command::MakeGroup { mid, users, .. } } = seen {
-            let group = Group { maker: who.user.clone(), users: users.clone() };
-            self.inner().groups.insert(ConversationId::group(&who.user, *mid), group);
+    pub fn on_client(&self, client: &ClientInfo, observation: Observation<'_>) {
+        let now = trace::now();
+        if let Observation::Request { command: Command::MakeGroup { mid, users, .. } } = observation {
+            let group = Group { creator: client.user.clone(), users: users.clone() };
+            self.inner().groups.insert(ConversationId::group(&client.user, *mid), group);
         }
-        self.ask(|check| check.client(who, seen, now));
+        self.dispatch(|check| check.on_client(client, observation, now));
     }
 
     /// The groups whose creation was requested.
@@ -206,7 +217,7 @@ impl Checks {
 
     /// Records the newest `cseq` that a device shows for each conversation. The map is empty once the device has
     /// stopped.
-    pub fn shows(&self, device: u32, user: &UserId, newest: &BTreeMap<ConversationId, Cseq>) {
+    pub fn record_shown(&self, device: u32, user: &UserId, newest: &BTreeMap<ConversationId, Cseq>) {
         self.inner().shown.insert(device, (user.clone(), newest.clone()));
     }
 
@@ -215,43 +226,43 @@ impl Checks {
     }
 
     /// Whether this user requested the creation of this group.
-    pub fn has_made(&self, user: &UserId, group: ConversationId) -> bool {
-        self.inner().groups.get(&group).is_some_and(|known| known.maker == *user)
+    pub fn has_created(&self, user: &UserId, group: ConversationId) -> bool {
+        self.inner().groups.get(&group).is_some_and(|known| known.creator == *user)
     }
 
     /// Records the entries added to a user's mailbox since it was last read from any replica.
-    pub fn read_on(&self, state: &State, user: &UserId) {
-        self.inner().diary.read_on(state, user);
+    pub fn record_mailbox(&self, state: &State, user: &UserId) {
+        self.inner().mailbox_history.catch_up(state, user);
     }
 
     /// Prepends the trimmed entries to a mailbox.
-    fn with_what_was(&self, user: &UserId, now: Mailbox) -> Mailbox {
-        let completed = self.inner().diary.complete(user, now);
+    fn with_trimmed(&self, user: &UserId, now: Mailbox) -> Mailbox {
+        let completed = self.inner().mailbox_history.complete(user, now);
         completed.unwrap_or_else(|what| {
-            self.found("mailbox goes on", what);
+            self.report("mailbox goes on", what);
             Mailbox::default()
         })
     }
 
-    pub fn replica(&self, replica: Slot, status: &Status) {
-        self.ask(|check| check.replica(replica, status));
+    pub fn on_status(&self, replica: Slot, status: &Status) {
+        self.dispatch(|check| check.on_status(replica, status));
     }
 
-    pub fn applied(&self, at: Applied, digest: u64) {
-        self.ask(|check| check.applied(at, digest));
+    pub fn on_digest(&self, at: Applied, digest: u64) {
+        self.dispatch(|check| check.on_digest(at, digest));
     }
 
-    pub fn mailbox(&self, at: Applied, epoch: Epoch, user: &UserId, bounds: &MailboxBounds) {
-        self.ask(|check| check.mailbox(at, epoch, user, bounds));
+    pub fn on_mailbox(&self, at: Applied, epoch: Epoch, user: &UserId, bounds: &MailboxBounds) {
+        self.dispatch(|check| check.on_mailbox(at, epoch, user, bounds));
     }
 
-    pub fn ranges(&self, at: Applied, owned: &[OwnedRange]) {
-        self.ask(|check| check.ranges(at, owned));
+    pub fn on_ranges(&self, at: Applied, owned: &[OwnedRange]) {
+        self.dispatch(|check| check.on_ranges(at, owned));
     }
 
-    pub fn pushed(&self, to: &PushRegistration) {
-        let now = story::now();
-        self.ask(|check| check.pushed(to, now));
+    pub fn on_push(&self, to: &PushRegistration) {
+        let now = trace::now();
+        self.dispatch(|check| check.on_push(to, now));
     }
 
     /// Allocates the ID of a new connection.
@@ -263,25 +274,25 @@ impl Checks {
 
     /// Records client activity: a device received an event, fetched the messages behind a head, or became live.
     pub fn note_event(&self) {
-        self.inner().last_event = story::now();
+        self.inner().last_event = trace::now();
     }
 
     /// The time since the last client activity.
     pub fn quiet_for(&self) -> Duration {
-        story::now() - self.inner().last_event
+        trace::now() - self.inner().last_event
     }
 
     /// Runs the final check of every checker that has not reported a violation yet.
-    pub fn end(&self, truth: &Truth) {
-        self.ask(|check| check.end(truth));
+    pub fn finish(&self, truth: &Truth) {
+        self.dispatch(|check| check.finish(truth));
     }
 
-    pub fn farewell(&self, gone: &UserId) {
-        self.ask(|check| check.farewell(gone));
+    pub fn after_departure(&self, departed: &UserId) {
+        self.dispatch(|check| check.after_departure(departed));
     }
 
     /// Reports a violation that was detected outside the checkers.
-    pub fn found(&self, check: &str, what: impl Into<String>) {
+    pub fn report(&self, check: &str, what: impl Into<String>) {
         self.inner().note(check, what.into());
     }
 
@@ -295,17 +306,17 @@ impl Checks {
 
     /// Calls every checker. A checker is removed after its first finding, because follow-up findings would hide the
     /// cause.
-    fn ask(&self, mut ask: impl FnMut(&mut dyn Check) -> Result<(), Violation>) {
+    fn dispatch(&self, mut call: impl FnMut(&mut dyn Check) -> Result<(), Violation>) {
         let mut inner = self.inner();
-        let mut found = Vec::new();
-        inner.checks.retain_mut(|check| match ask(&mut **check) {
+        let mut violations = Vec::new();
+        inner.checks.retain_mut(|check| match call(&mut **check) {
             Ok(()) => true,
             Err(what) => {
-                found.push((check.name(), what));
+                violations.push((check.name(), what));
                 false
             }
         });
-        for (check, what) in found {
+        for (check, what) in violations {
             inner.note(check, what);
         }
     }
@@ -317,8 +328,8 @@ impl Checks {
 
 impl Inner {
     fn note(&mut self, check: &str, what: String) {
-        story::tell(|| format!("BROKEN  {check}: {what}"));
-        self.findings.push(Finding { check: check.to_owned(), what, at: story::now() });
+        trace::log(|| format!("BROKEN  {check}: {what}"));
+        self.findings.push(Finding { check: check.to_owned(), what, at: trace::now() });
     }
 }
 

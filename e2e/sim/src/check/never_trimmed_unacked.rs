@@ -21,7 +21,7 @@ impl Check for NeverTrimmedUnacked {
         "never trimmed unacked"
     }
 
-    fn mailbox(&mut self, at: Applied, _: Epoch, user: &UserId, now: &MailboxBounds) -> Result<(), Violation> {
+    fn on_mailbox(&mut self, at: Applied, _: Epoch, user: &UserId, now: &MailboxBounds) -> Result<(), Violation> {
         let Applied { replica, index } = at;
         let before = self.before.insert((replica, user.clone()), (index, now.clone()));
         // A restarted replica may be behind its earlier state.

@@ -21,7 +21,7 @@ impl Check for OneHistory {
         "one history"
     }
 
-    fn replica(&mut self, replica: Slot, status: &Status) -> Result<(), Violation> {
+    fn on_status(&mut self, replica: Slot, status: &Status) -> Result<(), Violation> {
         let (Some(node), Some(volume)) = (status.node, status.volume) else { return Ok(()) };
         let first = *self.volumes.entry((replica.cell, node)).or_insert(volume);
         if first != volume {
@@ -30,7 +30,7 @@ impl Check for OneHistory {
         Ok(())
     }
 
-    fn applied(&mut self, Applied { replica, index }: Applied, digest: u64) -> Result<(), Violation> {
+    fn on_digest(&mut self, Applied { replica, index }: Applied, digest: u64) -> Result<(), Violation> {
         let first = *self.digests.entry((replica.cell, index)).or_insert(digest);
         if first != digest {
             return Err(format!("{replica} has {digest:016x} after entry {index}, another one had {first:016x}"));

@@ -22,14 +22,14 @@ impl Check for OneOwner {
         "one owner"
     }
 
-    fn ranges(&mut self, Applied { replica, index }: Applied, owned: &[OwnedRange]) -> Result<(), Violation> {
+    fn on_ranges(&mut self, Applied { replica, index }: Applied, owned: &[OwnedRange]) -> Result<(), Violation> {
         let history = self.histories.entry(replica.cell).or_default();
         if history.range(..=index).next_back().is_some_and(|(_, before)| before == owned) {
             return Ok(());
         }
         let cell = cell_name(replica.cell);
-        for (place, (range, epoch)) in owned.iter().enumerate() {
-            if let Some((other, _)) = owned[..place].iter().find(|(other, _)| other.overlaps(*range)) {
+        for (position, (range, epoch)) in owned.iter().enumerate() {
+            if let Some((other, _)) = owned[..position].iter().find(|(other, _)| other.overlaps(*range)) {
                 return Err(format!("{cell} owns {range} and {other}, which overlap"));
             }
             let owners = self.owners.entry(*epoch).or_default();
@@ -43,16 +43,17 @@ impl Check for OneOwner {
             }
         }
         for (earlier, before) in history.range(..index) {
-            falls(before, owned).map_err(|what| format!("{cell} {what} after entry {index}, {earlier} before"))?;
+            check_epochs(before, owned)
+                .map_err(|what| format!("{cell} {what} after entry {index}, {earlier} before"))?;
         }
         for (later, after) in history.range(index..) {
-            falls(owned, after).map_err(|what| format!("{cell} {what} after entry {later}, {index} before"))?;
+            check_epochs(owned, after).map_err(|what| format!("{cell} {what} after entry {later}, {index} before"))?;
         }
         history.insert(index, owned.to_vec());
         Ok(())
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
         let mut next = 0;
         for ((range, _), _) in &truth.owned {
             let start = u128::from(range.start().get());
@@ -67,7 +68,7 @@ impl Check for OneOwner {
 }
 
 /// Fails if a key has a lower epoch than before.
-fn falls(before: &[OwnedRange], now: &[OwnedRange]) -> Result<(), Violation> {
+fn check_epochs(before: &[OwnedRange], now: &[OwnedRange]) -> Result<(), Violation> {
     for (range, epoch) in now {
         if let Some((was, higher)) = before.iter().find(|(was, higher)| was.overlaps(*range) && higher > epoch) {
             return Err(format!("has {range} at epoch {epoch}, and had {was} at {higher}:"));
@@ -90,30 +91,30 @@ mod tests {
     }
 
     #[test]
-    fn two_owners_of_a_key_at_one_epoch_are_found() {
+    fn detects_two_owners_of_a_key_at_one_epoch() {
         let mut check = OneOwner::default();
-        assert_eq!(check.ranges(at(0, 0, 1), &[owned("0-100", 5), owned("100-200", 5)]), Ok(()));
-        assert_eq!(check.ranges(at(1, 0, 1), &[owned("200-300", 5)]), Ok(()));
-        assert_eq!(check.ranges(at(1, 0, 2), &[owned("80-180", 6)]), Ok(()));
-        assert!(check.ranges(at(1, 0, 3), &[owned("180-190", 5)]).is_err());
-        assert!(check.ranges(at(1, 0, 4), &[owned("0-20", 9), owned("10-30", 9)]).is_err());
+        assert_eq!(check.on_ranges(at(0, 0, 1), &[owned("0-100", 5), owned("100-200", 5)]), Ok(()));
+        assert_eq!(check.on_ranges(at(1, 0, 1), &[owned("200-300", 5)]), Ok(()));
+        assert_eq!(check.on_ranges(at(1, 0, 2), &[owned("80-180", 6)]), Ok(()));
+        assert!(check.on_ranges(at(1, 0, 3), &[owned("180-190", 5)]).is_err());
+        assert!(check.on_ranges(at(1, 0, 4), &[owned("0-20", 9), owned("10-30", 9)]).is_err());
     }
 
     #[test]
-    fn an_epoch_that_falls_is_found_whichever_replica_shows_it() {
+    fn detects_a_decreasing_epoch_on_any_replica() {
         let mut check = OneOwner::default();
-        assert_eq!(check.ranges(at(0, 0, 5), &[owned("0-100", 5)]), Ok(()));
-        assert_eq!(check.ranges(at(0, 1, 3), &[owned("0-80", 4)]), Ok(()), "a replica that is behind");
-        assert!(check.ranges(at(0, 1, 4), &[owned("0-80", 6)]).is_err());
-        assert!(check.ranges(at(0, 2, 6), &[owned("80-90", 4)]).is_err());
-        assert_eq!(check.ranges(at(0, 0, 7), &[owned("0-80", 6)]), Ok(()));
+        assert_eq!(check.on_ranges(at(0, 0, 5), &[owned("0-100", 5)]), Ok(()));
+        assert_eq!(check.on_ranges(at(0, 1, 3), &[owned("0-80", 4)]), Ok(()), "a replica that is behind");
+        assert!(check.on_ranges(at(0, 1, 4), &[owned("0-80", 6)]).is_err());
+        assert!(check.on_ranges(at(0, 2, 6), &[owned("80-90", 4)]).is_err());
+        assert_eq!(check.on_ranges(at(0, 0, 7), &[owned("0-80", 6)]), Ok(()));
     }
 
     #[test]
-    fn a_key_without_an_owner_is_found_at_the_end() {
+    fn detects_a_key_without_an_owner_at_the_end() {
         let end = |owned: Vec<OwnedRange>| {
             let owned = owned.into_iter().zip(0..).collect();
-            OneOwner::default().end(&Truth { owned, ..Truth::default() })
+            OneOwner::default().finish(&Truth { owned, ..Truth::default() })
         };
         assert_eq!(end(vec![owned("0-80", 2), owned("80-10000000000000000", 1)]), Ok(()));
         assert!(end(vec![owned("0-80", 2), owned("81-10000000000000000", 1)]).is_err());

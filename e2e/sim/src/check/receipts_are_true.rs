@@ -14,8 +14,8 @@ use cell_core::view::MailboxBounds;
 use cell_protocol::{Command, EventKind};
 use cell_types::{ConversationId, ConversationKind, Cseq, Epoch, MessageId, Useq, UserId};
 
-use super::{Applied, Check, Seen, Truth, Violation, Who, name};
-use crate::story;
+use super::{Applied, Check, ClientInfo, Observation, Truth, Violation, name};
+use crate::trace;
 
 /// A delivery receipt, and what the recipient's devices had acknowledged when it was shown.
 struct Delivered {
@@ -24,7 +24,7 @@ struct Delivered {
     upto: Cseq,
     acked: Useq,
     /// When one of those devices last requested a snapshot.
-    asked: Option<Duration>,
+    snapshot_at: Option<Duration>,
 }
 
 /// The longest time from a `hello` to its snapshot. A gateway waits 10 s for the home cell, and its cancellation takes
@@ -34,34 +34,34 @@ const SNAPSHOT_WITHIN: Duration = Duration::from_secs(12);
 #[derive(Default)]
 pub(super) struct ReceiptsAreTrue {
     acked: BTreeMap<UserId, Useq>,
-    asked: BTreeMap<UserId, Duration>,
+    snapshot_at: BTreeMap<UserId, Duration>,
     /// The cursor and time of each unanswered `hello`. A `hello` may reach the home cell after a later one.
-    came: BTreeMap<UserId, BTreeMap<u64, (Useq, Duration)>>,
+    hellos: BTreeMap<UserId, BTreeMap<u64, (Useq, Duration)>>,
     /// The floor of each mailbox.
     floors: BTreeMap<UserId, Useq>,
     /// When each message was first sent.
     sent: BTreeMap<(UserId, MessageId), Duration>,
     read: BTreeMap<(UserId, ConversationId), Cseq>,
     /// Read receipts without a `read` command. Sending to a large group implicitly marks it as read up to that message.
-    by_writing: Vec<(UserId, ConversationId, Cseq)>,
+    implicit_reads: Vec<(UserId, ConversationId, Cseq)>,
     delivered: Vec<Delivered>,
 }
 
 impl ReceiptsAreTrue {
-    fn acks(&mut self, user: &UserId, upto: Useq) {
+    fn record_ack(&mut self, user: &UserId, upto: Useq) {
         let acked = self.acked.entry(user.clone()).or_default();
         *acked = upto.max(*acked);
     }
 
     /// Counts a pending `hello` as a snapshot request if its cursor is below the floor, on arrival or after a later
     /// trim.
-    fn compare(&mut self, user: &UserId, now: Duration) {
+    fn note_stale_cursors(&mut self, user: &UserId, now: Duration) {
         let floor = self.floors.get(user).copied().unwrap_or_default();
-        let Some(hellos) = self.came.get_mut(user) else { return };
-        hellos.retain(|_, (_, came)| now <= *came + SNAPSHOT_WITHIN);
-        if let Some(came) = hellos.values().filter(|(at, _)| *at < floor).map(|(_, came)| *came).max() {
-            let asked = self.asked.entry(user.clone()).or_default();
-            *asked = came.max(*asked);
+        let Some(hellos) = self.hellos.get_mut(user) else { return };
+        hellos.retain(|_, (_, hello_at)| now <= *hello_at + SNAPSHOT_WITHIN);
+        if let Some(hello_at) = hellos.values().filter(|(at, _)| *at < floor).map(|(_, hello_at)| *hello_at).max() {
+            let snapshot_at = self.snapshot_at.entry(user.clone()).or_default();
+            *snapshot_at = hello_at.max(*snapshot_at);
         }
     }
 }
@@ -71,38 +71,40 @@ impl Check for ReceiptsAreTrue {
         "receipts are true"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, now: Duration) -> Result<(), Violation> {
-        match seen {
-            Seen::Hello { resume: Some(resume) } => {
-                self.acks(&who.user, resume.useq);
-                self.came.entry(who.user.clone()).or_default().insert(who.connection, (resume.useq, now));
-                self.compare(&who.user, now);
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, now: Duration) -> Result<(), Violation> {
+        match observation {
+            Observation::Hello { resume: Some(resume) } => {
+                self.record_ack(&client.user, resume.useq);
+                self.hellos.entry(client.user.clone()).or_default().insert(client.connection, (resume.useq, now));
+                self.note_stale_cursors(&client.user, now);
             }
-            Seen::Welcome(_) => drop(self.came.get_mut(&who.user).map(|hellos| hellos.remove(&who.connection))),
-            Seen::Hello { resume: None } => drop(self.asked.insert(who.user.clone(), now)),
-            Seen::Snapshot(snapshot) => self.acks(&who.user, snapshot.at),
-            Seen::Acked(upto) => self.acks(&who.user, upto),
-            Seen::Asked { command: Command::Send { mid, .. } } => {
-                self.sent.entry((who.user.clone(), *mid)).or_insert(now);
+            Observation::Welcome(_) => {
+                drop(self.hellos.get_mut(&client.user).map(|hellos| hellos.remove(&client.connection)))
             }
-            Seen::Asked { command: Command::Read { conversation: Ok(conversation), upto } } => {
-                let read = self.read.entry((who.user.clone(), *conversation)).or_default();
+            Observation::Hello { resume: None } => drop(self.snapshot_at.insert(client.user.clone(), now)),
+            Observation::Snapshot(snapshot) => self.record_ack(&client.user, snapshot.at),
+            Observation::Acked(upto) => self.record_ack(&client.user, upto),
+            Observation::Request { command: Command::Send { mid, .. } } => {
+                self.sent.entry((client.user.clone(), *mid)).or_insert(now);
+            }
+            Observation::Request { command: Command::Read { conversation: Ok(conversation), upto } } => {
+                let read = self.read.entry((client.user.clone(), *conversation)).or_default();
                 *read = (*upto).max(*read);
             }
-            Seen::Event(event) => match &event.kind {
+            Observation::Event(event) => match &event.kind {
                 EventKind::Delivered { conversation, user, upto } => {
                     let acked = self.acked.get(user).copied().unwrap_or_default();
                     let (conversation, recipient, upto) = (*conversation, user.clone(), *upto);
-                    let asked = self.asked.get(user).copied();
-                    self.delivered.push(Delivered { conversation, recipient, upto, acked, asked });
+                    let snapshot_at = self.snapshot_at.get(user).copied();
+                    self.delivered.push(Delivered { conversation, recipient, upto, acked, snapshot_at });
                 }
                 EventKind::Read { conversation, user, upto } => {
-                    let said = self.read.get(&(user.clone(), *conversation)).copied().unwrap_or_default();
-                    if *upto > said && conversation.kind() == ConversationKind::Group {
-                        self.by_writing.push((user.clone(), *conversation, *upto));
-                    } else if *upto > said {
-                        let (who, user) = (name(&who.user), name(user));
-                        return Err(format!("{who} is told that {user} read up to {upto}, who said {said}"));
+                    let requested = self.read.get(&(user.clone(), *conversation)).copied().unwrap_or_default();
+                    if *upto > requested && conversation.kind() == ConversationKind::Group {
+                        self.implicit_reads.push((user.clone(), *conversation, *upto));
+                    } else if *upto > requested {
+                        let (client, user) = (name(&client.user), name(user));
+                        return Err(format!("{client} is told that {user} read up to {upto}, who said {requested}"));
                     }
                 }
                 _ => {}
@@ -112,17 +114,17 @@ impl Check for ReceiptsAreTrue {
         Ok(())
     }
 
-    fn mailbox(&mut self, _: Applied, _: Epoch, user: &UserId, now: &MailboxBounds) -> Result<(), Violation> {
+    fn on_mailbox(&mut self, _: Applied, _: Epoch, user: &UserId, now: &MailboxBounds) -> Result<(), Violation> {
         let floor = self.floors.entry(user.clone()).or_default();
         if now.floor > *floor {
             *floor = now.floor;
-            self.compare(user, story::now());
+            self.note_stale_cursors(user, trace::now());
         }
         Ok(())
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
-        for (user, conversation, upto) in &self.by_writing {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
+        for (user, conversation, upto) in &self.implicit_reads {
             let messages = truth.conversations.get(conversation).map(|known| &*known.messages).unwrap_or_default();
             if !messages.iter().any(|message| message.cseq == *upto && message.sender == *user) {
                 return Err(format!(
@@ -132,23 +134,24 @@ impl Check for ReceiptsAreTrue {
             }
         }
         // The `useq` of each message in its recipient's mailbox.
-        let mut places = BTreeMap::new();
+        let mut positions = BTreeMap::new();
         for (user, mailbox) in &truth.mailboxes {
             for (useq, entry) in &mailbox.entries {
                 if let MailboxKind::Message { conversation, message } = &entry.kind {
                     let sent = message.mid.and_then(|mid| self.sent.get(&(message.sender.clone(), mid)));
-                    places.insert((user, *conversation, message.cseq), (*useq, sent));
+                    positions.insert((user, *conversation, message.cseq), (*useq, sent));
                 }
             }
         }
-        for Delivered { conversation, recipient, upto, acked, asked } in &self.delivered {
-            let Some((place, sent)) = places.get(&(recipient, *conversation, *upto)) else { continue };
-            let in_snapshot = asked.zip(sent.copied()).is_some_and(|(asked, sent)| sent <= asked + SNAPSHOT_WITHIN);
-            if place > acked && !in_snapshot {
+        for Delivered { conversation, recipient, upto, acked, snapshot_at } in &self.delivered {
+            let Some((position, sent)) = positions.get(&(recipient, *conversation, *upto)) else { continue };
+            let in_snapshot =
+                snapshot_at.zip(sent.copied()).is_some_and(|(snapshot_at, sent)| sent <= snapshot_at + SNAPSHOT_WITHIN);
+            if position > acked && !in_snapshot {
                 let recipient = name(recipient);
                 return Err(format!(
-                    "{upto}, sent at {sent:?}, was called delivered: entry {place} of {recipient}, who had acked {acked} and asked \
-                     for a snapshot at {asked:?}"
+                    "{upto}, sent at {sent:?}, was called delivered: entry {position} of {recipient}, who had acked {acked} and asked \
+                     for a snapshot at {snapshot_at:?}"
                 ));
             }
         }

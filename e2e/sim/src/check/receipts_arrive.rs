@@ -17,14 +17,14 @@ impl Check for ReceiptsArrive {
         "receipts arrive"
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
         for (user, mailbox) in &truth.mailboxes {
-            for (conversation, (sent, told)) in last_sent(user, mailbox) {
+            for (conversation, (sent, receipt)) in last_sent(user, mailbox) {
                 // Notes to self have no other recipient.
                 let is_alone = truth.conversations.get(&conversation).is_none_or(|known| known.members.len() == 1);
-                if told < sent && !is_alone {
+                if receipt < sent && !is_alone {
                     let user = name(user);
-                    return Err(format!("{user} sent {sent} in {conversation} and is told that {told} arrived"));
+                    return Err(format!("{user} sent {sent} in {conversation} and is told that {receipt} arrived"));
                 }
             }
         }
@@ -47,8 +47,8 @@ fn last_sent(user: &UserId, mailbox: &Mailbox) -> BTreeMap<ConversationId, (Cseq
             | MailboxKind::Read { conversation, user: other, upto }
                 if other != user =>
             {
-                let told = &mut last.entry(*conversation).or_default().1;
-                *told = (*told).max(*upto);
+                let receipt = &mut last.entry(*conversation).or_default().1;
+                *receipt = (*receipt).max(*upto);
             }
             _ => {}
         }
@@ -68,7 +68,7 @@ mod tests {
     use crate::check::truth::Conversation;
 
     #[test]
-    fn a_sender_who_is_told_nothing_is_found() {
+    fn detects_a_missing_receipt() {
         let (alice, bob): (UserId, UserId) = ("alice".parse().unwrap(), "bob".parse().unwrap());
         let (conversation, ts) = (ConversationId::direct(&alice, &bob), Timestamp::from_millis(1));
         let message = |cseq| Message {
@@ -85,7 +85,7 @@ mod tests {
             exp: None,
         };
         let delivered = |upto| MailboxKind::Delivered { conversation, user: bob.clone(), upto: Cseq::new(upto) };
-        let ends = |kinds: Vec<MailboxKind>| {
+        let verdict = |kinds: Vec<MailboxKind>| {
             let entry = |(useq, kind)| (Useq::new(useq), Arc::new(MailboxEntry { at: ts, kind }));
             let mailbox = Mailbox { floor: Useq::ZERO, entries: (1..).zip(kinds).map(entry).collect() };
             let members = BTreeSet::from([alice.clone(), bob.clone()]);
@@ -93,11 +93,11 @@ mod tests {
             let mut truth = Truth::default();
             truth.mailboxes.insert(alice.clone(), mailbox);
             truth.conversations.insert(conversation, known);
-            ReceiptsArrive.end(&truth)
+            ReceiptsArrive.finish(&truth)
         };
         let sent = |cseq| MailboxKind::Message { conversation, message: message(cseq) };
-        assert_eq!(ends(vec![sent(1), delivered(1), sent(2), delivered(2)]), Ok(()));
-        assert_eq!(ends(vec![delivered(2)]), Ok(()), "the message was trimmed");
-        assert!(ends(vec![sent(1), delivered(1), sent(2)]).is_err());
+        assert_eq!(verdict(vec![sent(1), delivered(1), sent(2), delivered(2)]), Ok(()));
+        assert_eq!(verdict(vec![delivered(2)]), Ok(()), "the message was trimmed");
+        assert!(verdict(vec![sent(1), delivered(1), sent(2)]).is_err());
     }
 }

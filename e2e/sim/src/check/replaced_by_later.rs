@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_protocol::CloseCode;
 use cell_types::{DeviceId, UserId};
 
-use super::{Check, Seen, Violation, Who, name};
+use super::{Check, ClientInfo, Observation, Violation, name};
 
 /// Two hellos within this time may arrive in either order. TCP retransmissions can delay one until long after its
 /// client has timed out.
@@ -37,17 +37,17 @@ impl Check for ReplacedByLater {
         "replaced by a later one"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, now: Duration) -> Result<(), Violation> {
-        let device = (who.user.clone(), who.device.clone());
-        match seen {
-            Seen::Hello { .. } => {
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, now: Duration) -> Result<(), Violation> {
+        let device = (client.user.clone(), client.device.clone());
+        match observation {
+            Observation::Hello { .. } => {
                 let before = self.latest.get(&device).map(|latest| latest.at);
-                self.latest.insert(device, Latest { connection: who.connection, at: now, before });
+                self.latest.insert(device, Latest { connection: client.connection, at: now, before });
             }
-            Seen::Closed { code } if code == Some(CloseCode::Replaced.code()) => {
-                let latest = self.latest.get(&device).filter(|latest| latest.connection == who.connection);
+            Observation::Closed { code } if code == Some(CloseCode::Replaced.code()) => {
+                let latest = self.latest.get(&device).filter(|latest| latest.connection == client.connection);
                 if latest.is_some_and(|latest| latest.before.is_none_or(|before| latest.at - before > self.apart)) {
-                    return Err(format!("{}'s {} was told so, and is the latest", name(&who.user), who.device));
+                    return Err(format!("{}'s {} was told so, and is the latest", name(&client.user), client.device));
                 }
             }
             _ => {}

@@ -8,11 +8,11 @@ use cell_core::stored::MailboxKind;
 use cell_protocol::{Event, EventKind};
 use cell_types::{Audience, ConversationId, Cseq, DeviceId, MemberChange, Notice, Timestamp, Useq, UserId};
 
-use super::{Check, Seen, Truth, Violation, Who, name};
+use super::{Check, ClientInfo, Observation, Truth, Violation, name};
 
 /// The immutable part of an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum What {
+enum EntryKey {
     Message(ConversationId, Cseq),
     Read(ConversationId, UserId, Cseq),
     Delivered(ConversationId, UserId, Cseq),
@@ -29,9 +29,9 @@ enum What {
     Notice(Notice),
 }
 
-impl What {
+impl EntryKey {
     /// Entries from before a group became large read as a `Head` for as long as the user is a member.
-    fn is(&self, other: &Self) -> bool {
+    fn matches(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Head(group, head), Self::Message(of, cseq) | Self::Amended(of, cseq))
             | (Self::Message(of, cseq) | Self::Amended(of, cseq), Self::Head(group, head)) => {
@@ -44,7 +44,7 @@ impl What {
 
 /// A connection's position in its user's mailbox.
 #[derive(Debug, Clone)]
-struct Place {
+struct Position {
     user: UserId,
     device: DeviceId,
     /// The last entry received, or the initial cursor. After a fresh start, it is `None` until the snapshot arrives.
@@ -54,8 +54,8 @@ struct Place {
 #[derive(Default)]
 pub(super) struct SeenOnce {
     /// The positions of the open connections.
-    places: BTreeMap<u64, Place>,
-    entries: BTreeMap<(UserId, Useq), What>,
+    positions: BTreeMap<u64, Position>,
+    entries: BTreeMap<(UserId, Useq), EntryKey>,
     /// The entry that delivered each message. The mailbox history may have missed the first of two duplicates.
     messages: BTreeMap<(UserId, ConversationId, Cseq), Useq>,
     /// The cursor of each connection's `hello`.
@@ -65,28 +65,28 @@ pub(super) struct SeenOnce {
 }
 
 impl SeenOnce {
-    fn event(&mut self, who: &Who, event: &Event) -> Result<(), Violation> {
-        let (user, useq) = (name(&who.user), event.useq);
-        let at = self.places.get_mut(&who.connection).and_then(|place| place.at.as_mut());
+    fn event(&mut self, client: &ClientInfo, event: &Event) -> Result<(), Violation> {
+        let (user, useq) = (name(&client.user), event.useq);
+        let at = self.positions.get_mut(&client.connection).and_then(|position| position.at.as_mut());
         let Some(at) = at else { return Err(format!("{user} got entry {useq} before a place to begin from")) };
         if at.get() + event.covers != useq.get() {
             return Err(format!(
                 "{user}'s {} had entry {at} and got {useq} next (covers {})",
-                who.device, event.covers
+                client.device, event.covers
             ));
         }
-        self.skipped.extend((at.get() + 1..useq.get()).map(|skipped| (who.user.clone(), skipped)));
+        self.skipped.extend((at.get() + 1..useq.get()).map(|skipped| (client.user.clone(), skipped)));
         *at = useq;
-        let what = what(&event.kind);
-        let first = self.entries.entry((who.user.clone(), useq)).or_insert_with(|| what.clone());
-        if !first.is(&what) {
-            return Err(format!("{user}'s entry {useq} was {first:?} and is {what:?}"));
+        let key = key_of_event(&event.kind);
+        let first = self.entries.entry((client.user.clone(), useq)).or_insert_with(|| key.clone());
+        if !first.matches(&key) {
+            return Err(format!("{user}'s entry {useq} was {first:?} and is {key:?}"));
         }
-        if let What::Message(conversation, cseq) = what
-            && let Some(other) = self.messages.insert((who.user.clone(), conversation, cseq), useq)
+        if let EntryKey::Message(conversation, cseq) = key
+            && let Some(other) = self.messages.insert((client.user.clone(), conversation, cseq), useq)
             && other != useq
         {
-            return Err(format!("{user}'s entries {other} and {useq} are both {what:?}"));
+            return Err(format!("{user}'s entries {other} and {useq} are both {key:?}"));
         }
         Ok(())
     }
@@ -97,29 +97,29 @@ impl Check for SeenOnce {
         "seen once"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, _: Duration) -> Result<(), Violation> {
         let mut begin = |at| {
-            let place = Place { user: who.user.clone(), device: who.device.clone(), at };
-            self.places.insert(who.connection, place);
+            let position = Position { user: client.user.clone(), device: client.device.clone(), at };
+            self.positions.insert(client.connection, position);
         };
-        match seen {
-            Seen::Hello { resume: Some(resume) } => {
-                self.resumes.insert(who.connection, resume.useq);
+        match observation {
+            Observation::Hello { resume: Some(resume) } => {
+                self.resumes.insert(client.connection, resume.useq);
             }
-            Seen::Welcome(welcome) if welcome.fresh.is_none() => {
-                begin(self.resumes.remove(&who.connection));
+            Observation::Welcome(welcome) if welcome.fresh.is_none() => {
+                begin(self.resumes.remove(&client.connection));
             }
-            Seen::Welcome(_) => begin(None),
-            Seen::Snapshot(snapshot) => begin(Some(snapshot.at)),
-            Seen::Event(event) => return self.event(who, event),
-            Seen::Closed { .. } => drop(self.places.remove(&who.connection)),
+            Observation::Welcome(_) => begin(None),
+            Observation::Snapshot(snapshot) => begin(Some(snapshot.at)),
+            Observation::Event(event) => return self.event(client, event),
+            Observation::Closed { .. } => drop(self.positions.remove(&client.connection)),
             _ => {}
         }
         Ok(())
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
-        for Place { user, device, at } in self.places.values() {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
+        for Position { user, device, at } in self.positions.values() {
             let mailbox = truth.mailboxes.get(user).ok_or_else(|| format!("{} has no mailbox", name(user)))?;
             if *at != Some(mailbox.head()) {
                 let head = mailbox.head();
@@ -129,16 +129,16 @@ impl Check for SeenOnce {
         for (user, mailbox) in &truth.mailboxes {
             let mut later_heads = BTreeSet::new();
             for (useq, entry) in mailbox.entries.iter().rev() {
-                let held = held(&entry.kind);
-                let is_replaced = matches!(&held, What::Head(of, _) | What::Message(of, _) | What::Amended(of, _) if later_heads.contains(of));
+                let stored = key_of_entry(&entry.kind);
+                let is_replaced = matches!(&stored, EntryKey::Head(of, _) | EntryKey::Message(of, _) | EntryKey::Amended(of, _) if later_heads.contains(of));
                 if !is_replaced && self.skipped.contains(&(user.clone(), useq.get())) {
-                    return Err(format!("{}'s entry {useq} was skipped, and no head replaces {held:?}", name(user)));
+                    return Err(format!("{}'s entry {useq} was skipped, and no head replaces {stored:?}", name(user)));
                 }
-                if let What::Head(group, _) = held {
+                if let EntryKey::Head(group, _) = stored {
                     later_heads.insert(group);
                 }
-                if let Some(shown) = self.entries.get(&(user.clone(), *useq)).filter(|shown| !shown.is(&held)) {
-                    return Err(format!("{}'s entry {useq} was shown as {shown:?} and is {held:?}", name(user)));
+                if let Some(shown) = self.entries.get(&(user.clone(), *useq)).filter(|shown| !shown.matches(&stored)) {
+                    return Err(format!("{}'s entry {useq} was shown as {shown:?} and is {stored:?}", name(user)));
                 }
             }
         }
@@ -146,52 +146,54 @@ impl Check for SeenOnce {
     }
 }
 
-fn what(kind: &EventKind) -> What {
+fn key_of_event(kind: &EventKind) -> EntryKey {
     match kind {
-        EventKind::Message(message) => What::Message(message.conversation, message.cseq),
-        EventKind::Read { conversation, user, upto } => What::Read(*conversation, user.clone(), *upto),
-        EventKind::Delivered { conversation, user, upto } => What::Delivered(*conversation, user.clone(), *upto),
-        EventKind::Conversation(conversation) => What::Conversation(conversation.id),
-        EventKind::Member { conversation, user, change, .. } => What::Member(*conversation, user.clone(), *change),
+        EventKind::Message(message) => EntryKey::Message(message.conversation, message.cseq),
+        EventKind::Read { conversation, user, upto } => EntryKey::Read(*conversation, user.clone(), *upto),
+        EventKind::Delivered { conversation, user, upto } => EntryKey::Delivered(*conversation, user.clone(), *upto),
+        EventKind::Conversation(conversation) => EntryKey::Conversation(conversation.id),
+        EventKind::Member { conversation, user, change, .. } => EntryKey::Member(*conversation, user.clone(), *change),
         EventKind::Head { conversation, cseq, .. } | EventKind::InlineHead { conversation, cseq, .. } => {
-            What::Head(*conversation, *cseq)
+            EntryKey::Head(*conversation, *cseq)
         }
         EventKind::Edited { conversation, cseq, .. }
         | EventKind::Deleted { conversation, cseq, .. }
         | EventKind::Reacted { conversation, cseq, .. }
-        | EventKind::Hidden { conversation, cseq } => What::Amended(*conversation, *cseq),
-        EventKind::Blocked { user, on } => What::Blocked(user.clone(), *on),
+        | EventKind::Hidden { conversation, cseq } => EntryKey::Amended(*conversation, *cseq),
+        EventKind::Blocked { user, on } => EntryKey::Blocked(user.clone(), *on),
         EventKind::Arranged { conversation, mute_until, archived } => {
-            What::Arranged(*conversation, *mute_until, *archived)
+            EntryKey::Arranged(*conversation, *mute_until, *archived)
         }
-        EventKind::Unknown => What::Unknown,
-        EventKind::Timer { conversation, ts, .. } => What::Timer(*conversation, *ts),
-        EventKind::Shown { to } => What::Shown(*to),
-        EventKind::Notice(notice) => What::Notice(notice.clone()),
+        EventKind::Unknown => EntryKey::Unknown,
+        EventKind::Timer { conversation, ts, .. } => EntryKey::Timer(*conversation, *ts),
+        EventKind::Shown { to } => EntryKey::Shown(*to),
+        EventKind::Notice(notice) => EntryKey::Notice(notice.clone()),
     }
 }
 
-fn held(kind: &MailboxKind) -> What {
+fn key_of_entry(kind: &MailboxKind) -> EntryKey {
     match kind {
-        MailboxKind::Message { conversation, message } => What::Message(*conversation, message.cseq),
-        MailboxKind::Read { conversation, user, upto } => What::Read(*conversation, user.clone(), *upto),
-        MailboxKind::Delivered { conversation, user, upto } => What::Delivered(*conversation, user.clone(), *upto),
+        MailboxKind::Message { conversation, message } => EntryKey::Message(*conversation, message.cseq),
+        MailboxKind::Read { conversation, user, upto } => EntryKey::Read(*conversation, user.clone(), *upto),
+        MailboxKind::Delivered { conversation, user, upto } => EntryKey::Delivered(*conversation, user.clone(), *upto),
         MailboxKind::Conversation { conversation, .. } | MailboxKind::Group { conversation, .. } => {
-            What::Conversation(*conversation)
+            EntryKey::Conversation(*conversation)
         }
-        MailboxKind::Member { conversation, user, change, .. } => What::Member(*conversation, user.clone(), *change),
-        MailboxKind::Head { conversation, cseq, .. } => What::Head(*conversation, *cseq),
+        MailboxKind::Member { conversation, user, change, .. } => {
+            EntryKey::Member(*conversation, user.clone(), *change)
+        }
+        MailboxKind::Head { conversation, cseq, .. } => EntryKey::Head(*conversation, *cseq),
         MailboxKind::Amended { conversation, cseq, .. } | MailboxKind::Hidden { conversation, cseq } => {
-            What::Amended(*conversation, *cseq)
+            EntryKey::Amended(*conversation, *cseq)
         }
-        MailboxKind::Blocked { user, on } => What::Blocked(user.clone(), *on),
+        MailboxKind::Blocked { user, on } => EntryKey::Blocked(user.clone(), *on),
         MailboxKind::Arranged { conversation, mute_until, archived } => {
-            What::Arranged(*conversation, *mute_until, *archived)
+            EntryKey::Arranged(*conversation, *mute_until, *archived)
         }
-        MailboxKind::Timer { conversation, ts, .. } => What::Timer(*conversation, *ts),
-        MailboxKind::Shown { to } => What::Shown(*to),
-        MailboxKind::Notice(notice) => What::Notice(notice.clone()),
-        MailboxKind::WithData { group, .. } => held(group),
+        MailboxKind::Timer { conversation, ts, .. } => EntryKey::Timer(*conversation, *ts),
+        MailboxKind::AudienceChanged { to } => EntryKey::Shown(*to),
+        MailboxKind::Notice(notice) => EntryKey::Notice(notice.clone()),
+        MailboxKind::WithData { group, .. } => key_of_entry(group),
         MailboxKind::GroupDeleted { .. } => unreachable!("a mailbox never stores it"),
     }
 }

@@ -9,20 +9,26 @@ use super::*;
 
 const NOW: Duration = Duration::ZERO;
 
-fn who() -> Who {
-    Who { user: "alice".parse().unwrap(), device: "phone".parse().unwrap(), app: 1, says_after: true, connection: 1 }
+fn client() -> ClientInfo {
+    ClientInfo {
+        user: "alice".parse().unwrap(),
+        device: "phone".parse().unwrap(),
+        app: 1,
+        sets_after: true,
+        connection: 1,
+    }
 }
 
 fn group() -> ConversationId {
-    ConversationId::group(&who().user, MessageId::from_u128(1))
+    ConversationId::group(&client().user, MessageId::from_u128(1))
 }
 
 /// Observes a `hello` with this cursor, and its `welcome`.
-fn comes(check: &mut impl Check, cursor: u64, fresh: Option<WhyFresh>) -> Result<(), Violation> {
+fn connect(check: &mut impl Check, cursor: u64, fresh: Option<WhyFresh>) -> Result<(), Violation> {
     let resume = Resume { ep: "1".into(), useq: Useq::new(cursor) };
-    check.client(&who(), Seen::Hello { resume: Some(&resume) }, NOW)?;
+    check.on_client(&client(), Observation::Hello { resume: Some(&resume) }, NOW)?;
     let welcome = Welcome {
-        user: who().user,
+        user: client().user,
         session: "s".into(),
         resume_token: String::new(),
         ep: "1".into(),
@@ -34,46 +40,46 @@ fn comes(check: &mut impl Check, cursor: u64, fresh: Option<WhyFresh>) -> Result
         vapid: None,
         features: None,
     };
-    check.client(&who(), Seen::Welcome(&welcome), NOW)
+    check.on_client(&client(), Observation::Welcome(&welcome), NOW)
 }
 
 #[test]
 fn a_number_is_given_to_one_message() {
     let mut check = acked_is_durable::AckedIsDurable::default();
     let is_acked = |mid| {
-        let (to, mid, body) = (Target::User(who().user), MessageId::from_u128(mid), Body::from_checked("1".into()));
+        let (to, mid, body) = (Target::User(client().user), MessageId::from_u128(mid), Body::from_checked("1".into()));
         let command = &Command::Send { to, mid, body, after: None, re: None, files: Vec::new() };
         let sent =
             Answer::Sent { conversation: group(), cseq: Cseq::new(5), ts: Timestamp::from_millis(1), again: false };
-        check.client(&who(), Seen::Answered { command, asked: NOW, answer: Ok(&sent) }, NOW).is_ok()
+        check.on_client(&client(), Observation::Response { command, sent_at: NOW, answer: Ok(&sent) }, NOW).is_ok()
     };
     assert_eq!([1, 1, 2].map(is_acked), [true, true, false]);
 }
 
 #[test]
-fn only_what_a_later_head_replaces_is_skipped() {
+fn only_entries_that_a_later_head_replaces_may_be_skipped() {
     let (conversation, cseq, eseq) = (group(), Cseq::new(1), Eseq::new(1));
     let head = || MailboxKind::Head { conversation, cseq, eseq };
     let may_skip = |first| {
         let mut check = seen_once::SeenOnce::default();
-        comes(&mut check, 0, None).unwrap();
+        connect(&mut check, 0, None).unwrap();
         let event = Event { useq: Useq::new(2), covers: 2, kind: EventKind::Head { conversation, cseq, eseq } };
-        check.client(&who(), Seen::Event(&event), NOW).unwrap();
+        check.on_client(&client(), Observation::Event(&event), NOW).unwrap();
         let entry = |(useq, kind)| (Useq::new(useq), Arc::new(MailboxEntry { at: Timestamp::from_millis(1), kind }));
         let mailbox = Mailbox { floor: Useq::ZERO, entries: [(1, first), (2, head())].map(entry).into() };
-        check.end(&Truth { mailboxes: [(who().user, mailbox)].into(), ..Truth::default() }).is_ok()
+        check.finish(&Truth { mailboxes: [(client().user, mailbox)].into(), ..Truth::default() }).is_ok()
     };
-    assert_eq!([head(), MailboxKind::Shown { to: Audience::Everybody }].map(may_skip), [true, false]);
+    assert_eq!([head(), MailboxKind::AudienceChanged { to: Audience::Everybody }].map(may_skip), [true, false]);
 }
 
 #[test]
 fn a_cursor_is_refused_only_below_the_floor() {
     let may_refuse = |(cursor, why)| {
-        let mut check = mailbox_goes_on::MailboxGoesOn::default();
+        let mut check = mailbox_continuity::MailboxContinuity::default();
         let bounds = MailboxBounds { floor: Useq::new(5), head: Useq::new(9), devices: Vec::new() };
         let at = Applied { replica: Slot { cell: 0, number: 0 }, index: 1 };
-        check.mailbox(at, Epoch::new(1), &who().user, &bounds).unwrap();
-        comes(&mut check, cursor, Some(why)).and_then(|()| check.end(&Truth::default())).is_ok()
+        check.on_mailbox(at, Epoch::new(1), &client().user, &bounds).unwrap();
+        connect(&mut check, cursor, Some(why)).and_then(|()| check.finish(&Truth::default())).is_ok()
     };
     let refusals = [(4, WhyFresh::Trimmed), (5, WhyFresh::Trimmed), (4, WhyFresh::New)];
     assert_eq!(refusals.map(may_refuse), [true, false, false]);
@@ -81,7 +87,7 @@ fn a_cursor_is_refused_only_below_the_floor() {
 
 /// A state in which Alice is a member of this conversation and has its three messages in her mailbox.
 fn three_messages(conversation: ConversationId) -> Truth {
-    let (user, at) = (who().user, Timestamp::from_millis(1));
+    let (user, at) = (client().user, Timestamp::from_millis(1));
     let message = |number| Message {
         cseq: Cseq::new(number),
         eseq: Eseq::new(number),
@@ -105,43 +111,49 @@ fn three_messages(conversation: ConversationId) -> Truth {
 }
 
 #[test]
-fn a_page_has_all_up_to_where_it_says_to_go_on() {
-    let lacks = |(upto, got): (u64, &[u64])| {
+fn a_page_has_every_message_up_to_its_continuation() {
+    let first_missing = |(upto, got): (u64, &[u64])| {
         let got = got.iter().copied().map(Cseq::new).collect();
-        let pull = nothing_passed_over::Pull { conversation: group(), after: Eseq::new(1), upto: Eseq::new(upto), got };
-        pull.lacks(&who().user, &three_messages(group())).map(Cseq::get)
+        let pull = nothing_skipped::Pull { conversation: group(), after: Eseq::new(1), upto: Eseq::new(upto), got };
+        pull.first_missing(&client().user, &three_messages(group())).map(Cseq::get)
     };
-    assert_eq!([(2, &[2][..]), (3, &[2, 3]), (3, &[2]), (3, &[3])].map(lacks), [None, None, Some(3), Some(2)]);
+    assert_eq!([(2, &[2][..]), (3, &[2, 3]), (3, &[2]), (3, &[3])].map(first_missing), [None, None, Some(3), Some(2)]);
 }
 
 #[test]
-fn a_snapshot_has_all_up_to_its_place() {
-    let direct = ConversationId::direct(&who().user, &who().user);
-    let lacks = |(head, is_whole): (Option<u64>, bool)| {
+fn a_snapshot_has_every_entry_up_to_its_position() {
+    let direct = ConversationId::direct(&client().user, &client().user);
+    let first_missing = |(head, is_complete): (Option<u64>, bool)| {
         let heads = head.map(|head| (direct, Cseq::new(head))).into_iter().collect();
-        let start = nothing_passed_over::Start { at: Useq::new(2), heads, is_whole };
-        start.lacks(&who().user, &three_messages(direct)).map(Useq::get)
+        let start = nothing_skipped::SnapshotHeads { at: Useq::new(2), heads, is_complete };
+        start.first_missing(&client().user, &three_messages(direct)).map(Useq::get)
     };
-    let told = [(Some(2), true), (None, false), (Some(1), true), (None, true)];
-    assert_eq!(told.map(lacks), [None, None, Some(2), Some(1)]);
+    let cases = [(Some(2), true), (None, false), (Some(1), true), (None, true)];
+    assert_eq!(cases.map(first_missing), [None, None, Some(2), Some(1)]);
 }
 
 #[test]
 fn a_removal_that_was_answered_holds_unless_an_add_may_have_come_after_it() {
     let may_stay = |is_add_answered: bool| {
-        let mut check = members_as_asked::MembersAsAsked::default();
-        let (conversation, users) = (|| Ok(group()), || vec![who().user]);
+        let mut check = members_as_requested::MembersAsRequested::default();
+        let (conversation, users) = (|| Ok(group()), || vec![client().user]);
         let add = Command::AddMembers { mid: MessageId::from_u128(2), conversation: conversation(), users: users() };
         let remove =
             Command::RemoveMembers { mid: MessageId::from_u128(3), conversation: conversation(), users: users() };
         for (second, command, is_answered) in [(1, &add, is_add_answered), (2, &remove, true)] {
             let now = Duration::from_secs(second);
-            check.client(&who(), Seen::Asked { command }, now).unwrap();
+            check.on_client(&client(), Observation::Request { command }, now).unwrap();
             if is_answered {
-                check.client(&who(), Seen::Answered { command, asked: now, answer: Ok(&Answer::Done) }, now).unwrap();
+                check
+                    .on_client(
+                        &client(),
+                        Observation::Response { command, sent_at: now, answer: Ok(&Answer::Done) },
+                        now,
+                    )
+                    .unwrap();
             }
         }
-        check.end(&three_messages(group())).is_ok()
+        check.finish(&three_messages(group())).is_ok()
     };
     assert_eq!([false, true].map(may_stay), [true, false]);
 }

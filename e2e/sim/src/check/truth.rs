@@ -34,21 +34,21 @@ pub struct Truth {
     /// Each user's conversation list, in order.
     pub lists: BTreeMap<UserId, Vec<ConversationId>>,
     /// Each user's settings for each listed conversation.
-    pub own: BTreeMap<UserId, BTreeMap<ConversationId, Own>>,
+    pub settings: BTreeMap<UserId, BTreeMap<ConversationId, MemberSettings>>,
     /// The direct messages that a user has hidden.
     pub hidden: BTreeSet<(UserId, ConversationId, Cseq)>,
     /// The next message expiry in each cell.
-    pub next_ends: Vec<Timestamp>,
+    pub next_expiries: Vec<Timestamp>,
     /// The users with a push registration in their home cell.
     pub pushed: BTreeSet<UserId>,
     /// The newest `cseq` that each device shows for each conversation.
-    pub shown: Vec<(UserId, BTreeMap<ConversationId, Cseq>)>,
+    pub newest_shown: Vec<(UserId, BTreeMap<ConversationId, Cseq>)>,
 }
 
 /// A group as its creator requested it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
-    pub maker: UserId,
+    pub creator: UserId,
     pub users: Vec<UserId>,
 }
 
@@ -63,7 +63,7 @@ pub struct Conversation {
 
 /// One member's settings for a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Own {
+pub struct MemberSettings {
     pub blocked: bool,
     pub mute_until: Timestamp,
     pub archived: bool,
@@ -92,7 +92,7 @@ impl Truth {
     /// # Errors
     /// If a cell's state is damaged, or the cell has no leader.
     pub fn read_from(cluster: &Cluster, users: &[UserId], checks: &Checks) -> Result<Self, Error> {
-        let mut truth = Self { groups: checks.groups(), shown: checks.shown(), ..Self::default() };
+        let mut truth = Self { groups: checks.groups(), newest_shown: checks.shown(), ..Self::default() };
         for cell in cluster.present() {
             let leader = cell.leader().and_then(|leader| leader.assembly());
             let read = leader.and_then(|assembly| assembly.replica.read(|state| truth.read(cell.number, state, users)));
@@ -105,7 +105,7 @@ impl Truth {
             }
             let bodies = mailbox.entries.iter().filter_map(|(_, entry)| body_of(&entry.kind));
             truth.bodies.extend(bodies.map(|(conversation, cseq)| (user.clone(), conversation, cseq)));
-            *mailbox = checks.with_what_was(user, std::mem::take(mailbox));
+            *mailbox = checks.with_trimmed(user, std::mem::take(mailbox));
         }
         Ok(truth)
     }
@@ -114,21 +114,23 @@ impl Truth {
     fn read(&mut self, cell: u32, state: &State, users: &[UserId]) -> Result<(), Error> {
         let owns = |key| state.ranges().iter().any(|(range, _)| range.contains(key));
         self.owned.extend(state.ranges().iter().map(|owned| (*owned, cell)));
-        self.next_ends.extend(state.next_end());
+        self.next_expiries.extend(state.next_expiry());
         let pushed = state.push_users(None, users.len());
-        for (place, user) in users.iter().enumerate() {
+        for (position, user) in users.iter().enumerate() {
             if owns(user.placement()) {
                 self.mailboxes.insert(user.clone(), mailbox(state, user)?);
                 if let Ok(page) = state.conversations(user, None, LIST_LEN_MAX, PAGE_BYTES)? {
                     self.lists.insert(user.clone(), page.conversations.iter().map(|known| known.id).collect());
-                    self.own
-                        .insert(user.clone(), page.conversations.iter().map(|known| (known.id, own(known))).collect());
+                    self.settings.insert(
+                        user.clone(),
+                        page.conversations.iter().map(|known| (known.id, settings_of(known))).collect(),
+                    );
                 }
                 if pushed.contains(&user.key()) {
                     self.pushed.insert(user.clone());
                 }
             }
-            for other in &users[place..] {
+            for other in &users[position..] {
                 let conversation = ConversationId::direct(user, other);
                 if !owns(conversation.home()) {
                     continue;
@@ -136,7 +138,7 @@ impl Truth {
                 let members = BTreeSet::from([user.clone(), other.clone()]);
                 let mut messages = Vec::new();
                 for member in &members {
-                    messages = shown(state, member, conversation)?;
+                    messages = history_of(state, member, conversation)?;
                     let hidden = messages.iter().filter(|message| message.flags.hidden);
                     self.hidden.extend(hidden.map(|message| (member.clone(), conversation, message.cseq)));
                 }
@@ -147,8 +149,8 @@ impl Truth {
             }
         }
         for (conversation, group) in self.groups.iter().filter(|(id, _)| owns(id.home())) {
-            let messages = unhidden(state, *conversation, shown(state, &group.maker, *conversation)?)?;
-            let page = state.members(&group.maker, *conversation, None)?;
+            let messages = unhidden(state, *conversation, history_of(state, &group.creator, *conversation)?)?;
+            let page = state.members(&group.creator, *conversation, None)?;
             let members = page.map(|page| page.items.into_iter().map(|(user, _)| user).collect()).unwrap_or_default();
             self.conversations.insert(*conversation, Conversation { members, messages });
         }
@@ -177,13 +179,13 @@ fn body_of(entry: &MailboxKind) -> Option<(ConversationId, Cseq)> {
     }
 }
 
-fn own(known: &ConversationSummary) -> Own {
+fn settings_of(known: &ConversationSummary) -> MemberSettings {
     let OwnSettings { blocked, mute_until, archived } = known.own;
-    Own { blocked, mute_until, archived, ttl: known.ttl }
+    MemberSettings { blocked, mute_until, archived, ttl: known.ttl }
 }
 
 /// The messages of a conversation as one member sees them.
-fn shown(state: &State, reader: &UserId, conversation: ConversationId) -> Result<Vec<Message>, Error> {
+fn history_of(state: &State, reader: &UserId, conversation: ConversationId) -> Result<Vec<Message>, Error> {
     let mut messages: Vec<Message> = Vec::new();
     loop {
         let after = messages.last().map_or(Cseq::ZERO, |last| last.cseq);
@@ -201,11 +203,14 @@ fn shown(state: &State, reader: &UserId, conversation: ConversationId) -> Result
 fn unhidden(state: &State, conversation: ConversationId, mut messages: Vec<Message>) -> Result<Vec<Message>, Error> {
     for message in messages.iter_mut().filter(|message| message.flags.hidden) {
         let before = Cseq::new(message.cseq.get() - 1);
-        let said = state.said(&message.sender, conversation, before, 1)?.map(|said| said.messages).unwrap_or_default();
+        let authored = state
+            .sent_messages(&message.sender, conversation, before, 1)?
+            .map(|authored| authored.messages)
+            .unwrap_or_default();
         message.flags.hidden = false;
         // A message that was deleted for all members, or has expired, is not returned.
-        if let Some(said) = said.into_iter().next().filter(|said| said.cseq == message.cseq) {
-            *message = said;
+        if let Some(authored) = authored.into_iter().next().filter(|authored| authored.cseq == message.cseq) {
+            *message = authored;
         }
     }
     Ok(messages)

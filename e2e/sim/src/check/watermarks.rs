@@ -7,28 +7,28 @@ use cell_core::stored::MailboxKind;
 use cell_protocol::{Answer, Command, Conversation, Event, EventKind};
 use cell_types::{ConversationId, Cseq, UserId};
 
-use super::{Check, Seen, Truth, Violation, Who, name};
+use super::{Check, ClientInfo, Observation, Truth, Violation, name};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Mark {
+enum Watermark {
     Delivered,
     Read,
 }
 
 #[derive(Default)]
-pub(super) struct WatermarksNeverBack {
+pub(super) struct WatermarksNeverDecrease {
     /// The read watermarks that were confirmed to each user, with their times.
     read: BTreeMap<(UserId, ConversationId), Vec<(Duration, Cseq)>>,
 }
 
-impl WatermarksNeverBack {
+impl WatermarksNeverDecrease {
     /// A response must reflect every watermark that was confirmed before its request.
-    fn shows(&self, who: &Who, asked: Duration, views: &[Conversation]) -> Result<(), Violation> {
+    fn check_views(&self, client: &ClientInfo, sent_at: Duration, views: &[Conversation]) -> Result<(), Violation> {
         for view in views {
-            let confirmed = self.read.get(&(who.user.clone(), view.id)).into_iter().flatten();
-            let confirmed = confirmed.filter(|(at, _)| *at < asked).map(|(_, upto)| *upto).max();
+            let confirmed = self.read.get(&(client.user.clone(), view.id)).into_iter().flatten();
+            let confirmed = confirmed.filter(|(at, _)| *at < sent_at).map(|(_, upto)| *upto).max();
             if let Some(confirmed) = confirmed.filter(|confirmed| view.read < *confirmed) {
-                let (user, now) = (name(&who.user), view.read);
+                let (user, now) = (name(&client.user), view.read);
                 return Err(format!("{user} had read up to {confirmed}, and is shown {now} of {:?}", view.with));
             }
         }
@@ -36,47 +36,53 @@ impl WatermarksNeverBack {
     }
 }
 
-impl Check for WatermarksNeverBack {
+impl Check for WatermarksNeverDecrease {
     fn name(&self) -> &'static str {
         "watermarks never back"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, now: Duration) -> Result<(), Violation> {
-        let mut tells = |conversation: ConversationId, upto: Cseq| {
-            self.read.entry((who.user.clone(), conversation)).or_default().push((now, upto));
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, now: Duration) -> Result<(), Violation> {
+        let mut confirm = |conversation: ConversationId, upto: Cseq| {
+            self.read.entry((client.user.clone(), conversation)).or_default().push((now, upto));
         };
-        match seen {
-            Seen::Event(Event { kind: EventKind::Read { conversation, user, upto }, .. }) if *user == who.user => {
-                tells(*conversation, *upto);
+        match observation {
+            Observation::Event(Event { kind: EventKind::Read { conversation, user, upto }, .. })
+                if *user == client.user =>
+            {
+                confirm(*conversation, *upto);
             }
             // A watermark past the head is clamped, so only existing messages are known to be read. If the conversation
             // and its reader have different home cells, the watermark may still be in transit.
-            Seen::Answered {
+            Observation::Response {
                 command: Command::Read { conversation: Ok(conversation), upto },
                 answer: Ok(Answer::Done),
                 ..
-            } if conversation.home() == who.user.placement() => tells(*conversation, *upto),
-            Seen::Answered { asked, answer: Ok(Answer::Conversations { conversations, .. }), .. } => {
-                self.shows(who, asked, conversations)?;
+            } if conversation.home() == client.user.placement() => confirm(*conversation, *upto),
+            Observation::Response { sent_at, answer: Ok(Answer::Conversations { conversations, .. }), .. } => {
+                self.check_views(client, sent_at, conversations)?;
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
         for (user, mailbox) in &truth.mailboxes {
-            let mut marks = BTreeMap::new();
+            let mut watermarks = BTreeMap::new();
             for (useq, entry) in &mailbox.entries {
-                let (mark, conversation, whose, upto) = match &entry.kind {
-                    MailboxKind::Delivered { conversation, user, upto } => (Mark::Delivered, conversation, user, upto),
-                    MailboxKind::Read { conversation, user, upto } => (Mark::Read, conversation, user, upto),
+                let (watermark, conversation, member, upto) = match &entry.kind {
+                    MailboxKind::Delivered { conversation, user, upto } => {
+                        (Watermark::Delivered, conversation, user, upto)
+                    }
+                    MailboxKind::Read { conversation, user, upto } => (Watermark::Read, conversation, user, upto),
                     _ => continue,
                 };
-                let before = marks.insert((mark, conversation, whose), upto);
+                let before = watermarks.insert((watermark, conversation, member), upto);
                 if before.is_some_and(|before| before >= upto) {
-                    let (user, whose) = (name(user), name(whose));
-                    return Err(format!("{user}'s entry {useq} puts {whose}'s {mark:?} from {before:?} to {upto}"));
+                    let (user, member) = (name(user), name(member));
+                    return Err(format!(
+                        "{user}'s entry {useq} puts {member}'s {watermark:?} from {before:?} to {upto}"
+                    ));
                 }
             }
         }

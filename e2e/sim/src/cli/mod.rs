@@ -46,7 +46,7 @@ enum Command {
 
 /// Exits with 1 if a guarantee was violated, and with 2 for a usage error.
 pub(crate) fn run() -> anyhow::Result<ExitCode> {
-    let is_fine = match Cli::parse().command {
+    let has_passed = match Cli::parse().command {
         Command::Run(options) => run::run(&options)?,
         Command::Replay(options) => replay::run(&options)?,
         Command::Shrink(options) => shrink::run(&options)?,
@@ -60,5 +60,5 @@ pub(crate) fn run() -> anyhow::Result<ExitCode> {
         Command::Speed(options) => speed::run(&options),
         Command::Cells(options) => cells::run(&options)?,
     };
-    Ok(if is_fine { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -31,7 +31,7 @@ pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     let bugs: Vec<_> = Planted::ALL.iter().filter(is_wanted).map(|bug| (*bug, seeds.clone())).collect();
     println!("| planted bug | what it does | found by | worlds | simulated seconds |\n|---|---|---|---|---|");
     let hunts = hunt(&bugs, options.jobs, |hunt| println!("{}", row(hunt)));
-    let missed: Vec<_> = hunts.iter().filter(|hunt| hunt.found.is_none()).map(|hunt| hunt.bug.name()).collect();
+    let missed: Vec<_> = hunts.iter().filter(|hunt| hunt.detection.is_none()).map(|hunt| hunt.bug.name()).collect();
     if !missed.is_empty() {
         println!("not found: {}", missed.join(", "));
     }
@@ -39,7 +39,7 @@ pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
 }
 
 fn row(hunt: &Hunt) -> String {
-    let Hunt { bug, worlds, simulated, found } = hunt;
-    let check = found.as_ref().map_or("NOBODY", |(_, finding)| &finding.check);
-    format!("| {} | {} | {check} | {worlds} | {:.0} |", bug.name(), bug.what(), simulated.as_secs_f64())
+    let Hunt { bug, runs, simulated, detection } = hunt;
+    let check = detection.as_ref().map_or("NOBODY", |(_, finding)| &finding.check);
+    format!("| {} | {} | {check} | {runs} | {:.0} |", bug.name(), bug.what(), simulated.as_secs_f64())
 }

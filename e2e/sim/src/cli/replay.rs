@@ -1,7 +1,7 @@
 //! `replay`: repeats a run, optionally with a trace.
 
 use clap::Args;
-use e2e_sim::world::{self, Telling};
+use e2e_sim::simulation::{self, TraceMode};
 
 use super::source::Source;
 
@@ -20,10 +20,10 @@ pub(super) struct Options {
 /// Returns true if no guarantee was violated.
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     let plan = options.source.plan()?;
-    let telling = if options.trace { Telling::Told { logs: options.logs.clone() } } else { Telling::Silent };
+    let trace_mode = if options.trace { TraceMode::Verbose { logs: options.logs.clone() } } else { TraceMode::Silent };
     println!("{}", serde_json::to_string_pretty(&plan)?);
-    let outcome = world::run(&plan, &telling);
-    outcome.story.iter().for_each(|line| println!("{line}"));
+    let outcome = simulation::run(&plan, &trace_mode);
+    outcome.trace.iter().for_each(|line| println!("{line}"));
     println!(
         "{} messages in {:.1} simulated seconds, trace {:016x}",
         outcome.messages,

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use clap::Args;
-use e2e_sim::restore::{self, BUGS_OF_RESTORES, Scenario};
-use e2e_sim::world::Telling;
+use e2e_sim::restore::{self, RESTORE_BUGS, Scenario};
+use e2e_sim::simulation::TraceMode;
 
 use super::run::parse_seeds;
 use super::time::Stopwatch;
@@ -38,7 +38,7 @@ pub(super) struct Options {
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     ensure!(options.jobs > 0, "--jobs must be at least 1");
     let named = |name: &String| {
-        let bug = BUGS_OF_RESTORES.into_iter().find(|bug| bug.name() == name);
+        let bug = RESTORE_BUGS.into_iter().find(|bug| bug.name() == name);
         bug.with_context(|| format!("there is no planted bug of restores called {name}"))
     };
     let bug = options.bug.as_ref().map(named).transpose()?;
@@ -46,12 +46,12 @@ pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     let scenarios = options.seeds.clone().map(|seed| bug.into_iter().fold(Scenario::of(seed), Scenario::with_bug));
     let scenarios = scenarios.map(|scenario| if options.backend { scenario.with_backend() } else { scenario });
     flag += if options.backend { " --backend" } else { "" };
-    let telling = if options.trace { Telling::Told { logs: options.logs.clone() } } else { Telling::Silent };
+    let trace_mode = if options.trace { TraceMode::Verbose { logs: options.logs.clone() } } else { TraceMode::Silent };
     let (began, mut happened) = (Stopwatch::start(), BTreeMap::<_, u64>::new());
     let (mut runs, mut failed, mut messages, mut simulated) = (0, 0, 0, Duration::ZERO);
-    restore::run_all(scenarios, options.jobs, &telling, |scenario, outcome| {
+    restore::run_all(scenarios, options.jobs, &trace_mode, |scenario, outcome| {
         if options.trace {
-            println!("{scenario:?}\n{}\ntrace {:016x}", outcome.story.join("\n"), outcome.hash);
+            println!("{scenario:?}\n{}\ntrace {:016x}", outcome.trace.join("\n"), outcome.hash);
         }
         for finding in &outcome.findings {
             let seed = scenario.seed;

@@ -10,7 +10,7 @@ use e2e_sim::swarm::{self, Totals, Variant};
 use super::time::{Stopwatch, parse};
 
 /// The interval between progress lines.
-const PROGRESS: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub(super) struct Options {
@@ -44,11 +44,11 @@ pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
             first..u64::MAX
         }
     };
-    let (began, mut told) = (Stopwatch::start(), Duration::ZERO);
+    let (began, mut reported_at) = (Stopwatch::start(), Duration::ZERO);
     let totals = swarm::run(seeds, options.variant, options.jobs, |totals| {
         let elapsed = began.elapsed();
-        if elapsed - told >= PROGRESS {
-            told = elapsed;
+        if elapsed - reported_at >= PROGRESS_INTERVAL {
+            reported_at = elapsed;
             println!("{:>5.0} s  {}", elapsed.as_secs_f64(), totals.line());
         }
         options.real.is_some_and(|most| elapsed >= most)
@@ -57,16 +57,16 @@ pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     println!("{totals}");
     println!("{:.0} s of real time", began.elapsed().as_secs_f64());
     // Repeats the violations, because only the last lines of a long log may be available.
-    totals.broken.iter().for_each(|broken| println!("{broken}"));
-    Ok(totals.broken.is_empty() && !(options.no_holes && has_holes(&totals)))
+    totals.failures.iter().for_each(|broken| println!("{broken}"));
+    Ok(totals.failures.is_empty() && !(options.no_holes && has_coverage_gaps(&totals)))
 }
 
-fn has_holes(totals: &Totals) -> bool {
-    let holes = totals.holes();
-    if !holes.is_empty() {
-        println!("never reached: {}", holes.join(", "));
+fn has_coverage_gaps(totals: &Totals) -> bool {
+    let gaps = totals.coverage_gaps();
+    if !gaps.is_empty() {
+        println!("never reached: {}", gaps.join(", "));
     }
-    !holes.is_empty()
+    !gaps.is_empty()
 }
 
 /// Returns a random seed that is short enough to type.

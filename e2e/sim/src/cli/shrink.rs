@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
-use e2e_sim::plan::Kept;
+use e2e_sim::plan::SavedPlan;
 use e2e_sim::shrink::shrink;
-use e2e_sim::world::{self, Telling};
+use e2e_sim::simulation::{self, TraceMode};
 
 use super::source::Source;
 
@@ -22,7 +22,7 @@ pub(super) struct Options {
 /// Returns true if the plan violates a guarantee, and could thus be shrunk.
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     let plan = options.source.plan()?;
-    let findings = world::run(&plan, &Telling::Silent).findings;
+    let findings = simulation::run(&plan, &TraceMode::Silent).findings;
     let Some(finding) = findings.first() else {
         println!("this world breaks no promise");
         return Ok(false);
@@ -30,13 +30,13 @@ pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     println!("BROKEN  {finding}");
     let small =
         shrink(plan, &finding.check, |plan| println!("{} faults, {} users", plan.faults.len(), plan.sizes.users));
-    let kept = Kept { why: format!("broke the promise \"{}\"", finding.check), plan: small };
+    let saved = SavedPlan { why: format!("broke the promise \"{}\"", finding.check), plan: small };
     match &options.keep {
         Some(path) => {
-            std::fs::write(path, kept.write()).with_context(|| format!("failed to write {}", path.display()))?;
+            std::fs::write(path, saved.write()).with_context(|| format!("failed to write {}", path.display()))?;
             println!("kept in {}: say there what it shows", path.display());
         }
-        None => print!("{}", kept.write()),
+        None => print!("{}", saved.write()),
     }
     Ok(true)
 }

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use anyhow::Context;
 use cell_types::planted::Planted;
 use clap::Args;
-use e2e_sim::plan::{Kept, Plan};
+use e2e_sim::plan::{Plan, SavedPlan};
 use e2e_sim::swarm::Variant;
 
 #[derive(Debug, Clone, Args)]
 #[group(required = true, multiple = false)]
-struct Which {
+struct SeedOrFile {
     /// Use the plan of this seed
     #[arg(long)]
     seed: Option<u64>,
@@ -23,7 +23,7 @@ struct Which {
 #[derive(Debug, Clone, Args)]
 pub(super) struct Source {
     #[command(flatten)]
-    which: Which,
+    which: SeedOrFile,
     #[command(flatten)]
     variant: Variant,
     /// Plant this bug
@@ -38,7 +38,7 @@ impl Source {
             (None, Some(path)) => {
                 let text =
                     std::fs::read_to_string(path).with_context(|| format!("failed to read {}", path.display()))?;
-                Kept::read(&text).with_context(|| format!("{} is no kept plan", path.display()))?.plan
+                SavedPlan::read(&text).with_context(|| format!("{} is no kept plan", path.display()))?.plan
             }
             (None, None) => unreachable!("the command line asks for one of them"),
         };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use e2e_sim::plan::{Plan, Sizes};
-use e2e_sim::world::{self, Telling};
+use e2e_sim::simulation::{self, TraceMode};
 
 use super::time::cpu;
 
@@ -27,9 +27,9 @@ pub(super) struct Options {
 /// Returns true if the simulation reaches the required speed.
 pub(super) fn run(options: &Options) -> bool {
     let (mut simulated, mut messages, began) = (Duration::ZERO, 0, cpu());
-    let sizes = Sizes { cells: options.cells, replicas: options.replicas, ..Sizes::usual() };
+    let sizes = Sizes { cells: options.cells, replicas: options.replicas, ..Sizes::typical() };
     for seed in 0..options.worlds {
-        let outcome = world::run(&Plan::calm(seed, sizes.clone()), &Telling::Silent);
+        let outcome = simulation::run(&Plan::without_faults(seed, sizes.clone()), &TraceMode::Silent);
         assert!(outcome.findings.is_empty(), "nothing goes wrong in this world, but {:?}", outcome.findings);
         simulated += outcome.simulated;
         messages += outcome.messages;

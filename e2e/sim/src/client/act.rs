@@ -18,19 +18,19 @@ const NO_SUCH_MESSAGE: Cseq = Cseq::new(1 << 40);
 impl Device {
     /// Sends a message, or sometimes a burst of them, to a user or group.
     pub(super) fn write(&mut self) {
-        if self.setup.habits.is_patient && self.saved.sends.len() >= PATIENT_FROM {
+        if self.setup.profile.is_patient && self.saved.sends.len() >= PATIENT_FROM {
             return;
         }
         let burst =
-            if self.random.random_bool(0.2) { self.random.random_range(2..=self.setup.habits.burst_max) } else { 1 };
-        let Some(friend) = self.setup.friends.choose(&mut self.random).cloned() else { return };
-        let is_for_many = self.setup.habits.gathers && self.random.random_bool(0.4);
-        let group = if is_for_many { self.some_group() } else { None };
-        let to = group.map_or(SendTarget::User(friend), SendTarget::Conversation);
-        let may_misquote = self.setup.habits.customs.misquotes && burst > 1 && group.is_none();
-        let mut re = (may_misquote && self.random.random_bool(0.3)).then_some(NO_SUCH_MESSAGE);
+            if self.random.random_bool(0.2) { self.random.random_range(2..=self.setup.profile.burst_max) } else { 1 };
+        let Some(contact) = self.setup.contacts.choose(&mut self.random).cloned() else { return };
+        let is_for_group = self.setup.profile.uses_groups && self.random.random_bool(0.4);
+        let group = if is_for_group { self.random_group() } else { None };
+        let to = group.map_or(SendTarget::User(contact), SendTarget::Conversation);
+        let may_reply_to_missing = self.setup.profile.behaviors.replies_to_missing && burst > 1 && group.is_none();
+        let mut re = (may_reply_to_missing && self.random.random_bool(0.3)).then_some(NO_SUCH_MESSAGE);
         for _ in 0..burst {
-            let len = self.random.random_range(0..=self.setup.habits.body_len_max);
+            let len = self.random.random_range(0..=self.setup.profile.body_len_max);
             let text = format!("{}{}", self.last_request, "x".repeat(len));
             let body = to_body(&text).expect("a text of this length is a body");
             let request = self.next_request();
@@ -39,20 +39,23 @@ impl Device {
     }
 
     /// Reads a conversation or the conversation list, or performs another action that is not a send.
-    pub(super) fn look(&mut self) {
-        if self.decides() {
+    pub(super) fn browse(&mut self) {
+        if self.maybe_change_setting() {
             return;
         }
-        if self.setup.habits.gathers && self.random.random_bool(0.3) {
-            return self.gather();
+        if self.setup.profile.uses_groups && self.random.random_bool(0.3) {
+            return self.manage_group();
         }
         let known: Vec<(ConversationId, Cseq)> = self.heads.iter().map(|(id, head)| (*id, *head)).collect();
         let Some((id, head)) = known.choose(&mut self.random).copied() else { return };
         let some = Cseq::new(self.random.random_range(1..=head.get().max(1)));
-        if self.setup.habits.customs.regrets && id.kind() == ConversationKind::Group && self.random.random_bool(0.5) {
+        if self.setup.profile.behaviors.deletes_in_groups
+            && id.kind() == ConversationKind::Group
+            && self.random.random_bool(0.5)
+        {
             return self.query(Command::Delete { conversation: Ok(id), cseq: some });
         }
-        if self.setup.habits.pins && self.random.random_bool(0.3) {
+        if self.setup.profile.pins && self.random.random_bool(0.3) {
             let on = self.random.random_bool(0.7);
             return self.query(Command::Pin { conversation: Ok(id), cseq: some, on });
         }

@@ -19,15 +19,15 @@ use rand::{RngExt, SeedableRng};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
-use super::habits::Habits;
 use super::link::{Incoming, Link};
+use super::profile::Profile;
 use super::tap::Tap;
-use super::{Mood, State};
+use super::{RunPhase, State};
 use crate::backend::is_rejected;
-use crate::check::{Checks, Who};
+use crate::check::{Checks, ClientInfo};
 use crate::machine::{Seed, WallClock};
 use crate::network::{Host, Network};
-use crate::story;
+use crate::trace;
 
 /// The scheme of a gateway's URL. The host name follows it.
 const SCHEME: &str = "ws://";
@@ -39,12 +39,12 @@ pub struct Setup {
     pub device: DeviceId,
     /// Whether another app instance uses the same device ID.
     pub has_twin: bool,
-    pub friends: Vec<UserId>,
+    pub contacts: Vec<UserId>,
     /// The hosts that it can connect to.
     pub gateways: Vec<Host>,
-    pub habits: Habits,
+    pub profile: Profile,
     /// A period in which the user does nothing, not even disconnect.
-    pub lull: Option<Range<Instant>>,
+    pub idle_period: Option<Range<Instant>>,
     pub token: Arc<dyn Fn(&UserId) -> String + Send + Sync>,
     pub clock: WallClock,
     pub network: Network,
@@ -61,19 +61,19 @@ pub struct Device {
     /// How often the app was started. Each start has its own random numbers.
     starts: u64,
     pub(super) session: Session,
-    way: Way,
+    connection_state: ConnectionState,
     tap: Option<Tap>,
     /// The newest known `cseq` of each conversation.
     pub(super) heads: BTreeMap<ConversationId, Cseq>,
     pub(super) last_request: RequestId,
     pub(super) is_live: bool,
     /// The number of events that the app has received but not consumed yet.
-    in_hand: u64,
-    takes_at: Option<Instant>,
+    unconsumed: u64,
+    consume_at: Option<Instant>,
     state: watch::Sender<State>,
 }
 
-enum Way {
+enum ConnectionState {
     None,
     Connecting(Pin<Box<dyn Future<Output = Result<Link, String>> + Send>>),
     Open(Box<Link>),
@@ -83,9 +83,9 @@ enum Wake {
     Connected(Result<Link, String>),
     Incoming(Incoming),
     Deadline,
-    Takes,
-    Acts,
-    Mood,
+    Consume,
+    Act,
+    PhaseChanged,
 }
 
 impl Device {
@@ -93,129 +93,129 @@ impl Device {
         let saved = Saved::default();
         let session = session(&setup, &saved, 0);
         Self {
-            random: setup.seed.fork("habits", 0).numbers(),
+            random: setup.seed.fork("habits", 0).rng(),
             setup,
             saved,
             began: Instant::now(),
             starts: 0,
             session,
-            way: Way::None,
+            connection_state: ConnectionState::None,
             tap: None,
             heads: BTreeMap::new(),
             last_request: 0,
             is_live: false,
-            in_hand: 0,
-            takes_at: None,
+            unconsumed: 0,
+            consume_at: None,
             state,
         }
     }
 
     /// Runs the device until the simulation ends.
-    pub async fn run(mut self, mut mood: watch::Receiver<Mood>) {
+    pub async fn run(mut self, mut run_phase: watch::Receiver<RunPhase>) {
         loop {
-            let leaves_at = self.after(self.setup.habits.online_ms);
-            let is_replaced = self.use_it(leaves_at, &mut mood).await;
+            let leaves_at = self.after(self.setup.profile.online_ms);
+            let is_replaced = self.run_app(leaves_at, &mut run_phase).await;
             self.leave();
-            let now = *mood.borrow_and_update();
-            let is_calm = now != Mood::Lively;
-            if (is_calm && is_replaced && self.setup.has_twin) || now == Mood::Farewell {
+            let now = *run_phase.borrow_and_update();
+            let is_quiet = now != RunPhase::Active;
+            if (is_quiet && is_replaced && self.setup.has_twin) || now == RunPhase::Departure {
                 // Either its twin continues, or the user has left permanently.
-                self.tell(|state| state.is_gone = true);
+                self.update_state(|state| state.has_stopped = true);
                 self.heads.clear();
-                self.shows_what_is_newest();
+                self.report_heads();
                 return;
             }
-            let back_at = self.after(self.setup.habits.offline_ms);
+            let back_at = self.after(self.setup.profile.offline_ms);
             tokio::select! {
                 () = sleep_until(back_at) => {}
-                _ = mood.changed(), if !is_calm => {}
+                _ = run_phase.changed(), if !is_quiet => {}
             }
             self.starts += 1;
-            if !self.setup.habits.keeps_cursor {
+            if !self.setup.profile.keeps_cursor {
                 self.heads.clear();
             }
             self.session = session(&self.setup, &self.saved, self.starts);
-            story::tell(|| format!("{} starts again", self.name()));
+            trace::log(|| format!("{} starts again", self.name()));
         }
     }
 
     /// Runs the app until the user leaves or the session stops. Returns whether another connection replaced it.
-    async fn use_it(&mut self, leaves_at: Instant, mood: &mut watch::Receiver<Mood>) -> bool {
-        let mut acts_at = self.after(self.setup.habits.sends_ms);
-        let mut looks_at = self.after(self.setup.habits.looks_ms);
+    async fn run_app(&mut self, leaves_at: Instant, run_phase: &mut watch::Receiver<RunPhase>) -> bool {
+        let mut acts_at = self.after(self.setup.profile.sends_ms);
+        let mut browses_at = self.after(self.setup.profile.browses_ms);
         self.session.handle(self.now(), Input::Tick);
-        let mut before = Mood::Lively;
+        let mut before = RunPhase::Active;
         loop {
             self.perform_all();
-            if let Some(why) = self.hand_over() {
+            if let Some(why) = self.dispatch_updates() {
                 return why == StopReason::Replaced;
             }
-            let now = *mood.borrow_and_update();
+            let now = *run_phase.borrow_and_update();
             if now != before {
-                if self.turns(now) {
+                if self.enter_phase(now) {
                     return false;
                 }
                 self.perform_all();
                 before = now;
             }
-            let is_calm = now != Mood::Lively;
-            if is_calm {
-                self.shows_what_is_newest();
-                self.takes_at = self.takes_at.map(|at| at.min(Instant::now()));
+            let is_quiet = now != RunPhase::Active;
+            if is_quiet {
+                self.report_heads();
+                self.consume_at = self.consume_at.map(|at| at.min(Instant::now()));
             } else if Instant::now() >= leaves_at {
                 return false;
             }
-            match self.wait(acts_at.min(looks_at).min(leaves_at), !is_calm, mood).await {
+            match self.wait(acts_at.min(browses_at).min(leaves_at), !is_quiet, run_phase).await {
                 Wake::Connected(Ok(link)) => {
-                    self.way = Way::Open(Box::new(link));
-                    let who = self.who();
-                    self.tap = Some(Tap::new(who, self.setup.checks.clone()));
+                    self.connection_state = ConnectionState::Open(Box::new(link));
+                    let client = self.client_info();
+                    self.tap = Some(Tap::new(client, self.setup.checks.clone()));
                     self.session.handle(self.now(), Input::Connected);
                 }
                 Wake::Connected(Err(why)) => self.closed(None, why),
                 Wake::Incoming(Incoming::Text(text)) => {
                     if let Some(tap) = &mut self.tap {
-                        tap.hears(&text);
+                        tap.on_received(&text);
                     }
                     self.session.handle(self.now(), Input::Text(text));
                 }
                 Wake::Incoming(Incoming::Closed { code, why }) => self.closed(code, why),
                 Wake::Deadline => self.session.handle(self.now(), Input::Tick),
-                Wake::Takes => self.takes(),
-                Wake::Acts if Instant::now() >= acts_at => {
+                Wake::Consume => self.consume(),
+                Wake::Act if Instant::now() >= acts_at => {
                     self.write();
-                    acts_at = self.after(self.setup.habits.sends_ms);
+                    acts_at = self.after(self.setup.profile.sends_ms);
                 }
-                Wake::Acts if Instant::now() >= looks_at => {
-                    self.look();
-                    looks_at = self.after(self.setup.habits.looks_ms);
+                Wake::Act if Instant::now() >= browses_at => {
+                    self.browse();
+                    browses_at = self.after(self.setup.profile.browses_ms);
                 }
-                Wake::Acts | Wake::Mood => {}
+                Wake::Act | Wake::PhaseChanged => {}
             }
         }
     }
 
-    async fn wait(&mut self, acts_at: Instant, acts: bool, mood: &mut watch::Receiver<Mood>) -> Wake {
+    async fn wait(&mut self, acts_at: Instant, acts: bool, run_phase: &mut watch::Receiver<RunPhase>) -> Wake {
         let deadline = self.session.deadline().map(|elapsed| self.began + elapsed);
-        let (reads, takes_at) = (self.session.wants_text(), self.takes_at);
+        let (reads, consume_at) = (self.session.wants_text(), self.consume_at);
         let at = async |at: Option<Instant>| match at {
             Some(at) => sleep_until(at).await,
             None => pending().await,
         };
-        let way = &mut self.way;
+        let connection_state = &mut self.connection_state;
         tokio::select! {
             biased;
             wake = async {
-                match way {
-                    Way::None => pending().await,
-                    Way::Connecting(connecting) => Wake::Connected(connecting.await),
-                    Way::Open(link) => Wake::Incoming(link.next(reads).await),
+                match connection_state {
+                    ConnectionState::None => pending().await,
+                    ConnectionState::Connecting(connecting) => Wake::Connected(connecting.await),
+                    ConnectionState::Open(link) => Wake::Incoming(link.next(reads).await),
                 }
             } => wake,
-            () = at(takes_at) => Wake::Takes,
+            () = at(consume_at) => Wake::Consume,
             () = at(deadline) => Wake::Deadline,
-            () = sleep_until(acts_at), if acts => Wake::Acts,
-            Ok(()) = mood.changed() => Wake::Mood,
+            () = sleep_until(acts_at), if acts => Wake::Act,
+            Ok(()) = run_phase.changed() => Wake::PhaseChanged,
         }
     }
 
@@ -225,12 +225,12 @@ impl Device {
             if outputs.is_empty() {
                 // This cannot be read from the saved state, because a device without a cursor saves nothing about
                 // groups.
-                let owed = self.session.groups_behind();
-                if owed < self.state.borrow().owed {
+                let groups_behind = self.session.groups_behind();
+                if groups_behind < self.state.borrow().groups_behind {
                     // Acks that were waiting for this group's page can now produce receipts.
                     self.setup.checks.note_event();
                 }
-                return self.tell(|state| state.owed = owed);
+                return self.update_state(|state| state.groups_behind = groups_behind);
             }
             outputs.into_iter().for_each(|output| self.perform(output));
         }
@@ -241,7 +241,7 @@ impl Device {
             Output::Persist { records, .. } => {
                 records.iter().for_each(|record| self.saved.apply(record));
                 let unanswered = self.saved.sends.len();
-                self.tell(|state| state.unanswered = unanswered);
+                self.update_state(|state| state.unanswered = unanswered);
             }
             Output::FetchToken => {
                 let token = (self.setup.token)(&self.setup.user);
@@ -251,13 +251,17 @@ impl Device {
                 self.disconnect(None);
                 let to = self.setup.gateways.iter().find(|host| url == format!("{SCHEME}{host}"));
                 let to = *to.expect("the client dials only the addresses that it was given");
-                self.way = Way::Connecting(Box::pin(Link::connect(self.setup.network.clone(), self.setup.host, to)));
+                self.connection_state = ConnectionState::Connecting(Box::pin(Link::connect(
+                    self.setup.network.clone(),
+                    self.setup.host,
+                    to,
+                )));
             }
             Output::Transmit(text) => {
-                if let Way::Open(link) = &mut self.way {
-                    let text = if self.setup.habits.says_after { text } else { without_after(&text) };
+                if let ConnectionState::Open(link) = &mut self.connection_state {
+                    let text = if self.setup.profile.sets_after { text } else { without_after(&text) };
                     if let Some(tap) = &mut self.tap {
-                        tap.sends(&text);
+                        tap.on_sent(&text);
                     }
                     link.push(text);
                 }
@@ -269,26 +273,26 @@ impl Device {
     }
 
     /// Passes pending updates to the app. Returns the reason if the session has stopped.
-    fn hand_over(&mut self) -> Option<StopReason> {
+    fn dispatch_updates(&mut self) -> Option<StopReason> {
         while let Some(event) = self.session.next_update() {
-            self.in_hand += 1;
-            if let Some(stopped) = self.shows(event) {
+            self.unconsumed += 1;
+            if let Some(stopped) = self.apply_update(event) {
                 return Some(stopped);
             }
         }
-        if self.in_hand > 0 && self.takes_at.is_none() {
-            self.takes_at = Some(Instant::now() + Duration::from_millis(self.setup.habits.takes_ms));
+        if self.unconsumed > 0 && self.consume_at.is_none() {
+            self.consume_at = Some(Instant::now() + Duration::from_millis(self.setup.profile.consume_ms));
         }
         None
     }
 
-    fn shows(&mut self, event: Update) -> Option<StopReason> {
+    fn apply_update(&mut self, event: Update) -> Option<StopReason> {
         match event {
             Update::Live => {
                 self.is_live = true;
-                self.tell(|state| state.is_live = true);
-                self.subscribes();
-                story::tell(|| format!("{} is live", self.name()));
+                self.update_state(|state| state.is_live = true);
+                self.subscribe();
+                trace::log(|| format!("{} is live", self.name()));
             }
             Update::Message(message) => drop(self.heads.insert(message.conversation, message.cseq)),
             Update::Conversation(view) if view.id.kind() == ConversationKind::Group => {
@@ -313,16 +317,17 @@ impl Device {
             } => {}
             // Only a deliberate bad reply names a missing message. A missing conversation is still a violation.
             Update::SendFailed { why: SendFailure::Refused { code: ErrorCode::NotFound, message, .. }, .. }
-                if self.setup.habits.customs.misquotes && message == Rejection::NoSuchMessage.to_string() => {}
+                if self.setup.profile.behaviors.replies_to_missing
+                    && message == Rejection::NoSuchMessage.to_string() => {}
             Update::SendFailed { mid, why: SendFailure::Refused { code: ErrorCode::Denied, message, .. }, .. }
                 if is_rejected(mid) && message.contains("rejected") => {}
             Update::SendFailed { mid, why, .. } => {
                 let what = format!("{} gave {mid} up: {why}", self.name());
-                self.setup.checks.found("sends arrive", what);
+                self.setup.checks.report("sends arrive", what);
             }
             Update::Replaced => return Some(StopReason::Replaced),
             Update::Stopped { why, .. } => {
-                self.setup.checks.found("clients go on", format!("{} stopped: {why}", self.name()));
+                self.setup.checks.report("clients go on", format!("{} stopped: {why}", self.name()));
                 return Some(why);
             }
             _ => {}
@@ -330,48 +335,48 @@ impl Device {
         None
     }
 
-    fn takes(&mut self) {
-        let count = std::mem::take(&mut self.in_hand);
-        self.takes_at = None;
+    fn consume(&mut self) {
+        let count = std::mem::take(&mut self.unconsumed);
+        self.consume_at = None;
         self.session.handle(self.now(), Input::Taken { count });
     }
 
     fn closed(&mut self, code: Option<u16>, why: String) {
-        story::tell(|| format!("{} lost its connection ({code:?}): {why}", self.name()));
+        trace::log(|| format!("{} lost its connection ({code:?}): {why}", self.name()));
         self.disconnect(code);
         self.session.handle(self.now(), Input::Closed { code, why });
     }
 
     fn disconnect(&mut self, code: Option<u16>) {
-        self.way = Way::None;
+        self.connection_state = ConnectionState::None;
         self.is_live = false;
-        self.tell(|state| state.is_live = false);
+        self.update_state(|state| state.is_live = false);
         if let Some(mut tap) = self.tap.take() {
-            tap.closes(code);
+            tap.on_closed(code);
         }
     }
 
     /// Exits the app without notifying the server, as phones do.
     fn leave(&mut self) {
         self.disconnect(None);
-        (self.in_hand, self.takes_at) = (0, None);
+        (self.unconsumed, self.consume_at) = (0, None);
     }
 
-    fn shows_what_is_newest(&self) {
-        self.setup.checks.shows(self.setup.host.number(), &self.setup.user, &self.heads);
+    fn report_heads(&self) {
+        self.setup.checks.record_shown(self.setup.host.number(), &self.setup.user, &self.heads);
     }
 
-    fn tell(&self, change: impl FnOnce(&mut State)) {
+    fn update_state(&self, change: impl FnOnce(&mut State)) {
         self.state.send_modify(change);
     }
 
-    fn who(&self) -> Who {
+    fn client_info(&self) -> ClientInfo {
         let connection = self.setup.checks.next_connection();
-        Who {
+        ClientInfo {
             user: self.setup.user.clone(),
             device: self.setup.device.clone(),
             app: self.setup.host.number(),
-            says_after: self.setup.habits.says_after,
+            sets_after: self.setup.profile.sets_after,
             connection,
         }
     }
@@ -388,8 +393,10 @@ impl Device {
     fn after(&mut self, mean_ms: u64) -> Instant {
         let now = Instant::now();
         let at = now + Duration::from_millis(self.random.random_range(0..=mean_ms * 2));
-        match &self.setup.lull {
-            Some(lull) if now < lull.end && at >= lull.start => at + (lull.end - lull.start.max(now)),
+        match &self.setup.idle_period {
+            Some(idle_period) if now < idle_period.end && at >= idle_period.start => {
+                at + (idle_period.end - idle_period.start.max(now))
+            }
             _ => at,
         }
     }
@@ -414,7 +421,7 @@ fn session(setup: &Setup, saved: &Saved, start: u64) -> Session {
         device: setup.device.clone(),
         urls: setup.gateways.iter().map(|host| format!("{SCHEME}{host}")).collect(),
         user: Some(setup.user.clone()),
-        keep_cursor: setup.habits.keeps_cursor,
+        keep_cursor: setup.profile.keeps_cursor,
         has_one_token: false,
     };
     Session::start(config, saved.clone(), StdRng::seed_from_u64(setup.seed.fork("session", start).0))

@@ -1,27 +1,27 @@
 //! Simulated users and their devices, which drive the real client's state machine.
 
 mod act;
-mod decide;
+mod departure;
 mod device;
-mod farewell;
-mod gather;
-mod habits;
+mod groups;
 mod link;
+mod profile;
+mod settings;
 mod tap;
 
+pub use departure::departing_user;
 pub use device::{Device, Setup};
-pub use farewell::goes;
-pub use habits::Habits;
+pub use profile::Profile;
 
 /// The phase of a run, which is broadcast to all devices.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mood {
+pub enum RunPhase {
     /// Users chat freely.
-    Lively,
+    Active,
     /// Devices stay online and consume events, but start nothing new.
-    Calm,
+    Quiet,
     /// Like `Quiet`, but one user leaves permanently.
-    Farewell,
+    Departure,
 }
 
 /// The state that a device publishes to the simulation.
@@ -31,14 +31,14 @@ pub struct State {
     /// The number of unacknowledged sends.
     pub unanswered: usize,
     /// The number of large groups whose messages it lacks. After a temporary error, it retries within 30 s.
-    pub owed: usize,
+    pub groups_behind: usize,
     /// Whether the device has stopped permanently, for example because its twin replaced it.
-    pub is_gone: bool,
+    pub has_stopped: bool,
 }
 
 impl State {
     /// Whether the device has stopped, or is live with no pending sends or fetches.
     pub fn is_settled(self) -> bool {
-        self.is_gone || (self.is_live && self.unanswered == 0 && self.owed == 0)
+        self.has_stopped || (self.is_live && self.unanswered == 0 && self.groups_behind == 0)
     }
 }

@@ -6,18 +6,18 @@ use std::time::Duration;
 use cell_core::record::Sweep;
 use cell_core::stored::Setting;
 use cell_core::{Command, Rejection, Reply};
-use cell_raft::{FoundingRecord, Role, Status};
+use cell_raft::{BootstrapRecord, Role, Status};
 use cell_types::{Epoch, Incarnation, KeyRange};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use super::{CLUSTER, LOOK, Replica};
+use super::{CLUSTER, POLL_INTERVAL, Replica};
 use crate::check::Checks;
-use crate::client::Mood;
+use crate::client::RunPhase;
 use crate::machine::{Seed, WallClock};
 use crate::network::{Network, Slot, cell_name};
 use crate::plan::Sizes;
-use crate::story;
+use crate::trace;
 
 /// How often mailboxes are trimmed. What takes days in production must happen within a minute here.
 const SWEEP_PERIOD: Duration = Duration::from_secs(5);
@@ -63,22 +63,22 @@ impl Cell {
     }
 
     /// Bootstraps the cell once all volume IDs are known, retrying until every initial member has accepted.
-    pub(super) async fn found(&self) {
-        let mut founders = Vec::new();
+    pub(super) async fn bootstrap(&self) {
+        let mut initial_members = Vec::new();
         for replica in &self.replicas {
             let volume = loop {
                 match replica.status().and_then(|status| status.volume) {
                     Some(volume) => break volume,
-                    None => sleep(LOOK).await,
+                    None => sleep(POLL_INTERVAL).await,
                 }
             };
-            founders.push((replica.slot.name(), volume));
+            initial_members.push((replica.slot.name(), volume));
         }
-        let record = FoundingRecord {
+        let record = BootstrapRecord {
             cluster: CLUSTER.parse().expect("a cluster's name"),
             cell: cell_name(self.number),
             incarnation: Incarnation::new(1),
-            founders,
+            initial_members,
             voters: self.sizes.replicas,
             // The first cell owns the whole key space. The others get ranges only through moves.
             ranges: if self.number == 0 { vec![(KeyRange::ALL, Epoch::new(1))] } else { Vec::new() },
@@ -86,18 +86,18 @@ impl Cell {
         for replica in &self.replicas {
             loop {
                 if let Some(assembly) = replica.assembly()
-                    && assembly.replica.found(record.clone(), cell_types::Level::NEWEST).await.is_ok()
+                    && assembly.replica.bootstrap(record.clone(), cell_types::Level::NEWEST).await.is_ok()
                 {
                     break;
                 }
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
-        story::tell(|| format!("{} is founded", record.cell));
+        trace::log(|| format!("{} is founded", record.cell));
     }
 
     /// Configures mailbox retention, and periodically trims the mailboxes while users chat.
-    pub(super) async fn look_after(self, mood: watch::Receiver<Mood>) {
+    pub(super) async fn maintain(self, run_phase: watch::Receiver<RunPhase>) {
         for setting in [Setting::MailboxKeepEntries(self.sizes.keep_entries), Setting::MailboxKeepMillis(KEEP_MILLIS)] {
             loop {
                 match self.propose(Command::ChangeSetting(setting)).await {
@@ -105,12 +105,12 @@ impl Cell {
                     Some(Reply::Rejected(Rejection::BadSetting)) => {
                         panic!("no cell takes {setting:?}: change the plan")
                     }
-                    _ => sleep(LOOK).await,
+                    _ => sleep(POLL_INTERVAL).await,
                 }
             }
         }
         let mut from = Vec::new();
-        while *mood.borrow() == Mood::Lively {
+        while *run_phase.borrow() == RunPhase::Active {
             sleep(SWEEP_PERIOD).await;
             let sweep = Command::Sweep(Sweep { from: std::mem::take(&mut from), entities_max: 64 });
             if let Some(Reply::Swept { next }) = self.propose(sweep).await {
@@ -144,28 +144,28 @@ impl Cell {
     }
 
     /// Whether every replica is a ready voter that knows a leader.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_healthy(&self) -> bool {
         let statuses = self.statuses();
         let ready = |status: &Status| status.is_ready() && status.leader.is_some();
         statuses.len() == self.replicas.len() && statuses.iter().all(ready)
     }
 
     /// Whether the cell has no move in progress, no rows left from one, and no backlog for other cells.
-    pub(super) fn is_at_rest(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         let Some(assembly) = self.leader().and_then(|leader| leader.assembly()) else { return false };
-        let is_at_rest = assembly.replica.read(|state| {
+        let is_idle = assembly.replica.read(|state| {
             let moves = state.transfers();
-            let is_still = moves.outgoing.is_empty() && moves.incoming.is_empty() && moves.leftovers.is_empty();
-            is_still && state.due_len() == 0
+            let has_no_moves = moves.outgoing.is_empty() && moves.incoming.is_empty() && moves.leftovers.is_empty();
+            has_no_moves && state.backlog_len() == 0
         });
-        is_at_rest == Some(true)
+        is_idle == Some(true)
     }
 
     /// Whether this replica's volume may be lost now, because every other replica is an up-to-date voter.
     pub(super) fn can_spare(&self, replica: &Replica) -> bool {
         let newest = self.statuses().iter().map(|status| status.committed).max().unwrap_or_default();
         let is_good = |other: &&Arc<Replica>| {
-            !other.is_doomed()
+            !other.is_volume_deleting()
                 && other.status().is_some_and(|status| status.is_ready() && status.committed + 100 >= newest)
         };
         let others = self.replicas.iter().filter(|other| other.slot != replica.slot);

@@ -7,15 +7,15 @@ use std::time::Duration;
 use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
 use cell_server::assembly::{GatewayAssembly, GatewayMachine};
 use cell_server::health::Health;
-use cell_server::peers::Belonging;
+use cell_server::peers::LocalIdentity;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{CLUSTER, Cluster, PEER_TOKEN, TOKEN_KEY};
 use crate::check::Checks;
-use crate::machine::{Pace, Process, Seed, SeededEntropy, WallClock};
+use crate::machine::{Process, Seed, SeededEntropy, Timing, WallClock};
 use crate::network::{Direction, Host, Network, Port, SimulatedWire, Slot, socket};
-use crate::plan::{GatewayFault, GatewayHarm, Sizes};
-use crate::story;
+use crate::plan::{GatewayFault, GatewayFaultKind, Sizes};
+use crate::trace;
 
 /// A gateway must exit within this time after SIGTERM.
 const STOPS_WITHIN: Duration = Duration::from_secs(5);
@@ -44,7 +44,7 @@ impl Gateway {
     pub(super) fn all(sizes: &Sizes, seed: Seed, began: Instant, network: &Network, checks: &Checks) -> Vec<Arc<Self>> {
         let gateways = (0..).zip(&sizes.gateways).map(|(number, plan)| {
             let clock = WallClock::new(began);
-            clock.set_off(plan.clock_off_ms);
+            clock.set_offset(plan.clock_off_ms);
             Arc::new(Self {
                 host: Host::Gateway(number),
                 sizes: sizes.clone(),
@@ -63,9 +63,9 @@ impl Gateway {
     pub(super) fn start(&self) {
         let mut inner = self.inner();
         inner.starts += 1;
-        let pace = Pace { yields: self.sizes.yields, disk_us: self.sizes.disk_us };
+        let pace = Timing { yields: self.sizes.yields, disk_us: self.sizes.disk_us };
         let process = Process::new(self.host.to_string(), self.seed.fork("process", inner.starts), pace);
-        story::tell(|| format!("{} starts", self.host));
+        trace::log(|| format!("{} starts", self.host));
         let machine = GatewayMachine {
             files: None,
             wire: Arc::new(SimulatedWire::new(self.network.clone(), self.host)),
@@ -73,12 +73,12 @@ impl Gateway {
             entropy: Arc::new(SeededEntropy::new(self.seed.fork("entropy", inner.starts))),
         };
         let cluster = CLUSTER.parse().expect("a cluster's name");
-        let belonging = Belonging::of_gateway(cluster, &self.host.to_string(), PEER_TOKEN.into());
+        let local_identity = LocalIdentity::of_gateway(cluster, &self.host.to_string(), PEER_TOKEN.into());
         let rules = JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(TOKEN_KEY)), None, None);
         let seeds = (0..self.sizes.replicas).map(|number| Slot { cell: 0, number }.name()).collect();
         let user_rate = self.sizes.rates.and_then(|rates| rates.user);
         let limits = cell_gateway::Options { user_rate, ..cell_gateway::Options::default() };
-        let assembly = process.enter(|| GatewayAssembly::start(limits, belonging, rules, seeds, machine));
+        let assembly = process.enter(|| GatewayAssembly::start(limits, local_identity, rules, seeds, machine));
         let (gateway, inside) = (assembly.gateway.clone(), process.clone());
         self.network.listen(self.host, Port::Clients, move |_, connection| {
             inside.enter(|| gateway.serve(socket(connection), SocketAddr::from(([127, 0, 0, 1], 1))));
@@ -94,7 +94,7 @@ impl Gateway {
         let counters = assembly.gateway.counters();
         self.inner().sessions += counters.fresh + counters.resumed;
         if let Some(panic) = process.take_panic() {
-            self.checks.found("no panics", panic);
+            self.checks.report("no panics", panic);
         }
     }
 
@@ -112,32 +112,32 @@ impl Gateway {
     }
 
     /// Injects each of its faults in turn. Returns their kinds.
-    pub async fn suffer(self: Arc<Self>, cluster: Cluster) -> Vec<&'static str> {
+    pub async fn inject_faults(self: Arc<Self>, cluster: Cluster) -> Vec<&'static str> {
         for fault in &self.faults {
             sleep(Duration::from_millis(fault.after_ms)).await;
-            story::mark("fault", fault.what.kind().as_bytes());
-            story::tell(|| format!("FAULT  {}: {} for {} ms", fault.what.kind(), self.host, fault.for_ms));
-            self.suffer_one(fault.what, Duration::from_millis(fault.for_ms), &cluster).await;
+            trace::record("fault", fault.what.kind().as_bytes());
+            trace::log(|| format!("FAULT  {}: {} for {} ms", fault.what.kind(), self.host, fault.for_ms));
+            self.inject_fault(fault.what, Duration::from_millis(fault.for_ms), &cluster).await;
         }
         self.faults.iter().map(|fault| fault.what.kind()).collect()
     }
 
-    async fn suffer_one(&self, what: GatewayHarm, lasts: Duration, cluster: &Cluster) {
+    async fn inject_fault(&self, what: GatewayFaultKind, lasts: Duration, cluster: &Cluster) {
         let (process, assembly) = self.inner().running.clone().expect("it runs between two faults");
         match what {
-            GatewayHarm::Pause => {
+            GatewayFaultKind::Pause => {
                 process.pause();
                 sleep(lasts).await;
                 return process.resume();
             }
-            GatewayHarm::CutOff => return self.cut_off(lasts, cluster).await,
-            GatewayHarm::Kill => {}
-            GatewayHarm::PowerLoss => self.network.silence(self.host),
-            GatewayHarm::Terminate => {
+            GatewayFaultKind::CutOff => return self.cut_off(lasts, cluster).await,
+            GatewayFaultKind::Kill => {}
+            GatewayFaultKind::PowerLoss => self.network.silence(self.host),
+            GatewayFaultKind::Terminate => {
                 self.network.close(self.host);
                 let stopping = process.scope(Box::pin(async move { assembly.stop().await }));
                 if timeout(STOPS_WITHIN, stopping).await.is_err() {
-                    self.checks.found("gateways go on", format!("{} did not exit within {STOPS_WITHIN:?}", self.host));
+                    self.checks.report("gateways go on", format!("{} did not exit within {STOPS_WITHIN:?}", self.host));
                 }
             }
         }
@@ -152,10 +152,10 @@ impl Gateway {
         while began.elapsed() < lasts {
             let replicas = cluster.replicas().map(|replica| replica.host());
             self.network.change(|links| links.cut(self.host, replicas, Direction::Both));
-            sleep(super::LOOK).await;
+            sleep(super::POLL_INTERVAL).await;
         }
-        story::tell(|| format!("{} is reconnected; it was unready: {:?}", self.host, self.why_not_ready()));
-        self.network.change(|links| links.mend(self.host));
+        trace::log(|| format!("{} is reconnected; it was unready: {:?}", self.host, self.why_not_ready()));
+        self.network.change(|links| links.repair(self.host));
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {

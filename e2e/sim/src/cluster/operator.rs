@@ -9,38 +9,38 @@ use cell_admin::client::Error;
 use cell_admin::{Admin, OperatorTerm, Refusal, Status, StoredCluster};
 use cell_types::UserId;
 use cell_types::restore::{LoadSource, Loaded};
-use e2e_operator::api::{is_settled, refusal};
+use e2e_operator::api::{error_response, is_settled};
 use e2e_operator::request::BoxError;
-use e2e_operator::{Answer, Api, Call as Asked, news, request, text};
+use e2e_operator::{Api, ApiResponse, Call as ReplicaCall, request, text, watch};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
-use operator_adapter::{Call, is_known};
-use operator_controller::cluster::{Context, Guarded, Memory, reconcile};
+use operator_adapter::{Call, has_opened_volume};
+use operator_controller::cluster::{Context, Guarded, ObjectCache, reconcile};
 use operator_controller::replicas::{Address, Replicas};
 use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::planner::{CHANGED_WITHIN, RESTS_AFTER, STATUS_WITHIN, ask};
+use super::planner::{CHANGED_WITHIN, IDLE_AFTER, STATUS_WITHIN, call_admin};
 use super::{CLUSTER, Cluster, Replica};
-use crate::machine::{EPOCH_MS, Pace, Process, Seed};
+use crate::machine::{EPOCH_MS, Process, Seed, Timing};
 use crate::network::Slot;
-use crate::story;
+use crate::trace;
 
 /// The interval between reconciliations. The real operator is also triggered by watches.
-const PACE: Duration = Duration::from_millis(300);
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The delay after a failed reconciliation.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The range of round-trip times to the API server, in milliseconds.
-const WAY_MS: (u64, u64) = (1, 10);
+const LATENCY_MS: (u64, u64) = (1, 10);
 
 /// The share of API calls that fail until the run is healed.
-const TROUBLE: f64 = 0.01;
+const FAILURE_RATE: f64 = 0.01;
 
 /// The operator and its Kubernetes. Clones share them.
 #[derive(Clone)]
@@ -55,20 +55,20 @@ pub(super) struct Inner {
     /// The replicas whose volumes were lost through no fault of the operator.
     pub(super) lost: BTreeSet<Slot>,
     /// The numbers of the cells that have had a voter.
-    pub(super) founded: BTreeSet<u32>,
+    pub(super) bootstrapped: BTreeSet<u32>,
     /// The numbers of the decommissioned cells.
-    pub(super) retired: BTreeSet<u32>,
+    pub(super) decommissioned: BTreeSet<u32>,
     /// The number of IP addresses assigned to pods.
     pub(super) addresses: u32,
     /// The number of administrative actions that are still pending.
-    pub(super) errands: usize,
+    pub(super) pending_actions: usize,
     /// Since when the cluster has matched its spec.
     is_done_since: Option<Instant>,
     /// The highest operator term that each replica has seen.
     terms: BTreeMap<Slot, u64>,
     process: Option<Process>,
     /// The in-memory state of that process.
-    memory: Arc<Memory>,
+    memory: Arc<ObjectCache>,
     starts: u64,
     random: SmallRng,
     is_healed: bool,
@@ -76,7 +76,7 @@ pub(super) struct Inner {
 }
 
 impl Operator {
-    pub(super) fn new(cells: u32, replicas: u32, errands: usize, seed: Seed) -> Self {
+    pub(super) fn new(cells: u32, replicas: u32, pending_actions: usize, seed: Seed) -> Self {
         let seed = seed.fork("operator", 0);
         let mut api = Api::default();
         // Runs are short, so a lost node's replica is replaced quickly.
@@ -88,16 +88,16 @@ impl Operator {
             pods: BTreeMap::new(),
             claims: BTreeMap::new(),
             lost: BTreeSet::new(),
-            founded: BTreeSet::new(),
-            retired: BTreeSet::new(),
+            bootstrapped: BTreeSet::new(),
+            decommissioned: BTreeSet::new(),
             addresses: 0,
-            errands,
+            pending_actions,
             is_done_since: None,
             terms: BTreeMap::new(),
             process: None,
             memory: Arc::default(),
             starts: 0,
-            random: seed.numbers(),
+            random: seed.rng(),
             is_healed: false,
             seed,
         })))
@@ -108,7 +108,7 @@ impl Operator {
     }
 
     /// Changes the number of cells.
-    pub(super) fn wish(&self, cells: u32) {
+    pub(super) fn set_cells(&self, cells: u32) {
         self.set("cells", json!(cells));
     }
 
@@ -124,30 +124,30 @@ impl Operator {
     }
 
     /// Records whether the status matches the spec, and delivers watch events to the operator.
-    pub(super) fn note(&self) {
+    pub(super) fn sync(&self) {
         let inner = &mut *self.inner();
-        news::tell(&mut inner.api, &inner.memory);
-        let is_done = inner.errands == 0 && inner.api.get("chatclusters", CLUSTER).is_some_and(is_settled);
+        watch::notify(&mut inner.api, &inner.memory);
+        let is_done = inner.pending_actions == 0 && inner.api.get("chatclusters", CLUSTER).is_some_and(is_settled);
         inner.is_done_since = inner.is_done_since.or(Some(Instant::now())).filter(|_| is_done);
     }
 
-    pub(super) fn rests(&self) -> bool {
-        self.inner().is_done_since.is_some_and(|since| since.elapsed() >= RESTS_AFTER)
+    pub(super) fn is_idle(&self) -> bool {
+        self.inner().is_done_since.is_some_and(|since| since.elapsed() >= IDLE_AFTER)
     }
 
-    pub(super) fn knows(&self, cell: u32) -> bool {
+    pub(super) fn has_cell(&self, cell: u32) -> bool {
         self.inner().api.get("statefulsets", &format!("{CLUSTER}-c{cell}")).is_some()
     }
 
-    pub(super) fn wished(&self) -> u32 {
+    pub(super) fn desired_cells(&self) -> u32 {
         let cells = self.inner().api.get("chatclusters", CLUSTER).and_then(|cluster| cluster["spec"]["cells"].as_u64());
         cells.and_then(|cells| u32::try_from(cells).ok()).unwrap_or_default()
     }
 
-    pub(super) fn says(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         let inner = self.inner();
         let status = inner.api.get("chatclusters", CLUSTER).map(|cluster| cluster["status"].to_string());
-        format!("{} errands, {}", inner.errands, status.unwrap_or_default())
+        format!("{} errands, {}", inner.pending_actions, status.unwrap_or_default())
     }
 
     /// Checks that Kubernetes has exactly the objects of the desired cells.
@@ -155,15 +155,15 @@ impl Operator {
     /// # Errors
     /// If it does not.
     pub(super) fn check(&self, replicas: u32) -> Result<(), String> {
-        let wished = self.wished() as usize;
+        let desired_cells = self.desired_cells() as usize;
         let api = &self.inner().api;
         let count = |kind: &str| api.all(kind).len();
-        let found = [count("statefulsets"), count("chatcells"), count("pods"), count("persistentvolumeclaims")];
-        let pods = wished * replicas as usize;
-        if found != [wished, wished, pods, pods] {
-            return Err(format!("{wished} cells have {found:?} StatefulSets, ChatCells, pods and volumes"));
+        let counts = [count("statefulsets"), count("chatcells"), count("pods"), count("persistentvolumeclaims")];
+        let pods = desired_cells * replicas as usize;
+        if counts != [desired_cells, desired_cells, pods, pods] {
+            return Err(format!("{desired_cells} cells have {counts:?} StatefulSets, ChatCells, pods and volumes"));
         }
-        if api.term_went_back {
+        if api.term_regressed {
             return Err("an older operator's term was written over a newer one".into());
         }
         let moving = api
@@ -175,40 +175,40 @@ impl Operator {
     }
 
     /// Handles an API request, or injects a failure.
-    fn answer(&self, asked: &Asked) -> Result<Answer, BoxError> {
+    fn handle(&self, request: &ReplicaCall) -> Result<ApiResponse, BoxError> {
         let mut inner = self.inner();
-        if asked.is_write() {
-            let what = format!("{} {} {:?}", asked.method, asked.kind, asked.name);
-            story::mark("api", what.as_bytes());
-            if !asked.is_status && asked.kind != "events" {
-                story::tell(|| format!("OPERATOR  {what}"));
+        if request.is_write() {
+            let what = format!("{} {} {:?}", request.method, request.kind, request.name);
+            trace::record("api", what.as_bytes());
+            if !request.is_status && request.kind != "events" {
+                trace::log(|| format!("OPERATOR  {what}"));
             }
         }
-        let trouble = if inner.is_healed { 1.0 } else { inner.random.random::<f64>() };
-        if trouble < TROUBLE / 3.0 {
-            return Ok(refusal(500, "InternalError"));
+        let roll = if inner.is_healed { 1.0 } else { inner.random.random::<f64>() };
+        if roll < FAILURE_RATE / 3.0 {
+            return Ok(error_response(500, "InternalError"));
         }
-        if trouble < TROUBLE * 2.0 / 3.0 && asked.is_write() {
-            return Ok(refusal(409, "Conflict"));
+        if roll < FAILURE_RATE * 2.0 / 3.0 && request.is_write() {
+            return Ok(error_response(409, "Conflict"));
         }
-        let answer = inner.api.answer(asked);
-        if trouble < TROUBLE { Err("the connection was reset".into()) } else { Ok(answer) }
+        let answer = inner.api.handle(request);
+        if roll < FAILURE_RATE { Err("the connection was reset".into()) } else { Ok(answer) }
     }
 
     /// A Kubernetes client for the operator's process.
     fn client(&self) -> Client {
         let operator = self.clone();
-        request::client(move |asked| {
+        request::client(move |request| {
             let operator = operator.clone();
             async move {
-                sleep(operator.way()).await;
-                operator.answer(&asked)
+                sleep(operator.latency()).await;
+                operator.handle(&request)
             }
         })
     }
 
-    fn way(&self) -> Duration {
-        Duration::from_millis(self.inner().random.random_range(WAY_MS.0..=WAY_MS.1))
+    fn latency(&self) -> Duration {
+        Duration::from_millis(self.inner().random.random_range(LATENCY_MS.0..=LATENCY_MS.1))
     }
 }
 
@@ -217,10 +217,10 @@ impl Cluster {
     pub(super) fn restart_operator(&self, operator: &Operator) {
         let mut inner = operator.inner();
         inner.starts += 1;
-        let process = Process::new("operator", inner.seed.fork("process", inner.starts), Pace::default());
+        let process = Process::new("operator", inner.seed.fork("process", inner.starts), Timing::default());
         let before = inner.process.replace(process.clone());
         let leadership = i64::try_from(inner.starts).unwrap_or(i64::MAX);
-        let memory: Arc<Memory> = Arc::default();
+        let memory: Arc<ObjectCache> = Arc::default();
         inner.memory = memory.clone();
         drop(inner);
         if let Some(before) = before {
@@ -237,28 +237,28 @@ impl Cluster {
             cell_image: "first".into(),
             meters: Arc::default(),
             terms: Mutex::default(),
-            memory,
+            cache: memory,
             erasures: Default::default(),
         };
-        process.spawn(look_after(Arc::new(context), operator.clone()));
+        process.spawn(reconcile_loop(Arc::new(context), operator.clone()));
     }
 }
 
-async fn look_after(context: Arc<Context>, operator: Operator) {
+async fn reconcile_loop(context: Arc<Context>, operator: Operator) {
     loop {
-        let seen = operator.inner().api.get("chatclusters", CLUSTER).cloned().expect("nobody deletes it");
-        let seen: Guarded = serde_json::from_value(seen).expect("this is a ChatCluster");
-        let looked = Box::pin(reconcile(Arc::new(seen), context.clone())).await;
-        if let Err(error) = &looked {
-            story::tell(|| format!("OPERATOR  fails: {error}"));
+        let cluster = operator.inner().api.get("chatclusters", CLUSTER).cloned().expect("nobody deletes it");
+        let cluster: Guarded = serde_json::from_value(cluster).expect("this is a ChatCluster");
+        let result = Box::pin(reconcile(Arc::new(cluster), context.clone())).await;
+        if let Err(error) = &result {
+            trace::log(|| format!("OPERATOR  fails: {error}"));
         }
-        sleep(if looked.is_ok() { PACE } else { RETRY_AFTER }).await;
+        sleep(if result.is_ok() { RECONCILE_INTERVAL } else { RETRY_AFTER }).await;
     }
 }
 
 /// The true simulated time.
 pub(super) fn now() -> Timestamp {
-    let millis = i64::try_from(u128::from(EPOCH_MS) + story::now().as_millis()).unwrap_or(i64::MAX);
+    let millis = i64::try_from(u128::from(EPOCH_MS) + trace::now().as_millis()).unwrap_or(i64::MAX);
     Timestamp::from_millisecond(millis).expect("a world ends before the calendar does")
 }
 
@@ -279,8 +279,8 @@ impl Pods {
     fn machine(&self, at: &Address) -> Option<&Arc<Replica>> {
         let inner = self.operator.inner();
         let pod = inner.api.get("pods", &format!("{CLUSTER}-{}", at.replica))?;
-        let is_there = text(&pod["status"]["podIP"]) == at.ip;
-        self.cluster.named(&at.replica).filter(|_| is_there)
+        let has_address = text(&pod["status"]["podIP"]) == at.ip;
+        self.cluster.named(&at.replica).filter(|_| has_address)
     }
 }
 
@@ -288,28 +288,29 @@ impl Replicas for Pods {
     fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<Status>> {
         async move {
             let machine = self.machine(at)?;
-            let status = ask(machine, STATUS_WITHIN, |replica| async move { replica.status().await }).await?;
+            let status = call_admin(machine, STATUS_WITHIN, |replica| async move { replica.status().await }).await?;
             let term = self.operator.inner().terms.get(&machine.slot).copied().unwrap_or_default();
-            is_known(&status).then_some(Status { operator_term: OperatorTerm::new(term), ..status })
+            has_opened_volume(&status).then_some(Status { operator_term: OperatorTerm::new(term), ..status })
         }
         .boxed()
     }
 
-    fn ask<'a>(&'a self, at: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>> {
+    fn call<'a>(&'a self, at: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>> {
         async move {
             let machine = self.machine(at).ok_or(Error::TimedOut)?;
             let term = at.fence.term.get();
-            let seen = {
+            let highest = {
                 let mut inner = self.operator.inner();
-                let seen = inner.terms.entry(machine.slot).or_default();
-                std::mem::replace(seen, term.max(*seen))
+                let highest = inner.terms.entry(machine.slot).or_default();
+                std::mem::replace(highest, term.max(*highest))
             };
-            if term < seen {
-                return Err(Error::Refused(Refusal::StaleTerm(format!("{term} is older than {seen}"))));
+            if term < highest {
+                return Err(Error::Refused(Refusal::StaleTerm(format!("{term} is older than {highest}"))));
             }
-            story::tell(|| format!("OPERATOR  asks {}: {call:?}", at.replica));
+            trace::log(|| format!("OPERATOR  asks {}: {call:?}", at.replica));
             let call = call.clone();
-            let answer = ask(machine, CHANGED_WITHIN, |replica| async move { call.ask_here(&replica).await }).await;
+            let answer =
+                call_admin(machine, CHANGED_WITHIN, |replica| async move { call.send_local(&replica).await }).await;
             answer.ok_or(Error::TimedOut)?.map_err(Error::Refused)
         }
         .boxed()
@@ -318,7 +319,8 @@ impl Replicas for Pods {
     fn inspect<'a>(&'a self, at: &'a Address, source: LoadSource) -> BoxFuture<'a, Result<Loaded, Error>> {
         async move {
             let machine = self.machine(at).ok_or(Error::TimedOut)?;
-            let answer = ask(machine, CHANGED_WITHIN, |replica| async move { replica.inspect(source).await }).await;
+            let answer =
+                call_admin(machine, CHANGED_WITHIN, |replica| async move { replica.inspect(source).await }).await;
             answer.ok_or(Error::TimedOut)?.map_err(Error::Refused)
         }
         .boxed()
@@ -327,7 +329,8 @@ impl Replicas for Pods {
     fn stored_cluster<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Result<StoredCluster, Error>> {
         async move {
             let machine = self.machine(at).ok_or(Error::TimedOut)?;
-            let answer = ask(machine, CHANGED_WITHIN, |replica| async move { replica.stored_cluster().await }).await;
+            let answer =
+                call_admin(machine, CHANGED_WITHIN, |replica| async move { replica.stored_cluster().await }).await;
             answer.ok_or(Error::TimedOut)?.map_err(Error::Refused)
         }
         .boxed()

@@ -10,28 +10,28 @@ use std::time::Duration;
 use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
 use cell_raft::Status;
 use cell_server::application::Application;
-use cell_server::assembly::{Assembly, Limits, Machine, Neighbours};
+use cell_server::assembly::{Assembly, CrossCellOptions, Limits, Machine};
 use cell_server::mover::MoveRate;
-use cell_server::peers::Belonging;
+use cell_server::peers::LocalIdentity;
 use cell_types::{Level, ReplicaName};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
 
-use super::carrier::Carrier;
+use super::push_provider::PushProvider;
 use super::{CLUSTER, PEER_TOKEN, TOKEN_KEY};
 use crate::check::Checks;
 use crate::disk::Disk;
-use crate::machine::{Pace, Process, Seed, SeededEntropy, WallClock};
+use crate::machine::{Process, Seed, SeededEntropy, Timing, WallClock};
 use crate::network::{Host, Network, Port, SimulatedWire, Slot, cell_name, socket};
 use crate::plan::Sizes;
 use crate::reached::{Reached, reach, reach_by};
-use crate::story;
+use crate::trace;
 
 /// The shortest and longest restart backoff, as in the local cluster.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(5));
 
 /// The backoff is reset after a process has run for this long.
-const RAN_WELL: Duration = Duration::from_secs(10);
+const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(10);
 
 /// A machine, a volume and a slot in the cell.
 pub struct Replica {
@@ -55,15 +55,15 @@ struct Inner {
     /// The number of faults that keep the process down.
     held: u32,
     /// Whether the disk had a fault that may stop a process.
-    is_hurt: bool,
+    has_disk_fault: bool,
     /// Whether the disk had a fault that may have changed its contents.
     is_damaged: bool,
     /// Whether this replica has diverged. `None` unless the scenario allows divergence.
     has_diverged: Option<bool>,
     /// Whether its volume will be deleted as soon as its process exits.
-    is_doomed: bool,
+    is_volume_deleting: bool,
     /// The feature level that its binary supports.
-    program: Level,
+    level_supported: Level,
     /// The seed replicas in other cells for the next start, if a control plane has set them.
     neighbours: Option<Vec<ReplicaName>>,
     restore: restore::Settings,
@@ -74,7 +74,7 @@ impl Replica {
     /// Creates a machine. `seed` is its cell's seed.
     pub fn new(slot: Slot, sizes: Sizes, seed: Seed, network: Network, clock: WallClock, checks: Checks) -> Arc<Self> {
         let seed = seed.fork("replica", u64::from(slot.number));
-        let program = if sizes.rollout_ms.is_some() { Level::OLDEST } else { Level::NEWEST };
+        let level_supported = if sizes.rollout_ms.is_some() { Level::OLDEST } else { Level::NEWEST };
         Arc::new(Self {
             slot,
             disk: Disk::new(seed.fork("disk", 0).0),
@@ -83,7 +83,7 @@ impl Replica {
             seed,
             network,
             checks,
-            inner: Mutex::new(Inner { program, ..Inner::default() }),
+            inner: Mutex::new(Inner { level_supported, ..Inner::default() }),
             changed: Notify::new(),
         })
     }
@@ -113,8 +113,9 @@ impl Replica {
     }
 
     /// Whether its own state shows its cell as decommissioned.
-    pub(super) fn has_retired(&self) -> bool {
-        self.assembly().and_then(|assembly| assembly.replica.read(|state| state.transfers().is_retired)) == Some(true)
+    pub(super) fn is_decommissioned(&self) -> bool {
+        self.assembly().and_then(|assembly| assembly.replica.read(|state| state.transfers().is_decommissioned))
+            == Some(true)
     }
 
     /// Keeps the process running until the run ends.
@@ -124,9 +125,9 @@ impl Replica {
             while self.inner().held > 0 {
                 self.changed.notified().await;
             }
-            let began = story::now();
+            let began = trace::now();
             self.run_once().await;
-            backoff = if story::now() - began > RAN_WELL { BACKOFF.0 } else { (backoff * 2).min(BACKOFF.1) };
+            backoff = if trace::now() - began > BACKOFF_RESET_AFTER { BACKOFF.0 } else { (backoff * 2).min(BACKOFF.1) };
             // Releasing the machine cuts the backoff short.
             drop(timeout(backoff, self.changed.notified()).await);
         }
@@ -139,10 +140,10 @@ impl Replica {
             inner.starts += 1;
             inner.starts
         };
-        let pace = Pace { yields: self.sizes.yields, disk_us: self.sizes.disk_us };
+        let pace = Timing { yields: self.sizes.yields, disk_us: self.sizes.disk_us };
         let process = Process::new(self.host().to_string(), self.seed.fork("process", start), pace);
         self.inner().process = Some(process.clone());
-        story::tell(|| format!("{} starts", self.host()));
+        trace::log(|| format!("{} starts", self.host()));
         let (started, starting) = oneshot::channel();
         let assembling = self.assemble(self.seed.fork("entropy", start));
         process.spawn(async move {
@@ -155,14 +156,14 @@ impl Replica {
             // The process was killed during its start.
             Err(_) => {}
         }
-        self.end(&process);
+        self.clean_up(&process);
     }
 
     fn assemble(&self, entropy: Seed) -> impl Future<Output = Result<Assembly, cell_raft::Error>> + Send + use<> {
         let cluster = CLUSTER.parse().expect("a cluster's name");
         let peers = (0..self.sizes.replicas).map(|number| Slot { number, ..self.slot }.name()).collect();
         let recovery = self.read_recovery();
-        let belonging = Belonging {
+        let belonging = LocalIdentity {
             cluster,
             cell: cell_name(self.slot.cell),
             incarnation: self.incarnation(),
@@ -175,7 +176,7 @@ impl Replica {
         options.recover_claims = recovery.map(|recovery| recovery.claims).unwrap_or_default();
         options.checkpoint_bytes = self.sizes.checkpoint_kib << 10;
         options.log_tail_bytes = self.sizes.log_tail_kib << 10;
-        options.level_supported = self.inner().program;
+        options.level_supported = self.inner().level_supported;
         options.state_cache_bytes = 4 << 20;
         options.log_cache_bytes = 4 << 20;
         let application = self.inner().application.clone();
@@ -184,7 +185,7 @@ impl Replica {
             volume: self.disk.mount(),
             clock: Arc::new(self.clock.clone()),
             entropy: Arc::new(SeededEntropy::new(entropy)),
-            carrier: self.carrier(entropy),
+            push_transport: self.push_provider(entropy),
             stores: self.stores(),
             application,
         };
@@ -193,10 +194,10 @@ impl Replica {
         let before =
             self.slot.cell.checked_sub(1).map(|cell| (0..self.sizes.replicas).map(move |number| Slot { cell, number }));
         let before = || before.into_iter().flatten().map(Slot::name).collect();
-        let neighbours = Neighbours {
+        let neighbours = CrossCellOptions {
             seeds: self.inner().neighbours.clone().unwrap_or_else(before),
             move_rate: match self.sizes.moves {
-                Some(moves) => moves.rate_kib.map_or(MoveRate::Considerate, |rate| MoveRate::Fixed(rate << 10)),
+                Some(moves) => moves.rate_kib.map_or(MoveRate::Adaptive, |rate| MoveRate::Fixed(rate << 10)),
                 None => MoveRate::Fixed(u64::MAX),
             },
         };
@@ -207,8 +208,8 @@ impl Replica {
     }
 
     /// The client for the push provider, if this run has one.
-    fn carrier(&self, seed: Seed) -> Option<Arc<dyn cell_server::pushes::Carrier>> {
-        self.sizes.customs.pushes.then(|| Carrier::new(seed.fork("carrier", 0), self.checks.clone()) as _)
+    fn push_provider(&self, seed: Seed) -> Option<Arc<dyn cell_server::pushes::PushTransport>> {
+        self.sizes.behaviors.pushes.then(|| PushProvider::new(seed.fork("carrier", 0), self.checks.clone()) as _)
     }
 
     /// Accepts clients until the process is killed or fails.
@@ -222,8 +223,8 @@ impl Replica {
         let watching = async {
             loop {
                 let now = status.borrow_and_update().clone();
-                self.checks.replica(self.slot, &now);
-                self.look_for_damage(&now);
+                self.checks.on_status(self.slot, &now);
+                self.check_quarantine(&now);
                 if let Some(why) = now.fatal {
                     return self.failed(&why);
                 }
@@ -234,49 +235,49 @@ impl Replica {
         };
         tokio::select! {
             biased;
-            () = process.ended() => {}
+            () = process.killed() => {}
             () = watching => {}
-            why = assembly.standing.superseded() => self.failed(&why),
+            why = assembly.fencing.superseded() => self.failed(&why),
         }
         reach_by(Reached::SessionMoved, assembly.gateway.counters().reopened);
     }
 
     /// Checks that a volume without faults is never quarantined, because it may hold the only copy of some data.
-    fn look_for_damage(&self, now: &Status) {
-        let set_aside = now.messages.iter().find(|message| message.contains("quarantined"));
-        let is_explained = self.inner().is_hurt || self.inner().is_damaged || self.disk.has_lost_power();
-        if let Some(why) = set_aside.filter(|_| !is_explained) {
-            self.damage();
-            self.checks.found("replicas go on", format!("{} gave a good volume up: {why}", self.host()));
+    fn check_quarantine(&self, now: &Status) {
+        let quarantine = now.messages.iter().find(|message| message.contains("quarantined"));
+        let is_explained = self.inner().has_disk_fault || self.inner().is_damaged || self.disk.has_lost_power();
+        if let Some(why) = quarantine.filter(|_| !is_explained) {
+            self.note_damage();
+            self.checks.report("replicas go on", format!("{} gave a good volume up: {why}", self.host()));
         }
     }
 
     /// Handles a fatal error of the process. It is a violation unless a fault explains it.
     fn failed(&self, why: &str) {
-        story::tell(|| format!("{} cannot go on: {why}", self.host()));
+        trace::log(|| format!("{} cannot go on: {why}", self.host()));
         reach(Reached::ReplicaFailed);
         if let Some(has_diverged) = self.inner().has_diverged.as_mut().filter(|_| why.contains("diverged")) {
             *has_diverged = true;
             return;
         }
-        let is_explained = self.inner().is_hurt || self.disk.has_lost_power();
+        let is_explained = self.inner().has_disk_fault || self.disk.has_lost_power();
         if !is_explained || why.contains("diverged") {
-            self.checks.found("replicas go on", format!("{} stopped: {why}", self.host()));
+            self.checks.report("replicas go on", format!("{} stopped: {why}", self.host()));
         }
     }
 
     /// Cleans up after the process has exited.
-    fn end(&self, process: &Process) {
+    fn clean_up(&self, process: &Process) {
         process.kill();
         self.network.close(self.host());
         if self.disk.has_lost_power() {
-            story::tell(|| format!("{} lost its power in a write", self.host()));
+            trace::log(|| format!("{} lost its power in a write", self.host()));
             self.disk.cut_power();
             self.network.silence(self.host());
         }
         self.disk.unmount();
         if let Some(panic) = process.take_panic() {
-            self.checks.found("no panics", panic);
+            self.checks.report("no panics", panic);
         }
         let mut inner = self.inner();
         (inner.process, inner.assembly) = (None, None);
@@ -308,24 +309,24 @@ impl Replica {
     }
 
     /// Restarts the machine with a binary that supports this feature level.
-    pub(super) fn install(&self, program: Level) {
-        self.inner().program = program;
+    pub(super) fn install(&self, level_supported: Level) {
+        self.inner().level_supported = level_supported;
         self.hold();
         self.release();
     }
 
     /// Sets the seed replicas in other cells for the next start.
-    pub fn introduce(&self, neighbours: Vec<ReplicaName>) {
+    pub fn set_seeds(&self, neighbours: Vec<ReplicaName>) {
         self.inner().neighbours = Some(neighbours);
     }
 
     /// Records that a disk fault may stop the process from now on.
-    pub fn hurt(&self) {
-        self.inner().is_hurt = true;
+    pub fn note_disk_fault(&self) {
+        self.inner().has_disk_fault = true;
     }
 
     /// Records that the disk's contents may differ from what was written.
-    pub fn damage(&self) {
+    pub fn note_damage(&self) {
         self.inner().is_damaged = true;
     }
 
@@ -339,13 +340,13 @@ impl Replica {
     }
 
     /// Whether its volume is about to be deleted. Its cell must not lose another volume meanwhile.
-    pub(super) fn is_doomed(&self) -> bool {
-        self.inner().is_doomed
+    pub(super) fn is_volume_deleting(&self) -> bool {
+        self.inner().is_volume_deleting
     }
 
     /// Sets whether its volume is about to be deleted.
-    pub(super) fn doom(&self, is_doomed: bool) {
-        self.inner().is_doomed = is_doomed;
+    pub(super) fn set_volume_deleting(&self, is_volume_deleting: bool) {
+        self.inner().is_volume_deleting = is_volume_deleting;
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {

@@ -8,7 +8,7 @@ use rand::seq::SliceRandom;
 use tokio::time::sleep;
 
 use super::Cluster;
-use crate::story;
+use crate::trace;
 
 impl Cluster {
     /// Upgrades the machines one by one, in a random order and regardless of concurrent faults.
@@ -24,7 +24,7 @@ impl Cluster {
         let pause = within / u32::try_from(steps.len()).expect("a world has few machines");
         for (machine, level) in steps {
             sleep(pause).await;
-            story::tell(|| format!("{} gets a program of level {level}", machine.host()));
+            trace::log(|| format!("{} gets a program of level {level}", machine.host()));
             machine.install(level);
         }
     }

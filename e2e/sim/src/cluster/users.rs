@@ -2,20 +2,20 @@
 //!
 //! The real commands need a socket. These make the same calls, but do not wait for requests in flight: the user must be offline.
 
-use cell_admin::users::{ErasedPart, Found, Rest};
+use cell_admin::users::{ErasedPart, Remainder, SearchResults};
 use cell_admin::{Refusal, Users};
 use cell_core::State;
 use cell_server::users::ReplicaUsers;
 use cell_types::{ConversationId, Cseq, KeyRange, PlacementKey, UserId};
 use tokio::time::sleep;
 
-use super::planner::{CHANGED_WITHIN, ask};
-use super::{Cell, Cluster, LOOK};
-use crate::story;
+use super::planner::{CHANGED_WITHIN, call_admin};
+use super::{Cell, Cluster, POLL_INTERVAL};
+use crate::trace;
 
 impl Cluster {
     pub async fn revoke(&self, user: &UserId) {
-        self.ask_owner(user.placement(), user, |home, user| async move { home.revoke_tokens(user, None).await }).await;
+        self.call_owner(user.placement(), user, |home, user| async move { home.revoke_tokens(user, None).await }).await;
     }
 
     pub async fn erase(&self, user: &UserId) {
@@ -28,37 +28,37 @@ impl Cluster {
         let mut rest = Some(ConversationId::FIRST);
         while let Some(from) = rest {
             let search = |owner: ReplicaUsers, user| async move { owner.search_conversations(user, from).await };
-            let Found { conversations, next } = self.ask_owner(from.home(), user, search).await;
-            let found = conversations.iter().map(|found| found.conversation);
-            for id in found.filter(|id| ranges.iter().any(|range| range.contains(id.home()))) {
+            let SearchResults { conversations, next } = self.call_owner(from.home(), user, search).await;
+            let matching = conversations.iter().map(|matching| matching.conversation);
+            for id in matching.filter(|id| ranges.iter().any(|range| range.contains(id.home()))) {
                 self.erase_conversation(user, id).await;
             }
             rest = next;
         }
-        self.ask_owner(
+        self.call_owner(
             user.placement(),
             user,
             |home, user| async move { home.erase_user(user, Vec::new(), None).await },
         )
         .await;
-        story::tell(|| format!("{user} is erased"));
+        trace::log(|| format!("{user} is erased"));
     }
 
     async fn erase_conversation(&self, user: &UserId, id: ConversationId) {
         let mut after = Cseq::ZERO;
         let erased = loop {
             let erase = |home: ReplicaUsers, user| async move { home.erase_conversation(user, id, after, None).await };
-            let ErasedPart { rest, .. } = self.ask_owner(id.home(), user, erase).await;
+            let ErasedPart { rest, .. } = self.call_owner(id.home(), user, erase).await;
             match rest {
-                Rest::After(next) => after = next,
-                Rest::Nothing(erased) => break erased,
+                Remainder::After(next) => after = next,
+                Remainder::Nothing(erased) => break erased,
             }
         };
         let forget = |home: ReplicaUsers, user| async move { home.erase_user(user, vec![erased], None).await };
-        self.ask_owner(user.placement(), user, forget).await;
+        self.call_owner(user.placement(), user, forget).await;
     }
 
-    async fn ask_owner<T, F>(&self, key: PlacementKey, user: &UserId, call: impl Fn(ReplicaUsers, UserId) -> F) -> T
+    async fn call_owner<T, F>(&self, key: PlacementKey, user: &UserId, call: impl Fn(ReplicaUsers, UserId) -> F) -> T
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Refusal>> + Send + 'static,
@@ -70,15 +70,15 @@ impl Cluster {
                     continue;
                 };
                 let called = call(ReplicaUsers::new(leader.identity(), &assembly), user.clone());
-                match ask(leader, CHANGED_WITHIN, |_| called).await {
+                match call_admin(leader, CHANGED_WITHIN, |_| called).await {
                     Some(Ok(answer)) => return answer,
                     Some(Err(refusal)) => {
-                        story::tell(|| format!("{} refuses a call about {user}: {refusal}", leader.slot))
+                        trace::log(|| format!("{} refuses a call about {user}: {refusal}", leader.slot))
                     }
                     None => {}
                 }
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }

@@ -33,15 +33,15 @@ impl File {
     }
 
     pub(super) fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let place = self.place(offset, out.len())?;
-        out.copy_from_slice(&self.bytes[place]);
+        let byte_range = self.byte_range(offset, out.len())?;
+        out.copy_from_slice(&self.bytes[byte_range]);
         Ok(())
     }
 
     pub(super) fn write(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let place = self.place(offset, data.len())?;
-        self.remember(place.clone());
-        self.bytes[place].copy_from_slice(data);
+        let byte_range = self.byte_range(offset, data.len())?;
+        self.save_sectors(byte_range.clone());
+        self.bytes[byte_range].copy_from_slice(data);
         Ok(())
     }
 
@@ -49,7 +49,7 @@ impl File {
         let len = usize::try_from(len).expect("a simulated file fits into memory");
         self.lens.push(self.bytes.len());
         if len < self.bytes.len() {
-            self.remember(len..self.bytes.len());
+            self.save_sectors(len..self.bytes.len());
         }
         self.bytes.resize(len, 0);
     }
@@ -106,16 +106,16 @@ impl File {
         self.bytes[byte] ^= 1 << bit;
     }
 
-    fn place(&self, offset: u64, len: usize) -> io::Result<Range<usize>> {
+    fn byte_range(&self, offset: u64, len: usize) -> io::Result<Range<usize>> {
         let start = usize::try_from(offset).map_err(|_| io::ErrorKind::UnexpectedEof)?;
         let end = start.checked_add(len).filter(|end| *end <= self.bytes.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
         Ok(start..end)
     }
 
     /// Saves the current contents of the sectors that contain these bytes.
-    fn remember(&mut self, place: Range<usize>) {
-        let start = place.start / SECTOR_LEN * SECTOR_LEN;
-        let end = place.end.next_multiple_of(SECTOR_LEN).min(self.bytes.len());
+    fn save_sectors(&mut self, byte_range: Range<usize>) {
+        let start = byte_range.start / SECTOR_LEN * SECTOR_LEN;
+        let end = byte_range.end.next_multiple_of(SECTOR_LEN).min(self.bytes.len());
         self.before.extend_from_slice(&self.bytes[start..end]);
         self.changes.push(start..end);
     }

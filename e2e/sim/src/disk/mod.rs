@@ -39,7 +39,7 @@ pub struct Image(BTreeMap<String, Vec<u8>>);
 struct State {
     files: BTreeMap<String, Arc<Mutex<File>>>,
     /// The files whose directory entries are not synced yet.
-    fresh_names: BTreeSet<String>,
+    unsynced_names: BTreeSet<String>,
     /// The number of the current mount. Handles of earlier mounts are invalid.
     mount: u64,
     power: Power,
@@ -62,7 +62,7 @@ impl Disk {
     pub fn new(seed: u64) -> Self {
         Self(Arc::new(Mutex::new(State {
             files: BTreeMap::new(),
-            fresh_names: BTreeSet::new(),
+            unsynced_names: BTreeSet::new(),
             mount: 0,
             power: Power::On,
             is_full: false,
@@ -99,7 +99,7 @@ impl Disk {
     }
 
     /// Cancels a scheduled power loss that has not happened yet.
-    pub fn spare_power(&self) {
+    pub fn cancel_power_loss(&self) {
         let mut state = self.state();
         if state.power != Power::Lost {
             state.power = Power::On;
@@ -113,7 +113,7 @@ impl Disk {
 
     /// Replaces the disk with an empty one.
     pub fn wipe(&self) {
-        self.put_back(&Image(BTreeMap::new()));
+        self.restore(&Image(BTreeMap::new()));
     }
 
     /// Prevents files from growing until [`Disk::make_room`].
@@ -156,12 +156,12 @@ impl Disk {
     }
 
     /// Restores an earlier copy of the whole disk.
-    pub fn put_back(&self, image: &Image) {
+    pub fn restore(&self, image: &Image) {
         let mut state = self.state();
         let files =
             image.0.iter().map(|(name, bytes)| (name.clone(), Arc::new(Mutex::new(File::stored(bytes.clone())))));
         state.files = files.collect();
-        state.fresh_names.clear();
+        state.unsynced_names.clear();
         state.mount += 1;
     }
 
@@ -179,7 +179,7 @@ impl Disk {
 impl State {
     fn cut_power(&mut self) {
         let survives = self.survival();
-        for name in std::mem::take(&mut self.fresh_names) {
+        for name in std::mem::take(&mut self.unsynced_names) {
             if !self.random.random_bool(survives) {
                 self.files.remove(&name);
             }

@@ -48,7 +48,7 @@ impl Volume for Mount {
         let mut state = self.state()?;
         if !state.files.contains_key(name) {
             state.files.insert(name.to_owned(), Arc::default());
-            state.fresh_names.insert(name.to_owned());
+            state.unsynced_names.insert(name.to_owned());
         }
         Ok(Box::new(Handle { mount: self.clone(), file: state.files[name].clone() }))
     }
@@ -81,7 +81,7 @@ impl State {
         if outcome.is_ok() || self.random.random() {
             let file = self.files.remove(from);
             self.files.extend(to.map(str::to_owned).zip(file));
-            self.fresh_names.clear();
+            self.unsynced_names.clear();
         }
         outcome
     }

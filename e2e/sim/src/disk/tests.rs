@@ -26,7 +26,7 @@ fn with_file(seed: u64) -> (Disk, Arc<dyn Volume>, Box<dyn StorageBackend>) {
 }
 
 /// Reads a file as the next process would.
-fn found(disk: &Disk, name: &str) -> Vec<u8> {
+fn read_file(disk: &Disk, name: &str) -> Vec<u8> {
     let file = disk.mount().open(name).unwrap();
     let mut bytes = vec![0; usize::try_from(file.len().unwrap()).unwrap()];
     file.read(0, &mut bytes).unwrap();
@@ -34,32 +34,32 @@ fn found(disk: &Disk, name: &str) -> Vec<u8> {
 }
 
 #[test]
-fn what_a_killed_process_wrote_is_there_although_it_was_not_synced() {
+fn unsynced_writes_survive_a_kill() {
     let (disk, _volume, file) = with_file(0);
     file.write(0, &[2; 512]).unwrap();
 
     disk.unmount();
 
-    assert_eq!(found(&disk, "a"), [[2; 512], [1; 512]].concat());
+    assert_eq!(read_file(&disk, "a"), [[2; 512], [1; 512]].concat());
 }
 
 #[test]
-fn a_killed_process_can_do_nothing_more() {
+fn the_handles_of_a_killed_process_fail() {
     let (disk, volume, file) = with_file(0);
 
     disk.unmount();
 
     assert!(file.write(0, &[2]).is_err() && file.read(0, &mut [0]).is_err() && file.sync_data().is_err());
     assert!(volume.open("a").is_err() && volume.remove("a").is_err());
-    assert_eq!(found(&disk, "a"), [1; 1024]);
+    assert_eq!(read_file(&disk, "a"), [1; 1024]);
 }
 
 #[test]
-fn what_was_synced_survives_every_power_loss() {
+fn synced_data_survives_every_power_loss() {
     for seed in 0..SEEDS {
         let (disk, ..) = with_file(seed);
         disk.cut_power();
-        assert_eq!(found(&disk, "a"), [1; 1024]);
+        assert_eq!(read_file(&disk, "a"), [1; 1024]);
     }
 }
 
@@ -71,7 +71,7 @@ fn each_sector_survives_in_any_version_since_the_last_sync() {
             file.write(0, &[2; 1024]).unwrap();
             file.write(0, &[3; 1024]).unwrap();
             disk.cut_power();
-            let bytes = found(&disk, "a");
+            let bytes = read_file(&disk, "a");
             assert!(bytes.chunks(512).all(|sector| sector.iter().all(|byte| *byte == sector[0])), "a sector is whole");
             (bytes[0], bytes[512])
         })
@@ -87,7 +87,7 @@ fn a_length_that_was_not_synced_may_be_lost_in_both_directions() {
             let (disk, _volume, file) = with_file(seed);
             file.set_len(len).unwrap();
             disk.cut_power();
-            found(&disk, "a").len()
+            read_file(&disk, "a").len()
         });
         assert_eq!(lens.collect::<BTreeSet<_>>(), BTreeSet::from(outcomes));
     }
@@ -117,7 +117,7 @@ fn the_power_fails_in_the_middle_of_the_change_that_was_named() {
 
     disk.cut_power();
     assert!(!disk.has_lost_power());
-    assert_eq!(found(&disk, "a")[1..], [1; 1023]);
+    assert_eq!(read_file(&disk, "a")[1..], [1; 1023]);
 }
 
 #[test]
@@ -153,57 +153,57 @@ fn a_failed_sync_loses_pages_that_a_second_one_does_not_bring_back() {
         disk.fail_next_sync();
         assert!(file.sync_data().is_err());
         file.sync_data().unwrap();
-        found(&disk, "a")[0]
+        read_file(&disk, "a")[0]
     });
 
     assert_eq!(bytes.collect::<BTreeSet<_>>(), BTreeSet::from([1, 2]));
 }
 
 #[test]
-fn a_lying_disk_loses_what_it_promised() {
+fn a_lying_disk_loses_synced_data() {
     let bytes = (0..SEEDS).map(|seed| {
         let (disk, _volume, file) = with_file(seed);
         disk.start_lying();
         file.write(0, &[2]).unwrap();
         file.sync_data().unwrap();
         disk.cut_power();
-        found(&disk, "a")[0]
+        read_file(&disk, "a")[0]
     });
 
     assert_eq!(bytes.collect::<BTreeSet<_>>(), BTreeSet::from([1, 2]));
 }
 
 #[test]
-fn rot_flips_one_stored_bit_and_says_where() {
+fn rot_flips_one_stored_bit_and_reports_where() {
     let (disk, ..) = with_file(0);
     assert_eq!(Disk::new(0).rot(), None);
 
     let place = disk.rot().unwrap();
 
-    let flipped: u32 = found(&disk, "a").iter().map(|byte| (byte ^ 1).count_ones()).sum();
+    let flipped: u32 = read_file(&disk, "a").iter().map(|byte| (byte ^ 1).count_ones()).sum();
     assert_eq!(flipped, 1);
     assert!(place.ends_with(" of a"), "{place}");
 }
 
 #[test]
-fn an_earlier_copy_can_be_put_back() {
+fn an_earlier_copy_can_be_restored() {
     let (disk, _volume, file) = with_file(0);
     let copy = disk.copy();
     file.write(0, &[2]).unwrap();
 
-    disk.put_back(&copy);
+    disk.restore(&copy);
 
     assert!(file.read(0, &mut [0]).is_err(), "the process that had it open is gone");
-    assert_eq!(found(&disk, "a"), [1; 1024]);
+    assert_eq!(read_file(&disk, "a"), [1; 1024]);
 }
 
 #[test]
-fn the_same_seed_loses_the_same() {
+fn the_same_seed_loses_the_same_writes() {
     let torn = |seed| {
         let (disk, _volume, file) = with_file(seed);
         file.write(0, &[2; 1024]).unwrap();
         disk.cut_power();
-        (found(&disk, "a"), disk.counts())
+        (read_file(&disk, "a"), disk.counts())
     };
 
     assert!((0..SEEDS).all(|seed| torn(seed) == torn(seed)));

@@ -14,24 +14,24 @@ pub const EPOCH_MS: u64 = 1_800_000_000_000;
 #[derive(Debug, Clone)]
 pub struct WallClock {
     began: Instant,
-    off_ms: Arc<AtomicI64>,
+    offset_ms: Arc<AtomicI64>,
 }
 
 impl WallClock {
     /// Creates an accurate clock that counts the runtime's time since `began`.
     pub fn new(began: Instant) -> Self {
-        Self { began, off_ms: Arc::default() }
+        Self { began, offset_ms: Arc::default() }
     }
 
     /// Sets how far the clock is ahead, or behind if `ms` is negative.
-    pub fn set_off(&self, ms: i64) {
-        self.off_ms.store(ms, Ordering::Relaxed);
+    pub fn set_offset(&self, ms: i64) {
+        self.offset_ms.store(ms, Ordering::Relaxed);
     }
 }
 
 impl Clock for WallClock {
     fn now(&self) -> Timestamp {
         let elapsed = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        Timestamp::from_millis((EPOCH_MS + elapsed).saturating_add_signed(self.off_ms.load(Ordering::Relaxed)))
+        Timestamp::from_millis((EPOCH_MS + elapsed).saturating_add_signed(self.offset_ms.load(Ordering::Relaxed)))
     }
 }

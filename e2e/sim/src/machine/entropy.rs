@@ -14,7 +14,7 @@ pub struct SeededEntropy(Mutex<SmallRng>);
 
 impl SeededEntropy {
     pub fn new(seed: Seed) -> Self {
-        Self(Mutex::new(seed.numbers()))
+        Self(Mutex::new(seed.rng()))
     }
 }
 

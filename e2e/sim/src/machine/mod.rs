@@ -9,6 +9,6 @@ mod seed;
 
 pub use clock::{EPOCH_MS, WallClock};
 pub use entropy::SeededEntropy;
-pub use process::{Pace, Process, next_turn};
+pub use process::{Process, Timing, next_poll};
 pub use runtime::run;
 pub use seed::Seed;

@@ -19,18 +19,18 @@ use super::seed::Seed;
 
 thread_local! {
     static CURRENT: RefCell<Option<Process>> = const { RefCell::new(None) };
-    static TURNS: Arc<Notify> = Arc::default();
+    static POLLS: Arc<Notify> = Arc::default();
 }
 
 /// Waits until any process's task has been polled, and resumes before the tasks that this poll has woken.
-pub async fn next_turn() {
-    let turns = TURNS.with(Arc::clone);
-    turns.notified().await;
+pub async fn next_poll() {
+    let polls = POLLS.with(Arc::clone);
+    polls.notified().await;
 }
 
 /// The scheduling and disk timing of a process's machine.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Pace {
+pub struct Timing {
     /// The probability that a ready task yields to another one.
     pub yields: f64,
     /// The minimum and maximum duration of a blocking disk operation, in microseconds.
@@ -43,7 +43,7 @@ pub struct Process(Arc<Shared>);
 
 struct Shared {
     inner: Mutex<Inner>,
-    ended: Notify,
+    killed: Notify,
 }
 
 struct Inner {
@@ -52,14 +52,14 @@ struct Inner {
     tasks: BTreeMap<u64, Arc<Task>>,
     last_task: u64,
     random: SmallRng,
-    pace: Pace,
+    timing: Timing,
     /// The first panic of a task, which indicates a bug.
     panicked: Option<String>,
 }
 
 #[derive(PartialEq, Eq)]
 enum State {
-    Runs,
+    Running,
     Paused,
     Dead,
 }
@@ -71,17 +71,17 @@ struct Task {
 }
 
 impl Process {
-    pub fn new(name: impl Into<String>, seed: Seed, pace: Pace) -> Self {
+    pub fn new(name: impl Into<String>, seed: Seed, timing: Timing) -> Self {
         let inner = Inner {
             name: name.into(),
-            state: State::Runs,
+            state: State::Running,
             tasks: BTreeMap::new(),
             last_task: 0,
-            random: seed.numbers(),
-            pace,
+            random: seed.rng(),
+            timing,
             panicked: None,
         };
-        Self(Arc::new(Shared { inner: Mutex::new(inner), ended: Notify::new() }))
+        Self(Arc::new(Shared { inner: Mutex::new(inner), killed: Notify::new() }))
     }
 
     /// The process whose task is running on this thread.
@@ -127,24 +127,24 @@ impl Process {
             self.enter(|| drop(work));
             task.wake();
         }
-        self.0.ended.notify_waiters();
+        self.0.killed.notify_waiters();
     }
 
     /// Waits until the process is killed.
-    pub async fn ended(&self) {
+    pub async fn killed(&self) {
         loop {
-            let ended = self.0.ended.notified();
+            let killed = self.0.killed.notified();
             if self.is_dead() {
                 return;
             }
-            ended.await;
+            killed.await;
         }
     }
 
     /// Pauses the process, like SIGSTOP or a frozen machine.
     pub fn pause(&self) {
         let mut inner = self.inner();
-        if inner.state == State::Runs {
+        if inner.state == State::Running {
             inner.state = State::Paused;
         }
     }
@@ -153,7 +153,7 @@ impl Process {
     pub fn resume(&self) {
         let mut inner = self.inner();
         if inner.state == State::Paused {
-            inner.state = State::Runs;
+            inner.state = State::Running;
             let tasks: Vec<_> = inner.tasks.values().cloned().collect();
             drop(inner);
             tasks.iter().for_each(|task| task.wake());
@@ -169,13 +169,13 @@ impl Process {
     }
 
     pub fn set_disk_us(&self, disk_us: (u64, u64)) {
-        self.inner().pace.disk_us = disk_us;
+        self.inner().timing.disk_us = disk_us;
     }
 
     /// Draws the duration of the next blocking disk operation.
     pub fn disk_delay(&self) -> Duration {
         let mut inner = self.inner();
-        let (least, most) = inner.pace.disk_us;
+        let (least, most) = inner.timing.disk_us;
         Duration::from_micros(inner.random.random_range(least..=most))
     }
 
@@ -192,19 +192,19 @@ impl Process {
     /// Decides whether the next task yields to another one.
     fn yields(&self) -> bool {
         let mut inner = self.inner();
-        let yields = inner.pace.yields;
+        let yields = inner.timing.yields;
         yields > 0.0 && inner.random.random_bool(yields)
     }
 
-    fn ends(&self, id: u64) {
+    fn remove_task(&self, id: u64) {
         self.inner().tasks.remove(&id);
     }
 
-    fn panics(&self, payload: &(dyn Any + Send)) {
+    fn record_panic(&self, payload: &(dyn Any + Send)) {
         let text = payload.downcast_ref::<String>().map(String::as_str).or(payload.downcast_ref::<&str>().copied());
         let mut inner = self.inner();
-        let said = format!("{} panicked: {}", inner.name, text.unwrap_or("without a text"));
-        inner.panicked.get_or_insert(said);
+        let message = format!("{} panicked: {}", inner.name, text.unwrap_or("without a text"));
+        inner.panicked.get_or_insert(message);
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -241,7 +241,7 @@ impl Future for Scoped {
         // The future is taken out while it is polled, because a task may kill its own process.
         let Some(mut work) = lock(&self.task.work).take() else { return Poll::Ready(()) };
         // This comes before the poll, because tasks run in the order in which they were woken.
-        TURNS.with(|turns| turns.notify_waiters());
+        POLLS.with(|polls| polls.notify_waiters());
         let polled = self.process.enter(|| catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(cx))));
         match polled {
             Ok(Poll::Pending) if !self.process.is_dead() => {
@@ -253,13 +253,13 @@ impl Future for Scoped {
             }
             Ok(_) => {}
             Err(payload) => {
-                self.process.panics(&*payload);
+                self.process.record_panic(&*payload);
                 // No other task may observe the state that the panic leaves behind.
                 self.process.kill();
             }
         }
         self.process.enter(|| drop(work));
-        self.process.ends(self.id);
+        self.process.remove_task(self.id);
         Poll::Ready(())
     }
 }
@@ -269,7 +269,7 @@ impl Drop for Scoped {
     fn drop(&mut self) {
         let work = lock(&self.task.work).take();
         self.process.enter(|| drop(work));
-        self.process.ends(self.id);
+        self.process.remove_task(self.id);
     }
 }
 

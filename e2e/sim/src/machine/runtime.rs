@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use super::getrandom::seed_this_thread;
 use super::process::Process;
 use super::seed::Seed;
-use crate::story;
+use crate::trace;
 
 /// A server's futures are large, especially in debug builds.
 const STACK_BYTES: usize = 16 << 20;
@@ -43,7 +43,7 @@ fn quiet_panics() {
     ONCE.call_once(|| {
         let usual = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| match Process::current() {
-            Some(process) => story::tell(|| format!("{} panics: {panic}", process.name())),
+            Some(process) => trace::log(|| format!("{} panics: {panic}", process.name())),
             None => usual(panic),
         }));
     });
@@ -53,7 +53,7 @@ fn quiet_panics() {
 ///
 /// # Panics
 /// If the simulator's own code panics.
-pub fn run<F, T>(seed: Seed, world: impl FnOnce() -> F + Send) -> T
+pub fn run<F, T>(seed: Seed, simulation: impl FnOnce() -> F + Send) -> T
 where
     F: Future<Output = T>,
     T: Send,
@@ -69,7 +69,7 @@ where
             #[cfg(tokio_unstable)]
             builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.fork("tokio", 0).0.to_le_bytes()));
             let runtime = builder.build().expect("a runtime without I/O needs nothing that can be missing");
-            runtime.block_on(world())
+            runtime.block_on(simulation())
         });
         let ended = thread.expect("the system gives a thread").join();
         ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))

@@ -15,7 +15,7 @@ impl Seed {
     }
 
     /// Creates a random number generator from this seed.
-    pub fn numbers(self) -> SmallRng {
+    pub fn rng(self) -> SmallRng {
         SmallRng::seed_from_u64(self.0)
     }
 }

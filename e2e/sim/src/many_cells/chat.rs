@@ -13,7 +13,7 @@ use super::keys;
 use super::user::Users;
 use crate::machine::{self, Seed};
 use crate::network::Window;
-use crate::story;
+use crate::trace;
 
 /// Each is connected to a random cell's replica.
 const USERS_PER_CELL: usize = 20;
@@ -43,9 +43,9 @@ pub fn chat(cells: u32, duration: Duration, seed: Seed, cpu: fn() -> Duration) -
 }
 
 async fn measure(cells: u32, duration: Duration, seed: Seed, cpu: fn() -> Duration) -> anyhow::Result<Chat> {
-    story::begin(false);
+    trace::begin(false);
     let fleet = Fleet::start(cells, seed).await?;
-    let mut random = seed.fork("users", 0).numbers();
+    let mut random = seed.fork("users", 0).rng();
     let mut load = Load::connect(Users::new(fleet.network.clone()), cells, &mut random);
     load.users.settle().await?;
     load.send(USERS_PER_CELL * CONTACTS).await?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use operator_plan::asked::WantedMove;
+use operator_plan::manual_moves::RequestedMove;
 use tokio::task::LocalSet;
 use tokio::time::{Instant, sleep};
 
@@ -12,7 +12,7 @@ use super::user::Users;
 use super::{WAIT_MAX, keys, planner};
 use crate::machine::{self, Seed};
 use crate::network::{Traffic, Window, cell_name};
-use crate::story;
+use crate::trace;
 
 const IDLE_WINDOW: Duration = Duration::from_secs(30);
 
@@ -63,7 +63,7 @@ pub fn control(cells: u32, linked_percent: u32, seed: Seed) -> anyhow::Result<Co
 }
 
 async fn measure(cells: u32, links: u32, seed: Seed) -> anyhow::Result<Control> {
-    story::begin(false);
+    trace::begin(false);
     let fleet = Fleet::start(cells, seed).await?;
     let idle = fleet.network.measure(sleep(IDLE_WINDOW)).await.0;
 
@@ -78,7 +78,7 @@ async fn measure(cells: u32, links: u32, seed: Seed) -> anyhow::Result<Control> 
     sleep(AFTERMATH).await;
     let linked = fleet.network.measure(sleep(IDLE_WINDOW)).await.0;
 
-    let wanted = WantedMove { range: keys::ranges(SOURCE, cells)[0], to: cell_name(cells - 1) };
+    let wanted = RequestedMove { range: keys::ranges(SOURCE, cells)[0], to: cell_name(cells - 1) };
     let (moving, moved) = fleet.network.measure(move_range(&fleet, wanted)).await;
     moved?;
 
@@ -92,9 +92,9 @@ async fn measure(cells: u32, links: u32, seed: Seed) -> anyhow::Result<Control> 
     Ok(Control { cells, idle, links, linked, moving })
 }
 
-async fn move_range(fleet: &Fleet, wanted: WantedMove) -> anyhow::Result<()> {
+async fn move_range(fleet: &Fleet, wanted: RequestedMove) -> anyhow::Result<()> {
     let began = Instant::now();
-    let is_known = || fleet.nodes.iter().all(|node| node.assembly.board.owns(&wanted.to, wanted.range.start()));
+    let is_known = || fleet.nodes.iter().all(|node| node.assembly.descriptors.owns(&wanted.to, wanted.range.start()));
     while !(planner::reconcile(fleet, std::slice::from_ref(&wanted)).await? && is_known()) {
         ensure!(began.elapsed() < WAIT_MAX, "timed out waiting until every process knows the range's new owner");
         sleep(RECONCILE_INTERVAL).await;

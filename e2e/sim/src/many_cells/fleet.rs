@@ -7,25 +7,25 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
 use cell_server::application::Application;
-use cell_server::assembly::{Assembly, Limits, Machine, Neighbours};
+use cell_server::assembly::{Assembly, CrossCellOptions, Limits, Machine};
 use cell_server::backup::Stores;
 use cell_server::mover::MoveRate;
-use cell_server::peers::Belonging;
+use cell_server::peers::LocalIdentity;
 use cell_types::{ClusterId, Epoch, Incarnation, Level, ReplicaCount};
 use futures_util::future::try_join_all;
-use operator_plan::FoundingRecord;
+use operator_plan::BootstrapRecord;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use super::{keys, wait_until};
 use crate::cluster::TOKEN_KEY;
 use crate::disk::Disk;
-use crate::machine::{Pace, Process, Seed, SeededEntropy, WallClock};
-use crate::network::{Host, Network, Port, SimulatedWire, Slot, Weather, cell_name, socket};
+use crate::machine::{Process, Seed, SeededEntropy, Timing, WallClock};
+use crate::network::{Host, LinkQuality, Network, Port, SimulatedWire, Slot, cell_name, socket};
 
 /// The latency within one data center.
-const WEATHER: Weather = Weather { latency_us: (200, 2_000), loss: 0.0 };
-const PACE: Pace = Pace { yields: 0.0, disk_us: (50, 500) };
+const LINK_QUALITY: LinkQuality = LinkQuality { latency_us: (200, 2_000), loss: 0.0 };
+const TIMING: Timing = Timing { yields: 0.0, disk_us: (50, 500) };
 
 /// Processes start at different times within this period, so that their timers are not in step.
 const STARTS_WITHIN_MS: u64 = 1_000;
@@ -50,7 +50,7 @@ pub(super) struct Node {
     pub(super) slot: Slot,
     pub(super) process: Process,
     pub(super) assembly: Assembly,
-    pub(super) record: FoundingRecord,
+    pub(super) record: BootstrapRecord,
 }
 
 pub(super) fn cluster() -> ClusterId {
@@ -64,11 +64,11 @@ pub(super) fn slot(cell: u32) -> Slot {
 impl Fleet {
     /// Returns when every process knows every cell and the cluster is idle.
     pub(super) async fn start(cells: u32, seed: Seed) -> anyhow::Result<Self> {
-        let (network, began) = (Network::new(seed.fork("network", 0), WEATHER), Instant::now());
+        let (network, began) = (Network::new(seed.fork("network", 0), LINK_QUALITY), Instant::now());
         let start = |cell| Node::start(slot(cell), cells, seed.fork("cell", cell.into()), &network, began);
         let nodes = try_join_all((0..cells).map(|cell| Box::pin(start(cell)))).await?;
         let fleet = Self { network, nodes };
-        let knows_all = |node: &Node| node.assembly.board.cells().len() == fleet.nodes.len();
+        let knows_all = |node: &Node| node.assembly.descriptors.cells().len() == fleet.nodes.len();
         wait_until("every process knows every cell", || fleet.nodes.iter().all(knows_all)).await?;
         sleep(SETTLING).await;
         fleet.check()?;
@@ -99,13 +99,13 @@ impl Drop for Fleet {
 impl Node {
     async fn start(slot: Slot, cells: u32, seed: Seed, network: &Network, began: Instant) -> anyhow::Result<Self> {
         sleep(Duration::from_millis(seed.fork("start", 0).0 % STARTS_WITHIN_MS)).await;
-        let process = Process::new(slot.to_string(), seed.fork("process", 0), PACE);
+        let process = Process::new(slot.to_string(), seed.fork("process", 0), TIMING);
         let machine = Machine {
             wire: Arc::new(SimulatedWire::new(network.clone(), Host::Replica(slot))),
             volume: Disk::new(seed.fork("disk", 0).0).mount(),
             clock: Arc::new(WallClock::new(began)),
             entropy: Arc::new(SeededEntropy::new(seed.fork("entropy", 0))),
-            carrier: None,
+            push_transport: None,
             stores: Stores::default(),
             application: Application::default(),
         };
@@ -135,33 +135,34 @@ pub(super) async fn inside<T: Send + 'static>(
 async fn assemble(own: Slot, machine: Machine) -> Result<Assembly, cell_raft::Error> {
     let (cell, replica) = (cell_name(own.cell), own.name());
     let options = cell_raft::Options::new((cluster(), cell.clone(), INCARNATION), replica.clone(), vec![own.name()]);
-    let belonging = Belonging { cluster: cluster(), cell, incarnation: INCARNATION, replica, token: "secret".into() };
+    let local_identity =
+        LocalIdentity { cluster: cluster(), cell, incarnation: INCARNATION, replica, token: "secret".into() };
     let rules = JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(TOKEN_KEY)), None, None);
     let seeds = (0..SEEDS.min(own.cell)).map(|cell| slot(cell).name()).collect();
-    let neighbours = Neighbours { seeds, move_rate: MoveRate::Considerate };
-    Box::pin(Assembly::start(options, Limits::default(), belonging, rules, neighbours, machine)).await
+    let neighbours = CrossCellOptions { seeds, move_rate: MoveRate::Adaptive };
+    Box::pin(Assembly::start(options, Limits::default(), local_identity, rules, neighbours, machine)).await
 }
 
 /// Bootstraps a cell with its share of the keys, which saves a move per cell.
-async fn bootstrap(slot: Slot, cells: u32, replica: cell_raft::Replica) -> anyhow::Result<FoundingRecord> {
+async fn bootstrap(slot: Slot, cells: u32, replica: cell_raft::Replica) -> anyhow::Result<BootstrapRecord> {
     let mut status = replica.status();
     let volume = status.wait_for(|status| status.volume.is_some()).await?.volume.expect("it was awaited");
-    let record = FoundingRecord {
+    let record = BootstrapRecord {
         cluster: cluster(),
         cell: cell_name(slot.cell),
         incarnation: INCARNATION,
-        founders: [(slot.name(), volume)].into(),
+        initial_members: [(slot.name(), volume)].into(),
         voters: ReplicaCount::One,
         ranges: keys::ranges(slot.cell, cells).map(|range| (range, Epoch::new(1))).into(),
     };
-    let for_raft = cell_raft::FoundingRecord {
+    let for_raft = cell_raft::BootstrapRecord {
         cluster: cluster(),
         cell: record.cell.clone(),
         incarnation: INCARNATION,
-        founders: vec![(slot.name(), volume)],
+        initial_members: vec![(slot.name(), volume)],
         voters: 1,
         ranges: record.ranges.clone(),
     };
-    replica.found(for_raft, Level::NEWEST).await.with_context(|| format!("failed to bootstrap {slot}"))?;
+    replica.bootstrap(for_raft, Level::NEWEST).await.with_context(|| format!("failed to bootstrap {slot}"))?;
     Ok(record)
 }

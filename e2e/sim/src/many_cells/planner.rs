@@ -5,21 +5,21 @@ use cell_admin::{Admin, CellIdentity};
 use cell_server::admin::ReplicaAdmin;
 use cell_types::ReplicaCount;
 use futures_util::future::try_join_all;
-use operator_adapter::{Call, Look};
-use operator_plan::asked::{ByHand, WantedMove};
+use operator_adapter::{Call, Observation};
+use operator_plan::manual_moves::{ManualMoves, RequestedMove};
 use operator_plan::{Action, Desired, Limits, Observed, Policy, Process, Tokens, Verb, plan};
 
 use super::fleet::{Fleet, INCARNATION, Node, cluster, inside};
 
 /// One reconciliation with these requested moves and no automatic rebalancing. Returns true if the cluster has converged.
-pub(super) async fn reconcile(fleet: &Fleet, wanted: &[WantedMove]) -> anyhow::Result<bool> {
+pub(super) async fn reconcile(fleet: &Fleet, wanted: &[RequestedMove]) -> anyhow::Result<bool> {
     let cells = u32::try_from(fleet.nodes.len())?;
     let mut desired = Desired::new(cluster(), cells, ReplicaCount::One, Tokens::default(), Limits::default())?;
     desired.balance = Policy::Manual;
     let observed = observe(fleet).await?;
-    let mut by_hand = ByHand::default();
-    by_hand.add(wanted, &observed);
-    let actions = by_hand.over(plan(&desired, &observed));
+    let mut manual_moves = ManualMoves::default();
+    manual_moves.add(wanted, &observed);
+    let actions = manual_moves.merge_into(plan(&desired, &observed));
     for action in actions.iter().filter(|action| !matches!(action.verb, Verb::Wait { .. })) {
         perform(fleet, action).await.with_context(|| format!("failed to perform the action: {action}"))?;
     }
@@ -32,22 +32,22 @@ async fn observe(fleet: &Fleet) -> anyhow::Result<Observed> {
         anyhow::Ok((node.slot.name(), inside(&node.process, async move { admin.status().await }).await?))
     };
     let nodes = || fleet.nodes.iter();
-    let look = Look {
+    let observation = Observation {
         volumes: nodes().map(|node| node.slot.name()).collect(),
         processes: nodes().map(|node| (node.slot.name(), Process::Running)).collect(),
         statuses: try_join_all(nodes().map(status)).await?.into_iter().collect(),
-        founders: nodes().map(|node| (node.record.cell.clone(), node.record.clone())).collect(),
-        founded: nodes().map(|node| node.record.cell.clone()).collect(),
-        ..Look::default()
+        bootstrap_records: nodes().map(|node| (node.record.cell.clone(), node.record.clone())).collect(),
+        bootstrapped: nodes().map(|node| node.record.cell.clone()).collect(),
+        ..Observation::default()
     };
-    Ok(look.into())
+    Ok(observation.into())
 }
 
 async fn perform(fleet: &Fleet, action: &Action) -> anyhow::Result<()> {
     let Some((replica, call)) = Call::of(&action.verb) else { bail!("a healthy cluster needs only admin calls") };
     let node = fleet.nodes.iter().find(|node| node.slot.name() == *replica).context("the replica does not exist")?;
     let admin = admin(node);
-    Ok(inside(&node.process, async move { call.ask_here(&admin).await }).await??)
+    Ok(inside(&node.process, async move { call.send_local(&admin).await }).await??)
 }
 
 fn admin(node: &Node) -> ReplicaAdmin {

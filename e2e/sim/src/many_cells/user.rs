@@ -21,7 +21,7 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 use super::fleet::slot;
 use super::wait_until;
 use crate::network::{Host, Network, Port, Socket, socket};
-use crate::world::token;
+use crate::simulation::token;
 
 const HEARTBEAT: Duration = Duration::from_secs(25);
 

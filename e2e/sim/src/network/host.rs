@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slot_is_found_by_its_name() {
+    fn a_slot_is_parsed_from_its_name() {
         let slot = Slot { cell: 2, number: 1 };
         assert_eq!(slot.name().as_str(), slot.to_string());
         assert_eq!(slot.to_string().parse::<Slot>().unwrap(), slot);

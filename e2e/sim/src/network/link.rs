@@ -11,7 +11,7 @@ use super::Host;
 
 /// The base latency and loss of every link.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub struct Weather {
+pub struct LinkQuality {
     /// The minimum and maximum one-way latency, in microseconds.
     pub latency_us: (u64, u64),
     /// The share of packets that are lost and retransmitted.
@@ -37,14 +37,14 @@ const LOSSES_MAX: u32 = 4;
 /// All links: their base quality, and the ones that are cut or slow.
 #[derive(Debug)]
 pub struct Links {
-    weather: Weather,
+    quality: LinkQuality,
     cut: BTreeSet<(Host, Host)>,
     slow: BTreeMap<(Host, Host), Duration>,
 }
 
 impl Links {
-    pub(super) fn new(weather: Weather) -> Self {
-        Self { weather, cut: BTreeSet::new(), slow: BTreeMap::new() }
+    pub(super) fn new(quality: LinkQuality) -> Self {
+        Self { quality, cut: BTreeSet::new(), slow: BTreeMap::new() }
     }
 
     /// Cuts a host off from others.
@@ -68,16 +68,16 @@ impl Links {
     }
 
     /// Repairs the links from and to a host.
-    pub fn mend(&mut self, host: Host) {
+    pub fn repair(&mut self, host: Host) {
         self.cut.retain(|(from, to)| *from != host && *to != host);
         self.slow.retain(|(from, to), _| *from != host && *to != host);
     }
 
     /// Repairs all links and stops packet loss.
-    pub fn mend_all(&mut self) {
+    pub fn repair_all(&mut self) {
         self.cut.clear();
         self.slow.clear();
-        self.weather.loss = 0.0;
+        self.quality.loss = 0.0;
     }
 
     pub(super) fn is_open(&self, from: Host, to: Host) -> bool {
@@ -85,11 +85,11 @@ impl Links {
     }
 
     pub(super) fn delay(&self, random: &mut SmallRng, from: Host, to: Host) -> Duration {
-        let (least, most) = self.weather.latency_us;
+        let (least, most) = self.quality.latency_us;
         let mut delay = Duration::from_micros(random.random_range(least..=most));
         delay += self.slow.get(&(from, to)).copied().unwrap_or_default();
-        if self.weather.loss > 0.0 {
-            let lost = (0..LOSSES_MAX).take_while(|_| random.random_bool(self.weather.loss)).count();
+        if self.quality.loss > 0.0 {
+            let lost = (0..LOSSES_MAX).take_while(|_| random.random_bool(self.quality.loss)).count();
             delay += RETRANSMIT * ((1 << lost) - 1);
         }
         delay

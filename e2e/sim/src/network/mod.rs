@@ -3,11 +3,11 @@
 //! A lost packet appears as a delay, because TCP retransmits it. A duplicate is a frame that arrives after its sender
 //! has dropped the connection and sent the same data on a new one.
 
-mod carry;
 mod host;
 mod link;
+mod pipe;
 mod socket;
-mod talk;
+mod storm;
 mod traffic;
 mod wire;
 
@@ -23,11 +23,11 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::machine::Seed;
-use carry::{Carrier, Line};
 pub use host::{Host, Port, Slot, cell_name};
-pub use link::{Direction, Links, Weather};
+pub use link::{Direction, LinkQuality, Links};
+use pipe::{Pipe, SharedConnection};
 pub use socket::{Socket, socket};
-use talk::Talk;
+use storm::StormDetector;
 pub use traffic::{Count, Traffic, Window};
 pub use wire::SimulatedWire;
 
@@ -49,14 +49,14 @@ struct Shared {
     inner: Mutex<Inner>,
     /// Notified when a link or host changes.
     changed: Notify,
-    talk: Talk,
+    storm_detector: StormDetector,
 }
 
 struct Inner {
     links: Links,
     random: SmallRng,
     listeners: BTreeMap<(Host, Port), Listener>,
-    lines: Vec<Weak<Line>>,
+    connections: Vec<Weak<SharedConnection>>,
     /// The traffic since the last measurement began.
     traffic: Traffic,
     /// The replicas behind the load balancer, which take the clients that dial any other replica.
@@ -64,16 +64,20 @@ struct Inner {
 }
 
 impl Network {
-    pub fn new(seed: Seed, weather: Weather) -> Self {
+    pub fn new(seed: Seed, quality: LinkQuality) -> Self {
         let inner = Inner {
-            links: Links::new(weather),
-            random: seed.numbers(),
+            links: Links::new(quality),
+            random: seed.rng(),
             listeners: BTreeMap::new(),
-            lines: Vec::new(),
+            connections: Vec::new(),
             traffic: Traffic::default(),
             balanced: Vec::new(),
         };
-        Self(Arc::new(Shared { inner: Mutex::new(inner), changed: Notify::new(), talk: Talk::default() }))
+        Self(Arc::new(Shared {
+            inner: Mutex::new(inner),
+            changed: Notify::new(),
+            storm_detector: StormDetector::default(),
+        }))
     }
 
     /// Starts accepting connections on a port.
@@ -93,8 +97,8 @@ impl Network {
 
     fn balanced(&self, to: Host, port: Port) -> Host {
         let Inner { balanced, random, .. } = &mut *self.inner();
-        let is_here = matches!(to, Host::Gateway(_)) || balanced.iter().any(|slot| Host::Replica(*slot) == to);
-        let other = if port == Port::Clients && !is_here { balanced.choose(random) } else { None };
+        let is_direct = matches!(to, Host::Gateway(_)) || balanced.iter().any(|slot| Host::Replica(*slot) == to);
+        let other = if port == Port::Clients && !is_direct { balanced.choose(random) } else { None };
         other.map_or(to, |slot| Host::Replica(*slot))
     }
 
@@ -102,9 +106,9 @@ impl Network {
     pub async fn dial(&self, from: Host, to: Host, port: Port) -> io::Result<Connection> {
         let to = self.balanced(to, port);
         let dialled = timeout(DIAL_TIMEOUT, async {
-            self.passes(from, to).await;
+            self.transmit(from, to).await;
             let listener = self.inner().listeners.get(&(to, port)).cloned();
-            self.passes(to, from).await;
+            self.transmit(to, from).await;
             listener.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))
         });
         let listener = dialled.await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
@@ -114,30 +118,30 @@ impl Network {
     }
 
     /// Waits as long as one packet takes.
-    async fn passes(&self, from: Host, to: Host) {
+    async fn transmit(&self, from: Host, to: Host) {
         let delay = self.delay(from, to);
         sleep(delay).await;
-        self.is_open(from, to).await;
+        self.wait_until_open(from, to).await;
     }
 
     fn connect(&self, from: Host, to: Host, port: Port) -> (Connection, Connection) {
         let queued = if port == Port::Peers { PEER_FRAMES_QUEUED_MAX } else { CHUNKS_QUEUED_MAX };
-        let line = Arc::new(Line::new(from, to, port));
+        let connection = Arc::new(SharedConnection::new(from, to, port));
         {
             let mut inner = self.inner();
             // Prunes only when the list is full, because a run with many cells has a hundred thousand connections.
-            if inner.lines.len() == inner.lines.capacity() {
-                inner.lines.retain(|line| line.strong_count() > 0);
-                let open = inner.lines.len();
-                inner.lines.reserve(open);
+            if inner.connections.len() == inner.connections.capacity() {
+                inner.connections.retain(|connection| connection.strong_count() > 0);
+                let open = inner.connections.len();
+                inner.connections.reserve(open);
             }
-            inner.lines.push(Arc::downgrade(&line));
+            inner.connections.push(Arc::downgrade(&connection));
         }
         let ((here, to_there), (at_there, there_in)) = (mpsc::channel(queued), mpsc::channel(queued));
         let ((there, to_here), (at_here, here_in)) = (mpsc::channel(queued), mpsc::channel(queued));
-        let carrier = |from, to| Carrier { network: self.clone(), line: line.clone(), from, to };
-        tokio::spawn(carrier(from, to).carry(to_there, at_there));
-        tokio::spawn(carrier(to, from).carry(to_here, at_here));
+        let pipe = |from, to| Pipe { network: self.clone(), connection: connection.clone(), from, to };
+        tokio::spawn(pipe(from, to).forward(to_there, at_there));
+        tokio::spawn(pipe(to, from).forward(to_here, at_here));
         (Connection { outgoing: here, incoming: here_in }, Connection { outgoing: there, incoming: there_in })
     }
 
@@ -146,16 +150,16 @@ impl Network {
         let began = Instant::now();
         self.inner().traffic = Traffic::default();
         let output = work.await;
-        let mut connections = BTreeMap::new();
-        for purpose in self.lines().iter().filter_map(|line| line.purpose.get()) {
-            *connections.entry(*purpose).or_default() += 1;
+        let mut counts = BTreeMap::new();
+        for purpose in self.connections().iter().filter_map(|connection| connection.purpose.get()) {
+            *counts.entry(*purpose).or_default() += 1;
         }
-        (Window { length: began.elapsed(), traffic: self.inner().traffic.clone(), connections }, output)
+        (Window { length: began.elapsed(), traffic: self.inner().traffic.clone(), connections: counts }, output)
     }
 
     /// Returns when the traffic exceeds anything that processes could need, which indicates a message storm.
-    pub async fn argues(&self) {
-        self.0.talk.argues.notified().await;
+    pub async fn message_storm(&self) {
+        self.0.storm_detector.detected.notified().await;
     }
 
     /// Changes the links, and wakes the frames that are waiting for them.
@@ -166,35 +170,35 @@ impl Network {
 
     /// Breaks every connection of a host. With `ghosts`, in-flight frames still arrive, after those of the next
     /// connection.
-    pub fn break_lines(&self, host: Host, ghosts: bool) -> usize {
-        self.end_lines(host, |line| line.breaks(ghosts))
+    pub fn break_connections(&self, host: Host, ghosts: bool) -> usize {
+        self.for_connections_of(host, |connection| connection.break_off(ghosts))
     }
 
     /// Simulates a host's power loss: for a while, its peers receive nothing, not even a close.
     pub fn silence(&self, host: Host) {
-        self.end_lines(host, Line::falls_silent);
+        self.for_connections_of(host, SharedConnection::silence);
     }
 
     /// Repairs every link, and makes peers notice the connections that a power loss has silenced.
     pub fn heal(&self) {
-        self.change(Links::mend_all);
-        self.lines().iter().for_each(|line| line.ends_silence());
+        self.change(Links::repair_all);
+        self.connections().iter().for_each(|connection| connection.end_silence());
     }
 
     /// Whether no broken or silent connection remains.
     pub fn is_clear(&self) -> bool {
-        self.lines().iter().all(|line| line.carries())
+        self.connections().iter().all(|connection| connection.is_open())
     }
 
-    fn end_lines(&self, host: Host, end: impl Fn(&Line)) -> usize {
-        let lines = self.lines();
-        let touched: Vec<_> = lines.iter().filter(|line| line.touches(host)).collect();
-        touched.iter().for_each(|line| end(line));
+    fn for_connections_of(&self, host: Host, end: impl Fn(&SharedConnection)) -> usize {
+        let connections = self.connections();
+        let touched: Vec<_> = connections.iter().filter(|connection| connection.touches(host)).collect();
+        touched.iter().for_each(|connection| end(connection));
         touched.len()
     }
 
-    fn lines(&self) -> Vec<Arc<Line>> {
-        self.inner().lines.iter().filter_map(Weak::upgrade).collect()
+    fn connections(&self) -> Vec<Arc<SharedConnection>> {
+        self.inner().connections.iter().filter_map(Weak::upgrade).collect()
     }
 
     fn delay(&self, from: Host, to: Host) -> Duration {
@@ -203,7 +207,7 @@ impl Network {
     }
 
     /// Waits until a link is open. Returns whether it had to wait.
-    async fn is_open(&self, from: Host, to: Host) -> bool {
+    async fn wait_until_open(&self, from: Host, to: Host) -> bool {
         let mut waited = false;
         loop {
             let changed = self.0.changed.notified();

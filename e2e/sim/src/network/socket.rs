@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 const CHUNK_LEN_MAX: usize = 16 << 10;
 
 /// Permission to send one chunk.
-type Room = Result<mpsc::OwnedPermit<Bytes>, mpsc::error::SendError<()>>;
+type Reservation = Result<mpsc::OwnedPermit<Bytes>, mpsc::error::SendError<()>>;
 
 /// One end of a stream.
 pub struct Socket {
@@ -22,7 +22,7 @@ pub struct Socket {
     unread: Bytes,
     /// `None` after shutdown.
     outgoing: Option<mpsc::Sender<Bytes>>,
-    reserving: Option<BoxFuture<'static, Room>>,
+    reserving: Option<BoxFuture<'static, Reservation>>,
 }
 
 /// Reads and writes a connection's frames as bytes.
@@ -61,9 +61,9 @@ impl AsyncWrite for Socket {
             }
         }
         let reserving = self.reserving.as_mut().expect("set above");
-        let room = ready!(reserving.as_mut().poll(cx));
+        let reservation = ready!(reserving.as_mut().poll(cx));
         self.reserving = None;
-        match room {
+        match reservation {
             Ok(permit) => {
                 permit.send(Bytes::copy_from_slice(chunk));
                 Poll::Ready(Ok(chunk.len()))

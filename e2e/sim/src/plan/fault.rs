@@ -10,12 +10,13 @@ pub struct Fault {
     pub at_ms: u64,
     /// If set, the fault waits for this trigger from `at_ms` on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub upon: Option<Upon>,
+    #[serde(rename = "upon")]
+    pub trigger: Option<Trigger>,
     pub for_ms: u64,
     /// The number of the target cell. Under a control plane, it is an index into the cells that exist at that time.
     #[serde(default, skip_serializing_if = "is_first")]
     pub cell: u32,
-    pub what: What,
+    pub what: FaultKind,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands over a reference")]
@@ -25,7 +26,7 @@ fn is_first(cell: &u32) -> bool {
 
 /// Starts a fault at a step in a cell's log instead of at a fixed time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Upon {
+pub struct Trigger {
     pub step: Step,
     /// Which occurrence of the step in any cell, counted from 1. Without it, the first one counts, and staged or
     /// deleted rows are noticed up to 10 ms late.
@@ -58,15 +59,17 @@ pub enum Step {
     /// The target has refused this attempt permanently.
     RangeRefused,
     RangeReleased,
-    RangeTakenBack,
+    #[serde(rename = "range_taken_back")]
+    MoveAborted,
     /// Some leftover rows of a range were deleted.
     RowsForgotten,
-    CellRetired,
+    #[serde(rename = "cell_retired")]
+    CellDecommissioned,
 }
 
 impl Step {
     /// The steps that affect ranges.
-    pub const OF_RANGES: [Self; 11] = [
+    pub const RANGE_STEPS: [Self; 11] = [
         Self::RangeSplit,
         Self::RangesMerged,
         Self::MoveStarted,
@@ -76,7 +79,7 @@ impl Step {
         Self::RangeInstalled,
         Self::RangeRefused,
         Self::RangeReleased,
-        Self::RangeTakenBack,
+        Self::MoveAborted,
         Self::RowsForgotten,
     ];
 }
@@ -84,7 +87,7 @@ impl Step {
 /// The replica that a fault targets, resolved when the fault begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Aim {
+pub enum FaultTarget {
     Leader,
     /// The non-leader with the lowest number.
     Follower,
@@ -94,52 +97,54 @@ pub enum Aim {
 /// The kinds of faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum What {
+pub enum FaultKind {
     /// SIGKILL, followed by a restart.
-    Kill(Aim),
+    Kill(FaultTarget),
     /// SIGTERM.
-    Terminate(Aim),
+    Terminate(FaultTarget),
     /// The machine loses power. Unsynced writes are torn, and peers see no close.
-    PowerLoss(Aim),
+    PowerLoss(FaultTarget),
     /// The power fails in the middle of a write, after this many further writes.
-    PowerLossInWrite(Aim, u64),
+    PowerLossInWrite(FaultTarget, u64),
     /// All machines of the cell lose power at once.
     PowerLossOfAll,
     /// The process stalls, as with SIGSTOP, a long garbage collection or a frozen machine.
-    Pause(Aim),
+    Pause(FaultTarget),
     /// The volume is lost while the process is down.
-    LoseVolume(Aim),
+    LoseVolume(FaultTarget),
     /// The volume is replaced with a copy from before the process's last start.
-    RestoreVolume(Aim),
+    RestoreVolume(FaultTarget),
     /// A bit of a file flips while the process is down.
-    BitRot(Aim),
+    BitRot(FaultTarget),
     /// One replica is partitioned from all other hosts, including clients.
-    Isolate(Aim, Direction),
+    Isolate(FaultTarget, Direction),
     /// Two replicas are partitioned from each other, and both still reach the third.
-    Part(Aim, Aim, Direction),
+    #[serde(rename = "part")]
+    PartitionPair(FaultTarget, FaultTarget, Direction),
     /// This cell is partitioned from all other cells. Clients still reach every replica.
     CutCell(Direction),
     /// Clients cannot reach this replica, but its peers can.
-    CutClients(Aim),
+    CutClients(FaultTarget),
     /// The replica's links get this many milliseconds of extra latency in each direction.
-    SlowLinks(Aim, u64),
+    SlowLinks(FaultTarget, u64),
     /// All of the replica's connections break. With `ghosts`, in-flight frames arrive after those of the next
     /// connection.
     BreakConnections {
-        of: Aim,
+        of: FaultTarget,
         ghosts: bool,
     },
-    DiskFull(Aim),
-    SyncFails(Aim),
+    DiskFull(FaultTarget),
+    SyncFails(FaultTarget),
     /// Disk operations take up to this many milliseconds.
-    DiskStalls(Aim, u64),
+    DiskStalls(FaultTarget, u64),
     /// The wall clock jumps by this many milliseconds, and later jumps back.
-    ClockJumps(Aim, i64),
+    ClockJumps(FaultTarget, i64),
     /// The leader is asked to transfer its leadership.
-    HandOver,
+    #[serde(rename = "hand_over")]
+    TransferLeadership,
 }
 
-impl What {
+impl FaultKind {
     /// The names of all kinds, as printed in reports.
     pub const KINDS: [&str; 22] = [
         "kill",
@@ -180,7 +185,7 @@ impl What {
             Self::BitRot(_) => "bit rot",
             Self::Isolate(_, Direction::Both) => "isolation",
             Self::Isolate(..) => "one-way isolation",
-            Self::Part(..) => "two replicas apart",
+            Self::PartitionPair(..) => "two replicas apart",
             Self::CutCell(_) => "cells apart",
             Self::CutClients(_) => "clients cut off",
             Self::SlowLinks(..) => "slow links",
@@ -190,7 +195,7 @@ impl What {
             Self::SyncFails(_) => "failed fsync",
             Self::DiskStalls(..) => "stalled disk",
             Self::ClockJumps(..) => "clock jump",
-            Self::HandOver => "handover",
+            Self::TransferLeadership => "handover",
         }
     }
 }

@@ -22,11 +22,11 @@ pub struct GatewayFault {
     /// The delay after the end of the previous fault.
     pub after_ms: u64,
     pub for_ms: u64,
-    pub what: GatewayHarm,
+    pub what: GatewayFaultKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum GatewayHarm {
+pub enum GatewayFaultKind {
     Kill,
     Terminate,
     /// Its connections stay open at the other end.
@@ -36,7 +36,7 @@ pub enum GatewayHarm {
     CutOff,
 }
 
-impl GatewayHarm {
+impl GatewayFaultKind {
     pub const ALL: [Self; 5] = [Self::Kill, Self::Terminate, Self::PowerLoss, Self::Pause, Self::CutOff];
 
     /// Its name among the faults of an outcome.
@@ -57,7 +57,7 @@ impl GatewayPlan {
         let fault = |_| GatewayFault {
             after_ms: random.random_range(0..=chaos_ms / count / 2),
             for_ms: random.random_range(0..=chaos_ms / count / 2),
-            what: *GatewayHarm::ALL.choose(random).expect("there are some"),
+            what: *GatewayFaultKind::ALL.choose(random).expect("there are some"),
         };
         let faults = (0..count).map(fault).collect();
         Self { faults, clock_off_ms: random.random_range(-CLOCK_OFF_MS_MAX..=CLOCK_OFF_MS_MAX) }

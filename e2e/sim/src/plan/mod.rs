@@ -1,12 +1,12 @@
 //! A run's plan: all data that determines the run, in a form that can be saved, read and shrunk.
 
+mod admin_action;
+mod behaviors;
 mod bugs;
-mod customs;
-mod errand;
 mod fault;
 mod gateways;
-mod kept;
 mod rates;
+mod saved;
 mod scale;
 mod sizes;
 
@@ -20,13 +20,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::machine::Seed;
 use crate::network::Direction;
-pub use bugs::BUGS_OF_MOVES;
-pub use customs::{Customs, STAY_MS_MIN};
-pub use errand::{Errand, Task};
-pub use fault::{Aim, Fault, Step, Upon, What};
-pub use gateways::{GatewayFault, GatewayHarm, GatewayPlan};
-pub use kept::Kept;
+pub use admin_action::{AdminAction, AdminActionKind};
+pub use behaviors::{Behaviors, TTL_MS_MIN};
+pub use bugs::MOVE_BUGS;
+pub use fault::{Fault, FaultKind, FaultTarget, Step, Trigger};
+pub use gateways::{GatewayFault, GatewayFaultKind, GatewayPlan};
 pub use rates::Rates;
+pub use saved::SavedPlan;
 pub use scale::Scale;
 pub use sizes::{Moves, Sizes};
 
@@ -37,7 +37,7 @@ const FAULTS_MAX: usize = 16;
 const KINDS_MAX: usize = 6;
 
 /// A triggered fault begins within this time after its step, which is enough for a few messages.
-const UPON_WITHIN_US: u64 = 5_000;
+const TRIGGER_DELAY_US_MAX: u64 = 5_000;
 
 /// The input of a run. The same plan always produces the same run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -54,7 +54,7 @@ pub struct Plan {
 impl Plan {
     /// Generates the plan of a seed, with its own mix of faults, sizes and configuration.
     pub fn of(seed: u64) -> Self {
-        let mut random = Seed(seed).fork("plan", 0).numbers();
+        let mut random = Seed(seed).fork("plan", 0).rng();
         let sizes = Sizes::draw(&mut random);
         let mut kinds: Vec<usize> = (0..KINDS).collect();
         kinds.shuffle(&mut random);
@@ -69,48 +69,48 @@ impl Plan {
         faults.sort_by_key(|fault| fault.at_ms);
         let mut plan = Self { seed, sizes, faults, bug: None };
         // These use separate random streams, so that they do not change the rest of the plan.
-        plan.sizes.groups = Seed(seed).fork("groups", 0).numbers().random_bool(0.4);
-        plan.sizes.customs = Customs::draw(&mut Seed(seed).fork("customs", 0).numbers());
-        let mut random = Seed(seed).fork("big groups", 0).numbers();
+        plan.sizes.groups = Seed(seed).fork("groups", 0).rng().random_bool(0.4);
+        plan.sizes.behaviors = Behaviors::draw(&mut Seed(seed).fork("customs", 0).rng());
+        let mut random = Seed(seed).fork("big groups", 0).rng();
         if plan.sizes.groups && random.random_bool(0.4) {
             plan.sizes.inline_members_max = Some(random.random_range(1..=6));
         }
-        let mut random = Seed(seed).fork("rates", 0).numbers();
+        let mut random = Seed(seed).fork("rates", 0).rng();
         plan.sizes.rates = random.random_bool(0.15).then(|| Rates::draw(&mut random));
-        plan.sizes.omits_after = Seed(seed).fork("after", 0).numbers().random_bool(0.25);
-        if Seed(seed).fork("planner", 0).numbers().random_bool(0.125) {
-            let is_operated = Seed(seed).fork("operator", 0).numbers().random_bool(0.5);
-            return if is_operated { plan.under_an_operator() } else { plan.under_a_planner() };
+        plan.sizes.omits_after = Seed(seed).fork("after", 0).rng().random_bool(0.25);
+        if Seed(seed).fork("planner", 0).rng().random_bool(0.125) {
+            let is_operated = Seed(seed).fork("operator", 0).rng().random_bool(0.5);
+            return if is_operated { plan.with_operator() } else { plan.with_planner() };
         }
-        match Seed(seed).fork("how many cells", 0).numbers().random_range(0..6) {
+        match Seed(seed).fork("how many cells", 0).rng().random_range(0..6) {
             0..3 => plan,
-            3..5 => plan.over_cells(2),
-            _ => plan.over_cells(3),
+            3..5 => plan.with_cells(2),
+            _ => plan.with_cells(3),
         }
     }
 
     /// Adapts the plan to this many cells of at most three replicas, with ranges moving between them. The faults are
     /// distributed among the cells, and many are triggered by a step of a move.
     #[must_use]
-    pub fn over_cells(mut self, cells: u32) -> Self {
-        let mut random = Seed(self.seed).fork("cells", cells.into()).numbers();
+    pub fn with_cells(mut self, cells: u32) -> Self {
+        let mut random = Seed(self.seed).fork("cells", cells.into()).rng();
         self.sizes.cells = cells;
         self.sizes.scales.clear();
-        self.sizes.errands = None;
+        self.sizes.admin_actions = None;
         self.sizes.replicas = self.sizes.replicas.min(3);
         self.sizes.moves = Some(Moves::draw(&mut random, self.sizes.body_len_max));
         for fault in &mut self.faults {
             fault.cell = random.random_range(0..cells);
             if random.random_bool(0.1) {
-                fault.what = What::CutCell(direction(&mut random));
+                fault.what = FaultKind::CutCell(direction(&mut random));
             }
             if random.random_bool(0.4) {
-                let step = *Step::OF_RANGES.choose(&mut random).expect("there are some");
-                let after_us = if random.random_bool(0.5) { 0 } else { random.random_range(0..=UPON_WITHIN_US) };
-                fault.upon = Some(Upon { step, nth: None, after_us });
+                let step = *Step::RANGE_STEPS.choose(&mut random).expect("there are some");
+                let after_us = if random.random_bool(0.5) { 0 } else { random.random_range(0..=TRIGGER_DELAY_US_MAX) };
+                fault.trigger = Some(Trigger { step, nth: None, after_us });
                 // While chunks of a copy are in flight, the worst fault is a chunk that arrives late.
                 if matches!(step, Step::RangeOffered | Step::RowsStaged) && random.random_bool(0.5) {
-                    fault.what = What::BreakConnections { of: Aim::Leader, ghosts: true };
+                    fault.what = FaultKind::BreakConnections { of: FaultTarget::Leader, ghosts: true };
                 }
             }
         }
@@ -120,15 +120,17 @@ impl Plan {
     /// Adapts the plan so that the desired number of cells changes occasionally, and the planner implements the
     /// changes.
     #[must_use]
-    pub fn under_a_planner(self) -> Self {
-        let mut random = Seed(self.seed).fork("scales", 0).numbers();
+    pub fn with_planner(self) -> Self {
+        let mut random = Seed(self.seed).fork("scales", 0).rng();
         let scales = Scale::draw(&mut random, self.sizes.chaos_ms);
-        let mut plan = self.over_cells(Scale::cells_ever(&scales).max(2));
+        let mut plan = self.with_cells(Scale::cells_ever(&scales).max(2));
         plan.sizes.scales = scales;
         for fault in &mut plan.faults {
             if random.random_bool(0.1) {
-                let step = *[Step::CellRetired, Step::VolumeRegistered].choose(&mut random).expect("there are some");
-                fault.upon = Some(Upon { step, nth: None, after_us: random.random_range(0..=UPON_WITHIN_US) });
+                let step =
+                    *[Step::CellDecommissioned, Step::VolumeRegistered].choose(&mut random).expect("there are some");
+                fault.trigger =
+                    Some(Trigger { step, nth: None, after_us: random.random_range(0..=TRIGGER_DELAY_US_MAX) });
             }
         }
         plan
@@ -144,7 +146,7 @@ impl Plan {
     /// The same run with two gateways without storage, which have faults of their own.
     #[must_use]
     pub fn with_gateways(mut self) -> Self {
-        let mut random = Seed(self.seed).fork("gateways", 0).numbers();
+        let mut random = Seed(self.seed).fork("gateways", 0).rng();
         self.sizes.gateways = (0..2).map(|_| GatewayPlan::draw(&mut random, self.sizes.chaos_ms)).collect();
         self
     }
@@ -152,17 +154,17 @@ impl Plan {
     /// As under a planner, during a rolling upgrade from the previous release.
     #[must_use]
     pub fn with_rollout(self) -> Self {
-        let mut plan = self.under_a_planner();
+        let mut plan = self.with_planner();
         plan.sizes.rollout_ms = Some(plan.sizes.chaos_ms / 2);
         plan
     }
 
     /// Like [`Self::with_planner`], but with the operator on Kubernetes and additional administrative actions.
     #[must_use]
-    pub fn under_an_operator(self) -> Self {
-        let mut plan = self.under_a_planner();
-        let mut random = Seed(plan.seed).fork("errands", 0).numbers();
-        plan.sizes.errands = Some(Errand::draw(&mut random, plan.sizes.chaos_ms));
+    pub fn with_operator(self) -> Self {
+        let mut plan = self.with_planner();
+        let mut random = Seed(plan.seed).fork("errands", 0).rng();
+        plan.sizes.admin_actions = Some(AdminAction::draw(&mut random, plan.sizes.chaos_ms));
         plan
     }
 
@@ -180,14 +182,14 @@ impl Plan {
     pub fn skew_between_cells(&self) -> Duration {
         let can_differ = self.sizes.replicas == 1 && (self.sizes.cells > 1 || self.sizes.moves.is_some());
         let jump_ms = |fault: &Fault| match fault.what {
-            What::ClockJumps(_, ms) if can_differ => ms.unsigned_abs(),
+            FaultKind::ClockJumps(_, ms) if can_differ => ms.unsigned_abs(),
             _ => 0,
         };
         Duration::from_millis(self.faults.iter().map(jump_ms).sum())
     }
 
     /// Creates a plan without faults.
-    pub fn calm(seed: u64, sizes: Sizes) -> Self {
+    pub fn without_faults(seed: u64, sizes: Sizes) -> Self {
         Self { seed, sizes, faults: Vec::new(), bug: None }
     }
 }
@@ -196,36 +198,36 @@ impl Plan {
 const KINDS: usize = 19;
 
 fn fault(random: &mut SmallRng, kind: usize, sizes: &Sizes) -> Fault {
-    let aim = |random: &mut SmallRng| match random.random_range(0..4) {
-        0 | 1 => Aim::Leader,
-        2 => Aim::Follower,
-        _ => Aim::Replica(random.random_range(0..sizes.replicas)),
+    let draw_target = |random: &mut SmallRng| match random.random_range(0..4) {
+        0 | 1 => FaultTarget::Leader,
+        2 => FaultTarget::Follower,
+        _ => FaultTarget::Replica(random.random_range(0..sizes.replicas)),
     };
-    let hit = aim(random);
+    let target = draw_target(random);
     let what = match kind {
-        0 => What::Kill(hit),
-        1 => What::Terminate(hit),
-        2 => What::PowerLoss(hit),
-        3 => What::PowerLossInWrite(hit, random.random_range(0..60)),
-        4 => What::PowerLossOfAll,
-        5 => What::Pause(hit),
-        6 => What::LoseVolume(hit),
-        7 => What::BitRot(hit),
-        8 => What::Isolate(hit, direction(random)),
-        9 => What::Part(hit, Aim::Follower, direction(random)),
-        10 => What::CutClients(hit),
-        11 => What::SlowLinks(hit, random.random_range(5..=400)),
-        12 => What::BreakConnections { of: hit, ghosts: random.random_bool(0.5) },
-        13 => What::DiskFull(hit),
-        14 => What::SyncFails(hit),
-        15 => What::DiskStalls(hit, random.random_range(20..=1_500)),
-        17 => What::RestoreVolume(hit),
-        16 => What::ClockJumps(hit, random.random_range(-60_000..=60_000)),
-        _ => What::HandOver,
+        0 => FaultKind::Kill(target),
+        1 => FaultKind::Terminate(target),
+        2 => FaultKind::PowerLoss(target),
+        3 => FaultKind::PowerLossInWrite(target, random.random_range(0..60)),
+        4 => FaultKind::PowerLossOfAll,
+        5 => FaultKind::Pause(target),
+        6 => FaultKind::LoseVolume(target),
+        7 => FaultKind::BitRot(target),
+        8 => FaultKind::Isolate(target, direction(random)),
+        9 => FaultKind::PartitionPair(target, FaultTarget::Follower, direction(random)),
+        10 => FaultKind::CutClients(target),
+        11 => FaultKind::SlowLinks(target, random.random_range(5..=400)),
+        12 => FaultKind::BreakConnections { of: target, ghosts: random.random_bool(0.5) },
+        13 => FaultKind::DiskFull(target),
+        14 => FaultKind::SyncFails(target),
+        15 => FaultKind::DiskStalls(target, random.random_range(20..=1_500)),
+        17 => FaultKind::RestoreVolume(target),
+        16 => FaultKind::ClockJumps(target, random.random_range(-60_000..=60_000)),
+        _ => FaultKind::TransferLeadership,
     };
     let for_ms =
         if random.random_bool(0.5) { random.random_range(10..=1_500) } else { random.random_range(1_500..=10_000) };
-    Fault { at_ms: random.random_range(0..sizes.chaos_ms), upon: None, for_ms, cell: 0, what }
+    Fault { at_ms: random.random_range(0..sizes.chaos_ms), trigger: None, for_ms, cell: 0, what }
 }
 
 fn direction(random: &mut SmallRng) -> Direction {
@@ -239,7 +241,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_has_one_plan_and_it_survives_being_written_down() {
+    fn a_plan_is_deterministic_and_survives_serialization() {
         let plan = Plan::of(7);
         assert_eq!(plan, Plan::of(7));
         assert_ne!(plan, Plan::of(8));
@@ -247,10 +249,10 @@ mod tests {
     }
 
     #[test]
-    fn a_plan_that_says_nothing_of_cells_has_one() {
-        let text = serde_json::to_string(&Plan::calm(7, Sizes::usual())).unwrap();
+    fn a_plan_defaults_to_one_cell() {
+        let text = serde_json::to_string(&Plan::without_faults(7, Sizes::typical())).unwrap();
         assert!(!text.contains("cell"), "{text}");
-        let two = Plan::of(7).over_cells(2);
+        let two = Plan::of(7).with_cells(2);
         assert_eq!(serde_json::from_str::<Plan>(&serde_json::to_string(&two).unwrap()).unwrap(), two);
         assert!(two.faults.iter().any(|fault| fault.cell == 1));
     }
@@ -259,6 +261,6 @@ mod tests {
     fn every_kind_of_fault_is_drawn() {
         let drawn: BTreeSet<_> =
             (0..300).flat_map(|seed| Plan::of(seed).faults).map(|fault| fault.what.kind()).collect();
-        assert_eq!(drawn, BTreeSet::from(What::KINDS));
+        assert_eq!(drawn, BTreeSet::from(FaultKind::KINDS));
     }
 }

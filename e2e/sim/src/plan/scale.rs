@@ -49,9 +49,9 @@ mod tests {
     use crate::machine::Seed;
 
     #[test]
-    fn every_wish_is_another_one_and_there_are_machines_for_all() {
+    fn every_change_differs_and_every_cell_has_machines() {
         for seed in 0..100 {
-            let scales = Scale::draw(&mut Seed(seed).numbers(), 30_000);
+            let scales = Scale::draw(&mut Seed(seed).rng(), 30_000);
             assert!(scales.windows(2).all(|pair| pair[0].cells != pair[1].cells && pair[0].at_ms <= pair[1].at_ms));
             assert!(scales.iter().all(|scale| (1..=CELLS_MAX).contains(&scale.cells)), "{scales:?}");
         }

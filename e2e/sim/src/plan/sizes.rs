@@ -6,8 +6,8 @@ use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use serde::{Deserialize, Serialize};
 
-use super::{Customs, Errand, GatewayPlan, Rates, Scale};
-use crate::network::Weather;
+use super::{AdminAction, Behaviors, GatewayPlan, Rates, Scale};
+use crate::network::LinkQuality;
 
 /// All parameters of a run except its faults.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -21,7 +21,8 @@ pub struct Sizes {
     pub scales: Vec<Scale>,
     /// If set, the operator manages the cells on an in-memory Kubernetes, and these actions are performed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub errands: Option<Vec<Errand>>,
+    #[serde(rename = "errands")]
+    pub admin_actions: Option<Vec<AdminAction>>,
     /// The number of replicas per cell.
     pub replicas: u32,
     /// How ranges change while users chat, if they do.
@@ -52,14 +53,17 @@ pub struct Sizes {
     pub pack_bytes: Option<usize>,
     /// Overrides the number of bytes queued for a link at which its mailboxes wait. The default is 16 MiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub crowded_bytes: Option<usize>,
+    #[serde(rename = "crowded_bytes")]
+    pub congested_bytes: Option<usize>,
     /// If set, users chat briefly and then stay idle for this long before the faults begin, so that idle timeouts
     /// expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub lull_ms: Option<u64>,
+    #[serde(rename = "lull_ms")]
+    pub idle_ms: Option<u64>,
     /// The optional client behaviors.
-    #[serde(default, skip_serializing_if = "Customs::are_none")]
-    pub customs: Customs,
+    #[serde(default, skip_serializing_if = "Behaviors::are_none")]
+    #[serde(rename = "customs")]
+    pub behaviors: Behaviors,
     /// If set, every machine starts with a binary of feature level 1 and is upgraded within this time, and users pin
     /// messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -78,7 +82,8 @@ pub struct Sizes {
     pub gateways: Vec<GatewayPlan>,
     /// The length of the period in which faults occur.
     pub chaos_ms: u64,
-    pub weather: Weather,
+    #[serde(rename = "weather")]
+    pub link_quality: LinkQuality,
     /// The probability that a ready task yields to another one.
     pub yields: f64,
     /// The minimum and maximum duration of a blocking disk operation.
@@ -96,7 +101,8 @@ pub struct Sizes {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moves {
     /// The mean time between two range operations.
-    pub wishes_ms: u64,
+    #[serde(rename = "wishes_ms")]
+    pub interval_ms: u64,
     /// The copy rate in KiB per second. `None` uses a cell's default rate.
     pub rate_kib: Option<u64>,
 }
@@ -107,20 +113,20 @@ impl Moves {
     pub(super) fn draw(random: &mut SmallRng, body_len_max: usize) -> Self {
         let is_slow = random.random_bool(0.5) && body_len_max <= 2_000;
         let rate_kib = if is_slow { random.random_range(20..=500) } else { 20_000 };
-        let wishes_ms: u64 = random.random_range(200..=4_000);
+        let interval_ms: u64 = random.random_range(200..=4_000);
         // Half of the fast runs get a fixed rate. An additional random draw would change the plan of every seed.
-        let is_fixed = is_slow || wishes_ms.is_multiple_of(2);
-        Self { wishes_ms, rate_kib: is_fixed.then_some(rate_kib) }
+        let is_fixed = is_slow || interval_ms.is_multiple_of(2);
+        Self { interval_ms, rate_kib: is_fixed.then_some(rate_kib) }
     }
 }
 
 impl Sizes {
     /// A typical run, which is also used to measure the simulator's speed.
-    pub fn usual() -> Self {
+    pub fn typical() -> Self {
         Self {
             cells: 1,
             scales: Vec::new(),
-            errands: None,
+            admin_actions: None,
             moves: None,
             replicas: 3,
             users: 20,
@@ -133,16 +139,16 @@ impl Sizes {
             changed_rows_max: None,
             last_bytes_max: None,
             pack_bytes: None,
-            crowded_bytes: None,
-            lull_ms: None,
+            congested_bytes: None,
+            idle_ms: None,
             rollout_ms: None,
-            customs: Customs::default(),
+            behaviors: Behaviors::default(),
             rates: None,
             omits_after: false,
             backend: false,
             gateways: Vec::new(),
             chaos_ms: 60_000,
-            weather: Weather { latency_us: (200, 2_000), loss: 0.0 },
+            link_quality: LinkQuality { latency_us: (200, 2_000), loss: 0.0 },
             yields: 0.0,
             disk_us: (50, 500),
             checkpoint_kib: 256,
@@ -159,7 +165,7 @@ impl Sizes {
         Self {
             cells: 1,
             scales: Vec::new(),
-            errands: None,
+            admin_actions: None,
             moves: None,
             replicas,
             users: random.random_range(2..=12),
@@ -172,16 +178,16 @@ impl Sizes {
             changed_rows_max: None,
             last_bytes_max: None,
             pack_bytes: None,
-            crowded_bytes: None,
-            lull_ms: None,
+            congested_bytes: None,
+            idle_ms: None,
             rollout_ms: None,
-            customs: Customs::default(),
+            behaviors: Behaviors::default(),
             rates: None,
             omits_after: false,
             backend: false,
             gateways: Vec::new(),
             chaos_ms: random.random_range(15_000..=60_000),
-            weather: Weather {
+            link_quality: LinkQuality {
                 latency_us: if is_far { (2_000, 20_000) } else { (100, random.random_range(300..=3_000)) },
                 loss: if random.random_bool(0.3) { random.random_range(0.0..0.03) } else { 0.0 },
             },

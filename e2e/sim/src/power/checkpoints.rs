@@ -4,7 +4,7 @@
 use std::io;
 
 use bytes::Bytes;
-use cell_core::record::{Found, Recipient, SendMessage};
+use cell_core::record::{Bootstrap, Recipient, SendMessage};
 use cell_core::{Batch, Chunk, Command, Error, LogPosition, State};
 use cell_raft::open_database;
 use cell_raft::seams::Volume;
@@ -13,8 +13,8 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 
 use super::Report;
-use super::life::{Doing, End, Kept, Machine};
-use super::past::{Content, Past};
+use super::expected::{Content, Expected};
+use super::trial::{Activity, Failure, Machine, Store};
 use crate::disk::Disk;
 
 const CACHE_BYTES: usize = 256 << 10;
@@ -23,8 +23,8 @@ const CACHE_BYTES: usize = 256 << 10;
 pub(super) struct Checkpoints {
     /// The log is replicated, so it is never lost.
     log: Vec<Batch>,
-    twin: State,
-    past: Past<Snapshot>,
+    reference: State,
+    expected: Expected<Snapshot>,
 }
 
 /// All rows of a checkpoint, as another replica would receive them.
@@ -36,36 +36,36 @@ struct Snapshot {
 
 impl Checkpoints {
     pub(super) fn new() -> Self {
-        let twin = open(&*Disk::new(0).mount()).expect("a disk without faults takes a new state");
-        let mut past = Past::default();
-        past.create(Snapshot::of(&twin).expect("a disk without faults is readable"));
-        Self { log: vec![founding()], twin, past }
+        let reference = open(&*Disk::new(0).mount()).expect("a disk without faults takes a new state");
+        let mut expected = Expected::default();
+        expected.create(Snapshot::of(&reference).expect("a disk without faults is readable"));
+        Self { log: vec![bootstrap_batch()], reference, expected }
     }
 
     /// Applies the entries after the last checkpoint, and writes a new checkpoint.
     fn checkpoint(&mut self, state: &mut State) -> Result<(), Error> {
-        catch_up(&mut self.twin, &self.log)?;
-        write(&mut self.twin)?;
-        self.past.attempt(Snapshot::of(&self.twin)?);
+        catch_up(&mut self.reference, &self.log)?;
+        write(&mut self.reference)?;
+        self.expected.attempt(Snapshot::of(&self.reference)?);
         catch_up(state, &self.log)?;
         write(state)?;
-        self.past.acknowledge();
+        self.expected.acknowledge();
         Ok(())
     }
 }
 
-impl Kept for Checkpoints {
-    fn process(&mut self, machine: &mut Machine, report: &mut Report) -> Result<(), End> {
-        machine.doing = if self.past.is_acknowledged() { Doing::Opening } else { Doing::Creating };
-        let mut state = open(&*machine.volume()).map_err(|error| machine.end("does not open", error))?;
-        let found = Snapshot::of(&state).map_err(|error| machine.end("is not readable", error))?;
-        self.past.settle(found).map_err(End::Broken)?;
-        machine.doing = Doing::Writing;
+impl Store for Checkpoints {
+    fn process(&mut self, machine: &mut Machine, report: &mut Report) -> Result<(), Failure> {
+        machine.activity = if self.expected.is_acknowledged() { Activity::Opening } else { Activity::Creating };
+        let mut state = open(&*machine.volume()).map_err(|error| machine.classify("does not open", error))?;
+        let actual = Snapshot::of(&state).map_err(|error| machine.classify("is not readable", error))?;
+        self.expected.verify(actual).map_err(Failure::Violation)?;
+        machine.activity = Activity::Writing;
         for _ in 0..machine.random.random_range(1..6) {
             for _ in 0..machine.random.random_range(1..3) {
                 self.log.push(messages(&mut machine.random));
             }
-            self.checkpoint(&mut state).map_err(|error| machine.end("does not write", error))?;
+            self.checkpoint(&mut state).map_err(|error| machine.classify("does not write", error))?;
             report.commits += 1;
         }
         machine.disk.unmount();
@@ -82,8 +82,8 @@ impl Snapshot {
 }
 
 impl Content for Snapshot {
-    fn difference(&self, found: &Self) -> String {
-        format!("entries up to {}, expected up to {}", found.applied, self.applied)
+    fn difference(&self, actual: &Self) -> String {
+        format!("entries up to {}, expected up to {}", actual.applied, self.applied)
     }
 }
 
@@ -106,18 +106,18 @@ fn write(state: &mut State) -> Result<(), Error> {
     Ok(())
 }
 
-fn founding() -> Batch {
+fn bootstrap_batch() -> Batch {
     let cell = "c0".parse().expect("a cell's name");
-    let founder = (ReplicaName::in_cell(&cell, 0), VolumeId::new(0), NodeId::new(1));
-    let found = Found {
+    let member = (ReplicaName::in_cell(&cell, 0), VolumeId::new(0), NodeId::new(1));
+    let bootstrap = Bootstrap {
         cluster: "power".parse().expect("a cluster's id"),
         cell,
         incarnation: Incarnation::new(1),
         ranges: vec![(KeyRange::ALL, Epoch::new(1))],
-        founders: vec![founder],
+        initial_members: vec![member],
         voters: 1,
     };
-    Batch { stamp: Timestamp::from_millis(0), commands: vec![Command::Found(found)] }
+    Batch { stamp: Timestamp::from_millis(0), commands: vec![Command::Bootstrap(bootstrap)] }
 }
 
 /// Generates messages between a few users.

@@ -7,13 +7,13 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, TableError, WriteTransaction};
 
-use super::past::Content;
+use super::expected::Content;
 
 const TABLES: [TableDefinition<'static, u64, &[u8]>; 3] =
     [TableDefinition::new("one"), TableDefinition::new("two"), TableDefinition::new("three")];
 
 /// The row that identifies which creation attempt produced the database.
-const BIRTH: (usize, u64) = (0, u64::MAX);
+const CREATION_ROW: (usize, u64) = (0, u64::MAX);
 
 /// The number of keys per table. It is small, so that rows are overwritten and removed.
 const KEYS: u64 = 60;
@@ -31,8 +31,8 @@ struct Value {
 
 impl Contents {
     /// The contents of a new database.
-    pub(super) fn fresh(birth: u64) -> Self {
-        Self(BTreeMap::from([(BIRTH, Value { stamp: birth, times: 1 })]))
+    pub(super) fn fresh(creation: u64) -> Self {
+        Self(BTreeMap::from([(CREATION_ROW, Value { stamp: creation, times: 1 })]))
     }
 
     pub(super) fn write_all(&self, transaction: &WriteTransaction) -> Result<(), redb::Error> {
@@ -79,9 +79,9 @@ impl Contents {
 }
 
 impl Content for Contents {
-    fn difference(&self, found: &Self) -> String {
-        let rows = self.0.keys().chain(found.0.keys().filter(|row| !self.0.contains_key(row)));
-        let rows: Vec<_> = rows.filter(|row| self.0.get(row) != found.0.get(row)).collect();
+    fn difference(&self, actual: &Self) -> String {
+        let rows = self.0.keys().chain(actual.0.keys().filter(|row| !self.0.contains_key(row)));
+        let rows: Vec<_> = rows.filter(|row| self.0.get(row) != actual.0.get(row)).collect();
         format!("{} rows differ, the first is {:?}", rows.len(), rows.first())
     }
 }

@@ -9,17 +9,17 @@ use redb::StorageBackend;
 /// Strips the prefix of a temporary name, so that the rename that completes a creation does nothing.
 pub(super) struct InPlace(pub(super) Arc<dyn Volume>);
 
-fn own(name: &str) -> &str {
+fn final_name(name: &str) -> &str {
     name.strip_prefix("new.").unwrap_or(name)
 }
 
 impl Volume for InPlace {
     fn open(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
-        self.0.open(own(name))
+        self.0.open(final_name(name))
     }
 
     fn exists(&self, name: &str) -> io::Result<bool> {
-        self.0.exists(own(name))
+        self.0.exists(final_name(name))
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
@@ -27,10 +27,10 @@ impl Volume for InPlace {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.0.rename(own(from), to)
+        self.0.rename(final_name(from), to)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.0.remove(own(name))
+        self.0.remove(final_name(name))
     }
 }

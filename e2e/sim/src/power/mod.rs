@@ -5,23 +5,23 @@
 
 mod checkpoints;
 mod contents;
+mod expected;
 mod in_place;
-mod life;
-mod past;
 mod tables;
+mod trial;
 
 use std::fmt;
 use std::thread;
 
 use checkpoints::Checkpoints;
-use life::{Kept, Machine};
 use tables::Tables;
+use trial::{Machine, Store};
 
 /// The power cuts per trial. They are enough for a database to grow and shrink several times.
-const CUTS_PER_LIFE: u64 = 50;
+const CUTS_PER_TRIAL: u64 = 50;
 
 /// One in this many trials tests a cell's whole state, which takes five times as long as a plain database.
-const LIVES_PER_STATE: u64 = 8;
+const TRIALS_PER_STATE: u64 = 8;
 
 /// The most violations that a report prints.
 const VIOLATIONS_SHOWN_MAX: usize = 10;
@@ -80,14 +80,14 @@ pub struct Violation {
 
 /// Runs as many trials as the requested number of cuts needs.
 pub fn run(options: &Options) -> Report {
-    let seeds = options.seed..options.seed + options.cuts.div_ceil(CUTS_PER_LIFE);
+    let seeds = options.seed..options.seed + options.cuts.div_ceil(CUTS_PER_TRIAL);
     let jobs = options.jobs.max(1);
     let share = |job: u64| {
         let mut report = Report::default();
         for seed in seeds.clone().filter(|seed| seed % jobs == job) {
-            let kept: &mut dyn Kept =
-                if seed % LIVES_PER_STATE == 0 { &mut Checkpoints::new() } else { &mut Tables::default() };
-            life::live(seed, Machine::new(seed, options.bug), kept, CUTS_PER_LIFE, &mut report);
+            let store: &mut dyn Store =
+                if seed % TRIALS_PER_STATE == 0 { &mut Checkpoints::new() } else { &mut Tables::default() };
+            trial::run(seed, Machine::new(seed, options.bug), store, CUTS_PER_TRIAL, &mut report);
         }
         report
     };
@@ -159,14 +159,14 @@ mod tests {
     }
 
     #[test]
-    fn a_lying_disk_is_found_in_every_life() {
-        let report = run(&options(LIVES_PER_STATE * CUTS_PER_LIFE, Some(Bug::LyingDisk)));
+    fn a_lying_disk_is_detected_in_every_trial() {
+        let report = run(&options(TRIALS_PER_STATE * CUTS_PER_TRIAL, Some(Bug::LyingDisk)));
 
-        assert_eq!(report.violations.len() as u64, LIVES_PER_STATE, "{report}");
+        assert_eq!(report.violations.len() as u64, TRIALS_PER_STATE, "{report}");
     }
 
     #[test]
-    fn creating_a_database_under_its_own_name_is_found() {
+    fn creating_a_database_under_its_final_name_is_detected() {
         assert!(!run(&options(1_000, Some(Bug::CreationInPlace))).violations.is_empty());
     }
 

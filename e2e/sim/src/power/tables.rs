@@ -8,35 +8,35 @@ use redb::{Database, Durability};
 
 use super::Report;
 use super::contents::Contents;
-use super::life::{Doing, End, Kept, Machine};
-use super::past::Past;
+use super::expected::Expected;
+use super::trial::{Activity, Failure, Machine, Store};
 
 /// Small enough that redb writes pages before it commits.
 const CACHE_BYTES: usize = 64 << 10;
 
 /// The expected contents of the database.
 #[derive(Default)]
-pub(super) struct Tables(Past<Contents>);
+pub(super) struct Tables(Expected<Contents>);
 
-impl Kept for Tables {
-    fn process(&mut self, machine: &mut Machine, report: &mut Report) -> Result<(), End> {
-        machine.doing = if self.0.is_acknowledged() { Doing::Opening } else { Doing::Creating };
-        let database = self.open(machine).map_err(|error| machine.end("does not open", error))?;
-        let mut now = Contents::read(&database).map_err(|error| machine.end("is not readable", error))?;
-        self.0.settle(now.clone()).map_err(End::Broken)?;
-        machine.doing = Doing::Writing;
+impl Store for Tables {
+    fn process(&mut self, machine: &mut Machine, report: &mut Report) -> Result<(), Failure> {
+        machine.activity = if self.0.is_acknowledged() { Activity::Opening } else { Activity::Creating };
+        let database = self.open(machine).map_err(|error| machine.classify("does not open", error))?;
+        let mut now = Contents::read(&database).map_err(|error| machine.classify("is not readable", error))?;
+        self.0.verify(now.clone()).map_err(Failure::Violation)?;
+        machine.activity = Activity::Writing;
         for _ in 0..machine.random.random_range(1..12) {
             let done = self.transact(&database, &mut now, machine, report);
-            done.map_err(|error| machine.end("does not write", error))?;
+            done.map_err(|error| machine.classify("does not write", error))?;
         }
         if machine.random.random() {
             machine.disk.unmount();
             return Ok(());
         }
-        machine.doing = Doing::Closing;
+        machine.activity = Activity::Closing;
         // Closing also persists the non-durable commits.
         self.0.attempt(now);
-        database.close().map_err(|error| machine.end("does not close", error))?;
+        database.close().map_err(|error| machine.classify("does not close", error))?;
         self.0.acknowledge();
         Ok(())
     }

@@ -8,7 +8,7 @@ use cell_protocol::{Answer, Command, EventKind, Message, Welcome, WhyFresh};
 use cell_types::{Body, ConversationId, Cseq, Incarnation, KeyRange, MessageId, PlacementKey, Timestamp, UserId};
 
 use super::now;
-use crate::check::{Check, Seen, Violation, Who};
+use crate::check::{Check, ClientInfo, Observation, Violation};
 use crate::cluster::Replica;
 use crate::network::Slot;
 
@@ -16,7 +16,7 @@ use crate::network::Slot;
 const SLACK: Duration = Duration::from_millis(100);
 
 /// A cell's number, and one of its incarnations.
-pub(super) type Life = (u32, Incarnation);
+pub(super) type CellIncarnation = (u32, Incarnation);
 
 /// A ledger that clones share.
 #[derive(Clone, Default)]
@@ -29,19 +29,19 @@ pub(super) struct Ledger {
     pub(super) changes: Vec<(ConversationId, Timestamp)>,
     pub(super) devices: BTreeMap<UserId, Device>,
     /// When each range was first and last seen in a cell.
-    owned: BTreeMap<(Life, KeyRange), (Timestamp, Timestamp)>,
+    owned: BTreeMap<(CellIncarnation, KeyRange), (Timestamp, Timestamp)>,
     /// The last `storedUntil` that was reported before the loss.
-    pub(super) stored: BTreeMap<Life, Timestamp>,
-    pub(super) lost: BTreeSet<Life>,
+    pub(super) stored: BTreeMap<CellIncarnation, Timestamp>,
+    pub(super) lost: BTreeSet<CellIncarnation>,
     /// Incarnations whose successors did not use their backups.
-    pub(super) abandoned: BTreeSet<Life>,
+    pub(super) abandoned: BTreeSet<CellIncarnation>,
     /// The ranges that only a lost cell had, and when it was lost.
     pub(super) restored: Vec<(KeyRange, Timestamp)>,
     pub(super) revoked: Vec<UserId>,
     pub(super) quarantined: BTreeSet<Slot>,
     pub(super) orders: u32,
     /// The events of the run, for the final table.
-    pub(super) happened: Vec<&'static str>,
+    pub(super) events: Vec<&'static str>,
 }
 
 pub(super) struct Acked {
@@ -61,7 +61,7 @@ pub(super) struct Device {
     /// Each `ep` that it received in a `welcome`, and since when.
     pub(super) eps: Vec<(String, Timestamp)>,
     /// The messages that it received under the last `ep`.
-    pub(super) told: Vec<Message>,
+    pub(super) received: Vec<Message>,
 }
 
 impl SharedLedger {
@@ -73,14 +73,14 @@ impl SharedLedger {
 impl Ledger {
     pub(super) fn observe(&mut self, replica: &Replica) {
         let Some(assembly) = replica.assembly() else { return };
-        let (life, now) = ((replica.slot.cell, replica.incarnation()), now());
+        let (incarnation, now) = ((replica.slot.cell, replica.incarnation()), now());
         for (range, _) in assembly.replica.read(|state| state.ranges().to_vec()).unwrap_or_default() {
-            self.owned.entry((life, range)).or_insert((now, now)).1 = now;
+            self.owned.entry((incarnation, range)).or_insert((now, now)).1 = now;
         }
         if let Some(until) = assembly.backups.status().and_then(|status| status.stored_until)
-            && !self.lost.contains(&life)
+            && !self.lost.contains(&incarnation)
         {
-            self.stored.insert(life, until);
+            self.stored.insert(incarnation, until);
         }
         if assembly.replica.status().borrow().messages.iter().any(|message| message.contains("quarantined")) {
             self.quarantined.insert(replica.slot);
@@ -89,10 +89,11 @@ impl Ledger {
 
     /// Whether a write at this time was accepted by an incarnation that is lost, and had not stored it.
     pub(super) fn may_be_lost(&self, key: PlacementKey, at: Timestamp) -> bool {
-        self.owned.iter().any(|((life, range), (from, until))| {
-            let is_unstored = from.minus(SLACK) <= at && self.stored.get(life).is_none_or(|stored| at >= *stored);
-            let is_gone = self.abandoned.contains(life) || (self.lost.contains(life) && is_unstored);
-            is_gone && range.contains(key) && at <= until.plus(SLACK)
+        self.owned.iter().any(|((incarnation, range), (from, until))| {
+            let is_unstored =
+                from.minus(SLACK) <= at && self.stored.get(incarnation).is_none_or(|stored| at >= *stored);
+            let is_lost = self.abandoned.contains(incarnation) || (self.lost.contains(incarnation) && is_unstored);
+            is_lost && range.contains(key) && at <= until.plus(SLACK)
         })
     }
 
@@ -108,7 +109,7 @@ impl Device {
     fn welcome(&mut self, welcome: &Welcome) -> Result<(), Violation> {
         if self.eps.last().is_none_or(|(ep, _)| *ep != welcome.ep) {
             self.eps.push((welcome.ep.clone(), now()));
-            self.told.clear();
+            self.received.clear();
         }
         // A session that is reset gets a second `welcome`, for the same reason.
         match self.resumes.replace(welcome.ep.clone()) {
@@ -125,24 +126,24 @@ impl Check for SharedLedger {
         "restored devices start over"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, _: Duration) -> Result<(), Violation> {
         let ledger = &mut *self.lock();
-        let device = ledger.devices.entry(who.user.clone()).or_default();
-        match seen {
-            Seen::Hello { resume } => device.resumes = resume.map(|resume| resume.ep.clone()),
-            Seen::Welcome(welcome) => device.welcome(welcome)?,
-            Seen::Event(event) => {
+        let device = ledger.devices.entry(client.user.clone()).or_default();
+        match observation {
+            Observation::Hello { resume } => device.resumes = resume.map(|resume| resume.ep.clone()),
+            Observation::Welcome(welcome) => device.welcome(welcome)?,
+            Observation::Event(event) => {
                 if let EventKind::Message(message) = &event.kind {
-                    device.told.push(message.clone());
+                    device.received.push(message.clone());
                 }
             }
-            Seen::Asked { command } => ledger.note_command(&who.user, command),
-            Seen::Answered { command, answer: Ok(answer), .. } => {
-                ledger.note_command(&who.user, command);
+            Observation::Request { command } => ledger.note_command(&client.user, command),
+            Observation::Response { command, answer: Ok(answer), .. } => {
+                ledger.note_command(&client.user, command);
                 if let (Command::Send { mid, body, .. }, &Answer::Sent { conversation, cseq, ts, .. }) =
                     (command, answer)
                 {
-                    let (sender, mid, body) = (who.user.clone(), *mid, body.clone());
+                    let (sender, mid, body) = (client.user.clone(), *mid, body.clone());
                     ledger.acked.push(Acked { conversation, cseq, ts, sender, mid, body });
                 }
             }

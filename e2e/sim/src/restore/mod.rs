@@ -4,11 +4,11 @@
 //! A seed determines a [`Scenario`]. `script` executes it with the real planner, `ledger` records what clients were
 //! sent and what the cells had backed up, and `guarantees` compares that with the cells' final state.
 
+mod fixture;
+mod guarantees;
 mod ledger;
-mod promises;
 mod scenario;
 mod script;
-mod stage;
 mod stale;
 
 use std::sync::{Mutex, mpsc};
@@ -16,51 +16,52 @@ use std::time::Duration;
 
 use cell_types::Timestamp;
 use cell_types::planted::plant;
-use cell_types::small_world::set_catch_up_period;
+use cell_types::sim_limits::set_catch_up_period;
 use tokio::time::timeout;
 
 use crate::machine::{self, EPOCH_MS, Seed};
-use crate::world::{Outcome, Telling};
-use crate::{logs, story};
-pub use scenario::{BUGS_OF_RESTORES, Loss, Scenario};
-use stage::Stage;
+use crate::simulation::{Outcome, TraceMode};
+use crate::{logs, trace};
+use fixture::Fixture;
+pub use scenario::{Loss, RESTORE_BUGS, Scenario};
 
 /// Longer than all waits of a run together.
 const ENDS_WITHIN: Duration = Duration::from_secs(900);
 
 /// A violated guarantee.
-struct Broken {
-    promise: &'static str,
+struct Failure {
+    guarantee: &'static str,
     what: String,
 }
 
 /// Runs a scenario to its end.
-pub fn run(scenario: &Scenario, telling: &Telling) -> Outcome {
+pub fn run(scenario: &Scenario, trace_mode: &TraceMode) -> Outcome {
     machine::run(Seed(scenario.seed), || async {
         plant(scenario.bug);
         set_catch_up_period(Duration::from_millis(200));
-        let logs = match telling {
-            Telling::Silent => None,
-            Telling::Told { logs } => Some(logs::tell(logs)),
+        let logs = match trace_mode {
+            TraceMode::Silent => None,
+            TraceMode::Verbose { logs } => Some(logs::capture(logs)),
         };
-        story::begin(logs.is_some());
-        let stage = Stage::new(scenario);
-        let played =
-            async { if scenario.loss == Loss::StaleVolume { stage.lose_commits().await } else { stage.play().await } };
+        trace::begin(logs.is_some());
+        let fixture = Fixture::new(scenario);
+        let script = async {
+            if scenario.loss == Loss::StaleVolume { fixture.lose_commits().await } else { fixture.run_script().await }
+        };
         let ended = tokio::select! {
             biased;
-            ended = timeout(ENDS_WITHIN, Box::pin(played)) => ended.unwrap_or_else(|_| broken("the run ends", "it did not")),
-            () = stage.observe() => Ok(()),
-            () = stage.cluster.network.argues() => broken("bounded", "processes answer each other without end"),
+            ended = timeout(ENDS_WITHIN, Box::pin(script)) => ended.unwrap_or_else(|_| fail("the run ends", "it did not")),
+            () = fixture.observe() => Ok(()),
+            () = fixture.cluster.network.message_storm() => fail("bounded", "processes answer each other without end"),
         };
-        if let Err(Broken { promise, what }) = ended {
-            stage.checks.found(promise, what);
+        if let Err(Failure { guarantee, what }) = ended {
+            fixture.checks.report(guarantee, what);
         }
-        stage.cluster.end();
-        let (simulated, (hash, story)) = (story::now(), story::end());
-        let (findings, ledger) = (stage.checks.findings(), stage.ledger.lock());
-        let (faults, messages) = (ledger.happened.clone(), ledger.acked.len() as u64);
-        Outcome { hash, findings, simulated, faults, messages, story, ..Outcome::default() }
+        fixture.cluster.stop();
+        let (simulated, (hash, lines)) = (trace::now(), trace::end());
+        let (findings, ledger) = (fixture.checks.findings(), fixture.ledger.lock());
+        let (faults, messages) = (ledger.events.clone(), ledger.acked.len() as u64);
+        Outcome { hash, findings, simulated, faults, messages, trace: lines, ..Outcome::default() }
     })
 }
 
@@ -68,7 +69,7 @@ pub fn run(scenario: &Scenario, telling: &Telling) -> Outcome {
 pub fn run_all(
     scenarios: impl Iterator<Item = Scenario> + Send,
     jobs: usize,
-    telling: &Telling,
+    trace_mode: &TraceMode,
     mut report: impl FnMut(&Scenario, Outcome),
 ) {
     let (waiting, (ended, outcomes)) = (&Mutex::new(scenarios), mpsc::channel());
@@ -77,7 +78,7 @@ pub fn run_all(
             scope.spawn(move || {
                 let next = || waiting.lock().expect("no panic happens under this lock").next();
                 while let Some(scenario) = next() {
-                    let outcome = run(&scenario, telling);
+                    let outcome = run(&scenario, trace_mode);
                     if ended.send((scenario, outcome)).is_err() {
                         return;
                     }
@@ -88,11 +89,11 @@ pub fn run_all(
     });
 }
 
-fn broken<T>(promise: &'static str, what: impl Into<String>) -> Result<T, Broken> {
-    Err(Broken { promise, what: what.into() })
+fn fail<T>(guarantee: &'static str, what: impl Into<String>) -> Result<T, Failure> {
+    Err(Failure { guarantee, what: what.into() })
 }
 
 /// The true simulated time. These runs have no clock faults.
 fn now() -> Timestamp {
-    Timestamp::from_millis(EPOCH_MS).plus(story::now())
+    Timestamp::from_millis(EPOCH_MS).plus(trace::now())
 }

@@ -10,7 +10,7 @@ use rand::seq::IndexedRandom;
 use crate::machine::Seed;
 use crate::plan::{GatewayPlan, Moves, Scale, Sizes, Step};
 
-pub const BUGS_OF_RESTORES: [Planted; 6] = [
+pub const RESTORE_BUGS: [Planted; 6] = [
     Planted::NoFence,
     Planted::EraNotRaised,
     Planted::NoResync,
@@ -98,7 +98,7 @@ pub(super) struct Moment {
 
 impl Scenario {
     pub fn of(seed: u64) -> Self {
-        let random = &mut Seed(seed).fork("restore", 0).numbers();
+        let random = &mut Seed(seed).fork("restore", 0).rng();
         let loss = match random.random_range(0..50) {
             0..36 => Loss::Volumes,
             36..39 => Loss::Everything,
@@ -183,12 +183,12 @@ impl Scenario {
     }
 
     pub(super) fn sizes(&self) -> Sizes {
-        let sizes = Sizes { users: 8, sends_ms: 800, replicas: self.replicas, ..Sizes::usual() };
+        let sizes = Sizes { users: 8, sends_ms: 800, replicas: self.replicas, ..Sizes::typical() };
         if self.loss == Loss::StaleVolume {
             return sizes;
         }
         let (scales, moves) =
-            (vec![Scale { at_ms: 0, cells: self.cells }], Moves { wishes_ms: 0, rate_kib: Some(20_000) });
+            (vec![Scale { at_ms: 0, cells: self.cells }], Moves { interval_ms: 0, rate_kib: Some(20_000) });
         let gateways = vec![GatewayPlan::default(); if self.has_gateways { 2 } else { 0 }];
         Sizes { cells: self.cells, scales, moves: Some(moves), groups: self.has_groups, gateways, ..sizes }
     }

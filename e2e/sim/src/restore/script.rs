@@ -7,22 +7,22 @@ use std::time::Duration;
 use cell_backup::Key;
 use cell_backup::cells::piece::{self, Header};
 use cell_core::State;
-use cell_server::backup::{Place, Settings};
+use cell_server::backup::{Destination, Settings};
 use cell_types::{KeyRange, PlacementKey, UserId};
 use futures_util::future::join_all;
 use operator_plan::restore::{Order, Phase, Source};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::fixture::{Fixture, RunningDevice, expect, user};
 use super::scenario::{Moment, Move, PHASES};
-use super::stage::{Online, Stage, expect, user};
-use super::{Broken, Loss, broken, now};
-use crate::client::Mood;
+use super::{Failure, Loss, fail, now};
+use crate::client::RunPhase;
 use crate::cluster::{Cell, Replica};
 use crate::disk::Image;
 use crate::network::{Direction, cell_name};
 use crate::plan::Step;
-use crate::story;
-use crate::world::until;
+use crate::simulation::until;
+use crate::trace;
 
 const RESTORED: &str = "a restore ends";
 
@@ -44,24 +44,24 @@ const PAUSE: Duration = Duration::from_millis(700);
 /// The run ends when no device has received anything for this long.
 const QUIET: Duration = Duration::from_secs(2);
 
-impl Stage<'_> {
-    pub(super) async fn play(&self) -> Result<(), Broken> {
+impl Fixture<'_> {
+    pub(super) async fn run_script(&self) -> Result<(), Failure> {
         let scenario = self.scenario;
         self.bootstrap().await?;
         if let Some(backend) = &self.backend {
-            backend.start(&self.mood.subscribe()).await;
+            backend.start(&self.run_phase.subscribe()).await;
         }
         let starts: Vec<_> = self.cluster.replicas().map(|replica| replica.starts()).collect();
-        let devices = self.bring_users();
+        let devices = self.start_devices();
         let erased = self.chat().await;
         let returning = self.cell(scenario.lost[0]).replicas.last().expect("a cell has replicas");
         let old_volume = scenario.volume_returns.then(|| returning.disk.copy());
 
-        self.lead_up_to_loss().await;
+        self.prepare_loss().await;
         scenario.lost.iter().for_each(|cell| self.note_restored(self.cell(*cell)));
         scenario.lost.iter().for_each(|cell| self.lose(self.cell(*cell)));
         if scenario.is_quiet {
-            self.mood.send_replace(Mood::Calm);
+            self.run_phase.send_replace(RunPhase::Quiet);
         }
         sleep(PAUSE).await;
         self.bucket.set_fault(None);
@@ -79,14 +79,14 @@ impl Stage<'_> {
             backend.check(&self.users).await;
         }
         self.check_starts(&starts)?;
-        self.check_promises(erased.as_ref())
+        self.check_guarantees(erased.as_ref())
     }
 
-    async fn bootstrap(&self) -> Result<(), Broken> {
+    async fn bootstrap(&self) -> Result<(), Failure> {
         self.bucket.set_latency(Duration::from_millis(self.scenario.seed % 30));
-        let bucket = Place::External { store: Arc::new(self.bucket.clone()), uid: self.scenario.seed.into() };
+        let bucket = Destination::External { store: Arc::new(self.bucket.clone()), uid: self.scenario.seed.into() };
         self.cluster.back_up(&Settings {
-            store: if self.scenario.has_pieces { Place::Cells } else { bucket },
+            store: if self.scenario.has_pieces { Destination::Cells } else { bucket },
             key: tokio::sync::watch::channel(Ok(Arc::new(Key::from_bytes([7; 32])))).1,
             cluster: tokio::sync::watch::channel(cell_backup::ClusterSettings::default()).1,
             interval: Duration::from_secs(self.scenario.interval_s),
@@ -101,7 +101,7 @@ impl Stage<'_> {
             let is_stored = backup.is_some_and(|it| {
                 it.stored_until.is_some() && (!self.scenario.has_pieces || it.holders.len() == holders)
             });
-            cell.is_whole() && is_stored && !settled_ranges(cell).is_empty()
+            cell.is_healthy() && is_stored && !settled_ranges(cell).is_empty()
         };
         expect(
             "cells are backed up",
@@ -116,7 +116,7 @@ impl Stage<'_> {
     async fn chat(&self) -> Option<UserId> {
         // The name sorts first: the final check reads a direct conversation as its last member sees it.
         let erased = self.scenario.erases.then(|| user(&format!("erased.{}", self.scenario.seed)));
-        let device = erased.as_ref().map(|erased| self.bring(erased, self.scenario.sizes().users));
+        let device = erased.as_ref().map(|erased| self.start_device(erased, self.scenario.sizes().users));
         sleep(Duration::from_millis(self.scenario.chat_ms)).await;
         device?.task.abort();
         // Waits until the user's messages are in the store.
@@ -130,7 +130,7 @@ impl Stage<'_> {
         erased
     }
 
-    async fn lead_up_to_loss(&self) {
+    async fn prepare_loss(&self) {
         if let Some(fault) = self.scenario.outage {
             self.note("store fails");
             self.bucket.set_fault(Some(fault));
@@ -144,7 +144,7 @@ impl Stage<'_> {
             };
             tokio::select! {
                 biased;
-                () = self.cluster.takes(step, Some(1).filter(|_| step == Step::RowsStaged)) => self.note(loss_at(step)),
+                () = self.cluster.wait_for_step(step, Some(1).filter(|_| step == Step::RowsStaged)) => self.note(loss_at(step)),
                 () = moving => {}
             }
             if after_us > 0 {
@@ -170,7 +170,7 @@ impl Stage<'_> {
             assembly.ranges.move_range(half, cell_name(to)).await
         };
         if let Err(why) = moved.await {
-            story::tell(|| format!("{half} does not move: {why}"));
+            trace::log(|| format!("{half} does not move: {why}"));
         }
     }
 
@@ -193,7 +193,7 @@ impl Stage<'_> {
 
     fn lose(&self, cell: &Cell) {
         let loss = self.scenario.loss;
-        story::tell(|| format!("c{} is lost", cell.number));
+        trace::log(|| format!("c{} is lost", cell.number));
         self.note(match loss {
             Loss::Everything => "loss, restored from nothing",
             Loss::Majority => "loss, restored from a replica",
@@ -203,15 +203,15 @@ impl Stage<'_> {
         });
         cell.replicas.iter().for_each(|replica| self.ledger.lock().observe(replica));
         for replica in &cell.replicas {
-            let (life, is_first, mut ledger) =
+            let (incarnation, is_first, mut ledger) =
                 ((cell.number, replica.incarnation()), replica.slot.number == 0, self.ledger.lock());
-            ledger.lost.insert(life);
-            replica.hurt();
+            ledger.lost.insert(incarnation);
+            replica.note_disk_fault();
             match loss {
-                Loss::Majority if is_first => drop(ledger.stored.insert(life, now().minus(PAUSE))),
+                Loss::Majority if is_first => drop(ledger.stored.insert(incarnation, now().minus(PAUSE))),
                 Loss::Partition if !is_first => replica.set_managed(false),
                 _ => {
-                    ledger.abandoned.extend((loss == Loss::Everything).then_some(life));
+                    ledger.abandoned.extend((loss == Loss::Everything).then_some(incarnation));
                     replica.hold();
                     replica.disk.wipe();
                     replica.release();
@@ -229,17 +229,17 @@ impl Stage<'_> {
         for zombie in self.zombies() {
             let others = self.cluster.replicas().filter(|other| other.is_managed() && is_cut(other));
             self.cluster.network.change(|links| {
-                links.mend(zombie.host());
+                links.repair(zombie.host());
                 links.cut(zombie.host(), others.map(|other| other.host()), Direction::Both);
             });
         }
     }
 
     /// Acts as the administrator until the last order is done.
-    async fn restore(&self) -> Result<(), Broken> {
+    async fn restore(&self) -> Result<(), Failure> {
         self.order(&self.scenario.lost).await?;
         if let Some(moment) = self.scenario.second_loss {
-            self.reach(moment).await;
+            self.wait_for(moment).await;
             self.note(if self.scenario.lost.contains(&moment.cell) {
                 "same cell lost again"
             } else {
@@ -258,7 +258,7 @@ impl Stage<'_> {
                 return Ok(());
             };
             let Some(left) = retries.checked_sub(1) else {
-                return broken(RESTORED, format!("it failed: {}", failed.message.unwrap_or_default()));
+                return fail(RESTORED, format!("it failed: {}", failed.message.unwrap_or_default()));
             };
             retries = left;
             self.note("failed order replaced");
@@ -268,7 +268,7 @@ impl Stage<'_> {
 
     /// Orders a restore of these cells, and of those of an earlier order that has not reached the resync. Retries until
     /// the order is accepted.
-    async fn order(&self, cells: &[u32]) -> Result<(), Broken> {
+    async fn order(&self, cells: &[u32]) -> Result<(), Failure> {
         let source = |cell: u32| match self.scenario.loss {
             Loss::Everything => Source::Nothing,
             Loss::Majority => Source::Replica(self.cell(cell).replicas[0].slot.name()),
@@ -288,15 +288,15 @@ impl Stage<'_> {
             match self.cluster.order_restore(&Order { cells, ..Order::default() }, now().as_millis() / 1_000).await {
                 Ok(()) => break,
                 Err(refusal) if began.elapsed() > STEP_WITHIN => {
-                    return broken(RESTORED, format!("it is refused: {refusal}"));
+                    return fail(RESTORED, format!("it is refused: {refusal}"));
                 }
-                Err(refusal) => story::tell(|| format!("the order is refused: {refusal}")),
+                Err(refusal) => trace::log(|| format!("the order is refused: {refusal}")),
             }
             sleep(PAUSE).await;
         }
         let (named, mut ledger) =
             (self.cluster.restore().map(|it| it.order.cells).unwrap_or_default(), self.ledger.lock());
-        story::tell(|| format!("ORDER  {named:?}"));
+        trace::log(|| format!("ORDER  {named:?}"));
         // A cell that is named again may have started already.
         let replaced = self.cluster.replicas().filter(|replica| named.contains_key(&cell_name(replica.slot.cell)));
         ledger.lost.extend(replaced.map(|replica| (replica.slot.cell, replica.incarnation())));
@@ -305,7 +305,7 @@ impl Stage<'_> {
     }
 
     /// Waits for this moment of the restore. It also returns if the restore has failed or is stuck.
-    async fn reach(&self, moment: Moment) {
+    async fn wait_for(&self, moment: Moment) {
         let has_begun = || self.cluster.restore().is_some_and(|record| !PHASES[..moment.phase].contains(&record.phase));
         if timeout(DONE_WITHIN, until(has_begun)).await.is_ok() {
             sleep(Duration::from_millis(moment.after_ms)).await;
@@ -313,30 +313,30 @@ impl Stage<'_> {
     }
 
     async fn kill(&self, moment: Moment) {
-        self.reach(moment).await;
+        self.wait_for(moment).await;
         let cell = self.cell(moment.cell);
-        let hit = cell.leader().filter(|leader| leader.is_managed()).unwrap_or(&cell.replicas[0]);
-        story::tell(|| format!("{} is killed", hit.slot));
+        let victim = cell.leader().filter(|leader| leader.is_managed()).unwrap_or(&cell.replicas[0]);
+        trace::log(|| format!("{} is killed", victim.slot));
         self.note(
             ["kill in Fencing", "kill in Loading", "kill in Starting", "kill in Resyncing", "kill after Done"]
                 [moment.phase],
         );
         if moment.after_ms.is_multiple_of(2) {
-            hit.hold();
+            victim.hold();
         } else {
-            hit.hold_without_power();
+            victim.hold_without_power();
         }
         sleep(PAUSE).await;
-        hit.release();
+        victim.release();
     }
 
     /// The zombies first reach only the other cells, which must stop them. Then the executor restarts them.
-    async fn end_partition(&self) -> Result<(), Broken> {
-        story::tell(|| "the partition ends".into());
+    async fn end_partition(&self) -> Result<(), Failure> {
+        trace::log(|| "the partition ends".into());
         let zombies: Vec<_> = self.zombies().collect();
         self.cut_zombies_from(|other| self.scenario.lost.contains(&other.slot.cell));
         let stops = zombies.iter().map(|zombie| {
-            let has_stopped = || zombie.assembly().is_none_or(|assembly| assembly.standing.why_halted().is_some());
+            let has_stopped = || zombie.assembly().is_none_or(|assembly| assembly.fencing.why_halted().is_some());
             expect("fenced processes stop", STOPS_WITHIN, has_stopped, || format!("{} still serves", zombie.slot))
         });
         join_all(stops).await.into_iter().collect::<Result<(), _>>()?;
@@ -348,41 +348,41 @@ impl Stage<'_> {
         Ok(())
     }
 
-    async fn return_volume(&self, replica: &Replica, image: &Image) -> Result<(), Broken> {
-        expect(RESTORED, DONE_WITHIN, || self.is_whole(), || self.cluster.planned()).await?;
+    async fn return_volume(&self, replica: &Replica, image: &Image) -> Result<(), Failure> {
+        expect(RESTORED, DONE_WITHIN, || self.is_healthy(), || self.cluster.planned()).await?;
         self.note("old volume returns");
         replica.hold();
-        replica.disk.put_back(image);
+        replica.disk.restore(image);
         self.ledger.lock().quarantined.remove(&replica.slot);
         replica.release();
         self.expect_quarantine(replica).await
     }
 
-    async fn expect_quarantine(&self, replica: &Replica) -> Result<(), Broken> {
+    async fn expect_quarantine(&self, replica: &Replica) -> Result<(), Failure> {
         let is_quarantined = || self.ledger.lock().quarantined.contains(&replica.slot);
         let status = || format!("{} is {:?}", replica.slot, replica.status());
         expect("old volumes are quarantined", DONE_WITHIN, is_quarantined, status).await
     }
 
-    fn is_whole(&self) -> bool {
-        self.cluster.cells.iter().all(Cell::is_whole) && self.cluster.replicas().all(|replica| replica.is_current())
+    fn is_healthy(&self) -> bool {
+        self.cluster.cells.iter().all(Cell::is_healthy) && self.cluster.replicas().all(|replica| replica.is_current())
     }
 
     /// Waits until every replica is a voter, every kept copy is deleted, and every device is up to date.
-    async fn settle(&self, devices: &[Online]) -> Result<(), Broken> {
+    async fn settle(&self, devices: &[RunningDevice]) -> Result<(), Failure> {
         sleep(QUIET).await;
-        self.mood.send_replace(Mood::Calm);
+        self.run_phase.send_replace(RunPhase::Quiet);
         self.cluster.heal();
         if let Some(backend) = &self.backend {
-            backend.calm_down().await;
+            backend.quiesce().await;
         }
         self.checks.note_event();
         let states = || devices.iter().map(|device| *device.state.borrow());
-        let rests = || self.is_whole() && self.cluster.is_at_rest();
-        let is_settled = || self.checks.quiet_for() > QUIET && states().all(|state| state.is_settled()) && rests();
+        let is_idle = || self.is_healthy() && self.cluster.is_idle();
+        let is_settled = || self.checks.quiet_for() > QUIET && states().all(|state| state.is_settled()) && is_idle();
         let why_not = || {
             let unsettled: Vec<_> = self.users.iter().zip(states()).filter(|(_, state)| !state.is_settled()).collect();
-            format!("cells at rest: {}, planned: {}, waiting: {unsettled:?}", rests(), self.cluster.planned())
+            format!("cells at rest: {}, planned: {}, waiting: {unsettled:?}", is_idle(), self.cluster.planned())
         };
         expect("live after a restore", SETTLED_WITHIN, is_settled, why_not).await
     }

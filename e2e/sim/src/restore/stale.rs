@@ -8,24 +8,24 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::Broken;
-use super::stage::{Stage, expect};
+use super::Failure;
+use super::fixture::{Fixture, expect};
 use crate::cluster::Replica;
 use crate::network::Direction;
 
-const PROMISE: &str = "a lost commit stops the cell";
+const GUARANTEE: &str = "a lost commit stops the cell";
 
 /// The timeout for an election, a restart, the propagation of the stop, or a comparison of digests.
 const WITHIN: Duration = Duration::from_secs(20);
 
-impl Stage<'_> {
-    pub(super) async fn lose_commits(&self) -> Result<(), Broken> {
+impl Fixture<'_> {
+    pub(super) async fn lose_commits(&self) -> Result<(), Failure> {
         let (cell, chat) = (self.cell(0), Duration::from_millis(self.scenario.chat_ms));
         let statuses = || format!("{:?}", cell.replicas.iter().map(|replica| replica.status()).collect::<Vec<_>>());
         self.cluster.start();
-        self.cluster.found().await;
-        expect(PROMISE, WITHIN, || cell.is_whole(), statuses).await?;
-        self.bring_users();
+        self.cluster.bootstrap().await;
+        expect(GUARANTEE, WITHIN, || cell.is_healthy(), statuses).await?;
+        self.start_devices();
         sleep(chat).await;
 
         let first = (self.scenario.seed % 3) as usize;
@@ -37,21 +37,21 @@ impl Stage<'_> {
         let committed = |replica: &Replica| replica.status().map_or(0, |status| status.committed);
         // A leader that is cut off continues to append.
         let known = || behind.status().map_or(0, |status| status.last_log.min(status.committed + 10));
-        expect(PROMISE, WITHIN, || stale.is_voter() && committed(witness) > known(), statuses).await?;
+        expect(GUARANTEE, WITHIN, || stale.is_voter() && committed(witness) > known(), statuses).await?;
 
         self.note("stale volume");
         let paused = witness.process();
         paused.iter().for_each(|process| process.pause());
         stale.hold();
-        stale.damage();
-        stale.disk.put_back(&copy);
+        stale.note_damage();
+        stale.disk.restore(&copy);
         // Otherwise the in-flight entries would still arrive.
-        self.cluster.network.break_lines(behind.host(), false);
+        self.cluster.network.break_connections(behind.host(), false);
         self.cluster.network.heal();
         stale.release();
         // No election is needed if `behind` was the leader before it was cut off.
         let before = committed(behind);
-        expect(PROMISE, WITHIN, || committed(behind) > before, statuses).await?;
+        expect(GUARANTEE, WITHIN, || committed(behind) > before, statuses).await?;
         sleep(chat / 2).await;
 
         let terms = [witness, behind].map(|replica| replica.status().map(|status| (status.term, status.leader)));
@@ -59,8 +59,8 @@ impl Stage<'_> {
             witness.allow_divergence();
         }
         paused.iter().for_each(|process| process.resume());
-        let has_stopped = |replica: &Replica| replica.assembly().is_some_and(|it| it.standing.rolled_back().is_some());
+        let has_stopped = |replica: &Replica| replica.assembly().is_some_and(|it| it.fencing.rolled_back().is_some());
         let is_detected = || [witness, stale, behind].into_iter().all(has_stopped) || witness.has_diverged();
-        expect(PROMISE, WITHIN, is_detected, statuses).await
+        expect(GUARANTEE, WITHIN, is_detected, statuses).await
     }
 }

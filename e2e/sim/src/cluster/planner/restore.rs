@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cell_admin::Admin;
-use cell_server::backup::{Place, Settings};
+use cell_server::backup::{Destination, Settings};
 use cell_types::{CellName, Era, KeyRange, UserId};
 use operator_adapter::check_order;
 use operator_plan::restore::{Order, Restore};
 use operator_plan::{Backup, Recovery, Verb};
 
-use super::{Planner, ask};
+use super::{Planner, call_admin};
 use crate::cluster::Cluster;
-use crate::cluster::keeper::Keeper;
+use crate::cluster::control_plane::ControlPlane;
 use crate::network::cell_name;
 
 /// The timeout of the real admin client.
@@ -30,7 +30,7 @@ pub(super) struct Records {
 impl Cluster {
     /// Turns backups on, before the machines start.
     pub fn back_up(&self, settings: &Settings) {
-        let store = if matches!(settings.store, Place::Cells) { "cells" } else { "s3://simulated" };
+        let store = if matches!(settings.store, Destination::Cells) { "cells" } else { "s3://simulated" };
         let interval_s = u32::try_from(settings.interval.as_secs()).expect("an interval has a few seconds");
         self.planner().inner().desired.backup = Some(Backup { interval_s, ..Backup::new(store.to_owned()) });
         self.replicas().for_each(|replica| replica.set_backup(settings.clone()));
@@ -43,7 +43,7 @@ impl Cluster {
 
     /// Describes the actions of the planner's last plan.
     pub fn planned(&self) -> String {
-        self.planner().says()
+        self.planner().describe()
     }
 
     /// Does what `chatctl restore --no-wait` does.
@@ -52,11 +52,12 @@ impl Cluster {
     /// If the order is refused.
     pub async fn order_restore(&self, order: &Order, now_s: u64) -> Result<(), String> {
         let planner = self.planner();
-        let observed = self.look(planner).await;
+        let observed = self.observe(planner).await;
         let desired = planner.inner().desired.clone();
         let inspect = |replica, source| async move {
             let machine = self.named(&replica).ok_or_else(|| format!("{replica} does not exist"))?;
-            let answer = ask(machine, INSPECTED_WITHIN, |admin| async move { admin.inspect(source).await }).await;
+            let answer =
+                call_admin(machine, INSPECTED_WITHIN, |admin| async move { admin.inspect(source).await }).await;
             answer.ok_or_else(|| format!("{replica} does not respond"))?.map_err(|refusal| refusal.to_string())
         };
         let checked = check_order(&desired, &observed, order, now_s, inspect).await;
@@ -67,10 +68,10 @@ impl Cluster {
     /// Returns whether the verb was handled here.
     pub(super) async fn perform_restore(&self, planner: &Planner, verb: &Verb) -> bool {
         match verb {
-            Verb::StopReplica { replica } | Verb::RestartReplica { replica, .. } | Verb::SetVolumeAside { replica }
+            Verb::StopReplica { replica } | Verb::RestartReplica { replica, .. } | Verb::ReleaseVolume { replica }
                 if self.named(replica).is_some_and(|machine| !machine.is_managed()) => {}
             // The next plan starts it again.
-            Verb::RestartReplica { replica, .. } => self.switch_off(planner, replica).await,
+            Verb::RestartReplica { replica, .. } => self.stop_replica(planner, replica).await,
             Verb::RecordRestore(record) => self.record(Restore::clone(record)),
             Verb::RepeatErasure { era, user, ranges, .. } => {
                 if planner.inner().restores.erasures.insert((*era, user.clone())) {
@@ -101,11 +102,13 @@ impl Cluster {
             }
         }
         inner.restores.recoveries.extend(record.recoveries.clone());
-        (inner.restores.record, inner.rests_since) = (Some(record), None);
+        (inner.restores.record, inner.idle_since) = (Some(record), None);
     }
 
     fn planner(&self) -> &Planner {
-        let Some(Keeper::Planner(planner)) = &self.keeper else { panic!("a run with restores has a planner") };
+        let Some(ControlPlane::Planner(planner)) = &self.control_plane else {
+            panic!("a run with restores has a planner")
+        };
         planner
     }
 }

@@ -22,9 +22,9 @@ impl Replica {
     /// Returns `None` if the process is down, is paused, or exits meanwhile.
     pub async fn call_api(&self, request: Request) -> Option<Outcome> {
         let (process, assembly) = self.process().zip(self.assembly()).filter(|_| self.is_managed())?;
-        let (answered, answer) = oneshot::channel();
+        let (sender, answer) = oneshot::channel();
         // The caller may have timed out.
-        process.spawn(async move { drop(answered.send(assembly.backend.call(request).await)) });
+        process.spawn(async move { drop(sender.send(assembly.backend.call(request).await)) });
         timeout(ANSWERED_WITHIN, answer).await.ok()?.ok()
     }
 }

@@ -5,31 +5,31 @@ use cell_client::session::Input;
 use cell_client::{SendTarget, to_body};
 use cell_types::UserId;
 
-use super::Mood;
+use super::RunPhase;
 use super::device::Device;
 
 /// The user who leaves in the departure phase.
-pub fn goes(users: &[UserId]) -> &UserId {
+pub fn departing_user(users: &[UserId]) -> &UserId {
     users.last().expect("a world has people")
 }
 
 impl Device {
     /// Enters a phase. Returns whether the user leaves permanently.
-    pub(super) fn turns(&mut self, mood: Mood) -> bool {
-        let gone = goes(&self.setup.friends).clone();
-        match mood {
-            Mood::Lively => false,
-            Mood::Calm => {
-                self.setup.habits.calm();
+    pub(super) fn enter_phase(&mut self, run_phase: RunPhase) -> bool {
+        let departing = departing_user(&self.setup.contacts).clone();
+        match run_phase {
+            RunPhase::Active => false,
+            RunPhase::Quiet => {
+                self.setup.profile.quiesce();
                 // Repeats the subscriptions, because updates may have been dropped while this device was slow.
-                self.subscribes();
+                self.subscribe();
                 false
             }
-            Mood::Farewell if self.setup.user == gone => true,
-            Mood::Farewell => {
+            RunPhase::Departure if self.setup.user == departing => true,
+            RunPhase::Departure => {
                 let body = to_body("farewell").expect("a text of this length is a body");
                 let request = self.next_request();
-                let to = SendTarget::User(gone);
+                let to = SendTarget::User(departing);
                 self.session.handle(self.now(), Input::Send { request, to, body, re: None });
                 false
             }

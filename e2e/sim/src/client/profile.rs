@@ -3,19 +3,19 @@
 use rand::RngExt;
 use rand::rngs::SmallRng;
 
-use crate::plan::Customs;
+use crate::plan::Behaviors;
 
 /// Longer than any run.
 const NEVER_MS: u64 = 1 << 40;
 
 /// How a user uses a device. Times are means, in milliseconds.
 #[derive(Debug, Clone)]
-pub struct Habits {
+pub struct Profile {
     pub sends_ms: u64,
     /// The time between actions such as marking as read, paging through history and listing conversations.
-    pub looks_ms: u64,
+    pub browses_ms: u64,
     /// How long the app takes to consume an event.
-    pub takes_ms: u64,
+    pub consume_ms: u64,
     /// How long the device stays online, and then offline.
     pub online_ms: u64,
     pub offline_ms: u64,
@@ -26,34 +26,34 @@ pub struct Habits {
     /// Whether the cursor survives a restart of the app.
     pub keeps_cursor: bool,
     /// Whether sends set `after`, as our client's do.
-    pub says_after: bool,
+    pub sets_after: bool,
     /// Whether the user stops sending while many messages are pending. Under a rate limit, they would otherwise outlast
     /// the run.
     pub is_patient: bool,
     /// Whether the user creates, writes to, joins and leaves groups.
-    pub gathers: bool,
+    pub uses_groups: bool,
     /// Whether the user pins messages, which needs feature level 2.
     pub pins: bool,
     /// The optional behaviors of this run.
-    pub customs: Customs,
+    pub behaviors: Behaviors,
 }
 
-impl Habits {
+impl Profile {
     /// Draws a profile for a run whose mean time between sends is `sends_ms`.
     pub fn draw(random: &mut SmallRng, sends_ms: u64, body_len_max: usize) -> Self {
-        let is_sleepy = random.random_bool(0.1);
-        let is_restless = random.random_bool(0.3);
+        let is_slow = random.random_bool(0.1);
+        let reconnects_often = random.random_bool(0.3);
         Self {
             sends_ms: random.random_range(sends_ms / 2..=sends_ms * 2),
-            looks_ms: random.random_range(sends_ms / 2..=sends_ms * 3),
+            browses_ms: random.random_range(sends_ms / 2..=sends_ms * 3),
             // A slow app lets its window fill.
-            takes_ms: match random.random_range(500..=20_000) {
+            consume_ms: match random.random_range(500..=20_000) {
                 // This app consumes nothing until the quiet phase.
-                15_000.. if is_sleepy => NEVER_MS,
-                ms if is_sleepy => ms,
+                15_000.. if is_slow => NEVER_MS,
+                ms if is_slow => ms,
                 ms => ms % 4,
             },
-            online_ms: if is_restless {
+            online_ms: if reconnects_often {
                 random.random_range(1_000..=8_000)
             } else {
                 random.random_range(20_000..=90_000)
@@ -62,17 +62,17 @@ impl Habits {
             burst_max: if random.random_bool(0.1) { 100 } else { 6 },
             body_len_max: if random.random_bool(0.2) { body_len_max } else { body_len_max.min(60) },
             keeps_cursor: random.random_bool(0.7),
-            says_after: true,
+            sets_after: true,
             is_patient: false,
-            gathers: false,
+            uses_groups: false,
             pins: false,
-            customs: Customs::default(),
+            behaviors: Behaviors::default(),
         }
     }
 
     /// Switches to the final phase's profile: the device stays online, consumes events at once and starts nothing new.
-    pub fn calm(&mut self) {
-        (self.sends_ms, self.looks_ms, self.online_ms) = (NEVER_MS, NEVER_MS, NEVER_MS);
-        self.takes_ms = 0;
+    pub fn quiesce(&mut self) {
+        (self.sends_ms, self.browses_ms, self.online_ms) = (NEVER_MS, NEVER_MS, NEVER_MS);
+        self.consume_ms = 0;
     }
 }

@@ -6,13 +6,13 @@ use super::Plan;
 
 /// A plan and the reason for saving it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Kept {
+pub struct SavedPlan {
     /// One sentence that describes the bug that the plan exposed.
     pub why: String,
     pub plan: Plan,
 }
 
-impl Kept {
+impl SavedPlan {
     /// Parses the contents of a file.
     ///
     /// # Errors

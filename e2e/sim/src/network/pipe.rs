@@ -11,7 +11,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{Count, Host, Network, Port, traffic};
-use crate::story;
+use crate::trace;
 
 /// A sender that gets no acknowledgement for this long drops the connection.
 const CUT_MAX: Duration = Duration::from_secs(10);
@@ -26,7 +26,7 @@ const GHOST_DELAY_MS: (u64, u64) = (50, 4_000);
 const SILENCE_MAX_MS: u64 = 12_000;
 
 /// The state that both directions of a connection share.
-pub(super) struct Line {
+pub(super) struct SharedConnection {
     ends: (Host, Host),
     port: Port,
     /// The purpose of a connection between processes, once its greeting has arrived.
@@ -38,7 +38,7 @@ pub(super) struct Line {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 enum State {
-    Carries,
+    Open,
     Broken,
     /// The connection is broken, but in-flight frames still arrive.
     Ghost,
@@ -46,9 +46,9 @@ enum State {
     Silent,
 }
 
-impl Line {
+impl SharedConnection {
     pub(super) fn new(from: Host, to: Host, port: Port) -> Self {
-        let state = AtomicU8::new(State::Carries as u8);
+        let state = AtomicU8::new(State::Open as u8);
         Self { ends: (from, to), port, purpose: OnceLock::new(), state, changed: Notify::new() }
     }
 
@@ -56,85 +56,85 @@ impl Line {
         self.ends.0 == host || self.ends.1 == host
     }
 
-    pub(super) fn breaks(&self, ghosts: bool) {
-        self.become_(if ghosts { State::Ghost } else { State::Broken });
+    pub(super) fn break_off(&self, ghosts: bool) {
+        self.set_state(if ghosts { State::Ghost } else { State::Broken });
     }
 
-    pub(super) fn falls_silent(&self) {
-        self.become_(State::Silent);
+    pub(super) fn silence(&self) {
+        self.set_state(State::Silent);
     }
 
     /// Turns a silent connection into a broken one.
-    pub(super) fn ends_silence(&self) {
+    pub(super) fn end_silence(&self) {
         if self.state() == State::Silent {
-            self.breaks(false);
+            self.break_off(false);
         }
     }
 
     /// Whether the connection works. One that does not may still deliver late frames, or its failure may be unnoticed.
-    pub(super) fn carries(&self) -> bool {
-        self.state() == State::Carries
+    pub(super) fn is_open(&self) -> bool {
+        self.state() == State::Open
     }
 
-    fn become_(&self, state: State) {
+    fn set_state(&self, state: State) {
         self.state.store(state as u8, Ordering::Relaxed);
         self.changed.notify_waiters();
     }
 
     fn state(&self) -> State {
-        let states = [State::Carries, State::Broken, State::Ghost, State::Silent];
+        let states = [State::Open, State::Broken, State::Ghost, State::Silent];
         states[usize::from(self.state.load(Ordering::Relaxed))]
     }
 }
 
-pub(super) struct Carrier {
+pub(super) struct Pipe {
     pub(super) network: Network,
-    pub(super) line: Arc<Line>,
+    pub(super) connection: Arc<SharedConnection>,
     pub(super) from: Host,
     pub(super) to: Host,
 }
 
 /// The in-flight frames and their arrival times.
-type Underway = VecDeque<(Instant, Bytes)>;
+type InFlight = VecDeque<(Instant, Bytes)>;
 
-impl Carrier {
+impl Pipe {
     /// Forwards frames until one end is dropped or the connection breaks.
-    pub(super) async fn carry(self, mut sent: mpsc::Receiver<Bytes>, taken: mpsc::Sender<Bytes>) {
-        let mut underway = Underway::new();
+    pub(super) async fn forward(self, mut sent: mpsc::Receiver<Bytes>, received: mpsc::Sender<Bytes>) {
+        let mut in_flight = InFlight::new();
         let mut ended = false;
-        while !(ended && underway.is_empty()) {
-            if self.line.state() != State::Carries {
-                return self.ends(sent, taken, underway).await;
+        while !(ended && in_flight.is_empty()) {
+            if self.connection.state() != State::Open {
+                return self.fail(sent, received, in_flight).await;
             }
-            let arrival = underway.front().map(|(at, _)| *at);
+            let arrival = in_flight.front().map(|(at, _)| *at);
             tokio::select! {
                 biased;
-                () = self.line.changed.notified() => {}
+                () = self.connection.changed.notified() => {}
                 frame = sent.recv(), if !ended => match frame {
                     Some(frame) => {
                         let at = Instant::now() + self.network.delay(self.from, self.to);
-                        let at = underway.back().map_or(at, |(last, _)| at.max(*last));
-                        underway.push_back((at, frame));
+                        let at = in_flight.back().map_or(at, |(last, _)| at.max(*last));
+                        in_flight.push_back((at, frame));
                     }
                     None => ended = true,
                 },
                 () = sleep_until(arrival.unwrap_or_else(Instant::now)), if arrival.is_some() => {
-                    if !self.arrive(&mut underway, &taken).await {
+                    if !self.deliver(&mut in_flight, &received).await {
                         return;
                     }
                 }
-                () = taken.closed(), if arrival.is_none() => return,
+                () = received.closed(), if arrival.is_none() => return,
             }
         }
         // The end of the stream is delayed like a frame.
-        self.network.passes(self.from, self.to).await;
+        self.network.transmit(self.from, self.to).await;
     }
 
     /// Delivers all frames that have arrived by now. Returns false if the connection has ended.
-    async fn arrive(&self, underway: &mut Underway, taken: &mpsc::Sender<Bytes>) -> bool {
-        match timeout(CUT_MAX, self.network.is_open(self.from, self.to)).await {
+    async fn deliver(&self, in_flight: &mut InFlight, received: &mpsc::Sender<Bytes>) -> bool {
+        match timeout(CUT_MAX, self.network.wait_until_open(self.from, self.to)).await {
             Err(_) => {
-                self.line.breaks(false);
+                self.connection.break_off(false);
                 return false;
             }
             Ok(true) => {
@@ -144,18 +144,18 @@ impl Carrier {
             Ok(false) => {}
         }
         let now = Instant::now();
-        while let Some((_, frame)) = underway.pop_front_if(|(at, _)| *at <= now) {
-            if self.line.state() != State::Carries {
-                underway.push_front((now, frame));
+        while let Some((_, frame)) = in_flight.pop_front_if(|(at, _)| *at <= now) {
+            if self.connection.state() != State::Open {
+                in_flight.push_front((now, frame));
                 return true;
             }
-            story::mark(
+            trace::record(
                 "frame",
                 &[&self.from.number().to_le_bytes(), &self.to.number().to_le_bytes(), &frame[..]].concat(),
             );
-            self.network.0.talk.hear(frame.len());
+            self.network.0.storm_detector.count(frame.len());
             self.count(&frame);
-            if taken.send(frame).await.is_err() {
+            if received.send(frame).await.is_err() {
                 return false;
             }
         }
@@ -163,26 +163,26 @@ impl Carrier {
     }
 
     fn count(&self, frame: &[u8]) {
-        if self.line.port == Port::Peers {
-            let purpose = self.line.purpose.get_or_init(|| traffic::purpose(frame));
+        if self.connection.port == Port::Peers {
+            let purpose = self.connection.purpose.get_or_init(|| traffic::purpose(frame));
             self.network.inner().traffic.add(purpose, Count { frames: 1.0, bytes: frame.len() as f64 });
         }
     }
 
     /// Handles a connection that has become broken or silent.
-    async fn ends(&self, sent: mpsc::Receiver<Bytes>, taken: mpsc::Sender<Bytes>, underway: Underway) {
+    async fn fail(&self, sent: mpsc::Receiver<Bytes>, received: mpsc::Sender<Bytes>, in_flight: InFlight) {
         let random = |range: std::ops::Range<u64>| {
             let millis = self.network.inner().random.random_range(range);
             tokio::time::sleep(Duration::from_millis(millis))
         };
-        match self.line.state() {
-            State::Carries | State::Broken => {}
+        match self.connection.state() {
+            State::Open | State::Broken => {}
             State::Ghost => {
                 drop(sent);
                 random(GHOST_DELAY_MS.0..GHOST_DELAY_MS.1).await;
-                for (_, frame) in underway {
-                    story::mark("ghost", &frame);
-                    if taken.send(frame).await.is_err() {
+                for (_, frame) in in_flight {
+                    trace::record("ghost", &frame);
+                    if received.send(frame).await.is_err() {
                         return;
                     }
                 }
@@ -190,7 +190,7 @@ impl Carrier {
             // Both halves stay open and deliver nothing, until the failure is noticed.
             State::Silent => tokio::select! {
                 () = random(0..SILENCE_MAX_MS) => {}
-                () = self.line.changed.notified() => {}
+                () = self.connection.changed.notified() => {}
             },
         }
     }

@@ -10,42 +10,42 @@ use rand::seq::IndexedRandom;
 
 use super::device::Device;
 use crate::cluster::PUSH_PROVIDER;
-use crate::plan::STAY_MS_MIN;
+use crate::plan::TTL_MS_MIN;
 
 /// The longest mute. Some runs end before it expires, and others after.
 const MUTED_MS_MAX: u64 = 60_000;
 
 impl Device {
     /// Randomly changes a user setting or a message timer. Returns whether it did.
-    pub(super) fn decides(&mut self) -> bool {
-        let customs = self.setup.habits.customs;
-        if customs.private + customs.timers == 0 {
+    pub(super) fn maybe_change_setting(&mut self) -> bool {
+        let behaviors = self.setup.profile.behaviors;
+        if behaviors.settings + behaviors.timers == 0 {
             return false;
         }
         let next = self.random.random_range(0..1_000);
         let known: Vec<(ConversationId, Cseq)> = self.heads.iter().map(|(id, head)| (*id, *head)).collect();
-        let place = known.choose(&mut self.random).copied();
-        let command = match place {
-            _ if next >= customs.private + customs.timers => return false,
-            Some((id, _)) if next >= customs.private => self.some_timer(id),
-            Some((id, head)) => self.some_decision(id, head),
+        let chosen = known.choose(&mut self.random).copied();
+        let command = match chosen {
+            _ if next >= behaviors.settings + behaviors.timers => return false,
+            Some((id, _)) if next >= behaviors.settings => self.random_timer(id),
+            Some((id, head)) => self.random_setting(id, head),
             None => return false,
         };
-        self.asks(command);
+        self.submit(command);
         true
     }
 
-    fn some_timer(&mut self, id: ConversationId) -> Command {
-        let millis = self.random.random_range(STAY_MS_MIN..=self.setup.habits.customs.stay_ms_max);
+    fn random_timer(&mut self, id: ConversationId) -> Command {
+        let millis = self.random.random_range(TTL_MS_MIN..=self.setup.profile.behaviors.ttl_ms_max);
         let ttl = self.random.random_bool(0.6).then(|| Ttl::try_from(millis).expect("messages may stay so long"));
         Command::SetTimer { conversation: Ok(id), ttl }
     }
 
-    fn some_decision(&mut self, id: ConversationId, head: Cseq) -> Command {
+    fn random_setting(&mut self, id: ConversationId, head: Cseq) -> Command {
         let conversation = Ok(id);
         match self.random.random_range(0..10) {
             // Most commands unblock, because a user whom everyone blocks could not send anything.
-            0..3 => Command::Block { user: self.some_friend(), on: self.random.random_bool(0.3) },
+            0..3 => Command::Block { user: self.random_contact(), on: self.random.random_bool(0.3) },
             3..7 => {
                 let cseq = Cseq::new(self.random.random_range(1..=head.get().max(1)));
                 Command::Hide { conversation, cseq }
@@ -61,29 +61,29 @@ impl Device {
     }
 
     /// Sends the presence and push commands for a new connection.
-    pub(super) fn subscribes(&mut self) {
-        let customs = self.setup.habits.customs;
-        if customs.watches {
-            self.asks(Command::Watch { users: self.setup.friends.clone() });
+    pub(super) fn subscribe(&mut self) {
+        let behaviors = self.setup.profile.behaviors;
+        if behaviors.watches {
+            self.submit(Command::Watch { users: self.setup.contacts.clone() });
             if self.random.random_bool(0.2) {
                 let to = *[Audience::Everybody, Audience::Contacts, Audience::Nobody]
                     .choose(&mut self.random)
                     .expect("three");
-                self.asks(Command::ShowPresence { to });
+                self.submit(Command::ShowPresence { to });
             }
         }
-        if customs.pushes {
+        if behaviors.pushes {
             // Imitates a provider that occasionally issues a new token.
             let token = format!("{}-{}", self.setup.host, self.random.random_range(0..3));
             let shows_text = self.random.random_bool(0.5);
             let registration =
                 PushRegistration { provider: PUSH_PROVIDER.into(), token: token.into(), shows_text, quiet: None };
-            let wants_it = self.random.random_bool(0.8);
-            self.asks(if wants_it { Command::RegisterPush(registration) } else { Command::UnregisterPush });
+            let registers = self.random.random_bool(0.8);
+            self.submit(if registers { Command::RegisterPush(registration) } else { Command::UnregisterPush });
         }
     }
 
-    fn asks(&mut self, command: Command) {
+    fn submit(&mut self, command: Command) {
         let request = self.next_request();
         self.session.handle(self.now(), Input::Query { request, command });
     }

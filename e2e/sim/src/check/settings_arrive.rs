@@ -7,26 +7,26 @@ use cell_core::stored::MailboxKind;
 use cell_protocol::{Conversation, Event, EventKind, OwnView};
 use cell_types::{ConversationId, DeviceId, UserId};
 
-use super::truth::Own;
-use super::{Check, Seen, Truth, Violation, Who, name};
+use super::truth::MemberSettings;
+use super::{Check, ClientInfo, Observation, Truth, Violation, name};
 
 type Device = (UserId, DeviceId);
 
 #[derive(Default)]
-pub(super) struct DecisionsArrive {
+pub(super) struct SettingsArrive {
     /// The settings that each device shows for each conversation. Connected devices must be up to date at the end.
-    devices: BTreeMap<Device, BTreeMap<ConversationId, Own>>,
+    devices: BTreeMap<Device, BTreeMap<ConversationId, MemberSettings>>,
     connected: BTreeMap<u64, Device>,
 }
 
-fn own(view: &Conversation) -> Own {
+fn settings_of(view: &Conversation) -> MemberSettings {
     let OwnView { blocked, mute_until, archived } = view.own;
-    Own { blocked, mute_until, archived, ttl: view.ttl }
+    MemberSettings { blocked, mute_until, archived, ttl: view.ttl }
 }
 
-fn hear(user: &UserId, shown: &mut BTreeMap<ConversationId, Own>, event: &Event) {
+fn apply_event(user: &UserId, shown: &mut BTreeMap<ConversationId, MemberSettings>, event: &Event) {
     match &event.kind {
-        EventKind::Conversation(view) => drop(shown.insert(view.id, own(view))),
+        EventKind::Conversation(view) => drop(shown.insert(view.id, settings_of(view))),
         EventKind::Blocked { user: other, on } => {
             if let Some(shown) = shown.get_mut(&ConversationId::direct(user, other)) {
                 shown.blocked = *on;
@@ -46,37 +46,38 @@ fn hear(user: &UserId, shown: &mut BTreeMap<ConversationId, Own>, event: &Event)
     }
 }
 
-impl Check for DecisionsArrive {
+impl Check for SettingsArrive {
     fn name(&self) -> &'static str {
         "decisions arrive"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
-        let device = (who.user.clone(), who.device.clone());
-        match seen {
-            Seen::Welcome(_) => drop(self.connected.insert(who.connection, device)),
-            Seen::Closed { .. } => drop(self.connected.remove(&who.connection)),
-            Seen::Snapshot(snapshot) => {
-                let shown = snapshot.conversations.iter().map(|view| (view.id, own(view)));
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, _: Duration) -> Result<(), Violation> {
+        let device = (client.user.clone(), client.device.clone());
+        match observation {
+            Observation::Welcome(_) => drop(self.connected.insert(client.connection, device)),
+            Observation::Closed { .. } => drop(self.connected.remove(&client.connection)),
+            Observation::Snapshot(snapshot) => {
+                let shown = snapshot.conversations.iter().map(|view| (view.id, settings_of(view)));
                 self.devices.insert(device, shown.collect());
             }
-            Seen::Event(event) => hear(&who.user, self.devices.entry(device).or_default(), event),
+            Observation::Event(event) => apply_event(&client.user, self.devices.entry(device).or_default(), event),
             _ => {}
         }
         Ok(())
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
-        let big = told_by_heads(truth);
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
+        let large = large_groups(truth);
         for device @ (user, id) in self.connected.values().collect::<BTreeSet<_>>() {
-            let Some(held) = truth.own.get(user) else { continue };
+            let Some(stored) = truth.settings.get(user) else { continue };
             for (conversation, shown) in self.devices.get(device).into_iter().flatten() {
-                let Some(held) = held.get(conversation) else { continue };
+                let Some(stored) = stored.get(conversation) else { continue };
                 // A large group sends no event for a timer change.
-                let shown = if big.contains(conversation) { &Own { ttl: held.ttl, ..*shown } } else { shown };
-                if shown != held {
+                let shown =
+                    if large.contains(conversation) { &MemberSettings { ttl: stored.ttl, ..*shown } } else { shown };
+                if shown != stored {
                     let user = name(user);
-                    return Err(format!("{user}'s {id} shows {shown:?} in {conversation}, and it is {held:?}"));
+                    return Err(format!("{user}'s {id} shows {shown:?} in {conversation}, and it is {stored:?}"));
                 }
             }
         }
@@ -85,7 +86,7 @@ impl Check for DecisionsArrive {
 }
 
 /// The large groups, whose members receive `head` entries instead of every event.
-fn told_by_heads(truth: &Truth) -> BTreeSet<ConversationId> {
+fn large_groups(truth: &Truth) -> BTreeSet<ConversationId> {
     let entries = truth.mailboxes.values().flat_map(|mailbox| &mailbox.entries);
     let head =
         |kind: &MailboxKind| if let MailboxKind::Head { conversation, .. } = kind { Some(*conversation) } else { None };

@@ -18,37 +18,37 @@ use crate::machine::Seed;
 pub const PUSH_PROVIDER: &str = "simulated";
 
 /// The provider's highest latency for one push.
-const TAKES_MS_MAX: u64 = 300;
+const LATENCY_MS_MAX: u64 = 300;
 
 /// One replica's client for the provider.
-pub(super) struct Carrier {
+pub(super) struct PushProvider {
     random: Mutex<SmallRng>,
     checks: Checks,
 }
 
-impl Carrier {
+impl PushProvider {
     pub(super) fn new(seed: Seed, checks: Checks) -> Arc<Self> {
-        Arc::new(Self { random: Mutex::new(seed.numbers()), checks })
+        Arc::new(Self { random: Mutex::new(seed.rng()), checks })
     }
 }
 
-impl pushes::Carrier for Carrier {
+impl pushes::PushTransport for PushProvider {
     fn check(&self, registration: &PushRegistration) -> Result<(), String> {
         let is_known = &*registration.provider == PUSH_PROVIDER;
         is_known.then_some(()).ok_or_else(|| format!("there is only the provider {PUSH_PROVIDER}"))
     }
 
     fn push<'a>(&'a self, to: &'a PushRegistration, _: Notification, _: Timestamp) -> BoxFuture<'a, Outcome> {
-        let (takes_ms, is_taken) = {
+        let (latency_ms, is_accepted) = {
             let mut random = self.random.lock().expect("no panic happens under this lock");
-            (random.random_range(1..=TAKES_MS_MAX), random.random_bool(0.9))
+            (random.random_range(1..=LATENCY_MS_MAX), random.random_bool(0.9))
         };
         Box::pin(async move {
-            sleep(Duration::from_millis(takes_ms)).await;
-            if !is_taken {
+            sleep(Duration::from_millis(latency_ms)).await;
+            if !is_accepted {
                 return Outcome::Later { after: None, why: "the provider is busy".to_owned() };
             }
-            self.checks.pushed(to);
+            self.checks.on_push(to);
             Outcome::Delivered
         })
     }

@@ -10,11 +10,11 @@ use cell_types::UserId;
 use super::truth::{Mailbox, PAGE_BYTES, PAGE_LEN};
 
 #[derive(Debug, Default)]
-pub(super) struct Diary(BTreeMap<UserId, Mailbox>);
+pub(super) struct MailboxHistory(BTreeMap<UserId, Mailbox>);
 
-impl Diary {
+impl MailboxHistory {
     /// Reads the entries after the last recorded one. A replica that does not own the mailbox returns none.
-    pub(super) fn read_on(&mut self, state: &State, user: &UserId) {
+    pub(super) fn catch_up(&mut self, state: &State, user: &UserId) {
         let known = self.0.entry(user.clone()).or_default();
         // A replica whose disk has just failed cannot be read, and exits by itself.
         while let Ok(page) = state.mailbox(user, known.head(), PAGE_LEN, PAGE_BYTES) {

@@ -8,7 +8,7 @@ use cell_core::stored::{MailboxKind, Message};
 use cell_protocol::{Answer, Command, Page, PageMore};
 use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Useq, UserId};
 
-use super::{Check, Seen, Truth, Violation, Who, name};
+use super::{Check, ClientInfo, Observation, Truth, Violation, name};
 
 pub(super) struct Pull {
     pub(super) conversation: ConversationId,
@@ -17,91 +17,93 @@ pub(super) struct Pull {
     pub(super) got: Vec<Cseq>,
 }
 
-pub(super) struct Start {
+pub(super) struct SnapshotHeads {
     pub(super) at: Useq,
     pub(super) heads: BTreeMap<ConversationId, Cseq>,
     /// Whether the snapshot lists all conversations, leaving none for `convs`.
-    pub(super) is_whole: bool,
+    pub(super) is_complete: bool,
 }
 
 #[derive(Default)]
-pub(super) struct NothingPassedOver {
+pub(super) struct NothingSkipped {
     pulls: Vec<(UserId, Pull)>,
-    starts: Vec<(UserId, Start)>,
+    snapshots: Vec<(UserId, SnapshotHeads)>,
 }
 
 impl Pull {
     /// Returns a missing message, among those that the user can certainly see: those after the page's first message,
     /// and those after the last join of a current member.
-    pub(super) fn lacks(&self, user: &UserId, truth: &Truth) -> Option<Cseq> {
+    pub(super) fn first_missing(&self, user: &UserId, truth: &Truth) -> Option<Cseq> {
         let (known, mailbox) = (truth.conversations.get(&self.conversation)?, truth.mailboxes.get(user)?);
-        let came = mailbox.entries.iter().rev().find_map(|(_, entry)| match &entry.kind {
-            MailboxKind::Member { conversation, user: whose, change: MemberChange::Add, ts, .. } => {
-                (*conversation == self.conversation && whose == user).then_some(*ts)
+        let joined_at = mailbox.entries.iter().rev().find_map(|(_, entry)| match &entry.kind {
+            MailboxKind::Member { conversation, user: member, change: MemberChange::Add, ts, .. } => {
+                (*conversation == self.conversation && member == user).then_some(*ts)
             }
             _ => None,
         });
-        let stays = known.members.contains(user) && mailbox.floor == Useq::ZERO;
+        let is_member = known.members.contains(user) && mailbox.floor == Useq::ZERO;
         let is_visible = |message: &Message| {
-            self.got.first().is_some_and(|first| *first < message.cseq) || (stays && came < Some(message.ts))
+            self.got.first().is_some_and(|first| *first < message.cseq) || (is_member && joined_at < Some(message.ts))
         };
         // A former member does not see messages that were edited later.
-        let is_due =
+        let is_expected =
             |message: &&Message| self.after < message.eseq && message.eseq <= self.upto && message.revision == 0;
-        let due = known.messages.iter().filter(is_due).filter(|message| is_visible(message));
-        due.map(|message| message.cseq).find(|cseq| !self.got.contains(cseq))
+        let expected = known.messages.iter().filter(is_expected).filter(|message| is_visible(message));
+        expected.map(|message| message.cseq).find(|cseq| !self.got.contains(cseq))
     }
 }
 
-impl Start {
+impl SnapshotHeads {
     /// Returns a missing entry. Only direct messages count, because a group is not listed for its former members.
-    pub(super) fn lacks(&self, user: &UserId, truth: &Truth) -> Option<Useq> {
+    pub(super) fn first_missing(&self, user: &UserId, truth: &Truth) -> Option<Useq> {
         let mut covered = truth.mailboxes.get(user)?.entries.iter().take_while(|(useq, _)| *useq <= self.at);
-        let lacking = covered.find(|(_, entry)| {
+        let missing = covered.find(|(_, entry)| {
             matches!(&entry.kind, MailboxKind::Message { conversation, message }
                 if conversation.kind() == ConversationKind::Direct
-                    && self.heads.get(conversation).map_or(self.is_whole, |head| *head < message.cseq))
+                    && self.heads.get(conversation).map_or(self.is_complete, |head| *head < message.cseq))
         });
-        lacking.map(|(useq, _)| *useq)
+        missing.map(|(useq, _)| *useq)
     }
 }
 
-impl Check for NothingPassedOver {
+impl Check for NothingSkipped {
     fn name(&self) -> &'static str {
         "nothing passed over"
     }
 
-    fn client(&mut self, who: &Who, seen: Seen<'_>, _: Duration) -> Result<(), Violation> {
-        match seen {
-            Seen::Snapshot(snapshot) => {
+    fn on_client(&mut self, client: &ClientInfo, observation: Observation<'_>, _: Duration) -> Result<(), Violation> {
+        match observation {
+            Observation::Snapshot(snapshot) => {
                 let heads = snapshot.conversations.iter().map(|view| (view.id, view.head)).collect();
-                self.starts
-                    .push((who.user.clone(), Start { at: snapshot.at, heads, is_whole: snapshot.next.is_none() }));
+                self.snapshots.push((
+                    client.user.clone(),
+                    SnapshotHeads { at: snapshot.at, heads, is_complete: snapshot.next.is_none() },
+                ));
             }
-            Seen::Answered {
+            Observation::Response {
                 command: Command::History { page: Page::Since(after), .. },
                 answer: Ok(Answer::Page { conversation, messages, more: PageMore::Since { eseq, .. } }),
                 ..
             } => {
                 let got = messages.iter().map(|message| message.cseq).collect();
                 self.pulls
-                    .push((who.user.clone(), Pull { conversation: *conversation, after: *after, upto: *eseq, got }));
+                    .push((client.user.clone(), Pull { conversation: *conversation, after: *after, upto: *eseq, got }));
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn end(&mut self, truth: &Truth) -> Result<(), Violation> {
+    fn finish(&mut self, truth: &Truth) -> Result<(), Violation> {
         for (user, pull) in &self.pulls {
-            if let Some(cseq) = pull.lacks(user, truth) {
+            if let Some(cseq) = pull.first_missing(user, truth) {
                 let Pull { conversation, after, upto, .. } = pull;
                 return Err(format!("{}'s page of {conversation} from {after} to {upto} lacks {cseq}", name(user)));
             }
         }
-        for (user, start) in &self.starts {
-            if let Some(useq) = start.lacks(user, truth) {
-                return Err(format!("{}'s snapshot at {} lacks entry {useq}", name(user), start.at));
+        for (user, heads) in &self.snapshots {
+            if let Some(useq) = heads.first_missing(user, truth) {
+                return Err(format!("{}'s snapshot at {} lacks entry {useq}", name(user), heads.at));
             }
         }
         Ok(())

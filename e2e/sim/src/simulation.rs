@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cell_core::{Error, State};
 use cell_types::planted::plant;
-use cell_types::small_world::{Limit, set_catch_up_period};
+use cell_types::sim_limits::{Limit, set_catch_up_period};
 use cell_types::{Level, UserId};
 use jsonwebtoken::{EncodingKey, Header};
 use rand::RngExt;
@@ -17,19 +17,19 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::backend::{Backend, History};
 use crate::check::{Checks, Finding, Truth};
-use crate::client::{self, Device, Habits, Mood, Setup};
+use crate::client::{self, Device, Profile, RunPhase, Setup};
 use crate::cluster::{Cell, Cluster, TOKEN_KEY};
 use crate::machine::{self, EPOCH_MS, Seed, WallClock};
 use crate::network::Host;
 use crate::plan::Plan;
 use crate::reached::{self, Counts};
-use crate::{logs, story};
+use crate::{logs, trace};
 
 /// The timeout from the start of the machines until every cell serves, allowing for a late replica.
-const FOUNDED_WITHIN: Duration = Duration::from_secs(30);
+const BOOTSTRAPPED_WITHIN: Duration = Duration::from_secs(30);
 
 /// How long users chat before the idle period, if there is one.
-const BEFORE_LULL: Duration = Duration::from_secs(10);
+const BEFORE_IDLE_PERIOD: Duration = Duration::from_secs(10);
 
 /// A healed cell must serve again within this time (docs/concepts/guarantees.md).
 const SERVES_WITHIN: Duration = Duration::from_secs(2);
@@ -39,10 +39,10 @@ const RUNS_WITHIN: Duration = Duration::from_secs(8);
 
 /// The further timeout until every replica is a voter. The slowest case is a new volume, which waits until its
 /// predecessor has been silent for 10 s.
-const WHOLE_WITHIN: Duration = Duration::from_secs(60);
+const HEALTHY_WITHIN: Duration = Duration::from_secs(60);
 
 /// The timeout until nothing is in transit between cells. An abandoned copy is dropped after 90 s.
-const RESTS_WITHIN: Duration = Duration::from_secs(150);
+const IDLE_WITHIN: Duration = Duration::from_secs(150);
 
 /// The timeout until every process knows the owner of every range, which takes a few rounds of gossip.
 const KNOWN_WITHIN: Duration = Duration::from_secs(30);
@@ -57,12 +57,12 @@ const RECEIPTS_WITHIN: Duration = Duration::from_secs(2);
 const QUIET_WITHIN: Duration = Duration::from_secs(10);
 
 /// Every watcher learns within this time that a user has left. A home cell waits 30 to 40 s for the user to reconnect.
-const MISSED_WITHIN: Duration = Duration::from_secs(42);
+const OFFLINE_WITHIN: Duration = Duration::from_secs(42);
 
 /// The sum of all timeouts above. A run that takes longer is stuck.
 const ENDS_WITHIN: Duration = Duration::from_secs(720);
 
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The result of a run.
 #[derive(Debug, Clone, Default)]
@@ -85,63 +85,63 @@ pub struct Outcome {
     /// The feature level of each running replica at the end.
     pub levels: Vec<Level>,
     /// The lines of the trace, if they were requested.
-    pub story: Vec<String>,
+    pub trace: Vec<String>,
 }
 
 /// Whether a run keeps a readable trace.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Telling {
+pub enum TraceMode {
     Silent,
     /// Keeps the trace, including the process logs that match a filter such as `warn,cell_raft=debug`.
-    Told {
+    Verbose {
         logs: String,
     },
 }
 
 /// Runs a plan to its end.
-pub fn run(plan: &Plan, telling: &Telling) -> Outcome {
+pub fn run(plan: &Plan, trace_mode: &TraceMode) -> Outcome {
     machine::run(Seed(plan.seed), || {
         plant(plan.planted().expect("whoever read the plan has checked it"));
         Limit::InlineMembers.set(plan.sizes.inline_members_max);
         Limit::ChangedRows.set(plan.sizes.changed_rows_max);
         Limit::LastBytes.set(plan.sizes.last_bytes_max);
-        Limit::PackBytes.set(plan.sizes.pack_bytes);
-        Limit::CrowdedBytes.set(plan.sizes.crowded_bytes);
+        Limit::DeliveryBytes.set(plan.sizes.pack_bytes);
+        Limit::BackpressureBytes.set(plan.sizes.congested_bytes);
         set_catch_up_period(Duration::from_millis(200));
-        live(plan, telling)
+        simulate(plan, trace_mode)
     })
 }
 
-async fn live(plan: &Plan, telling: &Telling) -> Outcome {
-    let _logs = match telling {
-        Telling::Silent => None,
-        Telling::Told { logs } => Some(logs::tell(logs)),
+async fn simulate(plan: &Plan, trace_mode: &TraceMode) -> Outcome {
+    let _logs = match trace_mode {
+        TraceMode::Silent => None,
+        TraceMode::Verbose { logs } => Some(logs::capture(logs)),
     };
-    story::begin(_logs.is_some());
+    trace::begin(_logs.is_some());
     drop(reached::take());
     let checks = Checks::new(plan.skew_between_cells());
     let mut outcome = Outcome::default();
-    let mut world = World::new(plan, &checks);
-    let longest = Duration::from_millis(plan.sizes.chaos_ms + plan.sizes.lull_ms.unwrap_or(0)) + ENDS_WITHIN;
-    let network = world.cluster.network.clone();
+    let mut simulation = Simulation::new(plan, &checks);
+    let longest = Duration::from_millis(plan.sizes.chaos_ms + plan.sizes.idle_ms.unwrap_or(0)) + ENDS_WITHIN;
+    let network = simulation.cluster.network.clone();
     tokio::select! {
         // A random polling order would change the run of every seed.
         biased;
-        ended = timeout(longest, world.live(&mut outcome)) => if ended.is_err() {
-            checks.found("live after healing", format!("the world did not end within {longest:?}"));
+        ended = timeout(longest, simulation.run(&mut outcome)) => if ended.is_err() {
+            checks.report("live after healing", format!("the world did not end within {longest:?}"));
         },
-        () = network.argues() => checks.found("bounded", "processes answer each other without end"),
+        () = network.message_storm() => checks.report("bounded", "processes answer each other without end"),
     }
-    world.cluster.end();
-    outcome.gateway_sessions = world.cluster.gateways.iter().map(|gateway| gateway.sessions()).sum();
+    simulation.cluster.stop();
+    outcome.gateway_sessions = simulation.cluster.gateways.iter().map(|gateway| gateway.sessions()).sum();
     outcome.findings = checks.findings();
-    outcome.simulated = story::now();
+    outcome.simulated = trace::now();
     outcome.reached = reached::take();
-    (outcome.hash, outcome.story) = story::end();
+    (outcome.hash, outcome.trace) = trace::end();
     outcome
 }
 
-struct World<'a> {
+struct Simulation<'a> {
     plan: &'a Plan,
     checks: &'a Checks,
     seed: Seed,
@@ -149,43 +149,43 @@ struct World<'a> {
     cluster: Cluster,
     backend: Option<Arc<Backend>>,
     users: Vec<UserId>,
-    mood: watch::Sender<Mood>,
+    run_phase: watch::Sender<RunPhase>,
     devices: Vec<watch::Receiver<client::State>>,
 }
 
-impl<'a> World<'a> {
+impl<'a> Simulation<'a> {
     fn new(plan: &'a Plan, checks: &'a Checks) -> Self {
         let (seed, began) = (Seed(plan.seed), Instant::now());
         let cluster = Cluster::new(&plan.sizes, seed, began, checks);
         let users = (0..plan.sizes.users).map(|n| format!("user{n}").parse().expect("a name is a user id")).collect();
-        let (backend, mood) = (
-            plan.sizes.backend.then(|| Backend::attach(&cluster, checks, History::Whole, seed)),
-            watch::Sender::new(Mood::Lively),
+        let (backend, run_phase) = (
+            plan.sizes.backend.then(|| Backend::attach(&cluster, checks, History::Complete, seed)),
+            watch::Sender::new(RunPhase::Active),
         );
-        Self { plan, checks, seed, began, cluster, backend, users, mood, devices: Vec::new() }
+        Self { plan, checks, seed, began, cluster, backend, users, run_phase, devices: Vec::new() }
     }
 
-    async fn live(&mut self, outcome: &mut Outcome) {
+    async fn run(&mut self, outcome: &mut Outcome) {
         self.cluster.start();
-        let founding = async {
-            self.cluster.found().await;
-            until(|| self.cluster.is_whole()).await;
+        let bootstrap = async {
+            self.cluster.bootstrap().await;
+            until(|| self.cluster.is_healthy()).await;
         };
-        if timeout(FOUNDED_WITHIN, founding).await.is_err() {
-            return self.checks.found("live after healing", "not every cell was founded");
+        if timeout(BOOTSTRAPPED_WITHIN, bootstrap).await.is_err() {
+            return self.checks.report("live after healing", "not every cell was founded");
         }
         if let Some(backend) = &self.backend {
-            backend.start(&self.mood.subscribe()).await;
+            backend.start(&self.run_phase.subscribe()).await;
         }
-        self.cluster.attend(&self.users, self.checks, &self.mood.subscribe(), self.seed);
-        let from = Instant::now() + BEFORE_LULL;
-        let lull = self.plan.sizes.lull_ms.map(|ms| from..from + Duration::from_millis(ms));
-        self.bring_people(lull.as_ref());
-        if let Some(lull) = lull {
-            sleep_until(lull.end).await;
+        self.cluster.spawn_background_tasks(&self.users, self.checks, &self.run_phase.subscribe(), self.seed);
+        let from = Instant::now() + BEFORE_IDLE_PERIOD;
+        let idle_period = self.plan.sizes.idle_ms.map(|ms| from..from + Duration::from_millis(ms));
+        self.start_devices(idle_period.as_ref());
+        if let Some(idle_period) = idle_period {
+            sleep_until(idle_period.end).await;
         }
-        self.suffer(outcome).await;
-        story::tell(|| "everything heals".into());
+        self.inject_faults(outcome).await;
+        trace::log(|| "everything heals".into());
         self.cluster.heal();
         if !self.checks.has_findings() {
             self.converge(outcome).await;
@@ -195,23 +195,23 @@ impl<'a> World<'a> {
         }
     }
 
-    fn bring_people(&mut self, lull: Option<&Range<Instant>>) {
-        let mut random = self.seed.fork("people", 0).numbers();
+    fn start_devices(&mut self, idle_period: Option<&Range<Instant>>) {
+        let mut random = self.seed.fork("people", 0).rng();
         let mut number = 0;
         for user in self.users.clone() {
             let devices = random.random_range(1..=self.plan.sizes.devices_max);
             for device in 0..devices {
-                self.bring(&user, device, number, lull);
+                self.start_device(&user, device, number, idle_period);
                 number += 1;
             }
         }
         if self.plan.sizes.twins {
             let user = self.users[0].clone();
-            self.bring(&user, 0, number, lull);
+            self.start_device(&user, 0, number, idle_period);
         }
     }
 
-    fn bring(&mut self, user: &UserId, device: u32, number: u32, lull: Option<&Range<Instant>>) {
+    fn start_device(&mut self, user: &UserId, device: u32, number: u32, idle_period: Option<&Range<Instant>>) {
         let seed = self.seed.fork("device", u64::from(number));
         let sizes = &self.plan.sizes;
         let setup = Setup {
@@ -219,17 +219,17 @@ impl<'a> World<'a> {
             user: user.clone(),
             device: format!("device{device}").parse().expect("a name is a device id"),
             has_twin: sizes.twins && *user == self.users[0] && device == 0,
-            friends: self.users.clone(),
+            contacts: self.users.clone(),
             gateways: self.cluster.addresses(number),
-            habits: Habits {
-                says_after: !sizes.omits_after || number % 2 == 1,
+            profile: Profile {
+                sets_after: !sizes.omits_after || number % 2 == 1,
                 is_patient: sizes.rates.is_some(),
-                gathers: sizes.groups,
+                uses_groups: sizes.groups,
                 pins: sizes.rollout_ms.is_some(),
-                customs: sizes.customs,
-                ..Habits::draw(&mut seed.numbers(), sizes.sends_ms, sizes.body_len_max)
+                behaviors: sizes.behaviors,
+                ..Profile::draw(&mut seed.rng(), sizes.sends_ms, sizes.body_len_max)
             },
-            lull: lull.cloned(),
+            idle_period: idle_period.cloned(),
             token: Arc::new(token),
             clock: WallClock::new(self.began),
             network: self.cluster.network.clone(),
@@ -238,139 +238,139 @@ impl<'a> World<'a> {
         };
         let (state, watched) = watch::channel(client::State::default());
         self.devices.push(watched);
-        tokio::spawn(Device::new(setup, state).run(self.mood.subscribe()));
+        tokio::spawn(Device::new(setup, state).run(self.run_phase.subscribe()));
     }
 
     /// Injects all faults, and records which of them happened.
-    async fn suffer(&self, outcome: &mut Outcome) {
+    async fn inject_faults(&self, outcome: &mut Outcome) {
         let began = Instant::now();
         let devices = u32::try_from(self.devices.len()).expect("a world has few devices");
         let ends = began + Duration::from_millis(self.plan.sizes.chaos_ms);
-        let suffering = self.plan.faults.iter().map(|fault| {
+        let injections = self.plan.faults.iter().map(|fault| {
             let cluster = self.cluster.clone();
             let fault = fault.clone();
             tokio::spawn(async move {
                 sleep(Duration::from_millis(fault.at_ms)).await;
-                cluster.suffer(&fault, devices, ends).await
+                cluster.inject(&fault, devices, ends).await
             })
         });
-        let suffering: Vec<_> = suffering.collect();
-        let gateways = self.cluster.gateways.iter().map(|gateway| gateway.clone().suffer(self.cluster.clone()));
+        let injections: Vec<_> = injections.collect();
+        let gateways = self.cluster.gateways.iter().map(|gateway| gateway.clone().inject_faults(self.cluster.clone()));
         let gateways: Vec<_> = gateways.map(tokio::spawn).collect();
         sleep(Duration::from_millis(self.plan.sizes.chaos_ms)).await;
-        for (fault, suffered) in self.plan.faults.iter().zip(suffering) {
-            let at = suffered.await.expect("a fault does not panic");
+        for (fault, injection) in self.plan.faults.iter().zip(injections) {
+            let at = injection.await.expect("a fault does not panic");
             outcome.faults.extend(at.map(|_| fault.what.kind()));
             outcome.faults_began.push(at.map(|at| at - began));
         }
-        for suffered in gateways {
-            outcome.faults.extend(suffered.await.expect("a fault does not panic"));
+        for injection in gateways {
+            outcome.faults.extend(injection.await.expect("a fault does not panic"));
         }
-        story::tell(|| format!("{} faults in {:?}", outcome.faults.len(), began.elapsed()));
+        trace::log(|| format!("{} faults in {:?}", outcome.faults.len(), began.elapsed()));
     }
 
     /// Waits until every cell serves again and every replica has recovered.
     async fn converge(&self, outcome: &mut Outcome) {
-        let run = || self.cluster.lasting().iter().all(Cell::has_majority);
+        let run = || self.cluster.permanent().iter().all(Cell::has_majority);
         if timeout(RUNS_WITHIN, until(run)).await.is_err() {
             let statuses: Vec<_> = self.cluster.replicas().map(|replica| replica.status()).collect();
             return self
                 .checks
-                .found("live after healing", format!("no majority runs {RUNS_WITHIN:?} after healing: {statuses:?}"));
+                .report("live after healing", format!("no majority runs {RUNS_WITHIN:?} after healing: {statuses:?}"));
         }
         let healed = Instant::now();
-        if timeout(SERVES_WITHIN, self.cluster.serves()).await.is_err() {
-            return self.checks.found("live after healing", format!("no answer {SERVES_WITHIN:?} after healing"));
+        if timeout(SERVES_WITHIN, self.cluster.wait_until_serving()).await.is_err() {
+            return self.checks.report("live after healing", format!("no answer {SERVES_WITHIN:?} after healing"));
         }
         outcome.served_after = healed.elapsed();
-        if timeout(WHOLE_WITHIN, until(|| self.cluster.is_whole())).await.is_err() {
+        if timeout(HEALTHY_WITHIN, until(|| self.cluster.is_healthy())).await.is_err() {
             let statuses: Vec<_> = self.cluster.replicas().map(|replica| replica.status()).collect();
             return self
                 .checks
-                .found("live after healing", format!("a replica is not back after {WHOLE_WITHIN:?}: {statuses:?}"));
+                .report("live after healing", format!("a replica is not back after {HEALTHY_WITHIN:?}: {statuses:?}"));
         }
-        if let Err(what) = self.cluster.comes_to_rest().await {
-            self.checks.found("as many cells as wished", what);
+        if let Err(what) = self.cluster.wait_until_converged().await {
+            self.checks.report("as many cells as wished", what);
         }
     }
 
     /// Waits until every device is up to date, and then compares the clients' views with the replicas' state.
     async fn settle(&self, outcome: &mut Outcome) {
-        self.mood.send_replace(Mood::Calm);
+        self.run_phase.send_replace(RunPhase::Quiet);
         if let Some(backend) = &self.backend {
-            backend.calm_down().await;
+            backend.quiesce().await;
         }
-        if timeout(RESTS_WITHIN, until(|| self.cluster.is_at_rest())).await.is_err() {
-            return self.checks.found("live after healing", format!("ranges still move after {RESTS_WITHIN:?}"));
+        if timeout(IDLE_WITHIN, until(|| self.cluster.is_idle())).await.is_err() {
+            return self.checks.report("live after healing", format!("ranges still move after {IDLE_WITHIN:?}"));
         }
         // Slow devices have only just consumed their events, so their receipts are still to come.
-        let calm = Instant::now();
+        let quiet_since = Instant::now();
         let settled = || {
-            calm.elapsed() > RECEIPTS_WITHIN
+            quiet_since.elapsed() > RECEIPTS_WITHIN
                 && self.devices.iter().all(|device| device.borrow().is_settled())
                 && self.checks.quiet_for() > RECEIPTS_WITHIN
                 && self.cluster.network.is_clear()
-                && self.cluster.is_at_rest()
+                && self.cluster.is_idle()
         };
         if timeout(SETTLED_WITHIN, until(settled)).await.is_err() {
             let states = (0..).zip(&self.devices).map(|(number, device)| (Host::Device(number), *device.borrow()));
             let waiting: Vec<_> = states.filter(|(_, state)| !state.is_settled()).collect();
-            return self.checks.found("live after healing", format!("not everybody is served: {waiting:?}"));
+            return self.checks.report("live after healing", format!("not everybody is served: {waiting:?}"));
         }
-        story::tell(|| "everybody is served".into());
-        if timeout(KNOWN_WITHIN, until(|| self.cluster.ignorant().is_empty())).await.is_err() {
-            let who = self.cluster.ignorant();
-            return self.checks.found("owners are known", format!("after {KNOWN_WITHIN:?} not to {who:?}"));
+        trace::log(|| "everybody is served".into());
+        if timeout(KNOWN_WITHIN, until(|| self.cluster.stale_directories().is_empty())).await.is_err() {
+            let stale = self.cluster.stale_directories();
+            return self.checks.report("owners are known", format!("after {KNOWN_WITHIN:?} not to {stale:?}"));
         }
         if let Some(backend) = &self.backend {
             backend.check(&self.users).await;
         }
-        let mut copies = Vec::new();
+        let mut hashes = Vec::new();
         for cell in self.cluster.present() {
-            let Some(of_cell) = self.copies(cell).await else { return };
-            copies.push(of_cell);
+            let Some(of_cell) = self.row_hashes(cell).await else { return };
+            hashes.push(of_cell);
         }
         let truth = match Truth::read_from(&self.cluster, &self.users, self.checks) {
             Ok(truth) => truth,
-            Err(error) => return self.checks.found("replicas are equal", format!("the state is damaged: {error}")),
+            Err(error) => return self.checks.report("replicas are equal", format!("the state is damaged: {error}")),
         };
-        if copies.iter().any(|of_cell| of_cell.windows(2).any(|pair| pair[0] != pair[1])) {
-            self.checks.found("replicas are equal", format!("their rows differ: {copies:x?}"));
+        if hashes.iter().any(|of_cell| of_cell.windows(2).any(|pair| pair[0] != pair[1])) {
+            self.checks.report("replicas are equal", format!("their rows differ: {hashes:x?}"));
         }
         outcome.messages = truth.conversations.values().map(|known| known.messages.len() as u64).sum();
         let running = self.cluster.replicas().filter_map(|replica| replica.assembly());
         outcome.levels = running.filter_map(|assembly| assembly.replica.read(|state| state.level())).collect();
-        self.checks.end(&truth);
-        if self.plan.sizes.customs.ends_with_farewell && !self.checks.has_findings() {
-            self.mood.send_replace(Mood::Farewell);
-            sleep(MISSED_WITHIN).await;
-            self.checks.farewell(client::goes(&self.users));
+        self.checks.finish(&truth);
+        if self.plan.sizes.behaviors.ends_with_departure && !self.checks.has_findings() {
+            self.run_phase.send_replace(RunPhase::Departure);
+            sleep(OFFLINE_WITHIN).await;
+            self.checks.after_departure(client::departing_user(&self.users));
         }
     }
 
     /// Checkpoints every replica of a cell until all are at the same entry. Returns a hash of each replica's rows.
-    async fn copies(&self, cell: &Cell) -> Option<Vec<u64>> {
+    async fn row_hashes(&self, cell: &Cell) -> Option<Vec<u64>> {
         let began = Instant::now();
         while began.elapsed() < QUIET_WITHIN {
-            let mut copies = Vec::new();
+            let mut hashes = Vec::new();
             for assembly in cell.replicas.iter().filter_map(|replica| replica.assembly()) {
                 if assembly.replica.checkpoint().await {
-                    copies.extend(assembly.replica.read(|state| written(state).ok().flatten()).flatten());
+                    hashes.extend(assembly.replica.read(|state| checkpoint_hash(state).ok().flatten()).flatten());
                 }
             }
-            if copies.len() == cell.replicas.len() && copies.windows(2).all(|pair| pair[0].0 == pair[1].0) {
-                return Some(copies.into_iter().map(|(_, hash)| hash).collect());
+            if hashes.len() == cell.replicas.len() && hashes.windows(2).all(|pair| pair[0].0 == pair[1].0) {
+                return Some(hashes.into_iter().map(|(_, hash)| hash).collect());
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         let statuses: Vec<_> = cell.replicas.iter().map(|replica| replica.status()).collect();
-        self.checks.found("replicas are equal", format!("they do not come to rest: {statuses:?}"));
+        self.checks.report("replicas are equal", format!("they do not come to rest: {statuses:?}"));
         None
     }
 }
 
 /// Returns the last applied index and a hash of all rows, or `None` if that index is not checkpointed yet.
-fn written(state: &State) -> Result<Option<(u64, u64)>, Error> {
+fn checkpoint_hash(state: &State) -> Result<Option<(u64, u64)>, Error> {
     let Some(applied) = state.applied().0.filter(|at| state.durable().0 == Some(*at)) else { return Ok(None) };
     let reader = state.snapshot()?;
     let (mut hash, mut after) = (0, None);
@@ -386,9 +386,9 @@ fn written(state: &State) -> Result<Option<(u64, u64)>, Error> {
     }
 }
 
-pub(crate) async fn until(is_so: impl Fn() -> bool) {
-    while !is_so() {
-        sleep(LOOK).await;
+pub(crate) async fn until(condition: impl Fn() -> bool) {
+    while !condition() {
+        sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -3,24 +3,24 @@
 /// The complete contents of a store.
 pub(super) trait Content: PartialEq {
     /// Describes how the actual contents differ from these.
-    fn difference(&self, found: &Self) -> String;
+    fn difference(&self, actual: &Self) -> String;
 }
 
 /// The possible contents: all acknowledged changes, with or without those in progress.
 #[derive(Debug)]
-pub(super) struct Past<T> {
+pub(super) struct Expected<T> {
     /// The possible contents, oldest first.
     possible: Vec<T>,
     is_acknowledged: bool,
 }
 
-impl<T> Default for Past<T> {
+impl<T> Default for Expected<T> {
     fn default() -> Self {
         Self { possible: Vec::new(), is_acknowledged: false }
     }
 }
 
-impl<T: Content> Past<T> {
+impl<T: Content> Expected<T> {
     /// Whether the database's creation was acknowledged.
     pub(super) fn is_acknowledged(&self) -> bool {
         self.is_acknowledged
@@ -46,12 +46,12 @@ impl<T: Content> Past<T> {
 
     /// Verifies the actual contents, and makes them the new baseline. Fails if they are not among the possible
     /// contents.
-    pub(super) fn settle(&mut self, found: T) -> Result<(), String> {
-        if !self.possible.contains(&found) {
-            let newest = self.possible.last().map(|newest| newest.difference(&found));
+    pub(super) fn verify(&mut self, actual: T) -> Result<(), String> {
+        if !self.possible.contains(&actual) {
+            let newest = self.possible.last().map(|newest| newest.difference(&actual));
             return Err(format!("holds what it never held: {}", newest.unwrap_or("nobody created it".into())));
         }
-        self.possible = vec![found];
+        self.possible = vec![actual];
         self.is_acknowledged = true;
         Ok(())
     }
@@ -65,43 +65,43 @@ mod tests {
     const NEW: u64 = 2;
 
     impl Content for u64 {
-        fn difference(&self, found: &Self) -> String {
-            format!("{found}, expected {self}")
+        fn difference(&self, actual: &Self) -> String {
+            format!("{actual}, expected {self}")
         }
     }
 
-    fn acknowledged() -> Past<u64> {
-        let mut past = Past::default();
-        past.create(OLD);
-        past.acknowledge();
-        past
+    fn acknowledged() -> Expected<u64> {
+        let mut expected = Expected::default();
+        expected.create(OLD);
+        expected.acknowledge();
+        expected
     }
 
     #[test]
-    fn a_change_under_way_is_there_or_not() {
-        for found in [OLD, NEW] {
-            let mut past = acknowledged();
-            past.attempt(NEW);
-            assert_eq!(past.settle(found), Ok(()));
+    fn a_change_in_progress_may_or_may_not_survive() {
+        for actual in [OLD, NEW] {
+            let mut expected = acknowledged();
+            expected.attempt(NEW);
+            assert_eq!(expected.verify(actual), Ok(()));
         }
     }
 
     #[test]
-    fn an_acknowledged_change_is_there() {
-        let mut past = acknowledged();
-        past.attempt(NEW);
-        past.acknowledge();
-        assert!(past.settle(OLD).is_err());
+    fn an_acknowledged_change_survives() {
+        let mut expected = acknowledged();
+        expected.attempt(NEW);
+        expected.acknowledge();
+        assert!(expected.verify(OLD).is_err());
     }
 
     #[test]
-    fn a_database_is_created_anew_only_until_it_was_acknowledged() {
-        let mut past = Past::default();
-        past.create(OLD);
-        past.create(NEW);
-        assert_eq!(past.settle(NEW), Ok(()));
+    fn a_database_is_recreated_only_until_it_was_acknowledged() {
+        let mut expected = Expected::default();
+        expected.create(OLD);
+        expected.create(NEW);
+        assert_eq!(expected.verify(NEW), Ok(()));
 
-        past.create(OLD);
-        assert!(past.settle(OLD).is_err());
+        expected.create(OLD);
+        assert!(expected.verify(OLD).is_err());
     }
 }

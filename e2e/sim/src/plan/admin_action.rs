@@ -6,20 +6,20 @@ use rand::seq::IndexedRandom;
 use serde::{Deserialize, Serialize};
 
 /// More actions would only keep the cluster busy, without covering anything new.
-const ERRANDS_MAX: usize = 4;
+const ACTIONS_MAX: usize = 4;
 
 /// An action and its start time, counted from when users begin to chat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Errand {
+pub struct AdminAction {
     pub at_ms: u64,
-    pub what: Task,
+    pub what: AdminActionKind,
 }
 
 /// The kinds of actions. Those that disrupt a replica wait until its cell is healthy, as a disruption budget would
 /// require.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Task {
+pub enum AdminActionKind {
     /// An administrator changes the image.
     Upgrade,
     /// A node is drained, which evicts a replica's pod.
@@ -34,19 +34,19 @@ pub enum Task {
     Move,
 }
 
-impl Task {
+impl AdminActionKind {
     pub const ALL: [Self; 6] =
         [Self::Upgrade, Self::Drain, Self::LoseNode, Self::LoseVolume, Self::RestartOperator, Self::Move];
 }
 
-impl Errand {
+impl AdminAction {
     /// Draws the actions for a run of this length.
     pub(super) fn draw(random: &mut SmallRng, chaos_ms: u64) -> Vec<Self> {
-        let count = random.random_range(1..=ERRANDS_MAX);
-        let mut errand = || Self {
+        let count = random.random_range(1..=ACTIONS_MAX);
+        let mut action = || Self {
             at_ms: random.random_range(0..chaos_ms),
-            what: *Task::ALL.choose(random).expect("there are some"),
+            what: *AdminActionKind::ALL.choose(random).expect("there are some"),
         };
-        (0..count).map(|_| errand()).collect()
+        (0..count).map(|_| action()).collect()
     }
 }

@@ -7,10 +7,10 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::operator::Operator;
 use super::planner::Planner;
-use super::{Cell, Cluster, LOOK};
+use super::{Cell, Cluster, POLL_INTERVAL};
 use crate::machine::Seed;
 use crate::plan::{Scale, Sizes};
-use crate::story;
+use crate::trace;
 
 /// The time from healing until the cluster has the desired number of balanced cells. Cells are drained one range at a
 /// time.
@@ -21,43 +21,45 @@ const COPIED_KIB_MAX: u64 = 16 << 10;
 
 /// Clones share the same control plane.
 #[derive(Clone)]
-pub(super) enum Keeper {
+pub(super) enum ControlPlane {
     Planner(Planner),
     Operator(Operator),
 }
 
-impl Keeper {
+impl ControlPlane {
     /// Returns `None` for a run with a fixed set of cells.
     pub(super) fn new(sizes: &Sizes, seed: Seed) -> Option<Self> {
         let first = sizes.scales.first()?;
-        Some(match &sizes.errands {
+        Some(match &sizes.admin_actions {
             None => Self::Planner(Planner::new(first.cells, sizes.replicas, seed)),
-            Some(errands) => Self::Operator(Operator::new(first.cells, sizes.replicas, errands.len(), seed)),
+            Some(admin_actions) => {
+                Self::Operator(Operator::new(first.cells, sizes.replicas, admin_actions.len(), seed))
+            }
         })
     }
 
     /// Starts the control plane, which runs until the simulation ends.
     pub(super) fn start(&self, cluster: &Cluster) {
         match self {
-            Self::Planner(planner) => drop(tokio::spawn(cluster.clone().plan(planner.clone()))),
+            Self::Planner(planner) => drop(tokio::spawn(cluster.clone().run_planner(planner.clone()))),
             Self::Operator(operator) => cluster.start_kubernetes(operator),
         }
     }
 
     /// Changes the desired number of cells at the planned times, and schedules the planned administrative actions.
-    pub(super) async fn follow(self, cluster: Cluster, Sizes { scales, errands, replicas, .. }: Sizes) {
+    pub(super) async fn run_schedule(self, cluster: Cluster, Sizes { scales, admin_actions, replicas, .. }: Sizes) {
         let began = Instant::now();
         if let Self::Operator(operator) = &self {
-            for errand in errands.into_iter().flatten() {
-                tokio::spawn(cluster.clone().run_errand(operator.clone(), errand, began));
+            for action in admin_actions.into_iter().flatten() {
+                tokio::spawn(cluster.clone().run_admin_action(operator.clone(), action, began));
             }
         }
         for Scale { at_ms, cells } in scales.into_iter().skip(1) {
             sleep_until(began + Duration::from_millis(at_ms)).await;
-            story::tell(|| format!("somebody wishes for {cells} cells"));
+            trace::log(|| format!("somebody wishes for {cells} cells"));
             match &self {
-                Self::Planner(planner) => planner.wish(cells, replicas),
-                Self::Operator(operator) => operator.wish(cells),
+                Self::Planner(planner) => planner.set_cells(cells, replicas),
+                Self::Operator(operator) => operator.set_cells(cells),
             }
         }
     }
@@ -71,33 +73,33 @@ impl Keeper {
     }
 
     /// Whether it has had nothing to do for a while.
-    pub(super) fn rests(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         match self {
-            Self::Planner(planner) => planner.rests(),
-            Self::Operator(operator) => operator.rests(),
+            Self::Planner(planner) => planner.is_idle(),
+            Self::Operator(operator) => operator.is_idle(),
         }
     }
 
     /// Whether this cell is provisioned.
-    pub(super) fn knows(&self, cell: u32) -> bool {
+    pub(super) fn has_cell(&self, cell: u32) -> bool {
         match self {
-            Self::Planner(planner) => planner.knows(cell),
-            Self::Operator(operator) => operator.knows(cell),
+            Self::Planner(planner) => planner.has_cell(cell),
+            Self::Operator(operator) => operator.has_cell(cell),
         }
     }
 
-    fn wished(&self) -> u32 {
+    fn desired_cells(&self) -> u32 {
         match self {
-            Self::Planner(planner) => planner.wished(),
-            Self::Operator(operator) => operator.wished(),
+            Self::Planner(planner) => planner.desired_cells(),
+            Self::Operator(operator) => operator.desired_cells(),
         }
     }
 
     /// Describes its current work, for a finding.
-    fn says(&self) -> String {
+    fn describe(&self) -> String {
         match self {
-            Self::Planner(planner) => planner.says(),
-            Self::Operator(operator) => operator.says(),
+            Self::Planner(planner) => planner.describe(),
+            Self::Operator(operator) => operator.describe(),
         }
     }
 }
@@ -107,23 +109,27 @@ impl Cluster {
     ///
     /// # Errors
     /// If that takes too long, or the result differs from the desired state.
-    pub async fn comes_to_rest(&self) -> Result<(), String> {
-        let Some(keeper) = &self.keeper else { return Ok(()) };
+    pub async fn wait_until_converged(&self) -> Result<(), String> {
+        let Some(control_plane) = &self.control_plane else { return Ok(()) };
         let copies = self.cells[0].sizes.moves.and_then(|moves| moves.rate_kib).map_or(0, |rate| COPIED_KIB_MAX / rate);
         let within = DONE_WITHIN + Duration::from_secs(copies);
-        let rests = timeout(within, async {
-            while !keeper.rests() {
-                sleep(LOOK).await;
+        let idle = timeout(within, async {
+            while !control_plane.is_idle() {
+                sleep(POLL_INTERVAL).await;
             }
         });
-        if rests.await.is_err() {
-            return Err(format!("there is no rest after {within:?}: {}", keeper.says()));
+        if idle.await.is_err() {
+            return Err(format!("there is no rest after {within:?}: {}", control_plane.describe()));
         }
         let runs = |cell: &&Cell| cell.replicas.iter().any(|replica| replica.process().is_some());
-        let (count, wished) = (self.cells.iter().filter(runs).count(), keeper.wished());
-        if u32::try_from(count) != Ok(wished) {
-            return Err(format!("there are {count} cells, and {wished} are wished for"));
+        let (count, desired_cells) = (self.cells.iter().filter(runs).count(), control_plane.desired_cells());
+        if u32::try_from(count) != Ok(desired_cells) {
+            return Err(format!("there are {count} cells, and {desired_cells} are wished for"));
         }
-        if let Keeper::Operator(operator) = keeper { operator.check(self.cells[0].sizes.replicas) } else { Ok(()) }
+        if let ControlPlane::Operator(operator) = control_plane {
+            operator.check(self.cells[0].sizes.replicas)
+        } else {
+            Ok(())
+        }
     }
 }

@@ -28,7 +28,7 @@ const DELIVERED_WITHIN: Duration = Duration::from_secs(120);
 /// Whether committed writes may have been lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum History {
-    Whole,
+    Complete,
     Restored,
 }
 
@@ -36,19 +36,19 @@ pub enum History {
 type Logs = BTreeMap<ConversationId, Vec<Accepted>>;
 
 #[derive(Deserialize)]
-struct Shown {
+struct MessageBody {
     body: model::Raw,
 }
 
 impl Backend {
     /// Stops the backend's failures and waits for its last writes. Users must have stopped chatting.
-    pub async fn calm_down(&self) {
+    pub async fn quiesce(&self) {
         self.lock().is_healthy = true;
         let writers = std::mem::take(&mut self.lock().writers);
         for writer in writers {
             match timeout(WRITERS_END_WITHIN, writer).await {
                 Ok(ended) => ended.expect("the backend does not panic"),
-                Err(_) => self.checks.found("the API serves", "a call has no outcome after the faults have ended"),
+                Err(_) => self.checks.report("the API serves", "a call has no outcome after the faults have ended"),
             }
         }
     }
@@ -57,18 +57,18 @@ impl Backend {
     pub async fn check(&self, users: &[UserId]) {
         let truth = match Truth::read_from(&self.cluster, users, &self.checks) {
             Ok(truth) => truth,
-            Err(error) => return self.checks.found("the state is readable", error.to_string()),
+            Err(error) => return self.checks.report("the state is readable", error.to_string()),
         };
         for (id, conversation) in &truth.conversations {
             if let Some(message) = conversation.messages.iter().find(|message| message.mid.is_some_and(is_rejected)) {
-                return self.checks.found(REJECTED, format!("{id} has {message:?}"));
+                return self.checks.report(REJECTED, format!("{id} has {message:?}"));
             }
         }
         if let Err(what) = self.check_imports().await {
-            return self.checks.found(IMPORTS, what);
+            return self.checks.report(IMPORTS, what);
         }
         if let Err(what) = self.check_events(&truth).await {
-            self.checks.found(EVENTS, what);
+            self.checks.report(EVENTS, what);
         }
     }
 
@@ -81,15 +81,15 @@ impl Backend {
                 Err(failure) => return Err(describe(failure)),
             };
             // After a restore, the importer may have started over.
-            if self.history == History::Whole && head != sent {
+            if self.history == History::Complete && head != sent {
                 return Err(format!("{sent} messages were imported into {id}, and it has {head}"));
             }
             if head > Cseq::ZERO {
                 let last =
                     self.call(Request::Conversation(id, ConversationOp::Message(head))).await.map_err(describe)?;
-                let shown: Shown = last.parse().map_err(describe)?;
-                if shown.body.get().as_bytes() != body(head.get()).as_bytes() {
-                    return Err(format!("message {head} of {id} is {}", shown.body));
+                let message: MessageBody = last.parse().map_err(describe)?;
+                if message.body.get().as_bytes() != body(head.get()).as_bytes() {
+                    return Err(format!("message {head} of {id} is {}", message.body));
                 }
             }
         }
@@ -154,7 +154,7 @@ fn first_accepted(accepted: &[Accepted]) -> Result<Logs, String> {
     for event in accepted {
         match known.insert(&event.id, event) {
             None => logs.entry(event.data.conv).or_default().push(event.clone()),
-            Some(first) if place(first) != place(event) || contradicts(first, event) => {
+            Some(first) if position(first) != position(event) || contradicts(first, event) => {
                 return Err(format!("{first:?} and {event:?} have the same id"));
             }
             Some(_) => {}
@@ -169,18 +169,18 @@ fn compare(logs: &Logs, deleted: &BTreeSet<ConversationId>, accepted: &Logs, his
         let mut received = of(id).iter();
         // After a restore, lost events lie in between.
         let is_next = |event: &Accepted, received: &mut std::slice::Iter<'_, Accepted>| match history {
-            History::Whole => received.next().is_some_and(|next| next.id == event.id),
-            History::Restored => received.any(|next| place(next) == place(event) && !contradicts(next, event)),
+            History::Complete => received.next().is_some_and(|next| next.id == event.id),
+            History::Restored => received.any(|next| position(next) == position(event) && !contradicts(next, event)),
         };
         if let Some(missing) = log.iter().find(|event| !is_next(event, &mut received)) {
             let got: Vec<_> = of(id).iter().map(|event| event.data.eseq.get()).collect();
             return Err(format!("{missing:?} is missing or out of order among {got:?}"));
         }
-        if let Some(extra) = received.next().filter(|_| history == History::Whole) {
+        if let Some(extra) = received.next().filter(|_| history == History::Complete) {
             return Err(format!("{extra:?} was never committed"));
         }
     }
-    for id in deleted.iter().filter(|_| history == History::Whole) {
+    for id in deleted.iter().filter(|_| history == History::Complete) {
         let is_dense = (1..).zip(of(id)).all(|(eseq, event)| event.data.eseq.get() == eseq);
         if !is_dense || !of(id).last().is_some_and(|event| event.kind.ends_with("group.deleted")) {
             return Err(format!("{id} was deleted, and its events are {:?}", of(id)));
@@ -189,7 +189,7 @@ fn compare(logs: &Logs, deleted: &BTreeSet<ConversationId>, accepted: &Logs, his
     Ok(())
 }
 
-fn place(event: &Accepted) -> (ConversationId, Eseq, &str) {
+fn position(event: &Accepted) -> (ConversationId, Eseq, &str) {
     (event.data.conv, event.data.eseq, &event.kind)
 }
 

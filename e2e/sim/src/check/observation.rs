@@ -7,20 +7,20 @@ use cell_types::{DeviceId, Useq, UserId};
 
 /// Identifies a connection and its client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Who {
+pub struct ClientInfo {
     pub user: UserId,
     pub device: DeviceId,
     /// The app instance. Two instances may use the same device ID.
     pub app: u32,
     /// Whether its sends set `after`. If not, a send can overtake a rejected one.
-    pub says_after: bool,
+    pub sets_after: bool,
     /// The connection's number within the run. A device has many connections, one after the other.
     pub connection: u64,
 }
 
 /// A frame or a close on a connection. Times are measured at the client.
 #[derive(Debug, Clone, Copy)]
-pub enum Seen<'a> {
+pub enum Observation<'a> {
     Hello {
         resume: Option<&'a Resume>,
     },
@@ -32,13 +32,13 @@ pub enum Seen<'a> {
     Presence(&'a [PresenceView]),
     /// The client acknowledges all events up to this `useq`.
     Acked(Useq),
-    Asked {
+    Request {
         command: &'a Command,
     },
-    Answered {
+    Response {
         command: &'a Command,
         /// When the command was sent on this connection.
-        asked: Duration,
+        sent_at: Duration,
         answer: Result<&'a Answer, &'a ErrorFrame>,
     },
     Closed {

@@ -12,9 +12,9 @@ use super::{Bug, Report, Violation};
 use crate::disk::Disk;
 
 /// A store under test, which tracks the writes that it has acknowledged.
-pub(super) trait Kept {
+pub(super) trait Store {
     /// Runs one process until it exits or is killed. The process opens the store, verifies it, and continues writing.
-    fn process(&mut self, machine: &mut Machine, report: &mut Report) -> Result<(), End>;
+    fn process(&mut self, machine: &mut Machine, report: &mut Report) -> Result<(), Failure>;
 }
 
 /// The machine on which the processes run.
@@ -22,13 +22,13 @@ pub(super) struct Machine {
     pub(super) random: StdRng,
     pub(super) disk: Disk,
     /// The current activity, for the report.
-    pub(super) doing: Doing,
+    pub(super) activity: Activity,
     bug: Option<Bug>,
 }
 
 /// The activity that a power loss interrupts.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Doing {
+pub(super) enum Activity {
     Creating,
     Opening,
     Writing,
@@ -36,9 +36,9 @@ pub(super) enum Doing {
 }
 
 /// Why a process failed.
-pub(super) enum End {
+pub(super) enum Failure {
     PowerLost,
-    Broken(String),
+    Violation(String),
 }
 
 impl Machine {
@@ -48,7 +48,7 @@ impl Machine {
         if bug == Some(Bug::LyingDisk) {
             disk.start_lying();
         }
-        Self { random, disk, doing: Doing::Creating, bug }
+        Self { random, disk, activity: Activity::Creating, bug }
     }
 
     /// Mounts the disk for a new process.
@@ -60,32 +60,32 @@ impl Machine {
     }
 
     /// Classifies an error. It is a violation unless the power has failed.
-    pub(super) fn end(&self, what: &str, error: impl Display) -> End {
-        if self.disk.has_lost_power() { End::PowerLost } else { End::Broken(format!("{what}: {error}")) }
+    pub(super) fn classify(&self, what: &str, error: impl Display) -> Failure {
+        if self.disk.has_lost_power() { Failure::PowerLost } else { Failure::Violation(format!("{what}: {error}")) }
     }
 }
 
 /// Cuts the power `cuts` times, or until a guarantee is violated.
-pub(super) fn live(seed: u64, mut machine: Machine, kept: &mut dyn Kept, cuts: u64, report: &mut Report) {
+pub(super) fn run(seed: u64, mut machine: Machine, store: &mut dyn Store, cuts: u64, report: &mut Report) {
     for _ in 0..cuts {
-        machine.disk.cut_power_after(lifetime(&mut machine.random));
-        let end = loop {
-            if let Err(end) = kept.process(&mut machine, report) {
-                break end;
+        machine.disk.cut_power_after(changes_until_cut(&mut machine.random));
+        let failure = loop {
+            if let Err(failure) = store.process(&mut machine, report) {
+                break failure;
             }
         };
-        match end {
-            End::PowerLost => machine.disk.cut_power(),
-            End::Broken(what) => {
+        match failure {
+            Failure::PowerLost => machine.disk.cut_power(),
+            Failure::Violation(what) => {
                 report.violations.push(Violation { seed, what });
                 break;
             }
         }
-        let cuts = match machine.doing {
-            Doing::Creating => &mut report.cuts.creating,
-            Doing::Opening => &mut report.cuts.opening,
-            Doing::Writing => &mut report.cuts.writing,
-            Doing::Closing => &mut report.cuts.closing,
+        let cuts = match machine.activity {
+            Activity::Creating => &mut report.cuts.creating,
+            Activity::Opening => &mut report.cuts.opening,
+            Activity::Writing => &mut report.cuts.writing,
+            Activity::Closing => &mut report.cuts.closing,
         };
         *cuts += 1;
     }
@@ -93,7 +93,7 @@ pub(super) fn live(seed: u64, mut machine: Machine, kept: &mut dyn Kept, cuts: u
 }
 
 /// Draws the number of disk changes until the power fails, from ranges that cover every activity.
-fn lifetime(random: &mut StdRng) -> u64 {
+fn changes_until_cut(random: &mut StdRng) -> u64 {
     match random.random_range(0..3) {
         0 => random.random_range(1..20),
         1 => random.random_range(20..100),
