@@ -1,22 +1,22 @@
 //! Translates the planner's verbs into admin calls to replicas.
 
-use cell_admin::{Admin, Client, Found, HandOver, MoveRange, OwnedRange, Refusal, SetVoters, client};
+use cell_admin::{Admin, Bootstrap, Client, MoveRange, OwnedRange, Refusal, SetVoters, TransferLeadership, client};
 use cell_types::restore::{LoadSource, RestoreStep};
 use cell_types::{Era, KeyRange, Level, PlacementKey, ReplicaName};
-use operator_plan::{FoundingRecord, Verb};
+use operator_plan::{BootstrapRecord, Verb};
 
 /// An idempotent call to a replica. Success means that the operation is done, or continues by itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Call {
-    Found(Found),
-    HandOver(HandOver),
+    Bootstrap(Bootstrap),
+    TransferLeadership(TransferLeadership),
     SetVoters(SetVoters),
     Split(PlacementKey),
     Merge(PlacementKey),
     MoveRange(MoveRange),
-    TakeBack(KeyRange),
+    AbortMove(KeyRange),
     Activate(Level),
-    Retire,
+    Decommission,
     RestoreStep(Era, RestoreStep),
     Load(Era, LoadSource),
 }
@@ -25,27 +25,29 @@ impl Call {
     /// The replica to call, and the call. None for a verb that the executor performs itself.
     pub fn of(verb: &Verb) -> Option<(&ReplicaName, Self)> {
         Some(match verb {
-            Verb::Found { replica, record, level } => (replica, Self::Found(found(record, *level))),
-            Verb::HandOver { leader, to, .. } => (leader, Self::HandOver(HandOver { to: Some(to.clone()) })),
+            Verb::Bootstrap { replica, record, level } => (replica, Self::Bootstrap(bootstrap_request(record, *level))),
+            Verb::TransferLeadership { leader, to, .. } => {
+                (leader, Self::TransferLeadership(TransferLeadership { to: Some(to.clone()) }))
+            }
             Verb::SetVoters { leader, voters, .. } => (leader, Self::SetVoters(SetVoters { voters: *voters })),
             Verb::Split { leader, at, .. } => (leader, Self::Split(*at)),
             Verb::Merge { leader, at, .. } => (leader, Self::Merge(*at)),
             Verb::Move { leader, range, to, .. } => {
                 (leader, Self::MoveRange(MoveRange { range: *range, to: to.clone() }))
             }
-            Verb::TakeBack { leader, range, .. } => (leader, Self::TakeBack(*range)),
+            Verb::AbortMove { leader, range, .. } => (leader, Self::AbortMove(*range)),
             Verb::Activate { leader, level, .. } => (leader, Self::Activate(*level)),
-            Verb::Retire { leader, .. } => (leader, Self::Retire),
+            Verb::Decommission { leader, .. } => (leader, Self::Decommission),
             Verb::RestoreStep { leader, era, step, .. } => (leader, Self::RestoreStep(*era, step.clone())),
             Verb::Load { replica, era, source } => (replica, Self::Load(*era, *source)),
             Verb::StartReplica { .. }
             | Verb::StopReplica { .. }
             | Verb::RestartReplica { .. }
             | Verb::ReplaceReplica { .. }
-            | Verb::SetVolumeAside { .. }
-            | Verb::RecordFounders(_)
-            | Verb::ConfirmFounding { .. }
-            | Verb::ConfirmEnd { .. }
+            | Verb::ReleaseVolume { .. }
+            | Verb::RecordInitialMembers(_)
+            | Verb::ConfirmBootstrap { .. }
+            | Verb::ConfirmDecommission { .. }
             | Verb::ForgetCell { .. }
             | Verb::RecordRestore(_)
             | Verb::RepeatErasure { .. }
@@ -58,17 +60,17 @@ impl Call {
     ///
     /// # Errors
     /// When it refuses, or does not respond in time.
-    pub async fn ask(&self, client: &Client) -> Result<(), client::Error> {
+    pub async fn send(&self, client: &Client) -> Result<(), client::Error> {
         match self {
-            Self::Found(found) => client.found(found).await,
-            Self::HandOver(hand_over) => client.hand_over(hand_over).await,
+            Self::Bootstrap(request) => client.bootstrap(request).await,
+            Self::TransferLeadership(transfer) => client.transfer_leadership(transfer).await,
             Self::SetVoters(set) => client.set_voters(*set).await,
             Self::Split(at) => client.split(*at).await,
             Self::Merge(at) => client.merge(*at).await,
             Self::MoveRange(move_range) => client.move_range(move_range).await,
-            Self::TakeBack(range) => client.take_back(*range).await,
+            Self::AbortMove(range) => client.abort_move(*range).await,
             Self::Activate(level) => client.activate(*level).await,
-            Self::Retire => client.retire().await,
+            Self::Decommission => client.decommission().await,
             Self::RestoreStep(era, step) => client.restore_step(*era, step).await,
             Self::Load(era, source) => client.load(*era, *source).await,
         }
@@ -78,26 +80,26 @@ impl Call {
     ///
     /// # Errors
     /// When it refuses.
-    pub async fn ask_here(self, replica: &impl Admin) -> Result<(), Refusal> {
+    pub async fn send_local(self, replica: &impl Admin) -> Result<(), Refusal> {
         match self {
-            Self::Found(found) => replica.found(found).await,
-            Self::HandOver(hand_over) => replica.hand_over(hand_over).await,
+            Self::Bootstrap(request) => replica.bootstrap(request).await,
+            Self::TransferLeadership(transfer) => replica.transfer_leadership(transfer).await,
             Self::SetVoters(set) => replica.set_voters(set).await,
             Self::Split(at) => replica.split(at).await,
             Self::Merge(at) => replica.merge(at).await,
             Self::MoveRange(move_range) => replica.move_range(move_range).await,
-            Self::TakeBack(range) => replica.take_back(range).await,
+            Self::AbortMove(range) => replica.abort_move(range).await,
             Self::Activate(level) => replica.activate(level).await,
-            Self::Retire => replica.retire().await,
+            Self::Decommission => replica.decommission().await,
             Self::RestoreStep(era, step) => replica.restore_step(era, step).await,
             Self::Load(era, source) => replica.load(era, source).await,
         }
     }
 }
 
-fn found(record: &FoundingRecord, level: Level) -> Found {
-    Found {
-        founders: record.founders.clone(),
+fn bootstrap_request(record: &BootstrapRecord, level: Level) -> Bootstrap {
+    Bootstrap {
+        initial_members: record.initial_members.clone(),
         voters: record.voters,
         ranges: record.ranges.iter().map(|(range, epoch)| OwnedRange { range: *range, epoch: *epoch }).collect(),
         level,
@@ -109,12 +111,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_leader_is_asked_for_a_move_and_nobody_for_a_process() {
+    fn a_move_calls_the_leader_and_starting_a_process_calls_no_replica() {
         let (cell, to) = ("c0".parse().unwrap(), "c1".parse().unwrap());
         let leader: ReplicaName = "c0-2".parse().unwrap();
         let verb = Verb::Move { cell, leader: leader.clone(), range: KeyRange::ALL, to };
-        let (asked, call) = Call::of(&verb).unwrap();
-        assert_eq!(asked, &leader);
+        let (callee, call) = Call::of(&verb).unwrap();
+        assert_eq!(callee, &leader);
         assert_eq!(call, Call::MoveRange(MoveRange { range: KeyRange::ALL, to: "c1".parse().unwrap() }));
         assert_eq!(Call::of(&Verb::StartReplica { replica: leader }), None);
     }

@@ -4,13 +4,13 @@
 //! This part of an executor is the same wherever the processes run. Each executor starts and stops processes, manages
 //! volumes and stores bootstrap records in its own way.
 
+mod bootstrap;
 mod call;
-mod founding;
-mod look;
+mod observation;
 mod order;
 
+pub use bootstrap::StoredBootstrap;
 pub use call::Call;
-pub use founding::WrittenFounding;
-pub use look::{Look, is_known};
+pub use observation::{Observation, has_opened_volume};
 pub use operator_plan::names::{number_after, number_of};
-pub use order::{Checked, check_order};
+pub use order::{CheckedOrder, check_order};

@@ -9,7 +9,7 @@ use operator_plan::{Desired, Observed};
 
 /// An order that can be carried out.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Checked {
+pub struct CheckedOrder {
     /// Storing it starts the restore.
     pub record: Restore,
     /// What `--dry-run` prints.
@@ -26,7 +26,7 @@ pub async fn check_order<F: Future<Output = Result<Loaded, String>>>(
     order: &Order,
     now_s: u64,
     inspect: impl Fn(ReplicaName, LoadSource) -> F,
-) -> Result<Checked, Refusal> {
+) -> Result<CheckedOrder, Refusal> {
     let mut record = restore::begin(observed, order, now_s)?;
     let mut inspected = BTreeMap::new();
     for (cell, source) in &record.order.cells {
@@ -43,7 +43,7 @@ pub async fn check_order<F: Future<Output = Result<Loaded, String>>>(
         inspected.insert(cell.clone(), loaded);
     }
     record.raise_above(inspected.values().map(|loaded| loaded.highest_era).max().unwrap_or_default());
-    Ok(Checked { report: Report::of(&record, observed, &inspected), record })
+    Ok(CheckedOrder { report: Report::of(&record, observed, &inspected), record })
 }
 
 #[cfg(test)]
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     /// Orders the restore of the only cell, whose only replica is empty.
-    fn check(backup: Option<Backup>, inspected: &Result<Loaded, String>) -> Result<Checked, Refusal> {
+    fn check(backup: Option<Backup>, inspected: &Result<Loaded, String>) -> Result<CheckedOrder, Refusal> {
         let status = ReplicaStatus {
             volume: VolumeId::new(1),
             node: None,
@@ -67,16 +67,16 @@ mod tests {
             level: Level::OLDEST,
             level_supported: Level::NEWEST,
             voters: [].into(),
-            voters_wanted: None,
+            desired_voters: None,
             ranges: Vec::new(),
             loads: Vec::new(),
             measuring: false,
             moves: Vec::new(),
             arrived: Vec::new(),
-            took_too_long: Vec::new(),
-            outranked: Vec::new(),
-            receives: Vec::new(),
-            retired: false,
+            cutover_timeouts: Vec::new(),
+            superseding_claims: Vec::new(),
+            incoming: Vec::new(),
+            decommissioned: false,
             serving: false,
             lacks_token_keys: false,
             damaged: false,
@@ -88,8 +88,8 @@ mod tests {
             durability: Durability::default(),
         };
         let slots = [("c0-0".parse().unwrap(), Slot { status: Some(status), ..Slot::default() })].into();
-        let seen = ObservedCell { founding_confirmed: true, slots, ..ObservedCell::default() };
-        let observed = Observed { cells: [("c0".parse().unwrap(), seen)].into(), ..Observed::default() };
+        let state = ObservedCell { bootstrap_confirmed: true, slots, ..ObservedCell::default() };
+        let observed = Observed { cells: [("c0".parse().unwrap(), state)].into(), ..Observed::default() };
         let mut desired = Desired::default_of("local".parse().unwrap());
         desired.backup = backup;
         let order = Order { cells: [("c0".parse().unwrap(), Source::Backup { at: None })].into(), ..Order::default() };
@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn the_era_is_above_that_of_the_store_even_if_the_clock_is_behind() {
         let (highest_era, copies) = (Era::new(1_900_000_000), vec![(KeyRange::ALL, Epoch::new(1))]);
-        let Checked { record, report } =
+        let CheckedOrder { record, report } =
             check(backup(), &Ok(Loaded { highest_era, copies, ..Loaded::default() })).unwrap();
         assert_eq!(([record.era, record.since].map(Era::get), report.empty), ([1_900_000_001; 2], Vec::new()));
     }

@@ -5,33 +5,34 @@ use std::collections::BTreeMap;
 use cell_types::{
     CellName, ClusterId, Epoch, Incarnation, KeyRange, PlacementKey, ReplicaCount, ReplicaName, VolumeId,
 };
-use operator_plan::FoundingRecord;
+use operator_plan::BootstrapRecord;
 use serde::{Deserialize, Serialize};
 
 /// The record as it is stored, in JSON. Release 0.1.0 refuses unknown keys here, so it never gains one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct WrittenFounding {
+pub struct StoredBootstrap {
     cluster: ClusterId,
     cell: CellName,
     incarnation: Incarnation,
-    founders: BTreeMap<ReplicaName, VolumeId>,
+    #[serde(rename = "founders")]
+    initial_members: BTreeMap<ReplicaName, VolumeId>,
     voters: ReplicaCount,
-    ranges: Vec<WrittenRange>,
+    ranges: Vec<StoredRange>,
 }
 
 /// The bounds are hexadecimal text, because JSON numbers cannot represent the last one, `10000000000000000`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct WrittenRange {
+struct StoredRange {
     start: String,
     end: String,
     epoch: u64,
 }
 
-impl From<&FoundingRecord> for WrittenFounding {
-    fn from(record: &FoundingRecord) -> Self {
-        let range = |(range, epoch): &(KeyRange, Epoch)| WrittenRange {
+impl From<&BootstrapRecord> for StoredBootstrap {
+    fn from(record: &BootstrapRecord) -> Self {
+        let range = |(range, epoch): &(KeyRange, Epoch)| StoredRange {
             start: range.start().to_string(),
             end: format!("{:016x}", range.end()),
             epoch: epoch.get(),
@@ -40,7 +41,7 @@ impl From<&FoundingRecord> for WrittenFounding {
             cluster: record.cluster.clone(),
             cell: record.cell.clone(),
             incarnation: record.incarnation,
-            founders: record.founders.clone(),
+            initial_members: record.initial_members.clone(),
             voters: record.voters,
             ranges: record.ranges.iter().map(range).collect(),
         }
@@ -48,23 +49,23 @@ impl From<&FoundingRecord> for WrittenFounding {
 }
 
 /// The error is a readable message.
-impl TryFrom<WrittenFounding> for FoundingRecord {
+impl TryFrom<StoredBootstrap> for BootstrapRecord {
     type Error = String;
 
-    fn try_from(written: WrittenFounding) -> Result<Self, String> {
-        let range = |range: WrittenRange| {
+    fn try_from(stored: StoredBootstrap) -> Result<Self, String> {
+        let range = |range: StoredRange| {
             let start: PlacementKey = range.start.parse().map_err(|error: cell_types::Error| error.to_string())?;
             let end = u128::from_str_radix(&range.end, 16).map_err(|error| error.to_string())?;
             let keys = KeyRange::new(start, end).map_err(|error| error.to_string())?;
             Ok((keys, Epoch::new(range.epoch)))
         };
         Ok(Self {
-            cluster: written.cluster,
-            cell: written.cell,
-            incarnation: written.incarnation,
-            founders: written.founders,
-            voters: written.voters,
-            ranges: written.ranges.into_iter().map(range).collect::<Result<_, String>>()?,
+            cluster: stored.cluster,
+            cell: stored.cell,
+            incarnation: stored.incarnation,
+            initial_members: stored.initial_members,
+            voters: stored.voters,
+            ranges: stored.ranges.into_iter().map(range).collect::<Result<_, String>>()?,
         })
     }
 }
@@ -74,15 +75,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_survives_being_written_down() {
-        let record = FoundingRecord {
+    fn a_record_round_trips() {
+        let record = BootstrapRecord {
             cluster: "local".parse().unwrap(),
             cell: "c0".parse().unwrap(),
             incarnation: Incarnation::new(1),
-            founders: BTreeMap::from([("c0-0".parse().unwrap(), VolumeId::new(7))]),
+            initial_members: BTreeMap::from([("c0-0".parse().unwrap(), VolumeId::new(7))]),
             voters: ReplicaCount::One,
             ranges: vec![(KeyRange::ALL, Epoch::new(1))],
         };
-        assert_eq!(FoundingRecord::try_from(WrittenFounding::from(&record)), Ok(record));
+        assert_eq!(BootstrapRecord::try_from(StoredBootstrap::from(&record)), Ok(record));
     }
 }

@@ -6,7 +6,7 @@ use cell_admin::Status;
 use cell_types::restore::LogEnd;
 use cell_types::{CellName, Incarnation, ReplicaName, Role, Space, VolumeId};
 use operator_plan::restore::Restore;
-use operator_plan::{Durability, FoundingRecord, Observed, ObservedCell, Process, Recovery, ReplicaStatus, Slot};
+use operator_plan::{BootstrapRecord, Durability, Observed, ObservedCell, Process, Recovery, ReplicaStatus, Slot};
 
 use crate::number_after;
 
@@ -19,11 +19,11 @@ const BEHIND_ENTRIES_MAX: u64 = 1_000;
 
 /// The raw facts that an executor has observed. Anything that could not be queried is absent.
 #[derive(Debug, Clone, Default)]
-pub struct Look {
+pub struct Observation {
     /// The slots that have a volume, whatever it contains.
     pub volumes: BTreeSet<ReplicaName>,
     /// Slots whose volume is being deleted, and disappears when their process exits.
-    pub volumes_ending: BTreeSet<ReplicaName>,
+    pub volumes_deleting: BTreeSet<ReplicaName>,
     /// Slots whose volume has been in deletion for a while, and whose process nothing has stopped.
     pub need_new_volumes: BTreeSet<ReplicaName>,
     /// Slots whose volume is not provisioned yet, or is being deleted and has no process.
@@ -31,13 +31,13 @@ pub struct Look {
     /// Every slot that has a process or can have one.
     pub processes: BTreeMap<ReplicaName, Process>,
     /// Slots whose process cannot be scheduled, with the reason.
-    pub unplaced: BTreeMap<ReplicaName, String>,
+    pub unschedulable: BTreeMap<ReplicaName, String>,
     /// Slots whose process keeps exiting, with its last error.
     pub failures: BTreeMap<ReplicaName, String>,
     /// Slots with another container that is not ready, and its name.
     pub unready_sidecars: BTreeMap<ReplicaName, String>,
     /// Slots whose process was asked to terminate, and may still respond.
-    pub ending: BTreeSet<ReplicaName>,
+    pub terminating: BTreeSet<ReplicaName>,
     /// Slots whose process was started with outdated settings or an outdated image.
     pub outdated: BTreeSet<ReplicaName>,
     /// The incarnation that each process was started with, for slots in which a restart would apply the recorded one.
@@ -47,11 +47,11 @@ pub struct Look {
     /// The statuses of the replicas that responded.
     pub statuses: BTreeMap<ReplicaName, Status>,
     /// The stored bootstrap record of each cell.
-    pub founders: BTreeMap<CellName, FoundingRecord>,
+    pub bootstrap_records: BTreeMap<CellName, BootstrapRecord>,
     /// Cells whose bootstrap is known to be committed.
-    pub founded: BTreeSet<CellName>,
+    pub bootstrapped: BTreeSet<CellName>,
     /// Cells that are known to be decommissioned.
-    pub ended: BTreeSet<CellName>,
+    pub decommissioned: BTreeSet<CellName>,
     /// The last recovery of each cell that had one.
     pub recoveries: BTreeMap<CellName, Recovery>,
     /// The record of the latest restore.
@@ -60,67 +60,72 @@ pub struct Look {
     pub next_cell: u32,
 }
 
-impl From<Look> for Observed {
-    fn from(mut look: Look) -> Self {
-        note_who_is_far_behind(&mut look.statuses);
+impl From<Observation> for Observed {
+    fn from(mut observation: Observation) -> Self {
+        flag_lagging_followers(&mut observation.statuses);
         // Any trace of a cell makes it known: a process slot, a volume, or its bootstrap record.
-        let slots: BTreeSet<&ReplicaName> = look.volumes.iter().chain(look.processes.keys()).collect();
+        let slots: BTreeSet<&ReplicaName> = observation.volumes.iter().chain(observation.processes.keys()).collect();
         let mut cells: BTreeMap<CellName, ObservedCell> = BTreeMap::new();
         for replica in slots {
             let Some(cell) = replica.cell() else { continue };
-            let incarnation = Recovery::incarnation_after(look.recoveries.get(&cell));
+            let incarnation = Recovery::incarnation_after(observation.recoveries.get(&cell));
             let slot = Slot {
-                volume_exists: look.volumes.contains(replica),
-                volume_ending: look.volumes_ending.contains(replica),
-                needs_new_volume: look.need_new_volumes.contains(replica),
-                volume_unreadable: look.volumes_unreadable.contains(replica),
-                process: look.processes.get(replica).copied().unwrap_or_default(),
-                unplaced: look.unplaced.remove(replica),
-                failure: look.failures.remove(replica),
-                unready_sidecar: look.unready_sidecars.remove(replica),
-                ending: look.ending.contains(replica),
-                outdated: look.outdated.contains(replica),
-                of_earlier_incarnation: look.started_as.get(replica).is_some_and(|told| *told < incarnation),
-                lost: look.lost.contains(replica),
-                status: look.statuses.remove(replica).map(in_plan),
+                volume_exists: observation.volumes.contains(replica),
+                volume_deleting: observation.volumes_deleting.contains(replica),
+                needs_new_volume: observation.need_new_volumes.contains(replica),
+                volume_unreadable: observation.volumes_unreadable.contains(replica),
+                process: observation.processes.get(replica).copied().unwrap_or_default(),
+                unschedulable: observation.unschedulable.remove(replica),
+                failure: observation.failures.remove(replica),
+                unready_sidecar: observation.unready_sidecars.remove(replica),
+                terminating: observation.terminating.contains(replica),
+                outdated: observation.outdated.contains(replica),
+                of_earlier_incarnation: observation
+                    .started_as
+                    .get(replica)
+                    .is_some_and(|started_with| *started_with < incarnation),
+                lost: observation.lost.contains(replica),
+                status: observation.statuses.remove(replica).map(to_planner_status),
             };
             cells.entry(cell).or_default().slots.insert(replica.clone(), slot);
         }
-        for (cell, record) in look.founders {
-            cells.entry(cell).or_default().founding = Some(record);
+        for (cell, record) in observation.bootstrap_records {
+            cells.entry(cell).or_default().bootstrap = Some(record);
         }
         // The cells of a restored cluster exist only in the order at first.
-        for cell in look.restore.iter().filter(|restore| restore.is_open()).flat_map(|restore| restore.loaders.keys()) {
+        for cell in
+            observation.restore.iter().filter(|restore| restore.is_open()).flat_map(|restore| restore.loaders.keys())
+        {
             cells.entry(cell.clone()).or_default();
         }
-        for (cell, seen) in &mut cells {
-            seen.founding_confirmed = look.founded.contains(cell);
-            seen.end_confirmed = look.ended.contains(cell);
-            seen.recovery = look.recoveries.remove(cell);
+        for (cell, state) in &mut cells {
+            state.bootstrap_confirmed = observation.bootstrapped.contains(cell);
+            state.decommission_confirmed = observation.decommissioned.contains(cell);
+            state.recovery = observation.recoveries.remove(cell);
         }
-        let next_cell = look.next_cell.max(number_after(cells.keys()));
-        Self { cells, next_cell, is_finalize_deferred: false, restore: look.restore }
+        let next_cell = observation.next_cell.max(number_after(cells.keys()));
+        Self { cells, next_cell, is_finalize_deferred: false, restore: observation.restore }
     }
 }
 
 /// Whether a replica has opened its volume. Until then its status is meaningless.
-pub fn is_known(status: &Status) -> bool {
+pub fn has_opened_volume(status: &Status) -> bool {
     status.volume != NO_VOLUME
 }
 
 /// A follower that was cut off for long and waits for a snapshot does not know that it is behind, and its vote commits
 /// nothing.
-fn note_who_is_far_behind(statuses: &mut BTreeMap<ReplicaName, Status>) {
+fn flag_lagging_followers(statuses: &mut BTreeMap<ReplicaName, Status>) {
     let leaders = statuses.values().filter(|status| status.role == Role::Leader);
     let durable: BTreeMap<_, _> = leaders.map(|leader| (leader.replica.clone(), leader.durable_index)).collect();
     for status in statuses.values_mut() {
-        let of_its_leader = status.leader.as_ref().and_then(|leader| durable.get(leader));
+        let leader_index = status.leader.as_ref().and_then(|leader| durable.get(leader));
         status.catching_up |=
-            of_its_leader.is_some_and(|index| index.saturating_sub(status.log_index) > BEHIND_ENTRIES_MAX);
+            leader_index.is_some_and(|index| index.saturating_sub(status.log_index) > BEHIND_ENTRIES_MAX);
     }
 }
 
-fn in_plan(status: Status) -> ReplicaStatus {
+fn to_planner_status(status: Status) -> ReplicaStatus {
     let cell_admin::Durability { restore, load, backup, rolled_back, log_term, copied, store_use, foreign_files } =
         status.durability;
     let log_end = LogEnd { term: log_term, index: status.log_index };
@@ -133,16 +138,16 @@ fn in_plan(status: Status) -> ReplicaStatus {
         level: status.level,
         level_supported: status.level_supported,
         voters: status.voters,
-        voters_wanted: status.voters_wanted,
+        desired_voters: status.desired_voters,
         ranges: status.ranges.into_iter().map(|owned| (owned.range, owned.epoch)).collect(),
         loads: status.loads,
         measuring: status.measuring,
         moves: status.moves,
         arrived: status.arrived,
-        took_too_long: status.took_too_long,
-        outranked: status.outranked,
-        receives: status.receives,
-        retired: status.retired,
+        cutover_timeouts: status.cutover_timed_out,
+        superseding_claims: status.outranked,
+        incoming: status.incoming,
+        decommissioned: status.decommissioned,
         serving: status.serving && !status.catching_up,
         lacks_token_keys: status.lacks_token_keys,
         damaged: status.damaged,
@@ -162,33 +167,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whatever_is_left_of_a_cell_makes_it_known() {
+    fn any_trace_of_a_cell_makes_it_known() {
         let cell: CellName = "c4".parse().unwrap();
-        let record = FoundingRecord {
+        let record = BootstrapRecord {
             cluster: "local".parse().unwrap(),
             cell: cell.clone(),
             incarnation: Incarnation::new(1),
-            founders: BTreeMap::new(),
+            initial_members: BTreeMap::new(),
             voters: ReplicaCount::One,
             ranges: Vec::new(),
         };
-        let look = Look {
+        let observation = Observation {
             volumes: ["c1-0".parse().unwrap()].into(),
             processes: BTreeMap::from([("c0-0".parse().unwrap(), Process::Absent)]),
-            founders: BTreeMap::from([(cell.clone(), record)]),
+            bootstrap_records: BTreeMap::from([(cell.clone(), record)]),
             // Only this flag is left of a cell that was being forgotten.
-            founded: [cell, "c7".parse().unwrap()].into(),
-            ..Look::default()
+            bootstrapped: [cell, "c7".parse().unwrap()].into(),
+            ..Observation::default()
         };
-        let observed = Observed::from(look.clone());
+        let observed = Observed::from(observation.clone());
         let cells: Vec<_> =
-            observed.cells.iter().map(|(cell, seen)| (cell.as_str(), seen.founding_confirmed)).collect();
+            observed.cells.iter().map(|(cell, state)| (cell.as_str(), state.bootstrap_confirmed)).collect();
         assert_eq!((cells, observed.next_cell), (vec![("c0", false), ("c1", false), ("c4", true)], 5));
-        assert_eq!(Observed::from(Look { next_cell: 9, ..look }).next_cell, 9);
+        assert_eq!(Observed::from(Observation { next_cell: 9, ..observation }).next_cell, 9);
     }
 
     #[test]
-    fn a_process_is_of_before_if_it_was_told_an_earlier_incarnation_than_is_recorded() {
+    fn a_process_is_stale_if_it_was_started_before_the_recorded_incarnation() {
         let [old, new, unsure, other] =
             ["c0-0", "c0-1", "c0-2", "c1-0"].map(|name| name.parse::<ReplicaName>().unwrap());
         let (first, second) = (Incarnation::new(1), Incarnation::new(2));
@@ -199,15 +204,15 @@ mod tests {
             claims: Vec::new(),
             without: Vec::new(),
         };
-        let observed = Observed::from(Look {
+        let observed = Observed::from(Observation {
             volumes: [old.clone(), new.clone(), unsure, other.clone()].into(),
             started_as: [(old.clone(), first), (new, second), (other, first)].into(),
             recoveries: [("c0".parse().unwrap(), recovery)].into(),
-            ..Look::default()
+            ..Observation::default()
         });
-        let slots = observed.cells.values().flat_map(|seen| &seen.slots);
-        let of_before: Vec<_> = slots.filter(|(_, slot)| slot.of_earlier_incarnation).map(|(name, _)| name).collect();
-        let leaders: Vec<_> = observed.cells.values().map(|seen| seen.recovery.as_ref()?.leader.as_ref()).collect();
-        assert_eq!((of_before, leaders), (vec![&old], vec![Some(&old), None]));
+        let slots = observed.cells.values().flat_map(|state| &state.slots);
+        let stale: Vec<_> = slots.filter(|(_, slot)| slot.of_earlier_incarnation).map(|(name, _)| name).collect();
+        let leaders: Vec<_> = observed.cells.values().map(|state| state.recovery.as_ref()?.leader.as_ref()).collect();
+        assert_eq!((stale, leaders), (vec![&old], vec![Some(&old), None]));
     }
 }
