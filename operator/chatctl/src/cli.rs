@@ -45,7 +45,7 @@ pub(crate) enum Command {
     /// Stop the local cluster and wait until it has exited
     #[command(after_help = "Examples:
   chatctl down")]
-    Down(Data),
+    Down(DataArgs),
     /// Show the health of the cluster
     ///
     /// The exit code is 0 if the cluster is ready, 3 if it is not, and 4 if no cluster is running.
@@ -118,7 +118,7 @@ pub(crate) enum Command {
     /// Show the live load of each cell; press q to quit
     #[command(after_help = "Examples:
   chatctl top")]
-    Top(Data),
+    Top(DataArgs),
     /// Locate, export or erase a user's data, or revoke their tokens
     #[command(after_help = "Examples:
   chatctl users export alice --out alice.jsonl")]
@@ -175,7 +175,7 @@ pub(crate) enum Command {
 
 /// Which local cluster.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct Data {
+pub(crate) struct DataArgs {
     /// Data directory of the local cluster
     #[arg(long, value_name = "DIR", default_value = "./.chatcells")]
     pub(crate) data: PathBuf,
@@ -195,7 +195,7 @@ pub(crate) struct RotateArgs {
     #[arg(long)]
     pub(crate) no_wait: bool,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -203,7 +203,7 @@ pub(crate) struct CompactArgs {
     #[command(flatten)]
     pub(crate) compact: operator_users::compact::CompactOptions,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -265,7 +265,7 @@ pub(crate) struct UpArgs {
     #[arg(long, value_name = "LEVEL", num_args = 0..=1, default_missing_value = "info")]
     pub(crate) log: Option<String>,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -277,7 +277,7 @@ pub(crate) struct StatusArgs {
     #[arg(long)]
     pub(crate) watch: bool,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -294,7 +294,7 @@ pub(crate) struct TokenArgs {
     #[arg(long, default_value = "1h", value_parser = duration::parse)]
     pub(crate) ttl: Duration,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -305,7 +305,7 @@ pub(crate) struct ChatArgs {
     #[arg(long, value_name = "PEER")]
     pub(crate) to: Option<UserId>,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -318,7 +318,7 @@ pub(crate) struct SendArgs {
     /// Text of the message, at most 64 KiB as JSON [default: read from standard input]
     pub(crate) text: Option<String>,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -333,7 +333,7 @@ pub(crate) struct LogsArgs {
     #[arg(long, value_name = "N")]
     pub(crate) tail: Option<usize>,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -351,7 +351,7 @@ pub(crate) struct ScaleArgs {
     #[arg(long)]
     pub(crate) no_wait: bool,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -366,7 +366,7 @@ pub(crate) struct MoveArgs {
     #[arg(long)]
     pub(crate) no_wait: bool,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -378,7 +378,7 @@ pub(crate) struct RebalanceArgs {
     #[arg(long, conflicts_with = "dry_run")]
     pub(crate) cancel: bool,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -401,7 +401,7 @@ pub(crate) struct RecoverArgs {
     #[arg(long)]
     pub(crate) no_wait: bool,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -415,7 +415,7 @@ pub(crate) struct DrainArgs {
     #[arg(long)]
     pub(crate) no_wait: bool,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 pub(crate) fn replica_count(text: &str) -> Result<ReplicaCount, String> {
@@ -435,20 +435,20 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_count_that_a_cell_cannot_have_is_refused() {
+    fn invalid_replica_counts_are_refused() {
         let up = |replicas| Cli::try_parse_from(["chatctl", "up", "--replicas", replicas]);
         assert!(up("3").is_ok());
-        for wrong in ["0", "2", "4", "x", "-1"] {
-            assert!(up(wrong).is_err(), "{wrong}");
+        for invalid in ["0", "2", "4", "x", "-1"] {
+            assert!(up(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn numbers_ranges_and_cells_that_cannot_be_are_refused() {
-        let is_taken = |line: &str| Cli::try_parse_from(line.split(' ')).is_ok();
-        assert!(is_taken("chatctl scale 4") && is_taken("chatctl up --cells 4"));
-        assert!(is_taken("chatctl move 0-8000000000000000 --to c1 --no-wait"));
-        for wrong in [
+    fn invalid_numbers_ranges_and_cells_are_refused() {
+        let is_accepted = |line: &str| Cli::try_parse_from(line.split(' ')).is_ok();
+        assert!(is_accepted("chatctl scale 4") && is_accepted("chatctl up --cells 4"));
+        assert!(is_accepted("chatctl move 0-8000000000000000 --to c1 --no-wait"));
+        for invalid in [
             "chatctl scale 0",
             "chatctl scale -1",
             "chatctl up --cells 0",
@@ -457,14 +457,14 @@ mod tests {
             "chatctl move 0-8 --to C1",
             "chatctl drain",
         ] {
-            assert!(!is_taken(wrong), "{wrong}");
+            assert!(!is_accepted(invalid), "{invalid}");
         }
     }
 
     #[test]
     fn a_restore_names_cells_and_accepts_the_loss_or_names_a_store_and_its_key() {
-        let is_taken = |line: &str| Cli::try_parse_from(format!("chatctl {line}").split(' ')).is_ok();
-        for right in [
+        let is_accepted = |line: &str| Cli::try_parse_from(format!("chatctl {line}").split(' ')).is_ok();
+        for valid in [
             "restore c1 c2 --accept-loss --from c1-0 --from nothing --allow-empty --no-wait",
             "restore c1 --dry-run --at 2027-01-04T12:00:00Z",
             "restore --store s3://abc/d --key-file k --endpoint http://h --data d",
@@ -472,9 +472,9 @@ mod tests {
             "backup list -o json --store file:///b --key-file k",
             "backup verify --cell c1",
         ] {
-            assert!(is_taken(right), "{right}");
+            assert!(is_accepted(valid), "{valid}");
         }
-        for wrong in [
+        for invalid in [
             "restore c1",
             "restore --accept-loss",
             "restore c1 --accept-loss --at noon",
@@ -484,12 +484,12 @@ mod tests {
             "backup verify --key-file k",
             "up --backup /b",
         ] {
-            assert!(!is_taken(wrong), "{wrong}");
+            assert!(!is_accepted(invalid), "{invalid}");
         }
     }
 
     #[test]
-    fn the_commands_of_people_are_shown_and_the_inner_one_is_not() {
+    fn help_lists_user_commands_and_hides_internal_ones() {
         let help = Cli::command().render_help().to_string();
         for shown in ["scale", "move", "rebalance", "drain", "top"] {
             assert!(help.contains(&format!("\n  {shown} ")), "{help}");

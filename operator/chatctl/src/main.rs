@@ -25,13 +25,13 @@ fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().skip(1).collect();
     let outcome = match Cli::try_parse() {
         Ok(cli) => run(cli.command),
-        Err(_) if command::kubernetes::is_meant(&arguments) => command::kubernetes::run(&arguments),
+        Err(_) if command::kubernetes::is_requested(&arguments) => command::kubernetes::run(&arguments),
         Err(error) => error.exit(),
     };
     match outcome {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("chatctl: {}", in_words(&error));
+            eprintln!("chatctl: {}", format_error(&error));
             ExitCode::FAILURE
         }
     }
@@ -70,11 +70,11 @@ fn run(command: Command) -> anyhow::Result<ExitCode> {
 }
 
 /// Formats an error with its causes, and omits a cause that the message already ends with.
-fn in_words(error: &anyhow::Error) -> String {
-    error.chain().map(ToString::to_string).fold(String::new(), |told, cause| match &*told {
+fn format_error(error: &anyhow::Error) -> String {
+    error.chain().map(ToString::to_string).fold(String::new(), |message, cause| match &*message {
         "" => cause,
-        _ if told.ends_with(&cause) => told,
-        _ => format!("{told}: {cause}"),
+        _ if message.ends_with(&cause) => message,
+        _ => format!("{message}: {cause}"),
     })
 }
 
@@ -86,16 +86,16 @@ mod tests {
 
     #[derive(Debug, thiserror::Error)]
     #[error("failed to read: {source}")]
-    struct SaysItsCause {
+    struct ErrorWithCause {
         source: std::fmt::Error,
     }
 
     #[test]
-    fn every_cause_is_told_once() {
+    fn every_cause_is_printed_once() {
         let cause = std::fmt::Error.to_string();
-        let error = Err::<(), _>(SaysItsCause { source: std::fmt::Error }).context("failed to start").unwrap_err();
-        assert_eq!(in_words(&error), format!("failed to start: failed to read: {cause}"));
+        let error = Err::<(), _>(ErrorWithCause { source: std::fmt::Error }).context("failed to start").unwrap_err();
+        assert_eq!(format_error(&error), format!("failed to start: failed to read: {cause}"));
         let error = Err::<(), _>(std::fmt::Error).context("failed to start").unwrap_err();
-        assert_eq!(in_words(&error), format!("failed to start: {cause}"));
+        assert_eq!(format_error(&error), format!("failed to start: {cause}"));
     }
 }

@@ -7,9 +7,9 @@ use std::task::Poll;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// From its creation on, these signals do not terminate the process. Create it before changing the terminal's modes.
-pub(crate) struct Endings(Vec<Signal>);
+pub(crate) struct ExitSignals(Vec<Signal>);
 
-impl Endings {
+impl ExitSignals {
     /// Without a terminal it catches only SIGTERM, so that a script keeps running under `nohup`.
     pub(crate) fn listen(has_terminal: bool) -> io::Result<Self> {
         let others = [SignalKind::interrupt(), SignalKind::quit(), SignalKind::hangup()];
@@ -20,8 +20,8 @@ impl Endings {
     /// Waits for any of the signals.
     pub(crate) async fn next(&mut self) {
         poll_fn(|context| {
-            let has_come = self.0.iter_mut().any(|signal| signal.poll_recv(context).is_ready());
-            if has_come { Poll::Ready(()) } else { Poll::Pending }
+            let is_received = self.0.iter_mut().any(|signal| signal.poll_recv(context).is_ready());
+            if is_received { Poll::Ready(()) } else { Poll::Pending }
         })
         .await;
     }

@@ -30,10 +30,10 @@ async fn the_printed_curl_line_works_across_restarts_until_the_api_is_turned_off
     assert!(curl.contains(replicas(&folder.status().await.1)[0]["api"].as_str().unwrap()), "{curl}");
     let curl = &curl[curl.find("curl ").unwrap()..];
     assert_eq!(shell(curl).await["cseq"], 1);
-    folder.says(&["down"]).await;
-    up.ended().await;
+    folder.run_ok(&["down"]).await;
+    up.wait_for_exit().await;
 
-    let key = folder.says(&["keys", "create", "backend", "--scopes", "read"]).await;
+    let key = folder.run_ok(&["keys", "create", "backend", "--scopes", "read"]).await;
     let file = folder.path().join("api-keys.json");
     assert!(key.starts_with("cck_") && !std::fs::read_to_string(&file).unwrap().contains(&key[4..68]), "{key}");
     assert_eq!(std::fs::metadata(&file).unwrap().permissions().mode() & 0o777, 0o600);
@@ -41,14 +41,14 @@ async fn the_printed_curl_line_works_across_restarts_until_the_api_is_turned_off
 
     let mut up = folder.up(&[]).await;
     assert_eq!(shell(curl).await["cseq"], 2);
-    folder.says(&["keys", "revoke", "curl-example"]).await;
-    let listed: Value = serde_json::from_str(&folder.says(&["keys", "list", "-o", "json"]).await).unwrap();
+    folder.run_ok(&["keys", "revoke", "curl-example"]).await;
+    let listed: Value = serde_json::from_str(&folder.run_ok(&["keys", "list", "-o", "json"]).await).unwrap();
     assert_eq!(
         listed,
         json!({ "keys": [{ "name": "backend", "scopes": ["read"], "created": listed["keys"][0]["created"] }] })
     );
-    folder.says(&["down"]).await;
-    up.ended().await;
+    folder.run_ok(&["down"]).await;
+    up.wait_for_exit().await;
 
     let _up = folder.up(&["-f", &manifest(&folder, &json!({ "api": { "enabled": false } }))]).await;
     assert_eq!(replicas(&folder.status().await.1)[0].get("api"), None);
@@ -68,7 +68,7 @@ async fn unusable_settings_are_refused_by_name_and_nothing_is_stored() {
     ] {
         let mut up = folder.chatctl(&["up", "--listen", "127.0.0.1:0", "-f", &manifest(&folder, &spec)]);
         let output = up.current_dir(folder.path().parent().unwrap()).output();
-        let output = tokio::time::timeout(support::PATIENCE, output).await.unwrap().unwrap();
+        let output = tokio::time::timeout(support::TIMEOUT, output).await.unwrap().unwrap();
         assert!(String::from_utf8_lossy(&output.stderr).contains(expected), "{spec}: {output:?}");
         assert!(!output.status.success() && !folder.path().join("cluster.json").exists());
     }

@@ -9,14 +9,14 @@ use std::process::Stdio;
 
 use rustix::process::Signal;
 use serde_json::Value;
-use support::{Folder, ONE_REPLICA, PATIENCE, Person, Up, is_alive, names, pid_of, ranges, replicas, signal};
+use support::{ChatUser, Folder, ONE_REPLICA, TIMEOUT, Up, is_alive, names, pid_of, ranges, replicas, signal};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{sleep, timeout};
 
 const ANY_PORT: &[&str] = &["--listen", "127.0.0.1:0"];
 
 #[tokio::test]
-async fn a_cluster_starts_is_looked_at_and_stops() {
+async fn a_cluster_starts_reports_its_status_and_stops() {
     let folder = Folder::new();
     assert_eq!(folder.status().await.0, 4, "nothing runs yet");
     let mut up = folder.up(ANY_PORT).await;
@@ -39,21 +39,21 @@ async fn a_cluster_starts_is_looked_at_and_stops() {
     assert!(error.contains(&format!("process {}", up.pid())), "{error}");
 
     assert_eq!(folder.run(&["down"]).await.status.code(), Some(0));
-    assert_eq!(up.ended().await, Some(0));
+    assert_eq!(up.wait_for_exit().await, Some(0));
     assert_eq!(folder.status().await.0, 4);
     assert_eq!(folder.run(&["down"]).await.status.code(), Some(4));
 }
 
 #[tokio::test]
-async fn a_reader_that_has_gone_changes_no_exit_code_and_ends_a_watch() {
+async fn a_closed_stdout_changes_no_exit_code_and_ends_a_watch() {
     let folder = Folder::new();
     let _up = folder.up(ONE_REPLICA).await;
     for arguments in [&["status"][..], &["status", "--watch"], &["top"], &["token", "alice"], &["rebalance"]] {
         let (_, writer) = std::io::pipe().unwrap();
         let child = folder.chatctl(arguments).stdout(writer).stderr(Stdio::piped()).spawn().unwrap();
-        let ended = timeout(PATIENCE, child.wait_with_output()).await.unwrap().unwrap();
+        let output = timeout(TIMEOUT, child.wait_with_output()).await.unwrap().unwrap();
         assert_eq!(
-            (ended.status.code(), String::from_utf8(ended.stderr).unwrap()),
+            (output.status.code(), String::from_utf8(output.stderr).unwrap()),
             (Some(0), String::new()),
             "{arguments:?}"
         );
@@ -61,14 +61,14 @@ async fn a_reader_that_has_gone_changes_no_exit_code_and_ends_a_watch() {
 }
 
 #[tokio::test]
-async fn a_script_that_is_broken_off_because_nobody_reads_has_failed() {
+async fn a_script_interrupted_by_a_closed_stdout_fails() {
     let folder = Folder::new();
     let _up = folder.up(ONE_REPLICA).await;
     let ((_, output), (input, mut script)) = (std::io::pipe().unwrap(), std::io::pipe().unwrap());
     std::io::Write::write_all(&mut script, b"hello\n").unwrap();
     drop(script);
     let mut chat = folder.chatctl(&["chat", "alice", "--to", "bob"]).stdin(input).stdout(output).spawn().unwrap();
-    assert_eq!(timeout(PATIENCE, chat.wait()).await.unwrap().unwrap().code(), Some(1));
+    assert_eq!(timeout(TIMEOUT, chat.wait()).await.unwrap().unwrap().code(), Some(1));
 }
 
 #[tokio::test]
@@ -82,7 +82,7 @@ async fn a_replica_that_is_killed_is_started_again() {
 }
 
 #[tokio::test]
-async fn being_asked_to_stop_twice_is_no_reason_for_force() {
+async fn a_second_sigterm_does_not_force_the_stop() {
     let folder = Folder::new();
     let mut up = folder.up(ONE_REPLICA).await;
     let replica = pid_of(&replicas(&folder.status().await.1)[0]);
@@ -92,7 +92,7 @@ async fn being_asked_to_stop_twice_is_no_reason_for_force() {
     up.line_with("stopping").await;
     signal(up.pid(), Signal::TERM);
     signal(replica, Signal::CONT);
-    assert_eq!(up.ended().await, Some(0));
+    assert_eq!(up.wait_for_exit().await, Some(0));
 }
 
 #[tokio::test]
@@ -101,7 +101,7 @@ async fn under_nohup_a_cluster_outlives_its_terminal() {
     let mut nohup = tokio::process::Command::new("nohup");
     nohup.args([env!("CARGO_BIN_EXE_chatctl"), "up", "--log", "info", "--data"]).arg(folder.path()).args(ONE_REPLICA);
     nohup.stderr(Stdio::piped());
-    let mut up = folder.start_by(nohup);
+    let mut up = folder.start_with(nohup);
     up.line_with("ready").await;
     drop(up.child.stderr.take());
     signal(up.pid(), Signal::HUP);
@@ -121,11 +121,11 @@ async fn a_port_that_is_taken_while_a_replica_is_down_is_named() {
         loop {
             match std::net::TcpListener::bind(address) {
                 Ok(taken) => return taken,
-                Err(_) => sleep(PATIENCE / 1_000).await,
+                Err(_) => sleep(TIMEOUT / 1_000).await,
             }
         }
     };
-    let taken = tokio::time::timeout(PATIENCE, bind).await.unwrap();
+    let taken = tokio::time::timeout(TIMEOUT, bind).await.unwrap();
     signal(up.pid(), Signal::CONT);
     up.line_with(&format!("failed to start c0-0: {address} is in use")).await;
     drop(taken);
@@ -133,21 +133,21 @@ async fn a_port_that_is_taken_while_a_replica_is_down_is_named() {
 }
 
 #[tokio::test]
-async fn a_cluster_that_is_started_again_has_the_same_addresses_and_founding() {
+async fn a_restarted_cluster_keeps_its_addresses_and_bootstrap_record() {
     let folder = Folder::new();
     let up = folder.up(ANY_PORT).await;
     let clients = |status: &Value| -> Vec<_> { replicas(status).iter().map(|r| r["client"].clone()).collect() };
     let before = clients(&folder.status().await.1);
-    let founding = std::fs::read(folder.path().join("c0.founding.json")).unwrap();
+    let record = std::fs::read(folder.path().join("c0.founding.json")).unwrap();
     folder.run(&["down"]).await;
     drop(up);
     let _up = folder.up(&[]).await;
     assert_eq!(clients(&folder.status().await.1), before);
-    assert_eq!(std::fs::read(folder.path().join("c0.founding.json")).unwrap(), founding);
+    assert_eq!(std::fs::read(folder.path().join("c0.founding.json")).unwrap(), record);
 }
 
 #[tokio::test]
-async fn when_up_is_killed_its_replicas_end_and_the_next_up_goes_on() {
+async fn when_up_is_killed_its_replicas_exit_and_the_next_up_resumes() {
     let folder = Folder::new();
     let up = folder.up(ANY_PORT).await;
     let pids: Vec<u32> = replicas(&folder.status().await.1).iter().map(pid_of).collect();
@@ -168,23 +168,23 @@ async fn a_new_cluster_is_ready_only_when_every_cell_has_a_leader() {
 }
 
 #[tokio::test]
-async fn a_replica_whose_folder_is_gone_heals() {
+async fn a_replica_that_lost_its_directory_is_rebuilt() {
     let folder = Folder::new();
     folder.up(ANY_PORT).await.kill().await;
     std::fs::remove_dir_all(folder.path().join("c0-2")).unwrap();
     let _up = folder.up(&[]).await;
-    let well = |status: &Value| {
+    let is_healthy = |status: &Value| {
         status["conditions"].as_array().unwrap().iter().all(|c| c["type"] != "Degraded" || c["status"] == "False")
     };
-    folder.status_until("all replicas are members", |code, status| code == 0 && well(status)).await;
+    folder.status_until("all replicas are members", |code, status| code == 0 && is_healthy(status)).await;
 }
 
 #[tokio::test]
-async fn a_cell_of_one_whose_files_are_gone_is_said_loudly_and_not_founded_again() {
+async fn a_single_replica_that_lost_its_files_blocks_and_is_not_bootstrapped_again() {
     let folder = Folder::new();
     let mut up = folder.up(ONE_REPLICA).await;
     assert_eq!(folder.run(&["down"]).await.status.code(), Some(0));
-    up.ended().await;
+    up.wait_for_exit().await;
     std::fs::remove_dir_all(folder.path().join("c0-0")).unwrap();
     let mut up = folder.start(&[]);
     up.line_with("BLOCKED: 1 of 1 volumes of c0 are missing").await;
@@ -193,7 +193,7 @@ async fn a_cell_of_one_whose_files_are_gone_is_said_loudly_and_not_founded_again
 }
 
 #[tokio::test]
-async fn a_cell_of_one_says_what_it_cannot_survive() {
+async fn a_single_replica_gets_a_data_loss_warning() {
     let folder = Folder::new();
     let mut up = folder.start(ONE_REPLICA);
     assert!(up.line_with("one replica").await.contains("losing its files loses every message"));
@@ -248,7 +248,7 @@ async fn a_file_with_an_unknown_field_is_refused_and_nothing_is_started() {
 }
 
 #[tokio::test]
-async fn what_no_replica_could_start_with_is_refused_and_not_remembered() {
+async fn unusable_replica_settings_are_refused_and_not_stored() {
     let (folder, file) = (Folder::new(), tempfile::NamedTempFile::new().unwrap());
     for (flag, value, why) in
         [("--log", "cell_raft=verbose", "log filter"), ("--push", file.path().to_str().unwrap(), "push settings")]
@@ -273,11 +273,11 @@ async fn commands_that_change_a_cluster_need_one_that_runs() {
 }
 
 #[tokio::test]
-async fn what_cannot_be_is_refused_in_words_and_changes_nothing() {
+async fn invalid_requests_are_refused_with_a_reason_and_change_nothing() {
     let folder = Folder::new();
     let _up = folder.up(ONE_REPLICA).await;
     let before = std::fs::read(folder.path().join("cluster.json")).unwrap();
-    for (command, words) in [
+    for (command, expected) in [
         (&["scale", "1000"][..], "exceed the capacity of this machine"),
         (&["drain", "c0"], "no cell can take over the ranges of c0"),
         (&["drain", "c7"], "cell c7 does not exist; the only cell is c0"),
@@ -285,25 +285,25 @@ async fn what_cannot_be_is_refused_in_words_and_changes_nothing() {
     ] {
         let output = folder.run(command).await;
         let error = String::from_utf8(output.stderr).unwrap();
-        assert!(output.status.code() == Some(1) && error.contains(words), "{command:?}: {error}");
+        assert!(output.status.code() == Some(1) && error.contains(expected), "{command:?}: {error}");
     }
     assert_eq!(std::fs::read(folder.path().join("cluster.json")).unwrap(), before);
 }
 
 #[tokio::test]
-async fn a_cell_comes_takes_half_of_the_users_and_goes_while_they_chat() {
+async fn a_cell_is_added_and_removed_while_users_chat() {
     let folder = Folder::new();
     let mut up = folder.up(ONE_REPLICA).await;
-    let mut alice = Person::joins(&folder, "alice", "bob").await;
-    let mut bob = Person::joins(&folder, "bob", "alice").await;
+    let mut alice = ChatUser::connect(&folder, "alice", "bob").await;
+    let mut bob = ChatUser::connect(&folder, "bob", "alice").await;
 
     let scaled = folder.run(&["scale", "2"]).await;
     assert!(scaled.status.success(), "{scaled:?}\n{}", folder.logs());
     let (code, status) = folder.status().await;
     assert_eq!((code, names(&status)), (0, vec!["c0".to_owned(), "c1".to_owned()]));
     assert!((0..2).all(|cell| !ranges(&status, cell).is_empty()), "{status:#}");
-    alice.types("hello").await;
-    bob.hears("alice: hello").await;
+    alice.type_line("hello").await;
+    bob.expect_line("alice: hello").await;
 
     let scaled = folder.run(&["scale", "1"]).await;
     assert!(scaled.status.success(), "{scaled:?}\n{}", folder.logs());
@@ -311,8 +311,8 @@ async fn a_cell_comes_takes_half_of_the_users_and_goes_while_they_chat() {
     let (code, status) = folder.status().await;
     assert_eq!((code, names(&status)), (0, vec!["c0".to_owned()]));
     assert_eq!(status["moves"], serde_json::json!([]));
-    bob.types("still there?").await;
-    alice.hears("bob: still there?").await;
+    bob.type_line("still there?").await;
+    alice.expect_line("bob: still there?").await;
 
     // The name of a decommissioned cell is never reused.
     assert!(folder.run(&["scale", "2"]).await.status.success());
@@ -323,33 +323,33 @@ async fn a_cell_comes_takes_half_of_the_users_and_goes_while_they_chat() {
 async fn piped_lines_go_to_the_group_that_is_made_before_them_and_all_its_members_are_shown() {
     let folder = Folder::new();
     let _up = folder.up(ONE_REPLICA).await;
-    let mut alice = Person::joins(&folder, "alice", "carol").await;
-    let mut bob = Person::joins(&folder, "bob", "alice").await;
+    let mut alice = ChatUser::connect(&folder, "alice", "carol").await;
+    let mut bob = ChatUser::connect(&folder, "bob", "alice").await;
     let names = |count| (0..count).map(|n| format!("u{n}")).collect::<Vec<_>>().join(" ");
-    alice.types(&format!("/make team bob {}\nsecret\n/members\n/help", names(210))).await;
-    bob.hears("[team] alice: secret").await;
+    alice.type_line(&format!("/make team bob {}\nsecret\n/members\n/help", names(210))).await;
+    bob.expect_line("[team] alice: secret").await;
     // The members fill two pages, and the next line waits for both.
-    assert!(!alice.hears("— 212 members —").await.join("\n").contains("/help shows this"));
-    alice.types(&format!("/invite {}", names(300))).await;
-    alice.hears("! the server rejected the request with too_large: `users` must contain at most 256 items").await;
-    alice.types(&format!("/invite {}", names(30_000))).await;
-    alice.hears("! the request is too large for this server; split it into smaller requests").await;
+    assert!(!alice.expect_line("— 212 members —").await.join("\n").contains("/help shows this"));
+    alice.type_line(&format!("/invite {}", names(300))).await;
+    alice.expect_line("! the server rejected the request with too_large: `users` must contain at most 256 items").await;
+    alice.type_line(&format!("/invite {}", names(30_000))).await;
+    alice.expect_line("! the request is too large for this server; split it into smaller requests").await;
     // With more than 256 members, no event notifies her.
-    alice.types(&format!("/invite {}\n/remove u8", names(256))).await;
-    alice.hears("— invited —").await;
-    alice.hears("— removed —").await;
+    alice.type_line(&format!("/invite {}\n/remove u8", names(256))).await;
+    alice.expect_line("— invited —").await;
+    alice.expect_line("— removed —").await;
 
     let mut script = folder.chatctl(&["chat", "u7"]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     script.stdin.take().unwrap().write_all(b"/group team\nat once\n").await.unwrap();
-    bob.hears("[team] u7: at once").await;
+    bob.expect_line("[team] u7: at once").await;
 }
 
 #[tokio::test]
-async fn a_script_changes_a_group_between_its_messages_and_says_when_it_fails() {
+async fn a_script_changes_a_group_between_its_messages_and_reports_failures() {
     let folder = Folder::new();
     let _up = folder.up(ONE_REPLICA).await;
-    let mut bob = Person::joins(&folder, "bob", "alice").await;
-    let mut carol = Person::joins(&folder, "carol", "alice").await;
+    let mut bob = ChatUser::connect(&folder, "bob", "alice").await;
+    let mut carol = ChatUser::connect(&folder, "carol", "alice").await;
     let script = async |lines: &str| {
         let mut alice = folder.chatctl(&["chat", "alice"]).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
         alice.stdin.take().unwrap().write_all(lines.as_bytes()).await.unwrap();
@@ -357,25 +357,25 @@ async fn a_script_changes_a_group_between_its_messages_and_says_when_it_fails() 
     };
     let lines = "/make team bob\nbye\n/remove bob\nsecret\n/invite carol\nwelcome\n/to bob\nthat was all\n/quit\n";
     assert_eq!(script(lines).await, Some(0));
-    let heard = bob.hears("alice: that was all").await.join("\n");
-    assert!(heard.contains("alice: bye") && !heard.contains("secret"), "{heard}");
-    assert!(!carol.hears("[team] alice: welcome").await.join("\n").contains("secret"));
+    let received = bob.expect_line("alice: that was all").await.join("\n");
+    assert!(received.contains("alice: bye") && !received.contains("secret"), "{received}");
+    assert!(!carol.expect_line("[team] alice: welcome").await.join("\n").contains("secret"));
 
     for names in ["alice carol", "Carol"] {
         let lines = format!("/group team\n/remove {names}\nsecret\n/to carol\nthat was all\n");
         assert_eq!(script(&lines).await, Some(1), "{names}");
-        assert!(!carol.hears("alice: that was all").await.join("\n").contains("secret"));
+        assert!(!carol.expect_line("alice: that was all").await.join("\n").contains("secret"));
     }
 
-    carol.types("/group team\n/leave").await;
-    carol.hears("you left [team]").await;
-    let mut alice = Person::joins(&folder, "alice", "carol").await;
-    alice.types("/group team\n/members").await;
-    alice.hears("— 1 member —").await;
+    carol.type_line("/group team\n/leave").await;
+    carol.expect_line("you left [team]").await;
+    let mut alice = ChatUser::connect(&folder, "alice", "carol").await;
+    alice.type_line("/group team\n/members").await;
+    alice.expect_line("— 1 member —").await;
 }
 
 /// Starts two cells that both own ranges, with automatic rebalancing off.
-async fn balanced_by_hand(folder: &Folder) -> Up {
+async fn manually_balanced(folder: &Folder) -> Up {
     let file = tempfile::NamedTempFile::new().unwrap();
     let text = "apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: { name: local }\n\
         spec: { cells: 2, replicas: 1, balance: manual }\n";
@@ -389,82 +389,82 @@ async fn balanced_by_hand(folder: &Folder) -> Up {
 }
 
 #[tokio::test]
-async fn a_dry_run_changes_nothing_and_a_rebalance_evens_out_once() {
+async fn a_dry_run_changes_nothing_and_a_rebalance_runs_once() {
     let folder = Folder::new();
-    let _up = balanced_by_hand(&folder).await;
+    let _up = manually_balanced(&folder).await;
     let share = |status: &Value| {
         let key = |text: &Value| u128::from_str_radix(text.as_str().unwrap(), 16).unwrap();
         ranges(status, 1).iter().map(|range| key(&range["end"]) - key(&range["start"])).sum::<u128>() >> 60
     };
     let unbalance = async || {
-        folder.says(&["move", "0-1000000000000000", "--to", "c1"]).await;
-        folder.says(&["move", "1000000000000000-10000000000000000", "--to", "c0"]).await;
+        folder.run_ok(&["move", "0-1000000000000000", "--to", "c1"]).await;
+        folder.run_ok(&["move", "1000000000000000-10000000000000000", "--to", "c0"]).await;
     };
     unbalance().await;
-    let rests = async || {
+    let stays_unbalanced = async || {
         let status = folder.status_until("nothing moves", |_, status| status["moves"] == serde_json::json!([])).await;
         // This command waits until nothing is planned.
-        folder.says(&["scale", "2"]).await;
+        folder.run_ok(&["scale", "2"]).await;
         assert_eq!((share(&status), share(&folder.status().await.1)), (1, 1), "sixteenths of all keys in c1");
     };
-    rests().await;
-    let planned = folder.says(&["rebalance", "--dry-run"]).await;
+    stays_unbalanced().await;
+    let planned = folder.run_ok(&["rebalance", "--dry-run"]).await;
     assert!(planned.contains("c0") && !planned.contains("nothing to do"), "{planned}");
-    rests().await;
+    stays_unbalanced().await;
 
-    folder.says(&["rebalance"]).await;
+    folder.run_ok(&["rebalance"]).await;
     folder.status_until("it is even", |_, status| (6..10).contains(&share(status))).await;
-    folder.says(&["scale", "2"]).await;
+    folder.run_ok(&["scale", "2"]).await;
     let status = folder.status().await.1;
     assert!((6..10).contains(&share(&status)), "{status:#}");
-    assert!(folder.says(&["rebalance", "--dry-run"]).await.contains("nothing to do"));
+    assert!(folder.run_ok(&["rebalance", "--dry-run"]).await.contains("nothing to do"));
     unbalance().await;
-    rests().await;
+    stays_unbalanced().await;
 }
 
 #[tokio::test]
 async fn a_drained_cell_stays_empty_until_that_is_undone() {
     let folder = Folder::new();
-    let _up = balanced_by_hand(&folder).await;
-    assert!(folder.says(&["drain", "c1"]).await.contains("c1 is offline"));
+    let _up = manually_balanced(&folder).await;
+    assert!(folder.run_ok(&["drain", "c1"]).await.contains("c1 is offline"));
     let status = folder.status().await.1;
     assert!(names(&status).contains(&"c1".to_owned()) && ranges(&status, 1).is_empty(), "{status:#}");
-    folder.says(&["drain", "c1", "--undo"]).await;
+    folder.run_ok(&["drain", "c1", "--undo"]).await;
     assert!(!ranges(&folder.status().await.1, 1).is_empty());
 }
 
 #[tokio::test]
-async fn a_range_moves_to_the_cell_that_a_person_names() {
+async fn a_range_moves_to_the_requested_cell() {
     let folder = Folder::new();
-    let _up = balanced_by_hand(&folder).await;
-    for (cell, place) in [("c1", 1), ("c0", 0), ("c0", 0)] {
-        let said = folder.says(&["move", "1000-2000000000000000", "--to", cell]).await;
-        assert!(said.contains(&format!("is in {cell}")), "{said}");
+    let _up = manually_balanced(&folder).await;
+    for (cell, index) in [("c1", 1), ("c0", 0), ("c0", 0)] {
+        let printed = folder.run_ok(&["move", "1000-2000000000000000", "--to", cell]).await;
+        assert!(printed.contains(&format!("is in {cell}")), "{printed}");
         let status = folder.status().await.1;
         let has_it = |range: &Value| {
             range["start"].as_str() <= Some("0000000000001000") && range["end"].as_str() >= Some("2000000000000000")
         };
-        assert!(ranges(&status, place).iter().any(has_it), "{status:#}");
+        assert!(ranges(&status, index).iter().any(has_it), "{status:#}");
     }
 }
 
 #[tokio::test]
-async fn two_people_chat_and_go_on_when_the_leader_is_killed() {
+async fn two_users_keep_chatting_when_the_leader_is_killed() {
     let folder = Folder::new();
     let _up = folder.up(ANY_PORT).await;
-    let mut alice = Person::joins(&folder, "alice", "bob").await;
-    let mut bob = Person::joins(&folder, "bob", "alice").await;
-    alice.types("hello").await;
-    bob.hears("alice: hello").await;
-    alice.hears("✓ hello").await;
-    alice.hears("✓✓ (read) hello").await;
+    let mut alice = ChatUser::connect(&folder, "alice", "bob").await;
+    let mut bob = ChatUser::connect(&folder, "bob", "alice").await;
+    alice.type_line("hello").await;
+    bob.expect_line("alice: hello").await;
+    alice.expect_line("✓ hello").await;
+    alice.expect_line("✓✓ (read) hello").await;
 
     let status = folder.status().await.1;
     let leader = replicas(&status).into_iter().find(|replica| replica["role"] == "leader").unwrap();
     signal(pid_of(&leader), Signal::KILL);
-    bob.types("still there?").await;
-    alice.hears("bob: still there?").await;
-    alice.types("yes").await;
-    let between = bob.hears("alice: yes").await;
+    bob.type_line("still there?").await;
+    alice.expect_line("bob: still there?").await;
+    alice.type_line("yes").await;
+    let between = bob.expect_line("alice: yes").await;
     assert!(!between.iter().any(|line| line.starts_with("alice: ") && line != "alice: yes"), "{between:?}");
 }

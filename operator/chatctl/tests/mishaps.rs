@@ -8,12 +8,12 @@ use std::os::unix::net::UnixStream;
 use std::process::Stdio;
 
 use rustix::process::Signal;
-use support::{Folder, ONE_REPLICA, PATIENCE, pid_of, replicas, signal};
+use support::{Folder, ONE_REPLICA, TIMEOUT, pid_of, replicas, signal};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
 
 #[tokio::test]
-async fn a_cluster_with_the_keys_of_others_says_who_makes_tokens() {
+async fn a_cluster_with_external_keys_names_the_token_issuer() {
     let (folder, file) = (Folder::new(), tempfile::NamedTempFile::new().unwrap());
     let text = "apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: { name: local }\n\
         spec: { tokens: { jwksUrl: 'http://127.0.0.1:1/keys', audience: chat } }\n";
@@ -25,24 +25,24 @@ async fn a_cluster_with_the_keys_of_others_says_who_makes_tokens() {
 }
 
 #[tokio::test]
-async fn what_was_asked_of_a_suspended_up_and_given_up_is_not_done_later() {
+async fn an_abandoned_request_to_a_suspended_up_is_not_carried_out_later() {
     let folder = Folder::new();
     let up = folder.up(ONE_REPLICA).await;
     signal(up.pid(), Signal::STOP);
-    let mut gives_up = UnixStream::connect(folder.path().join("up.sock")).unwrap();
-    gives_up.write_all(b"{\"request\":\"scale\",\"cells\":2}\n").unwrap();
+    let mut abandoned = UnixStream::connect(folder.path().join("up.sock")).unwrap();
+    abandoned.write_all(b"{\"request\":\"scale\",\"cells\":2}\n").unwrap();
     // Shuts the socket down explicitly, because a child that another test is spawning may have it open too.
-    gives_up.shutdown(std::net::Shutdown::Both).unwrap();
+    abandoned.shutdown(std::net::Shutdown::Both).unwrap();
     signal(up.pid(), Signal::CONT);
     // Requests are handled in order.
-    folder.says(&["rebalance", "--cancel"]).await;
-    let wish: serde_json::Value =
+    folder.run_ok(&["rebalance", "--cancel"]).await;
+    let stored: serde_json::Value =
         serde_json::from_slice(&std::fs::read(folder.path().join("cluster.json")).unwrap()).unwrap();
-    assert_eq!(wish["spec"]["cells"], 1);
+    assert_eq!(stored["spec"]["cells"], 1);
 }
 
 #[tokio::test]
-async fn who_waits_hears_of_a_suspended_up_and_of_a_replica_that_cannot_start() {
+async fn a_waiting_command_reports_a_suspended_up_and_a_replica_that_cannot_start() {
     let folder = Folder::new();
     let mut up = folder.up(ONE_REPLICA).await;
     let replica = pid_of(&replicas(&folder.status().await.1)[0]);
@@ -51,14 +51,14 @@ async fn who_waits_hears_of_a_suspended_up_and_of_a_replica_that_cannot_start() 
     up.line_with("c0-0 exited").await;
     let mut scale = folder.chatctl(&["scale", "2"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(scale.stdout.take().unwrap()).lines();
-    timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap().expect("it has its answer, and waits");
+    timeout(TIMEOUT, lines.next_line()).await.unwrap().unwrap().expect("it has its answer, and waits");
 
     signal(up.pid(), Signal::STOP);
-    let hears = async { while !lines.next_line().await.unwrap().unwrap().contains("`chatctl up` is suspended") {} };
-    timeout(PATIENCE, hears).await.unwrap();
+    let wait = async { while !lines.next_line().await.unwrap().unwrap().contains("`chatctl up` is suspended") {} };
+    timeout(TIMEOUT, wait).await.unwrap();
     signal(up.pid(), Signal::CONT);
 
-    let ended = timeout(PATIENCE, scale.wait_with_output()).await.unwrap().unwrap();
-    let said = String::from_utf8(ended.stderr).unwrap();
-    assert!(ended.status.code() == Some(1) && said.contains("c0-0 has failed"), "{said}");
+    let output = timeout(TIMEOUT, scale.wait_with_output()).await.unwrap().unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.code() == Some(1) && stderr.contains("c0-0 has failed"), "{stderr}");
 }

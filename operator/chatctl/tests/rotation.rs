@@ -4,7 +4,7 @@
 mod support;
 
 use serde_json::Value;
-use support::{Folder, PATIENCE, Person, pid_of, replicas};
+use support::{ChatUser, Folder, TIMEOUT, pid_of, replicas};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -19,7 +19,7 @@ async fn answers(folder: &Folder, token: &str) -> Vec<Value> {
         stream.write_all(request.as_bytes()).await.unwrap();
         let mut lines = BufReader::new(stream).lines();
         answers.push(loop {
-            let line = timeout(PATIENCE, lines.next_line()).await.unwrap().unwrap().unwrap();
+            let line = timeout(TIMEOUT, lines.next_line()).await.unwrap().unwrap().unwrap();
             if let Some(start) = line.find('{') {
                 break serde_json::from_str(&line[start..]).unwrap();
             }
@@ -51,28 +51,28 @@ async fn both_keys_rotate_without_a_restart_and_a_revocation_ends_older_tokens()
     let folder = Folder::new();
     let mut up = folder.up(&["--listen", "127.0.0.1:0"]).await;
     let before = pids(&folder).await;
-    let old = folder.says(&["token", "carol"]).await;
+    let old = folder.run_ok(&["token", "carol"]).await;
     let resume = assert_accepted(&folder, &old).await;
 
     std::fs::write(folder.path().join("token.key"), "edited by hand, and long enough to be safe\n").unwrap();
     up.line_with("token.key: the new value is in use").await;
-    let new = folder.says(&["token", "carol"]).await;
+    let new = folder.run_ok(&["token", "carol"]).await;
     for token in [&old, &new, &resume] {
         assert_accepted(&folder, token).await;
     }
 
     std::fs::write(folder.path().join("peer.token"), "too short").unwrap();
     up.line_with("invalid peer token").await;
-    assert!(folder.says(&["rotate", "peer-token"]).await.contains("the previous one stays valid"));
-    assert!(folder.says(&["rotate", "peer-token", "--now"]).await.contains("only the latest value"));
+    assert!(folder.run_ok(&["rotate", "peer-token"]).await.contains("the previous one stays valid"));
+    assert!(folder.run_ok(&["rotate", "peer-token", "--now"]).await.contains("only the latest value"));
 
-    let mut bob = Person::joins(&folder, "bob", "alice").await;
-    folder.says(&["rotate", "token-key", "--revoke-previous"]).await;
+    let mut bob = ChatUser::connect(&folder, "bob", "alice").await;
+    folder.run_ok(&["rotate", "token-key", "--revoke-previous"]).await;
     assert_refused(&folder, &old).await;
     assert_refused(&folder, &resume).await;
     assert_accepted(&folder, &assert_accepted(&folder, &new).await).await;
     // Bob is disconnected, and comes back with a new token.
-    bob.hears("connected again").await;
-    folder.says(&["send", "alice", "--to", "bob", "hello"]).await;
+    bob.expect_line("connected again").await;
+    folder.run_ok(&["send", "alice", "--to", "bob", "hello"]).await;
     assert_eq!(pids(&folder).await, before);
 }

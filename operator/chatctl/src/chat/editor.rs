@@ -24,7 +24,7 @@ pub(super) struct Editor {
 enum Escape {
     #[default]
     None,
-    Begun,
+    Started,
     Inside,
 }
 
@@ -34,7 +34,7 @@ pub(super) enum Edit {
     None,
     Line(String),
     /// Ctrl-C, or Ctrl-D on an empty line.
-    Leave,
+    Exit,
 }
 
 impl Editor {
@@ -44,18 +44,18 @@ impl Editor {
 
     pub(super) fn feed(&mut self, byte: u8) -> Edit {
         match (&self.escape, byte) {
-            (Escape::Begun, b'[' | b'O') => self.escape = Escape::Inside,
+            (Escape::Started, b'[' | b'O') => self.escape = Escape::Inside,
             // A lone Escape key: the next byte is ordinary input.
-            (Escape::Begun, _) | (Escape::Inside, 0..=0x1f) => {
+            (Escape::Started, _) | (Escape::Inside, 0..=0x1f) => {
                 self.escape = Escape::None;
                 return self.feed(byte);
             }
             (Escape::Inside, 0x40..=0x7e) => self.escape = Escape::None,
             (Escape::Inside, _) => {}
-            (Escape::None, ESCAPE) => self.escape = Escape::Begun,
+            (Escape::None, ESCAPE) => self.escape = Escape::Started,
             (Escape::None, b'\r' | b'\n') => return Edit::Line(std::mem::take(&mut self.line)),
-            (Escape::None, CTRL_C) => return Edit::Leave,
-            (Escape::None, CTRL_D) if self.line.is_empty() => return Edit::Leave,
+            (Escape::None, CTRL_C) => return Edit::Exit,
+            (Escape::None, CTRL_D) if self.line.is_empty() => return Edit::Exit,
             (Escape::None, BACKSPACE | CTRL_H) => drop(self.line.pop()),
             (Escape::None, CTRL_U) => self.line.clear(),
             (Escape::None, CTRL_W) => self.remove_word(),
@@ -110,19 +110,19 @@ mod tests {
     }
 
     #[test]
-    fn escape_by_itself_takes_no_other_key() {
-        assert_eq!(typed(b"\x1bhi\x1b\x1b[A\x1b\x03\x1b[\x03"), ("hi".into(), vec![Edit::Leave, Edit::Leave]));
+    fn a_lone_escape_does_not_swallow_the_next_key() {
+        assert_eq!(typed(b"\x1bhi\x1b\x1b[A\x1b\x03\x1b[\x03"), ("hi".into(), vec![Edit::Exit, Edit::Exit]));
     }
 
     #[test]
-    fn control_c_leaves_and_control_d_only_on_an_empty_line() {
-        assert_eq!(typed(b"x\x03").1, [Edit::Leave]);
-        assert_eq!(typed(b"\x04").1, [Edit::Leave]);
+    fn control_c_exits_and_control_d_only_on_an_empty_line() {
+        assert_eq!(typed(b"x\x03").1, [Edit::Exit]);
+        assert_eq!(typed(b"\x04").1, [Edit::Exit]);
         assert_eq!(typed(b"x\x04"), ("x".into(), vec![]));
     }
 
     #[test]
-    fn bytes_that_are_no_text_are_dropped() {
+    fn invalid_utf8_is_dropped() {
         assert_eq!(typed(b"a\xffb"), ("ab".into(), vec![]));
     }
 }

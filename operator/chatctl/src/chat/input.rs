@@ -19,13 +19,13 @@ pub(super) enum Input {
 }
 
 /// An event from standard input.
-pub(super) enum Typed {
+pub(super) enum InputEvent {
     /// The line being typed has changed.
     Editing,
     Line(String),
-    Leave,
+    Exit,
     /// The end of the input.
-    End,
+    Eof,
 }
 
 impl Input {
@@ -38,7 +38,7 @@ impl Input {
     }
 
     /// The line being typed.
-    pub(super) fn typed(&self) -> &str {
+    pub(super) fn current_line(&self) -> &str {
         match self {
             Self::Terminal { editor, .. } => editor.line(),
             Self::Pipe { .. } => "",
@@ -46,21 +46,21 @@ impl Input {
     }
 
     /// Cancel-safe: input that was read but not returned stays buffered.
-    pub(super) async fn next(&mut self) -> io::Result<Typed> {
+    pub(super) async fn next(&mut self) -> io::Result<InputEvent> {
         match self {
             Self::Terminal { stdin, editor, ready } => {
                 if ready.is_empty() {
                     let mut bytes = [0; READ_LEN];
                     let len = stdin.read(&mut bytes).await?;
                     if len == 0 {
-                        return Ok(Typed::End);
+                        return Ok(InputEvent::Eof);
                     }
                     ready.extend(bytes[..len].iter().map(|byte| editor.feed(*byte)).filter(|edit| *edit != Edit::None));
                 }
                 Ok(match ready.pop_front() {
-                    None | Some(Edit::None) => Typed::Editing,
-                    Some(Edit::Line(line)) => Typed::Line(line),
-                    Some(Edit::Leave) => Typed::Leave,
+                    None | Some(Edit::None) => InputEvent::Editing,
+                    Some(Edit::Line(line)) => InputEvent::Line(line),
+                    Some(Edit::Exit) => InputEvent::Exit,
                 })
             }
             Self::Pipe { stdin, line } => {
@@ -68,9 +68,9 @@ impl Input {
                 let len = stdin.take(left).read_until(b'\n', line).await?;
                 cell_admin::input::check_len("line on standard input", line, LINE_LEN_MAX)?;
                 if len == 0 && line.is_empty() {
-                    return Ok(Typed::End);
+                    return Ok(InputEvent::Eof);
                 }
-                Ok(Typed::Line(String::from_utf8_lossy(&std::mem::take(line)).into_owned()))
+                Ok(InputEvent::Line(String::from_utf8_lossy(&std::mem::take(line)).into_owned()))
             }
         }
     }

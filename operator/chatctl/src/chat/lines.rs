@@ -8,18 +8,18 @@ use operator_show::amount::counted;
 
 /// The delivery status of one of the user's own messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Ticks {
+pub(super) enum DeliveryStatus {
     Sent,
     Delivered,
     Read,
 }
 
 /// The status line of one of the user's own messages.
-pub(super) fn tick_line(ticks: Ticks, text: &str) -> String {
-    match ticks {
-        Ticks::Sent => format!("  ✓ {text}"),
-        Ticks::Delivered => format!("  ✓✓ {text}"),
-        Ticks::Read => format!("  ✓✓ (read) {text}"),
+pub(super) fn status_line(status: DeliveryStatus, text: &str) -> String {
+    match status {
+        DeliveryStatus::Sent => format!("  ✓ {text}"),
+        DeliveryStatus::Delivered => format!("  ✓✓ {text}"),
+        DeliveryStatus::Read => format!("  ✓✓ (read) {text}"),
     }
 }
 
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_cannot_steer_the_terminal() {
+    fn a_message_cannot_inject_escape_sequences() {
         assert_eq!(message_line(&message(&"\x1b[2Jgone\r\nnew").into()), "bob:  [2Jgone  new");
     }
 
@@ -167,14 +167,14 @@ mod tests {
     }
 
     #[test]
-    fn members_are_shown_with_what_sets_them_apart() {
+    fn members_are_shown_with_their_special_roles() {
         let member = |user: &str, role| MemberView { user: user.parse().unwrap(), role };
         let members = [member("alice", MemberRole::Owner), member("bob", MemberRole::Member)];
         assert_eq!(members_lines(&members), ["— 2 members —", "alice (owner)", "bob"]);
     }
 
     #[test]
-    fn a_body_that_is_no_text_is_shown_as_its_json_and_a_deleted_one_as_that() {
+    fn non_text_bodies_are_shown_as_json_and_deleted_ones_as_deleted() {
         assert_eq!(message_line(&message(&[1, 2]).into()), "bob: [1,2]");
         assert_eq!(
             message_line(

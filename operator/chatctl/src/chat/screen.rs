@@ -8,37 +8,37 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr
 /// The chat's output. Dropping it restores the terminal's modes.
 pub(super) struct Screen {
     /// The terminal's original modes. `None` on a pipe.
-    before: Option<Termios>,
+    original: Option<Termios>,
     /// The current contents of the terminal's last line.
-    prompted: String,
+    prompt_line: String,
 }
 
 impl Screen {
     /// Whether both standard input and standard output are terminals.
-    pub(super) fn is_there() -> bool {
+    pub(super) fn is_interactive() -> bool {
         io::stdin().is_terminal() && io::stdout().is_terminal()
     }
 
     pub(super) fn open() -> io::Result<Self> {
         let stdin = io::stdin();
-        if !Self::is_there() {
-            return Ok(Self { before: None, prompted: String::new() });
+        if !Self::is_interactive() {
+            return Ok(Self { original: None, prompt_line: String::new() });
         }
-        let before = tcgetattr(&stdin)?;
-        let mut raw = before.clone();
+        let original = tcgetattr(&stdin)?;
+        let mut raw = original.clone();
         raw.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO | LocalModes::ISIG | LocalModes::IEXTEN);
         tcsetattr(&stdin, OptionalActions::Now, &raw)?;
-        Ok(Self { before: Some(before), prompted: String::new() })
+        Ok(Self { original: Some(original), prompt_line: String::new() })
     }
 
     pub(super) fn is_terminal(&self) -> bool {
-        self.before.is_some()
+        self.original.is_some()
     }
 
     pub(super) fn line(&mut self, text: &str) -> io::Result<()> {
         let mut out = io::stdout();
         match self.is_terminal() {
-            true => write!(out, "{ERASE}{text}\n{}", self.prompted)?,
+            true => write!(out, "{ERASE}{text}\n{}", self.prompt_line)?,
             false => writeln!(out, "{text}")?,
         }
         out.flush()
@@ -50,10 +50,10 @@ impl Screen {
             return Ok(());
         }
         let shown = last_line(prompt, typed, width());
-        if shown != self.prompted {
-            self.prompted = shown;
+        if shown != self.prompt_line {
+            self.prompt_line = shown;
             let mut out = io::stdout();
-            write!(out, "{ERASE}{}", self.prompted)?;
+            write!(out, "{ERASE}{}", self.prompt_line)?;
             out.flush()?;
         }
         Ok(())
@@ -61,11 +61,11 @@ impl Screen {
 
     /// Erases the prompt and restores the terminal's modes.
     pub(super) fn close(&mut self) -> io::Result<()> {
-        let Some(before) = self.before.take() else { return Ok(()) };
+        let Some(original) = self.original.take() else { return Ok(()) };
         let mut out = io::stdout();
         write!(out, "{ERASE}")?;
         out.flush()?;
-        Ok(tcsetattr(io::stdin(), OptionalActions::Now, &before)?)
+        Ok(tcsetattr(io::stdin(), OptionalActions::Now, &original)?)
     }
 }
 

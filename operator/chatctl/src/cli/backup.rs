@@ -8,7 +8,7 @@ use clap::Args;
 use operator_users::backup::BackupCommand;
 use operator_users::restore::RestoreFlags;
 
-use super::Data;
+use super::DataArgs;
 
 #[derive(Debug, Args)]
 #[command(mut_args(|arg| arg.global(true)))]
@@ -18,7 +18,7 @@ pub(crate) struct BackupArgs {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]
@@ -34,7 +34,7 @@ pub(crate) struct RestoreArgs {
     #[command(flatten)]
     pub(crate) store: StoreArgs,
     #[command(flatten)]
-    pub(crate) data: Data,
+    pub(crate) data: DataArgs,
 }
 
 #[derive(Debug, Args)]

@@ -3,12 +3,12 @@
 use std::process::ExitCode;
 
 use clap::CommandFactory;
-use operator_show::output::say;
+use operator_show::output::print_line;
 
 use crate::cli::{Cli, CompletionArgs};
 
 pub(crate) fn version() -> anyhow::Result<ExitCode> {
-    say(Cli::command().render_version().trim_end())?;
+    print_line(Cli::command().render_version().trim_end())?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -16,6 +16,6 @@ pub(crate) fn completion(args: &CompletionArgs) -> anyhow::Result<ExitCode> {
     // Generates into a buffer, because the generator panics on a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "chatctl", &mut script);
-    say(String::from_utf8(script)?.trim_end())?;
+    print_line(String::from_utf8(script)?.trim_end())?;
     Ok(ExitCode::SUCCESS)
 }

@@ -12,8 +12,8 @@ use operator_plan::Observed;
 use operator_show::progress::Progress;
 use operator_users::backup::{self, BackupCommand};
 
-use super::{EXIT_NOTHING_RUNS, say_that_nothing_runs, wrong_usage};
-use crate::cli::{BackupArgs, Data, StoreArgs};
+use super::{EXIT_NOT_RUNNING, print_not_running, usage_error};
+use crate::cli::{BackupArgs, DataArgs, StoreArgs};
 use crate::local::cells::LocalCells;
 
 pub(crate) fn run(args: BackupArgs) -> anyhow::Result<ExitCode> {
@@ -23,7 +23,7 @@ pub(crate) fn run(args: BackupArgs) -> anyhow::Result<ExitCode> {
         let store = store.with_endpoint(endpoint.as_deref())?.with_region(region.as_deref())?;
         let open = || offline::open(&store, &key_file);
         match command {
-            BackupCommand::Now => return Ok(wrong_usage("`backup now` needs a running cluster, and takes no --store")),
+            BackupCommand::Now => return Ok(usage_error("`backup now` needs a running cluster, and takes no --store")),
             BackupCommand::List(args) => args.print(&offline::list(&open()?).await?)?,
             BackupCommand::Verify(args) => verify(&open()?, args.cell.as_ref()).await?,
         }
@@ -31,10 +31,10 @@ pub(crate) fn run(args: BackupArgs) -> anyhow::Result<ExitCode> {
     })
 }
 
-async fn in_cluster(command: BackupCommand, data: &Data) -> anyhow::Result<ExitCode> {
-    let Some((view, cells)) = super::look(data).await?.zip(LocalCells::open(&data.data)?) else {
-        say_that_nothing_runs(data);
-        return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+async fn in_cluster(command: BackupCommand, data: &DataArgs) -> anyhow::Result<ExitCode> {
+    let Some((view, cells)) = super::observe(data).await?.zip(LocalCells::open(&data.data)?) else {
+        print_not_running(data);
+        return Ok(ExitCode::from(EXIT_NOT_RUNNING));
     };
     // Prefers the store, which also lists cells that have no leader. Without credentials in this shell, it queries the
     // leaders.
@@ -51,11 +51,12 @@ async fn in_cluster(command: BackupCommand, data: &Data) -> anyhow::Result<ExitC
 
 /// The cells that are bootstrapped and not decommissioned.
 pub(super) fn existing_cells(observed: &Observed) -> BTreeSet<CellName> {
-    let living = observed.cells.iter().filter(|(_, seen)| {
-        let is_retired = seen.end_confirmed || seen.answers().any(|(_, status)| status.retired);
-        (seen.founding_confirmed || seen.leader().is_some()) && !is_retired
+    let active = observed.cells.iter().filter(|(_, observed_cell)| {
+        let is_decommissioned =
+            observed_cell.decommission_confirmed || observed_cell.statuses().any(|(_, status)| status.decommissioned);
+        (observed_cell.bootstrap_confirmed || observed_cell.leader().is_some()) && !is_decommissioned
     });
-    living.map(|(cell, _)| cell.clone()).collect()
+    active.map(|(cell, _)| cell.clone()).collect()
 }
 
 async fn verify(source: &Source, cell: Option<&CellName>) -> anyhow::Result<()> {

@@ -9,7 +9,7 @@ use operator_plan::capacity::estimate::{Count, Estimate, Servers, Workload, esti
 use operator_plan::capacity::{Resource, costs};
 use operator_plan::desired::CELLS_MAX;
 use operator_show::amount::bytes;
-use operator_show::output::say_parts;
+use operator_show::output::print_sections;
 use operator_show::table::align;
 
 use crate::cli::{Output, replica_count};
@@ -58,7 +58,7 @@ pub(crate) fn run(args: &CapacityArgs) -> anyhow::Result<ExitCode> {
     let workload = Workload { users, online, messages_per_day, peak, body_bytes: args.bytes, years };
     let needed = estimate(&workload, &Servers { replicas, memory_bytes: args.memory, cell_bytes, target });
     anyhow::ensure!(needed.disk.volume_bytes < u64::MAX, "the volumes would exceed 18 EB; check the units");
-    say_parts(&match args.output {
+    print_sections(&match args.output {
         Output::Json => vec![vec![serde_json::to_string(&needed)?]],
         Output::Table => table(&needed, args),
     })?;
@@ -80,8 +80,8 @@ fn table(Estimate { cells, gateways, disk }: &Estimate, args: &CapacityArgs) -> 
         format!("gateways:  {}, bound by {}", gateways.count, gateways.bound_by),
         format!("disk:      {files}, bound by history ({data} of data, {volumes} of volumes)"),
     ];
-    let heads = ["SERVER", "RESOURCE", "TOTAL", "LIMIT OF ONE", "NEEDED"].map(str::to_owned);
-    let rows: Vec<_> = [heads].into_iter().chain(rows("cell", cells)).chain(rows("gateway", gateways)).collect();
+    let headers = ["SERVER", "RESOURCE", "TOTAL", "LIMIT OF ONE", "NEEDED"].map(str::to_owned);
+    let rows: Vec<_> = [headers].into_iter().chain(rows("cell", cells)).chain(rows("gateway", gateways)).collect();
     let (replicas, percent) = (args.replicas.get(), args.target * 100.0);
     let assumed = format!(
         "Assumed: {replicas} replicas per cell, a peak of {} times the mean rate, and at most {percent:.0}% used.",
@@ -108,21 +108,21 @@ fn amount(text: &str) -> Option<f64> {
     text.parse().ok().or_else(quantity)
 }
 
-fn number(text: &str, least: &str, most: &str) -> Result<f64, String> {
-    let [low, high] = [least, most].map(|bound| amount(bound).expect("a bound is a number"));
+fn number(text: &str, min: &str, max: &str) -> Result<f64, String> {
+    let [low, high] = [min, max].map(|bound| amount(bound).expect("a bound is a number"));
     let number = amount(text).filter(|number| (low..=high).contains(number));
-    number.ok_or_else(|| format!("expected a number from {least} to {most}, with an optional suffix such as k, M or G"))
+    number.ok_or_else(|| format!("expected a number from {min} to {max}, with an optional suffix such as k, M or G"))
 }
 
 /// Without a percent sign it is a fraction of at most 1, so that `20` is not taken for 2000%.
-fn share(text: &str, least_percent: f64, most_percent: f64) -> Result<f64, String> {
+fn share(text: &str, min_percent: f64, max_percent: f64) -> Result<f64, String> {
     let percent = match text.strip_suffix('%') {
         Some(percent) => percent.parse::<f64>().ok(),
         None => text.parse::<f64>().ok().filter(|fraction| *fraction <= 1.0).map(|fraction| fraction * 100.0),
     };
-    let percent = percent.filter(|percent| (least_percent..=most_percent).contains(percent));
+    let percent = percent.filter(|percent| (min_percent..=max_percent).contains(percent));
     let expected =
-        || format!("expected a percentage from {least_percent}% to {most_percent}%, or a fraction of at most 1");
+        || format!("expected a percentage from {min_percent}% to {max_percent}%, or a fraction of at most 1");
     percent.map(|percent| percent / 100.0).ok_or_else(expected)
 }
 

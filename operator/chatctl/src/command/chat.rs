@@ -13,10 +13,10 @@ const DEVICE: &str = "chatctl";
 
 pub(crate) fn run(args: ChatArgs) -> anyhow::Result<ExitCode> {
     let runtime = super::runtime()?;
-    let ended = runtime.block_on(run_chat(args));
+    let result = runtime.block_on(run_chat(args));
     // A blocking read of the terminal cannot be cancelled, and must not keep the process alive.
     runtime.shutdown_background();
-    ended.map(|()| ExitCode::SUCCESS)
+    result.map(|()| ExitCode::SUCCESS)
 }
 
 async fn run_chat(args: ChatArgs) -> anyhow::Result<()> {

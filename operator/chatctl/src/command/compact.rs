@@ -2,15 +2,15 @@
 
 use std::process::ExitCode;
 
-use super::{EXIT_NOTHING_RUNS, say_that_nothing_runs};
+use super::{EXIT_NOT_RUNNING, print_not_running};
 use crate::cli::CompactArgs;
 use crate::local::cells::LocalCells;
 
 pub(crate) fn run(CompactArgs { compact, data }: &CompactArgs) -> anyhow::Result<ExitCode> {
     super::runtime()?.block_on(async {
-        let Some((view, cells)) = super::look(data).await?.zip(LocalCells::open(&data.data)?) else {
-            say_that_nothing_runs(data);
-            return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+        let Some((view, cells)) = super::observe(data).await?.zip(LocalCells::open(&data.data)?) else {
+            print_not_running(data);
+            return Ok(ExitCode::from(EXIT_NOT_RUNNING));
         };
         operator_users::compact::run(compact, cells, &super::backup::existing_cells(&view.observed)).await?;
         Ok(ExitCode::SUCCESS)

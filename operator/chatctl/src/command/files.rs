@@ -6,8 +6,8 @@ use std::process::ExitCode;
 use clap::Args;
 use operator_users::files::FilesCommand;
 
-use super::{EXIT_NOTHING_RUNS, say_that_nothing_runs};
-use crate::cli::Data;
+use super::{EXIT_NOT_RUNNING, print_not_running};
+use crate::cli::DataArgs;
 use crate::local::cells::LocalCells;
 
 #[derive(Debug, Args)]
@@ -22,8 +22,8 @@ pub(crate) struct FilesArgs {
 pub(crate) fn run(FilesArgs { command, data }: FilesArgs) -> anyhow::Result<ExitCode> {
     super::runtime()?.block_on(async {
         let Some(cells) = LocalCells::open(&data)? else {
-            say_that_nothing_runs(&Data { data });
-            return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+            print_not_running(&DataArgs { data });
+            return Ok(ExitCode::from(EXIT_NOT_RUNNING));
         };
         operator_users::files::run(command, cells).await.map(|()| ExitCode::SUCCESS)
     })

@@ -7,11 +7,11 @@ use cell_types::Timestamp;
 use cell_types::backend::Scope;
 use clap::Args;
 use operator_import::{Api, Export, Options, Report, dry_run, read_key, upload};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use operator_show::progress::Progress;
 
-use super::{EXIT_NOTHING_RUNS, say_that_nothing_runs, wrong_usage};
-use crate::cli::{Data, Output};
+use super::{EXIT_NOT_RUNNING, print_not_running, usage_error};
+use crate::cli::{DataArgs, Output};
 use crate::local::api::running_urls;
 use crate::local::api_keys::TemporaryKey;
 use crate::local::clock::unix_seconds;
@@ -35,7 +35,7 @@ pub(crate) struct ImportArgs {
     #[arg(short = 'o', long = "output", value_enum, default_value_t = Output::Table)]
     output: Output,
     #[command(flatten)]
-    data: Data,
+    data: DataArgs,
 }
 
 pub(crate) fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
@@ -45,20 +45,20 @@ pub(crate) fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
         let key = match (&args.key_file, std::env::var(KEY_VARIABLE)) {
             (Some(file), _) => read_key(file)?,
             (None, Ok(key)) => key,
-            (None, Err(_)) => return Ok(wrong_usage(format!("--url needs --key-file or {KEY_VARIABLE}"))),
+            (None, Err(_)) => return Ok(usage_error(format!("--url needs --key-file or {KEY_VARIABLE}"))),
         };
         let api = Api::new(std::slice::from_ref(url), &key)?;
         send(args, Export::read(&args.options)?, &api)?
     } else {
         let Some(report) = send_to_local(args)? else {
-            say_that_nothing_runs(&args.data);
-            return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+            print_not_running(&args.data);
+            return Ok(ExitCode::from(EXIT_NOT_RUNNING));
         };
         report
     };
     match args.output {
-        Output::Table => say(report.lines().join("\n"))?,
-        Output::Json => say(serde_json::to_string_pretty(&report)?)?,
+        Output::Table => print_line(report.lines().join("\n"))?,
+        Output::Json => print_line(serde_json::to_string_pretty(&report)?)?,
     };
     Ok(if report.is_complete(&args.options) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -5,10 +5,10 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::Args;
-use operator_show::output::say;
+use operator_show::output::print_line;
 use operator_users::api_keys::{KeysCommand, revoke};
 
-use crate::cli::Data;
+use crate::cli::DataArgs;
 use crate::local::user_token::Error::NoCluster;
 use crate::local::{api_keys, secrets};
 
@@ -22,7 +22,7 @@ pub(crate) struct KeysArgs {
 }
 
 pub(crate) fn run(KeysArgs { command, data }: KeysArgs) -> anyhow::Result<ExitCode> {
-    let (dir, cluster) = super::existing(&Data { data })?.context(NoCluster)?;
+    let (dir, cluster) = super::existing(&DataArgs { data })?.context(NoCluster)?;
     match command {
         KeysCommand::Create(args) => {
             let key = args.key(&secrets::random());
@@ -33,7 +33,7 @@ pub(crate) fn run(KeysArgs { command, data }: KeysArgs) -> anyhow::Result<ExitCo
         KeysCommand::List(args) => args.print(&api_keys::read(&dir)?)?,
         KeysCommand::Revoke(args) => {
             api_keys::change(&dir, |keys| revoke(keys, &args.name))?;
-            say(format_args!("revoked {}; replicas refuse it within 5 s", args.name))?;
+            print_line(format_args!("revoked {}; replicas refuse it within 5 s", args.name))?;
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 const PLUGIN: &str = "kubectl-chat";
 
 /// Whether these arguments name a namespace or a context.
-pub(crate) fn is_meant(arguments: &[OsString]) -> bool {
+pub(crate) fn is_requested(arguments: &[OsString]) -> bool {
     arguments.iter().filter_map(|argument| argument.to_str()).take_while(|argument| *argument != "--").any(|argument| {
         let option = argument.split_once('=').map_or(argument, |(option, _)| option);
         option.starts_with("-n") || option == "--namespace" || option == "--context"
@@ -19,8 +19,8 @@ pub(crate) fn is_meant(arguments: &[OsString]) -> bool {
 
 /// Returns only if the plugin cannot be executed. A plugin next to this executable takes precedence over one in `PATH`.
 pub(crate) fn run(arguments: &[OsString]) -> anyhow::Result<ExitCode> {
-    let beside = std::env::current_exe().context("failed to locate the chatctl executable")?.with_file_name(PLUGIN);
-    let plugin = if beside.exists() { beside } else { PLUGIN.into() };
+    let sibling = std::env::current_exe().context("failed to locate the chatctl executable")?.with_file_name(PLUGIN);
+    let plugin = if sibling.exists() { sibling } else { PLUGIN.into() };
     let error = Command::new(&plugin).args(arguments).exec();
     if error.kind() == io::ErrorKind::NotFound {
         bail!(
@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     fn means_kubernetes(line: &str) -> bool {
-        is_meant(&line.split(' ').map(OsString::from).collect::<Vec<_>>())
+        is_requested(&line.split(' ').map(OsString::from).collect::<Vec<_>>())
     }
 
     #[test]
@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn other_mistakes_are_those_of_a_local_command() {
+    fn other_arguments_mean_a_local_command() {
         for line in ["scale --no-wait", "status --contexts prod", "token -- -n"] {
             assert!(!means_kubernetes(line), "{line}");
         }

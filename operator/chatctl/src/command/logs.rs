@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use cell_types::ReplicaName;
-use operator_show::output::say;
+use operator_show::output::print_line;
 
 use crate::cli::LogsArgs;
 use crate::local::cluster_file::ClusterFile;
 use crate::local::data_dir::DataDir;
-use crate::local::logs::Shown;
+use crate::local::logs::LogTail;
 use crate::local::user_token::Error::NoCluster;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -24,15 +24,15 @@ pub(crate) fn run(args: &LogsArgs) -> anyhow::Result<ExitCode> {
     let (name, known) = (source.unwrap_or_default(), known.join(", "));
     ensure!(!replicas.is_empty(), "there is no cell or replica {name:?}; the replicas are {known}");
 
-    let mut shown = Shown::default();
+    let mut tail = LogTail::default();
     for replica in replicas {
-        shown.follow([replica]);
-        if !print(existing_lines(&mut shown, &dir, args.tail.unwrap_or(usize::MAX))?)? {
+        tail.follow([replica]);
+        if !print(existing_lines(&mut tail, &dir, args.tail.unwrap_or(usize::MAX))?)? {
             return Ok(ExitCode::SUCCESS);
         }
     }
     if args.follow {
-        super::runtime()?.block_on(follow(shown, &dir, source))?;
+        super::runtime()?.block_on(follow(tail, &dir, source))?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -46,10 +46,10 @@ fn selected<'a>(cluster: &'a ClusterFile, source: Option<&str>) -> Vec<&'a Repli
 }
 
 /// The last `count` of the lines that were not printed yet.
-fn existing_lines(shown: &mut Shown, dir: &DataDir, count: usize) -> anyhow::Result<VecDeque<String>> {
+fn existing_lines(tail: &mut LogTail, dir: &DataDir, count: usize) -> anyhow::Result<VecDeque<String>> {
     let mut lines = VecDeque::new();
     loop {
-        let added = shown.added(dir)?;
+        let added = tail.read_new(dir)?;
         if added.is_empty() {
             return Ok(lines);
         }
@@ -59,11 +59,11 @@ fn existing_lines(shown: &mut Shown, dir: &DataDir, count: usize) -> anyhow::Res
 }
 
 /// Runs until standard output is closed. Includes replicas that are added in the meantime.
-async fn follow(mut shown: Shown, dir: &DataDir, source: Option<&str>) -> anyhow::Result<()> {
-    while print(shown.added(dir)?)? {
+async fn follow(mut tail: LogTail, dir: &DataDir, source: Option<&str>) -> anyhow::Result<()> {
+    while print(tail.read_new(dir)?)? {
         tokio::time::sleep(POLL_INTERVAL).await;
         let cluster = ClusterFile::read(dir)?.context("the cluster's data directory was removed")?;
-        shown.follow(selected(&cluster, source));
+        tail.follow(selected(&cluster, source));
     }
     Ok(())
 }
@@ -71,7 +71,7 @@ async fn follow(mut shown: Shown, dir: &DataDir, source: Option<&str>) -> anyhow
 /// Returns false once standard output is closed.
 fn print(lines: impl IntoIterator<Item = String>) -> std::io::Result<bool> {
     for line in lines {
-        if !say(line)? {
+        if !print_line(line)? {
             return Ok(false);
         }
     }

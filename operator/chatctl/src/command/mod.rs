@@ -1,7 +1,6 @@
 //! One module per command, and the helpers that they share.
 
 pub(crate) mod about;
-mod asking;
 pub(crate) mod backup;
 pub(crate) mod capacity;
 pub(crate) mod chat;
@@ -16,6 +15,7 @@ pub(crate) mod logs;
 pub(crate) mod move_range;
 pub(crate) mod rebalance;
 pub(crate) mod recover;
+mod request;
 pub(crate) mod restore;
 mod restore_cluster;
 pub(crate) mod rotate;
@@ -34,16 +34,16 @@ use std::net::SocketAddr;
 use std::process::ExitCode;
 
 use cell_types::ReplicaName;
-use operator_show::output::say;
+use operator_show::output::print_line;
 
-use crate::cli::Data;
+use crate::cli::DataArgs;
 use crate::local::addresses::reachable;
 use crate::local::cluster_file::ClusterFile;
 use crate::local::data_dir::DataDir;
 use crate::local::view::View;
 
 /// The exit code if no cluster is running.
-pub(crate) const EXIT_NOTHING_RUNS: u8 = 4;
+pub(crate) const EXIT_NOT_RUNNING: u8 = 4;
 
 /// The exit code for invalid usage, the same as for arguments that do not parse.
 const EXIT_USAGE: u8 = 2;
@@ -54,35 +54,35 @@ pub(crate) fn runtime() -> io::Result<tokio::runtime::Runtime> {
 }
 
 /// Opens the data directory and its cluster file. `None` if no cluster was ever started there.
-pub(crate) fn existing(data: &Data) -> anyhow::Result<Option<(DataDir, ClusterFile)>> {
+pub(crate) fn existing(data: &DataArgs) -> anyhow::Result<Option<(DataDir, ClusterFile)>> {
     let Some(dir) = DataDir::open(&data.data)? else { return Ok(None) };
     Ok(ClusterFile::read(&dir)?.map(|cluster| (dir, cluster)))
 }
 
 /// Observes the cluster. `None` if it is not running.
-pub(crate) async fn look(data: &Data) -> anyhow::Result<Option<View>> {
+pub(crate) async fn observe(data: &DataArgs) -> anyhow::Result<Option<View>> {
     match existing(data)? {
-        Some((dir, cluster)) => Box::pin(View::look(&dir, cluster)).await,
+        Some((dir, cluster)) => Box::pin(View::observe(&dir, cluster)).await,
         None => Ok(None),
     }
 }
 
-fn nothing_runs(data: &Data) -> String {
+fn not_running_message(data: &DataArgs) -> String {
     format!("no cluster is running in {}", data.data.display())
 }
 
-fn say_that_nothing_runs(data: &Data) {
-    eprintln!("chatctl: {}", nothing_runs(data));
+fn print_not_running(data: &DataArgs) {
+    eprintln!("chatctl: {}", not_running_message(data));
 }
 
-fn wrong_usage(why: impl std::fmt::Display) -> ExitCode {
+fn usage_error(why: impl std::fmt::Display) -> ExitCode {
     eprintln!("chatctl: {why}");
     ExitCode::from(EXIT_USAGE)
 }
 
 /// Reports that a request was accepted, for a command that does not wait.
-fn goes_on() -> anyhow::Result<ExitCode> {
-    say("accepted; follow the progress with `chatctl status --watch`")?;
+fn print_accepted() -> anyhow::Result<ExitCode> {
+    print_line("accepted; follow the progress with `chatctl status --watch`")?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -3,9 +3,9 @@
 use std::process::ExitCode;
 
 use operator_plan::rebalance;
-use operator_show::output::say;
+use operator_show::output::print_line;
 
-use super::{EXIT_NOTHING_RUNS, asking, goes_on};
+use super::{EXIT_NOT_RUNNING, print_accepted, request};
 use crate::cli::RebalanceArgs;
 use crate::local::control::Request;
 use crate::local::view::View;
@@ -16,31 +16,31 @@ pub(crate) fn run(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn cancel(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
-    if asking::ask(&args.data, &Request::CancelRebalance, "").await?.is_none() {
-        return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+    if request::submit(&args.data, &Request::CancelRebalance, "").await?.is_none() {
+        return Ok(ExitCode::from(EXIT_NOT_RUNNING));
     }
-    say("rebalance cancelled; moves in progress will finish, and `balance: automatic` is not affected")?;
+    print_line("rebalance cancelled; moves in progress will finish, and `balance: automatic` is not affected")?;
     Ok(ExitCode::SUCCESS)
 }
 
 async fn run_rebalance(args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
     let actions: Option<Vec<String>> = if args.dry_run {
-        let view = super::look(&args.data).await?;
+        let view = super::observe(&args.data).await?;
         if view.is_none() {
-            super::say_that_nothing_runs(&args.data);
+            super::print_not_running(&args.data);
         }
         view.map(|View { cluster, desired, observed, .. }| {
-            let actions = cluster.moves.over(rebalance(&desired, &observed), &desired, &observed);
+            let actions = cluster.moves.merge_into(rebalance(&desired, &observed), &desired, &observed);
             actions.iter().map(ToString::to_string).collect()
         })
     } else {
-        asking::ask(&args.data, &Request::Rebalance, "").await?
+        request::submit(&args.data, &Request::Rebalance, "").await?
     };
-    let Some(actions) = actions else { return Ok(ExitCode::from(EXIT_NOTHING_RUNS)) };
+    let Some(actions) = actions else { return Ok(ExitCode::from(EXIT_NOT_RUNNING)) };
     if actions.is_empty() {
-        say("nothing to do: no move would improve the balance")?;
+        print_line("nothing to do: no move would improve the balance")?;
         return Ok(ExitCode::SUCCESS);
     }
-    say(actions.join("\n"))?;
-    if args.dry_run { Ok(ExitCode::SUCCESS) } else { goes_on() }
+    print_line(actions.join("\n"))?;
+    if args.dry_run { Ok(ExitCode::SUCCESS) } else { print_accepted() }
 }

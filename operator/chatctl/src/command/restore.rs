@@ -9,27 +9,27 @@ use operator_plan::action::Gate;
 use operator_plan::restore::{Order, Phase, Refusal};
 use operator_plan::view::{self, RestoreStatus};
 use operator_plan::{Action, Verb};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use tokio::time::{Instant, sleep};
 
-use super::waiting::{State, wait_despite};
-use super::{EXIT_NOTHING_RUNS, asking, goes_on, say_that_nothing_runs, wrong_usage};
-use crate::cli::{Data, RestoreArgs};
+use super::waiting::{State, wait_ignoring};
+use super::{EXIT_NOT_RUNNING, print_accepted, print_not_running, request, usage_error};
+use crate::cli::{DataArgs, RestoreArgs};
 use crate::local::cells::LocalCells;
 use crate::local::control::Request;
 use crate::local::view::View;
 
 /// A refusal is final after this time. It outlasts an election, and a leader that has not yet noticed the loss of its majority.
-const REFUSED_FOR: Duration = Duration::from_secs(3);
+const REFUSAL_GRACE: Duration = Duration::from_secs(3);
 
 /// The longer limit that applies while replicas are starting, as they are right after their directories were removed.
-const REFUSED_WHILE_STARTING_FOR: Duration = Duration::from_secs(20);
+const REFUSAL_GRACE_WHILE_STARTING: Duration = Duration::from_secs(20);
 
-const BETWEEN_CHECKS: Duration = Duration::from_millis(300);
+const CHECK_INTERVAL: Duration = Duration::from_millis(300);
 
 /// The stage after which the command returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Extent {
+pub(super) enum WaitFor {
     DryRun,
     Accepted,
     Done,
@@ -38,59 +38,59 @@ pub(super) enum Extent {
 pub(crate) fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     if args.store.store.is_some() {
         if !args.flags.from.is_empty() {
-            return Ok(wrong_usage("--from cannot be used with --store"));
+            return Ok(usage_error("--from cannot be used with --store"));
         }
         return super::runtime()?.block_on(super::restore_cluster::run(args));
     }
     let order = match args.flags.order(&args.cells) {
         Ok(order) => order,
-        Err(usage) => return Ok(wrong_usage(usage)),
+        Err(usage) => return Ok(usage_error(usage)),
     };
-    let extent = match (args.flags.dry_run, args.flags.no_wait) {
-        (true, _) => Extent::DryRun,
-        (false, true) => Extent::Accepted,
-        (false, false) => Extent::Done,
+    let wait_for = match (args.flags.dry_run, args.flags.no_wait) {
+        (true, _) => WaitFor::DryRun,
+        (false, true) => WaitFor::Accepted,
+        (false, false) => WaitFor::Done,
     };
-    super::runtime()?.block_on(restore(&args.data, extent, |_| Ok(order.clone())))
+    super::runtime()?.block_on(restore(&args.data, wait_for, |_| Ok(order.clone())))
 }
 
 /// Calls `build_request` for each new observation of the cluster, until its request passes the checks.
 pub(super) async fn restore(
-    data: &Data,
-    extent: Extent,
-    order_of: impl Fn(&View) -> Result<Order, Refusal>,
+    data: &DataArgs,
+    wait_for: WaitFor,
+    build_request: impl Fn(&View) -> Result<Order, Refusal>,
 ) -> anyhow::Result<ExitCode> {
     let began = Instant::now();
-    let mut refused_until = began + REFUSED_FOR;
+    let mut retry_until = began + REFUSAL_GRACE;
     let (order, checked) = loop {
-        let Some((view, cells)) = super::look(data).await?.zip(LocalCells::open(&data.data)?) else {
-            say_that_nothing_runs(data);
-            return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+        let Some((view, cells)) = super::observe(data).await?.zip(LocalCells::open(&data.data)?) else {
+            print_not_running(data);
+            return Ok(ExitCode::from(EXIT_NOT_RUNNING));
         };
         let check = async {
-            let order = order_of(&view)?;
+            let order = build_request(&view)?;
             let checked = operator_users::restore::check(&cells, &view.desired, &view.observed, &order).await?;
             Ok::<_, Refusal>((order, checked))
         };
         if is_starting(&view) {
-            refused_until = (Instant::now() + REFUSED_FOR).min(began + REFUSED_WHILE_STARTING_FOR);
+            retry_until = (Instant::now() + REFUSAL_GRACE).min(began + REFUSAL_GRACE_WHILE_STARTING);
         }
         match check.await {
             Ok(accepted) => break accepted,
-            Err(refusal) if Instant::now() >= refused_until => return Err(refusal.into()),
-            Err(_) => sleep(BETWEEN_CHECKS).await,
+            Err(refusal) if Instant::now() >= retry_until => return Err(refusal.into()),
+            Err(_) => sleep(CHECK_INTERVAL).await,
         }
     };
-    if extent == Extent::DryRun {
-        say(&checked.report)?;
+    if wait_for == WaitFor::DryRun {
+        print_line(&checked.report)?;
         return Ok(ExitCode::SUCCESS);
     }
     let era = checked.record.era;
-    if asking::ask(data, &Request::Restore { order, era }, "").await?.is_none() {
-        return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+    if request::submit(data, &Request::Restore { order, era }, "").await?.is_none() {
+        return Ok(ExitCode::from(EXIT_NOT_RUNNING));
     }
-    if extent == Extent::Accepted {
-        return goes_on();
+    if wait_for == WaitFor::Accepted {
+        return print_accepted();
     }
     let stored = super::existing(data)?.and_then(|(_, cluster)| cluster.restore);
     let era = stored.map_or(era, |record| record.era);
@@ -100,7 +100,7 @@ pub(super) async fn restore(
         Verb::Blocked { object, .. } => object.cell().is_some_and(|cell| cells.contains(&cell)),
         _ => false,
     };
-    wait_despite(data, is_being_resolved, |view, _| state(view, era)).await
+    wait_ignoring(data, is_being_resolved, |view, _| state(view, era)).await
 }
 
 /// Whether a replica does not respond yet, or is still running although its directory was removed.
@@ -112,12 +112,12 @@ fn is_starting(view: &View) -> bool {
 fn state(view: &View, era: Era) -> State {
     let record = view.observed.restore.as_ref().filter(|record| record.era == era);
     let Some((record, status)) = record.zip(view::restore(&view.observed)) else {
-        return State::GivenUp("another restore has replaced this one; see `chatctl status`".to_owned());
+        return State::Failed("another restore has replaced this one; see `chatctl status`".to_owned());
     };
     match record.phase {
         Phase::Done => State::Done(outcome(&status, record.message.clone())),
-        Phase::Failed => State::GivenUp(format!("the restore failed: {}", status.message)),
-        _ => State::GoesOn { line: format!("{}: {}", status.phase, status.message), milestone: status.phase },
+        Phase::Failed => State::Failed(format!("the restore failed: {}", status.message)),
+        _ => State::InProgress { line: format!("{}: {}", status.phase, status.message), milestone: status.phase },
     }
 }
 

@@ -9,7 +9,7 @@ use anyhow::{Context, bail, ensure};
 use crds::chat_cluster::Spec;
 use operator_plan::restore::Report;
 use operator_plan::{Desired, RestoreFrom};
-use operator_show::output::say;
+use operator_show::output::print_line;
 
 use super::up::{absolute, data_option};
 use crate::cli::RestoreArgs;
@@ -34,23 +34,23 @@ pub(super) async fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
         key_file: args.store.key_file.as_deref().map(absolute).transpose()?,
         at: args.flags.at,
     };
-    let (mut record, contents) = whole_cluster::order(&from).await?;
+    let (mut record, contents) = whole_cluster::prepare_restore(&from).await?;
     record.order = args.flags.order_of(record.order.cells);
     if let Some(why) = contents.cells.values().find_map(|loaded| record.order.lacks_notes(loaded)) {
         bail!("cannot restore from {}: {why}", from.store);
     }
-    say(Report::with_empty(&record.order, &contents.cells, contents.ranges_without_copy))?;
+    print_line(Report::with_empty(&record.order, &contents.cells, contents.ranges_without_copy))?;
     let dir = if args.flags.dry_run { DataDir::at(data)? } else { DataDir::create(data)? };
     let stored = contents.settings.unwrap_or_default();
     let spec = Spec { cells: Some(contents.cells.len().try_into()?), ..whole_cluster::spec(&dir, &stored)? };
     let mut desired = spec.over(&Desired::default_of(contents.cluster))?;
     desired.restore = Some(from);
     for warning in whole_cluster::warnings(&dir, &stored, &desired)? {
-        say(warning)?;
+        print_line(warning)?;
     }
     if args.flags.dry_run {
         if let Some(spec) = &stored.spec {
-            say(format_args!("the backup's spec: {spec}"))?;
+            print_line(format_args!("the backup's spec: {spec}"))?;
         }
         return Ok(ExitCode::SUCCESS);
     }
@@ -60,7 +60,7 @@ pub(super) async fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     cluster.set_restore(record);
     whole_cluster::keep_for_first_start(&dir, &stored)?;
     cluster.write(&dir)?;
-    say(format_args!("prepared; run `chatctl up{}` to restore the cluster", data_option(data)))?;
+    print_line(format_args!("prepared; run `chatctl up{}` to restore the cluster", data_option(data)))?;
     Ok(ExitCode::SUCCESS)
 }
 

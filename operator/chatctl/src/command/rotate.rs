@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use tokio::time::{Instant, sleep};
 
 use crate::cli::RotateArgs;
@@ -33,7 +33,7 @@ async fn rotate(args: &RotateArgs) -> anyhow::Result<ExitCode> {
     let began = Instant::now();
     let outcome = loop {
         let rotation = key.read(&dir)?;
-        if holder_of(&dir)? == Holder::Nobody {
+        if holder_of(&dir)? == Holder::Unlocked {
             break "the change takes effect at the next `chatctl up`";
         }
         if args.no_wait || rotation.is_settled() {
@@ -42,6 +42,6 @@ async fn rotate(args: &RotateArgs) -> anyhow::Result<ExitCode> {
         ensure!(began.elapsed() < WAIT_MAX, "not all replicas have loaded the change to {name}; see `chatctl status`");
         sleep(POLL_PERIOD).await;
     };
-    say(format_args!("{name}: {outcome}"))?;
+    print_line(format_args!("{name}: {outcome}"))?;
     Ok(ExitCode::SUCCESS)
 }

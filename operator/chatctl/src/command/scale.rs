@@ -6,7 +6,7 @@ use operator_plan::Action;
 use operator_show::amount::counted;
 
 use super::waiting::{State, converged, wait};
-use super::{EXIT_NOTHING_RUNS, asking, goes_on};
+use super::{EXIT_NOT_RUNNING, print_accepted, request};
 use crate::cli::ScaleArgs;
 use crate::local::control::Request;
 use crate::local::view::View;
@@ -16,16 +16,16 @@ pub(crate) fn run(args: &ScaleArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn scale(args: &ScaleArgs) -> anyhow::Result<ExitCode> {
-    let instead = format!("; run `chatctl up --cells {}` to start the cluster with that many cells", args.cells);
-    if asking::ask(&args.data, &Request::Scale { cells: args.cells }, &instead).await?.is_none() {
-        return Ok(ExitCode::from(EXIT_NOTHING_RUNS));
+    let hint = format!("; run `chatctl up --cells {}` to start the cluster with that many cells", args.cells);
+    if request::submit(&args.data, &Request::Scale { cells: args.cells }, &hint).await?.is_none() {
+        return Ok(ExitCode::from(EXIT_NOT_RUNNING));
     }
     if args.no_wait {
-        return goes_on();
+        return print_accepted();
     }
-    let judge = |view: &View, actions: &[Action]| match view.desired.cells() {
+    let evaluate = |view: &View, actions: &[Action]| match view.desired.cells() {
         cells if cells == args.cells => converged(view, actions),
-        cells => State::GivenUp(format!("another request scaled the cluster to {}", counted(cells, "cell"))),
+        cells => State::Failed(format!("another request scaled the cluster to {}", counted(cells, "cell"))),
     };
-    wait(&args.data, judge).await
+    wait(&args.data, evaluate).await
 }

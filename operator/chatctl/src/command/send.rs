@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use cell_client::{Builder, Sent, to_body};
 use cell_types::{Body, UserId};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use tokio::time::timeout;
 
 use crate::cli::SendArgs;
@@ -28,15 +28,15 @@ pub(crate) fn run(args: SendArgs) -> anyhow::Result<ExitCode> {
     ensure!(!text.is_empty(), "the message is empty");
     let body = to_body(&text)?;
     let runtime = super::runtime()?;
-    let is_running = runtime.block_on(super::look(&args.data))?.is_some();
+    let is_running = runtime.block_on(super::observe(&args.data))?.is_some();
     let Some((dir, cluster)) = super::existing(&args.data)?.filter(|_| is_running) else {
-        super::say_that_nothing_runs(&args.data);
-        return Ok(ExitCode::from(super::EXIT_NOTHING_RUNS));
+        super::print_not_running(&args.data);
+        return Ok(ExitCode::from(super::EXIT_NOT_RUNNING));
     };
     let client = super::session::client(&dir, &cluster, &args.user, DEVICE)?;
     let _lock = lock_device(&dir, &args.user)?;
     let sent = runtime.block_on(send(client, args.to, body))?;
-    say(format_args!("stored as message {} of conversation {}", sent.cseq, sent.conversation))?;
+    print_line(format_args!("stored as message {} of conversation {}", sent.cseq, sent.conversation))?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -19,9 +19,9 @@ pub(super) fn client(
     device: &'static str,
 ) -> Result<Builder, user_token::Error> {
     // Fails here, because the client would retry a failing token provider forever.
-    user_token::make(dir, user, TOKEN_TTL)?;
+    user_token::issue(dir, user, TOKEN_TTL)?;
     let urls = super::websocket_urls(cluster).into_iter().map(|(_, url)| url);
     let (dir, user) = (dir.clone(), user.clone());
     let builder = Client::builder(device.parse().expect("a valid device id")).urls(urls).user(user.clone());
-    Ok(builder.tokens(move || std::future::ready(user_token::make(&dir, &user, TOKEN_TTL).map_err(TokenError::from))))
+    Ok(builder.tokens(move || std::future::ready(user_token::issue(&dir, &user, TOKEN_TTL).map_err(TokenError::from))))
 }

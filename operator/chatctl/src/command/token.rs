@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use operator_show::output::say;
+use operator_show::output::print_line;
 
 use crate::cli::TokenArgs;
 use crate::local::data_dir::DataDir;
@@ -10,6 +10,6 @@ use crate::local::user_token;
 
 pub(crate) fn run(args: &TokenArgs) -> anyhow::Result<ExitCode> {
     let dir = DataDir::open(&args.data.data)?.ok_or(user_token::Error::NoCluster)?;
-    say(user_token::make(&dir, &args.user, args.ttl)?)?;
+    print_line(user_token::issue(&dir, &args.user, args.ttl)?)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -5,62 +5,62 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use operator_plan::Observed;
-use operator_plan::asked::{owned, unowned};
+use operator_plan::manual_moves::{owned, unowned};
 use operator_show::amount::{bar, bytes, counted, percent, share, thousandths};
 use operator_show::screen::Screen;
 use operator_show::table::align;
-use operator_show::terminal::{Keys, width};
+use operator_show::terminal::{KeyInput, width};
 use tokio::io::AsyncReadExt;
 
-use super::EXIT_NOTHING_RUNS;
-use crate::cli::Data;
+use super::EXIT_NOT_RUNNING;
+use crate::cli::DataArgs;
 use crate::local::view::View;
 use crate::show::moves;
-use crate::signals::Endings;
+use crate::signals::ExitSignals;
 
 const PERIOD: Duration = Duration::from_secs(1);
 
-const HEADS: [&str; 7] = ["CELL", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS", "SHARE"];
+const HEADERS: [&str; 7] = ["CELL", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS", "SHARE"];
 
-type Row = [String; HEADS.len()];
+type Row = [String; HEADERS.len()];
 
 /// Shown for a cell without a leader, because only the leader reports the load.
 const UNKNOWN: &str = "unknown";
 
-pub(crate) fn run(args: &Data) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(args: &DataArgs) -> anyhow::Result<ExitCode> {
     let runtime = super::runtime()?;
-    let ended =
+    let result =
         runtime.block_on(async { if io::stdout().is_terminal() { live(args).await } else { draw(args, None).await } });
     // A blocking read of the terminal cannot be cancelled, and must not keep the process alive.
     runtime.shutdown_background();
-    ended
+    result
 }
 
 /// Draws once, or repeatedly if `period` is set.
-async fn draw(args: &Data, period: Option<Duration>) -> anyhow::Result<ExitCode> {
+async fn draw(args: &DataArgs, period: Option<Duration>) -> anyhow::Result<ExitCode> {
     let mut screen = Screen::default();
-    while let Some(view) = super::look(args).await? {
-        let (true, Some(period)) = (screen.draw(&parts(&view))?, period) else { return Ok(ExitCode::SUCCESS) };
+    while let Some(view) = super::observe(args).await? {
+        let (true, Some(period)) = (screen.draw(&sections(&view))?, period) else { return Ok(ExitCode::SUCCESS) };
         tokio::time::sleep(period).await;
     }
-    super::say_that_nothing_runs(args);
-    Ok(ExitCode::from(EXIT_NOTHING_RUNS))
+    super::print_not_running(args);
+    Ok(ExitCode::from(EXIT_NOT_RUNNING))
 }
 
-async fn live(args: &Data) -> anyhow::Result<ExitCode> {
-    let mut endings = Endings::listen(true)?;
-    let keys = Keys::open()?;
+async fn live(args: &DataArgs) -> anyhow::Result<ExitCode> {
+    let mut signals = ExitSignals::listen(true)?;
+    let keys = KeyInput::open()?;
     tokio::select! {
-        ended = draw(args, Some(PERIOD)) => return ended,
+        result = draw(args, Some(PERIOD)) => return result,
         pressed = q_is_pressed(&keys) => pressed?,
-        () = endings.next() => {}
+        () = signals.next() => {}
     }
     Ok(ExitCode::SUCCESS)
 }
 
-async fn q_is_pressed(keys: &Keys) -> io::Result<()> {
+async fn q_is_pressed(keys: &KeyInput) -> io::Result<()> {
     let mut key = [0];
-    while keys.are_there() && tokio::io::stdin().read(&mut key).await? > 0 {
+    while keys.is_available() && tokio::io::stdin().read(&mut key).await? > 0 {
         if key == *b"q" {
             return Ok(());
         }
@@ -68,7 +68,7 @@ async fn q_is_pressed(keys: &Keys) -> io::Result<()> {
     std::future::pending().await
 }
 
-fn parts(view: &View) -> [Vec<String>; 3] {
+fn sections(view: &View) -> [Vec<String>; 3] {
     let ready = if view.health.is_ready() { "ready" } else { "not ready" };
     let cells = counted(view.observed.cells.len(), "cell");
     let first = format!("cluster {}: {ready}, {cells}", view.cluster.cluster);
@@ -79,9 +79,9 @@ fn parts(view: &View) -> [Vec<String>; 3] {
 
 /// Keeps only the load columns if the terminal is too narrow, because a table with wrapped lines is unreadable.
 fn fit(rows: &[Row], columns: usize) -> Vec<String> {
-    let whole = align(rows);
-    if whole.iter().all(|line| line.chars().count() < columns) {
-        return whole;
+    let full = align(rows);
+    if full.iter().all(|line| line.chars().count() < columns) {
+        return full;
     }
     align(&Vec::from_iter(rows.iter().cloned().map(|[cell, _, _, messages, _, _, share]| [cell, messages, share])))
 }
@@ -105,8 +105,8 @@ fn rows(observed: &Observed) -> Vec<Row> {
     let loads: Vec<Load> = observed.cells.keys().map(load).collect();
     let all: u128 = loads.iter().map(|load| u128::from(load.millimessages)).sum();
     let is_all_known = unowned(&owned).is_empty();
-    let rows = observed.cells.values().zip(observed.cells.keys()).zip(&loads).map(|((seen, cell), load)| {
-        let Some((leader, _)) = seen.leader() else {
+    let rows = observed.cells.values().zip(observed.cells.keys()).zip(&loads).map(|((observation, cell), load)| {
+        let Some((leader, _)) = observation.leader() else {
             return [cell.as_str(), "-", UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN, UNKNOWN].map(str::to_owned);
         };
         let share =
@@ -121,7 +121,7 @@ fn rows(observed: &Observed) -> Vec<Row> {
             format!("{} {}", bar(share), percent(share)),
         ]
     });
-    [HEADS.map(str::to_owned)].into_iter().chain(rows).collect()
+    [HEADERS.map(str::to_owned)].into_iter().chain(rows).collect()
 }
 
 #[derive(Default)]
@@ -151,10 +151,10 @@ mod tests {
     }
 
     #[test]
-    fn a_cell_s_share_is_that_of_the_messages_or_else_of_the_users() {
+    fn the_share_is_by_messages_or_else_by_users() {
         let (low, high) = ("0-4000000000000000", "4000000000000000-10000000000000000");
-        let mut seen = observed(&[("c0", &[low]), ("c1", &[high])]);
-        let quiet = table(&seen);
+        let mut observation = observed(&[("c0", &[low]), ("c1", &[high])]);
+        let quiet = table(&observation);
         assert!(quiet[1].ends_with("[##........] 25 %") && quiet[2].ends_with("75 %"), "{quiet:#?}");
         for (name, text, millimessages_per_s) in [("c0", low, 9_000), ("c1", high, 1_000)] {
             let load = RangeLoad {
@@ -166,20 +166,20 @@ mod tests {
                 sessions: 7,
                 middle: None,
             };
-            status(&mut seen, name).loads = vec![load];
+            status(&mut observation, name).loads = vec![load];
         }
         let busy: Vec<Vec<String>> =
-            table(&seen).iter().map(|line| line.split_whitespace().map(str::to_owned).collect()).collect();
+            table(&observation).iter().map(|line| line.split_whitespace().map(str::to_owned).collect()).collect();
         assert_eq!(busy[1], ["c0", "c0-0", "1", "9.0", "1.5", "MB", "7", "[#########.]", "90", "%"]);
-        status(&mut seen, "c1").role = cell_types::Role::Follower;
-        assert!(table(&seen)[1].ends_with(" 25 %"), "nobody knows of how many messages it has a share");
+        status(&mut observation, "c1").role = cell_types::Role::Follower;
+        assert!(table(&observation)[1].ends_with(" 25 %"), "nobody knows of how many messages it has a share");
     }
 
     #[test]
-    fn what_a_cell_without_a_leader_carries_is_unknown() {
-        let mut seen = observed(&[("c0", &["0-8"]), ("c1", &["8-10000000000000000"])]);
-        status(&mut seen, "c1").role = cell_types::Role::Follower;
-        let lines = table(&seen);
+    fn the_load_of_a_cell_without_a_leader_is_unknown() {
+        let mut observation = observed(&[("c0", &["0-8"]), ("c1", &["8-10000000000000000"])]);
+        status(&mut observation, "c1").role = cell_types::Role::Follower;
+        let lines = table(&observation);
         let words: Vec<&str> = lines[2].split_whitespace().collect();
         assert_eq!(words, ["c1", "-", "unknown", "unknown", "unknown", "unknown", "unknown"]);
     }

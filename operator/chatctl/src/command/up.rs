@@ -16,31 +16,31 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::LocalSet;
 
 use crate::cli::UpArgs;
-use crate::local::control::{Answer, Call, Control};
+use crate::local::control::{Call, Control, Response};
 use crate::local::data_dir::DataDir;
 use crate::local::execute::Executor;
 use crate::local::lock::Lock;
-use crate::local::prepare::{self, Ask, Prepared};
+use crate::local::prepare::{self, Prepared, StartOptions};
 use crate::local::processes::{Processes, Stopped};
 use crate::local::reconcile::Reconciler;
 use crate::local::report::Report;
 use crate::local::run_file::RunFile;
-use crate::local::{addresses, api, leftovers, whole_cluster};
+use crate::local::{addresses, api, orphans, whole_cluster};
 
 pub(crate) fn run(args: UpArgs) -> anyhow::Result<ExitCode> {
     // `up` holds two file descriptors for each replica.
     cell_server::os::process::raise_open_files().context("failed to raise the open file limit")?;
     let runtime = super::runtime()?;
-    let ended = LocalSet::new().block_on(&runtime, up(args));
+    let result = LocalSet::new().block_on(&runtime, up(args));
     // A write of an error message may still be blocked on its reader.
     runtime.shutdown_background();
-    ended
+    result
 }
 
 async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
     // Installs the signal handlers first, so that a signal cannot interrupt a step halfway.
-    let mut asked = AskedToStop::new()?;
-    let mut child_ended = signal(SignalKind::child())?;
+    let mut signals = StopSignals::new()?;
+    let mut child_exited = signal(SignalKind::child())?;
     let file = args.file.as_deref().map(read_file).transpose()?;
     let key_file = args.backup_key_file.as_deref().map(absolute).transpose()?;
     let store = args.backup.as_ref().map(ToString::to_string);
@@ -48,7 +48,7 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
     let dir = DataDir::create(&args.data.data)?;
     let lock = Lock::acquire(&dir).await?;
     let mut report = Report::to_stdout()?;
-    for line in leftovers::wait_for_end(&dir).await {
+    for line in orphans::wait_for_exit(&dir).await {
         report.line(&line);
     }
     let (connections_max, move_rate_mb) = (args.connections_max, args.move_rate_mb);
@@ -63,22 +63,22 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
         backup,
         ..Spec::default()
     };
-    let ask = Ask { file, flags, listen: args.listen, log: args.log, ..Ask::default() };
-    let (ask, of_restore) = tokio::select! {
-        ask = whole_cluster::complete(&dir, ask) => ask?,
-        name = asked.next() => anyhow::bail!("{name}: stopped while checking the backup store"),
+    let options = StartOptions { file, flags, listen: args.listen, log: args.log, ..StartOptions::default() };
+    let (options, restore_notes) = tokio::select! {
+        options = whole_cluster::complete(&dir, options) => options?,
+        name = signals.next() => anyhow::bail!("{name}: stopped while checking the backup store"),
     };
-    let Prepared { executor, notes } = prepare::prepare(dir.clone(), ask, addresses::is_free)?;
-    greet(&mut report, &executor, &args.data.data);
-    of_restore.iter().chain(&notes).for_each(|note| report.line(note));
+    let Prepared { executor, notes } = prepare::prepare(dir.clone(), options, addresses::is_free)?;
+    print_banner(&mut report, &executor, &args.data.data);
+    restore_notes.iter().chain(&notes).for_each(|note| report.line(note));
 
     let mut control = Control::open(&dir)?;
     let mut reconciler = Reconciler::new(executor)?;
     let mut call: Option<Call> = None;
-    let ended = loop {
+    let result = loop {
         let step = tokio::select! {
             biased;
-            name = asked.next() => break Ok(name),
+            name = signals.next() => break Ok(name),
             step = reconciler.step(&mut report) => step,
         };
         let step = match step {
@@ -86,33 +86,33 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
             Err(error) => break Err(error),
         };
         if step.became_ready {
-            tell_how_to_chat(&mut report, &reconciler.executor, &args.data.data);
+            print_getting_started(&mut report, &reconciler.executor, &args.data.data);
         }
         if let Some(call) = call.take() {
             let answer = match call.is_abandoned() {
-                true => Answer::Refused { why: "the caller disconnected".to_owned() },
-                false => reconciler.answer(call.request.clone()),
+                true => Response::Refused { why: "the caller disconnected".to_owned() },
+                false => reconciler.handle(call.request.clone()),
             };
-            call.answer(answer);
+            call.respond(answer);
             continue;
         }
         tokio::select! {
-            name = asked.next() => break Ok(name),
+            name = signals.next() => break Ok(name),
             // The call is answered after the next reconcile pass, whose observation is at least as recent as the
             // caller's.
             Some(next) = control.next() => call = Some(next),
-            _ = child_ended.recv() => {}
+            _ = child_exited.recv() => {}
             () = tokio::time::sleep(step.next_in) => {}
         }
     };
     drop((call, control));
-    if let Ok(name) = &ended {
+    if let Ok(name) = &result {
         report.line(&format!("{name}: stopping; press Ctrl-C to force"));
     }
-    let forced = stop(&mut reconciler.executor.processes, &mut asked, &mut report).await;
+    let forced = stop(&mut reconciler.executor.processes, &mut signals, &mut report).await;
     RunFile::remove(&dir)?;
     drop(lock);
-    ended?;
+    result?;
     report.line(&format!("stopped; run `chatctl up{}` to resume with the same data", data_option(&args.data.data)));
     Ok(if forced { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
@@ -147,18 +147,18 @@ fn read_file(path: &Path) -> anyhow::Result<ChatCluster> {
 }
 
 /// Stops all processes. Returns true if a Ctrl-C forced the stop.
-async fn stop<W: std::io::Write>(processes: &mut Processes, asked: &mut AskedToStop, report: &mut Report<W>) -> bool {
+async fn stop<W: std::io::Write>(processes: &mut Processes, signals: &mut StopSignals, report: &mut Report<W>) -> bool {
     let stopped = tokio::select! {
         stopped = processes.stop_all() => Some(stopped),
-        () = asked.again() => None,
+        () = signals.force() => None,
     };
     let Some(stopped) = stopped else {
         report.line("forced: killing all replicas");
         processes.kill_all().await;
         return true;
     };
-    for (replica, how) in stopped {
-        match how {
+    for (replica, outcome) in stopped {
+        match outcome {
             Ok(Stopped::Gracefully) => {}
             Ok(Stopped::Killed) => report.line(&format!("{replica} did not exit in time and was killed")),
             Err(error) => report.line(&format!("failed to stop {replica}: {error}")),
@@ -167,7 +167,7 @@ async fn stop<W: std::io::Write>(processes: &mut Processes, asked: &mut AskedToS
     false
 }
 
-fn greet<W: std::io::Write>(report: &mut Report<W>, executor: &Executor, data: &Path) {
+fn print_banner<W: std::io::Write>(report: &mut Report<W>, executor: &Executor, data: &Path) {
     let Executor { desired, .. } = executor;
     let (cells, replicas) = (desired.cells(), desired.replicas);
     report.line(&format!(
@@ -184,13 +184,15 @@ fn greet<W: std::io::Write>(report: &mut Report<W>, executor: &Executor, data: &
     }
 }
 
-fn tell_how_to_chat<W: std::io::Write>(report: &mut Report<W>, executor: &Executor, data: &Path) {
+fn print_getting_started<W: std::io::Write>(report: &mut Report<W>, executor: &Executor, data: &Path) {
     let program = std::env::args_os().next().map_or_else(|| "chatctl".to_owned(), |path| quote(Path::new(&path)));
     let data = data_option(data);
     report.line("ready");
     // Omits slots that are about to be removed.
-    let stays = |replica: &ReplicaName| replica.ordinal().is_some_and(|n| n < executor.desired.replicas.get());
-    for (replica, url) in super::websocket_urls(&executor.cluster).into_iter().filter(|(replica, _)| stays(replica)) {
+    let is_desired = |replica: &ReplicaName| replica.ordinal().is_some_and(|n| n < executor.desired.replicas.get());
+    for (replica, url) in
+        super::websocket_urls(&executor.cluster).into_iter().filter(|(replica, _)| is_desired(replica))
+    {
         report.line(&format!("  {replica}  {url}"));
     }
     for (gateway, addresses) in &executor.cluster.gateways {
@@ -228,14 +230,14 @@ fn quote(path: &Path) -> String {
 }
 
 /// The signals by which a user or a supervisor stops the program.
-struct AskedToStop {
+struct StopSignals {
     interrupt: Signal,
     terminate: Signal,
     /// None under `nohup`.
     hangup: Option<Signal>,
 }
 
-impl AskedToStop {
+impl StopSignals {
     fn new() -> anyhow::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
@@ -255,7 +257,7 @@ impl AskedToStop {
 
     /// Only Ctrl-C forces the stop. A closing terminal may send SIGHUP twice, and a script may run `down` after its
     /// SIGTERM.
-    async fn again(&mut self) {
+    async fn force(&mut self) {
         self.interrupt.recv().await;
     }
 }

@@ -11,7 +11,7 @@ use super::port_blocks::PortBlocks;
 
 /// Ports that are assigned automatically. They are below the kernel's ephemeral range, so that outgoing connections
 /// cannot take the port of a restarting replica.
-const OWN_PORTS: Range<u16> = 20_000..32_000;
+const AUTO_PORTS: Range<u16> = 20_000..32_000;
 
 /// How many ports above the first client port are searched for the others.
 const NEXT_PORTS: u16 = 1_000;
@@ -21,7 +21,7 @@ pub(crate) enum Error {
     #[error("{0} is in use or cannot be bound; choose another address with --listen, for example --listen {1}:0")]
     InUse(SocketAddr, std::net::IpAddr),
     #[error("{0} is not an address of this machine; choose another with --listen, for example --listen 127.0.0.1:0")]
-    NotOurs(std::net::IpAddr),
+    NotLocal(std::net::IpAddr),
     #[error("failed to find a free port")]
     NoneFree,
 }
@@ -35,14 +35,14 @@ pub(crate) struct Chosen {
 }
 
 /// The inputs to [`choose`].
-pub(crate) struct Wish<'a> {
+pub(crate) struct AddressRequest<'a> {
     /// The slots in order. The first one gets `listen`.
     pub(crate) slots: &'a [ReplicaName],
     pub(crate) listen: SocketAddr,
     /// Fail if `listen` is in use, instead of choosing another port, because the user has just requested it.
-    pub(crate) insist: bool,
+    pub(crate) strict: bool,
     /// The addresses of the previous start.
-    pub(crate) remembered: &'a BTreeMap<ReplicaName, Addresses>,
+    pub(crate) previous: &'a BTreeMap<ReplicaName, Addresses>,
     /// `listen` is unchanged since the previous start, so the previous client addresses may be reused.
     pub(crate) keep_client: bool,
     /// The offset in [`AUTO_PORTS`] at which the search starts.
@@ -70,50 +70,52 @@ pub(crate) fn reachable(mut address: SocketAddr) -> SocketAddr {
 /// Chooses addresses for all slots. `is_free` probes the machine, and `blocks` reserves the chosen ports against other
 /// clusters.
 pub(crate) fn choose(
-    wish: &Wish<'_>,
+    request: &AddressRequest<'_>,
     blocks: &mut PortBlocks,
     is_free: impl Fn(SocketAddr) -> bool,
 ) -> Result<Chosen, Error> {
-    if !is_free(SocketAddr::new(wish.listen.ip(), 0)) {
-        return Err(Error::NotOurs(wish.listen.ip()));
+    if !is_free(SocketAddr::new(request.listen.ip(), 0)) {
+        return Err(Error::NotLocal(request.listen.ip()));
     }
-    let mut search = Search::new(wish.seed, BTreeSet::new(), blocks, is_free);
-    let mut kept: BTreeMap<&ReplicaName, Kept> = BTreeMap::new();
+    let mut search = Search::new(request.seed, BTreeSet::new(), blocks, is_free);
+    let mut reused: BTreeMap<&ReplicaName, Reused> = BTreeMap::new();
     // Reserves the reusable addresses first, so that no other slot gets them.
-    for slot in wish.slots {
-        let Some(last) = wish.remembered.get(slot) else { continue };
-        let client = if wish.keep_client { search.reserve(last.client) } else { None };
-        let own = |search: &mut Search<'_, _>, address| search.reserve(address);
-        let kept_own = [own(&mut search, last.peer), own(&mut search, last.admin), own(&mut search, last.metrics)];
-        let api = last.api.and_then(|api| search.reserve(SocketAddr::new(wish.listen.ip(), api.port())));
-        kept.insert(slot, Kept { client, own: kept_own, api });
+    for slot in request.slots {
+        let Some(last) = request.previous.get(slot) else { continue };
+        let client = if request.keep_client { search.reserve(last.client) } else { None };
+        let assign = |search: &mut Search<'_, _>, address| search.reserve(address);
+        let reused_internal =
+            [assign(&mut search, last.peer), assign(&mut search, last.admin), assign(&mut search, last.metrics)];
+        let api = last.api.and_then(|api| search.reserve(SocketAddr::new(request.listen.ip(), api.port())));
+        reused.insert(slot, Reused { client, internal: reused_internal, api });
     }
     let mut chosen = Chosen { replicas: BTreeMap::new(), moved: Vec::new() };
     let mut first_client = None;
-    for slot in wish.slots {
-        let kept = kept.remove(slot).unwrap_or_default();
-        let client = match (kept.client, first_client) {
+    for slot in request.slots {
+        let reused = reused.remove(slot).unwrap_or_default();
+        let client = match (reused.client, first_client) {
             (Some(client), _) => client,
-            (None, None) => search.first_client(wish)?,
-            (None, Some(first)) => search.next_client(wish.listen, first)?,
+            (None, None) => search.first_client(request)?,
+            (None, Some(first)) => search.next_client(request.listen, first)?,
         };
         first_client.get_or_insert(client);
-        if let Some(last) = wish.remembered.get(slot).filter(|last| wish.keep_client && last.client != client) {
+        if let Some(last) = request.previous.get(slot).filter(|last| request.keep_client && last.client != client) {
             chosen.moved.push((slot.clone(), last.client, client));
         }
-        let [peer, admin, metrics] = kept.own;
-        let mut own = |kept: Option<SocketAddr>| kept.map_or_else(|| search.own(Ipv4Addr::LOCALHOST.into()), Ok);
-        let (peer, admin, metrics) = (own(peer)?, own(admin)?, own(metrics)?);
-        let api = Some(kept.api.map_or_else(|| search.own(wish.listen.ip()), Ok)?);
+        let [peer, admin, metrics] = reused.internal;
+        let mut assign =
+            |reused: Option<SocketAddr>| reused.map_or_else(|| search.auto(Ipv4Addr::LOCALHOST.into()), Ok);
+        let (peer, admin, metrics) = (assign(peer)?, assign(admin)?, assign(metrics)?);
+        let api = Some(reused.api.map_or_else(|| search.auto(request.listen.ip()), Ok)?);
         chosen.replicas.insert(slot.clone(), Addresses { client, peer, admin, metrics, api });
     }
     Ok(chosen)
 }
 
 #[derive(Default)]
-struct Kept {
+struct Reused {
     client: Option<SocketAddr>,
-    own: [Option<SocketAddr>; 3],
+    internal: [Option<SocketAddr>; 3],
     api: Option<SocketAddr>,
 }
 
@@ -128,15 +130,15 @@ pub(crate) fn add(
     let used = others.values().flat_map(Addresses::all).map(|address| address.port()).collect();
     let mut search = Search::new(seed, used, blocks, is_free);
     let first = others.values().next().map_or(listen, |first| first.client);
-    let own = Ipv4Addr::LOCALHOST.into();
+    let loopback = Ipv4Addr::LOCALHOST.into();
     let mut chosen = BTreeMap::new();
     for slot in slots {
         let addresses = Addresses {
             client: search.next_client(listen, first)?,
-            peer: search.own(own)?,
-            admin: search.own(own)?,
-            metrics: search.own(own)?,
-            api: Some(search.own(listen.ip())?),
+            peer: search.auto(loopback)?,
+            admin: search.auto(loopback)?,
+            metrics: search.auto(loopback)?,
+            api: Some(search.auto(listen.ip())?),
         };
         chosen.insert(slot.clone(), addresses);
     }
@@ -151,7 +153,7 @@ pub(crate) fn seed() -> u16 {
 
 /// Fibonacci hashing: a step of the range's golden section spreads consecutive PIDs farthest apart.
 fn seed_of(pid: u32) -> u16 {
-    let ports = u64::from(OWN_PORTS.end - OWN_PORTS.start);
+    let ports = u64::from(AUTO_PORTS.end - AUTO_PORTS.start);
     u16::try_from(u64::from(pid) * 7_417 % ports).expect("there are fewer ports")
 }
 
@@ -160,12 +162,12 @@ struct Search<'a, F> {
     blocks: &'a mut PortBlocks,
     /// The ports that are already assigned, on any IP address.
     used: BTreeSet<u16>,
-    next_own: u16,
+    next_offset: u16,
 }
 
 impl<'a, F: Fn(SocketAddr) -> bool> Search<'a, F> {
     fn new(seed: u16, used: BTreeSet<u16>, blocks: &'a mut PortBlocks, is_free: F) -> Self {
-        Self { is_free, blocks, used, next_own: seed % (OWN_PORTS.end - OWN_PORTS.start) }
+        Self { is_free, blocks, used, next_offset: seed % (AUTO_PORTS.end - AUTO_PORTS.start) }
     }
 
     fn reserve(&mut self, address: SocketAddr) -> Option<SocketAddr> {
@@ -178,31 +180,31 @@ impl<'a, F: Fn(SocketAddr) -> bool> Search<'a, F> {
         })
     }
 
-    fn first_client(&mut self, wish: &Wish<'_>) -> Result<SocketAddr, Error> {
-        if wish.listen.port() == 0 {
-            return self.own(wish.listen.ip());
+    fn first_client(&mut self, request: &AddressRequest<'_>) -> Result<SocketAddr, Error> {
+        if request.listen.port() == 0 {
+            return self.auto(request.listen.ip());
         }
-        match self.reserve(wish.listen) {
+        match self.reserve(request.listen) {
             Some(address) => Ok(address),
-            None if wish.insist => Err(Error::InUse(wish.listen, wish.listen.ip())),
-            None => self.next_client(wish.listen, wish.listen),
+            None if request.strict => Err(Error::InUse(request.listen, request.listen.ip())),
+            None => self.next_client(request.listen, request.listen),
         }
     }
 
     fn next_client(&mut self, listen: SocketAddr, first: SocketAddr) -> Result<SocketAddr, Error> {
         if listen.port() == 0 {
-            return self.own(listen.ip());
+            return self.auto(listen.ip());
         }
         let ports = first.port().saturating_add(1)..=first.port().saturating_add(NEXT_PORTS);
         let mut addresses = ports.map(|port| SocketAddr::new(listen.ip(), port));
         addresses.find_map(|address| self.reserve(address)).ok_or(Error::NoneFree)
     }
 
-    fn own(&mut self, ip: std::net::IpAddr) -> Result<SocketAddr, Error> {
-        let count = OWN_PORTS.end - OWN_PORTS.start;
+    fn auto(&mut self, ip: std::net::IpAddr) -> Result<SocketAddr, Error> {
+        let count = AUTO_PORTS.end - AUTO_PORTS.start;
         for _ in 0..count {
-            let port = OWN_PORTS.start + self.next_own;
-            self.next_own = (self.next_own + 1) % count;
+            let port = AUTO_PORTS.start + self.next_offset;
+            self.next_offset = (self.next_offset + 1) % count;
             if self.blocks.hold(port)
                 && let Some(address) = self.reserve(SocketAddr::new(ip, port))
             {
@@ -230,27 +232,27 @@ mod tests {
     }
 
     fn first_start(count: u32, listen: u16, taken: &[u16]) -> Result<Chosen, Error> {
-        let wish = Wish {
+        let request = AddressRequest {
             slots: &slots(count),
             listen: at(listen),
-            insist: true,
-            remembered: &BTreeMap::new(),
+            strict: true,
+            previous: &BTreeMap::new(),
             keep_client: false,
             seed: 5,
         };
-        choose(&wish, &mut PortBlocks::default(), |address| !taken.contains(&address.port()))
+        choose(&request, &mut PortBlocks::default(), |address| !taken.contains(&address.port()))
     }
 
     fn resumed(count: u32, last: &Chosen, taken: &[u16]) -> Chosen {
-        let wish = Wish {
+        let request = AddressRequest {
             slots: &slots(count),
             listen: at(8080),
-            insist: false,
-            remembered: &last.replicas,
+            strict: false,
+            previous: &last.replicas,
             keep_client: true,
             seed: 99,
         };
-        choose(&wish, &mut PortBlocks::default(), |address| !taken.contains(&address.port())).unwrap()
+        choose(&request, &mut PortBlocks::default(), |address| !taken.contains(&address.port())).unwrap()
     }
 
     fn clients(chosen: &Chosen) -> Vec<u16> {
@@ -258,29 +260,30 @@ mod tests {
     }
 
     #[test]
-    fn the_first_replica_gets_the_port_asked_for_and_the_others_the_next_free_ones() {
+    fn the_first_replica_gets_the_requested_port_and_the_others_the_next_free_ones() {
         assert_eq!(clients(&first_start(3, 8080, &[8081]).unwrap()), [8080, 8082, 8083]);
     }
 
     #[test]
-    fn a_port_that_is_asked_for_and_in_use_is_named() {
+    fn a_requested_port_that_is_in_use_is_named_in_the_error() {
         let error = first_start(3, 8080, &[8080]).unwrap_err();
         assert!(error.to_string().contains("127.0.0.1:8080 is in use"), "{error}");
     }
 
     #[test]
     fn an_address_of_another_machine_is_not_tried_with_other_ports() {
-        let (slots, remembered) = (slots(1), BTreeMap::new());
+        let (slots, previous) = (slots(1), BTreeMap::new());
         let listen: SocketAddr = "192.0.2.1:80".parse().unwrap();
-        let wish = Wish { slots: &slots, listen, insist: true, remembered: &remembered, keep_client: false, seed: 0 };
-        let chosen = choose(&wish, &mut PortBlocks::default(), |address| address.ip().is_loopback());
-        assert_eq!(chosen, Err(Error::NotOurs(listen.ip())));
+        let request =
+            AddressRequest { slots: &slots, listen, strict: true, previous: &previous, keep_client: false, seed: 0 };
+        let chosen = choose(&request, &mut PortBlocks::default(), |address| address.ip().is_loopback());
+        assert_eq!(chosen, Err(Error::NotLocal(listen.ip())));
     }
 
     #[test]
     fn port_zero_takes_free_ones_below_those_of_outgoing_connections() {
         let chosen = first_start(3, 0, &[20_006]).unwrap();
-        assert!(chosen.replicas.values().all(|addresses| OWN_PORTS.contains(&addresses.client.port())));
+        assert!(chosen.replicas.values().all(|addresses| AUTO_PORTS.contains(&addresses.client.port())));
     }
 
     #[test]
@@ -297,13 +300,19 @@ mod tests {
     }
 
     #[test]
-    fn ports_of_a_running_cluster_are_not_taken_though_nobody_listens_there() {
+    fn ports_of_a_running_cluster_are_not_taken_even_while_unbound() {
         let (slots, nothing, blocks) = (slots(5), BTreeMap::new(), &mut PortBlocks::default());
-        let wish =
-            Wish { slots: &slots, listen: at(0), insist: true, remembered: &nothing, keep_client: true, seed: 7_040 };
-        let running = ports(&choose(&wish, blocks, |_| true).unwrap().replicas);
-        let started = choose(&wish, &mut PortBlocks::default(), |_| true).unwrap().replicas;
-        let added = add(&slots, at(0), &nothing, (wish.seed, &mut PortBlocks::default()), |_| true).unwrap();
+        let request = AddressRequest {
+            slots: &slots,
+            listen: at(0),
+            strict: true,
+            previous: &nothing,
+            keep_client: true,
+            seed: 7_040,
+        };
+        let running = ports(&choose(&request, blocks, |_| true).unwrap().replicas);
+        let started = choose(&request, &mut PortBlocks::default(), |_| true).unwrap().replicas;
+        let added = add(&slots, at(0), &nothing, (request.seed, &mut PortBlocks::default()), |_| true).unwrap();
         assert!(running.is_disjoint(&ports(&started)) && running.is_disjoint(&ports(&added)));
     }
 
@@ -342,6 +351,6 @@ mod tests {
         assert_eq!(clients, [8084, 8085]);
         assert_eq!(ports(&running).union(&ports(&added)).count(), 25);
         let anywhere = add(&slots, at(0), &running, (5, blocks), |_| true).unwrap();
-        assert!(anywhere.values().all(|addresses| OWN_PORTS.contains(&addresses.client.port())));
+        assert!(anywhere.values().all(|addresses| AUTO_PORTS.contains(&addresses.client.port())));
     }
 }

@@ -45,8 +45,9 @@ fn has_final_level(desired: &Desired, observed: &Observed) -> bool {
         Policy::Automatic => Level::NEWEST,
         Policy::Manual => levels(observed).active.unwrap_or(Level::OLDEST),
     };
-    let mut answers = observed.cells.values().filter(|seen| !seen.has_ended()).flat_map(|seen| seen.answers());
-    answers.all(|(_, status)| !status.serving || status.level >= level)
+    let mut statuses =
+        observed.cells.values().filter(|cell| !cell.is_decommissioned()).flat_map(|cell| cell.statuses());
+    statuses.all(|(_, status)| !status.serving || status.level >= level)
 }
 
 #[cfg(test)]
@@ -60,45 +61,45 @@ mod tests {
     fn upgraded(start: Instant) -> (Announcement, Desired, Observed) {
         let mut desired = Desired::default_of("local".parse().unwrap());
         desired.replicas = cell_types::ReplicaCount::One;
-        let mut seen = observed(&[("c0", &["0-10000000000000000"])]);
-        status(&mut seen, "c0").level = Level::OLDEST;
+        let mut observation = observed(&[("c0", &["0-10000000000000000"])]);
+        status(&mut observation, "c0").level = Level::OLDEST;
         let mut announcement = Announcement::default();
         announcement.request(start);
-        (announcement, desired, seen)
+        (announcement, desired, observation)
     }
 
     #[test]
     fn ready_is_printed_once_after_the_level_is_raised() {
         let start = Instant::now();
-        let (mut announcement, desired, mut seen) = upgraded(start);
-        assert!(!announcement.take(&desired, &seen, &plan(&desired, &seen), start + REPLICA_WAIT_MAX));
-        status(&mut seen, "c0").level = Level::NEWEST;
-        assert!(announcement.take(&desired, &seen, &plan(&desired, &seen), start));
-        assert!(!announcement.take(&desired, &seen, &[], start));
+        let (mut announcement, desired, mut observation) = upgraded(start);
+        assert!(!announcement.take(&desired, &observation, &plan(&desired, &observation), start + REPLICA_WAIT_MAX));
+        status(&mut observation, "c0").level = Level::NEWEST;
+        assert!(announcement.take(&desired, &observation, &plan(&desired, &observation), start));
+        assert!(!announcement.take(&desired, &observation, &[], start));
     }
 
     #[test]
     fn a_level_that_cannot_be_raised_delays_ready_for_a_limited_time() {
         let start = Instant::now();
-        let (mut announcement, desired, seen) = upgraded(start);
-        assert!(!announcement.take(&desired, &seen, &[], start + REPLICA_WAIT_MAX / 2));
-        assert!(announcement.take(&desired, &seen, &[], start + REPLICA_WAIT_MAX));
+        let (mut announcement, desired, observation) = upgraded(start);
+        assert!(!announcement.take(&desired, &observation, &[], start + REPLICA_WAIT_MAX / 2));
+        assert!(announcement.take(&desired, &observation, &[], start + REPLICA_WAIT_MAX));
     }
 
     #[test]
     fn a_gateway_that_is_not_ready_delays_ready_for_a_limited_time() {
         let start = Instant::now();
-        let (mut announcement, desired, mut seen) = upgraded(start);
-        (status(&mut seen, "c0").level, announcement.awaits_gateways) = (Level::NEWEST, true);
-        assert!(!announcement.take(&desired, &seen, &[], start));
-        assert!(announcement.take(&desired, &seen, &[], start + REPLICA_WAIT_MAX));
+        let (mut announcement, desired, mut observation) = upgraded(start);
+        (status(&mut observation, "c0").level, announcement.awaits_gateways) = (Level::NEWEST, true);
+        assert!(!announcement.take(&desired, &observation, &[], start));
+        assert!(announcement.take(&desired, &observation, &[], start + REPLICA_WAIT_MAX));
     }
 
     #[test]
     fn manual_finalization_does_not_delay_ready() {
         let start = Instant::now();
-        let (mut announcement, mut desired, seen) = upgraded(start);
+        let (mut announcement, mut desired, observation) = upgraded(start);
         desired.finalize = Policy::Manual;
-        assert!(announcement.take(&desired, &seen, &plan(&desired, &seen), start));
+        assert!(announcement.take(&desired, &observation, &plan(&desired, &observation), start));
     }
 }

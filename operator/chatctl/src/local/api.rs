@@ -29,7 +29,7 @@ pub(crate) fn running_urls(dir: &DataDir, cluster: &ClusterFile) -> anyhow::Resu
 
 /// Where the running replicas serve the API.
 pub(super) fn running(dir: &DataDir, cluster: &ClusterFile) -> anyhow::Result<Vec<SocketAddr>> {
-    if holder_of(dir)? == Holder::Nobody {
+    if holder_of(dir)? == Holder::Unlocked {
         return Ok(Vec::new());
     }
     let replicas = RunFile::read(dir).unwrap_or_default().replicas;

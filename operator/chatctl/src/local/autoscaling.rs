@@ -9,7 +9,7 @@ use operator_show::amount::counted;
 use serde::Serialize;
 
 use super::execute::Executor;
-use super::prepare::Ask;
+use super::prepare::StartOptions;
 use super::report::Report;
 use super::view::View;
 use super::{capacity, clock};
@@ -71,18 +71,18 @@ pub(super) fn resume(
     before: Option<&Desired>,
     stored: Option<State>,
     observed: &Observed,
-    ask: &Ask,
+    options: &StartOptions,
 ) -> Result<Option<String>, operator_plan::Error> {
-    let asked = ask.flags.cells.or(ask.file.as_ref().and_then(|file| file.spec.cells));
+    let requested = options.flags.cells.or(options.file.as_ref().and_then(|file| file.spec.cells));
     if let Some(before) = before.filter(|before| before.autoscaling.is_some() && desired.autoscaling.is_none()) {
-        *desired = Spec { cells: asked.or(Some(before.cells())), ..Spec::default() }.over(desired)?;
+        *desired = Spec { cells: requested.or(Some(before.cells())), ..Spec::default() }.over(desired)?;
         return Ok(Some(format!("autoscaling is off; the cluster is set to {}", counted(desired.cells(), "cell"))));
     }
     autoscale::resume(desired, observed, stored);
     let cells = desired.cells();
-    Ok(asked.filter(|asked| *asked != cells).map(|asked| {
+    Ok(requested.filter(|requested| *requested != cells).map(|requested| {
         let chosen = counted(cells, "cell");
-        format!("spec.cells ({asked}) is only the initial number: spec.autoscaling is set, and has chosen {chosen}")
+        format!("spec.cells ({requested}) is only the initial number: spec.autoscaling is set, and has chosen {chosen}")
     }))
 }
 
@@ -114,7 +114,7 @@ mod tests {
 
     use super::*;
     use crate::local::cluster_file::ClusterFile;
-    use crate::local::control::{Answer, Request};
+    use crate::local::control::{Request, Response};
     use crate::local::example::{observed, status};
     use crate::local::prepare::{Prepared, prepare};
     use crate::local::requests;
@@ -125,14 +125,14 @@ mod tests {
     fn up(data: &tempfile::TempDir, spec: &str) -> Prepared {
         let text =
             format!("apiVersion: chatcells.dev/v1alpha1\nkind: ChatCluster\nmetadata: {{ name: a }}\nspec: {spec}");
-        let ask = Ask { file: Some(crds::from_yaml(&text).unwrap()), ..Ask::default() };
-        prepare(crate::local::data_dir::DataDir::create(data.path()).unwrap(), ask, |_| true).unwrap()
+        let options = StartOptions { file: Some(crds::from_yaml(&text).unwrap()), ..StartOptions::default() };
+        prepare(crate::local::data_dir::DataDir::create(data.path()).unwrap(), options, |_| true).unwrap()
     }
 
     /// The lines of one step in which the only cell is full.
     fn overloaded_at(executor: &mut Executor, now_s: u64) -> String {
-        let mut seen = observed(&[("c0", &["0-10000000000000000"])]);
-        status(&mut seen, "c0").loads = vec![RangeLoad {
+        let mut observation = observed(&[("c0", &["0-10000000000000000"])]);
+        status(&mut observation, "c0").loads = vec![RangeLoad {
             range: KeyRange::ALL,
             epoch: Epoch::new(1),
             millimessages_per_s: 100_000,
@@ -142,7 +142,7 @@ mod tests {
             middle: None,
         }];
         let mut lines = Vec::new();
-        Autoscaler::default().step(executor, &seen, now_s, &mut Report::new(&mut lines));
+        Autoscaler::default().step(executor, &observation, now_s, &mut Report::new(&mut lines));
         String::from_utf8(lines).unwrap()
     }
 
@@ -170,8 +170,8 @@ mod tests {
     async fn scale_is_refused() {
         let data = tempfile::tempdir().unwrap();
         let mut executor = up(&data, AUTOSCALED).executor;
-        let answer = requests::answer(&mut executor, &Observed::default(), Request::Scale { cells: 3 });
-        assert_eq!(answer, Answer::Refused { why: crds::autoscaling::SCALE_REFUSAL.to_owned() });
+        let answer = requests::handle(&mut executor, &Observed::default(), Request::Scale { cells: 3 });
+        assert_eq!(answer, Response::Refused { why: crds::autoscaling::SCALE_REFUSAL.to_owned() });
     }
 
     #[tokio::test]

@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_small_machine_runs_some_cells_and_not_any_number() {
+    fn the_number_of_cells_is_limited_by_the_cores() {
         assert_eq!(check(16, ReplicaCount::Three, 2), Ok(()));
         let error = check(17, ReplicaCount::Three, 2).unwrap_err().to_string();
         assert!(error.contains("17 cells") && error.contains("at most 16 cells"), "{error}");

@@ -8,7 +8,7 @@ use cell_admin::{Client, Status};
 use cell_types::ReplicaName;
 use operator_users::Cells;
 
-use super::ask::Asker;
+use super::admin_clients::AdminClients;
 use super::cluster_file::ClusterFile;
 use super::data_dir::DataDir;
 use super::keys;
@@ -17,7 +17,7 @@ use super::lock::{Holder, holder_of};
 pub(crate) struct LocalCells {
     dir: DataDir,
     cluster: ClusterFile,
-    asker: Asker,
+    admin_clients: AdminClients,
 }
 
 impl LocalCells {
@@ -25,12 +25,12 @@ impl LocalCells {
     pub(crate) fn open(data: &Path) -> anyhow::Result<Option<Self>> {
         let Some(dir) = DataDir::open(data)? else { return Ok(None) };
         let Some(cluster) = ClusterFile::read(&dir)? else { return Ok(None) };
-        if holder_of(&dir)? == Holder::Nobody || !dir.peer_token().exists() {
+        if holder_of(&dir)? == Holder::Unlocked || !dir.peer_token().exists() {
             return Ok(None);
         }
         let token = keys::peer_token(&dir)?;
-        let asker = Asker::new(&cluster, &token)?;
-        Ok(Some(Self { dir, cluster, asker }))
+        let admin_clients = AdminClients::new(&cluster, &token)?;
+        Ok(Some(Self { dir, cluster, admin_clients }))
     }
 }
 
@@ -41,15 +41,15 @@ impl Cells for LocalCells {
 
     async fn statuses(&mut self) -> anyhow::Result<BTreeMap<ReplicaName, Status>> {
         self.cluster = ClusterFile::read(&self.dir)?.context("cluster.json is missing from the data directory")?;
-        self.asker.follow(&self.cluster)?;
-        Ok(self.asker.statuses(|_| true).await)
+        self.admin_clients.sync(&self.cluster)?;
+        Ok(self.admin_clients.statuses(|_| true).await)
     }
 
     fn client(&self, replica: &ReplicaName) -> Option<&Client> {
-        self.asker.client(replica)
+        self.admin_clients.client(replica)
     }
 
-    fn says_more(&self) -> &'static str {
+    fn status_command(&self) -> &'static str {
         "chatctl status"
     }
 }

@@ -26,9 +26,9 @@ pub(crate) enum Error {
     #[error("failed to read the spec and state in {}, which a newer version of chatctl may have written: {source}", .dir.display())]
     Invalid { dir: std::path::PathBuf, source: serde_json::Error },
     #[error(
-        "the data directory was written by a newer version of chatctl (format {found}; supported: up to {VERSION})"
+        "the data directory was written by a newer version of chatctl (format {version}; supported: up to {VERSION})"
     )]
-    Newer { found: u32 },
+    Newer { version: u32 },
     #[error("invalid spec in cluster.json: {0}")]
     Spec(#[from] operator_plan::Error),
 }
@@ -117,11 +117,11 @@ impl ClusterFile {
 
     /// Carries over the state of the previous start: everything except the spec and the addresses.
     #[must_use]
-    pub(crate) fn after(mut self, earlier: Self) -> Self {
-        self.next_cell = self.next_cell.max(earlier.next_cell());
-        (self.moves, self.rebalancing) = (earlier.moves, earlier.rebalancing);
-        (self.recoveries, self.restore) = (earlier.recoveries, earlier.restore);
-        (self.autoscaling, self.version) = (earlier.autoscaling, earlier.version.max(2));
+    pub(crate) fn carry_over(mut self, previous: Self) -> Self {
+        self.next_cell = self.next_cell.max(previous.next_cell());
+        (self.moves, self.rebalancing) = (previous.moves, previous.rebalancing);
+        (self.recoveries, self.restore) = (previous.recoveries, previous.restore);
+        (self.autoscaling, self.version) = (previous.autoscaling, previous.version.max(2));
         self
     }
 
@@ -174,7 +174,7 @@ impl ClusterFile {
         let invalid = |source| Error::Invalid { dir: dir.root().into(), source };
         match VersionOnly::deserialize(&json).map_err(invalid)?.version {
             VERSION => {}
-            found if found > VERSION => return Err(Error::Newer { found }),
+            stored_version if stored_version > VERSION => return Err(Error::Newer { version: stored_version }),
             _ => version_2::join(dir, &mut json)?,
         }
         let mut cluster: Self = serde_json::from_value(json).map_err(invalid)?;
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_wanted_is_read_back() {
+    fn the_spec_is_read_back() {
         let (_temp, dir) = dir();
         assert_eq!(ClusterFile::read(&dir).unwrap(), None);
         let desired = Desired::default_of("local".parse().unwrap());
@@ -304,7 +304,7 @@ mod tests {
         let read = ClusterFile::read(&dir).unwrap().unwrap();
         assert_eq!((read.next_cell(), read.replicas.len()), (2, 1));
         assert!(read.desired().unwrap().offline.is_empty());
-        assert_eq!(ClusterFile::new(&desired, 8, at(8080), read.replicas.clone()).after(read).next_cell(), 2);
+        assert_eq!(ClusterFile::new(&desired, 8, at(8080), read.replicas.clone()).carry_over(read).next_cell(), 2);
     }
 
     #[test]

@@ -23,8 +23,8 @@ pub(crate) struct DataDir {
 impl DataDir {
     /// Creates the directory if it is missing. Only its owner has access, because it holds all users' messages.
     pub(crate) fn create(path: &Path) -> Result<Self, file::Error> {
-        let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-        made.map_err(|source| file::Error::new("create directory", path, source))?;
+        let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
+        created.map_err(|source| file::Error::new("create directory", path, source))?;
         Self::canonical(path)
     }
 
@@ -88,17 +88,17 @@ impl DataDir {
         self.root.join("peer.token")
     }
 
-    pub(crate) fn founding(&self, cell: &CellName) -> PathBuf {
+    pub(crate) fn bootstrap_record(&self, cell: &CellName) -> PathBuf {
         self.root.join(format!("{cell}.founding.json"))
     }
 
     /// A marker that exists once the cell's bootstrap is known to be committed.
-    pub(crate) fn founded(&self, cell: &CellName) -> PathBuf {
+    pub(crate) fn bootstrapped_marker(&self, cell: &CellName) -> PathBuf {
         self.root.join(format!("{cell}.founded"))
     }
 
     /// A marker that exists once the cell is known to be decommissioned.
-    pub(crate) fn ended(&self, cell: &CellName) -> PathBuf {
+    pub(crate) fn decommissioned_marker(&self, cell: &CellName) -> PathBuf {
         self.root.join(format!("{cell}.ended"))
     }
 
@@ -116,7 +116,7 @@ impl DataDir {
     }
 
     /// The directory of quarantined volumes.
-    pub(crate) fn set_aside(&self) -> PathBuf {
+    pub(crate) fn quarantine(&self) -> PathBuf {
         self.root.join("set-aside")
     }
 
@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_folders_of_slots_with_something_in_them_are_volumes() {
+    fn only_non_empty_slot_directories_are_volumes() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(&temp.path().join("a/b")).unwrap();
         for folder in ["c0-1", "c0-0", "logs", "set-aside", "chat", "c-1", "c0-x"] {

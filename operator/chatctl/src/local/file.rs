@@ -19,7 +19,7 @@ pub(crate) enum Error {
     #[error("failed to {what} {}: {source}", .path.display())]
     Io { what: &'static str, path: PathBuf, source: io::Error },
     #[error("{} is corrupt: {source}", .path.display())]
-    Damaged { path: PathBuf, source: serde_json::Error },
+    Corrupt { path: PathBuf, source: serde_json::Error },
 }
 
 impl Error {
@@ -34,7 +34,7 @@ pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, E
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(source) => Err(Error::new("read", path, source)),
         Ok(bytes) => {
-            serde_json::from_slice(&bytes).map(Some).map_err(|source| Error::Damaged { path: path.to_owned(), source })
+            serde_json::from_slice(&bytes).map(Some).map_err(|source| Error::Corrupt { path: path.to_owned(), source })
         }
     }
 }
@@ -72,7 +72,7 @@ pub(crate) fn write_json_once<T: Serialize>(path: &Path, value: &T) -> Result<bo
 
 fn to_json<T: Serialize>(path: &Path, value: &T) -> Result<Vec<u8>, Error> {
     let mut bytes =
-        serde_json::to_vec_pretty(value).map_err(|source| Error::Damaged { path: path.to_owned(), source })?;
+        serde_json::to_vec_pretty(value).map_err(|source| Error::Corrupt { path: path.to_owned(), source })?;
     bytes.push(b'\n');
     Ok(bytes)
 }
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_once_stays() {
+    fn write_once_never_overwrites() {
         let temp = tempfile::tempdir().unwrap();
         let path = temp.path().join("once");
         assert!(write_once(&path, b"first").unwrap());

@@ -11,7 +11,7 @@ use super::view::View;
 
 /// One entry of `gateways` in the JSON status. Tools outside this repository read these names.
 #[derive(Serialize)]
-pub(crate) struct GatewayForm {
+pub(crate) struct GatewayJson {
     name: ReplicaName,
     pid: Option<u32>,
     client: SocketAddr,
@@ -23,8 +23,8 @@ pub(crate) struct GatewayForm {
 }
 
 impl View {
-    pub(crate) fn gateway_forms(&self) -> Vec<GatewayForm> {
-        let form = |(name, addresses): (&ReplicaName, &Addresses)| GatewayForm {
+    pub(crate) fn gateways_json(&self) -> Vec<GatewayJson> {
+        let entry = |(name, addresses): (&ReplicaName, &Addresses)| GatewayJson {
             name: name.clone(),
             pid: self.pids.get(name).copied(),
             client: addresses.client,
@@ -33,7 +33,7 @@ impl View {
             ready: self.gateways.get(name).is_some_and(|status| status.serving),
             connections: self.gateways.get(name).map(|status| status.connections),
         };
-        self.cluster.gateways.iter().map(form).collect()
+        self.cluster.gateways.iter().map(entry).collect()
     }
 
     /// A table, and then the problems that the gateways report. Empty without gateways.
@@ -41,7 +41,7 @@ impl View {
         if self.cluster.gateways.is_empty() {
             return Vec::new();
         }
-        let row = |GatewayForm { name, pid, client, ready, connections, .. }| {
+        let row = |GatewayJson { name, pid, client, ready, connections, .. }| {
             let state = match (ready, connections) {
                 (true, _) => "ready",
                 (false, Some(_)) => "not ready",
@@ -51,7 +51,7 @@ impl View {
             [name.to_string(), state.to_owned(), number(pid), client.to_string(), number(connections)]
         };
         let mut rows = vec![["GATEWAY", "STATE", "PID", "CLIENT", "CONNS"].map(str::to_owned)];
-        rows.extend(self.gateway_forms().into_iter().map(row));
+        rows.extend(self.gateways_json().into_iter().map(row));
         let mut lines = align(&rows);
         for (name, status) in &self.gateways {
             lines.extend(status.messages.iter().map(|message| format!("{name}: {message}")));

@@ -52,7 +52,7 @@ pub(crate) async fn supervise<W: io::Write>(executor: &mut Executor, report: &mu
     }
     failed.iter().for_each(|failure| report.line_once(failure));
     let is_running = |name: &ReplicaName| executor.processes.state(name) == Process::Running;
-    let statuses = executor.asker.gateway_statuses(is_running).await;
+    let statuses = executor.admin_clients.gateway_statuses(is_running).await;
     let are_ready = statuses.values().filter(|status| status.serving).count() == names.len();
     Supervised { running: names.iter().filter(|name| is_running(name)).count(), statuses, are_ready, failed }
 }

@@ -75,7 +75,7 @@ impl Key {
         let loaded = if statuses.iter().any(|status| self.loaded_by(status).is_some_and(|loaded| loaded != expected)) {
             Loaded::NotAll
         } else if statuses.len() < running {
-            Loaded::AllThatAnswer
+            Loaded::AllResponsive
         } else {
             Loaded::All
         };
@@ -98,7 +98,7 @@ impl Key {
         let mut rotation = self.read(dir)?;
         match self {
             Self::TokenKey => rotation.revoke(clock::unix_seconds()),
-            Self::PeerToken => rotation.hurry(),
+            Self::PeerToken => rotation.expedite(),
         }
         self.store(dir, &rotation)
     }

@@ -11,7 +11,7 @@ use super::file;
 
 /// [`holder_of`] briefly takes the lock itself, so `up` retries.
 const ATTEMPTS: u32 = 10;
-const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(30);
+const RETRY_DELAY: Duration = Duration::from_millis(30);
 
 /// The ten digits of a process ID, and white space.
 const PID_LEN_MAX: u64 = 32;
@@ -51,7 +51,7 @@ impl Lock {
                 }
                 Err(TryLockError::WouldBlock) => attempts -= 1,
             }
-            tokio::time::sleep(BETWEEN_ATTEMPTS).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
         let mut write_pid = || {
             file.set_len(0)?;
@@ -67,7 +67,7 @@ impl Drop for Lock {
     /// Unlocks explicitly, because a child process that is being spawned has the file open too.
     fn drop(&mut self) {
         if let Err(error) = self.file.unlock() {
-            super::outlet::complain(format_args!(
+            super::background_writer::print_error(format_args!(
                 "failed to unlock the data directory (the lock is released when this process exits): {error}"
             ));
         }
@@ -77,7 +77,7 @@ impl Drop for Lock {
 /// The holder of a data directory's lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Holder {
-    Nobody,
+    Unlocked,
     /// This process was verified to have the lock file open.
     Process(u32),
     /// The lock is held, but not by the process that the file names. The holder is still starting, or is not visible
@@ -90,11 +90,11 @@ pub(crate) fn holder_of(dir: &DataDir) -> Result<Holder, Error> {
     let path = dir.lock();
     let mut file = match File::open(&path) {
         Ok(file) => file,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Holder::Nobody),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Holder::Unlocked),
         Err(source) => return Err(file::Error::new("open", &path, source).into()),
     };
     match file.try_lock_shared() {
-        Ok(()) => Ok(Holder::Nobody),
+        Ok(()) => Ok(Holder::Unlocked),
         Err(TryLockError::WouldBlock) => {
             let pid = read_pid(&mut file).filter(|pid| has_open(*pid, &file));
             Ok(pid.map_or(Holder::Unknown, Holder::Process))
@@ -126,13 +126,13 @@ mod tests {
     async fn a_second_lock_is_refused_and_names_the_holder() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(temp.path()).unwrap();
-        assert_eq!(holder_of(&dir).unwrap(), Holder::Nobody);
+        assert_eq!(holder_of(&dir).unwrap(), Holder::Unlocked);
         let lock = Lock::acquire(&dir).await.unwrap();
         assert_eq!(holder_of(&dir).unwrap(), Holder::Process(std::process::id()));
         let error = Lock::acquire(&dir).await.unwrap_err().to_string();
         assert!(error.contains(&format!("process {}", std::process::id())), "{error}");
         drop(lock);
-        assert_eq!(holder_of(&dir).unwrap(), Holder::Nobody);
+        assert_eq!(holder_of(&dir).unwrap(), Holder::Unlocked);
         Lock::acquire(&dir).await.unwrap();
     }
 

@@ -15,7 +15,7 @@ use super::file;
 const LOG_LEN_MAX: u64 = 16 << 20;
 
 /// The most bytes that are read from a log at once.
-const SHOW_LEN_MAX: u64 = 1 << 20;
+const READ_LEN_MAX: u64 = 1 << 20;
 
 /// Opens a replica's log in append mode, so that writes continue at the end after a truncation.
 pub(crate) fn open(dir: &DataDir, replica: &ReplicaName) -> Result<File, file::Error> {
@@ -44,7 +44,7 @@ pub(crate) fn rotate<'a>(
 /// Copies and then truncates the log, because the process keeps it open. A line written in between is lost, which is
 /// acceptable for a log. If there is no room for the copy, all lines are lost.
 fn rotate_one(path: &Path) -> io::Result<()> {
-    if let Err(error) = std::fs::copy(path, earlier(path))
+    if let Err(error) = std::fs::copy(path, rotated_path(path))
         && error.kind() != io::ErrorKind::StorageFull
     {
         return Err(error);
@@ -52,38 +52,38 @@ fn rotate_one(path: &Path) -> io::Result<()> {
     OpenOptions::new().write(true).open(path)?.set_len(0)
 }
 
-fn earlier(path: &Path) -> PathBuf {
+fn rotated_path(path: &Path) -> PathBuf {
     path.with_extension("log.1")
 }
 
 /// Follows log files, and remembers the offset up to which each was read.
 #[derive(Debug, Default)]
-pub(crate) struct Shown {
-    upto: BTreeMap<ReplicaName, u64>,
+pub(crate) struct LogTail {
+    offsets: BTreeMap<ReplicaName, u64>,
 }
 
-impl Shown {
+impl LogTail {
     /// Starts at the current end of each log.
     pub(crate) fn from_now<'a>(dir: &DataDir, replicas: impl IntoIterator<Item = &'a ReplicaName>) -> Self {
         let len = |replica: &ReplicaName| std::fs::metadata(dir.log(replica)).map_or(0, |log| log.len());
-        Self { upto: replicas.into_iter().map(|replica| (replica.clone(), len(replica))).collect() }
+        Self { offsets: replicas.into_iter().map(|replica| (replica.clone(), len(replica))).collect() }
     }
 
     /// Adds the logs of these replicas. A log that is not followed yet is read from its beginning.
     pub(crate) fn follow<'a>(&mut self, replicas: impl IntoIterator<Item = &'a ReplicaName>) {
         for replica in replicas {
-            if !self.upto.contains_key(replica) {
-                self.upto.insert(replica.clone(), 0);
+            if !self.offsets.contains_key(replica) {
+                self.offsets.insert(replica.clone(), 0);
             }
         }
     }
 
     /// The complete lines that were appended since the last call.
-    pub(crate) fn added(&mut self, dir: &DataDir) -> Result<Vec<String>, file::Error> {
+    pub(crate) fn read_new(&mut self, dir: &DataDir) -> Result<Vec<String>, file::Error> {
         let mut lines = Vec::new();
-        for (replica, upto) in &mut self.upto {
+        for (replica, offset) in &mut self.offsets {
             let path = dir.log(replica);
-            let text = match read_from(&path, upto) {
+            let text = match read_from(&path, offset) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 Err(source) => return Err(file::Error::new("read", &path, source)),
                 Ok(text) => text,
@@ -94,21 +94,21 @@ impl Shown {
     }
 }
 
-fn read_from(path: &Path, upto: &mut u64) -> io::Result<String> {
+fn read_from(path: &Path, offset: &mut u64) -> io::Result<String> {
     let mut log = File::open(path)?;
-    if log.metadata()?.len() < *upto {
+    if log.metadata()?.len() < *offset {
         // The log was truncated.
-        *upto = 0;
+        *offset = 0;
     }
-    log.seek(SeekFrom::Start(*upto))?;
+    log.seek(SeekFrom::Start(*offset))?;
     let mut bytes = Vec::new();
-    log.take(SHOW_LEN_MAX).read_to_end(&mut bytes)?;
+    log.take(READ_LEN_MAX).read_to_end(&mut bytes)?;
     // The last line may be incomplete. A line longer than one read is returned in pieces.
-    let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-    if whole > 0 || u64::try_from(bytes.len()).is_ok_and(|len| len < SHOW_LEN_MAX) {
-        bytes.truncate(whole);
+    let complete_len = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+    if complete_len > 0 || u64::try_from(bytes.len()).is_ok_and(|len| len < READ_LEN_MAX) {
+        bytes.truncate(complete_len);
     }
-    *upto += u64::try_from(bytes.len()).unwrap_or(0);
+    *offset += u64::try_from(bytes.len()).unwrap_or(0);
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
@@ -125,38 +125,38 @@ mod tests {
     }
 
     #[test]
-    fn a_log_past_its_limit_is_kept_once_and_goes_on_from_nothing() {
+    fn a_log_past_its_limit_is_copied_and_truncated() {
         let (_temp, dir, replica) = dir();
         let mut log = open(&dir, &replica).unwrap();
         log.set_len(LOG_LEN_MAX + 1).unwrap();
         rotate(&dir, [&replica]).unwrap();
         log.write_all(b"after\n").unwrap();
         assert_eq!(std::fs::read(dir.log(&replica)).unwrap(), b"after\n");
-        assert_eq!(std::fs::metadata(earlier(&dir.log(&replica))).unwrap().len(), LOG_LEN_MAX + 1);
+        assert_eq!(std::fs::metadata(rotated_path(&dir.log(&replica))).unwrap().len(), LOG_LEN_MAX + 1);
     }
 
     #[test]
     fn a_log_is_emptied_also_without_room_for_its_copy() {
         let (_temp, dir, replica) = dir();
         open(&dir, &replica).unwrap().set_len(LOG_LEN_MAX + 1).unwrap();
-        std::os::unix::fs::symlink("/dev/full", earlier(&dir.log(&replica))).unwrap();
+        std::os::unix::fs::symlink("/dev/full", rotated_path(&dir.log(&replica))).unwrap();
         rotate(&dir, [&replica]).unwrap();
         assert_eq!(std::fs::metadata(dir.log(&replica)).unwrap().len(), 0);
     }
 
     #[test]
-    fn what_is_added_is_shown_once_in_whole_lines() {
+    fn appended_lines_are_returned_once_and_only_when_complete() {
         let (_temp, dir, replica) = dir();
         let mut log = open(&dir, &replica).unwrap();
         log.write_all(b"before\n").unwrap();
-        let mut shown = Shown::from_now(&dir, [&replica]);
+        let mut tail = LogTail::from_now(&dir, [&replica]);
         log.write_all(b"one\ntw").unwrap();
-        assert_eq!(shown.added(&dir).unwrap(), ["[c0-0] one"]);
-        assert!(shown.added(&dir).unwrap().is_empty());
+        assert_eq!(tail.read_new(&dir).unwrap(), ["[c0-0] one"]);
+        assert!(tail.read_new(&dir).unwrap().is_empty());
         log.write_all(b"o\n").unwrap();
-        assert_eq!(shown.added(&dir).unwrap(), ["[c0-0] two"]);
+        assert_eq!(tail.read_new(&dir).unwrap(), ["[c0-0] two"]);
         log.set_len(0).unwrap();
         log.write_all(b"new\n").unwrap();
-        assert_eq!(shown.added(&dir).unwrap(), ["[c0-0] new"]);
+        assert_eq!(tail.read_new(&dir).unwrap(), ["[c0-0] new"]);
     }
 }

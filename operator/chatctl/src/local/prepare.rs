@@ -9,13 +9,13 @@ use cell_types::ReplicaName;
 use crds::ChatCluster;
 use crds::backup::Platform;
 use crds::chat_cluster::Spec;
-use operator_adapter::Look;
+use operator_adapter::Observation;
 
 use operator_plan::restore::{Origin, Restore, Source};
 use operator_plan::{Desired, Observed, Process, Verb, cells, plan};
 
-use super::addresses::{self, Chosen, Wish};
-use super::ask::Asker;
+use super::addresses::{self, AddressRequest, Chosen};
+use super::admin_clients::AdminClients;
 use super::cluster_file::{self, ClusterFile};
 use super::data_dir::DataDir;
 use super::execute::Executor;
@@ -37,7 +37,7 @@ pub(crate) enum Error {
     #[error(transparent)]
     Cluster(#[from] cluster_file::Error),
     #[error(transparent)]
-    Wish(#[from] operator_plan::Error),
+    Spec(#[from] operator_plan::Error),
     #[error(transparent)]
     TooManyCells(#[from] capacity::TooManyCells),
     #[error(transparent)]
@@ -48,8 +48,10 @@ pub(crate) enum Error {
     ShortKey(#[from] sign_in::ShortKey),
     #[error(transparent)]
     Observe(#[from] observe::Error),
-    #[error("the data directory holds cluster `{has}`, but the file describes `{asked}`; choose another with --data")]
-    OtherCluster { has: String, asked: String },
+    #[error(
+        "the data directory holds cluster `{stored}`, but the file describes `{requested}`; choose another with --data"
+    )]
+    OtherCluster { stored: String, requested: String },
     #[error("{0}; --log expects a filter such as warn or cell_raft=debug")]
     Log(std::io::Error),
     #[error("{0:#}; pass another file with --push, or disable push with `push: {{}}` in the file given to -f")]
@@ -76,7 +78,7 @@ pub(crate) enum Error {
 
 /// The options of one `up`.
 #[derive(Debug, Default)]
-pub(crate) struct Ask {
+pub(crate) struct StartOptions {
     pub(crate) file: Option<ChatCluster>,
     /// The spec from the flags, which overrides the file.
     pub(crate) flags: Spec,
@@ -95,9 +97,13 @@ pub(crate) struct Prepared {
 }
 
 /// Call it within a runtime, with the data directory's lock held.
-pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bool) -> Result<Prepared, Error> {
+pub(crate) fn prepare(
+    dir: DataDir,
+    options: StartOptions,
+    is_free: impl Fn(SocketAddr) -> bool,
+) -> Result<Prepared, Error> {
     let last = ClusterFile::read(&dir)?;
-    let mut desired = wanted(&dir, last.as_ref(), &ask)?;
+    let mut desired = resolve_desired(&dir, last.as_ref(), &options)?;
     let before = last.as_ref().map(ClusterFile::desired).transpose()?;
     crds::tokens::Tokens::from(&desired).check()?;
 
@@ -106,7 +112,7 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
         capacity::check(desired.cells(), desired.replicas, capacity::cores())?;
     }
     let gateways = gateways::names(&desired)?;
-    ask.log.as_deref().map(cell_server::ops::logs::parse).transpose().map_err(Error::Log)?;
+    options.log.as_deref().map(cell_server::ops::logs::parse).transpose().map_err(Error::Log)?;
     desired.push_file.as_deref().map(Path::new).map(cell_server::check_push).transpose().map_err(Error::Push)?;
     api::check_signing_files(&desired).map_err(Error::KeyFile)?;
     super::files::check_credentials(&desired).map_err(Error::KeyFile)?;
@@ -117,62 +123,68 @@ pub(crate) fn prepare(dir: DataDir, ask: Ask, is_free: impl Fn(SocketAddr) -> bo
     Key::PeerToken.prepare(&dir)?;
     let token = keys::peer_token(&dir)?;
     backup::write_settings(&dir, &desired)?;
-    let observed = nothing_runs(&dir, last.as_ref(), ask.restore.as_ref())?;
+    let observed = observe_stopped(&dir, last.as_ref(), options.restore.as_ref())?;
     let stored = last.as_ref().and_then(|last| last.autoscaling);
-    let autoscaled = super::autoscaling::resume(&mut desired, before.as_ref(), stored, &observed, &ask)?;
+    let autoscaled = super::autoscaling::resume(&mut desired, before.as_ref(), stored, &observed, &options)?;
     let slots = [slots(&dir, &desired, &observed)?, gateways].concat();
     let mut port_blocks = PortBlocks::default();
-    let choose = |wish: &Wish<'_>| addresses::choose(wish, &mut port_blocks, is_free);
-    let (cluster, mut notes) = write_cluster(&dir, &desired, last, &slots, &ask, choose)?;
-    let elsewhere = ask.file.iter().flat_map(|file| file.spec.only_on_kubernetes());
-    notes.extend(elsewhere.map(|field| format!("spec.{field} is ignored: it applies only on Kubernetes")));
+    let choose = |request: &AddressRequest<'_>| addresses::choose(request, &mut port_blocks, is_free);
+    let (cluster, mut notes) = write_cluster(&dir, &desired, last, &slots, &options, choose)?;
+    let kubernetes_only = options.file.iter().flat_map(|file| file.spec.only_on_kubernetes());
+    notes.extend(kubernetes_only.map(|field| format!("spec.{field} is ignored: it applies only on Kubernetes")));
     notes.extend(autoscaled);
     let cells = cells(&desired, &observed);
     let unknown = desired.offline.iter().filter(|cell| !cells.contains(cell));
     notes.extend(unknown.map(|cell| format!("{cell} is listed in `offline`, but no such cell exists")));
-    let reset = ask.file.iter().zip(&before).flat_map(|(file, before)| file.changed_by_reset(before, &desired));
+    let reset = options.file.iter().zip(&before).flat_map(|(file, before)| file.changed_by_reset(before, &desired));
     notes.extend(reset.map(|field| format!("{field} is empty in the file, so its previous value no longer applies")));
     notes.extend(sign_in::notes(&desired, cluster.listen.ip()));
-    let asker = Asker::new(&cluster, &token)?;
+    let admin_clients = AdminClients::new(&cluster, &token)?;
     let executor = Executor {
         dir,
         desired,
         cluster,
-        asker,
-        log: ask.log,
+        admin_clients,
+        log: options.log,
         processes: Processes::default(),
         port_blocks,
-        started_as: BTreeMap::new(),
+        started_incarnations: BTreeMap::new(),
         erasures: BTreeMap::new(),
     };
     Ok(Prepared { executor, notes })
 }
 
 /// The previous desired state, overridden by the options of this start.
-pub(crate) fn wanted(dir: &DataDir, last: Option<&ClusterFile>, ask: &Ask) -> Result<Desired, Error> {
-    let named = ask.file.as_ref().map(|file| &file.metadata.name);
+pub(crate) fn resolve_desired(
+    dir: &DataDir,
+    last: Option<&ClusterFile>,
+    options: &StartOptions,
+) -> Result<Desired, Error> {
+    let named = options.file.as_ref().map(|file| &file.metadata.name);
     let base = match (last, named) {
-        (Some(last), Some(asked)) if last.is_only_prepared() => last.spec.over(&Desired::default_of(asked.clone()))?,
-        (Some(last), Some(asked)) if last.cluster != *asked => {
-            return Err(Error::OtherCluster { has: last.cluster.to_string(), asked: asked.to_string() });
+        (Some(last), Some(requested)) if last.is_only_prepared() => {
+            last.spec.over(&Desired::default_of(requested.clone()))?
+        }
+        (Some(last), Some(requested)) if last.cluster != *requested => {
+            return Err(Error::OtherCluster { stored: last.cluster.to_string(), requested: requested.to_string() });
         }
         (Some(last), _) => last.desired()?,
-        (None, Some(asked)) => Desired::default_of(asked.clone()),
+        (None, Some(requested)) => Desired::default_of(requested.clone()),
         (None, None) => Desired::default_of(CLUSTER_DEFAULT.parse().expect("a valid name")),
     };
-    ask.file.iter().try_for_each(|file| crds::backend::check(&file.spec, Platform::Local))?;
-    let base = ask.restored.iter().try_fold(base, |base, restored| restored.over(&base))?;
-    let mut file = ask.file.clone();
+    options.file.iter().try_for_each(|file| crds::backend::check(&file.spec, Platform::Local))?;
+    let base = options.restored.iter().try_fold(base, |base, restored| restored.over(&base))?;
+    let mut file = options.file.clone();
     // Without a store, the file's other backup settings would be dropped before the flag names one.
     if let Some(backup) = file.as_mut().and_then(|file| file.spec.backup.as_mut()) {
-        backup.store = ask.flags.backup.as_ref().and_then(|flags| flags.store.clone()).or(backup.store.take());
+        backup.store = options.flags.backup.as_ref().and_then(|flags| flags.store.clone()).or(backup.store.take());
     }
     let base = match file {
         Some(file) => file.over(&base)?,
         None => base,
     };
-    let mut desired = ask.flags.over(&base)?;
-    let specs = ask.file.iter().map(|file| &file.spec).chain([&ask.flags]);
+    let mut desired = options.flags.over(&base)?;
+    let specs = options.file.iter().map(|file| &file.spec).chain([&options.flags]);
     let backups: Vec<_> = specs.filter_map(|spec| spec.backup.as_ref()).collect();
     let lacks_store = desired.backup.is_none() && backups.iter().all(|backup| backup.store.is_none());
     if lacks_store && backups.iter().any(|backup| **backup != crds::backup::Backup::default()) {
@@ -187,8 +199,9 @@ pub(crate) fn wanted(dir: &DataDir, last: Option<&ClusterFile>, ask: &Ask) -> Re
         None if dir.recorded_cells()?.is_empty() => desired.restore,
         past => {
             let origin = past.map_or(&Origin::Bootstrap, |(_, record)| &record.origin);
-            let asked = desired.restore.filter(|_| ask.file.as_ref().is_some_and(|file| file.spec.restore.is_some()));
-            if let Some(why) = asked.and_then(|from| origin.contradicts(&from)) {
+            let requested =
+                desired.restore.filter(|_| options.file.as_ref().is_some_and(|file| file.spec.restore.is_some()));
+            if let Some(why) = requested.and_then(|from| origin.contradicts(&from)) {
                 return Err(Error::RestoreNotFollowed(why));
             }
             None
@@ -202,20 +215,20 @@ fn write_cluster(
     desired: &Desired,
     last: Option<ClusterFile>,
     slots: &[ReplicaName],
-    ask: &Ask,
-    choose: impl FnOnce(&Wish<'_>) -> Result<Chosen, addresses::Error>,
+    options: &StartOptions,
+    choose: impl FnOnce(&AddressRequest<'_>) -> Result<Chosen, addresses::Error>,
 ) -> Result<(ClusterFile, Vec<String>), Error> {
-    let asked = ask.listen;
-    let listen = asked.or(last.as_ref().map(|last| last.listen)).unwrap_or(LISTEN_DEFAULT);
-    let wish = Wish {
+    let requested = options.listen;
+    let listen = requested.or(last.as_ref().map(|last| last.listen)).unwrap_or(LISTEN_DEFAULT);
+    let request = AddressRequest {
         slots,
         listen,
-        insist: asked.is_some() || last.as_ref().is_none_or(ClusterFile::is_only_prepared),
-        remembered: &last.as_ref().map(ClusterFile::processes).unwrap_or_default(),
-        keep_client: last.as_ref().is_some_and(|last| keeps_client(last, asked, slots)),
+        strict: requested.is_some() || last.as_ref().is_none_or(ClusterFile::is_only_prepared),
+        previous: &last.as_ref().map(ClusterFile::processes).unwrap_or_default(),
+        keep_client: last.as_ref().is_some_and(|last| keeps_client(last, requested, slots)),
         seed: addresses::seed(),
     };
-    let chosen = choose(&wish)?;
+    let chosen = choose(&request)?;
     let note = |(replica, old, new): &(ReplicaName, SocketAddr, SocketAddr)| {
         format!("{old} is in use by another program; {replica} now listens for clients on {new}")
     };
@@ -223,9 +236,9 @@ fn write_cluster(
     let term = last.as_ref().map_or(0, |last| last.operator_term) + 1;
     let mut cluster = ClusterFile::new(desired, term, listen, chosen.replicas);
     if let Some(last) = last {
-        cluster = cluster.after(last);
+        cluster = cluster.carry_over(last);
     }
-    if let Some(record) = &ask.restore {
+    if let Some(record) = &options.restore {
         cluster.set_restore(record.clone());
     }
     cluster.write(dir)?;
@@ -234,19 +247,24 @@ fn write_cluster(
 
 /// Whether the client addresses are kept. They are, unless this start requests one that the first replica does not
 /// have.
-fn keeps_client(last: &ClusterFile, asked: Option<SocketAddr>, slots: &[ReplicaName]) -> bool {
-    let Some(asked) = asked else { return true };
+fn keeps_client(last: &ClusterFile, requested: Option<SocketAddr>, slots: &[ReplicaName]) -> bool {
+    let Some(requested) = requested else { return true };
     let first = slots.first().and_then(|slot| last.replicas.get(slot)).map(|addresses| addresses.client);
-    asked == last.listen && (asked.port() == 0 || first == Some(asked))
+    requested == last.listen && (requested.port() == 0 || first == Some(requested))
 }
 
 /// Observes the cells from the data directory alone, while no process is running.
-fn nothing_runs(dir: &DataDir, last: Option<&ClusterFile>, ordered: Option<&Restore>) -> Result<Observed, Error> {
+fn observe_stopped(
+    dir: &DataDir,
+    last: Option<&ClusterFile>,
+    requested_restore: Option<&Restore>,
+) -> Result<Observed, Error> {
     let known = last.into_iter().flat_map(|last| last.replicas.keys().cloned());
     let absent = known.map(|replica| (replica, Process::Absent)).collect();
-    let look = observe::look(dir, last.map_or(0, ClusterFile::next_cell), &absent, &BTreeMap::new())?;
-    let restore = ordered.or(last.and_then(|last| last.restore.as_ref())).cloned();
-    Ok(Look { restore, recoveries: last.map(|last| last.recoveries.clone()).unwrap_or_default(), ..look }.into())
+    let observation = observe::collect(dir, last.map_or(0, ClusterFile::next_cell), &absent, &BTreeMap::new())?;
+    let restore = requested_restore.or(last.and_then(|last| last.restore.as_ref())).cloned();
+    Ok(Observation { restore, recoveries: last.map(|last| last.recoveries.clone()).unwrap_or_default(), ..observation }
+        .into())
 }
 
 /// The slots that need an address: those that the planner starts first, and those that have a volume, whose status it
@@ -286,8 +304,8 @@ mod tests {
             DataDir::create(self.0.path()).unwrap()
         }
 
-        fn start(&self, ask: Ask, taken: &[u16]) -> Result<Prepared, Error> {
-            prepare(self.dir(), ask, |address| !taken.contains(&address.port()))
+        fn start(&self, options: StartOptions, taken: &[u16]) -> Result<Prepared, Error> {
+            prepare(self.dir(), options, |address| !taken.contains(&address.port()))
         }
     }
 
@@ -304,7 +322,9 @@ mod tests {
     #[tokio::test]
     async fn replicas_without_a_volume_keep_their_addresses_while_their_cell_may_need_them() {
         let folder = Folder::new();
-        let start = |flags| folder.start(Ask { flags, ..Ask::default() }, &[]).unwrap().executor.cluster.replicas;
+        let start = |flags| {
+            folder.start(StartOptions { flags, ..StartOptions::default() }, &[]).unwrap().executor.cluster.replicas
+        };
         start(Spec { cells: Some(2), ..replicas(5) });
         for replica in ["c0-0", "c0-4", "c1-1"] {
             std::fs::create_dir(folder.0.path().join(replica)).unwrap();
@@ -320,24 +340,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_first_start_without_a_word_is_three_replicas_from_port_8080() {
-        let prepared = Folder::new().start(Ask::default(), &[]).unwrap();
+    async fn a_first_start_defaults_to_three_replicas_from_port_8080() {
+        let prepared = Folder::new().start(StartOptions::default(), &[]).unwrap();
         assert_eq!(prepared.executor.desired, Desired::default_of("local".parse().unwrap()));
         assert_eq!(clients(&prepared), [8080, 8081, 8082]);
     }
 
     #[tokio::test]
-    async fn what_is_left_out_at_a_later_start_stays_as_it_was() {
+    async fn omitted_settings_keep_their_previous_values() {
         let folder = Folder::new();
-        let first = Ask { flags: replicas(1), listen: Some(([127, 0, 0, 1], 9000).into()), ..Ask::default() };
+        let first =
+            StartOptions { flags: replicas(1), listen: Some(([127, 0, 0, 1], 9000).into()), ..StartOptions::default() };
         folder.start(first, &[]).unwrap();
-        let later = folder.start(Ask::default(), &[]).unwrap();
+        let later = folder.start(StartOptions::default(), &[]).unwrap();
         assert_eq!(later.executor.desired.replicas, ReplicaCount::One);
         assert_eq!(clients(&later), [9000]);
     }
 
     #[tokio::test]
-    async fn limits_of_the_file_count_where_no_flag_says_otherwise() {
+    async fn limits_from_the_file_apply_unless_a_flag_overrides_them() {
         let file = yaml("spec: { limits: { connectionsMax: 7, moveRateMb: 8 } }");
         let flags = Spec {
             limits: Some(crds::chat_cluster::Limits {
@@ -347,7 +368,12 @@ mod tests {
             }),
             ..Spec::default()
         };
-        let limits = Folder::new().start(Ask { file, flags, ..Ask::default() }, &[]).unwrap().executor.desired.limits;
+        let limits = Folder::new()
+            .start(StartOptions { file, flags, ..StartOptions::default() }, &[])
+            .unwrap()
+            .executor
+            .desired
+            .limits;
         assert_eq!((limits.connections_max.map(u32::from), limits.move_rate_mb.map(u32::from)), (Some(7), Some(9)));
     }
 
@@ -355,7 +381,7 @@ mod tests {
     async fn gateways_keep_their_number_and_addresses_and_stay_out_of_cluster_json() {
         let folder = Folder::new();
         let start = |spec: &str| {
-            let prepared = folder.start(Ask { file: yaml(spec), ..Ask::default() }, &[])?;
+            let prepared = folder.start(StartOptions { file: yaml(spec), ..StartOptions::default() }, &[])?;
             Ok::<Vec<_>, Error>(prepared.executor.cluster.gateways.values().map(|at| at.client.port()).collect())
         };
         assert_eq!(start("spec: { gateway: { replicas: 2 } }").unwrap(), [8083, 8084]);
@@ -368,9 +394,9 @@ mod tests {
     #[tokio::test]
     async fn a_flag_wins_over_the_file_and_the_file_over_the_last_start() {
         let folder = Folder::new();
-        folder.start(Ask { flags: replicas(1), ..Ask::default() }, &[]).unwrap();
+        folder.start(StartOptions { flags: replicas(1), ..StartOptions::default() }, &[]).unwrap();
         let file = yaml("spec: { replicas: 5, tokens: { audience: chat } }");
-        let later = folder.start(Ask { file, flags: replicas(3), ..Ask::default() }, &[]).unwrap();
+        let later = folder.start(StartOptions { file, flags: replicas(3), ..StartOptions::default() }, &[]).unwrap();
         assert_eq!(later.executor.desired.replicas, ReplicaCount::Three);
         assert_eq!(later.executor.desired.tokens.audience.as_deref(), Some("chat"));
     }
@@ -378,11 +404,11 @@ mod tests {
     #[tokio::test]
     async fn another_clusters_file_is_refused() {
         let folder = Folder::new();
-        folder.start(Ask::default(), &[]).unwrap();
+        folder.start(StartOptions::default(), &[]).unwrap();
         let mut file = yaml("").unwrap();
         file.metadata.name = "other".parse().unwrap();
         assert!(matches!(
-            folder.start(Ask { file: Some(file), ..Ask::default() }, &[]),
+            folder.start(StartOptions { file: Some(file), ..StartOptions::default() }, &[]),
             Err(Error::OtherCluster { .. })
         ));
     }
@@ -390,41 +416,41 @@ mod tests {
     #[tokio::test]
     async fn every_start_has_a_higher_operator_term_and_the_same_secrets() {
         let folder = Folder::new();
-        let first = folder.start(Ask::default(), &[]).unwrap().executor.cluster.operator_term;
+        let first = folder.start(StartOptions::default(), &[]).unwrap().executor.cluster.operator_term;
         let secret = secrets::read(&folder.dir().token_key()).unwrap();
-        assert_eq!(folder.start(Ask::default(), &[]).unwrap().executor.cluster.operator_term, first + 1);
+        assert_eq!(folder.start(StartOptions::default(), &[]).unwrap().executor.cluster.operator_term, first + 1);
         assert_eq!(secrets::read(&folder.dir().token_key()).unwrap(), secret);
     }
 
     #[tokio::test]
-    async fn a_port_that_is_taken_is_an_error_when_asked_for_and_a_note_when_resumed() {
+    async fn a_port_in_use_is_an_error_when_requested_and_a_note_when_resumed() {
         let folder = Folder::new();
-        let listen = |port| Ask { listen: Some(([127, 0, 0, 1], port).into()), ..Ask::default() };
+        let listen = |port| StartOptions { listen: Some(([127, 0, 0, 1], port).into()), ..StartOptions::default() };
         assert!(
-            matches!(folder.start(Ask::default(), &[8080]), Err(Error::Addresses(_))),
+            matches!(folder.start(StartOptions::default(), &[8080]), Err(Error::Addresses(_))),
             "the default of a first start"
         );
-        folder.start(Ask::default(), &[]).unwrap();
-        let resumed = folder.start(Ask::default(), &[8080]).unwrap();
+        folder.start(StartOptions::default(), &[]).unwrap();
+        let resumed = folder.start(StartOptions::default(), &[8080]).unwrap();
         assert!(resumed.notes[0].contains("127.0.0.1:8080 is in use"), "{:?}", resumed.notes);
         assert!(matches!(folder.start(listen(8080), &[8080]), Err(Error::Addresses(_))));
         assert_eq!(clients(&folder.start(listen(8080), &[]).unwrap())[0], 8080, "asked for, and free again");
     }
 
     #[tokio::test]
-    async fn a_slot_with_a_volume_has_an_address_though_nobody_wants_it_any_more() {
+    async fn an_undesired_slot_with_a_volume_still_has_an_address() {
         let folder = Folder::new();
         std::fs::create_dir(folder.0.path().join("c0-4")).unwrap();
         std::fs::write(folder.0.path().join("c0-4").join("state"), "x").unwrap();
-        let prepared = folder.start(Ask::default(), &[]).unwrap();
+        let prepared = folder.start(StartOptions::default(), &[]).unwrap();
         assert_eq!(prepared.executor.cluster.replicas.len(), 4);
     }
 
     #[tokio::test]
-    async fn every_cell_that_is_wanted_has_its_own_addresses() {
+    async fn every_desired_cell_has_its_own_addresses() {
         let folder = Folder::new();
         let flags = Spec { cells: Some(2), ..Spec::default() };
-        let prepared = folder.start(Ask { flags, ..Ask::default() }, &[]).unwrap();
+        let prepared = folder.start(StartOptions { flags, ..StartOptions::default() }, &[]).unwrap();
         assert_eq!(clients(&prepared), [8080, 8081, 8082, 8083, 8084, 8085]);
         assert_eq!(prepared.executor.cluster.next_cell(), 2);
     }
@@ -433,22 +459,22 @@ mod tests {
     async fn a_cell_that_is_to_be_offline_and_does_not_exist_is_named() {
         let folder = Folder::new();
         let file = yaml("spec: { cells: 2, offline: [c1, c7], tokens: { signIn: false } }");
-        let notes = folder.start(Ask { file, ..Ask::default() }, &[]).unwrap().notes;
+        let notes = folder.start(StartOptions { file, ..StartOptions::default() }, &[]).unwrap().notes;
         assert_eq!(notes, ["c7 is listed in `offline`, but no such cell exists"]);
     }
 
     #[tokio::test]
     async fn a_field_that_only_kubernetes_has_is_named() {
         let file = yaml("spec: { cells: 1, storage: { size: 10Gi }, tokens: { signIn: false } }");
-        let notes = Folder::new().start(Ask { file, ..Ask::default() }, &[]).unwrap().notes;
+        let notes = Folder::new().start(StartOptions { file, ..StartOptions::default() }, &[]).unwrap().notes;
         assert_eq!(notes, ["spec.storage is ignored: it applies only on Kubernetes"]);
     }
 
     #[tokio::test]
-    async fn a_number_of_cells_that_cannot_be_is_refused_and_nothing_is_written() {
+    async fn an_invalid_number_of_cells_is_refused_and_nothing_is_written() {
         let folder = Folder::new();
         let flags = Spec { cells: Some(1_000_000), ..Spec::default() };
-        assert!(folder.start(Ask { flags, ..Ask::default() }, &[]).is_err());
+        assert!(folder.start(StartOptions { flags, ..StartOptions::default() }, &[]).is_err());
         assert!(!folder.dir().cluster().exists());
     }
 
@@ -463,8 +489,9 @@ mod tests {
             (format!("{{ keyFile: '{key}' }}"), "need a store"),
             ("{ store: 'file:///b' }".to_owned(), "keyFile is required"),
         ] {
-            let ask = Ask { file: yaml(&format!("spec: {{ backup: {backup} }}")), ..Ask::default() };
-            let error = folder.start(ask, &[]).err().unwrap().to_string();
+            let options =
+                StartOptions { file: yaml(&format!("spec: {{ backup: {backup} }}")), ..StartOptions::default() };
+            let error = folder.start(options, &[]).err().unwrap().to_string();
             assert!(error.contains(named), "{error}");
         }
         assert_eq!(std::fs::read_dir(folder.0.path()).unwrap().count(), 0);
@@ -474,15 +501,16 @@ mod tests {
     fn a_store_from_the_flag_has_the_endpoint_from_the_file() {
         let backup = crds::backup::Backup { store: Some("s3://abc".into()), ..Default::default() };
         let file = yaml("spec: { backup: { endpoint: 'http://127.0.0.1:1', keepDays: 2 } }");
-        let ask = Ask { file, flags: Spec { backup: Some(backup), ..Spec::default() }, ..Ask::default() };
-        let backup = wanted(&Folder::new().dir(), None, &ask).unwrap().backup.unwrap();
+        let options =
+            StartOptions { file, flags: Spec { backup: Some(backup), ..Spec::default() }, ..StartOptions::default() };
+        let backup = resolve_desired(&Folder::new().dir(), None, &options).unwrap().backup.unwrap();
         assert_eq!((backup.endpoint.as_deref(), backup.keep_days), (Some("http://127.0.0.1:1"), 2));
     }
 
     #[tokio::test]
     async fn a_reset_is_reported_and_lasts() {
         let folder = Folder::new();
-        let start = |file| folder.start(Ask { file, ..Ask::default() }, &[]).unwrap();
+        let start = |file| folder.start(StartOptions { file, ..StartOptions::default() }, &[]).unwrap();
         start(yaml(
             "spec: { cells: 2, tokens: { jwksUrl: 'https://id.example', audience: a }, limits: { userRate: 1, userDailyMb: 1 } }",
         ));
@@ -495,7 +523,7 @@ mod tests {
     async fn a_key_set_without_an_audience_is_refused() {
         let folder = Folder::new();
         let file = yaml("spec: { tokens: { jwksUrl: 'https://www.googleapis.com/oauth2/v3/certs' } }");
-        let start = || folder.start(Ask { file: file.clone(), ..Ask::default() }, &[]);
+        let start = || folder.start(StartOptions { file: file.clone(), ..StartOptions::default() }, &[]);
         assert!(matches!(start(), Err(Error::Tokens(_))) && !folder.dir().cluster().exists());
     }
 }

@@ -38,23 +38,23 @@ pub(crate) struct Processes {
 
 #[derive(Debug)]
 enum Entry {
-    Running { child: Box<Running>, pid: u32, since: Instant, ends_before: u32 },
-    BackingOff { until: Instant, ends_before: u32 },
+    Running { child: Box<Running>, pid: u32, since: Instant, restarts: u32 },
+    BackingOff { until: Instant, restarts: u32 },
 }
 
 #[derive(Debug)]
 struct Running {
     process: Child,
     /// When SIGTERM was sent.
-    asked: Option<Instant>,
+    terminated_at: Option<Instant>,
 }
 
 /// A process that exited without being stopped.
 #[derive(Debug)]
-pub(crate) struct Ended {
+pub(crate) struct Exited {
     pub(crate) replica: ReplicaName,
     pub(crate) status: ExitStatus,
-    pub(crate) again_in: Duration,
+    pub(crate) restart_in: Duration,
 }
 
 /// How a stopped process exited.
@@ -82,50 +82,50 @@ impl Processes {
     /// The replicas that are in a crash loop.
     pub(crate) fn failing(&self) -> BTreeSet<ReplicaName> {
         let is_failing = |(replica, entry): &(&ReplicaName, &Entry)| {
-            let is_well = matches!(entry, Entry::Running { since, .. } if since.elapsed() >= HEALTHY_AFTER);
-            !is_well && self.errors.get(*replica).is_some_and(|errors| *errors >= ERRORS_MAX)
+            let is_healthy = matches!(entry, Entry::Running { since, .. } if since.elapsed() >= HEALTHY_AFTER);
+            !is_healthy && self.errors.get(*replica).is_some_and(|errors| *errors >= ERRORS_MAX)
         };
         self.entries.iter().filter(is_failing).map(|(replica, _)| replica.clone()).collect()
     }
 
     /// The replicas that exited and whose backoff has elapsed.
-    pub(crate) fn rested(&self) -> Vec<ReplicaName> {
+    pub(crate) fn restartable(&self) -> Vec<ReplicaName> {
         self.entries.keys().filter(|replica| self.state(replica) == Process::Absent).cloned().collect()
     }
 
     /// Does nothing if the process is already running.
     pub(crate) fn start(&mut self, replica: &ReplicaName, command: &mut Command) -> io::Result<()> {
-        let ends_before = match self.entries.get(replica) {
+        let restarts = match self.entries.get(replica) {
             Some(Entry::Running { .. }) => return Ok(()),
-            Some(Entry::BackingOff { ends_before, .. }) => *ends_before,
+            Some(Entry::BackingOff { restarts, .. }) => *restarts,
             None => {
                 self.errors.remove(replica);
                 0
             }
         };
-        let child = Box::new(Running { process: command.kill_on_drop(true).spawn()?, asked: None });
+        let child = Box::new(Running { process: command.kill_on_drop(true).spawn()?, terminated_at: None });
         let pid = child.process.id().expect("a child that was not waited for has an id");
-        self.entries.insert(replica.clone(), Entry::Running { child, pid, since: Instant::now(), ends_before });
+        self.entries.insert(replica.clone(), Entry::Running { child, pid, since: Instant::now(), restarts });
         Ok(())
     }
 
     /// Collects the processes that have exited without being stopped since the last call.
-    pub(crate) fn reap(&mut self) -> io::Result<Vec<Ended>> {
-        let mut ended = Vec::new();
+    pub(crate) fn reap(&mut self) -> io::Result<Vec<Exited>> {
+        let mut exited = Vec::new();
         for (replica, entry) in &mut self.entries {
-            let Entry::Running { child, since, ends_before, .. } = entry else { continue };
-            if child.asked.is_none()
+            let Entry::Running { child, since, restarts, .. } = entry else { continue };
+            if child.terminated_at.is_none()
                 && let Some(status) = child.process.try_wait()?
             {
-                let ends_before = if since.elapsed() >= HEALTHY_AFTER { 0 } else { *ends_before };
-                let again_in = backoff(ends_before);
+                let restarts = if since.elapsed() >= HEALTHY_AFTER { 0 } else { *restarts };
+                let restart_in = backoff(restarts);
                 let errors = self.errors.entry(replica.clone()).or_default();
-                *errors = if status.code().is_some_and(|code| code != 0) { ends_before.min(*errors) + 1 } else { 0 };
-                *entry = Entry::BackingOff { until: Instant::now() + again_in, ends_before: ends_before + 1 };
-                ended.push(Ended { replica: replica.clone(), status, again_in });
+                *errors = if status.code().is_some_and(|code| code != 0) { restarts.min(*errors) + 1 } else { 0 };
+                *entry = Entry::BackingOff { until: Instant::now() + restart_in, restarts: restarts + 1 };
+                exited.push(Exited { replica: replica.clone(), status, restart_in });
             }
         }
-        Ok(ended)
+        Ok(exited)
     }
 
     /// Returns `None` if no process is running.
@@ -145,14 +145,14 @@ impl Processes {
     /// dropped, the next call resumes the wait.
     pub(crate) async fn stop_together(
         &mut self,
-        is_meant: impl Fn(&ReplicaName) -> bool,
+        is_selected: impl Fn(&ReplicaName) -> bool,
     ) -> Vec<(ReplicaName, io::Result<Stopped>)> {
         let children = self.entries.iter_mut().filter_map(|(replica, entry)| match entry {
-            Entry::Running { child, .. } if is_meant(replica) => Some((replica.clone(), child)),
+            Entry::Running { child, .. } if is_selected(replica) => Some((replica.clone(), child)),
             Entry::Running { .. } | Entry::BackingOff { .. } => None,
         });
         let stopped = join_all(children.map(|(replica, child)| async { (replica, child.stop().await) })).await;
-        self.entries.retain(|replica, _| !is_meant(replica));
+        self.entries.retain(|replica, _| !is_selected(replica));
         stopped
     }
 
@@ -170,15 +170,15 @@ impl Processes {
             if let Entry::Running { child, .. } = entry
                 && let Err(error) = child.process.kill().await
             {
-                super::outlet::complain(format_args!("failed to kill a replica: {error}"));
+                super::background_writer::print_error(format_args!("failed to kill a replica: {error}"));
             }
         }
         self.entries.clear();
     }
 }
 
-fn backoff(ends_before: u32) -> Duration {
-    cell_types::Backoff { first: BACKOFF_MIN, max: BACKOFF_MAX }.delay(ends_before)
+fn backoff(restarts: u32) -> Duration {
+    cell_types::Backoff { first: BACKOFF_MIN, max: BACKOFF_MAX }.delay(restarts)
 }
 
 impl Running {
@@ -186,12 +186,12 @@ impl Running {
     async fn stop(&mut self) -> io::Result<Stopped> {
         // A child has no ID once it has exited and been reaped.
         let pid = self.process.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-        if let (None, Some(pid)) = (self.asked, pid) {
+        if let (None, Some(pid)) = (self.terminated_at, pid) {
             kill_process(pid, Signal::TERM)?;
             // A paused process would not handle the signal.
             kill_process(pid, Signal::CONT)?;
         }
-        let until = *self.asked.get_or_insert_with(Instant::now) + STOP_MAX;
+        let until = *self.terminated_at.get_or_insert_with(Instant::now) + STOP_MAX;
         if timeout_at(until, self.process.wait()).await.is_err() {
             self.process.start_kill()?;
         }
@@ -216,10 +216,10 @@ mod tests {
         command
     }
 
-    async fn ended(processes: &mut Processes) -> Ended {
+    async fn exited(processes: &mut Processes) -> Exited {
         loop {
-            if let Some(ended) = processes.reap().unwrap().pop() {
-                return ended;
+            if let Some(exited) = processes.reap().unwrap().pop() {
+                return exited;
             }
             tokio::task::yield_now().await;
         }
@@ -227,25 +227,25 @@ mod tests {
 
     #[test]
     fn the_back_off_doubles_from_a_fifth_of_a_second_to_five() {
-        let waits: Vec<u128> = (0..7).chain([40]).map(|ends| backoff(ends).as_millis()).collect();
+        let waits: Vec<u128> = (0..7).chain([40]).map(|exits| backoff(exits).as_millis()).collect();
         assert_eq!(waits, [200, 400, 800, 1600, 3200, 5000, 5000, 5000]);
     }
 
     #[tokio::test]
-    async fn a_process_that_ends_is_not_startable_until_its_back_off_is_over() {
+    async fn an_exited_process_is_not_startable_until_its_backoff_is_over() {
         let mut processes = Processes::default();
         processes.start(&replica(), &mut shell("exit 3")).unwrap();
-        let first = ended(&mut processes).await;
-        assert_eq!((first.status.code(), first.again_in), (Some(3), BACKOFF_MIN));
+        let first = exited(&mut processes).await;
+        assert_eq!((first.status.code(), first.restart_in), (Some(3), BACKOFF_MIN));
         assert_eq!(processes.state(&replica()), Process::BackingOff);
         tokio::time::sleep(BACKOFF_MIN).await;
         assert_eq!(processes.state(&replica()), Process::Absent);
         processes.start(&replica(), &mut shell("exit 3")).unwrap();
-        assert_eq!(ended(&mut processes).await.again_in, BACKOFF_MIN * 2);
+        assert_eq!(exited(&mut processes).await.restart_in, BACKOFF_MIN * 2);
     }
 
     #[tokio::test]
-    async fn processes_that_end_together_are_all_asked_before_one_is_waited_for() {
+    async fn all_processes_are_signalled_before_any_is_awaited() {
         let (mut processes, folder) = (Processes::default(), tempfile::tempdir().unwrap());
         let [first, second, other] = ["c1-0", "c1-1", "c0-0"].map(|name| name.parse::<ReplicaName>().unwrap());
         for (own, peer) in [(&first, &second), (&second, &first)] {
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_wait_for_an_end_can_be_taken_up_again_also_of_a_process_that_was_paused() {
+    async fn a_cancelled_stop_can_be_resumed_even_for_a_paused_process() {
         let mut processes = Processes::default();
         processes.start(&replica(), &mut shell("trap exit TERM; kill -STOP $$; sleep 60")).unwrap();
         let stat = format!("/proc/{}/stat", processes.pids()[&replica()]);

@@ -11,31 +11,31 @@ use cell_admin::rotation::OVERLAP_S_DEFAULT;
 use cell_types::{CellName, ReplicaName};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use operator_adapter::{Call, Look};
+use operator_adapter::{Call, Observation};
 use operator_plan::{Action, Object, Observed, Process, Verb, assess_every_cell, plan, rebalance};
 use tokio::time::{Instant, timeout};
 
+use super::admin_clients::AdminClients;
 use super::announcement::Announcement;
-use super::ask::Asker;
-use super::control::{Answer, Request};
+use super::background_writer::BackgroundWriter;
+use super::control::{Request, Response};
 use super::execute::{Executor, Outcome};
 use super::keys::{self, Key};
-use super::logs::{self, Shown};
-use super::outlet::Outlet;
+use super::logs::{self, LogTail};
 use super::report::Report;
 use super::run_file::RunFile;
 use super::{autoscaling, clock, file, gateways, observe, requests};
-use operator_plan::asked::{WantedMove, keeps_ranges};
+use operator_plan::manual_moves::{RequestedMove, keeps_ranges};
 
 /// The interval while actions are performed or awaited.
-const PACE_BUSY: Duration = Duration::from_millis(200);
+const BUSY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The interval while there is nothing to do. A process exit is noticed immediately, through SIGCHLD.
-const PACE_CALM: Duration = Duration::from_secs(1);
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a rebalance waits for an unavailable cell. It outlasts a failover or a restart, but not an outage, after
 /// which moves would be unexpected.
-const SILENCE_MAX: Duration = Duration::from_secs(5 * 60);
+const UNAVAILABLE_MAX: Duration = Duration::from_secs(5 * 60);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -52,15 +52,15 @@ pub(crate) struct Reconciler {
     /// The latest observation. Requests are validated against it.
     observed: Observed,
     /// The contents of `run.json`.
-    written: RunFile,
+    run_file: RunFile,
     /// With `--log`: the read position in the replicas' logs, and the writer to which they are copied.
-    shown: Option<(Shown, Outlet)>,
+    log_tail: Option<(LogTail, BackgroundWriter)>,
     /// The log error of the previous pass, so that it is reported once.
     logs_failure: Option<String>,
     /// The key rotation errors of the previous pass, so that each is reported once.
     key_failures: Vec<String>,
     /// When the rebalance began to wait for a cell that does not serve.
-    silent_since: Option<Instant>,
+    unavailable_since: Option<Instant>,
     announcement: Announcement,
     autoscaler: autoscaling::Autoscaler,
 }
@@ -74,30 +74,33 @@ pub(crate) struct Step {
 
 impl Reconciler {
     pub(crate) fn new(executor: Executor) -> Result<Self, Error> {
-        let written = RunFile { up: std::process::id(), ..RunFile::default() };
-        written.write(&executor.dir)?;
-        let shown = executor.log.is_some().then(|| Shown::from_now(&executor.dir, executor.cluster.processes().keys()));
-        let shown = shown.map(|shown| Outlet::to(io::stderr()).map(|outlet| (shown, outlet))).transpose()?;
+        let run_file = RunFile { up: std::process::id(), ..RunFile::default() };
+        run_file.write(&executor.dir)?;
+        let log_tail =
+            executor.log.is_some().then(|| LogTail::from_now(&executor.dir, executor.cluster.processes().keys()));
+        let log_tail = log_tail
+            .map(|log_tail| BackgroundWriter::spawn(io::stderr()).map(|writer| (log_tail, writer)))
+            .transpose()?;
         let (observed, announcement) = (Observed::default(), Announcement::default());
         Ok(Self {
             executor,
             observed,
-            written,
-            shown,
+            run_file,
+            log_tail,
             logs_failure: None,
             key_failures: Vec::new(),
-            silent_since: None,
+            unavailable_since: None,
             announcement,
             autoscaler: autoscaling::Autoscaler::default(),
         })
     }
 
     /// Handles a control request. Call it only after the first [`Self::step`].
-    pub(crate) fn answer(&mut self, request: Request) -> Answer {
+    pub(crate) fn handle(&mut self, request: Request) -> Response {
         if request == Request::Rebalance {
-            self.silent_since = None;
+            self.unavailable_since = None;
         }
-        requests::answer(&mut self.executor, &self.observed, request)
+        requests::handle(&mut self.executor, &self.observed, request)
     }
 
     /// Once the upgrade is finalized, no older `chatctl` needs to read `cluster.json`. The next step retries after a failure.
@@ -118,11 +121,11 @@ impl Reconciler {
         let running = processes.values().filter(|process| **process == Process::Running).count();
         let gateways = gateways::supervise(&mut self.executor, report).await;
         self.announcement.awaits_gateways = !gateways.are_ready;
-        let answers: Vec<&Status> = statuses.values().chain(gateways.statuses.values()).collect();
-        self.rotate_keys(&answers, running + gateways.running, report);
-        let Executor { dir, cluster, started_as, .. } = &self.executor;
-        let look = observe::look(dir, cluster.next_cell(), &processes, &statuses)?;
-        self.observed = observe::with_records(Look { started_as: started_as.clone(), ..look }, cluster);
+        let all_statuses: Vec<&Status> = statuses.values().chain(gateways.statuses.values()).collect();
+        self.rotate_keys(&all_statuses, running + gateways.running, report);
+        let Executor { dir, cluster, started_incarnations: started_as, .. } = &self.executor;
+        let observation = observe::collect(dir, cluster.next_cell(), &processes, &statuses)?;
+        self.observed = observe::with_records(Observation { started_as: started_as.clone(), ..observation }, cluster);
         self.autoscaler.step(&mut self.executor, &self.observed, clock::unix_seconds(), report);
         self.raise_file_version(report);
         let actions = self.plan(report, Instant::now());
@@ -131,11 +134,11 @@ impl Reconciler {
         failed.extend(gateways.failed);
         self.write_run_file(failed, report);
         // A log error does not stop the cluster.
-        let failure = self.look_after_logs().err().map(|error| error.to_string());
+        let failure = self.maintain_logs().err().map(|error| error.to_string());
         failure.iter().filter(|_| failure != self.logs_failure).for_each(|failure| report.line(failure));
         self.logs_failure = failure;
-        let is_calm = actions.is_empty() && !self.announcement.is_pending();
-        Ok(Step { next_in: if is_calm { PACE_CALM } else { PACE_BUSY }, became_ready })
+        let is_idle = actions.is_empty() && !self.announcement.is_pending();
+        Ok(Step { next_in: if is_idle { IDLE_INTERVAL } else { BUSY_INTERVAL }, became_ready })
     }
 
     /// Polls the running replicas, and kills those whose directory was removed. They would continue on their open
@@ -146,10 +149,10 @@ impl Reconciler {
         report: &mut Report<W>,
     ) -> io::Result<BTreeMap<ReplicaName, Status>> {
         let executor = &mut self.executor;
-        let runs = |replica: &ReplicaName| processes.get(replica) == Some(&Process::Running);
+        let is_running = |replica: &ReplicaName| processes.get(replica) == Some(&Process::Running);
         // Checks both before and after the poll, because a starting replica has no files yet.
         let removed: Vec<_> = processes.keys().filter(|replica| executor.dir.is_volume_removed(replica)).collect();
-        let mut statuses = executor.asker.statuses(runs).await;
+        let mut statuses = executor.admin_clients.statuses(is_running).await;
         for replica in removed {
             if executor.dir.is_volume_removed(replica) && statuses.remove(replica).is_some() {
                 report.line(&format!("the directory of {replica} was removed; killing its process"));
@@ -161,13 +164,13 @@ impl Reconciler {
 
     /// An unusable key file does not stop the cluster: the replicas keep the values that they have.
     fn rotate_keys<W: io::Write>(&mut self, statuses: &[&Status], running: usize, report: &mut Report<W>) {
-        let Executor { dir, desired, cluster, asker, .. } = &mut self.executor;
+        let Executor { dir, desired, cluster, admin_clients, .. } = &mut self.executor;
         let overlap_s = desired.key_overlap_s.unwrap_or(OVERLAP_S_DEFAULT);
         let mut rotate = |key: Key| -> anyhow::Result<()> {
             if let Some(step) = key.advance(dir, statuses, running, overlap_s)? {
                 report.line(&step);
                 if key == Key::PeerToken {
-                    *asker = Asker::new(cluster, &keys::peer_token(dir)?)?;
+                    *admin_clients = AdminClients::new(cluster, &keys::peer_token(dir)?)?;
                 }
             }
             if key == Key::TokenKey {
@@ -193,7 +196,7 @@ impl Reconciler {
 
     /// Plans the next actions, for the spec and for the requested moves and rebalance.
     fn plan<W: io::Write>(&mut self, report: &mut Report<W>, now: Instant) -> Vec<Action> {
-        let rebalancing = self.executor.cluster.rebalancing && self.rebalance_goes_on(report, now);
+        let rebalancing = self.executor.cluster.rebalancing && self.rebalance_continues(report, now);
         let Executor { desired, cluster, .. } = &self.executor;
         let mut planned = desired.clone();
         if cluster.rebalancing {
@@ -201,38 +204,38 @@ impl Reconciler {
         }
         let mut moves = cluster.moves.clone();
         for wanted in cluster.moves.wanted() {
-            let WantedMove { range, to } = wanted;
+            let RequestedMove { range, to } = wanted;
             if wanted.next(&self.observed).is_empty() {
                 report.line_once(&format!("{range} is in {to}"));
-                moves.arrive(wanted);
+                moves.complete(wanted);
             } else if !keeps_ranges(desired, &self.observed, to) {
                 report.line_once(&format!("cancelled the move of {range} to {to}: that cell is being drained"));
-                moves.give_up(wanted);
+                moves.cancel(wanted);
             }
         }
-        let actions = moves.over(plan(&planned, &self.observed), desired, &self.observed);
+        let actions = moves.merge_into(plan(&planned, &self.observed), desired, &self.observed);
         if (rebalancing, &moves) != (cluster.rebalancing, &cluster.moves) {
-            let written = self.executor.write(|cluster| (cluster.rebalancing, cluster.moves) = (rebalancing, moves));
+            let result = self.executor.write(|cluster| (cluster.rebalancing, cluster.moves) = (rebalancing, moves));
             // The next pass reaches the same result and retries the write.
-            written.unwrap_or_else(|error| report.line_once(&error.to_string()));
+            result.unwrap_or_else(|error| report.line_once(&error.to_string()));
         }
         actions
     }
 
     /// Whether the rebalance continues. It stops when it has no steps left, or has waited too long for a cell that does
     /// not serve.
-    fn rebalance_goes_on<W: io::Write>(&mut self, report: &mut Report<W>, now: Instant) -> bool {
+    fn rebalance_continues<W: io::Write>(&mut self, report: &mut Report<W>, now: Instant) -> bool {
         let steps = rebalance(&self.executor.desired, &self.observed);
-        let Some(cell) = silent_cell(&steps, &self.observed) else {
-            self.silent_since = None;
+        let Some(cell) = unavailable_cell(&steps, &self.observed) else {
+            self.unavailable_since = None;
             return !steps.is_empty();
         };
-        let goes_on = now - *self.silent_since.get_or_insert(now) < SILENCE_MAX;
-        if !goes_on {
+        let continues = now - *self.unavailable_since.get_or_insert(now) < UNAVAILABLE_MAX;
+        if !continues {
             report
                 .line_once(&format!("rebalance abandoned: {cell} is unavailable; run it again when the cell recovers"));
         }
-        goes_on
+        continues
     }
 
     /// Performs the actions, and returns descriptions of the failures.
@@ -243,37 +246,37 @@ impl Reconciler {
     ) -> io::Result<BTreeSet<String>> {
         let mut failed = BTreeSet::new();
         actions.iter().for_each(|action| report.action(action));
-        let own = actions.iter().filter(|action| Call::of(&action.verb).is_none());
-        let (slow, quick): (Vec<_>, Vec<_>) = own.partition(|action| ends(&action.verb).is_some());
-        let ending: Vec<_> = slow.iter().filter_map(|action| ends(&action.verb)).collect();
+        let local = actions.iter().filter(|action| Call::of(&action.verb).is_none());
+        let (slow, quick): (Vec<_>, Vec<_>) = local.partition(|action| replica_to_stop(&action.verb).is_some());
+        let stopping: Vec<_> = slow.iter().filter_map(|action| replica_to_stop(&action.verb)).collect();
         // Calls run concurrently, because initial members wait for each other and one unresponsive cell must not delay
         // the others.
-        let asked = actions.iter().filter_map(|action| {
+        let calls = actions.iter().filter_map(|action| {
             let (replica, call) = Call::of(&action.verb)?;
-            Some(self.executor.ask(replica.clone(), call).map(move |outcome| (action, outcome)))
+            Some(self.executor.call(replica.clone(), call).map(move |outcome| (action, outcome)))
         });
-        let mut asked = pin!(join_all(asked));
-        let answers = loop {
-            match timeout(PACE_BUSY, &mut asked).await {
-                Ok(answers) => break answers,
-                Err(_) => self.revive(&ending, report).await?,
+        let mut calls = pin!(join_all(calls));
+        let results = loop {
+            match timeout(BUSY_INTERVAL, &mut calls).await {
+                Ok(results) => break results,
+                Err(_) => self.restart_exited(&stopping, report).await?,
             }
         };
-        for (action, outcome) in answers {
-            failed.extend(say_outcome(action, outcome.map(|()| None), report));
+        for (action, outcome) in results {
+            failed.extend(report_outcome(action, outcome.map(|()| None), report));
         }
         for action in quick {
-            failed.extend(say_outcome(action, self.executor.perform(&action.verb).await, report));
+            failed.extend(report_outcome(action, self.executor.perform(&action.verb).await, report));
         }
         let mut stopped = loop {
-            match timeout(PACE_BUSY, self.executor.stop_together(&ending)).await {
+            match timeout(BUSY_INTERVAL, self.executor.stop_together(&stopping)).await {
                 Ok(stopped) => break stopped,
-                Err(_) => self.revive(&ending, report).await?,
+                Err(_) => self.restart_exited(&stopping, report).await?,
             }
         };
-        for (action, replica) in slow.into_iter().zip(ending) {
-            let failure = match stopped.remove(replica).and_then(|outcome| say_outcome(action, outcome, report)) {
-                None => say_outcome(action, self.executor.perform(&action.verb).await, report),
+        for (action, replica) in slow.into_iter().zip(stopping) {
+            let failure = match stopped.remove(replica).and_then(|outcome| report_outcome(action, outcome, report)) {
+                None => report_outcome(action, self.executor.perform(&action.verb).await, report),
                 failure => failure,
             };
             failed.extend(failure);
@@ -282,22 +285,27 @@ impl Reconciler {
     }
 
     fn reap<W: io::Write>(&mut self, report: &mut Report<W>) -> io::Result<()> {
-        for ended in self.executor.processes.reap()? {
-            report.ended(&ended, &self.executor.dir.log(&ended.replica));
+        for exited in self.executor.processes.reap()? {
+            report.exited(&exited, &self.executor.dir.log(&exited.replica));
         }
         Ok(())
     }
 
     /// Restarts exited replicas during a pass. Calls and stops can take seconds, and a replica that dies meanwhile
     /// should not wait for the next plan.
-    async fn revive<W: io::Write>(&mut self, ending: &[&ReplicaName], report: &mut Report<W>) -> io::Result<()> {
+    async fn restart_exited<W: io::Write>(
+        &mut self,
+        stopping: &[&ReplicaName],
+        report: &mut Report<W>,
+    ) -> io::Result<()> {
         self.reap(report)?;
-        for replica in self.executor.processes.rested().into_iter().filter(|replica| !ending.contains(&replica)) {
+        for replica in self.executor.processes.restartable().into_iter().filter(|replica| !stopping.contains(&replica))
+        {
             let start = Action { verb: Verb::StartReplica { replica }, why: "the process exited".to_owned() };
             report.action(&start);
-            say_outcome(&start, self.executor.perform(&start.verb).await, report);
+            report_outcome(&start, self.executor.perform(&start.verb).await, report);
         }
-        self.write_run_file(self.written.failed.clone(), report);
+        self.write_run_file(self.run_file.failed.clone(), report);
         Ok(())
     }
 
@@ -309,29 +317,29 @@ impl Reconciler {
     fn write_run_file<W: io::Write>(&mut self, failed: BTreeSet<String>, report: &mut Report<W>) {
         let processes = &self.executor.processes;
         let run = RunFile { up: std::process::id(), replicas: processes.pids(), failed, failing: processes.failing() };
-        if run == self.written {
+        if run == self.run_file {
             return;
         }
         match run.write(&self.executor.dir) {
-            Ok(()) => self.written = run,
+            Ok(()) => self.run_file = run,
             // The disk may be full. The cells keep serving without this file.
             Err(error) => report.line_once(&error.to_string()),
         }
     }
 
-    fn look_after_logs(&mut self) -> Result<(), file::Error> {
+    fn maintain_logs(&mut self) -> Result<(), file::Error> {
         let Executor { dir, cluster, .. } = &self.executor;
         let processes = cluster.processes();
-        if let Some((shown, outlet)) = &mut self.shown {
-            shown.follow(processes.keys());
-            shown.added(dir)?.into_iter().for_each(|line| outlet.say((line + "\n").into_bytes()));
+        if let Some((log_tail, writer)) = &mut self.log_tail {
+            log_tail.follow(processes.keys());
+            log_tail.read_new(dir)?.into_iter().for_each(|line| writer.enqueue((line + "\n").into_bytes()));
         }
         logs::rotate(dir, processes.keys())
     }
 }
 
 /// The first cell that these steps wait for, and that does not serve.
-fn silent_cell<'a>(steps: &'a [Action], observed: &Observed) -> Option<&'a CellName> {
+fn unavailable_cell<'a>(steps: &'a [Action], observed: &Observed) -> Option<&'a CellName> {
     steps.iter().find_map(|step| match &step.verb {
         Verb::Wait { object: Object::Cell(cell) } if !observed.serves(cell) => Some(cell),
         _ => None,
@@ -339,11 +347,11 @@ fn silent_cell<'a>(steps: &'a [Action], observed: &Observed) -> Option<&'a CellN
 }
 
 /// The replica whose process must be stopped for this action.
-fn ends(verb: &Verb) -> Option<&ReplicaName> {
+fn replica_to_stop(verb: &Verb) -> Option<&ReplicaName> {
     match verb {
         Verb::StopReplica { replica }
         | Verb::RestartReplica { replica, .. }
-        | Verb::SetVolumeAside { replica }
+        | Verb::ReleaseVolume { replica }
         | Verb::ReplaceReplica { replica } => Some(replica),
         _ => None,
     }
@@ -351,7 +359,7 @@ fn ends(verb: &Verb) -> Option<&ReplicaName> {
 
 /// Reports an action's outcome, and returns its failure, if any. A failed action is retried if the next pass still
 /// plans it.
-fn say_outcome<W: io::Write>(action: &Action, outcome: Outcome, report: &mut Report<W>) -> Option<String> {
+fn report_outcome<W: io::Write>(action: &Action, outcome: Outcome, report: &mut Report<W>) -> Option<String> {
     match outcome {
         Ok(line) => {
             line.iter().for_each(|line| report.line(line));
@@ -371,18 +379,18 @@ mod tests {
     use crate::local::cluster_file::ClusterFile;
     use crate::local::data_dir::DataDir;
     use crate::local::example::{observed, status};
-    use crate::local::prepare::{Ask, prepare};
+    use crate::local::prepare::{StartOptions, prepare};
 
     /// A cluster of two cells with a requested rebalance. `c1` does not serve.
-    fn asked_to_rebalance() -> (tempfile::TempDir, Reconciler) {
+    fn rebalancing_cluster() -> (tempfile::TempDir, Reconciler) {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(temp.path()).unwrap();
         let flags = crds::chat_cluster::Spec { cells: Some(2), ..Default::default() };
-        let executor = prepare(dir, Ask { flags, ..Ask::default() }, |_| true).unwrap().executor;
+        let executor = prepare(dir, StartOptions { flags, ..StartOptions::default() }, |_| true).unwrap().executor;
         let mut up = Reconciler::new(executor).unwrap();
         up.observed = observed(&[("c0", &["0-8000000000000000"]), ("c1", &["8000000000000000-10000000000000000"])]);
         status(&mut up.observed, "c1").serving = false;
-        assert!(matches!(up.answer(Request::Rebalance), Answer::Accepted { .. }));
+        assert!(matches!(up.handle(Request::Rebalance), Response::Accepted { .. }));
         (temp, up)
     }
 
@@ -392,32 +400,32 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_rebalance_is_given_up_when_a_cell_stays_silent_and_can_be_asked_for_again() {
-        let (_temp, mut up) = asked_to_rebalance();
+    async fn a_rebalance_is_abandoned_when_a_cell_stays_unavailable_and_can_be_requested_again() {
+        let (_temp, mut up) = rebalancing_cluster();
         let start = Instant::now();
-        assert!(is_rebalancing_at(&mut up, start) && is_rebalancing_at(&mut up, start + SILENCE_MAX / 2));
-        assert!(!is_rebalancing_at(&mut up, start + SILENCE_MAX));
+        assert!(is_rebalancing_at(&mut up, start) && is_rebalancing_at(&mut up, start + UNAVAILABLE_MAX / 2));
+        assert!(!is_rebalancing_at(&mut up, start + UNAVAILABLE_MAX));
 
-        assert!(matches!(up.answer(Request::Rebalance), Answer::Accepted { .. }));
-        assert!(is_rebalancing_at(&mut up, start + SILENCE_MAX));
+        assert!(matches!(up.handle(Request::Rebalance), Response::Accepted { .. }));
+        assert!(is_rebalancing_at(&mut up, start + UNAVAILABLE_MAX));
     }
 
     #[tokio::test]
     async fn a_rebalance_that_is_cancelled_stays_so() {
-        let (_temp, mut up) = asked_to_rebalance();
+        let (_temp, mut up) = rebalancing_cluster();
         assert!(is_rebalancing_at(&mut up, Instant::now()));
-        assert!(matches!(up.answer(Request::CancelRebalance), Answer::Accepted { .. }));
+        assert!(matches!(up.handle(Request::CancelRebalance), Response::Accepted { .. }));
         assert!(!is_rebalancing_at(&mut up, Instant::now()));
     }
 
     #[tokio::test]
     async fn a_rebalance_outlasts_one_failover_after_another() {
-        let (_temp, mut up) = asked_to_rebalance();
+        let (_temp, mut up) = rebalancing_cluster();
         let start = Instant::now();
         status(&mut up.observed, "c1").measuring = true;
         for (turn, serves) in [(0_u32, false), (1, true), (2, true), (3, false)] {
             status(&mut up.observed, "c1").serving = serves;
-            assert!(is_rebalancing_at(&mut up, start + SILENCE_MAX * turn), "{turn}");
+            assert!(is_rebalancing_at(&mut up, start + UNAVAILABLE_MAX * turn), "{turn}");
         }
     }
 }

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_understands_what_it_is_told() {
+    fn a_replica_parses_its_command_line() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(temp.path()).unwrap();
         let mut desired = Desired::default_of("local".parse().unwrap());

@@ -10,20 +10,20 @@ use operator_plan::{Action, ConditionKind, Health, Verb};
 use operator_show::amount::counted;
 use tokio::time::Instant;
 
-use super::outlet::Outlet;
-use super::processes::Ended;
+use super::background_writer::BackgroundWriter;
+use super::processes::Exited;
 
 /// Problems that clear within this time, such as an election or a restart, are not reported.
-const PATIENCE: Duration = Duration::from_secs(3);
+const GRACE_PERIOD: Duration = Duration::from_secs(3);
 
 /// Prints lines without repeating them.
 pub(crate) struct Report<W> {
     out: W,
     started: BTreeSet<ReplicaName>,
     /// The lines that were printed since the cluster was last healthy and idle.
-    said: BTreeSet<String>,
+    printed: BTreeSet<String>,
     ready: Ready,
-    unwell_since: Option<Instant>,
+    unhealthy_since: Option<Instant>,
     /// The reason of `StorageLow`, while it is true.
     storage_low: Option<&'static str>,
 }
@@ -32,12 +32,12 @@ pub(crate) struct Report<W> {
 enum Ready {
     NotYet,
     Yes,
-    NoMore,
+    Lost,
 }
 
-impl Report<Outlet> {
+impl Report<BackgroundWriter> {
     pub(crate) fn to_stdout() -> io::Result<Self> {
-        Outlet::to(io::stdout()).map(Self::new)
+        BackgroundWriter::spawn(io::stdout()).map(Self::new)
     }
 }
 
@@ -46,9 +46,9 @@ impl<W: Write> Report<W> {
         Self {
             out,
             started: BTreeSet::new(),
-            said: BTreeSet::new(),
+            printed: BTreeSet::new(),
             ready: Ready::NotYet,
-            unwell_since: None,
+            unhealthy_since: None,
             storage_low: None,
         }
     }
@@ -60,21 +60,21 @@ impl<W: Write> Report<W> {
 
     /// Prints a line that is not repeated until the cluster has been healthy and idle in between.
     pub(crate) fn line_once(&mut self, text: &str) {
-        if self.said.insert(text.to_owned()) {
+        if self.printed.insert(text.to_owned()) {
             self.line(text);
         }
     }
 
     /// Deduplicates by the verb alone, because the reason may contain numbers that change between passes.
     fn action_once(&mut self, action: &Action) {
-        if self.said.insert(action.verb.to_string()) {
+        if self.printed.insert(action.verb.to_string()) {
             self.line(&action.to_string());
         }
     }
 
-    pub(crate) fn ended(&mut self, ended: &Ended, log: &Path) {
-        let Ended { replica, status, again_in } = ended;
-        self.said.remove(&format!("starting {replica} again"));
+    pub(crate) fn exited(&mut self, exited: &Exited, log: &Path) {
+        let Exited { replica, status, restart_in: again_in } = exited;
+        self.printed.remove(&format!("starting {replica} again"));
         let (seconds, log) = (again_in.as_secs_f64(), log.display());
         self.line(&format!("{replica} exited ({status}), see {log}; restarting in {seconds:.1} s"));
     }
@@ -86,45 +86,45 @@ impl<W: Write> Report<W> {
                 let again = if self.started.insert(replica.clone()) { "" } else { " again" };
                 self.line_once(&format!("starting {replica}{again}"));
             }
-            Verb::RecordFounders(record) => {
+            Verb::RecordInitialMembers(record) => {
                 self.line(&format!(
                     "bootstrapping cell {} ({})",
                     record.cell,
-                    counted(record.founders.len(), "replica")
+                    counted(record.initial_members.len(), "replica")
                 ));
             }
             Verb::StopReplica { .. }
             | Verb::RestartReplica { .. }
             | Verb::ReplaceReplica { .. }
-            | Verb::SetVolumeAside { .. }
-            | Verb::HandOver { .. }
+            | Verb::ReleaseVolume { .. }
+            | Verb::TransferLeadership { .. }
             | Verb::SetVoters { .. }
             | Verb::Split { .. }
             | Verb::Merge { .. }
             | Verb::Move { .. }
-            | Verb::TakeBack { .. }
+            | Verb::AbortMove { .. }
             | Verb::Activate { .. }
-            | Verb::Retire { .. }
+            | Verb::Decommission { .. }
             | Verb::RecordRestore(_)
             | Verb::RestoreStep { .. }
             | Verb::Load { .. }
             | Verb::RepeatErasure { .. }
-            | Verb::ConfirmEnd { .. }
+            | Verb::ConfirmDecommission { .. }
             | Verb::ForgetCell { .. } => self.action_once(action),
-            Verb::Found { .. } | Verb::ConfirmFounding { .. } | Verb::Wait { .. } | Verb::Blocked { .. } => {}
+            Verb::Bootstrap { .. } | Verb::ConfirmBootstrap { .. } | Verb::Wait { .. } | Verb::Blocked { .. } => {}
         }
     }
 
     /// Reports the health after each pass. Returns true when the cluster is ready for the first time.
     pub(crate) fn health(&mut self, health: &Health, actions: &[Action]) -> bool {
         if health.is_ready() && actions.is_empty() {
-            self.said.clear();
+            self.printed.clear();
         }
-        self.say_what_lasts(health, actions);
+        self.report_lasting_problems(health, actions);
         self.warn_of_storage(health);
         if health.is_ready() {
             let before = std::mem::replace(&mut self.ready, Ready::Yes);
-            if before == Ready::NoMore {
+            if before == Ready::Lost {
                 self.line("ready again");
             }
             return before == Ready::NotYet;
@@ -133,30 +133,31 @@ impl<W: Write> Report<W> {
     }
 
     fn warn_of_storage(&mut self, health: &Health) {
-        let low = health.conditions.iter().find(|one| one.kind == ConditionKind::StorageLow && one.holds);
+        let low =
+            health.conditions.iter().find(|condition| condition.kind == ConditionKind::StorageLow && condition.holds);
         let before = std::mem::replace(&mut self.storage_low, low.map(|low| low.reason));
         if let Some(low) = low.filter(|low| before != Some(low.reason)) {
             self.line(&format!("warning: {}", low.message));
         }
     }
 
-    fn say_what_lasts(&mut self, health: &Health, actions: &[Action]) {
+    fn report_lasting_problems(&mut self, health: &Health, actions: &[Action]) {
         let blocked = actions.iter().find(|action| matches!(action.verb, Verb::Blocked { .. }));
         if health.is_ready() && blocked.is_none() {
-            self.unwell_since = None;
+            self.unhealthy_since = None;
             return;
         }
-        let since = *self.unwell_since.get_or_insert_with(Instant::now);
-        if since.elapsed() < PATIENCE {
+        let since = *self.unhealthy_since.get_or_insert_with(Instant::now);
+        if since.elapsed() < GRACE_PERIOD {
             return;
         }
         if let Some(action) = blocked {
             self.line_once(&format!("BLOCKED: {}", action.why));
-            if let Verb::Blocked { clears, .. } = &action.verb {
+            if let Verb::Blocked { remedy: clears, .. } = &action.verb {
                 self.line_once(&format!("         {clears}."));
             }
         } else if self.ready == Ready::Yes {
-            self.ready = Ready::NoMore;
+            self.ready = Ready::Lost;
             let why = health.conditions.iter().find(|condition| condition.kind == ConditionKind::Ready);
             self.line(&format!("not ready: {}", why.map_or("", |condition| condition.message.as_str())));
         } else if let Some(action) = actions.iter().find(|action| matches!(action.verb, Verb::Wait { .. })) {
@@ -181,55 +182,55 @@ mod tests {
         Action { verb, why: "because".into() }
     }
 
-    fn said(report: &Report<Vec<u8>>) -> Vec<&str> {
+    fn printed(report: &Report<Vec<u8>>) -> Vec<&str> {
         std::str::from_utf8(&report.out).unwrap().lines().collect()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_passes_quickly_is_not_said() {
+    async fn a_transient_problem_is_not_reported() {
         let mut report = Report::new(Vec::new());
         assert!(report.health(&health(true), &[]), "ready for the first time");
         assert!(!report.health(&health(false), &[]));
-        tokio::time::advance(PATIENCE / 2).await;
+        tokio::time::advance(GRACE_PERIOD / 2).await;
         assert!(!report.health(&health(true), &[]));
-        assert!(said(&report).is_empty());
+        assert!(printed(&report).is_empty());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_lasts_is_said_once_and_so_is_its_end() {
+    async fn a_lasting_problem_and_its_recovery_are_each_reported_once() {
         let mut report = Report::new(Vec::new());
         report.health(&health(true), &[]);
         for _ in 0..4 {
             report.health(&health(false), &[]);
-            tokio::time::advance(PATIENCE).await;
+            tokio::time::advance(GRACE_PERIOD).await;
         }
         report.health(&health(true), &[]);
-        assert_eq!(said(&report), ["not ready: c0 has no leader", "ready again"]);
+        assert_eq!(printed(&report), ["not ready: c0 has no leader", "ready again"]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_block_is_said_loudly_with_what_clears_it() {
+    async fn a_block_is_reported_with_its_remedy() {
         let mut report = Report::new(Vec::new());
         let verb = Verb::Blocked {
             gate: Gate::QuorumLost,
             object: operator_plan::Object::Cell("c0".parse().unwrap()),
-            clears: "Put it back".into(),
+            remedy: "Put it back".into(),
         };
         for _ in 0..3 {
             report.health(&health(false), &[action(verb.clone())]);
-            tokio::time::advance(PATIENCE).await;
+            tokio::time::advance(GRACE_PERIOD).await;
         }
-        assert_eq!(said(&report), ["BLOCKED: because", "         Put it back."]);
+        assert_eq!(printed(&report), ["BLOCKED: because", "         Put it back."]);
     }
 
     #[test]
-    fn a_move_is_said_once_though_its_reason_changes() {
+    fn an_action_is_reported_once_although_its_reason_changes() {
         let mut report = Report::new(Vec::new());
-        let verb = Verb::Retire { cell: "c1".parse().unwrap(), leader: "c1-0".parse().unwrap() };
+        let verb = Verb::Decommission { cell: "c1".parse().unwrap(), leader: "c1-0".parse().unwrap() };
         for why in ["it owns nothing", "it has owned nothing for 2 s"] {
             report.action(&Action { verb: verb.clone(), why: why.into() });
         }
-        assert_eq!(said(&report), ["decommission c1: it owns nothing"]);
+        assert_eq!(printed(&report), ["decommission c1: it owns nothing"]);
     }
 
     #[test]
@@ -237,6 +238,6 @@ mod tests {
         let mut report = Report::new(Vec::new());
         let start = action(Verb::StartReplica { replica: "c0-0".parse().unwrap() });
         (0..3).for_each(|_| report.action(&start));
-        assert_eq!(said(&report), ["starting c0-0", "starting c0-0 again"]);
+        assert_eq!(printed(&report), ["starting c0-0", "starting c0-0 again"]);
     }
 }

@@ -2,15 +2,15 @@
 
 use operator_plan::{Action, Desired, Observed, rebalance, restore};
 
-use super::control::{Answer, Request};
+use super::control::{Request, Response};
 use super::execute::{self, Executor};
-use super::{capacity, move_list, wish};
-use operator_plan::asked::WantedMove;
+use super::{capacity, move_list, spec_changes};
+use operator_plan::manual_moves::RequestedMove;
 
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error(transparent)]
-    Refused(#[from] wish::Refusal),
+    Refused(#[from] spec_changes::Refusal),
     #[error(transparent)]
     NotRestorable(#[from] restore::Refusal),
     #[error(transparent)]
@@ -20,42 +20,44 @@ enum Error {
 }
 
 /// An accepted request is only persisted here. The reconcile loop carries it out.
-pub(crate) fn answer(executor: &mut Executor, observed: &Observed, request: Request) -> Answer {
-    match take(executor, observed, request) {
-        Ok(actions) => Answer::Accepted { actions: actions.iter().map(ToString::to_string).collect() },
-        Err(error) => Answer::Refused { why: error.to_string() },
+pub(crate) fn handle(executor: &mut Executor, observed: &Observed, request: Request) -> Response {
+    match accept(executor, observed, request) {
+        Ok(actions) => Response::Accepted { actions: actions.iter().map(ToString::to_string).collect() },
+        Err(error) => Response::Refused { why: error.to_string() },
     }
 }
 
 /// Returns the first actions, if they are already known.
-fn take(executor: &mut Executor, observed: &Observed, request: Request) -> Result<Vec<Action>, Error> {
+fn accept(executor: &mut Executor, observed: &Observed, request: Request) -> Result<Vec<Action>, Error> {
     let desired = executor.desired.clone();
     match request {
-        Request::Scale { cells } => want(executor, &wish::scale(&desired, observed, cells, capacity::cores())?)?,
-        Request::Drain { cell } => want(executor, &wish::drain(&desired, observed, &cell)?)?,
-        Request::Undrain { cell } => want(executor, &wish::undrain(&desired, observed, &cell)?)?,
+        Request::Scale { cells } => {
+            store_spec(executor, &spec_changes::scale(&desired, observed, cells, capacity::cores())?)?
+        }
+        Request::Drain { cell } => store_spec(executor, &spec_changes::drain(&desired, observed, &cell)?)?,
+        Request::Undrain { cell } => store_spec(executor, &spec_changes::undrain(&desired, observed, &cell)?)?,
         Request::Restore { order, era } => {
             // The record may have advanced since the observation.
             let observed = Observed { restore: executor.cluster.restore.clone(), ..observed.clone() };
             executor.record_restore(restore::begin(&observed, &order, era.get().into())?)?;
         }
         Request::Move { range, to } => {
-            wish::check_move(&desired, observed, range, &to)?;
+            spec_changes::check_move(&desired, observed, range, &to)?;
             let mut moves = executor.cluster.moves.clone();
-            moves.add(WantedMove { range, to })?;
+            moves.add(RequestedMove { range, to })?;
             executor.write(|cluster| cluster.moves = moves)?;
         }
         Request::Rebalance => {
             let actions = rebalance(&desired, observed);
             executor.write(|cluster| cluster.rebalancing = !actions.is_empty())?;
-            return Ok(executor.cluster.moves.over(actions, &desired, observed));
+            return Ok(executor.cluster.moves.merge_into(actions, &desired, observed));
         }
         Request::CancelRebalance => executor.write(|cluster| cluster.rebalancing = false)?,
     }
     Ok(Vec::new())
 }
 
-fn want(executor: &mut Executor, desired: &Desired) -> Result<(), execute::Error> {
+fn store_spec(executor: &mut Executor, desired: &Desired) -> Result<(), execute::Error> {
     executor.write(|cluster| cluster.spec = desired.into())
 }
 
@@ -65,38 +67,38 @@ mod tests {
     use crate::local::cluster_file::ClusterFile;
     use crate::local::data_dir::DataDir;
     use crate::local::example::{cell, observed, range};
-    use crate::local::prepare::{Ask, prepare};
+    use crate::local::prepare::{StartOptions, prepare};
 
     fn executor() -> (tempfile::TempDir, Executor) {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(temp.path()).unwrap();
         let flags = crds::chat_cluster::Spec { cells: Some(2), ..Default::default() };
-        let executor = prepare(dir, Ask { flags, ..Ask::default() }, |_| true).unwrap().executor;
+        let executor = prepare(dir, StartOptions { flags, ..StartOptions::default() }, |_| true).unwrap().executor;
         (temp, executor)
     }
 
-    fn accepted() -> Answer {
-        Answer::Accepted { actions: Vec::new() }
+    fn accepted() -> Response {
+        Response::Accepted { actions: Vec::new() }
     }
 
     #[tokio::test]
-    async fn what_is_accepted_is_written_down_and_known_at_once() {
+    async fn an_accepted_request_is_persisted_and_applied_at_once() {
         let (_temp, mut executor) = executor();
-        let seen = observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
-        let mut ask = |request| answer(&mut executor, &seen, request);
-        assert_eq!(ask(Request::Scale { cells: 3 }), accepted());
-        assert_eq!(ask(Request::Drain { cell: cell("c0") }), accepted());
-        assert_eq!(ask(Request::Move { range: range("0-10"), to: cell("c1") }), accepted());
+        let observation = observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
+        let mut submit = |request| handle(&mut executor, &observation, request);
+        assert_eq!(submit(Request::Scale { cells: 3 }), accepted());
+        assert_eq!(submit(Request::Drain { cell: cell("c0") }), accepted());
+        assert_eq!(submit(Request::Move { range: range("0-10"), to: cell("c1") }), accepted());
         assert_eq!((executor.desired.cells(), executor.desired.offline.len()), (3, 1));
         let written = ClusterFile::read(&executor.dir).unwrap().unwrap();
         assert_eq!(written.desired().unwrap(), executor.desired);
-        assert_eq!(written.moves.wanted(), [WantedMove { range: range("0-10"), to: cell("c1") }]);
+        assert_eq!(written.moves.wanted(), [RequestedMove { range: range("0-10"), to: cell("c1") }]);
     }
 
     #[tokio::test]
-    async fn what_is_refused_changes_nothing() {
+    async fn a_refused_request_changes_nothing() {
         let (_temp, mut executor) = executor();
-        let seen = observed(&[("c0", &["0-10000000000000000"])]);
+        let observation = observed(&[("c0", &["0-10000000000000000"])]);
         let before = ClusterFile::read(&executor.dir).unwrap();
         let from_nothing =
             restore::Order { cells: [(cell("c0"), restore::Source::Nothing)].into(), ..restore::Order::default() };
@@ -107,8 +109,8 @@ mod tests {
             Request::Restore { order: from_nothing, era: cell_types::Era::ZERO },
             Request::Move { range: range("0-10"), to: cell("c1") },
         ] {
-            let answered = answer(&mut executor, &seen, request);
-            assert!(matches!(answered, Answer::Refused { .. }), "{answered:?}");
+            let response = handle(&mut executor, &observation, request);
+            assert!(matches!(response, Response::Refused { .. }), "{response:?}");
         }
         assert_eq!(ClusterFile::read(&executor.dir).unwrap(), before);
     }

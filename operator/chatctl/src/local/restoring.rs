@@ -27,7 +27,7 @@ impl Executor {
         &mut self,
         era: Era,
         user: &UserId,
-        ended: Option<cell_types::Timestamp>,
+        erased_at: Option<cell_types::Timestamp>,
         ranges: &[KeyRange],
     ) -> Outcome {
         let (key, data, erased) = ((era, user.clone()), self.dir.root().to_owned(), user.clone());
@@ -35,7 +35,7 @@ impl Executor {
             let ranges = ranges.to_vec();
             spawn_local(async move {
                 let cells = LocalCells::open(&data)?.context("the cluster is shutting down")?;
-                operator_users::repeat_erasure(cells, &erased, ended, &ranges).await
+                operator_users::repeat_erasure(cells, &erased, erased_at, &ranges).await
             })
         });
         if !task.is_finished() {

@@ -20,10 +20,10 @@ pub(super) fn check_key(desired: &Desired, key: &str) -> Result<(), ShortKey> {
 
 /// Whether replicas serve the development sign-in, which issues a token for any name. `listen` is the address of the client ports.
 pub(super) fn is_enabled(desired: &Desired, listen: IpAddr) -> bool {
-    KeySet::of(desired).is_none() && asked(desired).unwrap_or(listen.is_loopback())
+    KeySet::of(desired).is_none() && configured(desired).unwrap_or(listen.is_loopback())
 }
 
-fn asked(desired: &Desired) -> Option<bool> {
+fn configured(desired: &Desired) -> Option<bool> {
     Spec::from(desired).tokens?.sign_in
 }
 
@@ -37,7 +37,7 @@ pub(super) fn notes(desired: &Desired, listen: IpAddr) -> Vec<String> {
             "warning: the development sign-in is on: anyone who can reach {listen} can sign in under any name and read that \
              user's chats; use a trusted network, pass --no-sign-in or set spec.tokens.jwksUrl"
         )),
-        (false, _) => (KeySet::of(desired).is_none() && asked(desired).is_none()).then(|| {
+        (false, _) => (KeySet::of(desired).is_none() && configured(desired).is_none()).then(|| {
             format!(
                 "the development sign-in is off, because {listen} is not a loopback address; issue tokens with `chatctl token`, \
                  or pass --sign-in on a trusted network"
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_loopback_the_development_sign_in_must_be_asked_for() {
+    fn beyond_loopback_the_development_sign_in_is_opt_in() {
         for (tokens, listen, is_on, note) in [
             ("{}", "127.0.0.1", true, "anyone on this machine"),
             ("{}", "0.0.0.0", false, "pass --sign-in"),
@@ -70,9 +70,9 @@ mod tests {
             (PROVIDER, "127.0.0.1", false, ""),
         ] {
             let (desired, listen) = (desired(tokens), listen.parse().unwrap());
-            let said = notes(&desired, listen).concat();
+            let printed = notes(&desired, listen).concat();
             assert_eq!(is_enabled(&desired, listen), is_on, "{tokens} on {listen}");
-            assert!(said.contains(note) && said.is_empty() == note.is_empty(), "{said}");
+            assert!(printed.contains(note) && printed.is_empty() == note.is_empty(), "{printed}");
         }
     }
 

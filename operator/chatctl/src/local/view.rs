@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{CellName, MoveStatus, ReplicaName, Role};
-use operator_plan::asked::{Owned, WantedMove, owned_by, unowned};
+use operator_plan::manual_moves::{Ownership, RequestedMove, owned_by, unowned};
 use operator_plan::{Desired, Health, Observed, Process, ReplicaStatus, assess_every_cell};
 
-use super::ask::Asker;
+use super::admin_clients::AdminClients;
 use super::cluster_file::ClusterFile;
 use super::data_dir::DataDir;
 use super::lock::{Holder, holder_of};
@@ -31,9 +31,9 @@ pub(crate) struct View {
 impl View {
     /// Returns `None` if no cluster is running, or if `up` has only just started and has not created the peer token
     /// yet.
-    pub(crate) async fn look(dir: &DataDir, cluster: ClusterFile) -> anyhow::Result<Option<Self>> {
-        match Box::pin(Self::look_once(dir, cluster)).await? {
-            Some(view) if view.is_torn() || view.may_be_late() => Box::pin(Self::look_once(dir, view.cluster)).await,
+    pub(crate) async fn observe(dir: &DataDir, cluster: ClusterFile) -> anyhow::Result<Option<Self>> {
+        match Box::pin(Self::observe_once(dir, cluster)).await? {
+            Some(view) if view.is_torn() || view.may_be_late() => Box::pin(Self::observe_once(dir, view.cluster)).await,
             view => Ok(view),
         }
     }
@@ -56,8 +56,8 @@ impl View {
         !self.health.is_ready() && self.pids.keys().any(|name| !name.is_gateway() && !self.statuses.contains_key(name))
     }
 
-    async fn look_once(dir: &DataDir, cluster: ClusterFile) -> anyhow::Result<Option<Self>> {
-        if holder_of(dir)? == Holder::Nobody || !dir.peer_token().exists() {
+    async fn observe_once(dir: &DataDir, cluster: ClusterFile) -> anyhow::Result<Option<Self>> {
+        if holder_of(dir)? == Holder::Unlocked || !dir.peer_token().exists() {
             return Ok(None);
         }
         let token = keys::peer_token(dir)?;
@@ -67,16 +67,20 @@ impl View {
             .then(|| format!("`chatctl up` is suspended; resume it with `fg` or `kill -CONT {}`", run.up));
         let RunFile { replicas: pids, mut failed, failing, .. } = run;
         failed.extend(suspended);
-        let (asker, is_running) = (Asker::new(&cluster, &token)?, |name: &ReplicaName| pids.contains_key(name));
-        let (statuses, gateways) = tokio::join!(asker.statuses(is_running), asker.gateway_statuses(is_running));
+        let (admin_clients, is_running) =
+            (AdminClients::new(&cluster, &token)?, |name: &ReplicaName| pids.contains_key(name));
+        let (statuses, gateways) =
+            tokio::join!(admin_clients.statuses(is_running), admin_clients.gateway_statuses(is_running));
         let state = |replica: &ReplicaName| if pids.contains_key(replica) { Process::Running } else { Process::Absent };
         let processes = cluster.replicas.keys().map(|replica| (replica.clone(), state(replica))).collect();
         let mut observed =
-            observe::with_records(observe::look(dir, cluster.next_cell(), &processes, &statuses)?, &cluster);
+            observe::with_records(observe::collect(dir, cluster.next_cell(), &processes, &statuses)?, &cluster);
         // A crash loop is reported only if the cell has no serving leader, because otherwise nothing has to wait for
         // the replica.
-        for seen in observed.cells.values_mut().filter(|seen| seen.serving_leader().is_none()) {
-            for (replica, slot) in seen.slots.iter_mut().filter(|(replica, _)| failing.contains(*replica)) {
+        for observed_cell in
+            observed.cells.values_mut().filter(|observed_cell| observed_cell.serving_leader().is_none())
+        {
+            for (replica, slot) in observed_cell.slots.iter_mut().filter(|(replica, _)| failing.contains(*replica)) {
                 slot.failure = Some(format!("it exits on every start; see {}", dir.log(replica).display()));
             }
         }
@@ -92,35 +96,37 @@ impl View {
 
     /// The unfinished moves, each with its source cell.
     pub(crate) fn moves(&self) -> impl Iterator<Item = (&CellName, &MoveStatus)> {
-        self.speakers().flat_map(|(cell, (_, status))| status.moves.iter().map(move |under_way| (cell, under_way)))
+        self.best_replicas().flat_map(|(cell, (_, status))| status.moves.iter().map(move |active| (cell, active)))
     }
 
     /// The parts of requested moves that have not started, each with its current owner.
-    pub(crate) fn waiting_moves(&self) -> Vec<(&CellName, WantedMove)> {
+    pub(crate) fn waiting_moves(&self) -> Vec<(&CellName, RequestedMove)> {
         let owned = self.owned();
         let parts =
             self.cluster.moves.wanted().iter().flat_map(|wanted| owned.iter().map(move |owned| (wanted, owned)));
         let waiting = parts.filter_map(|(wanted, owned)| {
             let range = owned.range.intersection(wanted.range).filter(|_| *owned.cell != wanted.to)?;
-            let has_begun = owned.status.moves.iter().any(|begun| begun.to == wanted.to && begun.range == owned.range);
-            (!has_begun).then(|| (owned.cell, WantedMove { range, to: wanted.to.clone() }))
+            let has_started =
+                owned.status.moves.iter().any(|active| active.to == wanted.to && active.range == owned.range);
+            (!has_started).then(|| (owned.cell, RequestedMove { range, to: wanted.to.clone() }))
         });
         waiting.collect()
     }
 
     /// The owner of each range, in key order. It is also known during an election.
-    pub(crate) fn owned(&self) -> Vec<Owned<'_>> {
-        owned_by(self.speakers())
+    pub(crate) fn owned(&self) -> Vec<Ownership<'_>> {
+        owned_by(self.best_replicas())
     }
 
     /// The best-informed replica of each cell: its leader, or else the replica with the highest applied index.
-    fn speakers(&self) -> impl Iterator<Item = (&CellName, (&ReplicaName, &ReplicaStatus))> {
+    fn best_replicas(&self) -> impl Iterator<Item = (&CellName, (&ReplicaName, &ReplicaStatus))> {
         let applied = |replica| self.statuses.get(replica).map(|status| status.applied_index);
-        self.observed.cells.iter().filter_map(move |(cell, seen)| {
+        self.observed.cells.iter().filter_map(move |(cell, observed_cell)| {
             // A replica that waits for a quorum has applied nothing, like an empty one, but knows which ranges its cell
             // owned.
-            let best = || seen.answers().max_by_key(|(replica, status)| (applied(*replica), status.ranges.len()));
-            Some((cell, seen.leader().or_else(best)?))
+            let best =
+                || observed_cell.statuses().max_by_key(|(replica, status)| (applied(*replica), status.ranges.len()));
+            Some((cell, observed_cell.leader().or_else(best)?))
         })
     }
 }

@@ -16,7 +16,7 @@ use serde_json::json;
 
 use super::cluster_file::ClusterFile;
 use super::data_dir::DataDir;
-use super::prepare::{self, Ask};
+use super::prepare::{self, StartOptions};
 use super::{backup, clock, file, secrets};
 
 /// Holds the backup's settings from `restore --store` until the first `up`.
@@ -25,7 +25,7 @@ const PREPARED: &str = "restored-settings.json";
 const NEW_SIGNING_KEY: &str = "signing.key";
 
 /// Checks the key, the chains and the time. Changes nothing.
-pub(crate) async fn order(from: &RestoreFrom) -> anyhow::Result<(Restore, StoreContents)> {
+pub(crate) async fn prepare_restore(from: &RestoreFrom) -> anyhow::Result<(Restore, StoreContents)> {
     let RestoreFrom { store, endpoint, region, key_file, at, .. } = from;
     let source = backup::open_store(store, [endpoint, region, key_file])?;
     let contents = check_store(&source, *at).await.with_context(|| format!("cannot restore from {store}"))?;
@@ -43,15 +43,15 @@ pub(crate) fn spec(dir: &DataDir, stored: &ClusterSettings) -> anyhow::Result<Sp
     let tokens = spec.tokens.get_or_insert_default();
     // The restored cluster may listen elsewhere, so `true` becomes the default for its address.
     tokens.sign_in = (tokens.sign_in != Some(true)).then_some(false);
-    let is_here = |file: &Option<String>| file.as_ref().is_some_and(|file| Path::new(file).exists());
-    spec.push.take_if(|push| !is_here(&push.file));
+    let exists_locally = |file: &Option<String>| file.as_ref().is_some_and(|file| Path::new(file).exists());
+    spec.push.take_if(|push| !exists_locally(&push.file));
     if let Some(s3) = spec.files.as_mut().and_then(|files| files.s3.as_mut()) {
-        s3.credentials.take_if(|credentials| !is_here(&credentials.file));
+        s3.credentials.take_if(|credentials| !exists_locally(&credentials.file));
     }
     let stand_in = dir.root().join(NEW_SIGNING_KEY).to_string_lossy().into_owned();
     let subscriptions = spec.subscriptions.iter_mut().flatten().map(|subscription| &mut subscription.signing);
     for signing in subscriptions.chain(spec.before_send.iter_mut().map(|hook| &mut hook.signing)).flatten() {
-        if !is_here(&signing.file) {
+        if !exists_locally(&signing.file) {
             (signing.secret, signing.file) = (None, Some(stand_in.clone()));
         }
     }
@@ -87,21 +87,21 @@ pub(crate) fn keep_for_first_start(dir: &DataDir, stored: &ClusterSettings) -> a
 
 /// Adds the restore record and the backup's settings to the first start of a cluster with `spec.restore`. Also returns
 /// lines to print.
-pub(crate) async fn complete(dir: &DataDir, mut ask: Ask) -> anyhow::Result<(Ask, Vec<String>)> {
+pub(crate) async fn complete(dir: &DataDir, mut options: StartOptions) -> anyhow::Result<(StartOptions, Vec<String>)> {
     let last = ClusterFile::read(dir)?;
-    let desired = prepare::wanted(dir, last.as_ref(), &ask)?;
+    let desired = prepare::resolve_desired(dir, last.as_ref(), &options)?;
     let stored = match (&desired.restore, last.as_ref().filter(|last| last.restore.is_some())) {
         (Some(from), None) => {
             crds::backup::check(&Spec::from(&desired), Platform::Local)?;
-            let (record, contents) = order(from).await?;
+            let (record, contents) = prepare_restore(from).await?;
             if let Some(why) = contents.cells.values().find_map(|loaded| record.order.lacks_notes(loaded)) {
                 bail!("cannot restore from {}: {why}", from.store);
             }
-            if ask.file.as_ref().is_none_or(|file| file.spec.cells.is_none()) {
-                ask.flags.cells.get_or_insert(contents.cells.len().try_into()?);
+            if options.file.as_ref().is_none_or(|file| file.spec.cells.is_none()) {
+                options.flags.cells.get_or_insert(contents.cells.len().try_into()?);
             }
             let stored = contents.settings.unwrap_or_default();
-            (ask.restore, ask.restored) = (Some(record), Some(spec(dir, &stored)?));
+            (options.restore, options.restored) = (Some(record), Some(spec(dir, &stored)?));
             Some(stored)
         }
         (_, Some(last)) if last.is_only_prepared() => file::read_json(&dir.root().join(PREPARED))?,
@@ -111,8 +111,8 @@ pub(crate) async fn complete(dir: &DataDir, mut ask: Ask) -> anyhow::Result<(Ask
         }
         _ => None,
     };
-    let Some(stored) = stored else { return Ok((ask, Vec::new())) };
-    let desired = prepare::wanted(dir, last.as_ref(), &ask)?;
+    let Some(stored) = stored else { return Ok((options, Vec::new())) };
+    let desired = prepare::resolve_desired(dir, last.as_ref(), &options)?;
     let mut lines = warnings(dir, &stored, &desired)?;
     if !dir.api_keys().exists() {
         file::replace_json(&dir.api_keys(), &stored.api_keys)?;
@@ -123,7 +123,7 @@ pub(crate) async fn complete(dir: &DataDir, mut ask: Ask) -> anyhow::Result<(Ask
         file::write_once(&stand_in, format!("whsec_{}", secrets::random()).as_bytes())?;
         lines.push(format!("requests to hooks are signed with the new secret in {}", stand_in.display()));
     }
-    Ok((ask, lines))
+    Ok((options, lines))
 }
 
 /// Refuses a store that holds another cluster's backup. The planner would block too, but refusing here keeps the data

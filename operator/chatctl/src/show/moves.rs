@@ -11,26 +11,26 @@ pub(crate) fn lines(view: &View) -> impl Iterator<Item = String> {
         .waiting_moves()
         .into_iter()
         .map(|(from, wanted)| format!("{} {} {from} to {}: waiting {}", bar(0), percent(0), wanted.to, wanted.range));
-    let lines = |(from, under_way)| [Some(line(from, under_way)), outage(view, under_way)];
+    let lines = |(from, active)| [Some(line(from, active)), outage(view, active)];
     view.moves().flat_map(lines).flatten().chain(waiting)
 }
 
 /// Warns of a frozen range, because its source cell appears healthy meanwhile.
-fn outage(view: &View, under_way: &MoveStatus) -> Option<String> {
-    let line = || format!("  frozen: users in this range have no service until {} has a leader again", under_way.to);
-    view.observed.is_stuck(under_way).then(line)
+fn outage(view: &View, active: &MoveStatus) -> Option<String> {
+    let line = || format!("  frozen: users in this range have no service until {} has a leader again", active.to);
+    view.observed.is_stuck(active).then(line)
 }
 
 /// A progress line that fits into 80 columns.
-pub(crate) fn line(from: &CellName, under_way: &MoveStatus) -> String {
-    format!("{} {} {}", bar(under_way.permille), percent(under_way.permille), in_words(from, under_way))
+pub(crate) fn line(from: &CellName, active: &MoveStatus) -> String {
+    format!("{} {} {}", bar(active.permille), percent(active.permille), describe(from, active))
 }
 
 /// Describes a move, as in `c0 to c1: copying 0000000000000000-8000000000000000`.
-pub(crate) fn in_words(from: &CellName, under_way: &MoveStatus) -> String {
-    let MoveStatus { range, to, phase, .. } = under_way;
+pub(crate) fn describe(from: &CellName, active: &MoveStatus) -> String {
+    let MoveStatus { range, to, phase, .. } = active;
     let what = match phase {
-        MovePhase::Copying if under_way.is_catching_up() => "catching up",
+        MovePhase::Copying if active.is_catching_up() => "catching up",
         MovePhase::Copying => "copying",
         MovePhase::HandingOver => "cutting over",
         MovePhase::CleaningUp => "cleaning up",
@@ -45,29 +45,29 @@ mod tests {
     use crate::local::example::{cell, observed, status, under_way};
 
     #[test]
-    fn a_move_says_how_far_it_is_and_where_it_goes() {
+    fn a_move_shows_its_progress_and_target() {
         let copying = under_way("10-20", "c1", MovePhase::Copying, 400);
         let expected = "[####......] 40 % c0 to c1: copying 0000000000000010-0000000000000020";
         assert_eq!(line(&cell("c0"), &copying), expected);
     }
 
     #[test]
-    fn a_full_bar_says_why_the_move_goes_on() {
+    fn a_full_bar_explains_why_the_move_continues() {
         let swept = under_way("10-20", "c1", MovePhase::Copying, 1_000);
-        assert!(in_words(&cell("c0"), &swept).starts_with("c0 to c1: catching up "));
+        assert!(describe(&cell("c0"), &swept).starts_with("c0 to c1: catching up "));
     }
 
     #[test]
     fn a_range_that_is_frozen_for_a_cell_that_is_down_is_called_an_outage() {
-        let said = |phase, serving| {
+        let outage_line = |phase, serving| {
             let mut view = View { observed: observed(&[("c0", &["10-20"]), ("c1", &[])]), ..View::example() };
             status(&mut view.observed, "c0").moves = vec![under_way("10-20", "c1", phase, 1_000)];
             status(&mut view.observed, "c1").serving = serving;
             lines(&view).nth(1)
         };
-        let outage = said(MovePhase::HandingOver, false).unwrap();
+        let outage = outage_line(MovePhase::HandingOver, false).unwrap();
         assert_eq!(outage, "  frozen: users in this range have no service until c1 has a leader again");
-        assert_eq!([said(MovePhase::HandingOver, true), said(MovePhase::Copying, false)], [None, None]);
+        assert_eq!([outage_line(MovePhase::HandingOver, true), outage_line(MovePhase::Copying, false)], [None, None]);
     }
 
     #[test]

@@ -12,12 +12,12 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::{Instant, sleep, timeout};
 
 /// Long enough for elections and bootstrap on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(40);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Arguments of `up` for the smallest cluster, on free ports.
 pub(crate) const ONE_REPLICA: &[&str] = &["--listen", "127.0.0.1:0", "--replicas", "1"];
 
-const BETWEEN_LOOKS: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A temporary data directory for a cluster.
 pub(crate) struct Folder {
@@ -40,11 +40,11 @@ impl Folder {
     }
 
     pub(crate) async fn run(&self, arguments: &[&str]) -> Output {
-        timeout(PATIENCE, self.chatctl(arguments).stdin(Stdio::null()).output()).await.unwrap().unwrap()
+        timeout(TIMEOUT, self.chatctl(arguments).stdin(Stdio::null()).output()).await.unwrap().unwrap()
     }
 
     /// Runs a command that must succeed, and returns its standard output.
-    pub(crate) async fn says(&self, arguments: &[&str]) -> String {
+    pub(crate) async fn run_ok(&self, arguments: &[&str]) -> String {
         let output = self.run(arguments).await;
         assert!(output.status.success(), "{arguments:?}: {output:?}\n{}", self.logs());
         String::from_utf8(output.stdout).unwrap()
@@ -57,11 +57,11 @@ impl Folder {
     }
 
     /// Polls until the status satisfies `condition`, and returns it.
-    pub(crate) async fn status_until(&self, what: &str, wanted: impl Fn(i32, &Value) -> bool) -> Value {
-        let deadline = Instant::now() + PATIENCE;
+    pub(crate) async fn status_until(&self, what: &str, condition: impl Fn(i32, &Value) -> bool) -> Value {
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let (code, status) = self.status().await;
-            if wanted(code, &status) {
+            if condition(code, &status) {
                 return status;
             }
             assert!(
@@ -69,7 +69,7 @@ impl Folder {
                 "never: {what}; the last status, exit code {code}: {status:#}\n{}",
                 self.logs()
             );
-            sleep(BETWEEN_LOOKS).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -84,14 +84,14 @@ impl Folder {
     pub(crate) fn start(&self, arguments: &[&str]) -> Up {
         let mut all = vec!["up"];
         all.extend(arguments);
-        self.start_by(self.chatctl(&all))
+        self.start_with(self.chatctl(&all))
     }
 
     /// Like [`Self::start`], with a command that executes `up`.
-    pub(crate) fn start_by(&self, mut command: Command) -> Up {
+    pub(crate) fn start_with(&self, mut command: Command) -> Up {
         let mut child = command.kill_on_drop(true).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        Up { child, lines, said: Vec::new(), folder: self.path() }
+        Up { child, lines, printed: Vec::new(), folder: self.path() }
     }
 
     /// The tails of the replicas' logs, for the message of a failing test.
@@ -111,7 +111,7 @@ impl Folder {
 pub(crate) struct Up {
     pub(crate) child: Child,
     lines: Lines<BufReader<ChildStdout>>,
-    said: Vec<String>,
+    printed: Vec<String>,
     folder: PathBuf,
 }
 
@@ -124,33 +124,33 @@ impl Up {
     pub(crate) async fn line_with(&mut self, part: &str) -> String {
         let wait = async {
             while let Some(line) = self.lines.next_line().await.unwrap() {
-                self.said.push(line.clone());
+                self.printed.push(line.clone());
                 if line.contains(part) {
                     return Some(line);
                 }
             }
             None
         };
-        match timeout(PATIENCE, wait).await {
+        match timeout(TIMEOUT, wait).await {
             Ok(Some(line)) => line,
-            ended => panic!("`up` never said `{part}` (ended: {}), but:\n{}", ended.is_ok(), self.said.join("\n")),
+            result => panic!("`up` never said `{part}` (ended: {}), but:\n{}", result.is_ok(), self.printed.join("\n")),
         }
     }
 
     /// Waits for the process to exit, and returns its exit code.
-    pub(crate) async fn ended(&mut self) -> Option<i32> {
-        timeout(PATIENCE, self.child.wait()).await.unwrap().unwrap().code()
+    pub(crate) async fn wait_for_exit(&mut self) -> Option<i32> {
+        timeout(TIMEOUT, self.child.wait()).await.unwrap().unwrap().code()
     }
 
     /// Kills `up` and waits until its replicas have exited too, because they hold their directories and ports until
     /// then.
     pub(crate) async fn kill(mut self) {
         signal(self.pid(), Signal::KILL);
-        self.ended().await;
-        let deadline = Instant::now() + PATIENCE;
+        self.wait_for_exit().await;
+        let deadline = Instant::now() + TIMEOUT;
         while replica_pids(&self.folder).into_iter().any(is_alive) {
             assert!(Instant::now() < deadline, "replicas outlive `up`");
-            sleep(BETWEEN_LOOKS).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
@@ -203,43 +203,48 @@ pub(crate) fn pid_of(replica: &Value) -> u32 {
 }
 
 /// A user of `chatctl chat`, driven through pipes.
-pub(crate) struct Person {
+pub(crate) struct ChatUser {
     _child: Child,
     input: ChildStdin,
     lines: Lines<BufReader<ChildStdout>>,
     name: String,
-    heard: Vec<String>,
+    received: Vec<String>,
 }
 
-impl Person {
-    pub(crate) async fn joins(folder: &Folder, name: &str, to: &str) -> Self {
+impl ChatUser {
+    pub(crate) async fn connect(folder: &Folder, name: &str, to: &str) -> Self {
         let mut command = folder.chatctl(&["chat", name, "--to", to]);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let input = child.stdin.take().unwrap();
-        let mut person = Self { _child: child, input, lines, name: name.to_owned(), heard: Vec::new() };
-        person.hears("connected").await;
-        person
+        let mut user = Self { _child: child, input, lines, name: name.to_owned(), received: Vec::new() };
+        user.expect_line("connected").await;
+        user
     }
 
-    pub(crate) async fn types(&mut self, line: &str) {
+    pub(crate) async fn type_line(&mut self, line: &str) {
         self.input.write_all(format!("{line}\n").as_bytes()).await.unwrap();
     }
 
     /// Waits for exactly this line, and returns the lines up to it.
-    pub(crate) async fn hears(&mut self, wanted: &str) -> Vec<String> {
-        let from = self.heard.len();
+    pub(crate) async fn expect_line(&mut self, expected: &str) -> Vec<String> {
+        let from = self.received.len();
         let wait = async {
             loop {
                 let line = self.lines.next_line().await.unwrap()?;
-                self.heard.push(line.clone());
-                if line.trim() == wanted {
+                self.received.push(line.clone());
+                if line.trim() == expected {
                     return Some(());
                 }
             }
         };
-        let ended = timeout(PATIENCE, wait).await;
-        assert!(matches!(ended, Ok(Some(()))), "{} never heard `{wanted}`, but:\n{}", self.name, self.heard.join("\n"));
-        self.heard[from..].to_vec()
+        let result = timeout(TIMEOUT, wait).await;
+        assert!(
+            matches!(result, Ok(Some(()))),
+            "{} never heard `{expected}`, but:\n{}",
+            self.name,
+            self.received.join("\n")
+        );
+        self.received[from..].to_vec()
     }
 }

@@ -3,15 +3,15 @@
 use std::net::SocketAddr;
 
 use cell_types::{CellName, ClusterId, KeyRange, Level, MoveStatus, ReplicaName, Role};
-use operator_plan::asked::{Owned, WantedMove};
 use operator_plan::capacity::{self, Capacity, CellUsage};
+use operator_plan::manual_moves::{Ownership, RequestedMove};
 use operator_plan::view::{self, CellBackup, ClusterBackup, RestoreStatus};
 use operator_plan::{Condition, Levels, ObservedCell, levels};
 use operator_show::amount::WHOLE;
 use serde::Serialize;
 
 use crate::local::api;
-use crate::local::gateway_view::GatewayForm;
+use crate::local::gateway_view::GatewayJson;
 use crate::local::view::View;
 
 #[derive(Serialize)]
@@ -24,16 +24,16 @@ pub(super) struct Report {
     level: Option<Level>,
     /// Above `level` while an upgrade is waiting to be finalized. Null while a replica does not respond.
     supported_level: Option<Level>,
-    conditions: Vec<ConditionForm>,
+    conditions: Vec<ConditionJson>,
     /// Null while no cell has a serving leader.
     capacity: Option<Capacity>,
     /// Only if autoscaling is on.
     #[serde(skip_serializing_if = "Option::is_none")]
     autoscaling: Option<crate::local::autoscaling::Summary>,
-    cells: Vec<CellForm>,
-    gateways: Vec<GatewayForm>,
+    cells: Vec<CellJson>,
+    gateways: Vec<GatewayJson>,
     /// The unfinished moves.
-    moves: Vec<MoveForm>,
+    moves: Vec<MoveJson>,
     /// Only if backups are on.
     #[serde(skip_serializing_if = "Option::is_none")]
     backup: Option<ClusterBackup>,
@@ -43,7 +43,7 @@ pub(super) struct Report {
 }
 
 #[derive(Serialize)]
-struct ConditionForm {
+struct ConditionJson {
     #[serde(rename = "type")]
     kind: String,
     status: &'static str,
@@ -52,11 +52,11 @@ struct ConditionForm {
 }
 
 #[derive(Serialize)]
-struct CellForm {
+struct CellJson {
     name: CellName,
     leader: Option<ReplicaName>,
-    ranges: Vec<RangeForm>,
-    replicas: Vec<ReplicaForm>,
+    ranges: Vec<RangeJson>,
+    replicas: Vec<ReplicaJson>,
     /// Only if the cell has a serving leader.
     #[serde(skip_serializing_if = "Option::is_none")]
     capacity: Option<CellUsage>,
@@ -69,22 +69,22 @@ struct CellForm {
 }
 
 #[derive(Serialize)]
-struct RangeForm {
+struct RangeJson {
     #[serde(flatten)]
-    ends: EndsForm,
+    bounds: BoundsJson,
     epoch: u64,
 }
 
 /// The bounds of a range in hexadecimal. The end is exclusive.
 #[derive(Serialize)]
-struct EndsForm {
+struct BoundsJson {
     start: String,
     end: String,
 }
 
 #[derive(Serialize)]
-struct MoveForm {
-    range: EndsForm,
+struct MoveJson {
+    range: BoundsJson,
     from: CellName,
     to: CellName,
     /// A [`cell_types::MovePhase`], or `Waiting`.
@@ -94,7 +94,7 @@ struct MoveForm {
 }
 
 #[derive(Serialize)]
-struct ReplicaForm {
+struct ReplicaJson {
     name: ReplicaName,
     role: Role,
     pid: Option<u32>,
@@ -112,9 +112,9 @@ impl Report {
         // In a ready cluster, a cell without a leader owns nothing and is being decommissioned.
         let is_shown = |cell: &CellName| !view.health.is_ready() || view.observed.cells[cell].leader().is_some();
         let cells = view.observed.cells.iter().filter(|(name, _)| is_shown(name));
-        let under_way =
-            view.moves().filter(|(from, _)| is_shown(from)).map(|(from, under_way)| MoveForm::of(from, under_way));
-        let waiting = view.waiting_moves().into_iter().map(|(from, wanted)| MoveForm::waiting(from, wanted));
+        let in_progress =
+            view.moves().filter(|(from, _)| is_shown(from)).map(|(from, in_progress)| MoveJson::of(from, in_progress));
+        let waiting = view.waiting_moves().into_iter().map(|(from, wanted)| MoveJson::waiting(from, wanted));
         let Levels { active, supported } = levels(&view.observed);
         Self {
             cluster: Some(view.cluster.cluster.to_string()),
@@ -123,18 +123,18 @@ impl Report {
             supported_level: supported,
             conditions: view.health.conditions.iter().map(condition).collect(),
             capacity: capacity::assess(&view.desired, &view.observed, view.desired.capacity_target()),
-            cells: cells.map(|(name, cell)| CellForm::of(view, &owned, name, cell)).collect(),
+            cells: cells.map(|(name, cell)| CellJson::of(view, &owned, name, cell)).collect(),
             autoscaling: view.autoscaling(),
-            gateways: view.gateway_forms(),
-            moves: under_way.chain(waiting).collect(),
+            gateways: view.gateways_json(),
+            moves: in_progress.chain(waiting).collect(),
             backup: view::backup(&view.desired, &view.observed),
             restore: view::restore(&view.observed),
         }
     }
 
     /// The report for a cluster that is not running.
-    pub(super) fn of_nothing(cluster: Option<&ClusterId>) -> Self {
-        let condition = ConditionForm {
+    pub(super) fn not_running(cluster: Option<&ClusterId>) -> Self {
+        let condition = ConditionJson {
             kind: "Ready".to_owned(),
             status: "False",
             reason: "NotRunning".to_owned(),
@@ -157,8 +157,8 @@ impl Report {
     }
 }
 
-fn condition(condition: &Condition) -> ConditionForm {
-    ConditionForm {
+fn condition(condition: &Condition) -> ConditionJson {
+    ConditionJson {
         kind: condition.kind.to_string(),
         status: if condition.holds { "True" } else { "False" },
         reason: condition.reason.to_owned(),
@@ -166,8 +166,8 @@ fn condition(condition: &Condition) -> ConditionForm {
     }
 }
 
-impl CellForm {
-    fn of(view: &View, owned: &[Owned<'_>], name: &CellName, cell: &ObservedCell) -> Self {
+impl CellJson {
+    fn of(view: &View, owned: &[Ownership<'_>], name: &CellName, cell: &ObservedCell) -> Self {
         let leader = cell.leader();
         let ranges = owned.iter().filter(|owned| owned.cell == name);
         let replicas = view.cluster.replicas.iter().filter(|(replica, _)| replica.cell().as_ref() == Some(name));
@@ -178,10 +178,10 @@ impl CellForm {
             capacity: CellUsage::of(&view.desired, cell),
             leader: leader.map(|(replica, _)| replica.clone()),
             ranges: ranges
-                .map(|owned| RangeForm { ends: EndsForm::from(owned.range), epoch: owned.epoch.get() })
+                .map(|owned| RangeJson { bounds: BoundsJson::from(owned.range), epoch: owned.epoch.get() })
                 .collect(),
             replicas: replicas
-                .map(|(replica, addresses)| ReplicaForm {
+                .map(|(replica, addresses)| ReplicaJson {
                     name: replica.clone(),
                     role: view.role(replica),
                     pid: view.pids.get(replica).copied(),
@@ -195,15 +195,15 @@ impl CellForm {
     }
 }
 
-impl From<KeyRange> for EndsForm {
+impl From<KeyRange> for BoundsJson {
     fn from(range: KeyRange) -> Self {
         Self { start: range.start().to_string(), end: format!("{:016x}", range.end()) }
     }
 }
 
-impl MoveForm {
-    fn of(from: &CellName, under_way: &MoveStatus) -> Self {
-        let MoveStatus { range, to, phase, permille } = under_way;
+impl MoveJson {
+    fn of(from: &CellName, in_progress: &MoveStatus) -> Self {
+        let MoveStatus { range, to, phase, permille } = in_progress;
         Self {
             range: (*range).into(),
             from: from.clone(),
@@ -213,7 +213,7 @@ impl MoveForm {
         }
     }
 
-    fn waiting(from: &CellName, WantedMove { range, to }: WantedMove) -> Self {
+    fn waiting(from: &CellName, RequestedMove { range, to }: RequestedMove) -> Self {
         Self { range: range.into(), from: from.clone(), to, phase: "Waiting".to_owned(), progress: 0.0 }
     }
 }
@@ -265,11 +265,11 @@ mod tests {
         let replica = status(&mut view.observed, "c0");
         (replica.level, replica.level_supported) = (Level::OLDEST, Level::NEWEST);
         assert_eq!(shown(Report::of(&view)), serde_json::json!([6, 7]));
-        assert_eq!(shown(Report::of_nothing(None)), serde_json::json!([null, null]));
+        assert_eq!(shown(Report::not_running(None)), serde_json::json!([null, null]));
     }
 
     #[test]
-    fn a_move_says_where_it_is_from_and_how_far() {
+    fn a_move_reports_its_source_and_progress() {
         let mut view = View::example();
         status(&mut view.observed, "c0").moves = vec![under_way("0-8000000000000000", "c1", MovePhase::Copying, 400)];
         assert_eq!(
@@ -279,9 +279,9 @@ mod tests {
     }
 
     #[test]
-    fn a_move_that_was_asked_for_is_listed_once_until_it_has_arrived() {
+    fn a_requested_move_is_listed_once_until_it_completes() {
         let (mut view, half) = (View::example(), "0-8000000000000000");
-        view.cluster.moves.add(WantedMove { range: half.parse().unwrap(), to: "c1".parse().unwrap() }).unwrap();
+        view.cluster.moves.add(RequestedMove { range: half.parse().unwrap(), to: "c1".parse().unwrap() }).unwrap();
         let phases = |view: &View| Report::of(view).moves.into_iter().map(|listed| listed.phase).collect::<Vec<_>>();
         assert_eq!(phases(&view), ["Waiting"]);
         assert!(crate::show::moves::lines(&view).any(|line| line.contains("c0 to c1: waiting")));
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_that_is_left_says_what_its_cell_owns_whatever_its_place() {
+    fn a_surviving_replica_reports_its_cells_ranges_whatever_its_slot() {
         let mut view = View::example();
         view.statuses.clear();
         status(&mut view.observed, "c0").role = Role::Down;
@@ -318,15 +318,16 @@ mod tests {
     #[test]
     fn every_cell_that_a_ready_cluster_lists_has_a_leader() {
         let mut view = View::example();
-        let ended = ObservedCell { founding_confirmed: true, end_confirmed: true, ..ObservedCell::default() };
-        view.observed.cells.insert("c1".parse().unwrap(), ended);
+        let decommissioned =
+            ObservedCell { bootstrap_confirmed: true, decommission_confirmed: true, ..ObservedCell::default() };
+        view.observed.cells.insert("c1".parse().unwrap(), decommissioned);
         view.health = assess_every_cell(&view.desired, &view.observed);
         let Report { ready, cells, .. } = Report::of(&view);
         assert_eq!((ready, cells.len()), (true, 1));
     }
 
     #[test]
-    fn a_cell_without_a_leader_says_null_and_so_does_a_replica_without_a_process() {
+    fn a_missing_leader_and_a_missing_process_are_null() {
         let mut view = View::example();
         view.observed.cells.values_mut().for_each(|cell| cell.slots.clear());
         view.health = assess_every_cell(&view.desired, &view.observed);

@@ -6,11 +6,11 @@ mod table;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use operator_show::output::say_parts;
+use operator_show::output::print_sections;
 use operator_show::screen::Screen;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::EXIT_NOTHING_RUNS;
+use super::EXIT_NOT_RUNNING;
 use crate::cli::{Output, StatusArgs};
 use crate::local::view::View;
 
@@ -28,12 +28,12 @@ async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     // One listener for all iterations, so that a Ctrl-C during a poll is not lost.
     let mut interrupt = signal(SignalKind::interrupt())?;
     loop {
-        let parts = look(args).await?.0.unwrap_or_else(|| vec![vec![super::nothing_runs(&args.data)]]);
-        let is_read = match args.output {
-            Output::Json => say_parts(&parts)?,
-            Output::Table => screen.draw(&parts)?,
+        let sections = render(args).await?.0.unwrap_or_else(|| vec![vec![super::not_running_message(&args.data)]]);
+        let is_open = match args.output {
+            Output::Json => print_sections(&sections)?,
+            Output::Table => screen.draw(&sections)?,
         };
-        if !is_read {
+        if !is_open {
             return Ok(ExitCode::SUCCESS);
         }
         tokio::select! {
@@ -44,32 +44,32 @@ async fn watch(args: &StatusArgs) -> anyhow::Result<ExitCode> {
 }
 
 async fn once(args: &StatusArgs) -> anyhow::Result<ExitCode> {
-    let (parts, code) = look(args).await?;
-    match parts {
-        Some(parts) => drop(say_parts(&parts)?),
-        None => super::say_that_nothing_runs(&args.data),
+    let (sections, code) = render(args).await?;
+    match sections {
+        Some(sections) => drop(print_sections(&sections)?),
+        None => super::print_not_running(&args.data),
     }
     Ok(code)
 }
 
 /// The sections to print, and the exit code. There is no table if the cluster is not running.
-async fn look(args: &StatusArgs) -> anyhow::Result<(Option<Vec<Vec<String>>>, ExitCode)> {
+async fn render(args: &StatusArgs) -> anyhow::Result<(Option<Vec<Vec<String>>>, ExitCode)> {
     let existing = super::existing(&args.data)?;
     let name = existing.as_ref().map(|(_, cluster)| cluster.cluster.clone());
     let running = match existing {
-        Some((dir, cluster)) => Box::pin(View::look(&dir, cluster)).await?,
+        Some((dir, cluster)) => Box::pin(View::observe(&dir, cluster)).await?,
         None => None,
     };
     let Some(view) = running else {
         let text = match args.output {
-            Output::Json => Some(vec![vec![serde_json::to_string(&json::Report::of_nothing(name.as_ref()))?]]),
+            Output::Json => Some(vec![vec![serde_json::to_string(&json::Report::not_running(name.as_ref()))?]]),
             Output::Table => None,
         };
-        return Ok((text, ExitCode::from(EXIT_NOTHING_RUNS)));
+        return Ok((text, ExitCode::from(EXIT_NOT_RUNNING)));
     };
     let text = match args.output {
         Output::Json => vec![vec![serde_json::to_string(&json::Report::of(&view))?]],
-        Output::Table => table::of(&view),
+        Output::Table => table::render(&view),
     };
     Ok((Some(text), if view.health.is_ready() { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) }))
 }

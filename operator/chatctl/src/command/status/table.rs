@@ -7,11 +7,11 @@ use operator_show::table::align;
 use crate::local::api;
 use crate::local::view::View;
 use crate::show::{backups, moves};
-use operator_plan::asked::{Owned, unowned};
+use operator_plan::manual_moves::{Ownership, unowned};
 use operator_plan::{Condition, ConditionKind, Levels, Policy, capacity, levels};
 
 /// Whether to print a condition. Most are omitted while they are in their normal state.
-fn worth_a_line(condition: &Condition, view: &View) -> bool {
+fn is_noteworthy(condition: &Condition, view: &View) -> bool {
     match condition.kind {
         ConditionKind::Ready => true,
         ConditionKind::BackedUp => view.desired.backup.is_some(),
@@ -21,10 +21,10 @@ fn worth_a_line(condition: &Condition, view: &View) -> bool {
 }
 
 /// The sections: summary, replicas, gateways, ranges, moves, backups, and the replicas' status messages.
-pub(super) fn of(view: &View) -> Vec<Vec<String>> {
+pub(super) fn render(view: &View) -> Vec<Vec<String>> {
     let ready = if view.health.is_ready() { "ready" } else { "not ready" };
     let mut lines = vec![format!("cluster {}: {ready}", view.cluster.cluster)];
-    for condition in view.health.conditions.iter().filter(|condition| worth_a_line(condition, view)) {
+    for condition in view.health.conditions.iter().filter(|condition| is_noteworthy(condition, view)) {
         lines.push(format!("  {}{}: {}", if condition.holds { "" } else { "Not " }, condition.kind, condition.message));
     }
     lines.extend(backups::summary(view).iter().map(|line| format!("  {line}")));
@@ -39,28 +39,28 @@ pub(super) fn of(view: &View) -> Vec<Vec<String>> {
         lines.push("  a rebalance is in progress".to_owned());
     }
     lines.extend(view.drained().map(|line| format!("  {line}")));
-    let heads = ["REPLICA", "ROLE", "STATE", "PID", "CLIENT", "CONNS", "COMMITTED", "APPLIED"];
-    let mut rows = vec![heads.map(str::to_owned)];
+    let headers = ["REPLICA", "ROLE", "STATE", "PID", "CLIENT", "CONNS", "COMMITTED", "APPLIED"];
+    let mut rows = vec![headers.map(str::to_owned)];
     rows.extend(
         view.cluster.replicas.iter().map(|(replica, addresses)| row(view, replica, addresses.client.to_string())),
     );
     let ranges = if view.observed.cells.is_empty() { Vec::new() } else { ranges(&view.owned()) };
-    let said = view
+    let messages = view
         .statuses
         .iter()
         .flat_map(|(replica, status)| status.messages.iter().map(move |message| format!("{replica}: {message}")));
     let (replicas, gateways) = (align(&rows), view.gateway_lines());
-    vec![lines, replicas, gateways, ranges, moves::lines(view).collect(), backups::table(view), said.collect()]
+    vec![lines, replicas, gateways, ranges, moves::lines(view).collect(), backups::table(view), messages.collect()]
 }
 
 /// Empty while no cell has a serving leader.
 fn capacity(view: &View) -> Vec<String> {
-    let Some(full) = capacity::assess(&view.desired, &view.observed, view.desired.capacity_target()) else {
+    let Some(assessment) = capacity::assess(&view.desired, &view.observed, view.desired.capacity_target()) else {
         return Vec::new();
     };
-    let bound = format!("{} in {}", full.bound_by, full.cell);
-    let summary = amount::capacity(full.used, &bound, full.cells_needed.into(), full.full_in_days);
-    [summary].into_iter().chain(full.message).map(|line| format!("  capacity: {line}")).collect()
+    let bound = format!("{} in {}", assessment.bound_by, assessment.cell);
+    let summary = amount::capacity(assessment.used, &bound, assessment.cells_needed.into(), assessment.full_in_days);
+    [summary].into_iter().chain(assessment.message).map(|line| format!("  capacity: {line}")).collect()
 }
 
 /// None while no bootstrapped cell responds.
@@ -95,9 +95,9 @@ fn row(view: &View, replica: &ReplicaName, client: String) -> [String; 8] {
 }
 
 /// The range table. It includes the keys whose owner does not respond, because their users are affected.
-fn ranges(owned: &[Owned<'_>]) -> Vec<String> {
-    let heads = ["RANGE", "CELL", "EPOCH", "MESSAGES/S", "SIZE", "SESSIONS"];
-    let row = |owned: &Owned<'_>| {
+fn ranges(owned: &[Ownership<'_>]) -> Vec<String> {
+    let headers = ["RANGE", "CELL", "EPOCH", "MESSAGES/S", "SIZE", "SESSIONS"];
+    let row = |owned: &Ownership<'_>| {
         let mut row = [owned.range.to_string(), owned.cell.to_string(), owned.epoch.to_string()].to_vec();
         row.extend(match owned.load() {
             None => ["-".to_owned(), "-".to_owned(), "-".to_owned()],
@@ -109,13 +109,13 @@ fn ranges(owned: &[Owned<'_>]) -> Vec<String> {
     let mut rows: Vec<_> = owned.iter().map(|owned| (owned.range, row(owned))).collect();
     rows.extend(unowned(owned).into_iter().map(|range| (range, unknown(range))));
     rows.sort_by_key(|(range, _)| *range);
-    align(&[heads.map(str::to_owned)].into_iter().chain(rows.into_iter().map(|(_, row)| row)).collect::<Vec<_>>())
+    align(&[headers.map(str::to_owned)].into_iter().chain(rows.into_iter().map(|(_, row)| row)).collect::<Vec<_>>())
 }
 
 #[cfg(test)]
 mod tests {
     use cell_types::Level;
-    use operator_plan::asked::owned;
+    use operator_plan::manual_moves::owned;
 
     use super::*;
     use crate::local::example::{observed, status};
@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn the_level_is_shown_and_so_is_an_upgrade_that_is_waiting_to_be_finalized() {
         let mut view = View::example();
-        assert_eq!(of(&view)[0].last().unwrap(), &format!("  feature level {}", Level::NEWEST));
+        assert_eq!(render(&view)[0].last().unwrap(), &format!("  feature level {}", Level::NEWEST));
 
         let replica = status(&mut view.observed, "c0");
         (replica.level, replica.level_supported) = (Level::OLDEST, Level::NEWEST);
@@ -133,8 +133,8 @@ mod tests {
     }
 
     #[test]
-    fn a_rebalance_has_a_line_for_as_long_as_it_is_under_way() {
-        let is_shown = |view: &View| of(view)[0].iter().any(|line| line.ends_with("a rebalance is in progress"));
+    fn a_rebalance_has_a_line_while_it_is_in_progress() {
+        let is_shown = |view: &View| render(view)[0].iter().any(|line| line.ends_with("a rebalance is in progress"));
         let mut view = View::example();
         assert!(!is_shown(&view));
         view.cluster.rebalancing = true;
@@ -146,7 +146,7 @@ mod tests {
         let mut view = View::example();
         view.desired.offline.insert("c0".parse().unwrap());
         assert_eq!(
-            of(&view)[0].last().unwrap(),
+            render(&view)[0].last().unwrap(),
             "  c0 is offline: it accepts no ranges until you run `chatctl drain c0 --undo`"
         );
     }
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_no_cell_that_answers_owns_have_a_line_too() {
+    fn keys_without_a_responding_owner_have_a_line_too() {
         let lines = ranges(&owned(&observed(&[("c0", &["4-8", "8-a"]), ("c1", &["c-e"])])));
         let cells: Vec<&str> = lines.iter().filter_map(|line| line.split_whitespace().nth(1)).collect();
         assert_eq!(cells, ["CELL", "unknown", "c0", "c0", "unknown", "c1", "unknown"]);

@@ -12,22 +12,22 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::path::SocketPath;
-use super::{Answer, LINE_LEN_MAX, Request};
+use super::{LINE_LEN_MAX, Request, Response};
+use crate::local::background_writer::print_error;
 use crate::local::data_dir::{DataDir, SOCKET};
 use crate::local::file;
-use crate::local::outlet::complain;
 
 /// Restricts the socket to the owner of the data directory, because any caller can move all users' messages.
 const MODE: u32 = 0o600;
 
 /// The listen backlog. Callers are interactive commands, so there are few.
-const WAITING_MAX: u32 = 16;
+const BACKLOG: u32 = 16;
 
 /// A command writes its request immediately. One that does not must not block the others.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The delay after a failed accept, for example because of too many open files.
-const PAUSE: Duration = Duration::from_millis(200);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The control socket of a data directory. Dropping it removes the socket.
 pub(crate) struct Control {
@@ -38,7 +38,7 @@ pub(crate) struct Control {
 /// A request that awaits its response.
 pub(crate) struct Call {
     pub(crate) request: Request,
-    answer: oneshot::Sender<Answer>,
+    respond: oneshot::Sender<Response>,
     /// The caller's connection, in non-blocking mode.
     caller: std::os::unix::net::UnixStream,
 }
@@ -50,9 +50,9 @@ impl Call {
         matches!((&self.caller).read(&mut [0]), Ok(0))
     }
 
-    pub(crate) fn answer(self, answer: Answer) {
+    pub(crate) fn respond(self, response: Response) {
         // A caller that has stopped waiting can see the outcome in the status.
-        drop(self.answer.send(answer));
+        drop(self.respond.send(response));
     }
 }
 
@@ -77,7 +77,7 @@ impl Control {
 impl Drop for Control {
     fn drop(&mut self) {
         if let Err(error) = remove(&self.dir) {
-            complain(error);
+            print_error(error);
         }
     }
 }
@@ -95,7 +95,7 @@ fn listen(path: &SocketPath) -> io::Result<UnixListener> {
     socket.bind(path.get())?;
     // No client can connect before `listen`, so setting the mode here is not racy.
     std::fs::set_permissions(path.get(), std::fs::Permissions::from_mode(MODE))?;
-    socket.listen(WAITING_MAX)
+    socket.listen(BACKLOG)
 }
 
 /// Accepts connections until `up` exits.
@@ -108,13 +108,15 @@ async fn serve(listener: UnixListener, calls: mpsc::Sender<Call>) {
         let served = match accepted {
             Ok((stream, _)) => serve_one(stream, &calls).await,
             Err(error) => {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 Err(error)
             }
         };
         if let Err(error) = served {
             // Writes on another thread, because standard error may block.
-            tokio::task::spawn_blocking(move || complain(format_args!("failed to handle a control request: {error}")));
+            tokio::task::spawn_blocking(move || {
+                print_error(format_args!("failed to handle a control request: {error}"))
+            });
         }
     }
 }
@@ -123,20 +125,22 @@ async fn serve_one(stream: UnixStream, calls: &mpsc::Sender<Call>) -> io::Result
     let mut stream = BufReader::new(stream);
     let mut line = String::new();
     timeout(READ_TIMEOUT, (&mut stream).take(LINE_LEN_MAX).read_line(&mut line)).await??;
-    let answer = match serde_json::from_str(&line) {
-        Ok(request) => ask(request, stream.get_ref().as_fd().try_clone_to_owned()?.into(), calls).await,
-        Err(error) => Answer::Refused { why: format!("the running `chatctl up` failed to parse the request: {error}") },
+    let response = match serde_json::from_str(&line) {
+        Ok(request) => dispatch(request, stream.get_ref().as_fd().try_clone_to_owned()?.into(), calls).await,
+        Err(error) => {
+            Response::Refused { why: format!("the running `chatctl up` failed to parse the request: {error}") }
+        }
     };
-    let mut text = serde_json::to_string(&answer)?;
+    let mut text = serde_json::to_string(&response)?;
     text.push('\n');
     stream.write_all(text.as_bytes()).await
 }
 
-async fn ask(request: Request, caller: std::os::unix::net::UnixStream, calls: &mpsc::Sender<Call>) -> Answer {
-    let (answer, answered) = oneshot::channel();
-    let sent = calls.send(Call { request, answer, caller }).await;
-    match (sent, answered.await) {
-        (Ok(()), Ok(answer)) => answer,
-        _ => Answer::Refused { why: "the cluster is shutting down".to_owned() },
+async fn dispatch(request: Request, caller: std::os::unix::net::UnixStream, calls: &mpsc::Sender<Call>) -> Response {
+    let (response, receiver) = oneshot::channel();
+    let sent = calls.send(Call { request, respond: response, caller }).await;
+    match (sent, receiver.await) {
+        (Ok(()), Ok(response)) => response,
+        _ => Response::Refused { why: "the cluster is shutting down".to_owned() },
     }
 }

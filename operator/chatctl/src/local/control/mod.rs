@@ -41,7 +41,7 @@ pub(crate) enum Request {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "answer", rename_all = "camelCase")]
-pub(crate) enum Answer {
+pub(crate) enum Response {
     /// The request is persisted and will be carried out.
     Accepted {
         /// Descriptions of the actions that start immediately.

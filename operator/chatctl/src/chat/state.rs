@@ -1,9 +1,9 @@
 //! The chat's state machine, without I/O. It takes input lines, client updates and responses, and returns effects.
 
+mod commands;
 mod groups;
 #[cfg(test)]
 mod tests;
-mod typed;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -13,11 +13,13 @@ use cell_client::{
 };
 
 use self::groups::Groups;
-use super::lines::{Ticks, amended_line, block_line, in_group, message_line, reaction_line, tick_line, timer_line};
+use super::lines::{
+    DeliveryStatus, amended_line, block_line, in_group, message_line, reaction_line, status_line, timer_line,
+};
 
 /// How many own messages are tracked for receipts, and how many revisions are remembered. Users do not read further
 /// back.
-const FOLLOWED_MAX: usize = 256;
+const TRACKED_MAX: usize = 256;
 
 /// How many earlier messages of the selected conversation are printed from a snapshot.
 const RECENT_LEN: usize = 10;
@@ -33,16 +35,16 @@ const HELP: [&str; 5] = [
 /// An effect for the shell to perform, in order. `Error` reports a command that failed, `Quit` is the user's `/quit`,
 /// and `Finish` is the end of the input.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Do {
+pub(super) enum Effect {
     Print(String),
-    Complain(String),
+    Error(String),
     Send { to: SendTarget, text: String },
     MarkRead { conversation: ConversationId, upto: Cseq },
     ShowHistory { conversation: ConversationId },
     ShowList,
-    LearnNames,
-    LookForGroup { name: String },
-    MakeGroup { name: String, users: Vec<UserId> },
+    LoadGroupNames,
+    FindGroup { name: String },
+    CreateGroup { name: String, users: Vec<UserId> },
     AddMembers { group: ConversationId, users: Vec<UserId> },
     RemoveMembers { group: ConversationId, users: Vec<UserId> },
     LeaveGroup { group: ConversationId },
@@ -51,17 +53,17 @@ pub(super) enum Do {
     Hide { conversation: ConversationId, cseq: Cseq },
     Quit,
     Finish,
-    Leave,
+    Exit,
     Stop(StopReason),
 }
 
-pub(super) struct Talk {
+pub(super) struct ChatState {
     me: UserId,
     /// The selected conversation, to which plain lines are sent.
     peer: Option<SendTarget>,
     groups: Groups,
     /// Messages that are in the outbox and not acknowledged yet.
-    waiting: BTreeMap<MessageId, (ConversationId, String)>,
+    unacknowledged: BTreeMap<MessageId, (ConversationId, String)>,
     /// Messages that were refused. The client reports each of them a second time, as an update.
     refused: BTreeSet<MessageId>,
     /// Messages that were typed here and have not come back as events yet.
@@ -69,10 +71,10 @@ pub(super) struct Talk {
     /// Revisions that were printed, oldest first.
     revised: VecDeque<(ConversationId, Cseq, u32)>,
     /// Acknowledged messages whose receipts are tracked, oldest first.
-    followed: VecDeque<Own>,
+    tracked: VecDeque<OwnMessage>,
     /// Receipts that arrived while messages were unacknowledged. A receipt can overtake the acknowledgement of its
     /// message.
-    early: BTreeMap<(ConversationId, Ticks), Cseq>,
+    early_receipts: BTreeMap<(ConversationId, DeliveryStatus), Cseq>,
     /// The last printed position of each conversation.
     shown: BTreeMap<ConversationId, Cseq>,
     /// The head of each conversation for which only the unread count was printed.
@@ -81,43 +83,43 @@ pub(super) struct Talk {
 }
 
 /// A message that the user typed in this chat.
-struct Own {
+struct OwnMessage {
     conversation: ConversationId,
     cseq: Cseq,
     text: String,
-    ticks: Ticks,
+    status: DeliveryStatus,
 }
 
 #[derive(PartialEq, Eq)]
 enum Connection {
-    NotYet,
+    Connecting,
     Live,
     Lost,
 }
 
-impl Talk {
+impl ChatState {
     pub(super) fn new(me: UserId, peer: Option<UserId>) -> Self {
         Self {
             me,
             peer: peer.map(SendTarget::User),
             groups: Groups::default(),
-            waiting: BTreeMap::new(),
+            unacknowledged: BTreeMap::new(),
             refused: BTreeSet::new(),
             unechoed: BTreeSet::new(),
             revised: VecDeque::new(),
-            followed: VecDeque::new(),
-            early: BTreeMap::new(),
+            tracked: VecDeque::new(),
+            early_receipts: BTreeMap::new(),
             shown: BTreeMap::new(),
             counted: BTreeMap::new(),
-            connection: Connection::NotYet,
+            connection: Connection::Connecting,
         }
     }
 
-    pub(super) fn greeting(&self) -> Vec<Do> {
+    pub(super) fn greeting(&self) -> Vec<Effect> {
         let talking = self.peer_name().map_or_else(String::new, |peer| format!(", talking to {peer}"));
-        let mut wants = vec![print(format!("you are {}{talking}", self.me))];
-        wants.extend(help());
-        wants
+        let mut effects = vec![print(format!("you are {}{talking}", self.me))];
+        effects.extend(help());
+        effects
     }
 
     pub(super) fn prompt(&self) -> String {
@@ -132,7 +134,7 @@ impl Talk {
     }
 
     /// The selected conversation.
-    fn here(&self) -> Option<ConversationId> {
+    fn selected(&self) -> Option<ConversationId> {
         self.peer.as_ref().map(|peer| self.conversation_with(peer))
     }
 
@@ -144,117 +146,123 @@ impl Talk {
     }
 
     /// Selects a conversation, and marks its printed messages as read.
-    fn turn_to(&mut self, peer: SendTarget) -> Vec<Do> {
+    fn select(&mut self, peer: SendTarget) -> Vec<Effect> {
         self.peer = Some(peer);
-        let mut wants = vec![print(format!("talking to {}", self.peer_name().unwrap_or_default()))];
-        if let Some((conversation, head)) = self.here().and_then(|here| self.counted.remove_entry(&here)) {
-            wants.push(Do::ShowHistory { conversation });
+        let mut effects = vec![print(format!("talking to {}", self.peer_name().unwrap_or_default()))];
+        if let Some((conversation, head)) = self.selected().and_then(|selected| self.counted.remove_entry(&selected)) {
+            effects.push(Effect::ShowHistory { conversation });
             self.shown.entry(conversation).and_modify(|shown| *shown = head.max(*shown)).or_insert(head);
         }
-        let shown = self.here().and_then(|here| Some((here, *self.shown.get(&here)?)));
-        wants.extend(shown.map(|(conversation, upto)| Do::MarkRead { conversation, upto }));
-        wants
+        let shown = self.selected().and_then(|selected| Some((selected, *self.shown.get(&selected)?)));
+        effects.extend(shown.map(|(conversation, upto)| Effect::MarkRead { conversation, upto }));
+        effects
     }
 
     /// Records a message that is durable in the local outbox. Its send handle reports the outcome later.
-    pub(super) fn in_outbox(&mut self, mid: MessageId, to: ConversationId, text: String) {
-        if self.waiting.is_empty() {
-            self.early.clear();
+    pub(super) fn on_queued(&mut self, mid: MessageId, to: ConversationId, text: String) {
+        if self.unacknowledged.is_empty() {
+            self.early_receipts.clear();
         }
-        self.waiting.insert(mid, (to, text));
+        self.unacknowledged.insert(mid, (to, text));
         self.unechoed.insert(mid);
     }
 
     /// A notice for a message that is queued while offline. Without it the message would seem lost, and be typed again.
-    pub(super) fn without_connection(&self, text: &str) -> Option<Do> {
+    pub(super) fn offline_notice(&self, text: &str) -> Option<Effect> {
         (self.connection != Connection::Live).then(|| print(format!("  … (queued until connected) {text}")))
     }
 
     /// Whether all typed messages are acknowledged: those to `to`, or all of them if it is `None`.
     pub(super) fn is_all_sent(&self, to: Option<ConversationId>) -> bool {
-        self.waiting.values().all(|(waits_for, _)| to.is_some_and(|to| to != *waits_for))
+        self.unacknowledged.values().all(|(target, _)| to.is_some_and(|to| to != *target))
     }
 
     /// Handles the cluster's acknowledgement of a message.
-    pub(super) fn sent(&mut self, mid: MessageId, sent: Sent) -> Vec<Do> {
-        let Some((_, text)) = self.waiting.remove(&mid) else { return Vec::new() };
-        if self.followed.len() == FOLLOWED_MAX {
-            self.followed.pop_front();
+    pub(super) fn on_sent(&mut self, mid: MessageId, sent: Sent) -> Vec<Effect> {
+        let Some((_, text)) = self.unacknowledged.remove(&mid) else { return Vec::new() };
+        if self.tracked.len() == TRACKED_MAX {
+            self.tracked.pop_front();
         }
         let Sent { conversation, cseq, .. } = sent;
-        let mut lines = vec![print(tick_line(Ticks::Sent, &text))];
-        self.followed.push_back(Own { conversation, cseq, text, ticks: Ticks::Sent });
-        for ticks in [Ticks::Delivered, Ticks::Read] {
-            if let Some(&upto) = self.early.get(&(conversation, ticks)) {
-                lines.extend(self.tick(conversation, upto, ticks));
+        let mut lines = vec![print(status_line(DeliveryStatus::Sent, &text))];
+        self.tracked.push_back(OwnMessage { conversation, cseq, text, status: DeliveryStatus::Sent });
+        for status in [DeliveryStatus::Delivered, DeliveryStatus::Read] {
+            if let Some(&upto) = self.early_receipts.get(&(conversation, status)) {
+                lines.extend(self.advance_status(conversation, upto, status));
             }
         }
         lines
     }
 
-    pub(super) fn not_sent(&mut self, mid: MessageId, why: &str) -> Vec<Do> {
+    pub(super) fn on_send_failed(&mut self, mid: MessageId, why: &str) -> Vec<Effect> {
         self.refused.insert(mid);
         self.unechoed.remove(&mid);
-        let text = self.waiting.remove(&mid);
-        text.map(|(_, text)| Do::Complain(format!("not sent: {text}: {why}"))).into_iter().collect()
+        let text = self.unacknowledged.remove(&mid);
+        text.map(|(_, text)| Effect::Error(format!("not sent: {text}: {why}"))).into_iter().collect()
     }
 
     /// Handles an update from the client.
-    pub(super) fn heard(&mut self, update: Update) -> Vec<Do> {
+    pub(super) fn on_update(&mut self, update: Update) -> Vec<Effect> {
         match update {
             // The messages that a head announces arrive as separate updates.
             Update::Connected { .. } | Update::Head { .. } => Vec::new(),
             // A line-based terminal cannot show transient state.
             Update::Typing { .. } | Update::Presence { .. } => Vec::new(),
-            Update::Live => self.live(),
-            Update::Reconnecting { why, .. } => self.lost(&why),
-            Update::Reset { why, conversations, next, .. } => self.reset(why, &conversations, next.as_deref()),
-            Update::Message(message) => self.message(&message),
-            Update::Conversation(view) => self.conversation(&view),
+            Update::Live => self.on_live(),
+            Update::Reconnecting { why, .. } => self.on_disconnected(&why),
+            Update::Reset { why, conversations, next, .. } => self.on_reset(why, &conversations, next.as_deref()),
+            Update::Message(message) => self.on_message(&message),
+            Update::Conversation(view) => self.on_conversation(&view),
             Update::Member { conversation, user, change, role, by, .. } => {
-                self.member(conversation, &user, change, role, &by)
+                self.on_member(conversation, &user, change, role, &by)
             }
-            Update::Edited { conversation, cseq, rev, body, .. } => self.revision(conversation, cseq, rev, Some(&body)),
-            Update::Deleted { conversation, cseq, rev, .. } => self.revision(conversation, cseq, rev, None),
+            Update::Edited { conversation, cseq, rev, body, .. } => {
+                self.on_revision(conversation, cseq, rev, Some(&body))
+            }
+            Update::Deleted { conversation, cseq, rev, .. } => self.on_revision(conversation, cseq, rev, None),
             // The update does not specify what changed, so reactions are not shown.
             Update::Changed(message) => {
-                self.revision(message.conversation, message.cseq, message.rev, message.body.as_ref())
+                self.on_revision(message.conversation, message.cseq, message.rev, message.body.as_ref())
             }
             Update::Reacted { conversation, cseq, user, reaction, on, .. } => {
-                self.amended(conversation, reaction_line(&user, (&reaction, on), cseq))
+                self.print_if_selected(conversation, reaction_line(&user, (&reaction, on), cseq))
             }
             Update::Blocked { user, on, .. } => vec![print(block_line(&user, on))],
-            Update::Hidden { conversation, cseq, .. } => self.amended(conversation, amended_line(cseq, None)),
+            Update::Hidden { conversation, cseq, .. } => self.print_if_selected(conversation, amended_line(cseq, None)),
             // A terminal shows every conversation alike.
             Update::Arranged { .. } | Update::Shown { .. } => Vec::new(),
             Update::Delivered { conversation, user, upto, .. } => {
-                self.ticked(conversation, &user, upto, Ticks::Delivered)
+                self.on_receipt(conversation, &user, upto, DeliveryStatus::Delivered)
             }
-            Update::Read { conversation, user, upto, .. } => self.ticked(conversation, &user, upto, Ticks::Read),
+            Update::Read { conversation, user, upto, .. } => {
+                self.on_receipt(conversation, &user, upto, DeliveryStatus::Read)
+            }
             // The send handle reports the failure too, unless the message was queued in an earlier run.
-            Update::SendFailed { mid, why, .. } if !self.waiting.contains_key(&mid) && !self.refused.contains(&mid) => {
+            Update::SendFailed { mid, why, .. }
+                if !self.unacknowledged.contains_key(&mid) && !self.refused.contains(&mid) =>
+            {
                 vec![print(format!("! failed to send a message queued in an earlier run: {why}"))]
             }
             Update::SendFailed { .. } | Update::Sent(_) => Vec::new(),
-            Update::Replaced => vec![Do::Stop(StopReason::Replaced)],
-            Update::Stopped { why, .. } => vec![Do::Stop(why)],
-            Update::Timer { conversation, ttl, by, .. } => self.amended(conversation, timer_line(&by, ttl)),
-            Update::Notice(Notice::Rename { conv, name, by, .. }) => self.renamed(conv, &name, by.as_ref()),
+            Update::Replaced => vec![Effect::Stop(StopReason::Replaced)],
+            Update::Stopped { why, .. } => vec![Effect::Stop(why)],
+            Update::Timer { conversation, ttl, by, .. } => self.print_if_selected(conversation, timer_line(&by, ttl)),
+            Update::Notice(Notice::Rename { conv, name, by, .. }) => self.on_renamed(conv, &name, by.as_ref()),
             // The terminal shows no pins, and cannot clear what it has printed.
             _ => Vec::new(),
         }
     }
 
-    fn live(&mut self) -> Vec<Do> {
+    fn on_live(&mut self) -> Vec<Effect> {
         let before = std::mem::replace(&mut self.connection, Connection::Live);
         match before {
-            Connection::NotYet => vec![print("connected".to_owned())],
+            Connection::Connecting => vec![print("connected".to_owned())],
             Connection::Lost => vec![print("connected again".to_owned())],
             Connection::Live => Vec::new(),
         }
     }
 
-    fn lost(&mut self, why: &str) -> Vec<Do> {
+    fn on_disconnected(&mut self, why: &str) -> Vec<Effect> {
         if self.connection == Connection::Lost {
             return Vec::new();
         }
@@ -263,32 +271,32 @@ impl Talk {
     }
 
     /// Handles a snapshot. It prints only messages that were not printed before.
-    fn reset(&mut self, why: WhyFresh, conversations: &[Conversation], next: Option<&str>) -> Vec<Do> {
+    fn on_reset(&mut self, why: WhyFresh, conversations: &[Conversation], next: Option<&str>) -> Vec<Effect> {
         // A restored cell reuses sequence numbers (ADR 0059).
         if matches!(why, WhyFresh::Epoch | WhyFresh::Ahead) {
             self.shown.clear();
-            self.followed.clear();
-            self.early.clear();
+            self.tracked.clear();
+            self.early_receipts.clear();
             self.revised.clear();
         }
         self.counted.clear();
-        self.groups.are_some_unheard = next.is_some();
+        self.groups.is_incomplete = next.is_some();
         if next.is_none() {
-            self.groups.keep_only(conversations);
+            self.groups.retain(conversations);
         }
-        let mut wants = Vec::from_iter(self.groups.are_some_unheard.then_some(Do::LearnNames));
+        let mut effects = Vec::from_iter(self.groups.is_incomplete.then_some(Effect::LoadGroupNames));
         for conversation in conversations {
-            self.groups.note(conversation);
+            self.groups.record(conversation);
             // A large group's snapshot contains no messages.
-            if self.here() == Some(conversation.id) && !conversation.last.is_empty() {
+            if self.selected() == Some(conversation.id) && !conversation.last.is_empty() {
                 let recent = conversation.last.len().saturating_sub(RECENT_LEN);
                 for message in &conversation.last[recent..] {
-                    wants.extend(self.message(message));
+                    effects.extend(self.on_message(message));
                 }
             } else if conversation.unread() > 0 {
                 let unread = conversation.unread();
                 self.counted.insert(conversation.id, conversation.head);
-                wants.push(print(match &conversation.with {
+                effects.push(print(match &conversation.with {
                     Some(with) => format!("{unread} unread from {with}: /to {with}"),
                     None => {
                         let name = self.groups.name(conversation.id);
@@ -297,42 +305,42 @@ impl Talk {
                 }));
             }
         }
-        wants
+        effects
     }
 
-    fn message(&mut self, message: &Message) -> Vec<Do> {
+    fn on_message(&mut self, message: &Message) -> Vec<Effect> {
         let shown = self.shown.entry(message.conversation).or_default();
         if message.cseq <= *shown {
             return Vec::new();
         }
         *shown = message.cseq;
-        self.note_revision(message.conversation, message.cseq, message.rev);
+        self.record_revision(message.conversation, message.cseq, message.rev);
         if message.from == self.me && message.mid.is_some_and(|mid| self.unechoed.remove(&mid)) {
             return Vec::new();
         }
         let line = message_line(message);
-        let mut wants = vec![print(match groups::is_group(message.conversation) {
+        let mut effects = vec![print(match groups::is_group(message.conversation) {
             true => in_group(self.groups.name(message.conversation), &line),
             false => line,
         })];
-        if message.from != self.me && self.here() == Some(message.conversation) {
-            wants.push(Do::MarkRead { conversation: message.conversation, upto: message.cseq });
+        if message.from != self.me && self.selected() == Some(message.conversation) {
+            effects.push(Effect::MarkRead { conversation: message.conversation, upto: message.cseq });
         }
-        wants
+        effects
     }
 
     /// Handles an edit or deletion. A large group reports it again with each reaction to the message.
-    fn revision(&mut self, conversation: ConversationId, cseq: Cseq, rev: u32, body: Option<&Body>) -> Vec<Do> {
+    fn on_revision(&mut self, conversation: ConversationId, cseq: Cseq, rev: u32, body: Option<&Body>) -> Vec<Effect> {
         if rev == 0 || self.revised.contains(&(conversation, cseq, rev)) {
             return Vec::new();
         }
-        self.note_revision(conversation, cseq, rev);
-        self.amended(conversation, amended_line(cseq, body))
+        self.record_revision(conversation, cseq, rev);
+        self.print_if_selected(conversation, amended_line(cseq, body))
     }
 
-    fn note_revision(&mut self, conversation: ConversationId, cseq: Cseq, rev: u32) {
+    fn record_revision(&mut self, conversation: ConversationId, cseq: Cseq, rev: u32) {
         if rev > 0 {
-            if self.revised.len() == FOLLOWED_MAX {
+            if self.revised.len() == TRACKED_MAX {
                 self.revised.pop_front();
             }
             self.revised.push_back((conversation, cseq, rev));
@@ -340,39 +348,46 @@ impl Talk {
     }
 
     /// Prints the line only for the selected conversation, because it does not name its conversation.
-    fn amended(&self, conversation: ConversationId, line: String) -> Vec<Do> {
-        if self.here() == Some(conversation) { vec![print(line)] } else { Vec::new() }
+    fn print_if_selected(&self, conversation: ConversationId, line: String) -> Vec<Effect> {
+        if self.selected() == Some(conversation) { vec![print(line)] } else { Vec::new() }
     }
 
-    fn ticked(&mut self, conversation: ConversationId, by: &UserId, upto: Cseq, ticks: Ticks) -> Vec<Do> {
+    fn on_receipt(
+        &mut self,
+        conversation: ConversationId,
+        by: &UserId,
+        upto: Cseq,
+        status: DeliveryStatus,
+    ) -> Vec<Effect> {
         if *by == self.me {
             return Vec::new();
         }
         if !self.is_all_sent(Some(conversation)) {
-            let early = self.early.entry((conversation, ticks)).or_insert(upto);
+            let early = self.early_receipts.entry((conversation, status)).or_insert(upto);
             *early = upto.max(*early);
         }
-        self.tick(conversation, upto, ticks)
+        self.advance_status(conversation, upto, status)
     }
 
     /// Prints a line for each own message that reaches this status for the first time.
-    fn tick(&mut self, conversation: ConversationId, upto: Cseq, ticks: Ticks) -> Vec<Do> {
-        let news = self
-            .followed
+    fn advance_status(&mut self, conversation: ConversationId, upto: Cseq, status: DeliveryStatus) -> Vec<Effect> {
+        let advanced = self
+            .tracked
             .iter_mut()
-            .filter(|own| own.conversation == conversation && own.cseq <= upto && own.ticks < ticks);
-        news.map(|own| {
-            own.ticks = ticks;
-            print(tick_line(ticks, &own.text))
-        })
-        .collect()
+            .filter(|own| own.conversation == conversation && own.cseq <= upto && own.status < status);
+        advanced
+            .map(|own| {
+                own.status = status;
+                print(status_line(status, &own.text))
+            })
+            .collect()
     }
 }
 
-fn print(line: String) -> Do {
-    Do::Print(line)
+fn print(line: String) -> Effect {
+    Effect::Print(line)
 }
 
-fn help() -> impl Iterator<Item = Do> {
+fn help() -> impl Iterator<Item = Effect> {
     HELP.into_iter().map(|line| print(line.to_owned()))
 }

@@ -1,8 +1,8 @@
 //! A cell's write-once bootstrap record, and the marker files for a committed bootstrap and for a decommissioned cell.
 
 use cell_types::CellName;
-use operator_adapter::WrittenFounding;
-use operator_plan::FoundingRecord;
+use operator_adapter::StoredBootstrap;
+use operator_plan::BootstrapRecord;
 
 use super::data_dir::DataDir;
 use super::file;
@@ -12,40 +12,40 @@ pub(crate) enum Error {
     #[error(transparent)]
     File(#[from] file::Error),
     #[error("the bootstrap record of {cell} is corrupt: {why}")]
-    Damaged { cell: CellName, why: String },
+    Corrupt { cell: CellName, why: String },
 }
 
 /// Returns `None` if the cell's initial members were never recorded.
-pub(crate) fn read(dir: &DataDir, cell: &CellName) -> Result<Option<FoundingRecord>, Error> {
-    let written: Option<WrittenFounding> = file::read_json(&dir.founding(cell))?;
-    let damaged = |why: String| Error::Damaged { cell: cell.clone(), why };
-    let record = written.map(FoundingRecord::try_from).transpose().map_err(damaged)?;
+pub(crate) fn read(dir: &DataDir, cell: &CellName) -> Result<Option<BootstrapRecord>, Error> {
+    let written: Option<StoredBootstrap> = file::read_json(&dir.bootstrap_record(cell))?;
+    let corrupt = |why: String| Error::Corrupt { cell: cell.clone(), why };
+    let record = written.map(BootstrapRecord::try_from).transpose().map_err(corrupt)?;
     match record {
-        Some(record) if record.cell != *cell => Err(damaged(format!("it belongs to cell {}", record.cell))),
+        Some(record) if record.cell != *cell => Err(corrupt(format!("it belongs to cell {}", record.cell))),
         record => Ok(record),
     }
 }
 
 /// Returns false if a record already exists. That record is kept.
-pub(crate) fn record(dir: &DataDir, record: &FoundingRecord) -> Result<bool, Error> {
-    Ok(file::write_json_once(&dir.founding(&record.cell), &WrittenFounding::from(record))?)
+pub(crate) fn record(dir: &DataDir, record: &BootstrapRecord) -> Result<bool, Error> {
+    Ok(file::write_json_once(&dir.bootstrap_record(&record.cell), &StoredBootstrap::from(record))?)
 }
 
 pub(crate) fn is_confirmed(dir: &DataDir, cell: &CellName) -> bool {
-    dir.founded(cell).exists()
+    dir.bootstrapped_marker(cell).exists()
 }
 
 pub(crate) fn confirm(dir: &DataDir, cell: &CellName) -> Result<(), Error> {
-    file::write_once(&dir.founded(cell), b"")?;
+    file::write_once(&dir.bootstrapped_marker(cell), b"")?;
     Ok(())
 }
 
-pub(crate) fn is_ended(dir: &DataDir, cell: &CellName) -> bool {
-    dir.ended(cell).exists()
+pub(crate) fn is_decommissioned(dir: &DataDir, cell: &CellName) -> bool {
+    dir.decommissioned_marker(cell).exists()
 }
 
-pub(crate) fn confirm_end(dir: &DataDir, cell: &CellName) -> Result<(), Error> {
-    file::write_once(&dir.ended(cell), b"")?;
+pub(crate) fn confirm_decommission(dir: &DataDir, cell: &CellName) -> Result<(), Error> {
+    file::write_once(&dir.decommissioned_marker(cell), b"")?;
     Ok(())
 }
 
@@ -57,12 +57,12 @@ mod tests {
 
     use super::*;
 
-    fn example(volume: u128) -> FoundingRecord {
-        FoundingRecord {
+    fn example(volume: u128) -> BootstrapRecord {
+        BootstrapRecord {
             cluster: "local".parse().unwrap(),
             cell: "c0".parse().unwrap(),
             incarnation: Incarnation::new(1),
-            founders: BTreeMap::from([("c0-0".parse().unwrap(), VolumeId::new(volume))]),
+            initial_members: BTreeMap::from([("c0-0".parse().unwrap(), VolumeId::new(volume))]),
             voters: ReplicaCount::One,
             ranges: vec![(KeyRange::ALL, Epoch::new(1))],
         }
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_founding_is_confirmed_once_and_stays_so() {
+    fn a_bootstrap_confirmation_is_idempotent() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(temp.path()).unwrap();
         let cell: CellName = "c0".parse().unwrap();
@@ -91,10 +91,10 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_record_is_never_taken_for_none() {
+    fn a_corrupt_record_is_never_treated_as_missing() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::create(temp.path()).unwrap();
-        std::fs::write(dir.founding(&"c0".parse().unwrap()), "{").unwrap();
+        std::fs::write(dir.bootstrap_record(&"c0".parse().unwrap()), "{").unwrap();
         assert!(read(&dir, &"c0".parse().unwrap()).is_err());
     }
 }

@@ -7,7 +7,7 @@ use cell_admin::client::Error;
 use cell_admin::{CellIdentity, Client, Fence, OperatorTerm, Status, Token};
 use cell_types::{Incarnation, ReplicaName};
 use futures_util::future::join_all;
-use operator_adapter::is_known;
+use operator_adapter::has_opened_volume;
 use tokio::time::timeout;
 
 use super::cluster_file::ClusterFile;
@@ -17,25 +17,26 @@ use super::cluster_file::ClusterFile;
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
-pub(crate) struct Asker {
+pub(crate) struct AdminClients {
     token: Token,
     /// Each client, with the incarnation of the cell that it is fenced to.
     clients: BTreeMap<ReplicaName, (Incarnation, Client)>,
 }
 
-impl Asker {
+impl AdminClients {
     pub(crate) fn new(cluster: &ClusterFile, token: &Token) -> Result<Self, Error> {
-        let mut asker = Self { token: token.clone(), clients: BTreeMap::new() };
-        asker.follow(cluster)?;
-        Ok(asker)
+        let mut admin_clients = Self { token: token.clone(), clients: BTreeMap::new() };
+        admin_clients.sync(cluster)?;
+        Ok(admin_clients)
     }
 
     /// Keeps a client for exactly the processes that have an address. Addresses do not change while `up` runs.
-    pub(crate) fn follow(&mut self, cluster: &ClusterFile) -> Result<(), Error> {
+    pub(crate) fn sync(&mut self, cluster: &ClusterFile) -> Result<(), Error> {
         let incarnation = |replica: &ReplicaName| replica.cell().map(|cell| cluster.incarnation(&cell));
         let processes = cluster.processes();
-        self.clients
-            .retain(|replica, (asks, _)| processes.contains_key(replica) && incarnation(replica) == Some(*asks));
+        self.clients.retain(|replica, (fenced_to, _)| {
+            processes.contains_key(replica) && incarnation(replica) == Some(*fenced_to)
+        });
         for (replica, addresses) in &processes {
             let Some(cell) = replica.cell().filter(|_| !self.clients.contains_key(replica)) else { continue };
             let incarnation = cluster.incarnation(&cell);
@@ -52,24 +53,27 @@ impl Asker {
     }
 
     /// The statuses of the selected replicas that respond in time.
-    pub(crate) async fn statuses(&self, asked: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, Status> {
-        let mut statuses = self.ask(|name| !name.is_gateway() && asked(name)).await;
-        statuses.retain(|_, status| is_known(status));
+    pub(crate) async fn statuses(&self, selected: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, Status> {
+        let mut statuses = self.poll(|name| !name.is_gateway() && selected(name)).await;
+        statuses.retain(|_, status| has_opened_volume(status));
         statuses
     }
 
     /// The statuses of the selected gateways that respond in time.
-    pub(crate) async fn gateway_statuses(&self, asked: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, Status> {
-        self.ask(|name| name.is_gateway() && asked(name)).await
+    pub(crate) async fn gateway_statuses(
+        &self,
+        selected: impl Fn(&ReplicaName) -> bool,
+    ) -> BTreeMap<ReplicaName, Status> {
+        self.poll(|name| name.is_gateway() && selected(name)).await
     }
 
-    async fn ask(&self, asked: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, Status> {
-        let asked = self.clients.iter().filter(|(replica, _)| asked(replica));
-        let answers = join_all(asked.map(|(replica, (_, client))| async move {
+    async fn poll(&self, selected: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, Status> {
+        let selected = self.clients.iter().filter(|(replica, _)| selected(replica));
+        let responses = join_all(selected.map(|(replica, (_, client))| async move {
             let status = timeout(STATUS_TIMEOUT, client.status()).await.ok()?.ok()?;
             // Another replica may have been assigned this port in the meantime.
             (status.replica == *replica).then(|| (replica.clone(), status))
         }));
-        answers.await.into_iter().flatten().collect()
+        responses.await.into_iter().flatten().collect()
     }
 }

@@ -7,39 +7,39 @@ use std::thread;
 use std::time::Duration;
 
 /// The most writes that are queued for a slow reader. Further ones are dropped.
-const WAITING_MAX: usize = 32_768;
+const QUEUE_LEN_MAX: usize = 32_768;
 
 /// How long dropping the writer waits for the queue to drain.
-const END_MAX: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Writes on a dedicated thread. Each write is either queued in full or dropped.
-pub(crate) struct Outlet {
-    waiting: Option<SyncSender<Vec<u8>>>,
+pub(crate) struct BackgroundWriter {
+    queue: Option<SyncSender<Vec<u8>>>,
     /// Disconnects when the thread exits.
-    ended: Receiver<()>,
+    exited: Receiver<()>,
 }
 
-impl Outlet {
-    pub(crate) fn to(mut out: impl Write + Send + 'static) -> io::Result<Self> {
-        let (waiting, taken) = sync_channel::<Vec<u8>>(WAITING_MAX);
-        let (running, ended) = channel();
+impl BackgroundWriter {
+    pub(crate) fn spawn(mut out: impl Write + Send + 'static) -> io::Result<Self> {
+        let (queue, receiver) = sync_channel::<Vec<u8>>(QUEUE_LEN_MAX);
+        let (running, exited) = channel();
         thread::Builder::new().spawn(move || {
             let _running = running;
             // Stops at the first error, which means that the reader has closed its end.
-            taken.iter().try_for_each(|bytes| out.write_all(&bytes).and_then(|()| out.flush()))
+            receiver.iter().try_for_each(|bytes| out.write_all(&bytes).and_then(|()| out.flush()))
         })?;
-        Ok(Self { waiting: Some(waiting), ended })
+        Ok(Self { queue: Some(queue), exited })
     }
 
-    pub(crate) fn say(&self, bytes: Vec<u8>) {
+    pub(crate) fn enqueue(&self, bytes: Vec<u8>) {
         // A full or closed queue cannot be reported anywhere.
-        drop(self.waiting.as_ref().map(|waiting| waiting.try_send(bytes)));
+        drop(self.queue.as_ref().map(|queue| queue.try_send(bytes)));
     }
 }
 
-impl Write for Outlet {
+impl Write for BackgroundWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.say(bytes.to_vec());
+        self.enqueue(bytes.to_vec());
         Ok(bytes.len())
     }
 
@@ -48,16 +48,16 @@ impl Write for Outlet {
     }
 }
 
-impl Drop for Outlet {
+impl Drop for BackgroundWriter {
     fn drop(&mut self) {
-        self.waiting = None;
+        self.queue = None;
         // Either the thread has exited, or it is blocked on the reader.
-        let _either = self.ended.recv_timeout(END_MAX);
+        let _either = self.exited.recv_timeout(DRAIN_TIMEOUT);
     }
 }
 
 /// Prints a line to standard error. Unlike `eprintln!`, it does not panic if the terminal is closed.
-pub(crate) fn complain(text: impl std::fmt::Display) {
+pub(crate) fn print_error(text: impl std::fmt::Display) {
     drop(writeln!(io::stderr(), "chatctl: {text}"));
 }
 
@@ -68,14 +68,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reader_that_waits_holds_nobody_up_and_gets_whole_lines() {
+    fn a_stalled_reader_does_not_block_the_writer_and_gets_whole_lines() {
         let (mut reader, writer) = io::pipe().unwrap();
-        let (mut outlet, line) = (Outlet::to(writer).unwrap(), format!("{}\n", "x".repeat(99)));
-        (0..3 * WAITING_MAX).for_each(|_| outlet.write_all(line.as_bytes()).unwrap());
-        drop(outlet);
+        let (mut background, line) = (BackgroundWriter::spawn(writer).unwrap(), format!("{}\n", "x".repeat(99)));
+        (0..3 * QUEUE_LEN_MAX).for_each(|_| background.write_all(line.as_bytes()).unwrap());
+        drop(background);
         let mut read = String::new();
         reader.read_to_string(&mut read).unwrap();
         assert!(read.lines().all(|line| line.len() == 99));
-        assert!((WAITING_MAX..2 * WAITING_MAX).contains(&read.lines().count()));
+        assert!((QUEUE_LEN_MAX..2 * QUEUE_LEN_MAX).contains(&read.lines().count()));
     }
 }

@@ -13,10 +13,10 @@ use super::run_file::RunFile;
 
 /// The kernel terminates them when their parent dies. This limit allows for a slow machine.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Waits until no process of an earlier `up` uses this data directory. Call it with the directory's lock held.
-pub(crate) async fn wait_for_end(dir: &DataDir) -> Vec<String> {
+pub(crate) async fn wait_for_exit(dir: &DataDir) -> Vec<String> {
     let Some(run) = RunFile::read(dir) else { return Vec::new() };
     let mut lines = Vec::new();
     for (replica, pid) in run.replicas {
@@ -31,13 +31,13 @@ pub(crate) async fn wait_for_end(dir: &DataDir) -> Vec<String> {
                 }
                 break;
             }
-            tokio::time::sleep(BETWEEN_LOOKS).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         // An exiting process loses its command line first, and its files and ports last. If it holds them beyond the
         // deadline, the start of its successor reports that.
         let deadline = tokio::time::Instant::now() + WAIT_MAX;
         while is_in_use(&dir.volume(&replica)) && tokio::time::Instant::now() < deadline {
-            tokio::time::sleep(BETWEEN_LOOKS).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
     lines
