@@ -17,52 +17,52 @@ use crate::ops::Meters;
 /// The time until a response must begin; a watch continues after that. If one of several API servers loses its machine,
 /// a call to it would hang for a quarter of an hour or forever, while the lease is renewed at another one. Admission
 /// webhooks may take 30 s.
-const ANSWER_WITHIN: Duration = Duration::from_secs(35);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// A watch on a lost machine simply stops delivering. Five seconds after this timeout it resumes where it was, without
 /// a new list.
 const WATCH_SECONDS: u32 = 55;
 
 /// Includes the TLS handshake. The next attempt may reach another API server.
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The longest pause within a response, whose server may fail before it is complete. The connection's earlier idle time
 /// counts too: up to 90 s in hyper's pool, and then [`RESPONSE_TIMEOUT`].
-const SILENCE_MAX: Duration = Duration::from_secs(130);
+const READ_TIMEOUT: Duration = Duration::from_secs(130);
 
 /// Applies the timeouts that every client uses.
-pub(crate) fn limited(mut config: kube::Config) -> kube::Config {
+pub(crate) fn with_timeouts(mut config: kube::Config) -> kube::Config {
     // kube would retry for minutes when a disruption budget refuses, and nothing would be reconciled meanwhile. The
     // next reconciliation retries anyway.
     config.default_retry = false;
-    config.connect_timeout = Some(CONNECT_WITHIN);
-    config.read_timeout = Some(SILENCE_MAX);
+    config.connect_timeout = Some(CONNECT_TIMEOUT);
+    config.read_timeout = Some(READ_TIMEOUT);
     config
 }
 
 /// The configuration that every watch uses.
-pub(crate) fn watching() -> watcher::Config {
+pub(crate) fn watch_config() -> watcher::Config {
     watcher::Config::default().timeout(WATCH_SECONDS)
 }
 
 /// The layer for [`kube::client::ClientBuilder::with_layer`].
-pub(crate) struct Counted(pub(crate) Arc<Meters>, pub(crate) Arc<Clock>);
+pub(crate) struct MetricsLayer(pub(crate) Arc<Meters>, pub(crate) Arc<Clock>);
 
-impl<S> Layer<S> for Counted {
-    type Service = Counting<S>;
+impl<S> Layer<S> for MetricsLayer {
+    type Service = MetricsService<S>;
 
-    fn layer(&self, inner: S) -> Counting<S> {
-        Counting { inner, meters: self.0.clone(), clock: self.1.clone() }
+    fn layer(&self, inner: S) -> MetricsService<S> {
+        MetricsService { inner, meters: self.0.clone(), clock: self.1.clone() }
     }
 }
 
-pub(crate) struct Counting<S> {
+pub(crate) struct MetricsService<S> {
     inner: S,
     meters: Arc<Meters>,
     clock: Arc<Clock>,
 }
 
-impl<S, A, B> Service<Request<A>> for Counting<S>
+impl<S, A, B> Service<Request<A>> for MetricsService<S>
 where
     S: Service<Request<A>, Response = Response<B>, Error = BoxError, Future: Send + 'static>,
 {
@@ -79,11 +79,13 @@ where
         // The API server's own metrics use the same method name.
         let method = if is_watch { "WATCH" } else { request.method().as_str() }.to_owned();
         let meters = self.meters.clone();
-        let (clock, asked) = (self.clock.clone(), Instant::now());
-        let silent = |_| Err(format!("the API server did not respond within {ANSWER_WITHIN:?}").into());
-        let answer = timeout(ANSWER_WITHIN, self.inner.call(request)).unwrap_or_else(silent);
-        let answer = answer.inspect_ok(move |answer| clock.hear(answer.headers(), asked));
-        answer.inspect(move |answer| meters.asked(method, answer.as_ref().ok().map(Response::status))).boxed()
+        let (clock, sent_at) = (self.clock.clone(), Instant::now());
+        let timed_out = |_| Err(format!("the API server did not respond within {RESPONSE_TIMEOUT:?}").into());
+        let response = timeout(RESPONSE_TIMEOUT, self.inner.call(request)).unwrap_or_else(timed_out);
+        let response = response.inspect_ok(move |response| clock.sync(response.headers(), sent_at));
+        response
+            .inspect(move |response| meters.count_request(method, response.as_ref().ok().map(Response::status)))
+            .boxed()
     }
 }
 
@@ -101,31 +103,31 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_silent_api_server_is_given_up() {
-        let silent = service_fn(|_| std::future::pending::<Result<Response<()>, BoxError>>());
-        let counted = Counted(Arc::default(), Arc::new(Clock::starting_at(Timestamp::UNIX_EPOCH)));
+    async fn a_request_without_a_response_times_out() {
+        let unresponsive = service_fn(|_| std::future::pending::<Result<Response<()>, BoxError>>());
+        let layer = MetricsLayer(Arc::default(), Arc::new(Clock::starting_at(Timestamp::UNIX_EPOCH)));
         let error =
-            timeout(2 * ANSWER_WITHIN, counted.layer(silent).call(Request::new(()))).await.unwrap().unwrap_err();
+            timeout(2 * RESPONSE_TIMEOUT, layer.layer(unresponsive).call(Request::new(()))).await.unwrap().unwrap_err();
         assert_eq!(error.to_string(), "the API server did not respond within 35s");
     }
 
     #[tokio::test]
-    async fn an_answer_that_falls_silent_is_given_up() {
+    async fn a_response_that_stalls_times_out() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let config = kube::Config::new(format!("http://{}", listener.local_addr().unwrap()).parse().unwrap());
         let endless = async || Body::from_stream(stream::pending::<std::io::Result<Vec<u8>>>());
         tokio::spawn(axum::serve(listener, axum::Router::new().fallback(endless)).into_future());
-        let client = Client::try_from(limited(config)).unwrap();
-        let answer = client.send(Request::new(kube::client::Body::empty())).await.unwrap();
+        let client = Client::try_from(with_timeouts(config)).unwrap();
+        let response = client.send(Request::new(kube::client::Body::empty())).await.unwrap();
         tokio::time::pause();
-        timeout(2 * SILENCE_MAX, answer.into_body().collect_bytes()).await.expect("it is given up").unwrap_err();
+        timeout(2 * READ_TIMEOUT, response.into_body().collect_bytes()).await.expect("it is given up").unwrap_err();
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_silent_watch_begins_anew_within_a_minute() {
+    async fn a_stalled_watch_restarts_within_a_minute() {
         static WATCHES: AtomicUsize = AtomicUsize::new(0);
-        let server = service_fn(async |asked: Request<kube::client::Body>| {
-            let body = if asked.uri().to_string().contains("watch=true") {
+        let server = service_fn(async |request: Request<kube::client::Body>| {
+            let body = if request.uri().to_string().contains("watch=true") {
                 WATCHES.fetch_add(1, Ordering::Relaxed);
                 Body::from_stream(stream::pending::<std::io::Result<Vec<u8>>>())
             } else {
@@ -133,7 +135,7 @@ mod tests {
             };
             Ok::<_, BoxError>(Response::new(body))
         });
-        let events = watcher(Api::<Pod>::all(Client::new(server, "default")), watching());
+        let events = watcher(Api::<Pod>::all(Client::new(server, "default")), watch_config());
         timeout(Duration::from_secs(61), events.for_each(async |_| {})).await.unwrap_err();
         assert_eq!(WATCHES.load(Ordering::Relaxed), 2);
     }

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_grows_for_each_cluster_by_itself_until_a_look_goes_well() {
+    fn the_delay_grows_for_each_cluster_until_a_reconciliation_succeeds() {
         let (backoff, one, other) = (Backoff::default(), ObjectRef::new("one"), ObjectRef::new("other"));
         let waits: Vec<u64> = (0..6).map(|_| backoff.failed(one.clone()).as_secs()).collect();
         assert_eq!(waits, [1, 2, 4, 8, 10, 10]);

@@ -23,23 +23,25 @@ impl Clock {
         Self(Mutex::new((now, Instant::now())))
     }
 
-    fn known(&self) -> MutexGuard<'_, (Timestamp, Instant)> {
+    fn reference(&self) -> MutexGuard<'_, (Timestamp, Instant)> {
         self.0.lock().expect("no panic happens under this lock")
     }
 
     pub(crate) fn now(&self) -> Timestamp {
-        let (time, when) = *self.known();
+        let (time, when) = *self.reference();
         time.checked_add(when.elapsed()).unwrap_or(time)
     }
 
     /// Sets the clock from the headers of a response, which was created at some moment after `sent_at`.
-    pub(crate) fn hear(&self, headers: &HeaderMap, asked: Instant) {
-        let said = headers.get(DATE).and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
-        let took = SignedDuration::try_from(asked.elapsed()).unwrap_or_default();
+    pub(crate) fn sync(&self, headers: &HeaderMap, sent_at: Instant) {
+        let server_time = headers.get(DATE).and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
+        let took = SignedDuration::try_from(sent_at.elapsed()).unwrap_or_default();
         let ages = -SKEW_MAX..=took + SKEW_MAX;
-        if let Some(said) = said.filter(|said| !ages.contains(&self.now().duration_since(*said))) {
-            tracing::info!(ours = %self.now(), theirs = %said, "the local clock differs from the API server's; using the API server's time");
-            *self.known() = (said, Instant::now());
+        if let Some(server_time) =
+            server_time.filter(|server_time| !ages.contains(&self.now().duration_since(*server_time)))
+        {
+            tracing::info!(ours = %self.now(), theirs = %server_time, "the local clock differs from the API server's; using the API server's time");
+            *self.reference() = (server_time, Instant::now());
         }
     }
 }
@@ -49,11 +51,11 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn the_api_server_says_what_time_it_is() {
+    async fn the_clock_follows_the_api_server() {
         let clock = Clock::starting_at("2026-12-25T09:00:00Z".parse().unwrap());
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         let after = |date: &str| {
-            clock.hear(&HeaderMap::from_iter([(DATE, date.parse().unwrap())]), asked);
+            clock.sync(&HeaderMap::from_iter([(DATE, date.parse().unwrap())]), sent_at);
             clock.now().to_string()
         };
         assert_eq!(after("Fri, 25 Dec 2026 08:59:59 GMT"), "2026-12-25T09:00:00Z");

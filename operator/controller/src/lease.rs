@@ -17,13 +17,13 @@ use tokio::time::{Instant, sleep, timeout};
 const DURATION: Duration = Duration::from_secs(4);
 
 /// A holder that has failed to renew the Lease for this long stops acting.
-const TRUSTED_FOR: Duration = Duration::from_secs(3);
+const RENEW_DEADLINE: Duration = Duration::from_secs(3);
 
-const RENEWED_EVERY: Duration = Duration::from_secs(1);
+const RENEW_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often waiting processes read the Lease. One of them takes over at most this long after [`DURATION`] has passed
 /// since the holder failed.
-const LOOKED_AT_EVERY: Duration = Duration::from_millis(400);
+const POLL_INTERVAL: Duration = Duration::from_millis(400);
 
 /// A request that gets no response within this time is retried.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -38,13 +38,13 @@ pub struct Candidate {
 
 /// A Lease that this process holds.
 #[derive(Debug)]
-pub struct Held {
+pub struct HeldLease {
     lease: Lease,
     /// When the last successful renewal was sent.
     renewed: Arc<Mutex<Instant>>,
 }
 
-impl Held {
+impl HeldLease {
     /// A number above that of every earlier holder.
     pub fn transitions(&self) -> i64 {
         transitions(&self.lease).into()
@@ -52,9 +52,9 @@ impl Held {
 
     /// Returns a check of whether the Lease is still valid. The check also works in a process that was suspended for a
     /// while.
-    pub fn trust(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
+    pub fn validity_check(&self) -> Arc<dyn Fn() -> bool + Send + Sync> {
         let renewed = self.renewed.clone();
-        Arc::new(move || since(&renewed) < TRUSTED_FOR)
+        Arc::new(move || since(&renewed) < RENEW_DEADLINE)
     }
 }
 
@@ -69,48 +69,51 @@ impl Candidate {
     }
 
     /// Returns when this process holds the Lease.
-    pub async fn acquire(&self) -> Held {
+    pub async fn acquire(&self) -> HeldLease {
         // The last observed version, and since when it is unchanged by the local clock.
-        let mut seen: Option<(Option<String>, Instant)> = None;
+        let mut observed: Option<(Option<String>, Instant)> = None;
         loop {
-            match self.try_to_acquire(&mut seen).await {
+            match self.try_to_acquire(&mut observed).await {
                 Ok(Some(held)) => return held,
                 Ok(None) => {}
                 Err(error) => tracing::warn!(%error, "failed to acquire the leader lease"),
             }
-            let left = seen.as_ref().and_then(|(_, since)| DURATION.checked_sub(since.elapsed()));
-            sleep(left.filter(|left| !left.is_zero()).map_or(LOOKED_AT_EVERY, |left| left.min(LOOKED_AT_EVERY))).await;
+            let left = observed.as_ref().and_then(|(_, since)| DURATION.checked_sub(since.elapsed()));
+            sleep(left.filter(|left| !left.is_zero()).map_or(POLL_INTERVAL, |left| left.min(POLL_INTERVAL))).await;
         }
     }
 
-    async fn try_to_acquire(&self, seen: &mut Option<(Option<String>, Instant)>) -> Result<Option<Held>, Error> {
+    async fn try_to_acquire(
+        &self,
+        observed: &mut Option<(Option<String>, Instant)>,
+    ) -> Result<Option<HeldLease>, Error> {
         let sent = Instant::now();
-        let Some(lease) = within(self.api.get_opt(&self.name)).await? else {
+        let Some(lease) = with_timeout(self.api.get_opt(&self.name)).await? else {
             let metadata = ObjectMeta { name: Some(self.name.clone()), ..ObjectMeta::default() };
             let lease = Lease { metadata, spec: Some(self.spec(1, None)) };
-            return self.taken(sent, within(self.api.create(&PostParams::default(), &lease)).await);
+            return self.acquired(sent, with_timeout(self.api.create(&PostParams::default(), &lease)).await);
         };
         let version = lease.metadata.resource_version.clone();
-        if seen.as_ref().is_none_or(|(before, _)| *before != version) {
+        if observed.as_ref().is_none_or(|(before, _)| *before != version) {
             // The time of the response counts, because a slow response may show a renewal from after the request.
-            *seen = Some((version, Instant::now()));
+            *observed = Some((version, Instant::now()));
         }
         let holder = lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_deref()).unwrap_or_default();
-        let since = seen.as_ref().map_or(sent, |(_, since)| *since);
+        let since = observed.as_ref().map_or(sent, |(_, since)| *since);
         if !holder.is_empty() && holder != self.identity && since.elapsed() < DURATION {
             return Ok(None);
         }
         let next = Lease { spec: Some(self.spec(transitions(&lease) + 1, None)), ..lease };
         let sent = Instant::now();
-        self.taken(sent, within(self.api.replace(&self.name, &PostParams::default(), &next)).await)
+        self.acquired(sent, with_timeout(self.api.replace(&self.name, &PostParams::default(), &next)).await)
     }
 
     /// Losing the race to another process is not an error.
-    fn taken(&self, sent: Instant, outcome: Result<Lease, Error>) -> Result<Option<Held>, Error> {
+    fn acquired(&self, sent: Instant, outcome: Result<Lease, Error>) -> Result<Option<HeldLease>, Error> {
         match outcome {
             Ok(lease) => {
                 tracing::info!(identity = %self.identity, transitions = transitions(&lease), "acquired the leader lease");
-                Ok(Some(Held { lease, renewed: Arc::new(Mutex::new(sent)) }))
+                Ok(Some(HeldLease { lease, renewed: Arc::new(Mutex::new(sent)) }))
             }
             Err(Error::Api(kube::Error::Api(status))) if status.is_conflict() || status.is_already_exists() => Ok(None),
             Err(error) => Err(error),
@@ -118,19 +121,19 @@ impl Candidate {
     }
 
     /// Renews the Lease, and returns when this process must stop acting.
-    pub async fn keep(&self, held: &mut Held) {
+    pub async fn keep_renewing(&self, held: &mut HeldLease) {
         loop {
-            sleep(RENEWED_EVERY).await;
+            sleep(RENEW_INTERVAL).await;
             let (sent, spec) = (Instant::now(), self.spec(transitions(&held.lease), held.lease.spec.as_ref()));
             let next = Lease { spec: Some(spec), ..held.lease.clone() };
-            match within(self.api.replace(&self.name, &PostParams::default(), &next)).await {
+            match with_timeout(self.api.replace(&self.name, &PostParams::default(), &next)).await {
                 Ok(lease) => {
                     held.lease = lease;
                     *held.renewed.lock().expect("no panic happens under this lock") = sent;
                 }
                 Err(Error::Api(kube::Error::Api(status))) if status.is_conflict() => {
                     // The conflict is with this process's own renewal, whose response was lost, or with another holder.
-                    match within(self.api.get(&self.name)).await {
+                    match with_timeout(self.api.get(&self.name)).await {
                         Ok(lease) if self.is_holder(&lease) => held.lease = lease,
                         Ok(_) => return tracing::warn!("lost the leader lease to another process"),
                         Err(error) => tracing::warn!(%error, "failed to read the leader lease"),
@@ -138,19 +141,19 @@ impl Candidate {
                 }
                 Err(error) => tracing::warn!(%error, "failed to renew the leader lease"),
             }
-            if since(&held.renewed) + RENEWED_EVERY > TRUSTED_FOR {
+            if since(&held.renewed) + RENEW_INTERVAL > RENEW_DEADLINE {
                 return tracing::warn!("failed to renew the leader lease in time; stepping down");
             }
         }
     }
 
     /// Lets another process take over at once.
-    pub async fn release(&self, held: Held) {
+    pub async fn release(&self, held: HeldLease) {
         let mut next = held.lease;
         if let Some(spec) = &mut next.spec {
             spec.holder_identity = None;
         }
-        if let Err(error) = within(self.api.replace(&self.name, &PostParams::default(), &next)).await {
+        if let Err(error) = with_timeout(self.api.replace(&self.name, &PostParams::default(), &next)).await {
             tracing::warn!(%error, "failed to release the leader lease; another process can acquire it in {DURATION:?}");
         }
     }
@@ -184,6 +187,6 @@ enum Error {
     TimedOut,
 }
 
-async fn within<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, Error> {
+async fn with_timeout<T>(call: impl Future<Output = kube::Result<T>>) -> Result<T, Error> {
     timeout(CALL_TIMEOUT, call).await.map_err(|_| Error::TimedOut)?.map_err(Error::Api)
 }

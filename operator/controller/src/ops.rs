@@ -43,7 +43,7 @@ struct ByKind {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ByAnswer {
+struct ByResponse {
     method: String,
     /// The HTTP status code, or `none` if there was no response.
     code: String,
@@ -51,7 +51,7 @@ struct ByAnswer {
 
 /// A condition of a `ChatCluster`. Prometheus calls the operator's own namespace `namespace`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct OfCluster {
+struct ByCondition {
     cluster_namespace: String,
     cluster: String,
     condition: String,
@@ -107,12 +107,12 @@ impl CapacityGauges {
         self.full_in_days.clear();
     }
 
-    fn set(&self, of: ByCluster, capacity: &CapacityStatus) {
-        self.cells_needed.get_or_create(&of).set(capacity.cells_needed);
+    fn set(&self, labels: ByCluster, capacity: &CapacityStatus) {
+        self.cells_needed.get_or_create(&labels).set(capacity.cells_needed);
         if let Some(days) = capacity.full_in_days {
-            self.full_in_days.get_or_create(&of).set(days);
+            self.full_in_days.get_or_create(&labels).set(days);
         }
-        let ByCluster { cluster_namespace, cluster } = of;
+        let ByCluster { cluster_namespace, cluster } = labels;
         let by_bound = ByBound { cluster_namespace, cluster, bound_by: capacity.bound_by.clone() };
         self.used.get_or_create(&by_bound).set(capacity.used);
     }
@@ -127,10 +127,10 @@ pub struct Meters {
     reconciliations: Family<ByOutcome, Counter>,
     durations: Histogram,
     actions: Family<ByKind, Counter>,
-    api_calls: Family<ByAnswer, Counter>,
+    api_calls: Family<ByResponse, Counter>,
     waiting: Gauge<i64, AtomicI64>,
     leads: Gauge<i64, AtomicI64>,
-    conditions: Family<OfCluster, Gauge<i64, AtomicI64>>,
+    conditions: Family<ByCondition, Gauge<i64, AtomicI64>>,
     reasons: Family<ByReason, Gauge<i64, AtomicI64>>,
     capacity: CapacityGauges,
     /// The clusters that this process manages while it holds the lease.
@@ -212,8 +212,8 @@ pub fn every_metric() -> Result<String, std::fmt::Error> {
     let (outcome, text) = (Outcome::Done, String::new);
     reconciliations.get_or_create(&ByOutcome { outcome }).inc();
     actions.get_or_create(&ByKind { kind: "", outcome }).inc();
-    api_calls.get_or_create(&ByAnswer { method: text(), code: text() }).inc();
-    conditions.get_or_create(&OfCluster { cluster_namespace: text(), cluster: text(), condition: text() }).set(0);
+    api_calls.get_or_create(&ByResponse { method: text(), code: text() }).inc();
+    conditions.get_or_create(&ByCondition { cluster_namespace: text(), cluster: text(), condition: text() }).set(0);
     let by_reason = ByReason { cluster_namespace: text(), cluster: text(), condition: text(), reason: text() };
     reasons.get_or_create(&by_reason).set(0);
     let by_cluster = ByCluster { cluster_namespace: text(), cluster: text() };
@@ -231,18 +231,18 @@ impl Meters {
     }
 
     /// A cluster counts as waiting for a worker until the guard is dropped.
-    pub(crate) fn waits(&self) -> Waits {
+    pub(crate) fn start_waiting(&self) -> WaitingGuard {
         self.waiting.inc();
-        Waits(self.waiting.clone())
+        WaitingGuard(self.waiting.clone())
     }
 
     /// Counts a request to the API server.
-    pub(crate) fn asked(&self, method: String, answer: Option<StatusCode>) {
-        let code = answer.map_or_else(|| "none".to_owned(), |code| code.as_u16().to_string());
-        self.api_calls.get_or_create(&ByAnswer { method, code }).inc();
+    pub(crate) fn count_request(&self, method: String, response: Option<StatusCode>) {
+        let code = response.map_or_else(|| "none".to_owned(), |code| code.as_u16().to_string());
+        self.api_calls.get_or_create(&ByResponse { method, code }).inc();
     }
 
-    pub(crate) fn acted(&self, actions: &[Action], has_failed: impl Fn(&Verb) -> bool) {
+    pub(crate) fn count_actions(&self, actions: &[Action], has_failed: impl Fn(&Verb) -> bool) {
         for action in actions {
             if !matches!(action.verb, Verb::Wait { .. } | Verb::Blocked { .. }) {
                 let outcome = if has_failed(&action.verb) { Outcome::Failed } else { Outcome::Done };
@@ -269,16 +269,16 @@ impl Meters {
                 let cluster_namespace = guarded.namespace().unwrap_or_default();
                 self.capacity.set(ByCluster { cluster_namespace, cluster: guarded.name_any() }, capacity);
             }
-            let said =
+            let reported =
                 status.iter().flat_map(|status| &status.conditions).map(|one| (&*one.type_, one.status == "True"));
             // If the spec cannot be parsed, the status is unavailable too, but an alert must still fire.
-            for (condition, holds) in said.chain(guarded.0.is_err().then_some(("Blocked", true))) {
-                let of = OfCluster {
+            for (condition, holds) in reported.chain(guarded.0.is_err().then_some(("Blocked", true))) {
+                let labels = ByCondition {
                     cluster_namespace: guarded.namespace().unwrap_or_default(),
                     cluster: guarded.name_any(),
                     condition: condition.to_owned(),
                 };
-                self.conditions.get_or_create(&of).set(holds.into());
+                self.conditions.get_or_create(&labels).set(holds.into());
             }
             let conditions = status.iter().flat_map(|status| &status.conditions);
             for one in conditions.filter(|one| WITH_REASON.contains(&&*one.type_)) {
@@ -301,9 +301,9 @@ impl Meters {
 }
 
 /// Decrements the gauge when dropped, even if the reconciliation is cancelled.
-pub(crate) struct Waits(Gauge<i64, AtomicI64>);
+pub(crate) struct WaitingGuard(Gauge<i64, AtomicI64>);
 
-impl Drop for Waits {
+impl Drop for WaitingGuard {
     fn drop(&mut self) {
         self.0.dec();
     }
@@ -350,7 +350,7 @@ mod tests {
             Verb::Wait { object: operator_plan::Object::Cell("c0".parse().unwrap()) },
         ];
         let meters = Meters::default();
-        meters.acted(&verbs.map(|verb| Action { verb, why: String::new() }), |verb| *verb == start("c0-1"));
+        meters.count_actions(&verbs.map(|verb| Action { verb, why: String::new() }), |verb| *verb == start("c0-1"));
         let text = meters.text().unwrap();
         let mut counted: Vec<&str> =
             text.lines().filter_map(|line| line.strip_prefix("chatcells_operator_actions_total")).collect();

@@ -11,7 +11,7 @@ use cell_types::restore::{LoadSource, Loaded};
 use cell_types::{KeyRange, ReplicaName, UserId};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
-use operator_adapter::{Call, is_known};
+use operator_adapter::{Call, has_opened_volume};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -22,7 +22,7 @@ pub const ADMIN_PORT: u16 = 7001;
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The most replicas of one cluster that are called concurrently. Each call needs a connection.
-pub(crate) const ASKED_AT_ONCE: usize = 256;
+pub(crate) const CONCURRENT_CALLS_MAX: usize = 256;
 
 /// One replica, and what a call to it carries.
 #[derive(Debug, Clone)]
@@ -42,16 +42,16 @@ pub struct Address {
 /// Calls to replicas.
 pub trait Replicas: Send + Sync {
     /// None if the replica does not respond in time, or a different one responds.
-    fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<Status>>;
+    fn status<'a>(&'a self, address: &'a Address) -> BoxFuture<'a, Option<Status>>;
 
     /// Every call is idempotent.
-    fn ask<'a>(&'a self, at: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>>;
+    fn call<'a>(&'a self, address: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>>;
 
     /// What a restore from `source` would load. Changes nothing.
-    fn inspect<'a>(&'a self, at: &'a Address, source: LoadSource) -> BoxFuture<'a, Result<Loaded, Error>>;
+    fn inspect<'a>(&'a self, address: &'a Address, source: LoadSource) -> BoxFuture<'a, Result<Loaded, Error>>;
 
     /// What the store of `spec.restore` holds.
-    fn stored_cluster<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Result<StoredCluster, Error>>;
+    fn stored_cluster<'a>(&'a self, address: &'a Address) -> BoxFuture<'a, Result<StoredCluster, Error>>;
 
     /// Erases a user again in the restored `ranges`. `cluster` has all replicas.
     fn erase(
@@ -67,39 +67,41 @@ pub trait Replicas: Send + Sync {
 pub struct OverNetwork;
 
 impl Replicas for OverNetwork {
-    fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<Status>> {
+    fn status<'a>(&'a self, address: &'a Address) -> BoxFuture<'a, Option<Status>> {
         async move {
-            let client = client(at).ok()?;
-            let status = timeout(STATUS_TIMEOUT, client.status_on(at.pvc.clone())).await.ok()?.ok()?;
+            let client = client(address).ok()?;
+            let status = timeout(STATUS_TIMEOUT, client.status_with_pvc(address.pvc.clone())).await.ok()?.ok()?;
             // Another pod may have been given this address meanwhile.
-            (status.replica == at.replica && (at.replica.is_gateway() || is_known(&status))).then_some(status)
+            (status.replica == address.replica && (address.replica.is_gateway() || has_opened_volume(&status)))
+                .then_some(status)
         }
         .boxed()
     }
 
-    fn ask<'a>(&'a self, at: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>> {
-        async move { call.ask(&client(at)?).await }.boxed()
+    fn call<'a>(&'a self, address: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>> {
+        async move { call.send(&client(address)?).await }.boxed()
     }
 
-    fn inspect<'a>(&'a self, at: &'a Address, source: LoadSource) -> BoxFuture<'a, Result<Loaded, Error>> {
-        async move { client(at)?.inspect(source).await }.boxed()
+    fn inspect<'a>(&'a self, address: &'a Address, source: LoadSource) -> BoxFuture<'a, Result<Loaded, Error>> {
+        async move { client(address)?.inspect(source).await }.boxed()
     }
 
-    fn stored_cluster<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Result<StoredCluster, Error>> {
-        async move { client(at)?.stored_cluster().await }.boxed()
+    fn stored_cluster<'a>(&'a self, address: &'a Address) -> BoxFuture<'a, Result<StoredCluster, Error>> {
+        async move { client(address)?.stored_cluster().await }.boxed()
     }
 
     fn erase(
         &self,
         cluster: Vec<Address>,
-        (user, ended): (UserId, Option<cell_types::Timestamp>),
+        (user, erased_at): (UserId, Option<cell_types::Timestamp>),
         ranges: Vec<KeyRange>,
     ) -> BoxFuture<'static, anyhow::Result<()>> {
         // The procedure's future is not `Send`. Unlike a blocking task, a thread does not delay the operator's exit.
         let erase = move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime
-                .block_on(async { operator_users::repeat_erasure(Cluster::of(cluster)?, &user, ended, &ranges).await })
+            runtime.block_on(async {
+                operator_users::repeat_erasure(Cluster::of(cluster)?, &user, erased_at, &ranges).await
+            })
         };
         async move {
             let (sender, erased) = oneshot::channel();
@@ -116,33 +118,35 @@ struct Cluster(BTreeMap<ReplicaName, (Address, Client)>);
 
 impl Cluster {
     fn of(addresses: Vec<Address>) -> Result<Self, Error> {
-        let connect = |at: Address| client(&at).map(|client| (at.replica.clone(), (at, client)));
+        let connect = |address: Address| client(&address).map(|client| (address.replica.clone(), (address, client)));
         addresses.into_iter().map(connect).collect::<Result<_, _>>().map(Self)
     }
 }
 
 impl operator_users::Cells for Cluster {
     fn cluster(&self) -> String {
-        self.0.values().next().map(|(at, _)| at.fence.identity.cluster.to_string()).unwrap_or_default()
+        self.0.values().next().map(|(address, _)| address.fence.identity.cluster.to_string()).unwrap_or_default()
     }
 
     async fn statuses(&mut self) -> anyhow::Result<BTreeMap<ReplicaName, Status>> {
-        let requests = self.0.values().map(|(at, _)| OverNetwork.status(at));
-        let answers: Vec<Option<Status>> = stream::iter(requests).buffer_unordered(ASKED_AT_ONCE).collect().await;
-        Ok(answers.into_iter().flatten().map(|status| (status.replica.clone(), status)).collect())
+        let requests = self.0.values().map(|(address, _)| OverNetwork.status(address));
+        let responses: Vec<Option<Status>> =
+            stream::iter(requests).buffer_unordered(CONCURRENT_CALLS_MAX).collect().await;
+        Ok(responses.into_iter().flatten().map(|status| (status.replica.clone(), status)).collect())
     }
 
     fn client(&self, replica: &ReplicaName) -> Option<&Client> {
         self.0.get(replica).map(|(_, client)| client)
     }
 
-    fn says_more(&self) -> &'static str {
+    fn status_command(&self) -> &'static str {
         "kubectl chat status"
     }
 }
 
-fn client(at: &Address) -> Result<Client, Error> {
-    let Address { host, ip, token, tls, fence, .. } = at;
-    let address = if ip.contains(':') { format!("[{ip}]:{ADMIN_PORT}") } else { format!("{ip}:{ADMIN_PORT}") };
-    Client::with_authority(&address, &format!("{host}:{ADMIN_PORT}"), token, tls, fence.clone())
+fn client(address: &Address) -> Result<Client, Error> {
+    let Address { host, ip, token, tls, fence, .. } = address;
+    let authority_address =
+        if ip.contains(':') { format!("[{ip}]:{ADMIN_PORT}") } else { format!("{ip}:{ADMIN_PORT}") };
+    Client::with_authority(&authority_address, &format!("{host}:{ADMIN_PORT}"), token, tls, fence.clone())
 }

@@ -23,11 +23,11 @@ use tokio::time::Instant;
 use tracing::Instrument;
 use tracing_subscriber::EnvFilter;
 
-use crate::api_calls::{self, Counted};
+use crate::api_calls::{self, MetricsLayer};
 use crate::backoff::Backoff;
 use crate::clock::Clock;
 use crate::cluster::{self, Context, Error, Guarded};
-use crate::lease::{Candidate, Held};
+use crate::lease::{Candidate, HeldLease};
 use crate::listen::listen;
 use crate::ops::{self, Meters, Outcome};
 use crate::replicas::OverNetwork;
@@ -38,7 +38,7 @@ use crate::watches::Watches;
 const CONCURRENCY: usize = 32;
 
 /// The requeue interval after a write conflict.
-const CONFLICT_PACE: Duration = Duration::from_millis(100);
+const REQUEUE_CONFLICT: Duration = Duration::from_millis(100);
 
 /// Command-line options of the operator.
 #[derive(Debug, Clone, Args)]
@@ -85,37 +85,37 @@ async fn serve(options: Options) -> anyhow::Result<()> {
     let meters = Arc::new(Meters::default());
     let config = kube::Config::infer().await.context("failed to load the Kubernetes client configuration")?;
     let client =
-        ClientBuilder::try_from(api_calls::limited(config)).context("failed to create the Kubernetes client")?;
+        ClientBuilder::try_from(api_calls::with_timeouts(config)).context("failed to create the Kubernetes client")?;
     let clock = Arc::new(Clock::starting_at(Timestamp::now()));
-    let client = client.with_layer(&Counted(meters.clone(), clock.clone())).build();
+    let client = client.with_layer(&MetricsLayer(meters.clone(), clock.clone())).build();
     let listener = listen(options.metrics).await;
     let listener = listener.with_context(|| format!("failed to listen on {}", options.metrics))?;
     let served = ops::serve(listener, meters.clone());
-    let (mut ended, mut interrupted) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
-    let asked_to_end = async {
+    let (mut terminated, mut interrupted) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let shutdown = async {
         tokio::select! {
-            _ = ended.recv() => {}
+            _ = terminated.recv() => {}
             _ = interrupted.recv() => {}
         }
     };
     tokio::select! {
         served = served => served.context("failed to serve health and metrics"),
-        () = take_turns(&options, &client, &meters, &clock, asked_to_end) => Ok(()),
+        () = run_election(&options, &client, &meters, &clock, shutdown) => Ok(()),
     }
 }
 
 /// Reconciles whenever this process holds the lease.
-async fn take_turns(
+async fn run_election(
     options: &Options,
     client: &Client,
     meters: &Arc<Meters>,
     clock: &Arc<Clock>,
-    asked_to_end: impl Future<Output = ()>,
+    shutdown: impl Future<Output = ()>,
 ) {
     // The pod name shows administrators who leads, and the suffix distinguishes the pod's processes.
     let identity = format!("{}.{}", options.pod, &secret()[..8]);
     let candidate = Candidate::new(client.clone(), &options.namespace, &options.lease, identity);
-    tokio::pin!(asked_to_end);
+    tokio::pin!(shutdown);
     if let Err(error) = client.apiserver_version().await {
         tracing::warn!(%error, "the API server is not reachable yet");
     }
@@ -123,103 +123,103 @@ async fn take_turns(
     loop {
         let mut held = tokio::select! {
             held = candidate.acquire() => held,
-            () = &mut asked_to_end => return,
+            () = &mut  => return,
         };
-        let acting = act(options, client.clone(), meters.clone(), clock.clone(), &held);
-        let is_over = tokio::select! {
+        let leadership = run_controller(options, client.clone(), meters.clone(), clock.clone(), &held);
+        let is_shutdown = tokio::select! {
             // The lease is checked first, so that a deposed process takes no further step.
             biased;
-            () = candidate.keep(&mut held) => false,
-            () = &mut asked_to_end => true,
-            () = acting => false,
+            () = candidate.keep_renewing(&mut held) => false,
+            () = &mut  => true,
+            () = leadership => false,
         };
         meters.leads(None);
-        if is_over {
+        if is_shutdown {
             return candidate.release(held).await;
         }
     }
 }
 
-fn act(
+fn run_controller(
     options: &Options,
     client: Client,
     meters: Arc<Meters>,
     clock: Arc<Clock>,
-    held: &Held,
+    held: &HeldLease,
 ) -> impl Future<Output = ()> + use<> {
     let context = Context {
         client: client.clone(),
         replicas: Arc::new(OverNetwork),
         lease: Some(format!("{}/{}", options.namespace, options.lease)),
         leadership: held.transitions(),
-        may_act: held.trust(),
+        may_act: held.validity_check(),
         now: Box::new(move || clock.now()),
         secret,
         cell_image: options.cell_image.clone(),
         meters: meters.clone(),
         terms: Default::default(),
-        memory: Arc::default(),
+        cache: Arc::default(),
         erasures: Default::default(),
     };
-    let watches = Watches { client, namespace: options.watch_namespace.clone(), memory: context.memory.clone() };
+    let watches = Watches { client, namespace: options.watch_namespace.clone(), cache: context.cache.clone() };
     // Concurrency is limited by our own semaphore, so that the waiting clusters can be counted.
     let controller = watches.controller().with_config(Config::default().concurrency(0));
     meters.leads(Some(controller.store()));
-    let acting =
-        Acting { context: Arc::new(context), backoff: Backoff::default(), places: Semaphore::new(CONCURRENCY) };
-    controller.run(look, retry, Arc::new(acting)).for_each(async |_| {})
+    let leadership =
+        Leadership { context: Arc::new(context), backoff: Backoff::default(), permits: Semaphore::new(CONCURRENCY) };
+    controller.run(reconcile, retry, Arc::new(leadership)).for_each(async |_| {})
 }
 
 /// The state of one period of leadership.
-struct Acting {
+struct Leadership {
     context: Arc<Context>,
     backoff: Backoff,
-    places: Semaphore,
+    permits: Semaphore,
 }
 
-async fn look(cluster: Arc<Guarded>, acting: Arc<Acting>) -> Result<Action, Error> {
-    let waits = acting.context.meters.waits();
-    let _place = acting.places.acquire().await.expect("nobody closes it");
-    drop(waits);
-    let (began, name) = (Instant::now(), ObjectRef::from_obj(&*cluster));
-    let work = Box::pin(cluster::reconcile(cluster.clone(), acting.context.clone()));
-    let looked = on_its_own(async move { traces::reconciliation(&*cluster, work).await }.in_current_span()).await;
-    let outcome = if looked.is_ok() { Outcome::Done } else { Outcome::Failed };
-    acting.context.meters.reconciled(outcome, began.elapsed());
-    if looked.is_ok() {
-        acting.backoff.reset(&name);
+async fn reconcile(cluster: Arc<Guarded>, leadership: Arc<Leadership>) -> Result<Action, Error> {
+    let waiting = leadership.context.meters.start_waiting();
+    let _permit = leadership.permits.acquire().await.expect("nobody closes it");
+    drop(waiting);
+    let (started, name) = (Instant::now(), ObjectRef::from_obj(&*cluster));
+    let work = Box::pin(cluster::reconcile(cluster.clone(), leadership.context.clone()));
+    let result = on_own_thread(async move { traces::reconciliation(&*cluster, work).await }.in_current_span()).await;
+    let outcome = if result.is_ok() { Outcome::Done } else { Outcome::Failed };
+    leadership.context.meters.reconciled(outcome, started.elapsed());
+    if result.is_ok() {
+        leadership.backoff.reset(&name);
     }
-    looked
+    result
 }
 
 /// Runs the work on its own thread, because planning for thousands of cells takes a processor for seconds, and the
 /// lease must be renewed meanwhile. If the future is dropped because the lease is lost, the work takes no further step.
-async fn on_its_own<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
-    let (waits, given_up) = oneshot::channel::<()>();
+async fn on_own_thread<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
+    let (cancel_on_drop, cancelled) = oneshot::channel::<()>();
     let runtime = Handle::current();
     let work = spawn_blocking(move || {
         runtime.block_on(async {
             tokio::select! {
                 biased;
-                _ = given_up => None,
+                _ = cancelled => None,
                 done = work => Some(done),
             }
         })
     });
     let done = work.await.expect("a look does not panic").expect("somebody waits");
-    drop(waits);
+    drop(cancel_on_drop);
     done
 }
 
-fn retry(cluster: Arc<Guarded>, error: &Error, acting: Arc<Acting>) -> Action {
+fn retry(cluster: Arc<Guarded>, error: &Error, leadership: Arc<Leadership>) -> Action {
     match error {
         // Another write came first, often by this very process. The next reconciliation reads it.
         Error::Api(kube::Error::Api(status)) if status.is_conflict() || status.is_already_exists() => {
             tracing::debug!(cluster = %cluster.name_any(), "write conflict; reconciling again");
-            Action::requeue(CONFLICT_PACE)
+            Action::requeue(REQUEUE_CONFLICT)
         }
         error => {
-            let after = acting.backoff.failed(ObjectRef::from_obj(&*cluster));
+            let after = leadership.backoff.failed(ObjectRef::from_obj(&*cluster));
             tracing::warn!(cluster = %cluster.name_any(), %error, ?after, "failed to reconcile the cluster; retrying");
             Action::requeue(after)
         }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use cell_traces::{Exporting, Parent, Service, Span};
+use cell_traces::{ExportGuard, Parent, Service, Span};
 use kube::ResourceExt;
 
 tokio::task_local! {
@@ -11,7 +11,7 @@ tokio::task_local! {
 }
 
 /// Starts exporting if the environment names a collector.
-pub(crate) fn start(pod: &str) -> Option<Exporting> {
+pub(crate) fn start(pod: &str) -> Option<ExportGuard> {
     let attributes = vec![("service.instance.id", pod.to_owned())];
     cell_traces::start(Service { name: "chatcells-operator", attributes, sample_ratio: 1.0 })
 }

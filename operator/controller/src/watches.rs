@@ -21,15 +21,15 @@ use kube::runtime::watcher::{self, Event, watcher};
 use kube::runtime::{Controller, WatchStreamExt};
 use kube::{Api, Client, Resource, ResourceExt};
 
-use crate::api_calls::watching;
-use crate::cluster::{CLUSTER_LABEL, Guarded, HttpRoute, Listed, Memory, is_unavailable};
+use crate::api_calls::watch_config;
+use crate::cluster::{CLUSTER_LABEL, Guarded, HttpRoute, Listed, ObjectCache, is_unavailable};
 
 /// The scope of the watches.
 pub(crate) struct Watches {
     pub(crate) client: Client,
     /// None watches all namespaces.
     pub(crate) namespace: Option<String>,
-    pub(crate) memory: Arc<Memory>,
+    pub(crate) cache: Arc<ObjectCache>,
 }
 
 impl Watches {
@@ -46,9 +46,9 @@ impl Watches {
         let controller = self.labelled::<Ingress>(controller);
         let controller = self.labelled::<HttpRoute>(controller);
         let controller = self.labelled::<ChatCellObject>(controller);
-        let (moves, memory) = (self.events(watching()).touched_objects(), self.memory.clone());
-        controller.watches_stream(patiently(moves), move |wanted: RangeMoveObject| {
-            hear(&memory, &wanted, &wanted.spec.cluster)
+        let (moves, cache) = (self.events(watch_config()).touched_objects(), self.cache.clone());
+        controller.watches_stream(with_backoff(moves), move |range_move: RangeMoveObject| {
+            cluster_to_reconcile(&cache, &range_move, &range_move.spec.cluster)
         })
     }
 
@@ -57,7 +57,7 @@ impl Watches {
     fn clusters(&self) -> Controller<Guarded> {
         let (store, writer) = reflector::store::<Guarded>();
         let listed = store.clone();
-        let changed = self.events(watching()).reflect(writer).map_ok(move |event| {
+        let changed = self.events(watch_config()).reflect(writer).map_ok(move |event| {
             let changed = match event {
                 Event::Apply(cluster) => vec![cluster],
                 Event::InitDone => listed.state().into_iter().map(Arc::unwrap_or_clone).collect(),
@@ -65,14 +65,15 @@ impl Watches {
             };
             stream::iter(changed).map(Ok)
         });
-        Controller::for_stream(patiently(changed.try_flatten()), store)
+        Controller::for_stream(with_backoff(changed.try_flatten()), store)
     }
 
     /// Reconciles a cluster whenever one of its objects of this kind changes. The objects' metadata name the cluster.
     fn labelled<K: Listed + Send + 'static>(&self, controller: Controller<Guarded>) -> Controller<Guarded> {
-        let (objects, memory) = (self.events(watching().labels(CLUSTER_LABEL)).touched_objects(), self.memory.clone());
-        controller.watches_stream(patiently(objects), move |object: PartialObjectMeta<K>| {
-            hear(&memory, &object, object.labels().get(CLUSTER_LABEL)?)
+        let (objects, cache) =
+            (self.events(watch_config().labels(CLUSTER_LABEL)).touched_objects(), self.cache.clone());
+        controller.watches_stream(with_backoff(objects), move |object: PartialObjectMeta<K>| {
+            cluster_to_reconcile(&cache, &object, object.labels().get(CLUSTER_LABEL)?)
         })
     }
 
@@ -90,7 +91,7 @@ impl Watches {
 
 /// Backs off after an error, and does not pass it on. It wraps objects and not events, because the event that starts a
 /// list would count as a success.
-fn patiently<K: Listed>(objects: impl Stream<Item = watcher::Result<K>>) -> impl Stream<Item = watcher::Result<K>> {
+fn with_backoff<K: Listed>(objects: impl Stream<Item = watcher::Result<K>>) -> impl Stream<Item = watcher::Result<K>> {
     objects.default_backoff().filter(|object| {
         match object {
             // The watch is too far behind, and lists again.
@@ -110,9 +111,9 @@ fn patiently<K: Listed>(objects: impl Stream<Item = watcher::Result<K>>) -> impl
 }
 
 /// The cluster to reconcile. None if the object's version is already cached.
-fn hear(memory: &Memory, object: &impl Resource, cluster: &str) -> Option<ObjectRef<Guarded>> {
+fn cluster_to_reconcile(cache: &ObjectCache, object: &impl Resource, cluster: &str) -> Option<ObjectRef<Guarded>> {
     let namespace = object.meta().namespace.as_deref()?;
-    memory.heard(namespace, cluster, object.meta()).then(|| ObjectRef::new(cluster).within(namespace))
+    cache.on_event(namespace, cluster, object.meta()).then(|| ObjectRef::new(cluster).within(namespace))
 }
 
 #[cfg(test)]
@@ -143,49 +144,49 @@ mod tests {
 
     /// The seconds at which clusters are reconciled. Requests for clusters get these responses at these seconds. The
     /// kind `missing` does not exist, and all other kinds never respond.
-    async fn looks(answers: Vec<(u64, Value)>, missing: &'static str) -> Vec<u64> {
-        let (began, answers) = (Instant::now(), Arc::new(Mutex::new(answers.into_iter())));
-        let in_vain = Arc::new(AtomicUsize::new(0));
-        let count = in_vain.clone();
+    async fn reconcile_times(responses: Vec<(u64, Value)>, missing: &'static str) -> Vec<u64> {
+        let (started, responses) = (Instant::now(), Arc::new(Mutex::new(responses.into_iter())));
+        let missing_requests = Arc::new(AtomicUsize::new(0));
+        let count = missing_requests.clone();
         let server = tower::service_fn(move |request: Request<Body>| {
             let kind = request.uri().path().rsplit('/').next().unwrap();
             count.fetch_add(usize::from(kind == missing), Ordering::Relaxed);
-            let answer = match kind {
-                "chatclusters" => answers.lock().unwrap().next().map(|(at, body)| (at, 200, body)),
+            let response = match kind {
+                "chatclusters" => responses.lock().unwrap().next().map(|(at, body)| (at, 200, body)),
                 kind => (kind == missing).then(|| (0, 404, json!({ "status": "Failure", "code": 404 }))),
             };
             async move {
-                let Some((at, code, body)) = answer else { return pending().await };
-                sleep_until(began + Duration::from_secs(at)).await;
+                let Some((at, code, body)) = response else { return pending().await };
+                sleep_until(started + Duration::from_secs(at)).await;
                 Response::builder().status(code).body(Body::from(format!("{body}\n").into_bytes()))
             }
         });
-        let watches = Watches { client: Client::new(server, "chat"), namespace: None, memory: Arc::default() };
-        let look = async |_, _| Ok::<_, Infallible>(Action::await_change());
-        let mut looked = pin!(watches.controller().run(look, |_, _, _| Action::await_change(), Arc::new(())));
-        let mut looks = Vec::new();
-        while let Ok(look) = timeout(Duration::from_secs(600), looked.next()).await {
-            looks.extend(look.unwrap().map(|_| began.elapsed().as_secs()));
-            if began.elapsed() > Duration::from_secs(600) {
+        let watches = Watches { client: Client::new(server, "chat"), namespace: None, cache: Arc::default() };
+        let reconcile = async |_, _| Ok::<_, Infallible>(Action::await_change());
+        let mut results = pin!(watches.controller().run(reconcile, |_, _, _| Action::await_change(), Arc::new(())));
+        let mut times = Vec::new();
+        while let Ok(reconcile) = timeout(Duration::from_secs(600), results.next()).await {
+            times.extend(reconcile.unwrap().map(|_| started.elapsed().as_secs()));
+            if started.elapsed() > Duration::from_secs(600) {
                 break;
             }
         }
-        assert!(in_vain.load(Ordering::Relaxed) < 60, "a missing kind is asked for less and less often");
-        looks
+        assert!(missing_requests.load(Ordering::Relaxed) < 60, "a missing kind is asked for less and less often");
+        times
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_kind_that_is_missing_delays_no_other() {
         let added = |at: u64| (at, json!({ "type": "ADDED", "object": cluster(&format!("at-{at}")) }));
-        let answers = vec![(0, page(&[], None)), added(50), added(100), added(107), added(150)];
-        assert_eq!(looks(answers, "rangemoves").await, [50, 100, 107, 150]);
+        let responses = vec![(0, page(&[], None)), added(50), added(100), added(107), added(150)];
+        assert_eq!(reconcile_times(responses, "rangemoves").await, [50, 100, 107, 150]);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_cluster_that_is_first_seen_in_a_later_list_is_looked_at() {
-        let gone = json!({ "type": "ERROR", "object": { "status": "Failure", "code": 410 } });
-        let answers =
-            vec![(0, page(&[], None)), (1, gone), (5, page(&[cluster("new")], Some("more"))), (9, page(&[], None))];
-        assert_eq!(looks(answers, "none").await, [9]);
+    async fn a_cluster_that_first_appears_in_a_later_list_is_reconciled() {
+        let expired = json!({ "type": "ERROR", "object": { "status": "Failure", "code": 410 } });
+        let responses =
+            vec![(0, page(&[], None)), (1, expired), (5, page(&[cluster("new")], Some("more"))), (9, page(&[], None))];
+        assert_eq!(reconcile_times(responses, "none").await, [9]);
     }
 }

@@ -22,7 +22,7 @@ use serde_json::json;
 use super::build::Plan;
 use super::context::Scope;
 use super::deletable::Kind;
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::listing::{Listed, list, whole};
 use super::observe::{cell_of, pods_of};
 use super::status::{Finding, flip, is_forbidden};
@@ -66,19 +66,19 @@ enum Verdict {
 }
 
 /// Removes from the plan each restart of a serving replica whose successor would not be admitted.
-pub(crate) async fn check(scope: Scope<'_>, plan: &mut Plan, found: &Found) -> Admission {
+pub(crate) async fn check(scope: Scope<'_>, plan: &mut Plan, existing: &ClusterObjects) -> Admission {
     let mut admission = Admission::default();
     if is_off(scope, plan) {
         return admission;
     }
-    for replica in overdue(scope, plan, found).into_iter().take(MISSING_CHECKED_MAX) {
-        let verdict = check_missing(scope, plan, found, &replica).await;
+    for replica in overdue(scope, plan, existing).into_iter().take(MISSING_CHECKED_MAX) {
+        let verdict = check_missing(scope, plan, existing, &replica).await;
         let pod = plan.spec.names.pod(&replica);
         let refusal = |why| Refusal { is_missing: true, message: format!("the pod {pod} cannot be created: {why}") };
         admission.note(scope, verdict, refusal).await;
     }
     for replica in restarts(plan) {
-        let verdict = check_successor(scope, plan, found, &replica).await;
+        let verdict = check_successor(scope, plan, existing, &replica).await;
         let pod = plan.spec.names.pod(&replica);
         let refusal = |why| {
             let message = format!("{pod} is not restarted, because its new pod would be refused: {why}");
@@ -94,11 +94,12 @@ pub(crate) async fn check(scope: Scope<'_>, plan: &mut Plan, found: &Found) -> A
 }
 
 /// The replicas whose pods should have been created by now.
-pub(crate) fn overdue(scope: Scope<'_>, plan: &Plan, found: &Found) -> Vec<ReplicaName> {
-    let existing: BTreeSet<_> = found.pods.iter().filter_map(|pod| plan.spec.names.replica(&pod.name_any())).collect();
-    let cells = found.sets.iter().filter_map(|set| Some((cell_of(set)?, pods_of(set))));
+pub(crate) fn overdue(scope: Scope<'_>, plan: &Plan, existing: &ClusterObjects) -> Vec<ReplicaName> {
+    let pod_names: BTreeSet<_> =
+        existing.pods.iter().filter_map(|pod| plan.spec.names.replica(&pod.name_any())).collect();
+    let cells = existing.sets.iter().filter_map(|set| Some((cell_of(set)?, pods_of(set))));
     let desired = cells.flat_map(|(cell, pods)| (0..pods).map(move |ordinal| ReplicaName::in_cell(&cell, ordinal)));
-    let missing = desired.filter(|replica| !existing.contains(replica) && !is_off(scope, plan));
+    let missing = desired.filter(|replica| !pod_names.contains(replica) && !is_off(scope, plan));
     scope.notes(|notes| {
         let since = |replica: &ReplicaName| notes.missing.get(replica).copied().unwrap_or(plan.now);
         let missing: BTreeMap<_, _> = missing.map(|replica| (replica.clone(), since(&replica))).collect();
@@ -163,12 +164,17 @@ fn restarts(plan: &Plan) -> Vec<ReplicaName> {
         let slot = replica.cell().and_then(|cell| plan.observed.cells.get(&cell)?.slots.get(replica));
         slot.and_then(|slot| slot.status.as_ref()).is_some_and(|status| status.serving)
     };
-    let pods = plan.changes.deletes.iter().filter(|delete| matches!(delete.kind, Kind::Pod | Kind::SparedPod));
+    let pods = plan.changes.deletes.iter().filter(|delete| matches!(delete.kind, Kind::Pod | Kind::EvictedPod));
     pods.filter_map(|delete| plan.spec.names.replica(&delete.name)).filter(serves).collect()
 }
 
-async fn check_successor(scope: Scope<'_>, plan: &Plan, found: &Found, replica: &ReplicaName) -> kube::Result<Verdict> {
-    let Some(new) = set_of(plan, found, replica).and_then(|set| pod(&set, replica)) else {
+async fn check_successor(
+    scope: Scope<'_>,
+    plan: &Plan,
+    existing: &ClusterObjects,
+    replica: &ReplicaName,
+) -> kube::Result<Verdict> {
+    let Some(new) = set_of(plan, existing, replica).and_then(|set| pod(&set, replica)) else {
         return Ok(Verdict::Admitted);
     };
     let why = match dry_run(scope, &new).await? {
@@ -187,11 +193,16 @@ async fn check_successor(scope: Scope<'_>, plan: &Plan, found: &Found, replica: 
 }
 
 /// Like the StatefulSet controller, this begins with the PVC.
-async fn check_missing(scope: Scope<'_>, plan: &Plan, found: &Found, replica: &ReplicaName) -> kube::Result<Verdict> {
-    let Some(set) = set_of(plan, found, replica) else { return Ok(Verdict::Admitted) };
+async fn check_missing(
+    scope: Scope<'_>,
+    plan: &Plan,
+    existing: &ClusterObjects,
+    replica: &ReplicaName,
+) -> kube::Result<Verdict> {
+    let Some(set) = set_of(plan, existing, replica) else { return Ok(Verdict::Admitted) };
     let name = plan.spec.names.claim(replica);
     let mut verdict = Verdict::Admitted;
-    if found.claims.iter().all(|claim| claim.metadata.name.as_ref() != Some(&name))
+    if existing.claims.iter().all(|claim| claim.metadata.name.as_ref() != Some(&name))
         && let Some(claim) = claim(&set, name)
     {
         verdict = dry_run(scope, &claim).await?;
@@ -229,9 +240,9 @@ async fn dry_run<K: Listed + Serialize>(scope: Scope<'_>, object: &K) -> kube::R
 }
 
 /// The StatefulSet that creates a replica's next pod, with the change that this reconciliation makes to it.
-fn set_of(plan: &Plan, found: &Found, replica: &ReplicaName) -> Option<StatefulSet> {
+fn set_of(plan: &Plan, existing: &ClusterObjects, replica: &ReplicaName) -> Option<StatefulSet> {
     let name = plan.spec.names.cell(&replica.cell()?);
-    let mut set = found.sets.iter().find(|set| set.metadata.name.as_ref() == Some(&name))?.clone();
+    let mut set = existing.sets.iter().find(|set| set.metadata.name.as_ref() == Some(&name))?.clone();
     let mut changes = plan.changes.objects.iter().filter(|change| change.is_stateful_set());
     if let Some(change) = changes.find(|change| change.desired["metadata"]["name"] == *name) {
         set.spec = serde_json::from_value(change.desired["spec"].clone()).expect("it was built from a StatefulSet");
@@ -241,22 +252,22 @@ fn set_of(plan: &Plan, found: &Found, replica: &ReplicaName) -> Option<StatefulS
 
 /// The pod as the StatefulSet controller would create it.
 fn pod(set: &StatefulSet, replica: &ReplicaName) -> Option<Pod> {
-    let (of_set, ordinal) = (set.spec.as_ref()?, replica.ordinal()?);
+    let (set_spec, ordinal) = (set.spec.as_ref()?, replica.ordinal()?);
     let name = format!("{}-{ordinal}", set.name_any());
-    let (mut metadata, mut spec) = (of_set.template.metadata.clone()?, of_set.template.spec.clone()?);
+    let (mut metadata, mut spec) = (set_spec.template.metadata.clone()?, set_spec.template.spec.clone()?);
     let labels = metadata.labels.get_or_insert_default();
     labels.insert("statefulset.kubernetes.io/pod-name".to_owned(), name.clone());
     labels.insert("apps.kubernetes.io/pod-index".to_owned(), ordinal.to_string());
     // Blocking the owner's deletion would take another RBAC permission.
     let owner = set.controller_owner_ref(&()).map(|owner| OwnerReference { block_owner_deletion: None, ..owner });
     (metadata.name, metadata.owner_references) = (Some(name.clone()), owner.map(|owner| vec![owner]));
-    let volumes = of_set.volume_claim_templates.iter().flatten().map(|template| {
+    let volumes = set_spec.volume_claim_templates.iter().flatten().map(|template| {
         let claim_name = format!("{}-{name}", template.name_any());
         let source = PersistentVolumeClaimVolumeSource { claim_name, read_only: None };
         Volume { name: template.name_any(), persistent_volume_claim: Some(source), ..Volume::default() }
     });
     spec.volumes = Some(volumes.chain(spec.volumes.take().unwrap_or_default()).collect());
-    (spec.hostname, spec.subdomain) = (Some(name), of_set.service_name.clone());
+    (spec.hostname, spec.subdomain) = (Some(name), set_spec.service_name.clone());
     Some(Pod { metadata, spec: Some(spec), status: None })
 }
 

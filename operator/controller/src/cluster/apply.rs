@@ -22,7 +22,7 @@ use super::changes::{Changes, ObjectChange, text};
 use super::claim_annotations::ClaimPatch;
 use super::context::Scope;
 use super::deletable::{Delete, Kind};
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::growth::{Cause, Growth};
 use super::listing::Listed;
 use super::names::{CLUSTER_LABEL, MANAGER, RETAINED_LABEL};
@@ -34,7 +34,7 @@ use super::{erasures, events, journal, keys_secret};
 
 /// The number of concurrent writes. A thousand new cells would take minutes sequentially, and the API server has other
 /// clients to serve.
-pub(super) const WRITTEN_AT_ONCE: usize = 16;
+pub(super) const CONCURRENT_WRITES_MAX: usize = 16;
 
 /// Whether there was anything to do on Kubernetes.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -58,9 +58,9 @@ pub(crate) struct Outcome {
     /// no reason to neglect the cells.
     pub(crate) refused: Option<kube::Error>,
     /// The first pod whose eviction must wait until its cell can spare it.
-    pub(crate) waits: Option<String>,
+    pub(crate) pending_eviction: Option<String>,
     /// Why volumes cannot be expanded, and the remedy.
-    pub(crate) stuck: Option<String>,
+    pub(crate) expansion_failure: Option<String>,
     /// A StatefulSet was changed, or the attempt failed. Its pods may be about to get another image.
     pub(crate) has_changed_sets: bool,
     /// Why the store of `spec.restore` could not be read.
@@ -79,19 +79,19 @@ pub(crate) async fn apply(scope: Scope<'_>, plan: &Plan) -> kube::Result<Outcome
     if plan.spec.paused == Paused::Yes {
         return Ok(Outcome::default());
     }
-    let Changes { record, keys, objects, growths, claim_annotations, retained, deletes } = &plan.changes;
+    let Changes { cluster_state, keys, objects, growths, claim_annotations, retained, deletes } = &plan.changes;
     let mut applied = Applied::Nothing;
-    if let Some(record) = record {
-        write_record(scope, record).await?;
+    if let Some(cluster_state) = cluster_state {
+        write_cluster_state(scope, cluster_state).await?;
         applied = Applied::Something;
     }
-    let (mut refused, mut waits, mut stuck) = (None, None, None);
+    let (mut refused, mut pending_eviction, mut expansion_failure) = (None, None, None);
     if let Some(keys) = keys {
         refused = Box::pin(keys_secret::write(scope, keys)).await?;
         applied = Applied::Something;
     }
-    let (mut fixed, mut has_changed_sets) = (BTreeSet::new(), false);
-    for objects in objects.chunks(WRITTEN_AT_ONCE) {
+    let (mut unexpandable_classes, mut has_changed_sets) = (BTreeSet::new(), false);
+    for objects in objects.chunks(CONCURRENT_WRITES_MAX) {
         let results = join_all(objects.iter().map(|object| apply_object(scope, object))).await;
         for (object, done) in objects.iter().zip(results) {
             has_changed_sets |= object.is_stateful_set() && !matches!(done, Ok(Applied::Nothing));
@@ -103,20 +103,20 @@ pub(crate) async fn apply(scope: Scope<'_>, plan: &Plan) -> kube::Result<Outcome
     }
     for growth in growths {
         // A StorageClass refuses all of its volumes; under a limit or a quota a smaller one may still grow.
-        if fixed.contains(&growth.class) {
+        if unexpandable_classes.contains(&growth.class) {
             continue;
         }
         match grow(scope, growth).await {
             Ok(()) => applied = Applied::Something,
             Err(kube::Error::Api(status)) if let Some(obstacle) = Obstacle::of(&status) => {
                 applied = Applied::Something;
-                stuck.get_or_insert_with(|| cannot_grow(growth, obstacle, &status.message));
-                fixed.extend((obstacle == Obstacle::Class).then_some(&growth.class));
+                expansion_failure.get_or_insert_with(|| cannot_grow(growth, obstacle, &status.message));
+                unexpandable_classes.extend((obstacle == Obstacle::Class).then_some(&growth.class));
             }
             Err(error) => drop(refused.get_or_insert(error)),
         }
     }
-    for patches in claim_annotations.chunks(WRITTEN_AT_ONCE) {
+    for patches in claim_annotations.chunks(CONCURRENT_WRITES_MAX) {
         applied = Applied::Something;
         let results = join_all(patches.iter().map(|patch| annotate_claim(scope, patch))).await;
         refused = refused.or(results.into_iter().find_map(Result::err));
@@ -127,26 +127,36 @@ pub(crate) async fn apply(scope: Scope<'_>, plan: &Plan) -> kube::Result<Outcome
         refused = refused.or(patch_claim(scope, name, patch).await.err());
     }
     let mut undeleted = BTreeSet::new();
-    for objects in deletes.chunks(WRITTEN_AT_ONCE) {
+    for objects in deletes.chunks(CONCURRENT_WRITES_MAX) {
         applied = Applied::Something;
         let deleted = join_all(objects.iter().map(|object| delete(scope, object))).await;
         for (object, deleted) in objects.iter().zip(deleted) {
             undeleted.extend(deleted.is_err().then(|| object.name.clone()));
             match deleted {
                 Ok(()) => {}
-                Err(error) if is_for_a_budget(&error) => drop(waits.get_or_insert_with(|| object.name.clone())),
+                Err(error) if is_budget_refusal(&error) => {
+                    drop(pending_eviction.get_or_insert_with(|| object.name.clone()))
+                }
                 Err(error) => drop(refused.get_or_insert(error)),
             }
         }
     }
-    Ok(Outcome { applied, refused, waits, stuck, has_changed_sets, undeleted, ..Outcome::default() })
+    Ok(Outcome {
+        applied,
+        refused,
+        pending_eviction,
+        expansion_failure,
+        has_changed_sets,
+        undeleted,
+        ..Outcome::default()
+    })
 }
 
 /// Makes the plan's admin calls, unless reconciliation is suspended, and counts and logs all of its actions.
 pub(crate) async fn call_replicas(
     scope: Scope<'_>,
     plan: &Plan,
-    found: &Found,
+    existing: &ClusterObjects,
     outcome: &Outcome,
     addresses: &Addresses,
 ) {
@@ -156,12 +166,12 @@ pub(crate) async fn call_replicas(
     erasures::start_planned(scope, &plan.actions, addresses);
     // Pods count as outdated only after Kubernetes has seen their new template. Raising a level before that could
     // finalize an upgrade that is just being rolled back.
-    let may_activate = !outcome.has_changed_sets && found.sets.iter().all(is_up_to_date);
+    let may_activate = !outcome.has_changed_sets && existing.sets.iter().all(is_up_to_date);
     let mut actions = plan.actions.clone();
     actions.retain(|action| may_activate || !matches!(action.verb, Verb::Activate { .. }));
     let calls: Vec<_> = actions.iter().filter_map(|action| Call::of(&action.verb)).collect();
     let failed = scope.call(addresses, &calls).await;
-    scope.context.meters.acted(&actions, |verb| match Call::of(verb) {
+    scope.context.meters.count_actions(&actions, |verb| match Call::of(verb) {
         Some((replica, _)) => failed.contains(replica),
         None => outcome.refused.is_some(),
     });
@@ -175,17 +185,17 @@ pub(crate) async fn call_replicas(
         (_, None) => true,
     });
     let events: Vec<_> = done.into_iter().filter_map(|action| events::of_action(scope, names, action)).collect();
-    for some in events.chunks(WRITTEN_AT_ONCE) {
-        join_all(some.iter().map(|event| events::create(scope, event))).await;
+    for chunk in events.chunks(CONCURRENT_WRITES_MAX) {
+        join_all(chunk.iter().map(|event| events::create(scope, event))).await;
     }
 }
 
-pub(crate) async fn write_record(scope: Scope<'_>, record: &ConfigMap) -> kube::Result<()> {
+pub(crate) async fn write_cluster_state(scope: Scope<'_>, cluster_state: &ConfigMap) -> kube::Result<()> {
     let maps: Api<ConfigMap> = scope.api();
-    if record.metadata.resource_version.is_some() {
-        maps.replace(&record.name_any(), &PostParams::default(), record).await.map(drop)
+    if cluster_state.metadata.resource_version.is_some() {
+        maps.replace(&cluster_state.name_any(), &PostParams::default(), cluster_state).await.map(drop)
     } else {
-        maps.create(&PostParams::default(), record).await.map(drop)
+        maps.create(&PostParams::default(), cluster_state).await.map(drop)
     }
 }
 
@@ -236,8 +246,8 @@ async fn grow(scope: Scope<'_>, Growth { claim, uid, from, to, cause, .. }: &Gro
     let patch = json!({ "metadata": { "uid": uid }, "spec": { "resources": { "requests": { "storage": to } } } });
     patch_claim(scope, claim, patch).await?;
     let cause = match cause {
-        Cause::Wished => "spec.storage.size is larger",
-        Cause::FillsUp => "a volume of its cell is filling up",
+        Cause::Spec => "spec.storage.size is larger",
+        Cause::FillingUp => "a volume of its cell is filling up",
     };
     let object = format!("PersistentVolumeClaim/{claim}");
     journal::performed(scope, "Expand", &object, &format!("from {from} to {to}, because {cause}"));
@@ -290,49 +300,49 @@ fn cannot_grow(Growth { claim, class, from, to, cause, .. }: &Growth, obstacle: 
         Obstacle::Limit => "the namespace's LimitRange",
     };
     let instead = match cause {
-        Cause::Wished => format!("set spec.storage.size back to {from}"),
-        Cause::FillsUp => format!("add cells before the volume is full and set spec.storage.sizeMax to {from}"),
+        Cause::Spec => format!("set spec.storage.size back to {from}"),
+        Cause::FillingUp => format!("add cells before the volume is full and set spec.storage.sizeMax to {from}"),
     };
     format!("failed to expand PVC {claim} from {from} to {to}: {why}. Allow the expansion in {place}, or {instead}")
 }
 
 async fn delete(scope: Scope<'_>, Delete { kind, name, uid }: &Delete) -> kube::Result<()> {
     let preconditions = Preconditions { uid: Some(uid.clone()), ..Preconditions::default() };
-    let how = DeleteParams::background().preconditions(preconditions);
+    let params = DeleteParams::background().preconditions(preconditions);
     match kind {
-        Kind::Pod => delete_one::<Pod>(scope, name, &how).await,
-        Kind::SparedPod => evict(scope, name, how).await,
-        Kind::LostPod => delete_one::<Pod>(scope, name, &how.grace_period(0)).await,
-        Kind::Claim => delete_one::<PersistentVolumeClaim>(scope, name, &how).await,
-        Kind::Set => delete_one::<StatefulSet>(scope, name, &how).await,
-        Kind::Deployment => delete_one::<Deployment>(scope, name, &how).await,
-        Kind::Service => delete_one::<Service>(scope, name, &how).await,
-        Kind::ChatCell => delete_one::<ChatCellObject>(scope, name, &how).await,
-        Kind::NetworkPolicy => delete_one::<NetworkPolicy>(scope, name, &how).await,
-        Kind::Ingress => delete_one::<Ingress>(scope, name, &how).await,
-        Kind::HttpRoute => delete_one::<super::HttpRoute>(scope, name, &how).await,
-        Kind::Budget => delete_one::<PodDisruptionBudget>(scope, name, &how).await,
+        Kind::Pod => delete_one::<Pod>(scope, name, &params).await,
+        Kind::EvictedPod => evict(scope, name, params).await,
+        Kind::LostPod => delete_one::<Pod>(scope, name, &params.grace_period(0)).await,
+        Kind::Claim => delete_one::<PersistentVolumeClaim>(scope, name, &params).await,
+        Kind::Set => delete_one::<StatefulSet>(scope, name, &params).await,
+        Kind::Deployment => delete_one::<Deployment>(scope, name, &params).await,
+        Kind::Service => delete_one::<Service>(scope, name, &params).await,
+        Kind::ChatCell => delete_one::<ChatCellObject>(scope, name, &params).await,
+        Kind::NetworkPolicy => delete_one::<NetworkPolicy>(scope, name, &params).await,
+        Kind::Ingress => delete_one::<Ingress>(scope, name, &params).await,
+        Kind::HttpRoute => delete_one::<super::HttpRoute>(scope, name, &params).await,
+        Kind::Budget => delete_one::<PodDisruptionBudget>(scope, name, &params).await,
     }
 }
 
 /// Refused while another replica of the cell is unavailable, for example during a node drain.
-async fn evict(scope: Scope<'_>, pod: &str, how: DeleteParams) -> kube::Result<()> {
-    let how = EvictParams { delete_options: Some(how), ..EvictParams::default() };
-    match scope.api::<Pod>().evict(pod, &how).await {
+async fn evict(scope: Scope<'_>, pod: &str, params: DeleteParams) -> kube::Result<()> {
+    let params = EvictParams { delete_options: Some(params), ..EvictParams::default() };
+    match scope.api::<Pod>().evict(pod, &params).await {
         Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
         evicted => evicted.map(drop),
     }
 }
 
 /// Checks the cause, because an overloaded API server responds with the same status code.
-fn is_for_a_budget(error: &kube::Error) -> bool {
+fn is_budget_refusal(error: &kube::Error) -> bool {
     let kube::Error::Api(status) = error else { return false };
     let mut causes = status.details.iter().flat_map(|details| &details.causes);
     status.code == 429 && causes.any(|cause| cause.reason == "DisruptionBudget")
 }
 
-async fn delete_one<K: Listed>(scope: Scope<'_>, name: &str, how: &DeleteParams) -> kube::Result<()> {
-    let (kind, deleted) = (K::kind(&()), scope.api::<K>().delete_opt(name, how).await?);
+async fn delete_one<K: Listed>(scope: Scope<'_>, name: &str, params: &DeleteParams) -> kube::Result<()> {
+    let (kind, deleted) = (K::kind(&()), scope.api::<K>().delete_opt(name, params).await?);
     // The planner's action accounts for a pod or PVC, and knows the reason.
     if deleted.is_some() && !matches!(&*kind, "Pod" | "PersistentVolumeClaim") {
         journal::performed(scope, "Delete", &format!("{kind}/{name}"), "the cluster no longer needs it");

@@ -14,12 +14,12 @@ use kube::{Resource, ResourceExt};
 use serde_json::json;
 
 use super::build::{self, Plan};
+use super::cluster_state::ClusterState;
 use super::context::Scope;
-use super::dereference::{Found, Guarded};
+use super::dereference::{ClusterObjects, Guarded};
 use super::listing::{list, whole};
 use super::names::Names;
 use super::observe::{cell_of, pods_of};
-use super::record::Record;
 use super::status::Finding;
 use super::{survey, validate};
 
@@ -34,25 +34,27 @@ pub(crate) struct Availability {
 
 /// A plan that is good only for reporting: it follows from what the replicas answer and a spec that describes the
 /// existing StatefulSets. None if no replica can be asked.
-pub(crate) async fn survey(scope: Scope<'_>, found: &Found) -> Option<Plan> {
-    let largest = found.sets.iter().map(pods_of).max()?;
+pub(crate) async fn survey(scope: Scope<'_>, existing: &ClusterObjects) -> Option<Plan> {
+    let largest = existing.sets.iter().map(pods_of).max()?;
     let replicas = [1, 3, 5].into_iter().find(|size| *size >= largest)?;
     let paused = scope.cluster.0.as_ref().ok().and_then(|cluster| cluster.spec.paused);
-    let spec = json!({ "cells": found.sets.len(), "replicas": replicas, "paused": paused });
+    let spec = json!({ "cells": existing.sets.len(), "replicas": replicas, "paused": paused });
     let cluster: Guarded = serde_json::from_value(json!({ "metadata": scope.cluster.meta(), "spec": spec })).ok()?;
     let scope = Scope { cluster: &cluster, ..scope };
-    let validated = validate::validate(scope, found).ok()?;
-    let statuses = survey::statuses(scope, &validated, found).await;
-    (!statuses.is_empty()).then(|| build::build(scope, validated, found, statuses, &BTreeSet::new()))
+    let validated = validate::validate(scope, existing).ok()?;
+    let statuses = survey::statuses(scope, &validated, existing).await;
+    (!statuses.is_empty()).then(|| build::build(scope, validated, existing, statuses, &BTreeSet::new()))
 }
 
 /// Derives the availability from the readiness of the pods that were read.
-pub(crate) fn of_found(scope: Scope<'_>, found: &Found, before: &Status) -> Availability {
-    let record = found.record.as_ref().and_then(|map| Record::read(Some(map)).ok());
+pub(crate) fn from_objects(scope: Scope<'_>, existing: &ClusterObjects, before: &Status) -> Availability {
+    let cluster_state = existing.cluster_state.as_ref().and_then(|map| ClusterState::read(Some(map)).ok());
     let has_users = |cell: &CellName| {
-        record.as_ref().is_none_or(|record| record.founded.contains(cell) && !record.ended.contains(cell))
+        cluster_state.as_ref().is_none_or(|cluster_state| {
+            cluster_state.bootstrapped.contains(cell) && !cluster_state.decommissioned.contains(cell)
+        })
     };
-    judge(&Names(scope.name().to_owned()), &found.sets, &found.pods, has_users, before)
+    judge(&Names(scope.name().to_owned()), &existing.sets, &existing.pods, has_users, before)
 }
 
 /// Reads the pods and derives the availability from their readiness, which needs no permission in the cluster's

@@ -13,7 +13,7 @@ use kube::{Api, ResourceExt};
 use serde_json::{Value, json};
 
 use super::context::Scope;
-use super::dereference::{Found, Guarded};
+use super::dereference::{ClusterObjects, Guarded};
 use super::stores::is_object_name;
 use super::{CLUSTER_LABEL, journal};
 
@@ -54,23 +54,23 @@ pub(crate) async fn read_fingerprints(
 }
 
 /// The entry to set in the keys Secret, which reaches the replicas without a restart.
-pub(crate) fn entry(cluster: &Guarded, found: &Found) -> Option<(String, ByteString)> {
+pub(crate) fn entry(cluster: &Guarded, existing: &ClusterObjects) -> Option<(String, ByteString)> {
     let spec = &cluster.0.as_ref().ok().filter(|cluster| cluster.spec.backup.is_some())?.spec;
-    let content = ByteString(backup_settings::file(spec, found.fingerprints.clone()).into_bytes());
-    let stored = found.keys.as_ref()?.data.as_ref()?.get(SETTINGS_FILE);
+    let content = ByteString(backup_settings::file(spec, existing.fingerprints.clone()).into_bytes());
+    let stored = existing.keys.as_ref()?.data.as_ref()?.get(SETTINGS_FILE);
     (stored != Some(&content)).then(|| (SETTINGS_FILE.to_owned(), content))
 }
 
 /// Adds the omitted fields to the `ChatCluster` and restores the API keys. `cells` is the number of cells in the backup.
 pub(crate) async fn adopt(
     scope: Scope<'_>,
-    found: &Found,
+    existing: &ClusterObjects,
     stored: &ClusterSettings,
     cells: usize,
 ) -> kube::Result<Adoption> {
     let Ok(cluster) = &scope.cluster.0 else { return Ok(Adoption::SpecChanged) };
     let read = backup_settings::restored_spec(stored)
-        .and_then(|spec| Ok((spec, backup_settings::warnings(stored, &found.fingerprints)?)));
+        .and_then(|spec| Ok((spec, backup_settings::warnings(stored, &existing.fingerprints)?)));
     let (mut restored, warnings) = match read {
         Ok((Some(restored), warnings)) => (restored, warnings),
         Ok((None, warnings)) => return Ok(Adoption::Done(warnings)),

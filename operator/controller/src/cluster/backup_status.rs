@@ -21,8 +21,8 @@ pub(crate) fn of_cluster(desired: &Desired, observed: &Observed, now: Timestamp)
     })
 }
 
-pub(crate) fn of_cell(seen: &ObservedCell) -> Option<CellBackup> {
-    let backup = view::cell_backup(seen)?;
+pub(crate) fn of_cell(cell_state: &ObservedCell) -> Option<CellBackup> {
+    let backup = view::cell_backup(cell_state)?;
     let lag_s = signed(backup.lag_s);
     Some(CellBackup { stored_until: backup.stored_until, lag_s, base_at: backup.base_at, code: backup.code })
 }

@@ -10,26 +10,26 @@ use operator_adapter::Call;
 use operator_plan::{Action, Observed, Policy, Verb};
 
 use super::changes::{Changes, KeysEdits};
+use super::cluster_state::ClusterState;
 use super::context::Scope;
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::erasures::Erasure;
 use super::gateways::{self, Gateways};
 use super::hibernation::{self, State, Work};
 use super::key_rotation::{self, KeyRotation};
-use super::observe::{self, Patience};
+use super::observe::{self, Timing};
 use super::orders::{self, Task};
-use super::record::Record;
 use super::survey::Statuses;
 use super::upgrade::{self, Progress};
 use super::validate::{Paused, Validated, ValidatedSpec};
-use super::{asked, autoscaling, backup_settings, growth, mutual_tls, rebalance, steps};
+use super::{autoscaling, backup_settings, growth, mutual_tls, range_moves, rebalance, steps};
 
 /// What one reconciliation does and reports, and what that was computed from.
 pub(crate) struct Plan {
     pub(crate) now: Timestamp,
     pub(crate) spec: ValidatedSpec,
     /// The cluster state as it was read.
-    pub(crate) record: Record,
+    pub(crate) cluster_state: ClusterState,
     pub(crate) observed: Observed,
     pub(crate) actions: Vec<Action>,
     /// The writes to Kubernetes that the spec and the actions require.
@@ -64,19 +64,19 @@ impl Plan {
 pub(crate) fn build(
     scope: Scope<'_>,
     validated: Validated,
-    found: &Found,
+    existing: &ClusterObjects,
     statuses: Statuses,
     erased: &BTreeSet<Erasure>,
 ) -> Plan {
-    let Validated { mut spec, record, .. } = validated;
+    let Validated { mut spec, cluster_state, .. } = validated;
     let (now, before) = (scope.now(), scope.status());
-    let growths = growth::growths(&spec.names, &spec.pods, found, &statuses);
-    let keys = key_rotation::plan(&spec, found, &statuses, now);
-    let tls = mutual_tls::plan(scope, &spec, found, &record, &statuses, now);
+    let growths = growth::growths(&spec.names, &spec.pods, existing, &statuses);
+    let keys = key_rotation::plan(&spec, existing, &statuses, now);
+    let tls = mutual_tls::plan(scope, &spec, existing, &cluster_state, &statuses, now);
     let names = spec.names.clone();
-    let gateways = Gateways::of(&names, found, &statuses);
-    let patience = Patience { now, replace_after: spec.replace_after };
-    let mut observed = observe::observe(&spec.names, found, &record, statuses, patience);
+    let gateways = Gateways::of(&names, existing, &statuses);
+    let patience = Timing { now, replace_after: spec.replace_after };
+    let mut observed = observe::observe(&spec.names, existing, &cluster_state, statuses, patience);
     let of_replicas = operator_plan::levels(&observed);
     let of_all = gateways.limit(of_replicas, &spec.pods.image);
     let levels = upgrade::follow(&before, &spec.desired, &observed, of_all, now);
@@ -90,37 +90,39 @@ pub(crate) fn build(
         spec.desired.begin_rebalancing();
     }
     let planned = operator_plan::plan(&spec.desired, &observed);
-    let (mut actions, mut range_moves) = asked::join(&spec.desired, &observed, &found.asked, planned, now);
+    let (mut actions, mut range_moves) =
+        range_moves::join(&spec.desired, &observed, &existing.range_moves, planned, now);
     let now_s = now.as_second().unsigned_abs();
-    let task = orders::next_task(scope.cluster.meta(), &spec.desired, found, &observed, &record, now_s);
+    let task = orders::next_task(scope.cluster.meta(), &spec.desired, existing, &observed, &cluster_state, now_s);
     let mut task = task.filter(|_| spec.paused == Paused::No);
     let hibernation = if hibernation::is_requested(scope) {
-        hibernation::decide(&spec, found, &observed, Work { actions: &actions, range_moves: &range_moves }, &before)
+        hibernation::decide(&spec, existing, &observed, Work { actions: &actions, range_moves: &range_moves }, &before)
     } else {
         State::Off
     };
     if hibernation.is_stopped() {
         // No replica will repeat these facts until the cluster wakes up.
-        actions.retain(|action| matches!(action.verb, Verb::ConfirmFounding { .. } | Verb::ConfirmEnd { .. }));
-        hibernation::hold_moves(&found.asked, &mut range_moves);
+        actions
+            .retain(|action| matches!(action.verb, Verb::ConfirmBootstrap { .. } | Verb::ConfirmDecommission { .. }));
+        hibernation::hold_moves(&existing.range_moves, &mut range_moves);
         task = task.and_then(hibernation::refuse_restores);
     }
-    let mut steps = steps::translate(&spec, found, &observed, &record, &actions, &hibernation);
+    let mut steps = steps::translate(&spec, existing, &observed, &cluster_state, &actions, &hibernation);
     let cluster = gateways::Cluster { spec: &spec, observed: &observed, levels: &levels, hibernation: &hibernation };
     let gateways = gateways.plan(cluster, &mut steps);
-    if let Some(restore) = &mut steps.record.restore {
+    if let Some(restore) = &mut steps.cluster_state.restore {
         erased.iter().for_each(|(era, user)| restore.note_erased(*era, user));
     }
     let mut edits = KeysEdits { entries: keys.entries.clone(), tls: tls.change.clone() };
-    edits.entries.extend(backup_settings::entry(scope.cluster, found));
-    let mut changes = Changes::new(&spec, found, steps, growths, edits);
+    edits.entries.extend(backup_settings::entry(scope.cluster, existing));
+    let mut changes = Changes::new(&spec, existing, steps, growths, edits);
     if hibernation.is_stopped() {
-        changes.claim_annotations.extend(hibernation::owner_patches(&spec, found));
+        changes.claim_annotations.extend(hibernation::owner_patches(&spec, existing));
     }
     Plan {
         now,
         spec,
-        record,
+        cluster_state,
         observed,
         actions,
         changes,

@@ -11,15 +11,15 @@ use kube::ResourceExt;
 use serde_json::Value;
 
 use super::claim_annotations::{self, ClaimPatch};
+use super::cluster_state::ClusterState;
 use super::deletable::Delete;
-use super::dereference::Found;
-use super::drift::{HASH, is_satisfied, mark};
+use super::dereference::ClusterObjects;
+use super::drift::{HASH, is_satisfied, with_hash};
 use super::gateways::keep_scale;
 use super::growth::Growth;
 use super::mutual_tls;
 use super::names::CLUSTER_LABEL;
 use super::objects::{state_metadata, to_json};
-use super::record::Record;
 use super::steps::Steps;
 use super::stores::Generated;
 use super::validate::ValidatedSpec;
@@ -27,7 +27,7 @@ use super::validate::ValidatedSpec;
 /// The writes, in the order in which they are applied.
 pub(crate) struct Changes {
     /// The cluster-state ConfigMap, with the resource version that was read, if it exists.
-    pub(crate) record: Option<ConfigMap>,
+    pub(crate) cluster_state: Option<ConfigMap>,
     pub(crate) keys: Option<KeysChange>,
     pub(crate) objects: Vec<ObjectChange>,
     pub(crate) growths: Vec<Growth>,
@@ -81,30 +81,35 @@ impl ObjectChange {
 impl Changes {
     pub(crate) fn new(
         spec: &ValidatedSpec,
-        found: &Found,
+        existing: &ClusterObjects,
         steps: Steps,
         growths: Vec<Growth>,
         edits: KeysEdits,
     ) -> Self {
-        let Steps { record, objects, deletes, retained } = steps;
-        let live = Live::of(found);
-        let is_unused =
-            found.sets.is_empty() && found.claims.is_empty() && record.founded.is_empty() && record.founders.is_empty();
+        let Steps { cluster_state, objects, deletes, retained } = steps;
+        let live = Live::of(existing);
+        let is_unused = existing.sets.is_empty()
+            && existing.claims.is_empty()
+            && cluster_state.bootstrapped.is_empty()
+            && cluster_state.bootstrap_records.is_empty();
         let is_new = is_unused && objects.iter().any(|object| object["kind"] == "StatefulSet");
         Self {
-            record: record_change(state_config_map(spec, &record), found.record.as_ref()),
-            keys: keys_change(spec, found, edits, is_new),
+            cluster_state: cluster_state_change(
+                state_config_map(spec, &cluster_state),
+                existing.cluster_state.as_ref(),
+            ),
+            keys: keys_change(spec, existing, edits, is_new),
             objects: objects.into_iter().filter_map(|desired| live.change(desired)).collect(),
             growths,
-            claim_annotations: claim_annotations::patches(spec, &found.claims),
+            claim_annotations: claim_annotations::patches(spec, &existing.claims),
             retained,
             deletes,
         }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        let Self { record, keys, objects, growths, claim_annotations, retained, deletes } = self;
-        record.is_none()
+        let Self { cluster_state, keys, objects, growths, claim_annotations, retained, deletes } = self;
+        cluster_state.is_none()
             && keys.is_none()
             && objects.is_empty()
             && growths.is_empty()
@@ -114,10 +119,10 @@ impl Changes {
     }
 }
 
-pub(crate) fn state_config_map(spec: &ValidatedSpec, record: &Record) -> ConfigMap {
-    let (data, bytes) = record.written();
+pub(crate) fn state_config_map(spec: &ValidatedSpec, cluster_state: &ClusterState) -> ConfigMap {
+    let (data, bytes) = cluster_state.encode();
     ConfigMap {
-        metadata: state_metadata(spec, spec.names.record()),
+        metadata: state_metadata(spec, spec.names.cluster_state()),
         data: Some(data),
         binary_data: Some(bytes).filter(|bytes| !bytes.is_empty()),
         immutable: None,
@@ -125,7 +130,7 @@ pub(crate) fn state_config_map(spec: &ValidatedSpec, record: &Record) -> ConfigM
 }
 
 /// The change carries the version that was read, so the API server rejects the second of two writers.
-pub(crate) fn record_change(mut desired: ConfigMap, read: Option<&ConfigMap>) -> Option<ConfigMap> {
+pub(crate) fn cluster_state_change(mut desired: ConfigMap, read: Option<&ConfigMap>) -> Option<ConfigMap> {
     let Some(read) = read else { return Some(desired) };
     let bytes = read.binary_data.as_ref().filter(|bytes| !bytes.is_empty());
     let has_content = read.data == desired.data && bytes == desired.binary_data.as_ref();
@@ -139,14 +144,14 @@ pub(crate) fn record_change(mut desired: ConfigMap, read: Option<&ConfigMap>) ->
 
 fn keys_change(
     spec: &ValidatedSpec,
-    found: &Found,
+    existing: &ClusterObjects,
     KeysEdits { entries, tls }: KeysEdits,
     is_new: bool,
 ) -> Option<KeysChange> {
-    let read = found.keys.as_ref()?;
+    let read = existing.keys.as_ref()?;
     let desired = state_metadata(spec, spec.names.keys());
     let (missing, ca) =
-        (Generated::missing(&spec.desired, read, is_new), ca_secret(spec, found.tls_secrets.ca.as_ref()));
+        (Generated::missing(&spec.desired, read, is_new), ca_secret(spec, existing.tls_secrets.ca.as_ref()));
     let has_new_metadata = !have_same_owners(&read.metadata, &desired);
     if !has_new_metadata && !ca.has_new_metadata && missing.is_empty() && entries.is_empty() && tls.is_none() {
         return None;
@@ -187,11 +192,11 @@ struct Live<'a> {
 }
 
 impl<'a> Live<'a> {
-    fn of(found: &'a Found) -> Self {
+    fn of(existing: &'a ClusterObjects) -> Self {
         let keyed = |object: &'a Value| ((text(&object["kind"]), text(&object["metadata"]["name"])), object);
         Self {
-            sets: found.sets.iter().filter_map(|set| Some((set.metadata.name.as_deref()?, set))).collect(),
-            others: found.others.iter().map(keyed).collect(),
+            sets: existing.sets.iter().filter_map(|set| Some((set.metadata.name.as_deref()?, set))).collect(),
+            others: existing.others.iter().map(keyed).collect(),
         }
     }
 
@@ -205,8 +210,8 @@ impl<'a> Live<'a> {
         } else {
             self.others.get(&(&*kind, &*name)).map(|live| (*live).clone())
         };
-        let Some(live) = live else { return Some(ObjectChange { desired: mark(desired), live_version: None }) };
-        desired = if is_set { marked_set(desired, &live) } else { mark(desired) };
+        let Some(live) = live else { return Some(ObjectChange { desired: with_hash(desired), live_version: None }) };
+        desired = if is_set { set_with_hash(desired, &live) } else { with_hash(desired) };
         if is_deployment {
             keep_scale(&mut desired, &live);
         }
@@ -222,15 +227,15 @@ impl<'a> Live<'a> {
 }
 
 /// Whether the StatefulSet was last applied as it is desired now. It may have drifted since.
-pub(crate) fn has_same_mark(desired: &Value, live: &StatefulSet) -> bool {
+pub(crate) fn has_same_hash(desired: &Value, live: &StatefulSet) -> bool {
     let live = to_json(live);
-    marked_set(desired.clone(), &live)["metadata"]["annotations"][HASH] == live["metadata"]["annotations"][HASH]
+    set_with_hash(desired.clone(), &live)["metadata"]["annotations"][HASH] == live["metadata"]["annotations"][HASH]
 }
 
-fn marked_set(mut desired: Value, live: &Value) -> Value {
+fn set_with_hash(mut desired: Value, live: &Value) -> Value {
     // This field is immutable.
     desired["spec"]["volumeClaimTemplates"] = live["spec"]["volumeClaimTemplates"].clone();
-    mark(desired)
+    with_hash(desired)
 }
 
 /// Empty if the value is not a string.

@@ -10,15 +10,15 @@ use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, Resource};
 use operator_adapter::Call;
 
+use super::cache::ObjectCache;
 use super::dereference::Guarded;
 use super::erasures::Erasures;
 use super::listing::Listed;
-use super::memory::Memory;
 use super::notes::Notes;
 use super::survey::Addresses;
 use super::update_status;
 use crate::ops::Meters;
-use crate::replicas::{ASKED_AT_ONCE, Replicas};
+use crate::replicas::{CONCURRENT_CALLS_MAX, Replicas};
 
 /// What all reconciliations of one leadership share.
 pub struct Context {
@@ -39,7 +39,7 @@ pub struct Context {
     pub meters: Arc<Meters>,
     /// The term in which this process acts on each cluster, by its uid.
     pub terms: Mutex<HashMap<String, OperatorTerm>>,
-    pub memory: Arc<Memory>,
+    pub cache: Arc<ObjectCache>,
     pub erasures: Erasures,
 }
 
@@ -80,7 +80,7 @@ impl<'a> Scope<'a> {
 
     /// This process's notes on the cluster. Calls must not be nested.
     pub(crate) fn notes<T>(self, access: impl FnOnce(&mut Notes) -> T) -> T {
-        self.context.memory.notebook.with(self.uid(), self.now(), access)
+        self.context.cache.notes.with(self.uid(), self.now(), access)
     }
 
     fn terms(self) -> MutexGuard<'a, HashMap<String, OperatorTerm>> {
@@ -93,10 +93,11 @@ impl<'a> Scope<'a> {
     }
 
     /// Records a term above all that were ever used on this cluster, before anything is changed in it.
-    pub(crate) async fn claim(self, statuses: &BTreeMap<ReplicaName, Status>) -> kube::Result<()> {
+    pub(crate) async fn claim_term(self, statuses: &BTreeMap<ReplicaName, Status>) -> kube::Result<()> {
         let before = self.status();
-        let seen = statuses.values().map(|status| i64::try_from(status.operator_term.get()).unwrap_or(i64::MAX - 1));
-        let highest = seen.chain(before.operator_term).chain([self.context.leadership]).max().unwrap_or_default();
+        let reported =
+            statuses.values().map(|status| i64::try_from(status.operator_term.get()).unwrap_or(i64::MAX - 1));
+        let highest = reported.chain(before.operator_term).chain([self.context.leadership]).max().unwrap_or_default();
         let term = highest + 1;
         let status = crds::Status { operator_term: Some(term), ..before.clone() };
         update_status::write(self, &before, &status).await?;
@@ -108,11 +109,11 @@ impl<'a> Scope<'a> {
     /// Makes the calls concurrently, because a cell's initial members wait for each other. A failed call is planned
     /// again if it is still needed. Returns the replicas whose call failed.
     pub(crate) async fn call(self, addresses: &Addresses, calls: &[(&ReplicaName, Call)]) -> BTreeSet<ReplicaName> {
-        let asked = calls.iter().filter_map(|(replica, call)| Some((*replica, call, addresses.get(*replica)?)));
-        let outcomes: Vec<_> = asked
-            .map(|(replica, call, at)| self.context.replicas.ask(at, call).map(move |outcome| (replica, outcome)))
+        let targets = calls.iter().filter_map(|(replica, call)| Some((*replica, call, addresses.get(*replica)?)));
+        let outcomes: Vec<_> = targets
+            .map(|(replica, call, at)| self.context.replicas.call(at, call).map(move |outcome| (replica, outcome)))
             .collect();
-        let mut outcomes = stream::iter(outcomes).buffer_unordered(ASKED_AT_ONCE);
+        let mut outcomes = stream::iter(outcomes).buffer_unordered(CONCURRENT_CALLS_MAX);
         let mut failed = BTreeSet::new();
         while let Some((replica, outcome)) = outcomes.next().await {
             let Err(error) = outcome else { continue };

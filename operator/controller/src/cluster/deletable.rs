@@ -6,7 +6,7 @@ use cell_types::{CellName, ReplicaName};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
 
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::names::{CELL_LABEL, Names};
 
 /// An object to delete. The UID protects another object of the same name.
@@ -21,7 +21,7 @@ pub(crate) struct Delete {
 pub(crate) enum Kind {
     Pod,
     /// A pod that is evicted, so its cell's disruption budget applies.
-    SparedPod,
+    EvictedPod,
     /// A pod whose node does not respond. It is deleted without a grace period.
     LostPod,
     Claim,
@@ -46,17 +46,17 @@ pub(super) struct Deletable<'a> {
 }
 
 impl<'a> Deletable<'a> {
-    pub(super) fn of(names: &'a Names, found: &'a Found) -> Self {
+    pub(super) fn of(names: &'a Names, existing: &'a ClusterObjects) -> Self {
         let named = |metadata: &'a ObjectMeta| Some((metadata.name.as_deref()?, metadata));
         let mut others = HashMap::<_, Vec<_>>::new();
-        for object in &found.others {
+        for object in &existing.others {
             others.entry(object["metadata"]["name"].as_str().unwrap_or_default()).or_default().push(object);
         }
         Self {
             names,
-            pods: found.pods.iter().filter_map(|pod| named(&pod.metadata)).collect(),
-            claims: found.claims.iter().filter_map(|claim| named(&claim.metadata)).collect(),
-            sets: found.sets.iter().filter_map(|set| named(&set.metadata)).collect(),
+            pods: existing.pods.iter().filter_map(|pod| named(&pod.metadata)).collect(),
+            claims: existing.claims.iter().filter_map(|claim| named(&claim.metadata)).collect(),
+            sets: existing.sets.iter().filter_map(|set| named(&set.metadata)).collect(),
             others,
         }
     }
@@ -95,6 +95,6 @@ impl<'a> Deletable<'a> {
 
 fn delete(kind: Kind, name: String, all: &HashMap<&str, &ObjectMeta>) -> Option<Delete> {
     let metadata = all.get(&*name)?;
-    let is_going = metadata.deletion_timestamp.is_some() && kind != Kind::LostPod;
-    (!is_going).then(|| Delete { kind, name, uid: metadata.uid.clone().unwrap_or_default() })
+    let is_deleting = metadata.deletion_timestamp.is_some() && kind != Kind::LostPod;
+    (!is_deleting).then(|| Delete { kind, name, uid: metadata.uid.clone().unwrap_or_default() })
 }

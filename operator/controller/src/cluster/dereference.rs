@@ -17,9 +17,9 @@ use serde_json::Value;
 use tokio::try_join;
 
 use super::context::Scope;
-use super::listing::{list, list_known, whole};
+use super::listing::{list, list_if_installed, whole};
 use super::names::{Names, RETAINED_LABEL};
-use super::{asked, backend, backup_settings, key_secrets, mutual_tls, routes, stores};
+use super::{backend, backup_settings, key_secrets, mutual_tls, range_moves, routes, stores};
 
 /// A `ChatCluster` that may fail to parse, for example because this version does not know a field.
 pub type Guarded = DeserializeGuard<ChatClusterObject>;
@@ -34,9 +34,10 @@ pub(crate) fn version(object: &ObjectMeta) -> Version {
 /// A cluster's objects, except the `ChatCluster` itself. They are read separately and may not form a consistent
 /// snapshot, so every write names the version that it is based on.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Found {
+pub(crate) struct ClusterObjects {
     pub(crate) read_at: Time,
-    pub(crate) record: Option<ConfigMap>,
+    #[serde(rename = "record")]
+    pub(crate) cluster_state: Option<ConfigMap>,
     pub(crate) keys: Option<Secret>,
     /// The Secrets of `spec.backup` and `spec.restore` that replicas could not use, by name, each with the cause.
     pub(crate) secret_defects: BTreeMap<String, String>,
@@ -56,46 +57,48 @@ pub(crate) struct Found {
     /// detect drift.
     pub(crate) others: Vec<Value>,
     pub(crate) unreadable_routes: routes::Unreadable,
-    pub(crate) asked: Vec<RangeMoveObject>,
+    #[serde(rename = "asked")]
+    pub(crate) range_moves: Vec<RangeMoveObject>,
 }
 
-impl Found {
+impl ClusterObjects {
     /// The versions of all watched objects.
     pub(crate) fn versions(&self) -> HashSet<Version> {
         let typed = self.pods.iter().map(|pod| version(&pod.metadata));
         let typed = typed.chain(self.sets.iter().map(|set| version(&set.metadata)));
         let typed = typed.chain(self.claims.iter().map(|claim| version(&claim.metadata)));
         let typed = typed.chain(self.cells.iter().flatten().map(|cell| version(&cell.metadata)));
-        let typed = typed.chain(self.asked.iter().map(|asked| version(&asked.metadata)));
+        let typed = typed.chain(self.range_moves.iter().map(|range_move| version(&range_move.metadata)));
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let others = self.others.iter().map(|other| &other["metadata"]);
         typed.chain(others.map(|other| (text(&other["uid"]), text(&other["resourceVersion"])))).collect()
     }
 
     /// Whether an earlier `ChatCluster` of this name owns one of the objects.
-    pub(crate) fn is_of_another(&self, uid: &str) -> bool {
+    pub(crate) fn is_owned_by_predecessor(&self, uid: &str) -> bool {
         let sets = self.sets.iter().map(|set| &set.metadata);
-        let kept = [self.record.as_ref().map(|map| &map.metadata), self.keys.as_ref().map(|secret| &secret.metadata)];
+        let kept =
+            [self.cluster_state.as_ref().map(|map| &map.metadata), self.keys.as_ref().map(|secret| &secret.metadata)];
         let owners =
             sets.chain(kept.into_iter().flatten()).flat_map(|metadata| metadata.owner_references.iter().flatten());
         owners.into_iter().any(|owner| owner.kind == "ChatCluster" && owner.uid != uid)
     }
 
-    fn has_begun(&self) -> bool {
-        self.record.is_some() || !self.sets.is_empty()
+    fn is_created(&self) -> bool {
+        self.cluster_state.is_some() || !self.sets.is_empty()
     }
 
     /// A PVC that an earlier `ChatCluster` of this name has retained. Cell numbers start again, so a new cell would
     /// mount it by its name.
-    pub(crate) fn retained_by_another(&self) -> Option<&String> {
-        self.retained.first().filter(|_| !self.has_begun() && self.claims.is_empty())
+    pub(crate) fn retained_by_predecessor(&self) -> Option<&String> {
+        self.retained.first().filter(|_| !self.is_created() && self.claims.is_empty())
     }
 
     /// A pod or PVC that is about to be deleted, while neither the cluster state nor a StatefulSet exists: it has
     /// outlived a `ChatCluster` of this name. If it counted as a cell, new cells would be numbered after it, and none
     /// would be the first.
     pub(crate) fn leftover(&self, names: &Names) -> Option<&ObjectMeta> {
-        if self.has_begun() {
+        if self.is_created() {
             return None;
         }
         let pods = self.pods.iter().filter(|pod| names.replica(&pod.name_any()).is_some());
@@ -108,7 +111,7 @@ impl Found {
 }
 
 /// None if the `ChatCluster` is deleted or terminating. The garbage collector then removes its objects.
-pub(crate) async fn dereference(scope: Scope<'_>) -> kube::Result<Option<(Guarded, Found)>> {
+pub(crate) async fn dereference(scope: Scope<'_>) -> kube::Result<Option<(Guarded, ClusterObjects)>> {
     let (client, namespace, name, now) = (&scope.context.client, scope.namespace(), scope.name(), scope.now());
     let clusters: Api<Guarded> = scope.api();
     let names = Names(name.to_owned());
@@ -117,21 +120,21 @@ pub(crate) async fn dereference(scope: Scope<'_>) -> kube::Result<Option<(Guarde
         return Ok(None);
     }
     let ours = ListParams::default().labels(&names.selector());
-    let (record, keys) = (names.record(), names.keys());
+    let (cluster_state, keys) = (names.cluster_state(), names.keys());
     let maps: Api<ConfigMap> = scope.api();
     let secrets: Api<Secret> = scope.api();
-    let (record, keys, sets, pods, mut claims, accounts, services, budgets, policies, cells, asked) = try_join!(
-        maps.get_opt(&record),
+    let (cluster_state, keys, sets, pods, mut claims, accounts, services, budgets, policies, cells, range_moves) = try_join!(
+        maps.get_opt(&cluster_state),
         secrets.get_opt(&keys),
         list::<StatefulSet>(client, namespace, &ours, whole),
-        list::<Pod>(client, namespace, &ours, only_its_node),
+        list::<Pod>(client, namespace, &ours, keep_node_name),
         list::<PersistentVolumeClaim>(client, namespace, &ours, whole),
         list::<ServiceAccount>(client, namespace, &ours, whole),
         list::<Service>(client, namespace, &ours, whole),
         list::<PodDisruptionBudget>(client, namespace, &ours, whole),
         list::<NetworkPolicy>(client, namespace, &ours, whole),
-        list_known::<ChatCellObject>(client, namespace, &ours),
-        asked::list(client, namespace, name),
+        list_if_installed::<ChatCellObject>(client, namespace, &ours),
+        range_moves::list(client, namespace, name),
     )?;
     let retained = claims.extract_if(.., |claim| claim.labels().contains_key(RETAINED_LABEL));
     let retained = retained.map(|claim| claim.name_any()).collect();
@@ -157,9 +160,9 @@ pub(crate) async fn dereference(scope: Scope<'_>) -> kube::Result<Option<(Guarde
     let read_at = Time(now);
     Ok(Some((
         cluster,
-        Found {
+        ClusterObjects {
             read_at,
-            record,
+            cluster_state,
             keys,
             secret_defects,
             backend_obstacle,
@@ -173,7 +176,7 @@ pub(crate) async fn dereference(scope: Scope<'_>) -> kube::Result<Option<(Guarde
             cells,
             others,
             unreadable_routes,
-            asked,
+            range_moves,
         },
     )))
 }
@@ -194,7 +197,7 @@ async fn secret_defects(secrets: &Api<Secret>, cluster: &Guarded) -> kube::Resul
 }
 
 /// Keeps only the node name of a pod's spec. The StatefulSet has the rest.
-fn only_its_node(pod: &mut Pod) {
+fn keep_node_name(pod: &mut Pod) {
     pod.spec = pod.spec.take().map(|spec| PodSpec { node_name: spec.node_name, ..PodSpec::default() });
 }
 

@@ -36,7 +36,7 @@ pub(crate) fn track(scope: Scope<'_>, plan: &Plan) -> Disruption {
             // The other replicas of the cell may lack a leader for a moment, but they answer.
             let is_changing = cell.slots.keys().any(|replica| disrupted.contains_key(replica));
             let is_fine = |slot: &Slot| is_settled(slot) || (is_changing && slot.status.is_some());
-            cell.end_confirmed
+            cell.decommission_confirmed
                 || cell.slots.iter().all(|(replica, slot)| disrupted.contains_key(replica) || is_fine(slot))
         };
         if !disrupted.is_empty() && cells.values().all(is_explained) {
@@ -52,7 +52,7 @@ fn disrupts(verb: &Verb) -> Option<&ReplicaName> {
         Verb::StartReplica { replica }
         | Verb::StopReplica { replica }
         | Verb::RestartReplica { replica, .. }
-        | Verb::HandOver { leader: replica, .. } => Some(replica),
+        | Verb::TransferLeadership { leader: replica, .. } => Some(replica),
         _ => None,
     }
 }
@@ -66,5 +66,5 @@ fn is_healthy(cell: &ObservedCell) -> bool {
 
 /// The replica serves and stays, or the slot has no pod.
 fn is_settled(slot: &Slot) -> bool {
-    slot.process == Process::Absent || (!slot.ending && slot.status.as_ref().is_some_and(|status| status.serving))
+    slot.process == Process::Absent || (!slot.terminating && slot.status.as_ref().is_some_and(|status| status.serving))
 }

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(crate) const HASH: &str = "chatcells.dev/hash";
 
 /// Annotates a desired object with its hash, which does not depend on the compiler's version.
-pub(crate) fn mark(mut desired: Value) -> Value {
+pub(crate) fn with_hash(mut desired: Value) -> Value {
     let hash = xxh3_64(desired.to_string().as_bytes());
     desired["metadata"]["annotations"][HASH] = json!(format!("{hash:016x}"));
     desired
@@ -69,16 +69,16 @@ mod tests {
     }
 
     #[test]
-    fn a_field_that_is_no_longer_desired_changes_the_mark() {
+    fn removing_a_desired_field_changes_the_hash() {
         let (with, without) = (json!({ "metadata": { "annotations": { "a": "b" } } }), json!({ "metadata": {} }));
-        assert!(!is_satisfied(&mark(without.clone()), &mark(with)));
-        assert!(is_satisfied(&mark(without.clone()), &mark(without)));
+        assert!(!is_satisfied(&with_hash(without.clone()), &with_hash(with)));
+        assert!(is_satisfied(&with_hash(without.clone()), &with_hash(without)));
     }
 
     #[test]
-    fn the_mark_is_stable_and_leaves_the_pod_template_alone() {
-        let marked = mark(json!({ "spec": { "template": {} } }));
+    fn the_hash_is_stable_and_leaves_the_pod_template_alone() {
+        let hashed = with_hash(json!({ "spec": { "template": {} } }));
         let annotations = json!({ HASH: "f744d8a3e9bc51c1" });
-        assert_eq!(marked, json!({ "metadata": { "annotations": annotations }, "spec": { "template": {} } }));
+        assert_eq!(hashed, json!({ "metadata": { "annotations": annotations }, "spec": { "template": {} } }));
     }
 }

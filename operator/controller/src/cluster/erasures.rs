@@ -33,15 +33,17 @@ pub(crate) fn succeeded(scope: Scope<'_>) -> BTreeSet<Erasure> {
 /// Starts the planned erasures that are not running, and forgets those that have finished and are no longer planned.
 pub(crate) fn start_planned(scope: Scope<'_>, actions: &[Action], addresses: &Addresses) {
     let planned = actions.iter().filter_map(|action| match &action.verb {
-        Verb::RepeatErasure { era, user, ended, ranges } => Some(((*era, user.clone()), (*ended, ranges))),
+        Verb::RepeatErasure { era, user, erased_at, ranges } => Some(((*era, user.clone()), (*erased_at, ranges))),
         _ => None,
     });
     let planned: BTreeMap<Erasure, _> = planned.collect();
     let mut table = table(scope);
     let mut started = table.remove(scope.uid()).unwrap_or_default();
     started.retain(|erasure, finished| finished.get().is_none_or(|success| *success && planned.contains_key(erasure)));
-    for (erasure, (ended, ranges)) in planned {
-        started.entry(erasure).or_insert_with_key(|(_, user)| start(scope, (user.clone(), ended), ranges, addresses));
+    for (erasure, (erased_at, ranges)) in planned {
+        started
+            .entry(erasure)
+            .or_insert_with_key(|(_, user)| start(scope, (user.clone(), erased_at), ranges, addresses));
     }
     if !started.is_empty() {
         table.insert(scope.uid().to_owned(), started);

@@ -24,9 +24,9 @@ type Announced = BTreeMap<String, (String, String)>;
 
 /// Creates one event for each change of the conditions since the last call.
 pub(crate) async fn conditions_changed(scope: Scope<'_>, before: &Status, after: &Status, disruption: Disruption) {
-    let news =
+    let changed =
         scope.notes(|notes| announce(notes.announced.get_or_insert_with(|| announced(before)), after, disruption));
-    for condition @ Condition { type_, reason, message, .. } in news {
+    for condition @ Condition { type_, reason, message, .. } in changed {
         if is_bad(condition) {
             warning(scope, type_, reason, message).await;
         } else {
@@ -61,25 +61,25 @@ fn announce<'a>(announced: &mut Announced, status: &'a Status, disruption: Disru
         Some(Reason::Converged) => disruption == Disruption::Planned || is_restarting,
         _ => false,
     };
-    let mut news = Vec::new();
+    let mut changed = Vec::new();
     for condition in status.conditions.iter().filter(|condition| !is_expected(condition)) {
         let state = (condition.status.clone(), condition.reason.clone());
-        let is_news = match announced.insert(condition.type_.clone(), state.clone()) {
+        let has_changed = match announced.insert(condition.type_.clone(), state.clone()) {
             Some(old) => old != state,
             None => {
                 (condition.status == "True" && condition.reason != Reason::KeysLoaded.as_str()) || is_bad(condition)
             }
         };
         // `Balanced` follows the daily load.
-        if is_news && condition.type_ != "Balanced" && !is_echo(condition, &status.conditions) {
-            news.push(condition);
+        if has_changed && condition.type_ != "Balanced" && !is_duplicate(condition, &status.conditions) {
+            changed.push(condition);
         }
     }
-    news
+    changed
 }
 
 /// Whether another condition reports the same cause. The one that warns gets the event, and `Ready` comes last.
-fn is_echo(condition: &Condition, all: &[Condition]) -> bool {
+fn is_duplicate(condition: &Condition, all: &[Condition]) -> bool {
     if is_hibernation(condition) {
         return condition.type_ != "Hibernated";
     }
@@ -204,18 +204,18 @@ mod tests {
     use super::*;
 
     fn status(conditions: Value) -> Status {
-        let conditions = conditions.as_array().unwrap().iter().map(|said| {
-            json!({ "type": said[0], "status": said[1], "reason": said[2], "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z" })
+        let conditions = conditions.as_array().unwrap().iter().map(|fields| {
+            json!({ "type": fields[0], "status": fields[1], "reason": fields[2], "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z" })
         });
         serde_json::from_value(json!({ "conditions": conditions.collect::<Vec<_>>(), "members": [] })).unwrap()
     }
 
-    fn news(announced: &mut Announced, after: &Status, disruption: Disruption) -> Vec<String> {
+    fn changed(announced: &mut Announced, after: &Status, disruption: Disruption) -> Vec<String> {
         announce(announced, after, disruption).into_iter().map(|condition| condition.type_.clone()).collect()
     }
 
     #[test]
-    fn only_what_changed_is_news() {
+    fn only_changed_conditions_get_an_event() {
         let before = status(json!([["Ready", "False", "CellsChanging"], ["Degraded", "False", "AllRun"]]));
         let after = status(json!([
             ["Ready", "True", "AsWished"],
@@ -223,7 +223,7 @@ mod tests {
             ["Blocked", "False", "Free"],
             ["Balanced", "True", "Even"],
         ]));
-        assert_eq!(news(&mut announced(&before), &after, Disruption::Unplanned), ["Ready"]);
+        assert_eq!(changed(&mut announced(&before), &after, Disruption::Unplanned), ["Ready"]);
     }
 
     #[test]
@@ -231,14 +231,14 @@ mod tests {
         let mut announced =
             announced(&status(json!([["Ready", "True", "AsWished"], ["Degraded", "False", "AllWell"]])));
         let down = status(json!([["Ready", "False", "ReplicasDown"], ["Degraded", "True", "ReplicasDown"]]));
-        assert_eq!(news(&mut announced, &down, Disruption::Planned), [""; 0]);
-        assert_eq!(news(&mut announced, &down, Disruption::Unplanned), ["Degraded"]);
-        assert_eq!(news(&mut announced, &down, Disruption::Unplanned), [""; 0]);
+        assert_eq!(changed(&mut announced, &down, Disruption::Planned), [""; 0]);
+        assert_eq!(changed(&mut announced, &down, Disruption::Unplanned), ["Degraded"]);
+        assert_eq!(changed(&mut announced, &down, Disruption::Unplanned), [""; 0]);
     }
 
     #[test]
     fn a_planned_restart_hides_no_other_warning() {
         let deleting = status(json!([["Degraded", "True", "VolumeDeleting"]]));
-        assert_eq!(news(&mut Announced::new(), &deleting, Disruption::Planned), ["Degraded"]);
+        assert_eq!(changed(&mut Announced::new(), &deleting, Disruption::Planned), ["Degraded"]);
     }
 }

@@ -27,19 +27,21 @@ pub(crate) fn judge(spec: &ValidatedSpec, pods: &[Pod], before: &Status) -> Opti
     }
     // A re-created pod has no node for a while, and usually returns to the node of its volume.
     let cells = nodes.keys().map(|(cell, _)| cell).collect::<BTreeSet<_>>().len();
-    let is_any_away = nodes.values().map(Vec::len).sum::<usize>() < cells * replicas.get() as usize;
-    if is_any_away && let Some(still) = held(before) {
-        return Some(still);
+    let is_any_unscheduled = nodes.values().map(Vec::len).sum::<usize>() < cells * replicas.get() as usize;
+    if is_any_unscheduled && let Some(previous) = held(before) {
+        return Some(previous);
     }
     let do_zones_count = match spec.pods.zones.len() {
         0 => zones.keys().map(|(_, zone)| zone).collect::<BTreeSet<_>>().len() > 1,
         // With two zones, one always has the majority, and the spec asks for that.
-        wished => wished > 2 && !zones.is_empty(),
+        zone_count => zone_count > 2 && !zones.is_empty(),
     };
     let (holds, reason, message) = match (majority(&nodes, replicas), majority(&zones, replicas)) {
-        (Some(who), _) => (true, Reason::OneNode, format!("a majority of a cell's replicas is on one node: {who}")),
-        (None, Some(who)) if do_zones_count => {
-            (true, Reason::OneZone, format!("a majority of a cell's replicas is in one zone: {who}"))
+        (Some(description), _) => {
+            (true, Reason::OneNode, format!("a majority of a cell's replicas is on one node: {description}"))
+        }
+        (None, Some(description)) if do_zones_count => {
+            (true, Reason::OneZone, format!("a majority of a cell's replicas is in one zone: {description}"))
         }
         _ if do_zones_count => {
             (false, Reason::OverZones, "no node or zone hosts a majority of any cell's replicas".to_owned())
@@ -74,10 +76,10 @@ fn places<'a>(names: &Names, replicas: ReplicaCount, pods: &'a [Pod], place: fn(
 
 /// Describes the first node or zone that a cell cannot afford to lose, with the number of affected cells.
 fn majority(places: &Places<'_>, replicas: ReplicaCount) -> Option<String> {
-    let mut needed = places.iter().filter(|(_, there)| there.len() > replicas.losses_survived() as usize);
-    let ((_, place), there) = needed.next()?;
-    let there: Vec<&str> = there.iter().map(ReplicaName::as_str).collect();
-    Some(format!("{} share {place}; affected cells: {}", there.join(", "), needed.count() + 1))
+    let mut needed = places.iter().filter(|(_, colocated)| colocated.len() > replicas.losses_survived() as usize);
+    let ((_, place), colocated) = needed.next()?;
+    let colocated: Vec<&str> = colocated.iter().map(ReplicaName::as_str).collect();
+    Some(format!("{} share {place}; affected cells: {}", colocated.join(", "), needed.count() + 1))
 }
 
 #[cfg(test)]
@@ -112,8 +114,8 @@ mod tests {
     fn a_majority_on_one_node_is_named() {
         let message =
             "a majority of a cell's replicas is on one node: c1-0, c1-2 share _1; affected cells: 2".to_owned();
-        let said = judged(json!({}), &["_1 _2 _3", "_1 _2 _1", "_3 _3 _3"]);
-        assert_eq!(said, Some(Finding::new("Fragile", true, Reason::OneNode, message)));
+        let finding = judged(json!({}), &["_1 _2 _3", "_1 _2 _1", "_3 _3 _3"]);
+        assert_eq!(finding, Some(Finding::new("Fragile", true, Reason::OneNode, message)));
         assert_eq!(reason(json!({}), &["_1 _2 _3", "_1 _2 _3"]), "OverNodes");
     }
 
@@ -130,14 +132,14 @@ mod tests {
     }
 
     #[test]
-    fn five_may_share_by_twos_and_who_leaves_does_not_count() {
+    fn five_replicas_may_share_in_pairs_and_leaving_ones_do_not_count() {
         assert_eq!(reason(json!({ "replicas": 5 }), &["a1 a1 b1 b1 c1"]), "OverZones");
         assert_eq!(reason(json!({ "replicas": 5 }), &["a1 a2 a3 b1 c1"]), "OneZone");
         assert_eq!(reason(json!({}), &["a1 b1 c1 a1 a1"]), "OverZones");
     }
 
     #[test]
-    fn nothing_is_said_of_cells_of_one_or_without_pods() {
+    fn cells_of_one_replica_or_without_pods_have_no_condition() {
         assert_eq!([reason(json!({ "replicas": 1 }), &["a1"]), reason(json!({}), &[])], ["", ""]);
     }
 }

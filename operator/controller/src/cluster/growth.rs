@@ -11,9 +11,9 @@ use cell_types::{CellName, ReplicaName, Space};
 use crds::quantity::thousandths;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::names::Names;
-use super::observe::last_words;
+use super::observe::exit_error;
 use super::validate::Pods;
 
 const MIB: u64 = 1 << 20;
@@ -40,8 +40,8 @@ pub(crate) struct Growth {
 /// Why a volume is expanded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cause {
-    Wished,
-    FillsUp,
+    Spec,
+    FillingUp,
 }
 
 /// A StatefulSet always creates volumes of the original size, even for a replica that must hold as much as the others
@@ -49,32 +49,32 @@ pub(crate) enum Cause {
 pub(crate) fn growths(
     names: &Names,
     pods: &Pods,
-    found: &Found,
+    existing: &ClusterObjects,
     statuses: &BTreeMap<ReplicaName, Status>,
 ) -> Vec<Growth> {
-    let wished = bytes(&pods.storage_size).unwrap_or_default();
-    let size_max = pods.storage_size_max.as_deref().and_then(bytes).unwrap_or(wished.saturating_mul(TIMES_MAX));
-    let of_ended =
-        |pod: &Pod| Some((names.replica(pod.metadata.name.as_deref()?)?, Space::mentioned_in(last_words(pod)?)?));
-    let mut spaces: BTreeMap<ReplicaName, Space> = found.pods.iter().filter_map(of_ended).collect();
+    let desired = bytes(&pods.storage_size).unwrap_or_default();
+    let size_max = pods.storage_size_max.as_deref().and_then(bytes).unwrap_or(desired.saturating_mul(TIMES_MAX));
+    let of_exited =
+        |pod: &Pod| Some((names.replica(pod.metadata.name.as_deref()?)?, Space::mentioned_in(exit_error(pod)?)?));
+    let mut spaces: BTreeMap<ReplicaName, Space> = existing.pods.iter().filter_map(of_exited).collect();
     spaces.extend(statuses.iter().filter_map(|(replica, status)| Some((replica.clone(), status.space?))));
 
     let mut cells: BTreeMap<CellName, (u64, Vec<&PersistentVolumeClaim>)> = BTreeMap::new();
-    for claim in &found.claims {
+    for claim in &existing.claims {
         let Some(replica) = claim.metadata.name.as_deref().and_then(|name| names.replica_of_claim(name)) else {
             continue;
         };
-        let Some((cell, asked)) = replica.cell().zip(asked(claim).and_then(bytes)) else { continue };
+        let Some((cell, requested)) = replica.cell().zip(requested_size(claim).and_then(bytes)) else { continue };
         // Providers round up.
-        let size = granted(claim).unwrap_or_default().max(asked);
+        let size = granted(claim).unwrap_or_default().max(requested);
         let (largest, claims) = cells.entry(cell).or_default();
-        *largest = spaces.get(&replica).and_then(|space| needed(*space, size)).unwrap_or(asked).max(*largest);
+        *largest = spaces.get(&replica).and_then(|space| needed(*space, size)).unwrap_or(requested).max(*largest);
         claims.push(claim);
     }
     let mut growths = Vec::new();
     for (largest, claims) in cells.into_values() {
-        let to = largest.min(size_max).max(wished);
-        let cause = if to > wished { Cause::FillsUp } else { Cause::Wished };
+        let to = largest.min(size_max).max(desired);
+        let cause = if to > desired { Cause::FillingUp } else { Cause::Spec };
         growths.extend(claims.into_iter().filter_map(|claim| growth(claim, to, cause)));
     }
     growths
@@ -89,11 +89,11 @@ fn needed(Space { used_bytes, size_bytes }: Space, size: u64) -> Option<u64> {
 }
 
 fn growth(claim: &PersistentVolumeClaim, to: u64, cause: Cause) -> Option<Growth> {
-    let is_going = claim.metadata.deletion_timestamp.is_some();
+    let is_deleting = claim.metadata.deletion_timestamp.is_some();
     // Kubernetes refuses to change a PVC that has no volume yet.
     let is_pending = claim.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Pending"));
-    let from = asked(claim)?;
-    if bytes(from)? >= to || is_going || is_pending {
+    let from = requested_size(claim)?;
+    if bytes(from)? >= to || is_deleting || is_pending {
         return None;
     }
     Some(Growth {
@@ -106,7 +106,7 @@ fn growth(claim: &PersistentVolumeClaim, to: u64, cause: Cause) -> Option<Growth
     })
 }
 
-fn asked(claim: &PersistentVolumeClaim) -> Option<&str> {
+fn requested_size(claim: &PersistentVolumeClaim) -> Option<&str> {
     Some(&claim.spec.as_ref()?.resources.as_ref()?.requests.as_ref()?.get("storage")?.0)
 }
 

@@ -18,7 +18,7 @@ use serde_json::json;
 use super::build::Plan;
 use super::claim_annotations::ClaimPatch;
 use super::context::Scope;
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::observe::{cell_of, pods_of};
 use super::orders::Task;
 use super::status::Finding;
@@ -64,37 +64,41 @@ pub(crate) struct Work<'a> {
 /// The state of a cluster whose hibernation is requested.
 pub(crate) fn decide(
     spec: &ValidatedSpec,
-    found: &Found,
+    existing: &ClusterObjects,
     observed: &Observed,
     work: Work<'_>,
     before: &Status,
 ) -> State {
-    let has_pods =
-        found.sets.iter().any(|set| pods_of(set) > 0) || found.pods.iter().any(|pod| spec.names.process(pod).is_some());
+    let has_pods = existing.sets.iter().any(|set| pods_of(set) > 0)
+        || existing.pods.iter().any(|pod| spec.names.process(pod).is_some());
     if has_pods && spec.paused == Paused::Yes {
         return State::Pending("spec.paused to be set to false".to_owned());
     }
     // Once one cell is stopped, a move or a rebuild may be unable to finish. Both continue after a restart.
-    let mut emptied = found.sets.iter().filter(|set| pods_of(set) == 0).filter_map(cell_of);
-    let has_begun = emptied.any(|cell| observed.cells.get(&cell).is_some_and(ObservedCell::is_living));
+    let mut emptied = existing.sets.iter().filter(|set| pods_of(set) == 0).filter_map(cell_of);
+    let is_stopping = emptied.any(|cell| observed.cells.get(&cell).is_some_and(ObservedCell::is_live));
     let was_pending = reason(before) == Some(Reason::HibernationPending);
-    let unfinished =
-        || living(observed).find_map(|seen| rebuild(seen, was_pending)).or_else(|| moves(found, observed, work));
+    let unfinished = || {
+        live_cells(observed)
+            .find_map(|cell_state| rebuild(cell_state, was_pending))
+            .or_else(|| moves(existing, observed, work))
+    };
     let obstacle = last_copy(observed).or_else(|| restore(observed));
-    match obstacle.or_else(|| (!has_begun).then(unfinished).flatten()) {
+    match obstacle.or_else(|| (!is_stopping).then(unfinished).flatten()) {
         Some(what) => State::Pending(what),
         None if has_pods => State::Stopping,
         None => State::Stopped,
     }
 }
 
-fn living(observed: &Observed) -> impl Iterator<Item = &ObservedCell> {
-    observed.cells.values().filter(|seen| seen.is_living())
+fn live_cells(observed: &Observed) -> impl Iterator<Item = &ObservedCell> {
+    observed.cells.values().filter(|cell_state| cell_state.is_live())
 }
 
 /// A volume that would be deleted the moment that its pod stops.
 fn last_copy(observed: &Observed) -> Option<String> {
-    let replica = living(observed).find_map(|seen| seen.deleting_volumes().find(|one| !seen.slots[*one].ending))?;
+    let replica = live_cells(observed)
+        .find_map(|cell_state| cell_state.deleting_volumes().find(|one| !cell_state.slots[*one].terminating))?;
     Some(format!("{replica} to be replaced, because its volume is being deleted"))
 }
 
@@ -104,34 +108,35 @@ fn restore(observed: &Observed) -> Option<String> {
 }
 
 /// A replacement that hibernation has been waiting for gets its data before the pods stop, unless it cannot start.
-fn rebuild(seen: &ObservedCell, was_pending: bool) -> Option<String> {
-    let (_, leader) = seen.serving_leader()?;
+fn rebuild(cell_state: &ObservedCell, was_pending: bool) -> Option<String> {
+    let (_, leader) = cell_state.serving_leader()?;
     let is_returning = |voter: &&ReplicaName| {
-        seen.slots.get(*voter).is_some_and(|slot| {
-            let can_start = !slot.lost && slot.unplaced.is_none() && slot.failure.is_none();
+        cell_state.slots.get(*voter).is_some_and(|slot| {
+            let can_start = !slot.lost && slot.unschedulable.is_none() && slot.failure.is_none();
             was_pending && can_start && slot.status.as_ref().is_none_or(|status| !status.serving)
         })
     };
-    let replica = seen.deleting_volumes().chain(leader.voters.iter().filter(is_returning)).next()?;
+    let replica = cell_state.deleting_volumes().chain(leader.voters.iter().filter(is_returning)).next()?;
     Some(format!("{replica} to catch up with its cell"))
 }
 
 /// Only moves that can finish count. Deleting the source's old copy continues after a restart.
-fn moves(found: &Found, observed: &Observed, work: Work<'_>) -> Option<String> {
-    let all_serve = living(observed).all(|seen| seen.serving_leader().is_some());
-    let mut asked = found.asked.iter().zip(work.range_moves);
-    if let Some((object, _)) = asked.find(|(_, status)| all_serve && status.phase == range_move::Phase::Moving) {
+fn moves(existing: &ClusterObjects, observed: &Observed, work: Work<'_>) -> Option<String> {
+    let all_serve = live_cells(observed).all(|cell_state| cell_state.serving_leader().is_some());
+    let mut range_moves = existing.range_moves.iter().zip(work.range_moves);
+    if let Some((object, _)) = range_moves.find(|(_, status)| all_serve && status.phase == range_move::Phase::Moving) {
         return Some(format!("the RangeMove {}", object.name_any()));
     }
-    let mut under_way = living(observed).filter_map(ObservedCell::serving_leader).flat_map(|(_, source)| &source.moves);
-    let is_moving = under_way.any(|one| one.phase != MovePhase::CleaningUp && observed.serves(&one.to));
+    let mut in_flight =
+        live_cells(observed).filter_map(ObservedCell::serving_leader).flat_map(|(_, source)| &source.moves);
+    let is_moving = in_flight.any(|one| one.phase != MovePhase::CleaningUp && observed.serves(&one.to));
     let is_starting = work.actions.iter().any(|action| matches!(action.verb, Verb::Move { .. } | Verb::Split { .. }));
     (is_moving || is_starting).then(|| "range moves".to_owned())
 }
 
 /// A `RangeMove` keeps its status while no cell can report on it.
-pub(crate) fn hold_moves(asked: &[RangeMoveObject], statuses: &mut [range_move::Status]) {
-    for (object, status) in asked.iter().zip(statuses) {
+pub(crate) fn hold_moves(range_moves: &[RangeMoveObject], statuses: &mut [range_move::Status]) {
+    for (object, status) in range_moves.iter().zip(statuses) {
         if status.phase == range_move::Phase::Moving {
             let before = object.status.clone().unwrap_or_default();
             *status = range_move::Status { phase: status.phase, message: ASLEEP.to_owned(), ..before };
@@ -150,10 +155,10 @@ pub(crate) fn refuse_restores(task: Task) -> Option<Task> {
 
 /// Applies `storage.whenDeleted` to the PVCs. Kubernetes does that only for PVCs that have a pod, so a change to `Retain`
 /// would otherwise not keep them.
-pub(crate) fn owner_patches(spec: &ValidatedSpec, found: &Found) -> Vec<ClaimPatch> {
+pub(crate) fn owner_patches(spec: &ValidatedSpec, existing: &ClusterObjects) -> Vec<ClaimPatch> {
     let patch = |claim: &PersistentVolumeClaim| {
         let name = spec.names.cell(&spec.names.replica_of_claim(&claim.name_any())?.cell()?);
-        let uid = found.sets.iter().find(|set| set.name_any() == name)?.uid()?;
+        let uid = existing.sets.iter().find(|set| set.name_any() == name)?.uid()?;
         let is_set = |owner: &OwnerReference| owner.uid == uid;
         let is_deleted_too = spec.when_deleted == WhenDeleted::Delete;
         if claim.owner_references().iter().any(is_set) == is_deleted_too {
@@ -168,7 +173,7 @@ pub(crate) fn owner_patches(spec: &ValidatedSpec, found: &Found) -> Vec<ClaimPat
         let metadata = json!({ "resourceVersion": claim.resource_version(), "ownerReferences": owners });
         Some(ClaimPatch { name: claim.name_any(), patch: json!({ "metadata": metadata }) })
     };
-    found.claims.iter().filter_map(patch).collect()
+    existing.claims.iter().filter_map(patch).collect()
 }
 
 /// Adds the condition `Hibernated`, and corrects the findings that take a stopped cluster for a broken one.
@@ -233,9 +238,11 @@ fn is_starting(finding: &Finding) -> bool {
 /// Without a pod, nothing delays the deletion of a PVC.
 fn without_volume(plan: &Plan) -> Option<ReplicaName> {
     let replicas = plan.spec.desired.replicas.get();
-    plan.observed.cells.iter().filter(|(_, seen)| seen.is_living()).find_map(|(cell, seen)| {
+    plan.observed.cells.iter().filter(|(_, cell_state)| cell_state.is_live()).find_map(|(cell, cell_state)| {
         let mut wanted = (0..replicas).map(|ordinal| ReplicaName::in_cell(cell, ordinal));
-        wanted.find(|replica| seen.slots.get(replica).is_none_or(|slot| !slot.volume_exists || slot.volume_unreadable))
+        wanted.find(|replica| {
+            cell_state.slots.get(replica).is_none_or(|slot| !slot.volume_exists || slot.volume_unreadable)
+        })
     })
 }
 

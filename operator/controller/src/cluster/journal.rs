@@ -51,22 +51,22 @@ fn object_of(verb: &Verb) -> Option<String> {
         | Verb::StopReplica { replica }
         | Verb::RestartReplica { replica, .. }
         | Verb::ReplaceReplica { replica, .. }
-        | Verb::SetVolumeAside { replica }
-        | Verb::Found { replica, .. }
+        | Verb::ReleaseVolume { replica }
+        | Verb::Bootstrap { replica, .. }
         | Verb::Load { replica, .. } => Some(replica.to_string()),
-        Verb::ConfirmFounding { cell }
-        | Verb::ConfirmEnd { cell }
-        | Verb::HandOver { cell, .. }
+        Verb::ConfirmBootstrap { cell }
+        | Verb::ConfirmDecommission { cell }
+        | Verb::TransferLeadership { cell, .. }
         | Verb::SetVoters { cell, .. }
         | Verb::Split { cell, .. }
         | Verb::Merge { cell, .. }
         | Verb::Move { cell, .. }
-        | Verb::TakeBack { cell, .. }
+        | Verb::AbortMove { cell, .. }
         | Verb::Activate { cell, .. }
-        | Verb::Retire { cell, .. }
+        | Verb::Decommission { cell, .. }
         | Verb::ForgetCell { cell }
         | Verb::RestoreStep { cell, .. } => Some(cell.to_string()),
-        Verb::RecordFounders(record) => Some(record.cell.to_string()),
+        Verb::RecordInitialMembers(bootstrap) => Some(bootstrap.cell.to_string()),
         Verb::Wait { object } | Verb::Blocked { object, .. } => Some(object.to_string()),
         _ => None,
     }

@@ -14,7 +14,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use operator_plan::key_set::KeySet;
 
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::pod::CONTAINER;
 use super::status::Finding;
 use super::survey::Statuses;
@@ -53,11 +53,11 @@ enum State {
 /// What one pod has loaded.
 struct Replica<'a> {
     name: String,
-    answer: Answer<'a>,
+    key_report: KeyReport<'a>,
 }
 
-enum Answer<'a> {
-    Silent,
+enum KeyReport<'a> {
+    Unresponsive,
     Reloads(&'a LoadedKeys),
     /// Release 0.1.0 reads the keys once. It has them from some time between the creation of its pod and its start.
     ReadOnce([u64; 2]),
@@ -80,30 +80,37 @@ pub(crate) fn peer_token(keys: &Secret) -> Result<Token, String> {
     Token::try_from(&read(keys, PEER_TOKEN, desired, 0)?).map_err(|error| error.to_string())
 }
 
-pub(crate) fn plan(spec: &ValidatedSpec, found: &Found, statuses: &Statuses, now: Timestamp) -> KeyRotation {
-    let Some(keys) = &found.keys else { return KeyRotation::default() };
+pub(crate) fn plan(
+    spec: &ValidatedSpec,
+    existing: &ClusterObjects,
+    statuses: &Statuses,
+    now: Timestamp,
+) -> KeyRotation {
+    let Some(keys) = &existing.keys else { return KeyRotation::default() };
     let replica = |pod: &Pod| {
-        let answer = match statuses.get(&spec.names.process(pod)?) {
-            None => Answer::Silent,
-            Some(status) => status.keys.as_ref().map_or_else(|| Answer::ReadOnce(start_times(pod)), Answer::Reloads),
+        let key_report = match statuses.get(&spec.names.process(pod)?) {
+            None => KeyReport::Unresponsive,
+            Some(status) => {
+                status.keys.as_ref().map_or_else(|| KeyReport::ReadOnce(start_times(pod)), KeyReport::Reloads)
+            }
         };
-        Some(Replica { name: pod.name_any(), answer })
+        Some(Replica { name: pod.name_any(), key_report })
     };
-    let replicas: Vec<_> = found.pods.iter().filter_map(replica).collect();
+    let replicas: Vec<_> = existing.pods.iter().filter_map(replica).collect();
     let overlap_s = spec.desired.key_overlap_s.unwrap_or(OVERLAP_S_DEFAULT);
-    let (is_new, now) = (found.sets.is_empty() && found.pods.is_empty(), now.as_second().unsigned_abs());
+    let (is_new, now) = (existing.sets.is_empty() && existing.pods.is_empty(), now.as_second().unsigned_abs());
     let inputs = Inputs { keys, replicas: &replicas, overlap_s, is_new, now };
     let mut plan = KeyRotation { is_paused: spec.paused == Paused::Yes, ..KeyRotation::default() };
     plan.rotate(PEER_TOKEN, None, &inputs);
     if KeySet::of(&spec.desired).is_none() {
-        plan.rotate(TOKEN_KEY, found.key_secrets.token_key.as_ref(), &inputs);
+        plan.rotate(TOKEN_KEY, existing.key_secrets.token_key.as_ref(), &inputs);
     } else {
         // The key is unused, so there is nothing to report, and no value needs an overlap if it is used again.
         let mut unused = KeyRotation::default();
         unused.rotate(TOKEN_KEY, None, &Inputs { replicas: &[], is_new: true, ..inputs });
         plan.entries.extend(unused.entries);
     }
-    if replicas.iter().any(|replica| matches!(replica.answer, Answer::ReadOnce(_))) {
+    if replicas.iter().any(|replica| matches!(replica.key_report, KeyReport::ReadOnce(_))) {
         let message = "this image reads the keys only at startup: upgrade it before you rotate a key";
         plan.states.push((State::CannotReload, message.to_owned()));
     }
@@ -162,13 +169,14 @@ impl KeyRotation {
         let fingerprint = rotation.fingerprint();
         let behind = replicas.iter().filter(|replica| replica.is_behind(entry, &rotation, &fingerprint));
         let behind: Vec<_> = behind.collect();
-        let loaded = match replicas.iter().filter(|replica| matches!(replica.answer, Answer::Silent)).count() {
-            _ if !behind.is_empty() => Loaded::NotAll,
-            0 => Loaded::All,
-            // The operator may be the one that is cut off.
-            silent if silent == replicas.len() => Loaded::NotAll,
-            _ => Loaded::AllThatAnswer,
-        };
+        let loaded =
+            match replicas.iter().filter(|replica| matches!(replica.key_report, KeyReport::Unresponsive)).count() {
+                _ if !behind.is_empty() => Loaded::NotAll,
+                0 => Loaded::All,
+                // The operator may be the one that is cut off.
+                unresponsive if unresponsive == replicas.len() => Loaded::NotAll,
+                _ => Loaded::AllResponsive,
+            };
         let state = unfinished(entry, &rotation, &behind, now);
         if !self.is_paused {
             rotation.advance(loaded, overlap_s, now);
@@ -188,11 +196,11 @@ impl KeyRotation {
 
 impl Replica<'_> {
     fn is_behind(&self, entry: &str, rotation: &Rotation, fingerprint: &str) -> bool {
-        match &self.answer {
-            Answer::Silent => false,
-            Answer::ReadOnce(times) => times.iter().any(|time| rotation.is_stale_since(*time)),
+        match &self.key_report {
+            KeyReport::Unresponsive => false,
+            KeyReport::ReadOnce(times) => times.iter().any(|time| rotation.is_stale_since(*time)),
             // A replica that still uses a key set reports no token key.
-            Answer::Reloads(loaded) => {
+            KeyReport::Reloads(loaded) => {
                 let loaded = if entry == PEER_TOKEN { &loaded.peer_token } else { &loaded.token_key };
                 loaded.as_ref().is_some_and(|loaded| loaded != fingerprint)
             }
@@ -202,7 +210,8 @@ impl Replica<'_> {
 
 /// None if all replicas use the desired value, and accept the same ones.
 fn unfinished(entry: &str, rotation: &Rotation, behind: &[&Replica<'_>], now: u64) -> Option<(State, String)> {
-    let old: Vec<_> = behind.iter().copied().filter(|replica| matches!(replica.answer, Answer::ReadOnce(_))).collect();
+    let old: Vec<_> =
+        behind.iter().copied().filter(|replica| matches!(replica.key_report, KeyReport::ReadOnce(_))).collect();
     if !old.is_empty() {
         let message = format!(
             "the {entry} was changed, but the image of {} reads it only at startup: upgrade the image, delete these \
@@ -212,8 +221,8 @@ fn unfinished(entry: &str, rotation: &Rotation, behind: &[&Replica<'_>], now: u6
         return Some((State::NotReloaded, message));
     }
     if let Some(first) = behind.first().filter(|_| now > rotation.changed_at().saturating_add(DELIVERY_S_MAX)) {
-        let cause = match &first.answer {
-            Answer::Reloads(loaded) if !loaded.errors.is_empty() => loaded.errors.join("; "),
+        let cause = match &first.key_report {
+            KeyReport::Reloads(loaded) if !loaded.errors.is_empty() => loaded.errors.join("; "),
             _ => "check the kubelet's access to the Secret, or delete the pod".to_owned(),
         };
         return Some((State::NotReloaded, format!("{} did not load the current {entry}: {cause}", names(behind))));
@@ -267,7 +276,7 @@ mod tests {
     const T: u64 = 1_800_000_000;
 
     /// One entry of a keys Secret, and reconciliations of it.
-    struct Rig {
+    struct Fixture {
         entry: &'static str,
         keys: Secret,
         source: Option<Result<String, String>>,
@@ -283,12 +292,12 @@ mod tests {
         writes: usize,
     }
 
-    impl Rig {
+    impl Fixture {
         fn settled(entry: &'static str) -> Self {
-            let mut rig = Self { entry, keys: Secret::default(), source: None, is_new: false };
-            rig.edit(OLD);
-            assert_eq!(rig.reconcile(vec![Answer::ReadOnce([T - 100; 2])], T - 50).reason, Reason::KeysLoaded);
-            rig
+            let mut fixture = Self { entry, keys: Secret::default(), source: None, is_new: false };
+            fixture.edit(OLD);
+            assert_eq!(fixture.reconcile(vec![KeyReport::ReadOnce([T - 100; 2])], T - 50).reason, Reason::KeysLoaded);
+            fixture
         }
 
         fn edit(&mut self, value: &str) {
@@ -305,9 +314,9 @@ mod tests {
             LoadedKeys { peer_token: fingerprint.clone(), token_key: fingerprint, ..LoadedKeys::default() }
         }
 
-        fn reconcile(&mut self, answers: Vec<Answer<'_>>, now: u64) -> Report {
-            let replica = |(index, answer)| Replica { name: format!("demo-c0-{index}"), answer };
-            let replicas: Vec<_> = answers.into_iter().enumerate().map(replica).collect();
+        fn reconcile(&mut self, key_reports: Vec<KeyReport<'_>>, now: u64) -> Report {
+            let replica = |(index, key_report)| Replica { name: format!("demo-c0-{index}"), key_report };
+            let replicas: Vec<_> = key_reports.into_iter().enumerate().map(replica).collect();
             let mut plan = KeyRotation::default();
             let inputs = Inputs { keys: &self.keys, replicas: &replicas, overlap_s: 600, is_new: self.is_new, now };
             plan.rotate(self.entry, self.source.as_ref(), &inputs);
@@ -321,90 +330,90 @@ mod tests {
 
         fn deliver_and_reconcile(&mut self, now: u64) -> Report {
             let loaded = self.delivered();
-            self.reconcile(vec![Answer::Reloads(&loaded)], now)
+            self.reconcile(vec![KeyReport::Reloads(&loaded)], now)
         }
     }
 
     #[test]
     fn the_cluster_is_not_ready_until_all_replicas_use_the_new_value_and_is_quiet_afterwards() {
-        let mut rig = Rig::settled(PEER_TOKEN);
-        let before = rig.delivered();
-        rig.edit(NEW);
-        let after = rig.delivered();
-        let split = || vec![Answer::Reloads(&after), Answer::Reloads(&before)];
-        let report = rig.reconcile(split(), T);
+        let mut fixture = Fixture::settled(PEER_TOKEN);
+        let before = fixture.delivered();
+        fixture.edit(NEW);
+        let after = fixture.delivered();
+        let split = || vec![KeyReport::Reloads(&after), KeyReport::Reloads(&before)];
+        let report = fixture.reconcile(split(), T);
         assert_eq!(report.message, "the peer-token is being rotated: waiting for demo-c0-1");
-        assert_eq!((report.is_ready, report.is_degraded, rig.stored().current()), (false, false, OLD));
-        let report = rig.reconcile(split(), T + DELIVERY_S_MAX + 1);
+        assert_eq!((report.is_ready, report.is_degraded, fixture.stored().current()), (false, false, OLD));
+        let report = fixture.reconcile(split(), T + DELIVERY_S_MAX + 1);
         assert_eq!((report.reason, report.is_degraded, report.writes), (Reason::KeysNotReloaded, true, 0));
 
-        assert!(!rig.deliver_and_reconcile(T + 200).is_ready);
-        let report = rig.deliver_and_reconcile(T + 201);
-        assert_eq!((report.is_ready, report.writes, rig.stored().current()), (true, 0, NEW));
+        assert!(!fixture.deliver_and_reconcile(T + 200).is_ready);
+        let report = fixture.deliver_and_reconcile(T + 201);
+        assert_eq!((report.is_ready, report.writes, fixture.stored().current()), (true, 0, NEW));
         assert!(report.message.ends_with("valid until 2027-01-15T08:13:20Z"), "{}", report.message);
 
-        assert!(!rig.deliver_and_reconcile(T + 800).is_ready);
-        let report = rig.deliver_and_reconcile(T + 801);
-        assert_eq!((report.reason, report.writes, rig.stored().accepted().count()), (Reason::KeysLoaded, 0, 1));
+        assert!(!fixture.deliver_and_reconcile(T + 800).is_ready);
+        let report = fixture.deliver_and_reconcile(T + 801);
+        assert_eq!((report.reason, report.writes, fixture.stored().accepted().count()), (Reason::KeysLoaded, 0, 1));
     }
 
     #[test]
     fn replicas_that_cannot_reload_are_named_and_stay_reachable_until_they_are_replaced() {
-        let mut rig = Rig::settled(PEER_TOKEN);
-        rig.edit(NEW);
+        let mut fixture = Fixture::settled(PEER_TOKEN);
+        fixture.edit(NEW);
         for now in [T, T + 1_000_000] {
-            let report = rig.reconcile(vec![Answer::ReadOnce([T - 100; 2])], now);
+            let report = fixture.reconcile(vec![KeyReport::ReadOnce([T - 100; 2])], now);
             assert!(report.is_degraded && report.message.contains("demo-c0-0 reads it only at startup"));
-            assert_eq!(rig.stored().accepted().collect::<Vec<_>>(), [OLD, NEW]);
+            assert_eq!(fixture.stored().accepted().collect::<Vec<_>>(), [OLD, NEW]);
         }
-        rig.reconcile(vec![Answer::ReadOnce([T + 5; 2])], T + 10);
-        assert_eq!(rig.reconcile(vec![Answer::ReadOnce([T + 5; 2])], T + 11).reason, Reason::KeysOverlap);
+        fixture.reconcile(vec![KeyReport::ReadOnce([T + 5; 2])], T + 10);
+        assert_eq!(fixture.reconcile(vec![KeyReport::ReadOnce([T + 5; 2])], T + 11).reason, Reason::KeysOverlap);
     }
 
     #[test]
-    fn putting_the_previous_value_back_satisfies_replicas_that_cannot_reload() {
-        let mut rig = Rig::settled(TOKEN_KEY);
+    fn restoring_the_previous_value_satisfies_replicas_that_cannot_reload() {
+        let mut fixture = Fixture::settled(TOKEN_KEY);
         for (value, now, is_ready) in [(NEW, T, false), (OLD, T + 10, true)] {
-            rig.edit(value);
-            assert_eq!(rig.reconcile(vec![Answer::ReadOnce([T - 100; 2])], now).is_ready, is_ready);
+            fixture.edit(value);
+            assert_eq!(fixture.reconcile(vec![KeyReport::ReadOnce([T - 100; 2])], now).is_ready, is_ready);
         }
     }
 
     #[test]
-    fn one_replica_that_is_down_delays_a_step_and_total_silence_holds_it() {
-        let mut rig = Rig::settled(PEER_TOKEN);
-        rig.edit(NEW);
-        let loaded = rig.delivered();
-        rig.reconcile(vec![Answer::Reloads(&loaded), Answer::Silent], T);
-        rig.reconcile(vec![Answer::Silent, Answer::Silent], T + 1000);
-        assert_eq!(rig.stored().current(), OLD);
-        rig.reconcile(vec![Answer::Reloads(&loaded), Answer::Silent], T + 1000);
-        assert_eq!(rig.stored().current(), NEW);
+    fn one_unresponsive_replica_delays_a_step_and_all_of_them_block_it() {
+        let mut fixture = Fixture::settled(PEER_TOKEN);
+        fixture.edit(NEW);
+        let loaded = fixture.delivered();
+        fixture.reconcile(vec![KeyReport::Reloads(&loaded), KeyReport::Unresponsive], T);
+        fixture.reconcile(vec![KeyReport::Unresponsive, KeyReport::Unresponsive], T + 1000);
+        assert_eq!(fixture.stored().current(), OLD);
+        fixture.reconcile(vec![KeyReport::Reloads(&loaded), KeyReport::Unresponsive], T + 1000);
+        assert_eq!(fixture.stored().current(), NEW);
     }
 
     #[test]
     fn an_existing_secret_is_copied_and_its_loss_changes_no_key() {
-        let mut rig = Rig::settled(TOKEN_KEY);
-        rig.source = Some(Err("the Secret app does not exist".into()));
-        let report = rig.deliver_and_reconcile(T);
+        let mut fixture = Fixture::settled(TOKEN_KEY);
+        fixture.source = Some(Err("the Secret app does not exist".into()));
+        let report = fixture.deliver_and_reconcile(T);
         assert_eq!((report.reason, report.is_ready, report.writes), (Reason::TokenSecretUnusable, false, 0));
-        rig.source = Some(Ok(NEW.into()));
-        assert_eq!(rig.deliver_and_reconcile(T).writes, 2);
-        assert_eq!(rig.stored().accepted().collect::<Vec<_>>(), [OLD, NEW]);
+        fixture.source = Some(Ok(NEW.into()));
+        assert_eq!(fixture.deliver_and_reconcile(T).writes, 2);
+        assert_eq!(fixture.stored().accepted().collect::<Vec<_>>(), [OLD, NEW]);
     }
 
     #[test]
     fn a_new_cluster_never_accepts_the_generated_key_beside_that_of_an_existing_secret() {
-        let mut rig = Rig { source: Some(Ok(NEW.into())), is_new: true, ..Rig::settled(TOKEN_KEY) };
-        assert_eq!(rig.reconcile(Vec::new(), T).reason, Reason::KeysLoaded);
-        assert_eq!(rig.stored().accepted().collect::<Vec<_>>(), [NEW]);
+        let mut fixture = Fixture { source: Some(Ok(NEW.into())), is_new: true, ..Fixture::settled(TOKEN_KEY) };
+        assert_eq!(fixture.reconcile(Vec::new(), T).reason, Reason::KeysLoaded);
+        assert_eq!(fixture.stored().accepted().collect::<Vec<_>>(), [NEW]);
     }
 
     #[test]
     fn an_empty_key_is_reported_and_not_rotated_to() {
-        let mut rig = Rig::settled(TOKEN_KEY);
-        rig.edit("");
-        let report = rig.reconcile(Vec::new(), T);
+        let mut fixture = Fixture::settled(TOKEN_KEY);
+        fixture.edit("");
+        let report = fixture.reconcile(Vec::new(), T);
         assert_eq!((report.reason, report.is_degraded, report.writes), (Reason::KeysUnusable, true, 0));
     }
 }

@@ -9,7 +9,7 @@ use kube::{Api, ResourceExt};
 use serde::{Deserialize, Serialize};
 
 use super::context::Scope;
-use super::dereference::{Found, Guarded};
+use super::dereference::{ClusterObjects, Guarded};
 use super::stores::is_object_name;
 
 /// Just below the pace of a quiet cluster, so that each of its reconciliations polls.
@@ -47,18 +47,18 @@ pub(crate) async fn read(secrets: &Api<Secret>, cluster: &Guarded) -> kube::Resu
 }
 
 /// Polls the Secrets if that is due. True if one differs from the cached objects, or could not be read.
-pub(crate) async fn have_changed(scope: Scope<'_>, found: &mut Found) -> bool {
+pub(crate) async fn have_changed(scope: Scope<'_>, existing: &mut ClusterObjects) -> bool {
     let clusters = scope.context.terms.lock().expect("no panic happens under this lock").len();
     let period = POLL_PERIOD_MIN.max(POLL_PERIOD_PER_CLUSTER * i32::try_from(clusters).unwrap_or(i32::MAX));
-    let (now, last) = (scope.now(), found.key_secrets.polled_at.as_ref().unwrap_or(&found.read_at).0);
+    let (now, last) = (scope.now(), existing.key_secrets.polled_at.as_ref().unwrap_or(&existing.read_at).0);
     if now.duration_since(last) < period {
         return false;
     }
-    found.key_secrets.polled_at = Some(Time(now));
-    let own = found.keys.as_ref().map(|keys| (keys.name_any(), keys.resource_version()));
-    let token = source(scope.cluster).map(|source| (source.name.clone(), found.key_secrets.version.clone()));
+    existing.key_secrets.polled_at = Some(Time(now));
+    let own = existing.keys.as_ref().map(|keys| (keys.name_any(), keys.resource_version()));
+    let token = source(scope.cluster).map(|source| (source.name.clone(), existing.key_secrets.version.clone()));
     let tls = scope.cluster.0.as_ref().ok().and_then(|cluster| cluster.spec.mutual_tls.as_ref()?.secret.clone());
-    let tls = tls.map(|name| (name, found.tls_secrets.external.as_ref().and_then(ResourceExt::resource_version)));
+    let tls = tls.map(|name| (name, existing.tls_secrets.external.as_ref().and_then(ResourceExt::resource_version)));
     for (name, cached) in [own, token, tls].into_iter().flatten().filter(|(name, _)| is_object_name(name)) {
         // The full reconciliation repeats a failed request, and reports the error.
         let live = scope.api::<Secret>().get_opt(&name).await;

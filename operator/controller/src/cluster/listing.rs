@@ -9,12 +9,12 @@ const PAGE: u32 = 500;
 
 /// None if the API server does not have this kind. Helm adds no new CRDs to an older installation, and the cluster
 /// works without them.
-pub(super) async fn list_known<K: Listed>(
+pub(super) async fn list_if_installed<K: Listed>(
     client: &Client,
     namespace: &str,
-    which: &ListParams,
+    params: &ListParams,
 ) -> kube::Result<Option<Vec<K>>> {
-    match list(client, namespace, which, whole).await {
+    match list(client, namespace, params, whole).await {
         Err(kube::Error::Api(status)) if status.is_not_found() => Ok(None),
         listed => listed.map(Some),
     }
@@ -41,21 +41,21 @@ impl<K> Listed for K where
 pub(super) async fn list<K: Listed>(
     client: &Client,
     namespace: &str,
-    which: &ListParams,
-    cut: fn(&mut K),
+    params: &ListParams,
+    trim: fn(&mut K),
 ) -> kube::Result<Vec<K>> {
-    let (api, mut which, mut all) =
-        (Api::<K>::namespaced(client.clone(), namespace), which.clone().limit(PAGE), vec![]);
+    let (api, mut params, mut all) =
+        (Api::<K>::namespaced(client.clone(), namespace), params.clone().limit(PAGE), vec![]);
     loop {
-        let page = api.list(&which).await?;
+        let page = api.list(&params).await?;
         all.extend(page.items.into_iter().map(|mut item| {
             // The managed fields are large.
             item.meta_mut().managed_fields = None;
-            cut(&mut item);
+            trim(&mut item);
             item
         }));
         match page.metadata.continue_.filter(|next| !next.is_empty()) {
-            Some(next) => which = which.continue_token(&next),
+            Some(next) => params = params.continue_token(&next),
             None => return Ok(all),
         }
     }

@@ -12,16 +12,17 @@
 
 mod admission;
 mod apply;
-mod asked;
 mod autoscaling;
 mod availability;
 mod backend;
 mod backup_settings;
 mod backup_status;
 mod build;
+mod cache;
 mod changes;
 mod chat_cells;
 mod claim_annotations;
+mod cluster_state;
 mod context;
 mod deletable;
 mod dereference;
@@ -39,7 +40,6 @@ mod key_rotation;
 mod key_secrets;
 mod keys_secret;
 mod listing;
-mod memory;
 mod mutual_tls;
 mod names;
 mod network;
@@ -53,8 +53,8 @@ mod pod;
 mod pod_metadata;
 mod pod_template;
 mod quota;
+mod range_moves;
 mod rebalance;
-mod record;
 mod routes;
 mod sidecars;
 mod status;
@@ -75,38 +75,38 @@ use kube::runtime::controller::Action;
 use operator_plan::Verb;
 use tokio::time::Instant;
 
+pub use cache::{CACHE_TTL, ObjectCache};
 pub use context::Context;
 pub use dereference::Guarded;
 pub use erasures::Erasures;
 pub(crate) use listing::Listed;
-pub use memory::{KNOWN_FOR, Memory};
 pub use names::CLUSTER_LABEL;
 pub(crate) use routes::{HttpRoute, is_unavailable};
 
 use build::Plan;
 use context::Scope;
-use dereference::Found;
+use dereference::ClusterObjects;
 use orders::Performed;
 use validate::{Halt, Paused};
 
 use crate::traces::{compute, step};
 
 /// The requeue interval while there is work to do.
-const PACE_BUSY: Duration = Duration::from_millis(300);
+const REQUEUE_BUSY: Duration = Duration::from_millis(300);
 
 /// The requeue interval while the plan only waits. Watches report changes in Kubernetes at once, but cells must be
 /// polled.
-const PACE_WAITING: Duration = Duration::from_secs(1);
+const REQUEUE_WAITING: Duration = Duration::from_secs(1);
 
 /// The requeue interval of a converged cluster, at which its cells are polled.
-const PACE_CALM: Duration = Duration::from_secs(5);
+const REQUEUE_IDLE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("API server request failed: {}", status::words(.0))]
+    #[error("API server request failed: {}", status::error_message(.0))]
     Api(#[from] kube::Error),
     #[error(transparent)]
-    Record(#[from] record::Damaged),
+    State(#[from] cluster_state::Damaged),
     #[error("the Secret {name} has no usable peer-token: {why}")]
     Keys { name: String, why: String },
     #[error("this operator process no longer holds the leader lease")]
@@ -118,21 +118,21 @@ pub enum Error {
 /// # Errors
 /// If something could not be read or written. The next reconciliation tries again.
 pub async fn reconcile(cluster: Arc<Guarded>, context: Arc<Context>) -> Result<Action, Error> {
-    let began = Instant::now();
-    let requeue = |next: Duration| Action::requeue(next.max(began.elapsed()));
+    let started = Instant::now();
+    let requeue = |next: Duration| Action::requeue(next.max(started.elapsed()));
     let scope = Scope { context: &context, cluster: &cluster };
-    if let Some(found) = context.memory.recall(&cluster, scope.now())
-        && let Cached::NothingToDo { next } = step("check_cached", Box::pin(check_cached(scope, found))).await
+    if let Some(existing) = context.cache.take(&cluster, scope.now())
+        && let Cached::NothingToDo { next } = step("check_cached", Box::pin(check_cached(scope, existing))).await
     {
         return Ok(requeue(next));
     }
-    context.memory.begin(&cluster);
+    context.cache.begin_read(&cluster);
     match step("dereference", Box::pin(dereference::dereference(scope))).await {
-        Ok(Some((cluster, found))) => {
-            Box::pin(run_steps(Scope { cluster: &cluster, ..scope }, found)).await.map(requeue)
+        Ok(Some((cluster, existing))) => {
+            Box::pin(run_steps(Scope { cluster: &cluster, ..scope }, existing)).await.map(requeue)
         }
         Ok(None) => {
-            context.memory.forget(&cluster);
+            context.cache.remove(&cluster);
             Ok(Action::await_change())
         }
         // No watch reports a new RBAC permission, so the operator tries again soon.
@@ -144,75 +144,76 @@ pub async fn reconcile(cluster: Arc<Guarded>, context: Arc<Context>) -> Result<A
                 scope.namespace()
             );
             Box::pin(update_status::halted(scope, Reason::Forbidden, why)).await?;
-            Ok(Action::requeue(PACE_CALM))
+            Ok(Action::requeue(REQUEUE_IDLE))
         }
         Err(error) => Err(error.into()),
     }
 }
 
 /// The steps after `dereference`. Returns the time until the next reconciliation.
-async fn run_steps(scope: Scope<'_>, mut found: Found) -> Result<Duration, Error> {
-    let validated = match compute("validate", || validate::validate(scope, &found)) {
+async fn run_steps(scope: Scope<'_>, mut existing: ClusterObjects) -> Result<Duration, Error> {
+    let validated = match compute("validate", || validate::validate(scope, &existing)) {
         Ok(validated) => validated,
-        Err(halt) => return Box::pin(handle_halt(scope, &found, halt)).await,
+        Err(halt) => return Box::pin(handle_halt(scope, &existing, halt)).await,
     };
-    let statuses = step("survey", Box::pin(survey::statuses(scope, &validated, &found))).await;
+    let statuses = step("survey", Box::pin(survey::statuses(scope, &validated, &existing))).await;
     if !(scope.context.may_act)() {
         return Err(Error::Deposed);
     }
     let Some(term) = scope.term() else {
-        scope.claim(&statuses).await?;
+        scope.claim_term(&statuses).await?;
         return Ok(Duration::ZERO);
     };
-    let addresses = survey::addresses(&validated, &found, term);
+    let addresses = survey::addresses(&validated, &existing, term);
 
-    let mut plan = compute("build", || build::build(scope, validated, &found, statuses, &erasures::succeeded(scope)));
+    let mut plan =
+        compute("build", || build::build(scope, validated, &existing, statuses, &erasures::succeeded(scope)));
 
-    let performed = step("orders", Box::pin(orders::perform(scope, &plan, &mut found, &addresses))).await;
+    let performed = step("orders", Box::pin(orders::perform(scope, &plan, &mut existing, &addresses))).await;
     let unreadable_store = match Box::pin(update_status::report_if_forbidden(scope, performed)).await? {
         Performed::Ordered => return Ok(Duration::ZERO),
         Performed::StoreUnreadable(why) => Some(why),
         Performed::Continue => None,
     };
-    let admission = step("admission", Box::pin(admission::check(scope, &mut plan, &found))).await;
+    let admission = step("admission", Box::pin(admission::check(scope, &mut plan, &existing))).await;
     let applied = step("apply", Box::pin(apply::apply(scope, &plan))).await;
     let mut outcome = Box::pin(update_status::report_if_forbidden(scope, applied)).await?;
     outcome.unreadable_store = unreadable_store;
     outcome.pod_refusal = admission.refusal;
     outcome.refused = outcome.refused.or(admission.failure);
     // The status comes first because calls can be slow, but they are made even if it was not written.
-    let written = step("update_status", Box::pin(update_status::of_cluster(scope, &plan, &found, &outcome))).await;
-    step("call_replicas", Box::pin(apply::call_replicas(scope, &plan, &found, &outcome, &addresses))).await;
-    step("label_pods", Box::pin(pod_metadata::apply(scope, &pod_metadata::patches(scope, &plan, &found)))).await;
+    let written = step("update_status", Box::pin(update_status::of_cluster(scope, &plan, &existing, &outcome))).await;
+    step("call_replicas", Box::pin(apply::call_replicas(scope, &plan, &existing, &outcome, &addresses))).await;
+    step("label_pods", Box::pin(pod_metadata::apply(scope, &pod_metadata::patches(scope, &plan, &existing)))).await;
     written?;
-    step("update_children", Box::pin(update_status::of_children(scope, &plan, &mut found))).await?;
+    step("update_children", Box::pin(update_status::of_children(scope, &plan, &mut existing))).await?;
 
     outcome.refused.map_or(Ok(()), Err)?;
-    scope.context.memory.keep(scope.cluster, &found);
+    scope.context.cache.store(scope.cluster, &existing);
     if outcome.unreadable_store.is_some() {
-        return Ok(PACE_CALM);
+        return Ok(REQUEUE_IDLE);
     }
     // The controller of the PodDisruptionBudget needs a moment too.
-    Ok(if outcome.waits.is_some() { PACE_WAITING } else { pace(&plan) })
+    Ok(if outcome.pending_eviction.is_some() { REQUEUE_WAITING } else { requeue_after(&plan) })
 }
 
-async fn handle_halt(scope: Scope<'_>, found: &Found, halt: Halt) -> Result<Duration, Error> {
+async fn handle_halt(scope: Scope<'_>, existing: &ClusterObjects, halt: Halt) -> Result<Duration, Error> {
     let (reason, why, result) = match halt {
-        Halt::PredecessorCollected => return Ok(PACE_BUSY),
-        Halt::PredecessorTerminating => return Ok(PACE_WAITING),
+        Halt::PredecessorCollected => return Ok(REQUEUE_BUSY),
+        Halt::PredecessorTerminating => return Ok(REQUEUE_WAITING),
         Halt::KeysNeeded(spec) => {
             let created = apply::create_keys(scope, &spec).await;
             update_status::report_if_forbidden(scope, created).await?;
             return Ok(Duration::ZERO);
         }
-        Halt::InvalidSpec(error) => (Reason::InvalidSpec, error.to_string(), Ok(PACE_CALM)),
-        Halt::NameInUse(why) => (Reason::NameInUse, why, Ok(PACE_WAITING)),
+        Halt::InvalidSpec(error) => (Reason::InvalidSpec, error.to_string(), Ok(REQUEUE_IDLE)),
+        Halt::NameInUse(why) => (Reason::NameInUse, why, Ok(REQUEUE_WAITING)),
         // Secrets are not watched.
-        Halt::StoreSecretUnusable(why) => (Reason::BackupSecretUnusable, why, Ok(PACE_CALM)),
-        Halt::BackendSecretUnusable(why) => (Reason::BackendSecretUnusable, why, Ok(PACE_CALM)),
+        Halt::StoreSecretUnusable(why) => (Reason::BackupSecretUnusable, why, Ok(REQUEUE_IDLE)),
+        Halt::BackendSecretUnusable(why) => (Reason::BackendSecretUnusable, why, Ok(REQUEUE_IDLE)),
         Halt::StateUnusable(reason, error) => (reason, error.to_string(), Err(*error)),
     };
-    Box::pin(update_status::halted_with(scope, found, reason, why)).await?;
+    Box::pin(update_status::halted_with(scope, existing, reason, why)).await?;
     result
 }
 
@@ -224,43 +225,45 @@ enum Cached {
     MustRead,
 }
 
-async fn check_cached(scope: Scope<'_>, mut found: Found) -> Cached {
-    if key_secrets::have_changed(scope, &mut found).await {
+async fn check_cached(scope: Scope<'_>, mut existing: ClusterObjects) -> Cached {
+    if key_secrets::have_changed(scope, &mut existing).await {
         return Cached::MustRead;
     }
-    let Ok(validated) = validate::validate(scope, &found) else { return Cached::MustRead };
-    let statuses = survey::statuses(scope, &validated, &found).await;
+    let Ok(validated) = validate::validate(scope, &existing) else { return Cached::MustRead };
+    let statuses = survey::statuses(scope, &validated, &existing).await;
     if !(scope.context.may_act)() || scope.term().is_none() {
         return Cached::MustRead;
     }
-    let plan = build::build(scope, validated, &found, statuses, &erasures::succeeded(scope));
-    if plan.has_work() || !update_status::is_current(scope, &plan, &found) {
+    let plan = build::build(scope, validated, &existing, statuses, &erasures::succeeded(scope));
+    if plan.has_work() || !update_status::is_current(scope, &plan, &existing) {
         return Cached::MustRead;
     }
-    if !pod_metadata::patches(scope, &plan, &found).is_empty() || !admission::overdue(scope, &plan, &found).is_empty() {
+    if !pod_metadata::patches(scope, &plan, &existing).is_empty()
+        || !admission::overdue(scope, &plan, &existing).is_empty()
+    {
         return Cached::MustRead;
     }
     if plan.spec.paused == Paused::No {
-        scope.context.meters.acted(&plan.actions, |_| false);
+        scope.context.meters.count_actions(&plan.actions, |_| false);
         journal::planned(scope, &plan.actions, |verb| matches!(verb, Verb::Wait { .. } | Verb::Blocked { .. }));
     }
     // A cell's load changes all the time, which is no reason to read everything. If this write fails, the full
     // reconciliation repeats it and reports the error.
-    if chat_cells::update_status(scope, &plan, &mut found).await.is_err() {
+    if chat_cells::update_status(scope, &plan, &mut existing).await.is_err() {
         return Cached::MustRead;
     }
     let Ok(renewed) = update_status::renew_heartbeat(scope).await else { return Cached::MustRead };
-    scope.context.memory.keep(renewed.as_ref().unwrap_or(scope.cluster), &found);
-    Cached::NothingToDo { next: pace(&plan) }
+    scope.context.cache.store(renewed.as_ref().unwrap_or(scope.cluster), &existing);
+    Cached::NothingToDo { next: requeue_after(&plan) }
 }
 
-fn pace(plan: &Plan) -> Duration {
-    let pace = |action: &operator_plan::Action| match action.verb {
-        Verb::Blocked { .. } => PACE_CALM,
-        Verb::Wait { .. } | Verb::RepeatErasure { .. } => PACE_WAITING,
-        _ => PACE_BUSY,
+fn requeue_after(plan: &Plan) -> Duration {
+    let interval = |action: &operator_plan::Action| match action.verb {
+        Verb::Blocked { .. } => REQUEUE_IDLE,
+        Verb::Wait { .. } | Verb::RepeatErasure { .. } => REQUEUE_WAITING,
+        _ => REQUEUE_BUSY,
     };
-    let next = plan.actions.iter().map(pace).min().unwrap_or(PACE_CALM);
-    let next = if plan.keys.is_waiting() || plan.tls.is_waiting { next.min(PACE_WAITING) } else { next };
+    let next = plan.actions.iter().map(interval).min().unwrap_or(REQUEUE_IDLE);
+    let next = if plan.keys.is_waiting() || plan.tls.is_waiting { next.min(REQUEUE_WAITING) } else { next };
     plan.levels.remaining.map_or(next, |remaining| remaining.min(next))
 }

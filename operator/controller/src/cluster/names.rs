@@ -68,7 +68,7 @@ impl Names {
     }
 
     /// The cluster-state ConfigMap, which is kept as long as the volumes.
-    pub(crate) fn record(&self) -> String {
+    pub(crate) fn cluster_state(&self) -> String {
         format!("{}-cells", self.0)
     }
 
@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pod_and_a_claim_tell_their_replica() {
+    fn the_replica_follows_from_a_pod_or_pvc_name() {
         let names = Names("demo".into());
         let replica: ReplicaName = "c1-2".parse().unwrap();
         assert_eq!(names.pod(&replica), "demo-c1-2");
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_that_people_make_are_no_replicas() {
+    fn manual_copies_are_not_replicas() {
         for name in ["demo-c0-0-20250101", "demo-c0-0-1", "demo-c0-20250101", "demo-debug-1"] {
             assert_eq!(Names("demo".into()).replica(name), None, "{name}");
         }

@@ -16,7 +16,7 @@ use serde_json::Value;
 use super::backend::API_PORT;
 use super::changes::text;
 use super::deletable::{Delete, Kind};
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::objects::{CLIENT_PORT, PEER_PORT, cell_metadata, cluster_metadata, to_json};
 use super::routes;
 use super::validate::ValidatedSpec;
@@ -50,15 +50,15 @@ impl Network {
 
 /// Completes the desired `objects` with what depends on the existing ones, and returns the optional objects that the
 /// spec no longer has.
-pub(crate) fn complete(spec: &ValidatedSpec, found: &Found, objects: &mut Vec<Value>) -> Vec<Delete> {
+pub(crate) fn complete(spec: &ValidatedSpec, existing: &ClusterObjects, objects: &mut Vec<Value>) -> Vec<Delete> {
     let (name, api) = (spec.names.0.as_str(), spec.names.api());
     let is = |object: &Value, kind: &str, name: &str| object["kind"] == kind && object["metadata"]["name"] == name;
-    let live = |kind: &str, name: &str| found.others.iter().find(|object| is(object, kind, name));
+    let live = |kind: &str, name: &str| existing.others.iter().find(|object| is(object, kind, name));
     let service = objects.iter_mut().find(|object| is(object, "Service", name));
     if let Some((desired, live)) = service.zip(live("Service", name)) {
         keep_secondary_family(&mut desired["spec"], &live["spec"]);
     }
-    objects.extend(routes::desired(spec, &found.unreadable_routes));
+    objects.extend(routes::desired(spec, &existing.unreadable_routes));
     let optional = [
         ("NetworkPolicy", Kind::NetworkPolicy, name),
         ("Ingress", Kind::Ingress, name),

@@ -33,9 +33,9 @@ pub(crate) struct Notes {
 
 /// The notes on all clusters, by UID, each with the time of their last use.
 #[derive(Default)]
-pub(crate) struct Notebook(Mutex<HashMap<String, (Timestamp, Notes)>>);
+pub(crate) struct NotesByCluster(Mutex<HashMap<String, (Timestamp, Notes)>>);
 
-impl Notebook {
+impl NotesByCluster {
     pub(crate) fn with<T>(&self, uid: &str, now: Timestamp, access: impl FnOnce(&mut Notes) -> T) -> T {
         let mut all = self.0.lock().expect("no panic happens under this lock");
         if !all.contains_key(uid) {

@@ -9,13 +9,13 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::jiff::Timestamp;
-use operator_adapter::Look;
+use operator_adapter::Observation;
 use operator_plan::{Observed, Process};
 
-use super::dereference::Found;
+use super::cluster_state::ClusterState;
+use super::dereference::ClusterObjects;
 use super::names::{CELL_LABEL, INCARNATION_LABEL, Names, PODS_MAX};
 use super::pod::CONTAINER;
-use super::record::Record;
 use super::sidecars;
 
 /// Kubernetes labels each pod with the revision of its template.
@@ -26,95 +26,95 @@ const DELETION_GRACE: Duration = Duration::from_secs(5);
 
 /// The current time, and how long a volume may be unreachable.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Patience {
+pub(crate) struct Timing {
     pub(crate) now: Timestamp,
     pub(crate) replace_after: Duration,
 }
 
 pub(crate) fn observe(
     names: &Names,
-    found: &Found,
-    record: &Record,
+    existing: &ClusterObjects,
+    cluster_state: &ClusterState,
     statuses: BTreeMap<ReplicaName, Status>,
-    patience: Patience,
+    timing: Timing,
 ) -> Observed {
-    let mut look = Look {
+    let mut observation = Observation {
         statuses,
-        founders: record.founders.clone(),
-        founded: record.founded.clone(),
-        ended: record.ended.clone(),
-        recoveries: record.recoveries.clone(),
-        restore: record.restore.clone(),
-        next_cell: record.next_cell,
-        ..Look::default()
+        bootstrap_records: cluster_state.bootstrap_records.clone(),
+        bootstrapped: cluster_state.bootstrapped.clone(),
+        decommissioned: cluster_state.decommissioned.clone(),
+        recoveries: cluster_state.recoveries.clone(),
+        restore: cluster_state.restore.clone(),
+        next_cell: cluster_state.next_cell,
+        ..Observation::default()
     };
-    let claims = found.claims.iter().filter_map(|claim| names.replica_of_claim(claim.metadata.name.as_deref()?));
-    look.volumes.extend(claims);
-    let pods: BTreeSet<&str> = found.pods.iter().filter_map(|pod| pod.metadata.name.as_deref()).collect();
-    look.volumes_unreadable.extend(found.claims.iter().filter_map(|claim| {
+    let claims = existing.claims.iter().filter_map(|claim| names.replica_of_claim(claim.metadata.name.as_deref()?));
+    observation.volumes.extend(claims);
+    let pods: BTreeSet<&str> = existing.pods.iter().filter_map(|pod| pod.metadata.name.as_deref()).collect();
+    observation.volumes_unreadable.extend(existing.claims.iter().filter_map(|claim| {
         let replica = names.replica_of_claim(claim.metadata.name.as_deref()?)?;
         // No new pod starts on a PVC that is being deleted.
-        let is_given_up = claim.metadata.deletion_timestamp.is_some() && !pods.contains(&*names.pod(&replica));
-        (is_unmade(claim) || is_given_up).then_some(replica)
+        let is_abandoned = claim.metadata.deletion_timestamp.is_some() && !pods.contains(&*names.pod(&replica));
+        (is_unprovisioned(claim) || is_abandoned).then_some(replica)
     }));
-    let staying = found.claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_none());
+    let staying = existing.claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_none());
     let staying: BTreeSet<&str> = staying.filter_map(|claim| claim.metadata.name.as_deref()).collect();
-    let overdue = found.claims.iter().filter(|claim| is_deleted_for(&claim.metadata, DELETION_GRACE, patience.now));
+    let overdue = existing.claims.iter().filter(|claim| is_deleted_for(&claim.metadata, DELETION_GRACE, timing.now));
     let overdue: BTreeSet<&str> = overdue.filter_map(|claim| claim.metadata.name.as_deref()).collect();
     // A cell stays known until nothing is left of it, even while it has no pods.
-    let known = record.known.iter().cloned().chain(found.sets.iter().filter_map(cell_of));
-    look.processes.extend(known.map(|cell| (ReplicaName::in_cell(&cell, 0), Process::Absent)));
+    let known = cluster_state.known.iter().cloned().chain(existing.sets.iter().filter_map(cell_of));
+    observation.processes.extend(known.map(|cell| (ReplicaName::in_cell(&cell, 0), Process::Absent)));
     let sets: BTreeMap<CellName, &StatefulSet> =
-        found.sets.iter().filter_map(|set| Some((cell_of(set)?, set))).collect();
+        existing.sets.iter().filter_map(|set| Some((cell_of(set)?, set))).collect();
     for (cell, set) in &sets {
         for ordinal in 0..pods_of(set) {
             // Kubernetes creates the pod by itself.
-            look.processes.insert(ReplicaName::in_cell(cell, ordinal), Process::BackingOff);
+            observation.processes.insert(ReplicaName::in_cell(cell, ordinal), Process::BackingOff);
         }
     }
     // Kubernetes observes new templates one by one. In the meantime, the other cells would count as healthy canaries.
-    let are_all_seen = found.sets.iter().all(is_up_to_date);
-    for pod in &found.pods {
+    let all_up_to_date = existing.sets.iter().all(is_up_to_date);
+    for pod in &existing.pods {
         let Some(replica) = pod.metadata.name.as_deref().and_then(|name| names.replica(name)) else { continue };
         let Some(cell) = replica.cell() else { continue };
         let set = sets.get(&cell);
         let is_outdated = set.is_some_and(|set| is_outdated(pod, set));
-        if is_outdated && are_all_seen {
-            look.outdated.insert(replica.clone());
+        if is_outdated && all_up_to_date {
+            observation.outdated.insert(replica.clone());
         }
         // A pod that is created before Kubernetes has observed the newest template would have the old incarnation too.
         if set.is_some_and(|set| is_up_to_date(set)) {
-            look.started_as.insert(replica.clone(), started_as(pod));
+            observation.started_as.insert(replica.clone(), started_as(pod));
         }
         if !staying.contains(&*names.claim(&replica)) {
-            look.volumes_ending.insert(replica.clone());
+            observation.volumes_deleting.insert(replica.clone());
         }
         if pod.metadata.deletion_timestamp.is_none() && overdue.contains(&*names.claim(&replica)) {
-            look.need_new_volumes.insert(replica.clone());
+            observation.need_new_volumes.insert(replica.clone());
         }
-        if is_lost(pod, patience) {
-            look.lost.insert(replica.clone());
+        if is_lost(pod, timing) {
+            observation.lost.insert(replica.clone());
         }
-        look.unplaced.extend(unplaced(pod).map(|why| (replica.clone(), why.to_owned())));
-        look.failures.extend(last_words(pod).map(|words| (replica.clone(), words.to_owned())));
-        look.unready_sidecars.extend(sidecars::unready(pod).map(|name| (replica.clone(), name.to_owned())));
+        observation.unschedulable.extend(unschedulable_reason(pod).map(|why| (replica.clone(), why.to_owned())));
+        observation.failures.extend(exit_error(pod).map(|error| (replica.clone(), error.to_owned())));
+        observation.unready_sidecars.extend(sidecars::unready(pod).map(|name| (replica.clone(), name.to_owned())));
         if pod.metadata.deletion_timestamp.is_some() {
-            look.ending.insert(replica.clone());
+            observation.terminating.insert(replica.clone());
         }
         // A hanging pod counts as not running if a newer spec may fix it.
-        let may_hang = is_outdated && has_not_started(pod) && !look.statuses.contains_key(&replica);
+        let may_hang = is_outdated && has_not_started(pod) && !observation.statuses.contains_key(&replica);
         let runs = !may_hang && !does_not_run(pod, is_outdated);
-        look.processes.insert(replica, if runs { Process::Running } else { Process::BackingOff });
+        observation.processes.insert(replica, if runs { Process::Running } else { Process::BackingOff });
     }
-    let mut observed = Observed::from(look);
-    for (cell, seen) in &mut observed.cells {
-        seen.forgotten = record.has_forgotten(cell);
+    let mut observed = Observed::from(observation);
+    for (cell, cell_state) in &mut observed.cells {
+        cell_state.forgotten = cluster_state.has_forgotten(cell);
     }
     observed
 }
 
 /// Whether the PVC has no volume yet, and requests an empty one.
-fn is_unmade(claim: &PersistentVolumeClaim) -> bool {
+fn is_unprovisioned(claim: &PersistentVolumeClaim) -> bool {
     let has_source = (claim.spec.as_ref())
         .is_some_and(|spec| spec.volume_name.is_some() || spec.data_source.is_some() || spec.data_source_ref.is_some());
     !has_source && claim.status.as_ref().is_some_and(|status| status.phase.as_deref() == Some("Pending"))
@@ -148,13 +148,13 @@ fn is_outdated(pod: &Pod, set: &StatefulSet) -> bool {
 
 /// The incarnation that a pod's process was started with.
 fn started_as(pod: &Pod) -> Incarnation {
-    let told = pod.metadata.labels.as_ref().and_then(|labels| labels.get(INCARNATION_LABEL)?.parse().ok());
-    told.map_or(Incarnation::FIRST, Incarnation::new)
+    let label = pod.metadata.labels.as_ref().and_then(|labels| labels.get(INCARNATION_LABEL)?.parse().ok());
+    label.map_or(Incarnation::FIRST, Incarnation::new)
 }
 
 /// The scheduler's message for an unschedulable pod: no node has room, or each already has another replica and sharing
 /// is not allowed.
-fn unplaced(pod: &Pod) -> Option<&str> {
+fn unschedulable_reason(pod: &Pod) -> Option<&str> {
     let mut conditions = pod.status.as_ref()?.conditions.iter().flatten();
     let refused = conditions.find(|condition| condition.type_ == "PodScheduled" && condition.status == "False")?;
     Some(refused.message.as_deref().unwrap_or("the scheduler gave no reason"))
@@ -168,8 +168,8 @@ fn does_not_run(pod: &Pod, is_outdated: bool) -> bool {
     // Other containers may fail while the replica votes.
     let containers = status.container_statuses.iter().flatten().filter(|container| container.name == CONTAINER);
     let mut waits = containers.filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
-    let is_being_made = |reason: &str| matches!(reason, "ContainerCreating" | "PodInitializing");
-    unplaced(pod).is_some() || waits.any(|reason| is_outdated || !is_being_made(reason))
+    let is_being_created = |reason: &str| matches!(reason, "ContainerCreating" | "PodInitializing");
+    unschedulable_reason(pod).is_some() || waits.any(|reason| is_outdated || !is_being_created(reason))
 }
 
 /// Whether the replica has answered no probe yet. The kubelet's report may be a second or two behind.
@@ -179,19 +179,19 @@ fn has_not_started(pod: &Pod) -> bool {
 }
 
 /// The error at the end of the log of a process that has exited again after a restart. A killed process leaves none.
-pub(crate) fn last_words(pod: &Pod) -> Option<&str> {
+pub(crate) fn exit_error(pod: &Pod) -> Option<&str> {
     let container = pod.status.as_ref()?.container_statuses.iter().flatten().find(|one| one.name == CONTAINER)?;
     let state = container.state.as_ref().filter(|state| state.running.is_none() && container.restart_count > 0)?;
-    let ended = state.terminated.as_ref().or_else(|| container.last_state.as_ref()?.terminated.as_ref())?;
+    let terminated = state.terminated.as_ref().or_else(|| container.last_state.as_ref()?.terminated.as_ref())?;
     // The prefix is lower-case for an error in the flags.
-    let mut lines = ended.message.as_deref()?.lines().rev();
+    let mut lines = terminated.message.as_deref()?.lines().rev();
     lines.find_map(|line| line.strip_prefix("Error: ").or_else(|| line.strip_prefix("error: ")))
 }
 
 /// Whether the pod has been terminating for too long without confirmation from its node. A pod that is merely
 /// unschedulable keeps its volume.
-fn is_lost(pod: &Pod, patience: Patience) -> bool {
-    is_deleted_for(&pod.metadata, patience.replace_after, patience.now)
+fn is_lost(pod: &Pod, timing: Timing) -> bool {
+    is_deleted_for(&pod.metadata, timing.replace_after, timing.now)
 }
 
 fn is_deleted_for(object: &ObjectMeta, time: Duration, now: Timestamp) -> bool {
@@ -206,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_set_that_somebody_has_scaled_beyond_reason_is_not_taken_at_its_word() {
+    fn the_pod_count_of_an_overscaled_stateful_set_is_capped() {
         let pods = |replicas: i32| {
             let set = serde_json::json!({ "spec": { "replicas": replicas, "selector": {}, "template": {} } });
             pods_of(&serde_json::from_value(set).unwrap())

@@ -15,19 +15,19 @@ use crds::chat_cell::{Recovery, Response};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{Patch, PatchParams};
 use kube::{Resource, ResourceExt};
-use operator_adapter::{Checked, check_order};
+use operator_adapter::{CheckedOrder, check_order};
 use operator_plan::names::number_after;
 use operator_plan::restore::{self, Order, Phase, Refusal, Restore};
 use operator_plan::{Desired, Observed, recovery};
 use serde_json::json;
 
-use super::apply::write_record;
+use super::apply::write_cluster_state;
 use super::backup_settings::{self, Adoption};
 use super::build::Plan;
-use super::changes::{record_change, state_config_map};
+use super::changes::{cluster_state_change, state_config_map};
+use super::cluster_state::{ClusterState, RequestId};
 use super::context::Scope;
-use super::dereference::Found;
-use super::record::{Record, RequestId};
+use super::dereference::ClusterObjects;
 use super::survey::Addresses;
 
 /// A reconciliation has at most one task. `cell` is a position in [`ClusterObjects::cells`].
@@ -62,21 +62,21 @@ pub(crate) enum Performed {
 pub(crate) fn next_task(
     cluster: &ObjectMeta,
     desired: &Desired,
-    found: &Found,
+    existing: &ClusterObjects,
     observed: &Observed,
-    record: &Record,
+    cluster_state: &ClusterState,
     now_s: u64,
 ) -> Option<Task> {
-    let cells = found.cells.iter().flatten().enumerate();
-    let tasks = cells.filter_map(|(position, cell)| task_of_cell(position, cell, observed, record));
+    let cells = existing.cells.iter().flatten().enumerate();
+    let tasks = cells.filter_map(|(position, cell)| task_of_cell(position, cell, observed, cluster_state));
     // A request gets its response before another one can replace it in the cluster state, or it would seem new again.
     if let Some(task) = tasks.min_by_key(|task| matches!(task, Task::Check { .. })) {
         return Some(task);
     }
     let from = desired.restore.as_ref()?;
-    match &record.restore {
+    match &cluster_state.restore {
         None => restore::replica_to_list_store(desired, observed).cloned().map(Task::ListStore),
-        Some(failed) if failed.phase == Phase::Failed && record.was_requested_by_earlier(cluster) => {
+        Some(failed) if failed.phase == Phase::Failed && cluster_state.was_requested_by_earlier(cluster) => {
             let cells = failed.order.cells.keys().cloned().collect();
             let retry = Restore::of_cluster(cells, &from.store, from.at, failed.era, now_s);
             Some(Task::Retry(Box::new(Restore { warnings: failed.warnings.clone(), ..retry })))
@@ -85,16 +85,22 @@ pub(crate) fn next_task(
     }
 }
 
-fn task_of_cell(cell: usize, object: &ChatCellObject, observed: &Observed, record: &Record) -> Option<Task> {
+fn task_of_cell(
+    cell: usize,
+    object: &ChatCellObject,
+    observed: &Observed,
+    cluster_state: &ClusterState,
+) -> Option<Task> {
     let spec = &object.spec;
     if spec.restore.is_none() && spec.recovery.is_none() {
         return None;
     }
     let response = object.status.as_ref().and_then(|status| status.request.as_ref());
     let has_response = response.is_some_and(|response| Some(response.generation) == object.metadata.generation);
-    if record.was_requested_by(&object.metadata) {
+    if cluster_state.was_requested_by(&object.metadata) {
         // The plugin of release 0.1.0 reports a failure if `spec.recovery` goes before the cell is recovered.
-        let runs = record.restore.as_ref().is_some_and(|restore| !matches!(restore.phase, Phase::Done | Phase::Failed));
+        let runs =
+            cluster_state.restore.as_ref().is_some_and(|restore| !matches!(restore.phase, Phase::Done | Phase::Failed));
         let stays = spec.restore.is_none() && runs;
         return if has_response { (!stays).then_some(Task::Remove { cell }) } else { Some(Task::Confirm { cell }) };
     }
@@ -104,7 +110,7 @@ fn task_of_cell(cell: usize, object: &ChatCellObject, observed: &Observed, recor
     let order = match &spec.restore {
         Some(request) => request.order().map_err(|error| error.to_string()),
         None => {
-            let order = order_of_recovery(&spec.cell.parse().ok()?, spec.recovery.as_ref()?, observed, record)?;
+            let order = order_of_recovery(&spec.cell.parse().ok()?, spec.recovery.as_ref()?, observed, cluster_state)?;
             order.map_err(|refusal| refusal.to_string())
         }
     };
@@ -116,14 +122,14 @@ fn order_of_recovery(
     cell: &CellName,
     request: &Recovery,
     observed: &Observed,
-    record: &Record,
+    cluster_state: &ClusterState,
 ) -> Option<Result<Order, Refusal>> {
-    let (asked, next) = (u64::from(request.incarnation), record.incarnation(cell).get() + 1);
-    if asked != next {
-        return (asked > next).then_some(Err(Refusal::NotNext { asked, next }));
+    let (requested, next) = (u64::from(request.incarnation), cluster_state.incarnation(cell).get() + 1);
+    if requested != next {
+        return (requested > next).then_some(Err(Refusal::WrongIncarnation { asked: requested, next }));
     }
     let Ok(from) = request.from.as_ref().map(|from| from.parse::<ReplicaName>()).transpose() else {
-        return Some(Err(Refusal::NothingIsLeft(cell.clone())));
+        return Some(Err(Refusal::NoData(cell.clone())));
     };
     // An invalid range or cell names none, and the refusal says which ones are needed.
     let without = request.without.iter().flatten().filter_map(|cell| cell.parse().ok()).collect();
@@ -135,19 +141,19 @@ fn order_of_recovery(
 pub(crate) async fn perform(
     scope: Scope<'_>,
     plan: &Plan,
-    found: &mut Found,
+    existing: &mut ClusterObjects,
     addresses: &Addresses,
 ) -> kube::Result<Performed> {
     let Some(task) = &plan.task else { return Ok(Performed::Continue) };
-    let cells = found.cells.as_deref_mut().unwrap_or_default();
+    let cells = existing.cells.as_deref_mut().unwrap_or_default();
     let (restore, request) = match task {
         Task::Check { cell, order } => {
             let cell = &mut cells[*cell];
             let is_dry_run = cell.spec.restore.as_ref().is_some_and(|request| request.dry_run == Some(true));
             let (response, refusal) = match check(scope, plan, order, addresses).await {
-                Ok(Checked { record, .. }) if !is_dry_run => {
+                Ok(CheckedOrder { record: checked_restore, .. }) if !is_dry_run => {
                     let request = RequestId::of(&cell.metadata);
-                    return store(scope, plan, found, &record, request).await;
+                    return store(scope, plan, existing, &checked_restore, request).await;
                 }
                 Ok(checked) => (Response { report: Some(checked.report.to_string()), ..Response::default() }, None),
                 Err(why) => (Response::default(), Some(why)),
@@ -156,7 +162,7 @@ pub(crate) async fn perform(
             return remove(scope, cell).await;
         }
         Task::Confirm { cell } => {
-            let era = plan.record.restore.as_ref().map(|restore| restore.era.get().into());
+            let era = plan.cluster_state.restore.as_ref().map(|restore| restore.era.get().into());
             respond(scope, &mut cells[*cell], Response { era, ..Response::default() }, None).await?;
             return Ok(Performed::Continue);
         }
@@ -166,7 +172,7 @@ pub(crate) async fn perform(
                 Ok(listed) => listed,
                 Err(why) => return Ok(Performed::StoreUnreadable(format!("failed to read spec.restore.store: {why}"))),
             };
-            match Box::pin(backup_settings::adopt(scope, found, &settings, restore.order.cells.len())).await? {
+            match Box::pin(backup_settings::adopt(scope, existing, &settings, restore.order.cells.len())).await? {
                 Adoption::Done(warnings) => (Restore { warnings, ..restore }, RequestId::of(scope.cluster.meta())),
                 Adoption::SpecChanged => return Ok(Performed::Ordered),
                 Adoption::Blocked(why) => return Ok(Performed::StoreUnreadable(why)),
@@ -174,7 +180,7 @@ pub(crate) async fn perform(
         }
         Task::Retry(restore) => ((**restore).clone(), RequestId::of(scope.cluster.meta())),
     };
-    store(scope, plan, found, &restore, request).await
+    store(scope, plan, existing, &restore, request).await
 }
 
 async fn check(
@@ -182,7 +188,7 @@ async fn check(
     plan: &Plan,
     order: &Result<Order, String>,
     addresses: &Addresses,
-) -> Result<Checked, String> {
+) -> Result<CheckedOrder, String> {
     let inspect = |replica: ReplicaName, source: LoadSource| async move {
         let at = addresses.get(&replica).ok_or_else(|| format!("{replica} is not running"))?;
         scope.context.replicas.inspect(at, source).await.map_err(cause)
@@ -225,17 +231,18 @@ fn cause(error: client::Error) -> String {
 async fn store(
     scope: Scope<'_>,
     plan: &Plan,
-    found: &mut Found,
+    existing: &mut ClusterObjects,
     restore: &Restore,
     request: RequestId,
 ) -> kube::Result<Performed> {
-    let mut record = plan.record.clone();
-    record.note_restore(restore);
-    record.request = Some(request);
-    let Some(map) = record_change(state_config_map(&plan.spec, &record), found.record.as_ref()) else {
+    let mut cluster_state = plan.cluster_state.clone();
+    cluster_state.note_restore(restore);
+    cluster_state.request = Some(request);
+    let Some(map) = cluster_state_change(state_config_map(&plan.spec, &cluster_state), existing.cluster_state.as_ref())
+    else {
         return Ok(Performed::Continue);
     };
-    write_record(scope, &map).await.map(|()| Performed::Ordered)
+    write_cluster_state(scope, &map).await.map(|()| Performed::Ordered)
 }
 
 /// Like [`remove`], this fails if the request has changed since it was read.

@@ -19,11 +19,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::backend::{self, API_PORT};
+use super::cluster_state::SEEDS;
 use super::flags::{drain_command, gateway_flags, replica_flags};
 use super::names::INCARNATION_LABEL;
 use super::objects::{CLIENT_PORT, CellSet, METRICS_PORT, PEER_PORT, cell_selector, to_json};
 use super::pod_metadata::{recommended_labels, tag};
-use super::record::SEEDS;
 use super::validate::ValidatedSpec;
 use super::{gateways, pod_template, stores};
 use crate::replicas::ADMIN_PORT;
@@ -48,7 +48,7 @@ const NODE_LABEL: &str = "kubernetes.io/hostname";
 const IDENTITY_ANNOTATION: &str = "chatcells.dev/service-account";
 
 /// A replica answers no probe before it has opened its volume, and one that is killed meanwhile has to start over.
-const OPENING_MAX_S: i32 = 3_600;
+const STARTUP_MAX_S: i32 = 3_600;
 
 /// What a pod runs.
 #[derive(Clone, Copy)]
@@ -171,7 +171,7 @@ fn container(spec: &ValidatedSpec, role: Role<'_>, volumes: &[Volume]) -> Contai
         ports: Some(ports),
         lifecycle: Some(Lifecycle { pre_stop: Some(pre_stop), ..Lifecycle::default() }),
         termination_message_policy: Some("FallbackToLogsOnError".into()),
-        startup_probe: Some(probe("/livez", 1, OPENING_MAX_S)),
+        startup_probe: Some(probe("/livez", 1, STARTUP_MAX_S)),
         readiness_probe: Some(probe("/readyz", 1, 2)),
         liveness_probe: Some(probe("/livez", 5, 3)),
         resources: Some(resources(requirements)),
@@ -209,7 +209,7 @@ fn environment(spec: &ValidatedSpec, role: Role<'_>) -> Vec<EnvVar> {
         Role::Gateway => ("GATEWAY_NAME", "metadata.name"),
     };
     let field = ObjectFieldSelector { field_path: field_path.to_owned(), api_version: None };
-    let seeds = ConfigMapKeySelector { name: spec.names.record(), key: SEEDS.into(), optional: None };
+    let seeds = ConfigMapKeySelector { name: spec.names.cluster_state(), key: SEEDS.into(), optional: None };
     let mut variables = vec![
         from(identity, EnvVarSource { field_ref: Some(field), ..EnvVarSource::default() }),
         from("SEEDS", EnvVarSource { config_map_key_ref: Some(seeds), ..EnvVarSource::default() }),
@@ -230,23 +230,25 @@ fn environment(spec: &ValidatedSpec, role: Role<'_>) -> Vec<EnvVar> {
 
 /// The Secrets and ConfigMaps that the pod reads. A gateway gets none of the backup or of the server API.
 fn volumes(spec: &ValidatedSpec, role: Role<'_>) -> Vec<Volume> {
-    let config_map = |name: &str, of: &str| {
-        let source = ConfigMapVolumeSource { name: of.into(), ..ConfigMapVolumeSource::default() };
+    let config_map = |name: &str, source_name: &str| {
+        let source = ConfigMapVolumeSource { name: source_name.into(), ..ConfigMapVolumeSource::default() };
         Volume { name: name.into(), config_map: Some(source), ..Volume::default() }
     };
     let pods = &spec.pods;
     let mut volumes = vec![secret_volume("keys", &spec.names.keys())];
-    volumes.extend(pods.tls_secret.as_deref().map(|of| secret_volume("tls", of)));
-    volumes.extend(pods.push_secret.as_deref().map(|of| secret_volume("push", of)));
-    volumes.extend(pods.jwks_config_map.as_deref().map(|of| config_map("jwks", of)));
-    volumes.extend(pods.authorities_config_map.as_deref().map(|of| config_map("authorities", of)));
+    volumes.extend(pods.tls_secret.as_deref().map(|source_name| secret_volume("tls", source_name)));
+    volumes.extend(pods.push_secret.as_deref().map(|source_name| secret_volume("push", source_name)));
+    volumes.extend(pods.jwks_config_map.as_deref().map(|source_name| config_map("jwks", source_name)));
+    volumes.extend(pods.authorities_config_map.as_deref().map(|source_name| config_map("authorities", source_name)));
     volumes.extend(backend::files_volume(spec));
     if let Role::Gateway = role {
         return volumes;
     }
-    volumes.extend(stores::backup_secret(&spec.desired).map(|of| secret_volume("backup", of)));
+    volumes.extend(stores::backup_secret(&spec.desired).map(|source_name| secret_volume("backup", source_name)));
     // An administrator may delete it once the cluster is restored.
-    volumes.extend(stores::restore_secret(&spec.desired).map(|of| optional_secret_volume("restore", of)));
+    volumes.extend(
+        stores::restore_secret(&spec.desired).map(|source_name| optional_secret_volume("restore", source_name)),
+    );
     volumes.extend(backend::volumes(spec));
     volumes
 }

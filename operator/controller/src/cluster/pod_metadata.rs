@@ -12,16 +12,16 @@ use kube::api::{Patch, PatchParams};
 use operator_plan::ObservedCell;
 use serde_json::{Value, json};
 
-use super::apply::WRITTEN_AT_ONCE;
+use super::apply::CONCURRENT_WRITES_MAX;
 use super::availability::is_ready;
 use super::build::Plan;
 use super::context::Scope;
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::events;
 use super::names::ROLE_LABEL;
 use super::observe::{cell_of, is_up_to_date};
 use super::pod::CONTAINER;
-use super::status::{is_forbidden, words};
+use super::status::{error_message, is_forbidden};
 use super::validate::Paused;
 
 const VERSION_LABEL: &str = "app.kubernetes.io/version";
@@ -46,14 +46,14 @@ pub(crate) struct PodPatch {
 }
 
 /// The patches that are due. There are none while reconciliation is suspended, or soon after a refusal.
-pub(crate) fn patches(scope: Scope<'_>, plan: &Plan, found: &Found) -> Vec<PodPatch> {
+pub(crate) fn patches(scope: Scope<'_>, plan: &Plan, existing: &ClusterObjects) -> Vec<PodPatch> {
     let refused_at = scope.notes(|notes| notes.patch_refused_at);
     if plan.spec.paused == Paused::Yes || refused_at.is_some_and(|at| plan.now.duration_since(at) < RETRY_AFTER) {
         return Vec::new();
     }
     let sets: HashMap<CellName, &StatefulSet> =
-        found.sets.iter().filter_map(|set| Some((cell_of(set)?, set))).collect();
-    let annotations = annotations(found);
+        existing.sets.iter().filter_map(|set| Some((cell_of(set)?, set))).collect();
+    let annotations = annotations(existing);
     let of_replica = |pod: &Pod| {
         let replica = plan.spec.names.replica(pod.metadata.name.as_deref()?)?;
         let cell = replica.cell()?;
@@ -71,13 +71,13 @@ pub(crate) fn patches(scope: Scope<'_>, plan: &Plan, found: &Found) -> Vec<PodPa
             PodPatch { name: pod.name_any(), patch: json!({ "metadata": metadata }) }
         })
     };
-    found.pods.iter().filter_map(patch).take(PATCHES_MAX).collect()
+    existing.pods.iter().filter_map(patch).take(PATCHES_MAX).collect()
 }
 
 /// A failure stops nothing else: the next reconciliation computes the patch again.
 pub(crate) async fn apply(scope: Scope<'_>, patches: &[PodPatch]) {
-    for some in patches.chunks(WRITTEN_AT_ONCE) {
-        let written = join_all(some.iter().map(|patch| write(scope, patch))).await;
+    for chunk in patches.chunks(CONCURRENT_WRITES_MAX) {
+        let written = join_all(chunk.iter().map(|patch| write(scope, patch))).await;
         for error in written.into_iter().filter_map(Result::err) {
             if is_forbidden(&error) {
                 let now = scope.now();
@@ -85,11 +85,11 @@ pub(crate) async fn apply(scope: Scope<'_>, patches: &[PodPatch]) {
                 let note = format!(
                     "failed to label pods, so {ROLE_LABEL} may be missing or outdated: {}. Upgrade the operator's \
                      Helm chart, or allow the patch",
-                    words(&error)
+                    error_message(&error)
                 );
                 return events::warn_once(scope, "PodLabelsRefused", &note).await;
             }
-            tracing::debug!(cluster = scope.name(), error = words(&error), "failed to label a pod; retrying");
+            tracing::debug!(cluster = scope.name(), error = error_message(&error), "failed to label a pod; retrying");
         }
     }
 }
@@ -99,8 +99,8 @@ async fn write(scope: Scope<'_>, PodPatch { name, patch }: &PodPatch) -> kube::R
 }
 
 /// The same for all pods.
-fn annotations(found: &Found) -> Entries {
-    let version = found.keys.as_ref().and_then(ResourceExt::resource_version);
+fn annotations(existing: &ClusterObjects) -> Entries {
+    let version = existing.keys.as_ref().and_then(ResourceExt::resource_version);
     version.map(|version| (KEYS_ANNOTATION.to_owned(), version)).into_iter().collect()
 }
 

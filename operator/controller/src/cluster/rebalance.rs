@@ -16,10 +16,10 @@ pub(crate) fn follow(
     desired: &Desired,
     observed: &Observed,
 ) -> Option<Rebalance> {
-    let asked = annotations.get(REBALANCE)?;
-    let earlier = before.filter(|before| before.asked == *asked);
-    if let Some(over) = earlier.filter(|earlier| earlier.done) {
-        return Some(over.clone());
+    let request = annotations.get(REBALANCE)?;
+    let earlier = before.filter(|before| before.asked == *request);
+    if let Some(finished) = earlier.filter(|earlier| earlier.done) {
+        return Some(finished.clone());
     }
     let next = rebalance(desired, observed);
     // The steps change with the load all the time, so the status keeps the first ones, and the conditions report the
@@ -28,6 +28,6 @@ pub(crate) fn follow(
         Some(earlier) => earlier.steps.clone(),
         None => next.iter().take(STEPS_MAX).map(ToString::to_string).collect(),
     };
-    let done = next.is_empty() || asked.starts_with(REBALANCE_DRY_RUN);
-    Some(Rebalance { asked: asked.clone(), steps, done })
+    let done = next.is_empty() || request.starts_with(REBALANCE_DRY_RUN);
+    Some(Rebalance { asked: request.clone(), steps, done })
 }

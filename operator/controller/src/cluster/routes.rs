@@ -195,10 +195,10 @@ mod tests {
             ("httproutes", 404, "Install the Gateway API CRDs", "Ingress"),
             ("ingresses", 403, "no access. Upgrade the operator's Helm chart", "HTTPRoute"),
         ] {
-            let found = unreadable(both_routes(), kind, code).await.unwrap();
-            assert!(found.message().unwrap().contains(advice), "{found:?}");
+            let reasons = unreadable(both_routes(), kind, code).await.unwrap();
+            assert!(reasons.message().unwrap().contains(advice), "{reasons:?}");
             let kinds: Vec<_> =
-                desired(&validated(&both_routes()), &found).iter().map(|it| it["kind"].clone()).collect();
+                desired(&validated(&both_routes()), &reasons).iter().map(|it| it["kind"].clone()).collect();
             assert_eq!(kinds, [other]);
             assert_eq!(unreadable(json!({}), kind, code).await.unwrap().message(), None, "nothing asks for it");
         }

@@ -12,7 +12,7 @@ use operator_plan::{ConditionKind, Desired, Health, Observed, Policy, Process, a
 use super::apply::{Applied, Outcome};
 use super::build::Plan;
 use super::context::Scope;
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::validate::Paused;
 use super::{availability, backup_status, fragile, hibernation, mutual_tls, observe, sidecars};
 
@@ -61,45 +61,49 @@ impl Finding {
 }
 
 /// The status after the plan was applied with this outcome.
-pub(crate) fn status(scope: Scope<'_>, plan: &Plan, found: &Found, outcome: &Outcome) -> Status {
+pub(crate) fn status(scope: Scope<'_>, plan: &Plan, existing: &ClusterObjects, outcome: &Outcome) -> Status {
     let (desired, observed, before) = (&plan.spec.desired, &plan.observed, scope.status());
     // A generation counts as observed when all of its changes are applied, and Kubernetes has seen them.
     let is_done = outcome.applied == Applied::Nothing && outcome.refused.is_none();
-    let is_observed = is_done && found.sets.iter().all(observe::is_up_to_date);
+    let is_observed = is_done && existing.sets.iter().all(observe::is_up_to_date);
     let generation = if is_observed { scope.cluster.meta().generation } else { before.observed_generation };
 
     let wanted: BTreeSet<CellName> = cells(desired, observed).into_iter().collect();
-    let living = observed.cells.iter().filter(|(_, seen)| !seen.end_confirmed);
-    let mut members: Vec<Member> = living.map(|(name, seen)| member(name, seen)).collect();
-    let there = observed.cells.iter().filter(|(_, seen)| seen.founding_confirmed && !seen.end_confirmed).count();
+    let live = observed.cells.iter().filter(|(_, cell_state)| !cell_state.decommission_confirmed);
+    let mut members: Vec<Member> = live.map(|(name, cell_state)| member(name, cell_state)).collect();
+    let bootstrapped = observed
+        .cells
+        .iter()
+        .filter(|(_, cell_state)| cell_state.bootstrap_confirmed && !cell_state.decommission_confirmed)
+        .count();
     let serving: i32 = members.iter().map(|member| member.serving).sum();
     let not_ready = |reason: Reason, message: &str| Finding::new("Ready", false, reason, message);
-    let pending = if members.len() != wanted.len() || there != wanted.len() {
+    let pending = if members.len() != wanted.len() || bootstrapped != wanted.len() {
         Some(not_ready(Reason::CellsChanging, "cells are being added or removed to match the spec"))
     } else {
         let message = "replicas are restarting or about to restart; all users are being served";
-        restarts(desired, observed).then(|| not_ready(Reason::Restarting, message))
+        has_pending_restarts(desired, observed).then(|| not_ready(Reason::Restarting, message))
     };
     members.truncate(MEMBERS_MAX);
 
     let health = assess(desired, observed);
     let mut findings = of_health(&health, pending);
-    sidecars::report(&plan.spec.names, &found.pods, plan.now, &mut findings);
+    sidecars::report(&plan.spec.names, &existing.pods, plan.now, &mut findings);
     if let Some(refusal) = &outcome.pod_refusal {
         refusal.report(plan, &mut findings);
     }
     add_outcome(&mut findings, plan.spec.paused, outcome);
-    if let Some(why) = found.unreadable_routes.message() {
+    if let Some(why) = existing.unreadable_routes.message() {
         flip(&mut findings, Finding::new("Ready", false, Reason::RouteUnavailable, why));
         flip(&mut findings, Finding::new("Blocked", true, Reason::RouteUnavailable, why));
     }
-    findings.extend(fragile::judge(&plan.spec, &found.pods, &before));
+    findings.extend(fragile::judge(&plan.spec, &existing.pods, &before));
     findings.extend(warnings(&health));
 
     plan.keys.report(&mut findings);
     plan.gateways.add_to(&mut findings);
     // The operator reaches replicas directly, and can see them serve before the kubelet's probe does.
-    if !found.pods.iter().any(availability::is_ready) {
+    if !existing.pods.iter().any(availability::is_ready) {
         let message = "the replicas serve, but Kubernetes has marked no pod ready, so the Service has no endpoints";
         flip(&mut findings, not_ready(Reason::NoReadyPod, message));
     }
@@ -108,7 +112,7 @@ pub(crate) fn status(scope: Scope<'_>, plan: &Plan, found: &Found, outcome: &Out
     let mut status = Status {
         observed_generation: generation,
         operator_term: before.operator_term,
-        cells: i32::try_from(there).ok(),
+        cells: i32::try_from(bootstrapped).ok(),
         replicas: Some(format!("{serving}/{}", desired.cells() * desired.replicas.get())),
         conditions: findings.into_iter().map(|finding| finding.into_condition(&before, generation, plan.now)).collect(),
         members,
@@ -177,7 +181,7 @@ fn warnings(health: &Health) -> impl Iterator<Item = Finding> {
 
 /// Adds what the planner cannot know: whether its actions were applied.
 fn add_outcome(findings: &mut Vec<Finding>, paused: Paused, outcome: &Outcome) {
-    if let Some(why) = &outcome.stuck {
+    if let Some(why) = &outcome.expansion_failure {
         flip(findings, Finding::new("Ready", false, Reason::VolumesFixed, why.as_str()));
         flip(findings, Finding::new("Blocked", true, Reason::VolumesFixed, why.as_str()));
     }
@@ -190,7 +194,7 @@ fn add_outcome(findings: &mut Vec<Finding>, paused: Paused, outcome: &Outcome) {
     // A conflict is not a failure: the next reconciliation reads a newer state.
     let failed =
         outcome.refused.as_ref().filter(|error| !matches!(error, kube::Error::Api(status) if status.is_conflict()));
-    let (holds, reason, message) = match (paused, failed, &outcome.waits) {
+    let (holds, reason, message) = match (paused, failed, &outcome.pending_eviction) {
         (Paused::Yes, ..) => (false, Reason::Paused, "spec.paused is true: reconciliation is suspended".to_owned()),
         (Paused::No, Some(error), _) => (true, Reason::Failing, failing(error)),
         (Paused::No, None, Some(pod)) => {
@@ -213,11 +217,15 @@ pub(super) fn flip(findings: &mut [Finding], new: Finding) {
 
 /// Whether restarts are pending. `Ready` waits for the end of a rolling update, unless that needs an administrator or a
 /// maintenance window.
-fn restarts(desired: &Desired, observed: &Observed) -> bool {
-    let mut slots = observed.cells.values().filter(|seen| !seen.end_confirmed).flat_map(|seen| &seen.slots);
+fn has_pending_restarts(desired: &Desired, observed: &Observed) -> bool {
+    let mut slots = observed
+        .cells
+        .values()
+        .filter(|cell_state| !cell_state.decommission_confirmed)
+        .flat_map(|cell_state| &cell_state.slots);
     slots.any(|(replica, slot)| {
-        let is_to_leave = replica.ordinal() >= Some(desired.replicas.get()) && slot.process != Process::Absent;
-        is_to_leave || slot.ending || (slot.outdated && desired.updates == Policy::Automatic)
+        let is_leaving = replica.ordinal() >= Some(desired.replicas.get()) && slot.process != Process::Absent;
+        is_leaving || slot.terminating || (slot.outdated && desired.updates == Policy::Automatic)
     })
 }
 
@@ -227,25 +235,25 @@ pub(super) fn is_forbidden(error: &kube::Error) -> bool {
 }
 
 pub(super) fn failing(error: &kube::Error) -> String {
-    format!("failed to apply a change, retrying: {}", words(error))
+    format!("failed to apply a change, retrying: {}", error_message(error))
 }
 
 /// The API server's own message, to which kube would add every field of the response.
-pub(super) fn words(error: &kube::Error) -> String {
+pub(super) fn error_message(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(refusal) => refusal.message.clone(),
         other => other.to_string(),
     }
 }
 
-fn member(name: &CellName, seen: &operator_plan::ObservedCell) -> Member {
-    let leader = seen.leader();
-    let serving = seen.answers().filter(|(_, status)| status.serving).count();
+fn member(name: &CellName, cell_state: &operator_plan::ObservedCell) -> Member {
+    let leader = cell_state.leader();
+    let serving = cell_state.statuses().filter(|(_, status)| status.serving).count();
     Member {
         name: name.to_string(),
         leader: leader.map(|(replica, _)| replica.to_string()),
         serving: i32::try_from(serving).unwrap_or(i32::MAX),
         ranges: leader.map_or(0, |(_, status)| i32::try_from(status.ranges.len()).unwrap_or(i32::MAX)),
-        backup: backup_status::of_cell(seen),
+        backup: backup_status::of_cell(cell_state),
     }
 }

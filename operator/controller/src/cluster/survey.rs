@@ -10,9 +10,9 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 
 use super::context::Scope;
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::validate::Validated;
-use crate::replicas::{ASKED_AT_ONCE, Address};
+use crate::replicas::{Address, CONCURRENT_CALLS_MAX};
 
 /// The address of every replica whose pod has an IP address.
 pub(crate) type Addresses = BTreeMap<ReplicaName, Address>;
@@ -21,9 +21,9 @@ pub(crate) type Addresses = BTreeMap<ReplicaName, Address>;
 pub(crate) type Statuses = BTreeMap<ReplicaName, Status>;
 
 /// Calls to these addresses carry `term`.
-pub(crate) fn addresses(validated: &Validated, found: &Found, term: OperatorTerm) -> Addresses {
-    let Validated { spec, record, token, tls } = validated;
-    let pvcs: BTreeMap<_, _> = found
+pub(crate) fn addresses(validated: &Validated, existing: &ClusterObjects, term: OperatorTerm) -> Addresses {
+    let Validated { spec, cluster_state, token, tls } = validated;
+    let pvcs: BTreeMap<_, _> = existing
         .claims
         .iter()
         .filter_map(|claim| spec.names.replica_of_claim(&claim.name_any()).zip(claim.uid()))
@@ -38,13 +38,13 @@ pub(crate) fn addresses(validated: &Validated, found: &Found, term: OperatorTerm
             ReplicaLookup::PodStatus => pod_ip,
             ReplicaLookup::Dns => host.clone(),
         };
-        let incarnation = record.incarnation(&cell);
+        let incarnation = cluster_state.incarnation(&cell);
         let identity = CellIdentity { cluster: spec.desired.cluster.clone(), cell, incarnation };
         let fence = Fence { identity, term };
         let pvc = pvcs.get(&replica).cloned();
         Some((replica.clone(), Address { replica, host, ip, token: token.clone(), tls: tls.clone(), fence, pvc }))
     };
-    found.pods.iter().filter_map(address).collect()
+    existing.pods.iter().filter_map(address).collect()
 }
 
 /// The cluster's DNS names a pod of a headless Service by its IP address, with dashes.
@@ -63,12 +63,12 @@ fn gateway_address(validated: &Validated, pod: &Pod) -> Option<(ReplicaName, Add
 }
 
 /// A status request carries no term, because the operator chooses its term from the answers.
-pub(crate) async fn statuses(scope: Scope<'_>, validated: &Validated, found: &Found) -> Statuses {
-    let mut addresses = addresses(validated, found, OperatorTerm::default());
-    addresses.extend(found.pods.iter().filter_map(|pod| gateway_address(validated, pod)));
+pub(crate) async fn statuses(scope: Scope<'_>, validated: &Validated, existing: &ClusterObjects) -> Statuses {
+    let mut addresses = addresses(validated, existing, OperatorTerm::default());
+    addresses.extend(existing.pods.iter().filter_map(|pod| gateway_address(validated, pod)));
     let requests: Vec<_> = (addresses.iter())
         .map(|(key, at)| scope.context.replicas.status(at).map(move |status| Some((key.clone(), status?))))
         .collect();
-    let answers: Vec<_> = stream::iter(requests).buffer_unordered(ASKED_AT_ONCE).collect().await;
-    answers.into_iter().flatten().collect()
+    let responses: Vec<_> = stream::iter(requests).buffer_unordered(CONCURRENT_CALLS_MAX).collect().await;
+    responses.into_iter().flatten().collect()
 }

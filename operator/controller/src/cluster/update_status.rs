@@ -11,16 +11,21 @@ use super::apply::Outcome;
 use super::availability::{self, Availability};
 use super::build::Plan;
 use super::context::Scope;
-use super::dereference::{Found, Guarded};
+use super::dereference::{ClusterObjects, Guarded};
 use super::disruptions::{self, Disruption};
 use super::names::Names;
 use super::objects::to_json;
 use super::status::{self, Finding, failing, is_forbidden, status};
-use super::{asked, chat_cells, events, pod_metadata};
+use super::{chat_cells, events, pod_metadata, range_moves};
 
 /// Writes the `ChatCluster`'s status, and an event for each condition that has changed and each phase of a restore.
-pub(crate) async fn of_cluster(scope: Scope<'_>, plan: &Plan, found: &Found, outcome: &Outcome) -> kube::Result<()> {
-    let (before, after) = (scope.status(), status(scope, plan, found, outcome));
+pub(crate) async fn of_cluster(
+    scope: Scope<'_>,
+    plan: &Plan,
+    existing: &ClusterObjects,
+    outcome: &Outcome,
+) -> kube::Result<()> {
+    let (before, after) = (scope.status(), status(scope, plan, existing, outcome));
     let disruption = disruptions::track(scope, plan);
     write(scope, &before, &after).await?;
     events::conditions_changed(scope, &before, &after, disruption).await;
@@ -30,17 +35,21 @@ pub(crate) async fn of_cluster(scope: Scope<'_>, plan: &Plan, found: &Found, out
 }
 
 /// Writes the status of the `RangeMove`s and `ChatCell`s. `existing` then has the `ChatCell`s as they were written.
-pub(crate) async fn of_children(scope: Scope<'_>, plan: &Plan, found: &mut Found) -> kube::Result<()> {
-    asked::update_status(scope, &found.asked, &plan.range_moves).await?;
-    chat_cells::update_status(scope, plan, found).await
+pub(crate) async fn of_children(scope: Scope<'_>, plan: &Plan, existing: &mut ClusterObjects) -> kube::Result<()> {
+    range_moves::update_status(scope, &existing.range_moves, &plan.range_moves).await?;
+    chat_cells::update_status(scope, plan, existing).await
 }
 
 /// For a plan without work: whether the `ChatCluster` and its `RangeMove`s already have the status that follows from it.
-pub(crate) fn is_current(scope: Scope<'_>, plan: &Plan, found: &Found) -> bool {
+pub(crate) fn is_current(scope: Scope<'_>, plan: &Plan, existing: &ClusterObjects) -> bool {
     let before = scope.status();
-    before == status(scope, plan, found, &Outcome::default())
+    before == status(scope, plan, existing, &Outcome::default())
         && !events::are_due(scope, &before, disruptions::track(scope, plan))
-        && found.asked.iter().zip(&plan.range_moves).all(|(object, status)| object.status.as_ref() == Some(status))
+        && existing
+            .range_moves
+            .iter()
+            .zip(&plan.range_moves)
+            .all(|(object, status)| object.status.as_ref() == Some(status))
 }
 
 /// Reports that the operator cannot manage the cluster. The cells continue, and their pods show whether they serve.
@@ -51,14 +60,19 @@ pub(crate) async fn halted(scope: Scope<'_>, reason: Reason, why: String) -> kub
 }
 
 /// The same for a cluster whose objects were read. If its replicas can be asked, they also decide the leader labels.
-pub(crate) async fn halted_with(scope: Scope<'_>, found: &Found, reason: Reason, why: String) -> kube::Result<()> {
+pub(crate) async fn halted_with(
+    scope: Scope<'_>,
+    existing: &ClusterObjects,
+    reason: Reason,
+    why: String,
+) -> kube::Result<()> {
     let before = status_before(scope).await?;
-    let mut availability = availability::of_found(scope, found, &before);
-    if let Some(plan) = Box::pin(availability::survey(scope, found)).await {
+    let mut availability = availability::from_objects(scope, existing, &before);
+    if let Some(plan) = Box::pin(availability::survey(scope, existing)).await {
         availability.findings.retain(|finding| finding.kind != "Available");
         availability.findings.extend(status::available(&plan));
         if (scope.context.may_act)() {
-            pod_metadata::apply(scope, &pod_metadata::patches(scope, &plan, found)).await;
+            pod_metadata::apply(scope, &pod_metadata::patches(scope, &plan, existing)).await;
         }
     }
     report_halt(scope, &before, reason, &why, availability).await

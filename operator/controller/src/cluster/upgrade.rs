@@ -26,8 +26,12 @@ pub(crate) fn follow(
     levels: Levels,
     now: Timestamp,
 ) -> Progress {
-    let answers = observed.cells.values().filter(|seen| !seen.has_ended()).flat_map(|seen| seen.answers());
-    let lowest_reported = answers.map(|(_, status)| status.level_supported).min();
+    let responses = observed
+        .cells
+        .values()
+        .filter(|cell_state| !cell_state.is_decommissioned())
+        .flat_map(|cell_state| cell_state.statuses());
+    let lowest_reported = responses.map(|(_, status)| status.level_supported).min();
     progress(before, levels, lowest_reported, desired.finalize_after_s, now)
 }
 
@@ -105,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_replica_does_not_reset_the_period_but_an_older_one_does() {
+    fn an_unresponsive_replica_does_not_reset_the_period_but_an_older_one_does() {
         let mut cluster = Cluster::default();
         cluster.all_respond(0, ONE, TWO);
         assert_eq!(cluster.some_respond(100, ONE, TWO), Some(500));
@@ -115,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn the_level_does_not_fall_while_the_highest_cell_is_silent() {
+    fn the_level_does_not_fall_while_the_highest_cell_is_unresponsive() {
         let mut cluster = Cluster::default();
         cluster.all_respond(0, TWO, TWO);
         assert_eq!(cluster.some_respond(1, ONE, TWO), None);

@@ -17,11 +17,11 @@ use operator_plan::restore::Restore;
 use operator_plan::{Desired, Policy};
 
 use super::backend::{Backend, Obstacle};
+use super::cluster_state::ClusterState;
 use super::context::Scope;
-use super::dereference::{Found, Guarded};
+use super::dereference::{ClusterObjects, Guarded};
 use super::names::Names;
 use super::network::Network;
-use super::record::Record;
 use super::{chat_cells, stores};
 
 /// Clients per second: a quarter of what one core can resume.
@@ -37,7 +37,7 @@ const LEFTOVER_MAX: SignedDuration = SignedDuration::from_mins(5);
 /// A cluster that the operator can manage.
 pub(crate) struct Validated {
     pub(crate) spec: ValidatedSpec,
-    pub(crate) record: Record,
+    pub(crate) cluster_state: ClusterState,
     /// Authenticates calls to the replicas.
     pub(crate) token: Token,
     pub(crate) tls: cell_admin::tls::Tls,
@@ -145,29 +145,30 @@ pub(crate) enum Error {
     ClaimAnnotation(#[from] super::claim_annotations::Error),
 }
 
-pub(crate) fn validate(scope: Scope<'_>, found: &Found) -> Result<Validated, Halt> {
+pub(crate) fn validate(scope: Scope<'_>, existing: &ClusterObjects) -> Result<Validated, Halt> {
     let now = scope.now();
     let mut spec = validate_spec(scope.cluster, &scope.context.cell_image, now).map_err(Halt::InvalidSpec)?;
-    spec.desired.offline.extend(chat_cells::offline(found));
-    check_name_is_free(&spec, found, now)?;
-    let record = match &found.record {
+    spec.desired.offline.extend(chat_cells::offline(existing));
+    check_name_is_free(&spec, existing, now)?;
+    let cluster_state = match &existing.cluster_state {
         // The ConfigMap is written before any StatefulSet.
-        None if !found.sets.is_empty() => Record::after_loss(&spec.names.record(), &found.sets),
-        map => Record::read(map.as_ref()),
+        None if !existing.sets.is_empty() => ClusterState::after_loss(&spec.names.cluster_state(), &existing.sets),
+        map => ClusterState::read(map.as_ref()),
     };
-    let record = record.map_err(|error| Halt::StateUnusable(Reason::RecordDamaged, Box::new(error.into())))?;
-    if !record.reads_other_store() {
+    let cluster_state =
+        cluster_state.map_err(|error| Halt::StateUnusable(Reason::RecordDamaged, Box::new(error.into())))?;
+    if !cluster_state.reads_other_store() {
         spec.desired.past_restore = spec.desired.restore.take();
     }
-    check_store_secrets(&spec.desired, found, &record)?;
-    match &found.backend_obstacle {
+    check_store_secrets(&spec.desired, existing, &cluster_state)?;
+    match &existing.backend_obstacle {
         Some(Obstacle::Secret(why)) => return Err(Halt::BackendSecretUnusable(why.clone())),
         Some(Obstacle::Name(why)) => return Err(Halt::NameInUse(why.clone())),
         None => {}
     }
-    let token = match &found.keys {
+    let token = match &existing.keys {
         Some(keys) => super::key_rotation::peer_token(keys),
-        None if record.founders.is_empty() && record.founded.is_empty() => {
+        None if cluster_state.bootstrap_records.is_empty() && cluster_state.bootstrapped.is_empty() => {
             return Err(Halt::KeysNeeded(Box::new(spec)));
         }
         None => Err("the Secret is missing, and the existing cells depend on it; restore it from a backup".to_owned()),
@@ -175,30 +176,30 @@ pub(crate) fn validate(scope: Scope<'_>, found: &Found) -> Result<Validated, Hal
     let token = token.map_err(|why| {
         Halt::StateUnusable(Reason::KeysUnusable, Box::new(super::Error::Keys { name: spec.names.keys(), why }))
     })?;
-    let tls = super::mutual_tls::client(found.keys.as_ref());
-    Ok(Validated { spec, record, token, tls })
+    let tls = super::mutual_tls::client(existing.keys.as_ref());
+    Ok(Validated { spec, cluster_state, token, tls })
 }
 
 /// The Secret of `spec.restore` is needed only until the restore is done.
-fn check_store_secrets(desired: &Desired, found: &Found, record: &Record) -> Result<(), Halt> {
-    let is_restoring = record.restore.as_ref().is_none_or(Restore::is_open);
+fn check_store_secrets(desired: &Desired, existing: &ClusterObjects, cluster_state: &ClusterState) -> Result<(), Halt> {
+    let is_restoring = cluster_state.restore.as_ref().is_none_or(Restore::is_open);
     let needed = [
         ("backup", stores::backup_secret(desired)),
         ("restore", stores::restore_secret(desired).filter(|_| is_restoring)),
     ];
     let defect = needed.into_iter().find_map(|(field, name)| {
-        let (name, defect) = found.secret_defects.get_key_value(name?)?;
+        let (name, defect) = existing.secret_defects.get_key_value(name?)?;
         Some(format!("the Secret {name} of spec.{field}.secret {defect}"))
     });
     defect.map_or(Ok(()), |why| Err(Halt::StoreSecretUnusable(why)))
 }
 
 /// Nothing may be left of a deleted cluster of the same name, unless this cluster is meant to reuse it.
-fn check_name_is_free(spec: &ValidatedSpec, found: &Found, now: Timestamp) -> Result<(), Halt> {
-    if found.is_of_another(&spec.owner.uid) {
+fn check_name_is_free(spec: &ValidatedSpec, existing: &ClusterObjects, now: Timestamp) -> Result<(), Halt> {
+    if existing.is_owned_by_predecessor(&spec.owner.uid) {
         return Err(Halt::PredecessorCollected);
     }
-    if let Some(left) = found.leftover(&spec.names) {
+    if let Some(left) = existing.leftover(&spec.names) {
         if left.deletion_timestamp.as_ref().is_none_or(|due| now.duration_since(due.0) <= LEFTOVER_MAX) {
             return Err(Halt::PredecessorTerminating);
         }
@@ -208,7 +209,7 @@ fn check_name_is_free(spec: &ValidatedSpec, found: &Found, now: Timestamp) -> Re
              its node"
         )));
     }
-    match found.retained_by_another() {
+    match existing.retained_by_predecessor() {
         Some(claim) => Err(Halt::NameInUse(format!(
             "PVC {claim} was retained from a deleted cluster of the same name: delete it, or use a different cluster \
              name"

@@ -22,9 +22,9 @@ use serde_json::{Value, json};
 pub(crate) use objects::{keep_scale, selector};
 
 use super::availability::is_ready;
-use super::changes::{has_same_mark, text};
+use super::changes::{has_same_hash, text};
 use super::deletable::{Delete, Kind};
-use super::dereference::Found;
+use super::dereference::ClusterObjects;
 use super::hibernation::State;
 use super::names::{GATEWAY_LABEL, Names};
 use super::observe::{cell_of, is_up_to_date};
@@ -38,7 +38,7 @@ use super::validate::ValidatedSpec;
 /// The existing objects of a cluster's gateways.
 pub(crate) struct Gateways<'a> {
     names: &'a Names,
-    found: &'a Found,
+    existing: &'a ClusterObjects,
     deployment: Option<Deployment>,
     /// Including those that are terminating.
     pods: Vec<&'a Pod>,
@@ -63,13 +63,13 @@ pub(crate) struct Cluster<'a> {
 }
 
 impl<'a> Gateways<'a> {
-    pub(crate) fn of(names: &'a Names, found: &'a Found, statuses: &Statuses) -> Self {
-        let pods: Vec<&Pod> = found.pods.iter().filter(|pod| names.gateway(pod).is_some()).collect();
-        let answers = pods.iter().filter_map(|pod| statuses.get(&names.gateway(pod)?));
-        let lowest_supported = answers.map(|status| status.level_supported).min();
-        let deployment = live(found, "Deployment", &names.gateways())
+    pub(crate) fn of(names: &'a Names, existing: &'a ClusterObjects, statuses: &Statuses) -> Self {
+        let pods: Vec<&Pod> = existing.pods.iter().filter(|pod| names.gateway(pod).is_some()).collect();
+        let responses = pods.iter().filter_map(|pod| statuses.get(&names.gateway(pod)?));
+        let lowest_supported = responses.map(|status| status.level_supported).min();
+        let deployment = live(existing, "Deployment", &names.gateways())
             .map(|live| serde_json::from_value(live.clone()).expect("it was read as a Deployment"));
-        Self { names, found, deployment, pods, lowest_supported }
+        Self { names, existing, deployment, pods, lowest_supported }
     }
 
     /// The levels of the replicas, lowered to what the gateways support. That is unknown until all gateway pods have `image`.
@@ -92,8 +92,8 @@ impl<'a> Gateways<'a> {
         }
         let pods = if hibernation.is_stopped() { 0 } else { spec.desired.gateways };
         let mut deployment = Some(objects::deployment(spec, pods));
-        if !has_proven_spec(cluster, self.found, &steps.objects) {
-            let live = live(self.found, "Deployment", &self.names.gateways());
+        if !has_proven_spec(cluster, self.existing, &steps.objects) {
+            let live = live(self.existing, "Deployment", &self.names.gateways());
             deployment = deployment.zip(live).and_then(|(desired, live)| objects::only_scaled(desired, live));
         }
         if pods > 0 && self.ready() > 0 {
@@ -116,13 +116,13 @@ impl<'a> Gateways<'a> {
     /// The pods stay until the client Service selects the replicas again. The other objects go after the Deployment,
     /// because the operator reads Deployments only while one of those exists.
     fn remove(&self) -> Vec<Delete> {
-        let service = live(self.found, "Service", &self.names.0);
+        let service = live(self.existing, "Service", &self.names.0);
         if service.is_some_and(|service| !service["spec"]["selector"][GATEWAY_LABEL].is_null()) {
             return Vec::new();
         }
         let name = self.names.gateways();
         let delete = |kind_name: &str, kind: Kind| {
-            let metadata = &live(self.found, kind_name, &name)?["metadata"];
+            let metadata = &live(self.existing, kind_name, &name)?["metadata"];
             // An administrator's own object may have the same name and the cluster's label.
             let is_ours = !metadata["labels"][GATEWAY_LABEL].is_null();
             (is_ours && metadata["deletionTimestamp"].is_null()).then(|| Delete {
@@ -141,8 +141,8 @@ impl<'a> Gateways<'a> {
     }
 }
 
-fn live<'a>(found: &'a Found, kind: &str, name: &str) -> Option<&'a Value> {
-    found.others.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == name)
+fn live<'a>(existing: &'a ClusterObjects, kind: &str, name: &str) -> Option<&'a Value> {
+    existing.others.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == name)
 }
 
 fn is_serving(pod: &Pod) -> bool {
@@ -158,20 +158,22 @@ fn is_rolled_out(deployment: &Deployment) -> bool {
 }
 
 /// Whether a replica that was started with the current spec is serving. `desired` has the StatefulSets of that spec.
-fn has_proven_spec(cluster: Cluster<'_>, found: &Found, desired: &[Value]) -> bool {
+fn has_proven_spec(cluster: Cluster<'_>, existing: &ClusterObjects, desired: &[Value]) -> bool {
     // Until Kubernetes has seen every new template, no replica counts as outdated.
-    if !found.sets.iter().all(is_up_to_date) {
+    if !existing.sets.iter().all(is_up_to_date) {
         return false;
     }
-    let serving = found.sets.iter().find(|set| {
-        let seen = cell_of(set).and_then(|cell| cluster.observed.cells.get(&cell));
-        let mut slots = seen.into_iter().flat_map(|seen| seen.slots.values());
-        slots.any(|slot| !slot.outdated && !slot.ending && slot.status.as_ref().is_some_and(|status| status.serving))
+    let serving = existing.sets.iter().find(|set| {
+        let cell_state = cell_of(set).and_then(|cell| cluster.observed.cells.get(&cell));
+        let mut slots = cell_state.into_iter().flat_map(|cell_state| cell_state.slots.values());
+        slots.any(|slot| {
+            !slot.outdated && !slot.terminating && slot.status.as_ref().is_some_and(|status| status.serving)
+        })
     });
     serving.is_some_and(|set| {
         let name = set.metadata.name.as_deref().unwrap_or_default();
         let desired =
             desired.iter().find(|object| object["kind"] == "StatefulSet" && object["metadata"]["name"] == name);
-        desired.is_some_and(|desired| has_same_mark(desired, set))
+        desired.is_some_and(|desired| has_same_hash(desired, set))
     })
 }

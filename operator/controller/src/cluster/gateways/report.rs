@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
 
 use super::super::objects::CLIENT_PORT;
-use super::super::observe::last_words;
+use super::super::observe::exit_error;
 use super::super::status::{Finding, flip};
 use super::{Cluster, Gateways, Report, is_rolled_out, is_serving};
 
@@ -67,7 +67,7 @@ fn judge(deployment: &Deployment, gateways: &Gateways<'_>) -> (Reason, String) {
     if is_rolled_out(deployment) && ready >= usize::try_from(wanted).unwrap_or_default() {
         return (Reason::GatewaysServing, count);
     }
-    let crashed = gateways.pods.iter().find_map(|pod| Some(format!("{} exits: {}", pod.name_any(), last_words(pod)?)));
+    let crashed = gateways.pods.iter().find_map(|pod| Some(format!("{} exits: {}", pod.name_any(), exit_error(pod)?)));
     match crashed.or_else(|| stalled(deployment)) {
         Some(cause) => (Reason::GatewaysFailing, format!("{count}; {cause}")),
         None if is_rolled_out(deployment) => (Reason::GatewaysStarting, count),

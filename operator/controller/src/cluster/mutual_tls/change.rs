@@ -34,7 +34,7 @@ impl Change {
         let (mut state, mut mode, mut credentials) = (self.state.clone(), self.mode, self.installed.clone());
         let mut created = None;
         match &self.step {
-            Step::Rest | Step::Wait => {}
+            Step::Idle | Step::Wait => {}
             Step::CreateCa => created = Some(self.create_ca()?),
             Step::SetMode(next) => mode = *next,
             Step::Trust(trusted) => {
@@ -53,7 +53,7 @@ impl Change {
                 state.certificate_request.clone_from(&self.requests.certificate);
             }
         }
-        if !matches!(self.step, Step::Rest | Step::Wait | Step::CreateCa) {
+        if !matches!(self.step, Step::Idle | Step::Wait | Step::CreateCa) {
             (state.revision, state.changed_s) = (state.revision.wrapping_add(1), self.now_s);
             files::write(keys, state.revision, mode, &self.name, credentials.as_ref());
         }
@@ -64,7 +64,7 @@ impl Change {
     /// The action and its reason, for the log. None if only the state changes.
     pub(crate) fn describe(&self) -> Option<(&'static str, &'static str)> {
         Some(match &self.step {
-            Step::Rest | Step::Wait => return None,
+            Step::Idle | Step::Wait => return None,
             Step::SetMode(Mode::Require) => ("RequireTls", "all replicas have loaded their certificate"),
             Step::SetMode(Mode::Off) => ("DisableTls", "spec.mutualTls.enabled is false"),
             Step::SetMode(_) if self.state.enabled => ("AcceptPlainText", "a replica's image has no mutual TLS"),

@@ -21,7 +21,7 @@ const CA_MARGIN_S: u64 = 180 * DAY_S;
 
 /// How long a step waits for a replica that does not answer. A kubelet refreshes a volume within about 90 s, and a pod
 /// that starts later mounts the current files.
-pub(super) const PATIENCE_S: u64 = 180;
+pub(super) const LOAD_TIMEOUT_S: u64 = 180;
 
 /// cert-manager does not backdate certificates, and a replica whose clock is behind would reject a brand-new one.
 const CLOCK_SKEW_S: u64 = 60;
@@ -65,13 +65,13 @@ pub(super) enum Source {
 
 /// Numbers of replicas, by what they report.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Census {
+pub(super) struct ReplicaCounts {
     /// Replicas that have loaded the current files.
     pub(super) current: usize,
     /// Replicas that respond, and have other files.
     pub(super) late: usize,
     /// Replicas that have a pod on a node, and do not respond.
-    pub(super) silent: usize,
+    pub(super) unresponsive: usize,
     /// Replicas whose image has no mutual TLS.
     pub(super) unsupported: usize,
 }
@@ -93,7 +93,7 @@ pub(super) struct Situation {
     pub(super) authority: Option<Authority>,
     pub(super) is_ca_requested: bool,
     pub(super) is_certificate_requested: bool,
-    pub(super) replicas: Census,
+    pub(super) replicas: ReplicaCounts,
     /// All pods run the image of the spec, and it supports mutual TLS.
     pub(super) is_image_verified: bool,
 }
@@ -101,7 +101,7 @@ pub(super) struct Situation {
 #[derive(Clone, PartialEq, Eq)]
 pub(super) enum Step {
     /// Nothing needs to be done, or nothing can be.
-    Rest,
+    Idle,
     /// Waits for replicas to load the files, or for a new certificate to become valid everywhere.
     Wait,
     SetMode(Mode),
@@ -123,56 +123,61 @@ pub(super) enum Origin {
     NewAuthority,
 }
 
-pub(super) fn decide(now: &Situation) -> Step {
-    let when_loaded = |step: Step| if now.is_loaded() { step } else { Step::Wait };
-    if now.mode == Mode::Off {
+pub(super) fn decide(situation: &Situation) -> Step {
+    let when_loaded = |step: Step| if situation.is_loaded() { step } else { Step::Wait };
+    if situation.mode == Mode::Off {
         // A new cluster never sends plain text: the operator's CA stands in until the Secret can be used.
-        let has_source = now.is_new || !matches!(now.source, Source::Unusable(_));
-        return when_loaded(if now.is_enabled && has_source { Step::Install(now.origin()) } else { Step::Rest });
+        let has_source = situation.is_new || !matches!(situation.source, Source::Unusable(_));
+        return when_loaded(if situation.is_enabled && has_source {
+            Step::Install(situation.origin())
+        } else {
+            Step::Idle
+        });
     }
     // No new connection succeeds, so waiting protects nothing.
-    let Some(installed) = &now.installed else { return Step::Install(now.origin()) };
-    match next_mode(now) {
+    let Some(installed) = &situation.installed else { return Step::Install(situation.origin()) };
+    match next_mode(situation) {
         Some(mode) => Step::SetMode(mode),
-        None => rotate(now, installed),
+        None => rotate(situation, installed),
     }
 }
 
-fn next_mode(now: &Situation) -> Option<Mode> {
-    let Census { current, silent, unsupported, .. } = now.replicas;
-    if now.mode == Mode::Require {
-        return (!now.is_enabled).then_some(Mode::Send);
+fn next_mode(situation: &Situation) -> Option<Mode> {
+    let ReplicaCounts { current, unresponsive, unsupported, .. } = situation.replicas;
+    if situation.mode == Mode::Require {
+        return (!situation.is_enabled).then_some(Mode::Send);
     }
-    if !now.is_enabled {
-        return now.is_loaded().then_some(Mode::Off);
+    if !situation.is_enabled {
+        return situation.is_loaded().then_some(Mode::Off);
     }
     // An unresponsive replica may run an image without support, and would be cut off.
-    let is_supported = current > 0 && unsupported == 0 && (silent == 0 || now.is_image_verified);
-    (is_supported && now.is_loaded()).then_some(Mode::Require)
+    let is_supported = current > 0 && unsupported == 0 && (unresponsive == 0 || situation.is_image_verified);
+    (is_supported && situation.is_loaded()).then_some(Mode::Require)
 }
 
-fn rotate(now: &Situation, Credentials { certificate, trusted }: &Credentials) -> Step {
+fn rotate(situation: &Situation, Credentials { certificate, trusted }: &Credentials) -> Step {
     // No step follows the last one, so a replica that is just restarting is not waited for.
-    let rest = if now.replicas.late == 0 { Step::Rest } else { Step::Wait };
-    let is_own = now.authority.as_ref().is_some_and(|authority| authority.certificate == certificate.ca);
-    if matches!(now.source, Source::Unusable(_)) && !is_own {
-        return rest;
+    let idle = if situation.replicas.late == 0 { Step::Idle } else { Step::Wait };
+    let is_own = situation.authority.as_ref().is_some_and(|authority| authority.certificate == certificate.ca);
+    if matches!(situation.source, Source::Unusable(_)) && !is_own {
+        return idle;
     }
-    let origin = now.origin();
+    let origin = situation.origin();
     let (mut needed, issuer, is_outdated, is_valid_everywhere) = match &origin {
         Origin::NewAuthority => return Step::CreateCa,
         Origin::Authority(Authority { certificate: ca, .. }) => {
-            let is_due = now.is_certificate_requested || now.has_less_than(CERTIFICATE_MARGIN_S, certificate);
+            let is_due =
+                situation.is_certificate_requested || situation.has_less_than(CERTIFICATE_MARGIN_S, certificate);
             (BTreeSet::from([ca.clone()]), ca, !is_own || is_due, true)
         }
         Origin::Secret(Credentials { certificate: next, trusted }) => {
-            let is_valid_everywhere = next.validity.start() + CLOCK_SKEW_S <= now.now_s;
+            let is_valid_everywhere = next.validity.start() + CLOCK_SKEW_S <= situation.now_s;
             (trusted.clone(), &next.ca, next.chain != certificate.chain, is_valid_everywhere)
         }
     };
     needed.insert(certificate.ca.clone());
     if !is_outdated && needed == *trusted {
-        return rest;
+        return idle;
     }
     // Every replica trusts the CA of the installed certificate, so this needs no waiting.
     if is_outdated && is_valid_everywhere && *issuer == certificate.ca {
@@ -180,8 +185,8 @@ fn rotate(now: &Situation, Credentials { certificate, trusted }: &Credentials) -
     }
     // It is better to cut off a replica that does not load its files than to let the certificate of all expire.
     let lifetime_s = certificate.validity.end().saturating_sub(*certificate.validity.start());
-    let is_urgent = is_outdated && now.has_less_than(lifetime_s / 4, certificate) && now.is_out_of_patience();
-    if !now.is_loaded() && !is_urgent {
+    let is_urgent = is_outdated && situation.has_less_than(lifetime_s / 4, certificate) && situation.has_timed_out();
+    if !situation.is_loaded() && !is_urgent {
         Step::Wait
     } else if needed != *trusted {
         Step::Trust(needed)
@@ -194,11 +199,11 @@ fn rotate(now: &Situation, Credentials { certificate, trusted }: &Credentials) -
 
 impl Situation {
     fn is_loaded(&self) -> bool {
-        self.replicas.late == 0 && (self.replicas.silent == 0 || self.is_out_of_patience())
+        self.replicas.late == 0 && (self.replicas.unresponsive == 0 || self.has_timed_out())
     }
 
-    fn is_out_of_patience(&self) -> bool {
-        self.now_s >= self.changed_s.saturating_add(PATIENCE_S)
+    fn has_timed_out(&self) -> bool {
+        self.now_s >= self.changed_s.saturating_add(LOAD_TIMEOUT_S)
     }
 
     fn has_less_than(&self, margin_s: u64, certificate: &Certificate) -> bool {

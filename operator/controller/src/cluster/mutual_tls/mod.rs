@@ -24,10 +24,10 @@ use serde::{Deserialize, Serialize};
 pub(crate) use change::Change;
 pub(crate) use report::omit_if_pruned;
 
+use super::cluster_state::ClusterState;
 use super::context::Scope;
-use super::dereference::{Found, Guarded};
+use super::dereference::{ClusterObjects, Guarded};
 use super::names::Names;
-use super::record::Record;
 use super::status::Finding;
 use super::stores::is_object_name;
 use super::survey::Statuses;
@@ -82,14 +82,15 @@ pub(crate) fn client(keys: Option<&Secret>) -> Tls {
 pub(crate) fn plan(
     scope: Scope<'_>,
     spec: &ValidatedSpec,
-    found: &Found,
-    record: &Record,
+    existing: &ClusterObjects,
+    cluster_state: &ClusterState,
     statuses: &Statuses,
     now: Timestamp,
 ) -> Plan {
-    let Some(keys) = &found.keys else { return Plan::default() };
+    let Some(keys) = &existing.keys else { return Plan::default() };
     let (settings, before) = (settings(scope.cluster), scope.status());
-    let is_new = found.sets.is_empty() && record.founders.is_empty() && record.founded.is_empty();
+    let is_new =
+        existing.sets.is_empty() && cluster_state.bootstrap_records.is_empty() && cluster_state.bootstrapped.is_empty();
     let (stored, mode) = (State::read(keys), files::mode(keys));
     let was_enabled = match &stored {
         Some(stored) => stored.enabled,
@@ -100,14 +101,14 @@ pub(crate) fn plan(
         return Plan::default();
     }
     let MutualTls { enabled, secret } = settings.cloned().unwrap_or_default();
-    let replicas = Replicas::of(&spec.names, &found.pods, statuses, keys);
+    let replicas = Replicas::of(&spec.names, &existing.pods, statuses, keys);
     let mut state = stored.clone().unwrap_or_default();
     state.enabled = enabled.unwrap_or(was_enabled || secret.is_some());
-    state.verified_image = verified_image(spec, found, &replicas, &state);
+    state.verified_image = verified_image(spec, existing, &replicas, &state);
 
     let (name, now_s) = (format!("peers.{}.{}.svc", scope.name(), scope.namespace()), now.as_second().unsigned_abs());
     let requests = requests(scope.cluster);
-    let authority = found.tls_secrets.ca.as_ref().and_then(Authority::read);
+    let authority = existing.tls_secrets.ca.as_ref().and_then(Authority::read);
     let handled = authority.as_ref().and_then(|authority| authority.request.as_ref());
     let situation = Situation {
         now_s,
@@ -116,19 +117,19 @@ pub(crate) fn plan(
         mode: mode.unwrap_or(Mode::Send),
         installed: mode.filter(|mode| *mode != Mode::Off).and_then(|_| files::installed(keys, &name, now_s)),
         changed_s: state.changed_s,
-        source: secret.map_or(Source::Operator, |secret| source(&secret, found, &name, now_s)),
+        source: secret.map_or(Source::Operator, |secret| source(&secret, existing, &name, now_s)),
         is_ca_requested: requests.ca.is_some() && requests.ca.as_ref() != handled,
         is_certificate_requested: requests.certificate.is_some() && requests.certificate != state.certificate_request,
         authority,
-        replicas: replicas.census,
+        replicas: replicas.counts,
         is_image_verified: state.verified_image.is_some(),
     };
     let step = decide::decide(&situation);
-    let has_change = !matches!(step, Step::Rest | Step::Wait) || stored.as_ref() != Some(&state);
+    let has_change = !matches!(step, Step::Idle | Step::Wait) || stored.as_ref() != Some(&state);
     Plan {
         status: Some(report::status(&situation, &replicas, &step, &state, before.mutual_tls.as_ref())),
         finding: report::finding(&situation, &replicas, &step),
-        is_waiting: step != Step::Rest && spec.paused == Paused::No,
+        is_waiting: step != Step::Idle && spec.paused == Paused::No,
         change: has_change.then(|| {
             let Situation { mode, installed, .. } = situation;
             Change { step, state, mode, installed, name, requests, now_s }
@@ -148,17 +149,22 @@ fn requests(cluster: &Guarded) -> Requests {
     Requests { ca: request(ROTATE_CA), certificate: request(ROTATE_CERTIFICATE) }
 }
 
-fn source(secret: &str, found: &Found, name: &str, now_s: u64) -> Source {
-    match files::external(found.tls_secrets.external.as_ref(), name, now_s) {
+fn source(secret: &str, existing: &ClusterObjects, name: &str, now_s: u64) -> Source {
+    match files::external(existing.tls_secrets.external.as_ref(), name, now_s) {
         Ok(credentials) => Source::Secret(credentials),
         Err(defect) => Source::Unusable(format!("the Secret {secret} of spec.mutualTls.secret {defect}")),
     }
 }
 
 /// The keys Secret is written before the StatefulSets, so this is cleared before a pod can run another image.
-fn verified_image(spec: &ValidatedSpec, found: &Found, replicas: &Replicas, state: &State) -> Option<String> {
-    let (image, census) = (&spec.pods.image, replicas.census);
+fn verified_image(
+    spec: &ValidatedSpec,
+    existing: &ClusterObjects,
+    replicas: &Replicas,
+    state: &State,
+) -> Option<String> {
+    let (image, counts) = (&spec.pods.image, replicas.counts);
     let is_verified = state.verified_image.as_ref() == Some(image)
-        || (census.current + census.late > 0 && replicas::all_run(image, &spec.names, found));
-    (is_verified && census.unsupported == 0).then(|| image.clone())
+        || (counts.current + counts.late > 0 && replicas::all_run(image, &spec.names, existing));
+    (is_verified && counts.unsupported == 0).then(|| image.clone())
 }

@@ -14,8 +14,8 @@ use super::replicas::Replicas;
 pub(super) const CONDITION: &str = "MutualTls";
 
 /// A mode counts once the replicas have loaded it.
-fn mode(now: &Situation, replicas: &Replicas) -> TlsMode {
-    match now.mode {
+fn mode(situation: &Situation, replicas: &Replicas) -> TlsMode {
+    match situation.mode {
         Mode::Require if replicas.have_mode && replicas.unsupported.is_empty() => TlsMode::Required,
         Mode::Off if replicas.have_mode => TlsMode::Disabled,
         _ => TlsMode::Optional,
@@ -23,22 +23,22 @@ fn mode(now: &Situation, replicas: &Replicas) -> TlsMode {
 }
 
 pub(super) fn status(
-    now: &Situation,
+    situation: &Situation,
     replicas: &Replicas,
     step: &Step,
     state: &State,
     before: Option<&MutualTlsStatus>,
 ) -> MutualTlsStatus {
     let time = |seconds: &u64| Timestamp::from_second(i64::try_from(*seconds).ok()?).ok().map(Time);
-    let certificate = now.installed.as_ref().map(|installed| &installed.certificate);
-    let issuer = now.authority.as_ref().filter(|ca| certificate.is_some_and(|own| own.ca == ca.certificate));
-    let (rotated_ca, rotated_certificate) = match (issuer.filter(|_| *step == Step::Rest), before) {
+    let certificate = situation.installed.as_ref().map(|installed| &installed.certificate);
+    let issuer = situation.authority.as_ref().filter(|ca| certificate.is_some_and(|own| own.ca == ca.certificate));
+    let (rotated_ca, rotated_certificate) = match (issuer.filter(|_| *step == Step::Idle), before) {
         (Some(authority), _) => (authority.request.clone(), state.certificate_request.clone()),
         (None, Some(before)) => (before.rotated_ca.clone(), before.rotated_certificate.clone()),
         (None, None) => (None, None),
     };
     MutualTlsStatus {
-        mode: mode(now, replicas),
+        mode: mode(situation, replicas),
         certificate_expires: certificate.and_then(|certificate| time(certificate.validity.end())),
         ca_expires: certificate.and_then(|certificate| time(validity(certificate.ca.as_bytes()).ok()?.end())),
         rotated_ca,
@@ -47,13 +47,16 @@ pub(super) fn status(
 }
 
 /// None once mutual TLS is off.
-pub(super) fn finding(now: &Situation, replicas: &Replicas, step: &Step) -> Option<Finding> {
+pub(super) fn finding(situation: &Situation, replicas: &Replicas, step: &Step) -> Option<Finding> {
     let waiting = replicas.awaited.as_ref().map(|awaited| format!("; waiting for {awaited}")).unwrap_or_default();
-    let (holds, reason, message) = match (mode(now, replicas), &now.source, replicas.unsupported.first()) {
-        (TlsMode::Disabled, ..) if !now.is_enabled => return None,
-        _ if !now.is_enabled => (false, Reason::TlsSwitching, format!("mutual TLS is being switched off{waiting}")),
+    let (holds, reason, message) = match (mode(situation, replicas), &situation.source, replicas.unsupported.first()) {
+        (TlsMode::Disabled, ..) if !situation.is_enabled => return None,
+        _ if !situation.is_enabled => {
+            (false, Reason::TlsSwitching, format!("mutual TLS is being switched off{waiting}"))
+        }
         (_, Source::Unusable(why), _) => {
-            let effect = if now.mode == Mode::Off { "mutual TLS stays off" } else { "replicas keep their certificate" };
+            let effect =
+                if situation.mode == Mode::Off { "mutual TLS stays off" } else { "replicas keep their certificate" };
             (false, Reason::TlsSecretUnusable, format!("{why}; {effect}"))
         }
         (.., Some(pod)) => {
@@ -61,7 +64,7 @@ pub(super) fn finding(now: &Situation, replicas: &Replicas, step: &Step) -> Opti
                 format!("the image of {pod} has no mutual TLS, so plain text is accepted until it is upgraded");
             (false, Reason::TlsUnsupported, message)
         }
-        (TlsMode::Required, ..) if *step == Step::Rest => {
+        (TlsMode::Required, ..) if *step == Step::Idle => {
             (true, Reason::TlsRequired, "the peer and admin ports accept only mutual TLS".to_owned())
         }
         (TlsMode::Required, ..) => {

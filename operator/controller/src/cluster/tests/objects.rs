@@ -11,9 +11,9 @@ use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::cluster::changes::state_config_map;
+use crate::cluster::cluster_state::ClusterState;
 use crate::cluster::flags::replica_flags;
 use crate::cluster::objects::{CellSet, chat_cell, of_cell, of_cluster, to_json};
-use crate::cluster::record::Record;
 use crate::cluster::validate::{ValidatedSpec, validate_spec};
 
 const MINIMAL: &str = include_str!("minimal.json");
@@ -35,7 +35,7 @@ fn validated(spec: &Value) -> ValidatedSpec {
 struct Fixture {
     expected: Value,
     spec: ValidatedSpec,
-    record: Record,
+    cluster_state: ClusterState,
     set: CellSet,
 }
 
@@ -43,15 +43,15 @@ fn fixture(text: &str) -> Fixture {
     let expected: Value = serde_json::from_str(text).unwrap();
     let spec = validated(&expected["spec"]);
     let map: ConfigMap = serde_json::from_value(expected["record"].clone()).unwrap();
-    let record = Record::read(Some(&map)).unwrap();
-    let (pods, recovery) = (spec.desired.replicas.get(), record.recoveries.values().next().cloned());
+    let cluster_state = ClusterState::read(Some(&map)).unwrap();
+    let (pods, recovery) = (spec.desired.replicas.get(), cluster_state.recoveries.values().next().cloned());
     let set = CellSet { cell: "c0".parse().unwrap(), pods, peers: pods, recovery };
-    Fixture { expected, spec, record, set }
+    Fixture { expected, spec, cluster_state, set }
 }
 
 #[test]
 fn the_objects_are_those_of_the_first_release() {
-    for Fixture { expected, spec, record, set } in [MINIMAL, FULL].map(fixture) {
+    for Fixture { expected, spec, cluster_state, set } in [MINIMAL, FULL].map(fixture) {
         let built = [of_cluster(&spec), of_cell(&spec, &set), vec![chat_cell(&spec, &set.cell)]].concat();
         let objects = expected["objects"].as_array().unwrap();
         assert_eq!(built.len(), objects.len());
@@ -63,7 +63,7 @@ fn the_objects_are_those_of_the_first_release() {
             }
             assert_eq!(*built, object);
         }
-        assert_eq!(to_json(&state_config_map(&spec, &record)), expected["record"]);
+        assert_eq!(to_json(&state_config_map(&spec, &cluster_state)), expected["record"]);
     }
 }
 

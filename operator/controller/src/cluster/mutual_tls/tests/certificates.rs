@@ -20,7 +20,7 @@ fn defect(chain: &str, key: &str, ca: &str, now_s: u64) -> String {
 }
 
 #[test]
-fn the_issuer_is_found_in_a_bundle_with_comments_and_other_cas() {
+fn the_issuer_is_identified_in_a_bundle_with_comments_and_other_cas() {
     let cas = [(); 3].map(|()| Authority::create(NOW_S, None).unwrap());
     let bundle: String = cas.iter().map(|ca| format!("# a CA\r\n{}", ca.certificate)).collect();
     for ca in &cas {

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use cell_admin::tls::Mode;
 
 use super::super::decide::{
-    Authority, Census, Certificate, Credentials, DAY_S, Origin, PATIENCE_S, Situation, Source, Step, decide,
+    Authority, Certificate, Credentials, DAY_S, LOAD_TIMEOUT_S, Origin, ReplicaCounts, Situation, Source, Step, decide,
 };
 
 const START_S: u64 = 1_800_000_000;
@@ -25,7 +25,7 @@ fn authority(number: u8) -> Authority {
 }
 
 /// A cluster that requires TLS and has nothing to do.
-fn at_rest() -> Situation {
+fn idle_cluster() -> Situation {
     Situation {
         now_s: START_S,
         is_enabled: true,
@@ -37,7 +37,7 @@ fn at_rest() -> Situation {
         authority: Some(authority(0)),
         is_ca_requested: false,
         is_certificate_requested: false,
-        replicas: Census { current: 3, ..Census::default() },
+        replicas: ReplicaCounts { current: 3, ..ReplicaCounts::default() },
         is_image_verified: true,
     }
 }
@@ -106,8 +106,8 @@ impl Run {
             authority: Some(authority(self.own_ca)),
             is_ca_requested: self.is_ca_requested,
             is_certificate_requested: self.is_certificate_requested,
-            replicas: Census { current, late: self.loaded.len() - current, ..Census::default() },
-            ..at_rest()
+            replicas: ReplicaCounts { current, late: self.loaded.len() - current, ..ReplicaCounts::default() },
+            ..idle_cluster()
         }
     }
 
@@ -125,7 +125,7 @@ impl Run {
             }
         };
         match step {
-            Step::Rest | Step::Wait => return None,
+            Step::Idle | Step::Wait => return None,
             Step::CreateCa => return Some(next),
             Step::SetMode(Mode::Off) => files = Files { mode: 0, credentials: None },
             Step::SetMode(mode) => files.mode = MODES.iter().position(|known| *known == mode).unwrap(),
@@ -183,16 +183,16 @@ impl Run {
             run.secret.map_or((authority(run.own_ca).certificate, 0), |(ca, serial)| (ca.into(), serial));
         let desired = Files { mode: 2, credentials: Some(credentials(&ca, serial)) };
         let desired = if run.is_enabled { desired } else { Files { mode: 0, credentials: None } };
-        *run.newest() == desired && decide(&run.situation()) == Step::Rest
+        *run.newest() == desired && decide(&run.situation()) == Step::Idle
     }
 }
 
 /// Returns the number of states, or None if two processes could not connect in one.
 fn explore(operator: impl Fn(Situation) -> Step) -> Option<usize> {
-    let starts = [Files { mode: 0, credentials: None }, Files { mode: 2, credentials: at_rest().installed }];
-    let (mut open, mut seen) = (Vec::from(starts.map(Run::starting_at)), HashSet::new());
+    let starts = [Files { mode: 0, credentials: None }, Files { mode: 2, credentials: idle_cluster().installed }];
+    let (mut open, mut visited) = (Vec::from(starts.map(Run::starting_at)), HashSet::new());
     while let Some(run) = open.pop() {
-        if !seen.insert(run.clone()) {
+        if !visited.insert(run.clone()) {
             continue;
         }
         if !run.is_connected() {
@@ -203,7 +203,7 @@ fn explore(operator: impl Fn(Situation) -> Step) -> Option<usize> {
         open.extend(run.after_loads());
         open.extend(run.after_events());
     }
-    Some(seen.len())
+    Some(visited.len())
 }
 
 #[test]
@@ -222,19 +222,19 @@ fn an_operator_that_ignores_one_late_replica_splits_the_cell() {
 }
 
 #[test]
-fn a_silent_replica_delays_a_step_for_a_limited_time() {
-    let replicas = Census { current: 2, silent: 1, ..Census::default() };
-    let at = |now_s| decide(&Situation { now_s, replicas, authority: Some(authority(1)), ..at_rest() });
-    assert!(at(START_S + PATIENCE_S - 1) == Step::Wait);
-    assert!(matches!(at(START_S + PATIENCE_S), Step::Trust(_)));
-    assert!(decide(&Situation { replicas, ..at_rest() }) == Step::Rest, "a restart is not a rotation");
+fn an_unresponsive_replica_delays_a_step_for_a_limited_time() {
+    let replicas = ReplicaCounts { current: 2, unresponsive: 1, ..ReplicaCounts::default() };
+    let at = |now_s| decide(&Situation { now_s, replicas, authority: Some(authority(1)), ..idle_cluster() });
+    assert!(at(START_S + LOAD_TIMEOUT_S - 1) == Step::Wait);
+    assert!(matches!(at(START_S + LOAD_TIMEOUT_S), Step::Trust(_)));
+    assert!(decide(&Situation { replicas, ..idle_cluster() }) == Step::Idle, "a restart is not a rotation");
 }
 
 #[test]
 fn a_replica_that_never_loads_its_files_blocks_no_renewal_and_a_new_ca_only_until_expiry_is_near() {
-    let replicas = Census { current: 2, late: 1, ..Census::default() };
+    let replicas = ReplicaCounts { current: 2, late: 1, ..ReplicaCounts::default() };
     let on = |day: u64, ca: u8| {
-        decide(&Situation { now_s: START_S + day * DAY_S, replicas, authority: Some(authority(ca)), ..at_rest() })
+        decide(&Situation { now_s: START_S + day * DAY_S, replicas, authority: Some(authority(ca)), ..idle_cluster() })
     };
     assert!(on(30, 0) == Step::Wait && matches!(on(31, 0), Step::Renew(_)));
     assert!(on(60, 1) == Step::Wait && matches!(on(70, 1), Step::Trust(_)));
@@ -243,14 +243,14 @@ fn a_replica_that_never_loads_its_files_blocks_no_renewal_and_a_new_ca_only_unti
 #[test]
 fn tls_becomes_required_only_when_every_replica_is_known_to_support_it() {
     let step = |mode, replicas, is_image_verified| {
-        decide(&Situation { now_s: START_S + PATIENCE_S, mode, replicas, is_image_verified, ..at_rest() })
+        decide(&Situation { now_s: START_S + LOAD_TIMEOUT_S, mode, replicas, is_image_verified, ..idle_cluster() })
     };
-    let one_silent = Census { current: 2, silent: 1, ..Census::default() };
-    assert!(step(Mode::Send, one_silent, false) == Step::Rest);
-    assert!(step(Mode::Send, one_silent, true) == Step::SetMode(Mode::Require));
-    assert!(step(Mode::Require, one_silent, false) == Step::Rest, "an upgrade does not reopen the ports");
+    let one_unresponsive = ReplicaCounts { current: 2, unresponsive: 1, ..ReplicaCounts::default() };
+    assert!(step(Mode::Send, one_unresponsive, false) == Step::Idle);
+    assert!(step(Mode::Send, one_unresponsive, true) == Step::SetMode(Mode::Require));
+    assert!(step(Mode::Require, one_unresponsive, false) == Step::Idle, "an upgrade does not reopen the ports");
 
-    let rolled_back = Census { late: 1, silent: 1, unsupported: 1, current: 0 };
+    let rolled_back = ReplicaCounts { late: 1, unresponsive: 1, unsupported: 1, current: 0 };
     assert!(step(Mode::Require, rolled_back, false) != Step::SetMode(Mode::Send));
 }
 
@@ -258,17 +258,17 @@ fn tls_becomes_required_only_when_every_replica_is_known_to_support_it() {
 fn a_certificate_that_was_just_issued_waits_for_slow_clocks() {
     let mut fresh = credentials("own 0", 1);
     fresh.certificate.validity = START_S..=START_S + 90 * DAY_S;
-    let at = |now_s| decide(&Situation { now_s, source: Source::Secret(fresh.clone()), ..at_rest() });
+    let at = |now_s| decide(&Situation { now_s, source: Source::Secret(fresh.clone()), ..idle_cluster() });
     assert!(at(START_S + 59) == Step::Wait && matches!(at(START_S + 60), Step::Renew(_)));
 }
 
 #[test]
 fn an_unusable_secret_changes_nothing_unless_a_cluster_would_be_left_without_tls() {
     let external = Some(credentials("first", 1));
-    let unusable = Situation { source: Source::Unusable(String::new()), installed: external, ..at_rest() };
-    assert!(decide(&unusable) == Step::Rest);
+    let unusable = Situation { source: Source::Unusable(String::new()), installed: external, ..idle_cluster() };
+    assert!(decide(&unusable) == Step::Idle);
     let off = Situation { mode: Mode::Off, installed: None, ..unusable.clone() };
-    assert!(decide(&off) == Step::Rest);
+    assert!(decide(&off) == Step::Idle);
     for stranded in [Situation { is_new: true, ..off }, Situation { installed: None, ..unusable }] {
         assert!(decide(&stranded) == Step::Install(Origin::Authority(authority(0))));
     }

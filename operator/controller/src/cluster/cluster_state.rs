@@ -11,9 +11,9 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use operator_adapter::{WrittenFounding, number_after, number_of};
+use operator_adapter::{StoredBootstrap, number_after, number_of};
 use operator_plan::restore::{Restore, Source};
-use operator_plan::{FoundingRecord, Recovery};
+use operator_plan::{BootstrapRecord, Recovery};
 use serde::{Deserialize, Serialize};
 
 use super::observe::{cell_of, is_recovered};
@@ -23,8 +23,8 @@ const NEXT_CELL: &str = "nextCell";
 /// The addresses at which a starting process finds other cells. The pods read this key too.
 pub(crate) const SEEDS: &str = "seeds";
 const KNOWN: &str = ".known";
-const FOUNDED: &str = ".founded";
-const ENDED: &str = ".ended";
+const BOOTSTRAPPED: &str = ".founded";
+const DECOMMISSIONED: &str = ".ended";
 const RECOVERY: &str = ".recovery";
 /// These two exist only once a restore was ordered, because release 0.1.0 rejects them.
 const RESTORE: &str = "restore";
@@ -40,14 +40,14 @@ const NAMES_SKIPPED: u32 = 1_000;
 
 /// The content of the cluster-state ConfigMap, in the planner's types.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Record {
+pub(crate) struct ClusterState {
     pub(crate) next_cell: u32,
     /// Cells that were started and are not forgotten, even if they have no objects yet, because the operator may crash
     /// in between.
     pub(crate) known: BTreeSet<CellName>,
-    pub(crate) founders: BTreeMap<CellName, FoundingRecord>,
-    pub(crate) founded: BTreeSet<CellName>,
-    pub(crate) ended: BTreeSet<CellName>,
+    pub(crate) bootstrap_records: BTreeMap<CellName, BootstrapRecord>,
+    pub(crate) bootstrapped: BTreeSet<CellName>,
+    pub(crate) decommissioned: BTreeSet<CellName>,
     /// Cells that continued without most of their volumes.
     pub(crate) recoveries: BTreeMap<CellName, Recovery>,
     /// The newest restore.
@@ -78,45 +78,44 @@ pub struct Damaged {
 }
 
 /// The `data` and `binaryData` of a ConfigMap.
-pub(crate) type Written = (BTreeMap<String, String>, BTreeMap<String, ByteString>);
+pub(crate) type Encoded = (BTreeMap<String, String>, BTreeMap<String, ByteString>);
 
-impl Record {
+impl ClusterState {
     /// Without a ConfigMap, the cluster is new.
     pub(crate) fn read(map: Option<&ConfigMap>) -> Result<Self, Damaged> {
-        let mut record = Self::default();
+        let mut cluster_state = Self::default();
         let bytes = map.and_then(|map| map.binary_data.as_ref());
         for (key, text) in map.and_then(|map| map.data.as_ref()).into_iter().flatten() {
             let damaged = |why: String| Damaged { key: key.clone(), why };
             let cell = |name: &str| name.parse::<CellName>().map_err(|error| damaged(error.to_string()));
             if key == NEXT_CELL {
-                record.next_cell = text.parse().map_err(|error| damaged(format!("{error}")))?;
+                cluster_state.next_cell = text.parse().map_err(|error| damaged(format!("{error}")))?;
             } else if key == SEEDS {
-                record.seeds.clone_from(text);
+                cluster_state.seeds.clone_from(text);
             } else if key == RESTORE {
-                record.restore = Some(serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?);
+                cluster_state.restore = Some(serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?);
             } else if key == REQUEST {
-                record.request = Some(serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?);
+                cluster_state.request = Some(serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?);
             } else if key == CLUSTER {
                 let cluster = text.parse().map_err(|error: cell_types::Error| damaged(error.to_string()))?;
                 let bytes = bytes.and_then(|bytes| bytes.get(PACKED));
                 let bytes = bytes.ok_or_else(|| damaged(format!("binaryData.{PACKED} is missing")))?;
-                packed::unpack(&mut record, &cluster, &bytes.0).map_err(damaged)?;
+                packed::unpack(&mut cluster_state, &cluster, &bytes.0).map_err(damaged)?;
             } else if let Some(name) = key.strip_suffix(KNOWN) {
-                record.known.insert(cell(name)?);
-            } else if let Some(name) = key.strip_suffix(FOUNDED) {
-                record.founded.insert(cell(name)?);
-            } else if let Some(name) = key.strip_suffix(ENDED) {
-                record.ended.insert(cell(name)?);
+                cluster_state.known.insert(cell(name)?);
+            } else if let Some(name) = key.strip_suffix(BOOTSTRAPPED) {
+                cluster_state.bootstrapped.insert(cell(name)?);
+            } else if let Some(name) = key.strip_suffix(DECOMMISSIONED) {
+                cluster_state.decommissioned.insert(cell(name)?);
             } else if let Some(name) = key.strip_suffix(RECOVERY) {
                 let recovery = serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?;
-                record.recoveries.insert(cell(name)?, recovery);
+                cluster_state.recoveries.insert(cell(name)?, recovery);
             } else {
-                let written: WrittenFounding =
-                    serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?;
-                record.founders.insert(cell(key)?, written.try_into().map_err(damaged)?);
+                let stored: StoredBootstrap = serde_json::from_str(text).map_err(|error| damaged(error.to_string()))?;
+                cluster_state.bootstrap_records.insert(cell(key)?, stored.try_into().map_err(damaged)?);
             }
         }
-        Ok(record)
+        Ok(cluster_state)
     }
 
     /// Rebuilds the state after the ConfigMap `name` was deleted while cells exist, because no pod starts without it.
@@ -130,14 +129,20 @@ impl Record {
             });
         }
         let known: BTreeSet<CellName> = sets.iter().filter_map(cell_of).collect();
-        Ok(Self { next_cell: number_after(&known) + NAMES_SKIPPED, founded: known.clone(), known, ..Self::default() })
+        Ok(Self {
+            next_cell: number_after(&known) + NAMES_SKIPPED,
+            bootstrapped: known.clone(),
+            known,
+            ..Self::default()
+        })
     }
 
     /// Whether the name was used before, but the cell has no record. Older operators recorded the bootstrap of cells
     /// without listing them in `known`.
     pub(crate) fn has_forgotten(&self, cell: &CellName) -> bool {
-        let is_on_record = self.known.contains(cell) || self.founded.contains(cell) || self.founders.contains_key(cell);
-        !is_on_record && number_of(cell).is_some_and(|number| number < self.next_cell)
+        let is_recorded =
+            self.known.contains(cell) || self.bootstrapped.contains(cell) || self.bootstrap_records.contains_key(cell);
+        !is_recorded && number_of(cell).is_some_and(|number| number < self.next_cell)
     }
 
     /// Stores a restore. Its cells become known, even one that was forgotten or never ran here.
@@ -147,7 +152,7 @@ impl Record {
         }
         self.known.extend(restore.order.cells.keys().cloned());
         self.next_cell = self.next_cell.max(restore.next_cell);
-        self.founded.extend(restore.recoveries.keys().cloned());
+        self.bootstrapped.extend(restore.recoveries.keys().cloned());
         self.recoveries.extend(restore.recoveries.clone());
         self.restore = Some(restore.clone());
     }
@@ -165,7 +170,7 @@ impl Record {
     pub(crate) fn reads_other_store(&self) -> bool {
         match &self.restore {
             Some(restore) => restore.order.cells.values().any(|source| matches!(source, Source::OtherStore { .. })),
-            None => self.founders.is_empty() && self.founded.is_empty(),
+            None => self.bootstrap_records.is_empty() && self.bootstrapped.is_empty(),
         }
     }
 
@@ -173,10 +178,10 @@ impl Record {
         Recovery::incarnation_after(self.recoveries.get(cell))
     }
 
-    pub(crate) fn written(&self) -> Written {
-        let mut in_words = self.clone();
-        let packed = packed::pack(&mut in_words);
-        let mut data = in_words.data();
+    pub(crate) fn encode(&self) -> Encoded {
+        let mut unpacked = self.clone();
+        let packed = packed::pack(&mut unpacked);
+        let mut data = unpacked.data();
         let bytes = packed.map(|(cluster, bytes)| {
             data.insert(CLUSTER.to_owned(), cluster.to_string());
             (PACKED.to_owned(), ByteString(bytes))
@@ -185,16 +190,19 @@ impl Record {
     }
 
     fn data(&self) -> BTreeMap<String, String> {
-        let founding = |record: &FoundingRecord| {
-            serde_json::to_string(&WrittenFounding::from(record)).expect("a record is valid JSON")
+        let to_text = |bootstrap_record: &BootstrapRecord| {
+            serde_json::to_string(&StoredBootstrap::from(bootstrap_record)).expect("a record is valid JSON")
         };
-        let mut data: BTreeMap<String, String> =
-            self.founders.iter().map(|(cell, record)| (cell.to_string(), founding(record))).collect();
+        let mut data: BTreeMap<String, String> = self
+            .bootstrap_records
+            .iter()
+            .map(|(cell, bootstrap_record)| (cell.to_string(), to_text(bootstrap_record)))
+            .collect();
         data.extend(self.known.iter().map(|cell| (format!("{cell}{KNOWN}"), String::new())));
-        data.extend(self.founded.iter().map(|cell| (format!("{cell}{FOUNDED}"), String::new())));
-        data.extend(self.ended.iter().map(|cell| (format!("{cell}{ENDED}"), String::new())));
+        data.extend(self.bootstrapped.iter().map(|cell| (format!("{cell}{BOOTSTRAPPED}"), String::new())));
+        data.extend(self.decommissioned.iter().map(|cell| (format!("{cell}{DECOMMISSIONED}"), String::new())));
         let recovery = |recovery| serde_json::to_string(recovery).expect("a recovery is valid JSON");
-        data.extend(self.recoveries.iter().map(|(cell, how)| (format!("{cell}{RECOVERY}"), recovery(how))));
+        data.extend(self.recoveries.iter().map(|(cell, last)| (format!("{cell}{RECOVERY}"), recovery(last))));
         let restore = self.restore.iter().map(|restore| (RESTORE, serde_json::to_string(restore)));
         let request = self.request.iter().map(|request| (REQUEST, serde_json::to_string(request)));
         data.extend(restore.chain(request).map(|(key, text)| (key.to_owned(), text.expect("an order is valid JSON"))));
@@ -214,21 +222,21 @@ mod tests {
         Restore::of_cluster([cell.parse().unwrap()].into(), "s3://old", None, Era::ZERO, now_s)
     }
 
-    fn example() -> Record {
+    fn example() -> ClusterState {
         let cell: CellName = "c0".parse().unwrap();
-        let founding = FoundingRecord {
+        let bootstrap = BootstrapRecord {
             cluster: "demo".parse().unwrap(),
             cell: cell.clone(),
             incarnation: Incarnation::new(1),
-            founders: BTreeMap::from([("c0-0".parse().unwrap(), VolumeId::new(7))]),
+            initial_members: BTreeMap::from([("c0-0".parse().unwrap(), VolumeId::new(7))]),
             voters: ReplicaCount::One,
             ranges: vec![(KeyRange::ALL, Epoch::new(1))],
         };
-        Record {
+        ClusterState {
             next_cell: 4,
             known: [cell.clone(), "c3".parse().unwrap()].into(),
-            founders: BTreeMap::from([(cell.clone(), founding)]),
-            founded: [cell.clone()].into(),
+            bootstrap_records: BTreeMap::from([(cell.clone(), bootstrap)]),
+            bootstrapped: [cell.clone()].into(),
             recoveries: [(
                 cell,
                 Recovery {
@@ -240,100 +248,101 @@ mod tests {
                 },
             )]
             .into(),
-            ended: ["c3".parse().unwrap()].into(),
+            decommissioned: ["c3".parse().unwrap()].into(),
             restore: Some(order_for("c0", 1_800_000_000)),
             request: Some(RequestId { uid: Some("uid-1".into()), generation: Some(2) }),
             seeds: "c0-0=demo-c0-0.demo-c0:7000".into(),
         }
     }
 
-    fn written(record: &Record) -> ConfigMap {
-        let (data, bytes) = record.written();
+    fn encode(cluster_state: &ClusterState) -> ConfigMap {
+        let (data, bytes) = cluster_state.encode();
         ConfigMap { data: Some(data), binary_data: Some(bytes), ..ConfigMap::default() }
     }
 
     /// The first cell owns all keys, and the last one has only just been started.
-    fn of_many(cells: u32, voters: ReplicaCount) -> Record {
+    fn of_many(cells: u32, voters: ReplicaCount) -> ClusterState {
         let name = |number: u32| format!("c{number}").parse::<CellName>().unwrap();
-        let founding = |number: u32| {
+        let bootstrap = |number: u32| {
             let volume = |ordinal: u32| VolumeId::new(u128::MAX - u128::from(number * 8 + ordinal));
-            let founders = (0..voters.get()).map(|at| (ReplicaName::in_cell(&name(number), at), volume(at))).collect();
-            FoundingRecord {
+            let initial_members =
+                (0..voters.get()).map(|at| (ReplicaName::in_cell(&name(number), at), volume(at))).collect();
+            BootstrapRecord {
                 cell: name(number),
-                founders,
+                initial_members,
                 voters,
                 ranges: Vec::new(),
-                ..example().founders[&name(0)].clone()
+                ..example().bootstrap_records[&name(0)].clone()
             }
         };
-        let mut record = Record {
+        let mut cluster_state = ClusterState {
             next_cell: cells + 1,
             known: (0..=cells).map(name).collect(),
-            founders: (0..cells).map(|number| (name(number), founding(number))).collect(),
-            founded: (0..cells - 1).map(name).collect(),
-            ended: [name(7)].into(),
+            bootstrap_records: (0..cells).map(|number| (name(number), bootstrap(number))).collect(),
+            bootstrapped: (0..cells - 1).map(name).collect(),
+            decommissioned: [name(7)].into(),
             ..example()
         };
-        record.founders.get_mut(&name(0)).unwrap().ranges = vec![(KeyRange::ALL, Epoch::new(1))];
-        record
+        cluster_state.bootstrap_records.get_mut(&name(0)).unwrap().ranges = vec![(KeyRange::ALL, Epoch::new(1))];
+        cluster_state
     }
 
     #[test]
-    fn a_record_is_read_as_it_was_written() {
-        for record in [example(), of_many(1_000, ReplicaCount::Three), of_many(1_001, ReplicaCount::Three)] {
-            assert_eq!(Record::read(Some(&written(&record))).unwrap(), record);
+    fn the_cluster_state_round_trips() {
+        for cluster_state in [example(), of_many(1_000, ReplicaCount::Three), of_many(1_001, ReplicaCount::Three)] {
+            assert_eq!(ClusterState::read(Some(&encode(&cluster_state))).unwrap(), cluster_state);
         }
-        assert_eq!(Record::read(None).unwrap(), Record::default());
+        assert_eq!(ClusterState::read(None).unwrap(), ClusterState::default());
     }
 
     #[test]
-    fn a_cell_that_was_founded_or_is_recovered_is_not_forgotten() {
+    fn a_bootstrapped_or_recovered_cell_is_not_forgotten() {
         let [c1, c2] = ["c1", "c2"].map(|name| name.parse::<CellName>().unwrap());
-        let mut record = example();
-        assert!(record.has_forgotten(&c1) && record.has_forgotten(&c2));
-        record.founded.insert(c1.clone());
-        record.note_restore(&order_for("c2", 1_800_000_001));
-        assert!(!record.has_forgotten(&c1) && !record.has_forgotten(&c2));
+        let mut cluster_state = example();
+        assert!(cluster_state.has_forgotten(&c1) && cluster_state.has_forgotten(&c2));
+        cluster_state.bootstrapped.insert(c1.clone());
+        cluster_state.note_restore(&order_for("c2", 1_800_000_001));
+        assert!(!cluster_state.has_forgotten(&c1) && !cluster_state.has_forgotten(&c2));
     }
 
     #[test]
     fn only_a_later_order_replaces_the_stored_one_and_reserves_its_names() {
-        let mut record = example();
-        record.note_restore(&order_for("c9", 1_700_000_000));
-        assert_eq!(record, example());
-        record.note_restore(&order_for("c9", 1_900_000_000));
-        assert_eq!((record.next_cell, record.restore.unwrap().era), (10, Era::new(1_900_000_000)));
+        let mut cluster_state = example();
+        cluster_state.note_restore(&order_for("c9", 1_700_000_000));
+        assert_eq!(cluster_state, example());
+        cluster_state.note_restore(&order_for("c9", 1_900_000_000));
+        assert_eq!((cluster_state.next_cell, cluster_state.restore.unwrap().era), (10, Era::new(1_900_000_000)));
     }
 
     #[test]
     fn ten_thousand_cells_of_five_replicas_are_not_too_much_for_kubernetes() {
-        let (data, bytes) = of_many(10_000, ReplicaCount::Five).written();
+        let (data, bytes) = of_many(10_000, ReplicaCount::Five).encode();
         let texts = data.iter().map(|(key, text)| key.len() + text.len()).sum::<usize>();
         let size = texts + bytes.values().map(|bytes| bytes.0.len()).sum::<usize>();
         assert!(size < 1 << 20, "{size}");
     }
 
     #[test]
-    fn a_damaged_record_is_never_taken_for_none() {
+    fn a_corrupt_cluster_state_is_never_read_as_empty() {
         for (key, text) in [("c0", "{"), (NEXT_CELL, "many"), ("C!", "{}"), (CLUSTER, "demo")] {
-            let mut map = written(&example());
+            let mut map = encode(&example());
             map.data.as_mut().unwrap().insert(key.into(), text.into());
-            let error = Record::read(Some(&map)).unwrap_err().to_string();
+            let error = ClusterState::read(Some(&map)).unwrap_err().to_string();
             assert!(error.contains(key), "{error}");
         }
     }
 
     #[test]
     fn packed_cells_are_whole_or_refused() {
-        let whole = written(&of_many(1_001, ReplicaCount::Three));
+        let whole = encode(&of_many(1_001, ReplicaCount::Three));
         let damage: [fn(&mut Vec<u8>); 3] = [|bytes| bytes.truncate(99), |bytes| bytes.push(0), |bytes| bytes.clear()];
         for damage in damage {
             let mut map = whole.clone();
             damage(&mut map.binary_data.as_mut().unwrap().get_mut(PACKED).unwrap().0);
-            assert!(Record::read(Some(&map)).unwrap_err().to_string().contains(CLUSTER));
+            assert!(ClusterState::read(Some(&map)).unwrap_err().to_string().contains(CLUSTER));
         }
         // An operator that does not know packing must not take the unpacked cells for all of them.
         let text = &whole.data.as_ref().unwrap()[CLUSTER];
-        assert!(serde_json::from_str::<WrittenFounding>(text).is_err());
+        assert!(serde_json::from_str::<StoredBootstrap>(text).is_err());
     }
 }

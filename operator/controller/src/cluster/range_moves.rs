@@ -6,15 +6,15 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::{Api, Client, ResourceExt};
-use operator_plan::asked::{self as wishes, ByHand, WantedMove, keeps_ranges, owners};
+use operator_plan::manual_moves::{self, ManualMoves, RequestedMove, keeps_ranges, owners};
 use operator_plan::{Action, Desired, Observed, Verb};
 use serde_json::json;
 
 use super::context::Scope;
-use super::listing::list_known;
+use super::listing::list_if_installed;
 
 /// How long a finished move can be rolled back. Later the ranges may be anywhere.
-const BACK_WITHIN: SignedDuration = SignedDuration::from_hours(24);
+const ROLLBACK_PERIOD: SignedDuration = SignedDuration::from_hours(24);
 
 /// The status lists each part, and the size of an object is limited.
 const PARTS_MAX: usize = 1_000;
@@ -25,14 +25,16 @@ const WAITS: &str = "waiting for an older RangeMove that moves some of these key
 
 /// A cluster's unfinished `RangeMove`s, oldest first.
 pub(crate) async fn list(client: &Client, namespace: &str, cluster: &str) -> kube::Result<Vec<RangeMoveObject>> {
-    let all = list_known::<RangeMoveObject>(client, namespace, &ListParams::default()).await?.unwrap_or_default();
-    let is_over = |asked: &RangeMoveObject| match asked.status.as_ref().map(|status| status.phase) {
+    let all =
+        list_if_installed::<RangeMoveObject>(client, namespace, &ListParams::default()).await?.unwrap_or_default();
+    let is_finished = |range_move: &RangeMoveObject| match range_move.status.as_ref().map(|status| status.phase) {
         Some(Phase::Refused | Phase::WentBack) => true,
-        Some(Phase::Done) => asked.spec.state != Some(State::Back),
+        Some(Phase::Done) => range_move.spec.state != Some(State::Back),
         Some(Phase::Moving | Phase::Held | Phase::Blocked) | None => false,
     };
-    let mut ours: Vec<_> = all.into_iter().filter(|asked| asked.spec.cluster == cluster && !is_over(asked)).collect();
-    ours.sort_by_key(|asked| (asked.creation_timestamp(), asked.name_any()));
+    let mut ours: Vec<_> =
+        all.into_iter().filter(|range_move| range_move.spec.cluster == cluster && !is_finished(range_move)).collect();
+    ours.sort_by_key(|range_move| (range_move.creation_timestamp(), range_move.name_any()));
     Ok(ours)
 }
 
@@ -40,29 +42,30 @@ pub(crate) async fn list(client: &Client, namespace: &str, cluster: &str) -> kub
 pub(crate) fn join(
     desired: &Desired,
     observed: &Observed,
-    asked: &[RangeMoveObject],
+    range_moves: &[RangeMoveObject],
     planned: Vec<Action>,
     now: Timestamp,
 ) -> (Vec<Action>, Vec<Status>) {
-    let mut by_hand = ByHand::default();
-    let statuses = asked.iter().map(|asked| next(desired, observed, asked, &mut by_hand, now)).collect();
-    (by_hand.over(planned), statuses)
+    let mut manual = ManualMoves::default();
+    let statuses =
+        range_moves.iter().map(|range_moves| next(desired, observed, range_moves, &mut manual, now)).collect();
+    (manual.merge_into(planned), statuses)
 }
 
 fn next(
     desired: &Desired,
     observed: &Observed,
-    asked: &RangeMoveObject,
-    by_hand: &mut ByHand,
+    range_move: &RangeMoveObject,
+    manual: &mut ManualMoves,
     now: Timestamp,
 ) -> Status {
-    let mut before = asked.status.clone().unwrap_or_default();
-    let (wanted, origins) = match read(&asked.spec, &before) {
+    let mut before = range_move.status.clone().unwrap_or_default();
+    let (requested, origins) = match read(&range_move.spec, &before) {
         Ok(read) => read,
         Err(why) => return Status { phase: Phase::Refused, message: why, ..before },
     };
-    let state = asked.spec.state.unwrap_or_default();
-    let is_late = before.done_at.as_ref().is_some_and(|done| now.duration_since(done.0) > BACK_WITHIN);
+    let state = range_move.spec.state.unwrap_or_default();
+    let is_late = before.done_at.as_ref().is_some_and(|done| now.duration_since(done.0) > ROLLBACK_PERIOD);
     // A rollback that has started runs to completion.
     if state == State::Back && before.phase == Phase::Done && is_late {
         return Status {
@@ -73,58 +76,59 @@ fn next(
         };
     }
     let waits = match state {
-        State::Go => by_hand.must_wait(std::slice::from_ref(&wanted)),
-        State::Back => by_hand.must_wait(&origins),
+        State::Go => manual.must_wait(std::slice::from_ref(&requested)),
+        State::Back => manual.must_wait(&origins),
         State::Hold => false,
     };
     if waits {
         return Status { phase: Phase::Moving, message: WAITS.into(), ..before };
     }
     if origins.is_empty() {
-        let status = begin(observed, wanted.range, state, before);
+        let status = begin(observed, requested.range, state, before);
         if status.phase == Phase::Moving {
-            by_hand.keep_place(&[wanted]);
+            manual.enqueue(&[requested]);
         }
         return status;
     }
-    measure(&mut before, &origins, &wanted.to, observed);
-    let says = |phase, message: String| Status { phase, message, ..before.clone() };
+    measure(&mut before, &origins, &requested.to, observed);
+    let with_phase = |phase, message: String| Status { phase, message, ..before.clone() };
     let (goals, end) = match state {
         State::Back => (origins, Phase::WentBack),
-        State::Go | State::Hold => (vec![wanted], Phase::Done),
+        State::Go | State::Hold => (vec![requested], Phase::Done),
     };
-    let progress = format!("{} %", wishes::permille(&goals, observed) / 10);
-    let is_there = wishes::next(&goals, observed).is_empty();
-    if is_there && !wishes::have_two_owners(&goals, observed) {
+    let progress = format!("{} %", manual_moves::permille(&goals, observed) / 10);
+    let has_arrived = manual_moves::next(&goals, observed).is_empty();
+    if has_arrived && !manual_moves::have_two_owners(&goals, observed) {
         let message = match end {
             Phase::WentBack => "all ranges are back in their original cells".into(),
-            _ => format!("{} owns the range", asked.spec.to),
+            _ => format!("{} owns the range", range_move.spec.to),
         };
-        return Status { progress, done_at: before.done_at.clone().or(Some(Time(now))), ..says(end, message) };
+        return Status { progress, done_at: before.done_at.clone().or(Some(Time(now))), ..with_phase(end, message) };
     }
     if state == State::Hold {
         goals
             .iter()
             .filter(|goal| keeps_ranges(desired, observed, &goal.to))
-            .for_each(|goal| by_hand.hold(goal, observed));
-        return Status { progress, ..says(Phase::Held, HELD.into()) };
+            .for_each(|goal| manual.hold(goal, observed));
+        return Status { progress, ..with_phase(Phase::Held, HELD.into()) };
     }
     if let Some(goal) = goals.iter().find(|goal| !keeps_ranges(desired, observed, &goal.to)) {
         let why = "cannot accept ranges: it does not exist, is offline, or is being removed";
-        return says(Phase::Refused, format!("{} {why}", goal.to));
+        return with_phase(Phase::Refused, format!("{} {why}", goal.to));
     }
-    let next = by_hand.add(&goals, observed);
+    let next = manual.add(&goals, observed);
     if let Some(blocked) = next.iter().find(|action| matches!(action.verb, Verb::Blocked { .. })) {
-        return Status { progress, ..says(Phase::Blocked, blocked.to_string()) };
+        return Status { progress, ..with_phase(Phase::Blocked, blocked.to_string()) };
     }
     let waits = next.iter().map(|action| format!("{}: {}", action.verb, action.why)).collect::<Vec<_>>();
-    let message = if is_there { "waiting for the source cell to release the range".into() } else { waits.join("; ") };
-    Status { progress, ..says(Phase::Moving, message) }
+    let message =
+        if has_arrived { "waiting for the source cell to release the range".into() } else { waits.join("; ") };
+    Status { progress, ..with_phase(Phase::Moving, message) }
 }
 
 /// Records the bytes and the pause of each part. Only the source's leader knows them, and only for a while.
-fn measure(status: &mut Status, origins: &[WantedMove], to: &CellName, observed: &Observed) {
-    let arrivals = wishes::arrivals(observed, to);
+fn measure(status: &mut Status, origins: &[RequestedMove], to: &CellName, observed: &Observed) {
+    let arrivals = manual_moves::arrivals(observed, to);
     for (origin, part) in status.origins.iter_mut().zip(origins).filter(|(_, part)| part.to != *to) {
         // The part may have been split during the move, and an earlier piece may be forgotten by now.
         let pieces = || arrivals.iter().filter(|arrived| part.range.covers(arrived.range));
@@ -139,47 +143,49 @@ fn measure(status: &mut Status, origins: &[WantedMove], to: &CellName, observed:
 
 /// Records the original owners before anything moves, for a rollback.
 fn begin(observed: &Observed, range: KeyRange, state: State, before: Status) -> Status {
-    let says = |phase, message: &str| Status { phase, message: message.into(), ..before };
+    let with_phase = |phase, message: &str| Status { phase, message: message.into(), ..before };
     match (state, owners(observed, range)) {
-        (State::Hold, _) => says(Phase::Held, HELD),
-        (State::Back, _) => says(Phase::WentBack, "nothing to roll back: the move had not started"),
-        (State::Go, None) => says(Phase::Moving, "a cell that owns part of the range is not responding"),
+        (State::Hold, _) => with_phase(Phase::Held, HELD),
+        (State::Back, _) => with_phase(Phase::WentBack, "nothing to roll back: the move had not started"),
+        (State::Go, None) => with_phase(Phase::Moving, "a cell that owns part of the range is not responding"),
         (State::Go, Some(owners)) if owners.len() > PARTS_MAX => {
-            says(Phase::Refused, "the range consists of too many parts: move a smaller range")
+            with_phase(Phase::Refused, "the range consists of too many parts: move a smaller range")
         }
         (State::Go, Some(owners)) => {
-            let origin = |part: &WantedMove| {
+            let origin = |part: &RequestedMove| {
                 let (range, cell) = (part.range.to_string(), part.to.to_string());
                 Origin { range, cell, copied_bytes: None, pause_ms: None }
             };
-            Status { origins: owners.iter().map(origin).collect(), ..says(Phase::Moving, "starting the move") }
+            Status { origins: owners.iter().map(origin).collect(), ..with_phase(Phase::Moving, "starting the move") }
         }
     }
 }
 
 /// The requested move, and the original owners.
-fn read(spec: &Spec, status: &Status) -> Result<(WantedMove, Vec<WantedMove>), String> {
-    let wanted = |range: &str, to: &str| -> Result<WantedMove, String> {
+fn read(spec: &Spec, status: &Status) -> Result<(RequestedMove, Vec<RequestedMove>), String> {
+    let requested = |range: &str, to: &str| -> Result<RequestedMove, String> {
         let range: KeyRange = range.parse().map_err(|error| format!("spec.range: {error}"))?;
         let to: CellName = to.parse().map_err(|error| format!("spec.to: {error}"))?;
-        Ok(WantedMove { range, to })
+        Ok(RequestedMove { range, to })
     };
-    let origins: Result<_, _> = status.origins.iter().map(|origin| wanted(&origin.range, &origin.cell)).collect();
-    Ok((wanted(&spec.range, &spec.to)?, origins?))
+    let origins: Result<_, _> = status.origins.iter().map(|origin| requested(&origin.range, &origin.cell)).collect();
+    Ok((requested(&spec.range, &spec.to)?, origins?))
 }
 
 /// Writes only the statuses that have changed.
 pub(crate) async fn update_status(
     scope: Scope<'_>,
-    asked: &[RangeMoveObject],
+    range_moves: &[RangeMoveObject],
     statuses: &[Status],
 ) -> kube::Result<()> {
     let api: Api<RangeMoveObject> = scope.api();
-    for (asked, status) in asked.iter().zip(statuses).filter(|(asked, status)| asked.status.as_ref() != Some(status)) {
+    for (range_moves, status) in
+        range_moves.iter().zip(statuses).filter(|(range_moves, status)| range_moves.status.as_ref() != Some(status))
+    {
         // A status patch ignores the UID, so without the version a re-created object would get its predecessor's
         // status.
-        let patch = json!({ "metadata": { "resourceVersion": asked.resource_version() }, "status": status });
-        api.patch_status(&asked.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await?;
+        let patch = json!({ "metadata": { "resourceVersion": range_moves.resource_version() }, "status": status });
+        api.patch_status(&range_moves.name_any(), &PatchParams::default(), &Patch::Merge(patch)).await?;
     }
     Ok(())
 }
