@@ -166,7 +166,7 @@ impl Api {
                 .map_err(|error| Failure::Conflict(format!("failed to build a request: {error}")))?;
             let answer = self.client.send(request, limits).await;
             self.has_answered.set(self.has_answered.get() || answer.is_ok());
-            let (why, asked_pause) = match answer {
+            let (why, requested_pause) = match answer {
                 Ok(response) if !is_temporary(response.status()) => return parse(url, &response),
                 Ok(response) => {
                     (problem(&response).map_or(response.status().to_string(), |it| it.detail), retry_after(&response))
@@ -177,7 +177,7 @@ impl Api {
                 return Err(Failure::Fatal(Error::Unavailable(format!("{url}: {why}"))));
             }
             self.current.set((current + 1) % self.urls.len());
-            sleep(asked_pause.unwrap_or(pause).clamp(pause, RETRY.max)).await;
+            sleep(requested_pause.unwrap_or(pause).clamp(pause, RETRY.max)).await;
             pause = RETRY.after(pause);
         }
     }

@@ -128,8 +128,8 @@ impl Archive {
 
     /// The folders nearest to the top that have one of these files. Each is empty or ends with `/`.
     pub(crate) fn folders_with(&self, files: &[&str]) -> Vec<String> {
-        let found = self.names().map(split).filter(|(_, file)| files.contains(file));
-        let mut folders: Vec<_> = found.map(|(folder, _)| folder.to_owned()).collect();
+        let matches = self.names().map(split).filter(|(_, file)| files.contains(file));
+        let mut folders: Vec<_> = matches.map(|(folder, _)| folder.to_owned()).collect();
         let depth = |folder: &String| folder.matches('/').count();
         let top = folders.iter().map(depth).min();
         folders.retain(|folder| Some(depth(folder)) == top);

@@ -13,7 +13,7 @@ const EXTENSION_LEN_MAX: usize = 16;
 const REFERENCE_LEN_MAX: usize = 256;
 
 /// A file as a record refers to it.
-pub(crate) struct Mention {
+pub(crate) struct FileRef {
     pub(crate) name: String,
     /// The file's location, or the reason why it cannot be imported.
     pub(crate) source: Result<Source, Reason>,

@@ -8,8 +8,8 @@ use cell_types::{Reaction, Timestamp, UserId};
 use serde::Serialize;
 
 use crate::archive::Archive;
-use crate::attachment::{Attachment, Mention, placeholder};
-use crate::report::{Notes, Place, Reason};
+use crate::attachment::{Attachment, FileRef, placeholder};
+use crate::report::{Location, Notes, Reason};
 use crate::user_ids::UserIds;
 use crate::{Error, Format, Options, slack, telegram};
 
@@ -64,7 +64,7 @@ pub(crate) struct Group {
 
 #[derive(Debug)]
 pub(crate) struct Message {
-    pub(crate) place: Place,
+    pub(crate) location: Location,
     pub(crate) from: UserId,
     pub(crate) ts: Timestamp,
     pub(crate) text: String,
@@ -78,14 +78,14 @@ pub(crate) struct Message {
 
 /// A message as a parser has read it.
 pub(crate) struct Draft {
-    pub(crate) place: Place,
+    pub(crate) location: Location,
     /// The message's ID in the export, unique within its chat.
     pub(crate) id: Option<String>,
     pub(crate) reply_to: Option<String>,
     pub(crate) from: UserId,
     pub(crate) micros: u64,
     pub(crate) text: String,
-    pub(crate) files: Vec<Mention>,
+    pub(crate) files: Vec<FileRef>,
     pub(crate) reactions: Vec<(UserId, Reaction)>,
 }
 
@@ -125,24 +125,24 @@ impl Export {
         drafts.sort_by_key(|draft| draft.micros);
         let (mut messages, mut index_of) = (Vec::with_capacity(drafts.len()), HashMap::new());
         for draft in drafts {
-            let Draft { place, id, reply_to, from, micros, mut text, files, reactions } = draft;
+            let Draft { location, id, reply_to, from, micros, mut text, files, reactions } = draft;
             let (has_own_text, has_files) = (!text.trim().is_empty(), !files.is_empty());
-            let (files, left_out) = fitting(files, &text);
+            let (files, left_out) = split_files(files, &text);
             if !has_own_text {
                 text = left_out.iter().map(|(name, _)| placeholder(name)).collect::<Vec<_>>().join("\n");
             }
             let refusal = if has_own_text || has_files { refusal(&kind, &from, &text) } else { Some(Reason::NoText) };
             let is_duplicate = id.as_ref().is_some_and(|id| index_of.contains_key(id));
             if let Some(reason) = is_duplicate.then_some(Reason::Duplicate).or(refusal) {
-                self.notes.skip(reason, &place);
+                self.notes.skip(reason, &location);
                 continue;
             }
-            left_out.iter().for_each(|(_, reason)| self.notes.skip(*reason, &place));
+            left_out.iter().for_each(|(_, reason)| self.notes.skip(*reason, &location));
             let re = reply_to.and_then(|id| index_of.get(&id).copied());
             index_of.extend(id.map(|id| (id, messages.len())));
-            let reactions = self.allowed_reactions(&kind, reactions, &place);
+            let reactions = self.allowed_reactions(&kind, reactions, &location);
             let ts = Timestamp::from_millis(micros / 1_000);
-            messages.push(Message { place, from, ts, text, has_own_text, files, re, reactions });
+            messages.push(Message { location, from, ts, text, has_own_text, files, re, reactions });
         }
         let name = short_name(name).unwrap_or_else(|| "Unnamed".to_owned());
         self.chats.push(Chat { name, kind, messages, is_incomplete });
@@ -152,7 +152,7 @@ impl Export {
         &mut self,
         kind: &Kind,
         mut reactions: Vec<(UserId, Reaction)>,
-        place: &Place,
+        location: &Location,
     ) -> Vec<(UserId, Reaction)> {
         let (mut seen, mut counts, mut total) = (HashSet::new(), HashMap::new(), 0);
         reactions.retain(|reaction| seen.insert(reaction.clone()));
@@ -165,7 +165,7 @@ impl Export {
             is_allowed
         });
         if reactions.len() < len {
-            self.notes.skip(Reason::Reactions, place);
+            self.notes.skip(Reason::Reactions, location);
         }
         reactions
     }
@@ -182,12 +182,12 @@ impl Kind {
 }
 
 /// Splits a message's files into those that can be attached, and the names of the others with the reasons.
-fn fitting(mentions: Vec<Mention>, text: &str) -> (Vec<Attachment>, Vec<(String, Reason)>) {
+fn split_files(file_refs: Vec<FileRef>, text: &str) -> (Vec<Attachment>, Vec<(String, Reason)>) {
     let (mut files, mut left_out) = (Vec::new(), Vec::new());
     // Each file takes room in the body, as a reference or as a placeholder.
-    let references_len: usize = mentions.iter().map(|mention| Attachment::json_len_max(&mention.name)).sum();
-    let has_room = mentions.is_empty() || fits(text, BODY_LEN_MAX.saturating_sub(references_len));
-    for Mention { name, source } in mentions {
+    let references_len: usize = file_refs.iter().map(|file_ref| Attachment::json_len_max(&file_ref.name)).sum();
+    let has_room = file_refs.is_empty() || fits(text, BODY_LEN_MAX.saturating_sub(references_len));
+    for FileRef { name, source } in file_refs {
         match source {
             Ok(source) if has_room && files.len() < FILES_PER_MESSAGE_MAX => files.push(Attachment::new(&name, source)),
             Ok(_) => left_out.push((name, Reason::FileSurplus)),

@@ -13,7 +13,7 @@ const UNREADABLE_SHOWN_MAX: usize = 50;
 
 /// A location in the export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(crate) struct Place {
+pub(crate) struct Location {
     #[serde(serialize_with = "as_str")]
     pub(crate) file: Arc<str>,
     /// A path in the file's JSON as `jq` takes it, such as `.[3]`. Absent for a whole file.
@@ -21,7 +21,7 @@ pub(crate) struct Place {
     pub(crate) record: Option<String>,
 }
 
-impl Place {
+impl Location {
     pub(crate) fn of(file: &str) -> Self {
         Self { file: file.into(), record: None }
     }
@@ -33,7 +33,7 @@ impl Place {
     }
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.file)?;
         self.record.iter().try_for_each(|record| write!(f, ", record {record}"))
@@ -95,7 +95,7 @@ impl Reason {
 
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Notes {
-    pub(crate) skipped: BTreeMap<Reason, Vec<Place>>,
+    pub(crate) skipped: BTreeMap<Reason, Vec<Location>>,
     pub(crate) unreadable: Vec<Unreadable>,
     pub(crate) warnings: Vec<String>,
 }
@@ -103,18 +103,18 @@ pub(crate) struct Notes {
 #[derive(Debug, Serialize)]
 pub(crate) struct Unreadable {
     #[serde(flatten)]
-    pub(crate) place: Place,
+    pub(crate) location: Location,
     pub(crate) error: String,
 }
 
 impl Notes {
-    pub(crate) fn skip(&mut self, reason: Reason, place: &Place) {
-        self.skipped.entry(reason).or_default().push(place.clone());
+    pub(crate) fn skip(&mut self, reason: Reason, location: &Location) {
+        self.skipped.entry(reason).or_default().push(location.clone());
     }
 
     /// Notes the error, if there is one.
-    pub(crate) fn readable<T>(&mut self, place: &Place, read: Result<T, String>) -> Option<T> {
-        read.map_err(|error| self.unreadable.push(Unreadable { place: place.clone(), error })).ok()
+    pub(crate) fn readable<T>(&mut self, location: &Location, read: Result<T, String>) -> Option<T> {
+        read.map_err(|error| self.unreadable.push(Unreadable { location: location.clone(), error })).ok()
     }
 }
 
@@ -197,7 +197,7 @@ impl Report {
                 lines.extend(items.iter().map(|item| format!("  {}", item.replace(char::is_control, "\u{fffd}"))));
             }
         };
-        let skipped = |(reason, places): (&Reason, &Vec<Place>)| {
+        let skipped = |(reason, places): (&Reason, &Vec<Location>)| {
             [places.len().to_string(), reason.text().to_owned(), format!("first: {}", places[0])]
         };
         section(
@@ -213,7 +213,7 @@ impl Report {
 
     fn unreadable_lines(&self) -> Vec<String> {
         let all = &self.notes.unreadable;
-        let shown = all.iter().take(UNREADABLE_SHOWN_MAX).map(|it| format!("{}: {}", it.place, it.error));
+        let shown = all.iter().take(UNREADABLE_SHOWN_MAX).map(|it| format!("{}: {}", it.location, it.error));
         let rest = all.len().saturating_sub(UNREADABLE_SHOWN_MAX);
         shown.chain((rest > 0).then(|| format!("and {rest} more, which -o json lists"))).collect()
     }

@@ -13,7 +13,7 @@ use serde_json::value::RawValue;
 
 use crate::archive::{Archive, split};
 use crate::export::{Export, Group, Kind};
-use crate::report::{Place, Reason};
+use crate::report::{Location, Reason};
 use crate::user_ids::UserIds;
 use crate::{Error, Options, json};
 
@@ -71,34 +71,34 @@ pub(crate) fn read(archive: &mut Archive, ids: &UserIds, options: &Options) -> R
     let files = files.collect();
     let mut reader = Reader { archive, ids, names: BTreeMap::new(), files, export: Export::default() };
     for list in USER_LISTS {
-        for (place, user) in reader.list::<User>(&format!("{root}{list}"))? {
+        for (location, user) in reader.list::<User>(&format!("{root}{list}"))? {
             let added = reader.add_user(user);
-            reader.export.notes.readable(&place, added);
+            reader.export.notes.readable(&location, added);
         }
     }
     let mut conversations = Vec::new();
     for list in CONVERSATION_LISTS {
-        for (place, conversation) in reader.list::<Conversation>(&format!("{root}{list}"))? {
+        for (location, conversation) in reader.list::<Conversation>(&format!("{root}{list}"))? {
             reader.names.extend(conversation.name.clone().map(|name| (conversation.id.clone(), name)));
-            conversations.push((list, place, conversation));
+            conversations.push((list, location, conversation));
         }
     }
-    for (list, place, conversation) in conversations {
+    for (list, location, conversation) in conversations {
         let mut folders = conversation.name.iter().chain([&conversation.id]);
         let files = folders.find_map(|folder| days.remove(&format!("{root}{folder}/"))).unwrap_or_default();
         // The files of days are named by their date. A channel's canvas is beside them.
         let (files, others): (Vec<_>, Vec<_>) =
             files.into_iter().partition(|file| split(file).1.starts_with(|first: char| first.is_ascii_digit()));
-        others.iter().for_each(|file| reader.export.notes.skip(Reason::Unlisted, &Place::of(file)));
-        reader.add_conversation(list, &place, &conversation, &files)?;
+        others.iter().for_each(|file| reader.export.notes.skip(Reason::Unlisted, &Location::of(file)));
+        reader.add_conversation(list, &location, &conversation, &files)?;
     }
-    days.values().flatten().for_each(|file| reader.export.notes.skip(Reason::Unlisted, &Place::of(file)));
+    days.values().flatten().for_each(|file| reader.export.notes.skip(Reason::Unlisted, &Location::of(file)));
     Ok(reader.export)
 }
 
 impl Reader<'_> {
     /// The readable records of a list of users or conversations. An export may lack the list.
-    fn list<T: DeserializeOwned>(&mut self, file: &str) -> Result<Vec<(Place, T)>, Error> {
+    fn list<T: DeserializeOwned>(&mut self, file: &str) -> Result<Vec<(Location, T)>, Error> {
         if !self.archive.has(file) {
             return Ok(Vec::new());
         }
@@ -106,11 +106,11 @@ impl Reader<'_> {
         records.map_err(|why| Error::File { file: file.to_owned(), why })
     }
 
-    fn records<T: DeserializeOwned>(&mut self, file: &str, bytes: &[u8]) -> Result<Vec<(Place, T)>, String> {
-        let file = Place::of(file);
+    fn records<T: DeserializeOwned>(&mut self, file: &str, bytes: &[u8]) -> Result<Vec<(Location, T)>, String> {
+        let file = Location::of(file);
         let parse = |(index, raw)| {
-            let place = file.at("", index);
-            self.export.notes.readable(&place, json::record(raw)).map(|record| (place, record))
+            let location = file.at("", index);
+            self.export.notes.readable(&location, json::record(raw)).map(|record| (location, record))
         };
         Ok(json::file::<Vec<&RawValue>>(bytes)?.into_iter().enumerate().filter_map(parse).collect())
     }
@@ -128,19 +128,19 @@ impl Reader<'_> {
     fn add_conversation(
         &mut self,
         list: &str,
-        place: &Place,
+        location: &Location,
         conversation: &Conversation,
         files: &[String],
     ) -> Result<(), Error> {
         let kind = self.kind(list, conversation);
-        let Some(kind) = self.export.notes.readable(place, kind) else { return Ok(()) };
+        let Some(kind) = self.export.notes.readable(location, kind) else { return Ok(()) };
         let unreadable = self.export.notes.unreadable.len();
         let mut drafts = Vec::new();
         for file in files {
             let records = self.archive.read(file)?.and_then(|bytes| self.records(file, &bytes));
-            for (place, record) in self.export.notes.readable(&Place::of(file), records).unwrap_or_default() {
-                let draft = self.draft(&place, record);
-                drafts.extend(self.export.notes.readable(&place, draft).flatten());
+            for (location, record) in self.export.notes.readable(&Location::of(file), records).unwrap_or_default() {
+                let draft = self.draft(&location, record);
+                drafts.extend(self.export.notes.readable(&location, draft).flatten());
             }
         }
         let is_incomplete = self.export.notes.unreadable.len() > unreadable;

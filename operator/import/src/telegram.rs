@@ -15,7 +15,7 @@ use self::people::People;
 use crate::archive::{Archive, split};
 use crate::export::{Export, Group, Kind};
 use crate::json::{self, Scalar};
-use crate::report::Place;
+use crate::report::Location;
 use crate::user_ids::UserIds;
 use crate::{Error, Options};
 
@@ -87,7 +87,7 @@ pub(crate) fn read(archive: &mut Archive, ids: &UserIds, options: &Options) -> R
     let folder = split(&name).0;
     let mut reader =
         Reader { archive, folder, ids, options, account: given.or(owner), local_times: 0, export: Export::default() };
-    let file = Place::of(&name);
+    let file = Location::of(&name);
     if account.chats.is_none() && account.left_chats.is_none() {
         reader.add_chat(&file, &json::file(&bytes).map_err(failed)?, Membership::Current);
     }
@@ -95,9 +95,9 @@ pub(crate) fn read(archive: &mut Archive, ids: &UserIds, options: &Options) -> R
         [("chats.list", account.chats, Membership::Current), ("left_chats.list", account.left_chats, Membership::Left)];
     for (field, chats, membership) in lists {
         for (index, raw) in chats.iter().flat_map(|chats| &chats.list).enumerate() {
-            let place = file.at(field, index);
-            if let Some(chat) = reader.export.notes.readable(&place, json::record(raw)) {
-                reader.add_chat(&place, &chat, membership);
+            let location = file.at(field, index);
+            if let Some(chat) = reader.export.notes.readable(&location, json::record(raw)) {
+                reader.add_chat(&location, &chat, membership);
             }
         }
     }
@@ -144,12 +144,12 @@ fn repair_escapes(bytes: &[u8]) -> Cow<'_, [u8]> {
 }
 
 impl Reader<'_> {
-    fn add_chat(&mut self, place: &Place, chat: &Chat<'_>, membership: Membership) {
+    fn add_chat(&mut self, location: &Location, chat: &Chat<'_>, membership: Membership) {
         let unreadable = self.export.notes.unreadable.len();
-        let mut records: Vec<(Place, Record)> = Vec::with_capacity(chat.messages.len());
+        let mut records: Vec<(Location, Record)> = Vec::with_capacity(chat.messages.len());
         for (index, raw) in chat.messages.iter().enumerate() {
-            let place = place.at("messages", index);
-            records.extend(self.export.notes.readable(&place, json::record(raw)).map(|record| (place, record)));
+            let location = location.at("messages", index);
+            records.extend(self.export.notes.readable(&location, json::record(raw)).map(|record| (location, record)));
         }
         let mut people = People::of(chat, records.iter().map(|(_, record)| record));
         if let (Some(name), Ok(user)) = (&chat.name, self.ids.user(&people.identify(None, None)))
@@ -158,13 +158,13 @@ impl Reader<'_> {
             self.export.add_profile(&user, name, None);
         }
         let mut drafts = Vec::with_capacity(records.len());
-        for (place, record) in records {
-            let draft = self.draft(&place, record, &mut people);
-            drafts.extend(self.export.notes.readable(&place, draft).flatten());
+        for (location, record) in records {
+            let draft = self.draft(&location, record, &mut people);
+            drafts.extend(self.export.notes.readable(&location, draft).flatten());
         }
         let is_incomplete = self.export.notes.unreadable.len() > unreadable;
         let kind = self.kind(chat, &people, membership);
-        if let Some(kind) = self.export.notes.readable(place, kind) {
+        if let Some(kind) = self.export.notes.readable(location, kind) {
             let name = json::first([&chat.name, &chat.kind]).unwrap_or_default();
             self.export.add_chat(name, kind, drafts, is_incomplete);
         }

@@ -133,11 +133,11 @@ async fn put_profile(api: &Api, user: &UserId, profile: &Profile) -> Result<Resu
 async fn upload_chat(api: &Api, uploader: &Uploader<'_>, chat: &Chat, done: &Cell<usize>) -> Result<ChatReport, Error> {
     let mut report = chat_report(chat);
     let counted = Cell::new(0);
-    let reach = |index: usize| done.set(done.get() - counted.replace(index) + index);
+    let set_progress = |index: usize| done.set(done.get() - counted.replace(index) + index);
     if report.error.is_none() {
-        report.error = unless_fatal(chat::upload(api, uploader, chat, &mut report, reach).await)?.err();
+        report.error = unless_fatal(chat::upload(api, uploader, chat, &mut report, set_progress).await)?.err();
     }
-    reach(chat.messages.len());
+    set_progress(chat.messages.len());
     Ok(report)
 }
 
@@ -154,7 +154,7 @@ fn unless_fatal<T>(outcome: Result<T, Failure>) -> Result<Result<T, String>, Err
 fn drop_future(export: &mut Export, now: Timestamp) {
     for chat in &mut export.chats {
         let future = chat.messages.partition_point(|message| message.ts <= now);
-        chat.messages.drain(future..).for_each(|message| export.notes.skip(Reason::Future, &message.place));
+        chat.messages.drain(future..).for_each(|message| export.notes.skip(Reason::Future, &message.location));
     }
 }
 
@@ -167,8 +167,8 @@ fn chat_report(chat: &Chat) -> ChatReport {
 fn report(export: Export, profiles: usize, conversations: Vec<ChatReport>) -> Report {
     let Export { chats, mut notes, .. } = export;
     for (chat, report) in chats.iter().zip(&conversations) {
-        report.too_old.iter().for_each(|index| notes.skip(Reason::BeyondRetention, &chat.messages[*index].place));
-        report.skipped_files.iter().for_each(|(index, reason)| notes.skip(*reason, &chat.messages[*index].place));
+        report.too_old.iter().for_each(|index| notes.skip(Reason::BeyondRetention, &chat.messages[*index].location));
+        report.skipped_files.iter().for_each(|(index, reason)| notes.skip(*reason, &chat.messages[*index].location));
     }
     let imported = conversations.iter().map(|chat| chat.imported).sum();
     let already_imported = conversations.iter().map(|chat| chat.already_imported).sum();

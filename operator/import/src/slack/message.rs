@@ -5,10 +5,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Reader, UserProfile, emoji, markup};
-use crate::attachment::Mention;
+use crate::attachment::FileRef;
 use crate::export::Draft;
 use crate::json::{self, Scalar};
-use crate::report::{Place, Reason};
+use crate::report::{Location, Reason};
 
 #[derive(Deserialize)]
 pub(super) struct Record {
@@ -30,7 +30,7 @@ pub(super) struct Record {
     /// Older exports have `file`, newer ones `files`.
     file: Option<File>,
     files: Option<Vec<File>>,
-    reactions: Option<Vec<Reacted>>,
+    reactions: Option<Vec<ReactionRecord>>,
 }
 
 #[derive(Deserialize)]
@@ -60,7 +60,7 @@ struct Attachment {
 }
 
 #[derive(Deserialize)]
-struct Reacted {
+struct ReactionRecord {
     name: String,
     users: Option<Vec<String>>,
     /// Can exceed the length of `users`.
@@ -69,29 +69,29 @@ struct Reacted {
 
 impl Reader<'_> {
     /// `None` for a record that is skipped.
-    pub(super) fn draft(&mut self, place: &Place, record: Record) -> Result<Option<Draft>, String> {
+    pub(super) fn draft(&mut self, location: &Location, record: Record) -> Result<Option<Draft>, String> {
         if let Some(reason) = record.subtype.as_deref().and_then(skipped_subtype) {
-            self.export.notes.skip(reason, place);
+            self.export.notes.skip(reason, location);
             return Ok(None);
         }
         let ts = record.ts.as_ref().ok_or("ts is missing")?;
         let micros = ts.micros().ok_or_else(|| format!("ts: expected Unix seconds, found {:?}", ts.text()))?;
         Ok(Some(Draft {
-            place: place.clone(),
+            location: location.clone(),
             id: Some(micros.to_string()),
             reply_to: record.thread_ts.as_ref().and_then(Scalar::micros).map(|root| root.to_string()),
             from: self.sender(&record)?,
             micros,
             text: markup::plain(&text(&record), &self.names),
-            files: record.files.iter().flatten().chain(&record.file).map(|file| self.mention(file)).collect(),
-            reactions: self.reactions(place, record.reactions.unwrap_or_default())?,
+            files: record.files.iter().flatten().chain(&record.file).map(|file| self.file_ref(file)).collect(),
+            reactions: self.reactions(location, record.reactions.unwrap_or_default())?,
         }))
     }
 
-    fn mention(&mut self, file: &File) -> Mention {
+    fn file_ref(&mut self, file: &File) -> FileRef {
         let name = json::first([&file.name, &file.title]).unwrap_or("unavailable").to_owned();
         let path = file.id.as_ref().and_then(|id| self.files.get(&id.text()));
-        Mention { name, source: path.ok_or(Reason::File).and_then(|path| self.archive.attach("", path)) }
+        FileRef { name, source: path.ok_or(Reason::File).and_then(|path| self.archive.attach("", path)) }
     }
 
     /// Bots and users of other workspaces are not in `users.json`, so their profiles come from their messages.
@@ -108,9 +108,9 @@ impl Reader<'_> {
         Ok(user)
     }
 
-    fn reactions(&mut self, place: &Place, all: Vec<Reacted>) -> Result<Vec<(UserId, Reaction)>, String> {
+    fn reactions(&mut self, location: &Location, all: Vec<ReactionRecord>) -> Result<Vec<(UserId, Reaction)>, String> {
         let (mut reactions, mut is_partial) = (Vec::new(), false);
-        for Reacted { name, users, count } in all {
+        for ReactionRecord { name, users, count } in all {
             let users = users.unwrap_or_default();
             let key = emoji::by_name(&name).map_or_else(|| format!(":{name}:"), str::to_owned).parse::<Reaction>();
             is_partial |= key.is_err() || count.is_some_and(|count| count > users.len());
@@ -120,7 +120,7 @@ impl Reader<'_> {
             }
         }
         if is_partial {
-            self.export.notes.skip(Reason::Reactions, place);
+            self.export.notes.skip(Reason::Reactions, location);
         }
         Ok(reactions)
     }

@@ -8,10 +8,10 @@ use serde_json::Value;
 
 use super::Reader;
 use super::people::People;
-use crate::attachment::Mention;
+use crate::attachment::FileRef;
 use crate::export::Draft;
 use crate::json::{self, Scalar};
-use crate::report::{Place, Reason};
+use crate::report::{Location, Reason};
 
 #[derive(Deserialize)]
 pub(super) struct Record {
@@ -42,7 +42,7 @@ pub(super) struct Record {
     file: Option<String>,
     file_name: Option<String>,
     media_type: Option<String>,
-    reactions: Option<Vec<Reacted>>,
+    reactions: Option<Vec<ReactionRecord>>,
 }
 
 #[derive(Deserialize)]
@@ -66,7 +66,7 @@ struct Answer {
 }
 
 #[derive(Deserialize)]
-struct Reacted {
+struct ReactionRecord {
     /// Absent for custom emoji and paid reactions.
     emoji: Option<String>,
     count: Option<usize>,
@@ -123,7 +123,7 @@ impl Reader<'_> {
     /// `None` for a record that is skipped.
     pub(super) fn draft(
         &mut self,
-        place: &Place,
+        location: &Location,
         record: Record,
         people: &mut People,
     ) -> Result<Option<Draft>, String> {
@@ -136,12 +136,12 @@ impl Reader<'_> {
                     people.members.insert(author);
                 }
                 follow_members(&record, people);
-                self.export.notes.skip(Reason::Service, place);
+                self.export.notes.skip(Reason::Service, location);
                 return Ok(None);
             }
             // The exporting program did not understand it, and wrote only its id.
             Some("unsupported") => {
-                self.export.notes.skip(Reason::NoText, place);
+                self.export.notes.skip(Reason::NoText, location);
                 return Ok(None);
             }
             _ => {}
@@ -149,17 +149,17 @@ impl Reader<'_> {
         let (micros, from) = (self.micros(&record)?, self.user(&author, name)?);
         people.note_sender(&author);
         let reply_to = record.reply_to_message_id.as_ref().filter(|_| record.reply_to_peer_id.is_none());
-        let mention = |path| Mention { name: record.file_name(path), source: self.archive.attach(self.folder, path) };
-        let files = Vec::from_iter(record.file_path().map(mention));
+        let file_ref = |path| FileRef { name: record.file_name(path), source: self.archive.attach(self.folder, path) };
+        let files = Vec::from_iter(record.file_path().map(file_ref));
         Ok(Some(Draft {
-            place: place.clone(),
+            location: location.clone(),
             id: record.id.as_ref().map(Scalar::text),
             reply_to: reply_to.map(Scalar::text),
             from,
             micros,
             text: record.text(),
             files,
-            reactions: self.reactions(place, record.reactions.unwrap_or_default(), people)?,
+            reactions: self.reactions(location, record.reactions.unwrap_or_default(), people)?,
         }))
     }
 
@@ -186,12 +186,12 @@ impl Reader<'_> {
 
     fn reactions(
         &mut self,
-        place: &Place,
-        all: Vec<Reacted>,
+        location: &Location,
+        all: Vec<ReactionRecord>,
         people: &People,
     ) -> Result<Vec<(UserId, Reaction)>, String> {
         let (mut reactions, mut is_partial) = (Vec::new(), false);
-        for Reacted { emoji, count, recent } in all {
+        for ReactionRecord { emoji, count, recent } in all {
             let (key, recent) = (emoji.and_then(|emoji| emoji.parse::<Reaction>().ok()), recent.unwrap_or_default());
             is_partial |= key.is_none() || count.is_some_and(|count| count > recent.len());
             let Some(key) = key else { continue };
@@ -201,7 +201,7 @@ impl Reader<'_> {
             }
         }
         if is_partial {
-            self.export.notes.skip(Reason::Reactions, place);
+            self.export.notes.skip(Reason::Reactions, location);
         }
         Ok(reactions)
     }

@@ -41,7 +41,7 @@ pub(super) async fn upload(
     uploader: &Uploader<'_>,
     chat: &Chat,
     report: &mut ChatReport,
-    reach: impl Fn(usize),
+    set_progress: impl Fn(usize),
 ) -> Result<(), Failure> {
     let (conversation, target) = match &chat.kind {
         Kind::Group(group) => {
@@ -66,7 +66,7 @@ pub(super) async fn upload(
             group::begin(api, &conversation, group, pending).await?;
         }
         let destination = Destination { api, uploader, kind: &chat.kind, conv: &conversation.conv, target: &target };
-        destination.send(&chat.messages, located?, report, reach).await
+        destination.send(&chat.messages, located?, report, set_progress).await
     }
     .await;
     // Runs after a refusal too, because former members must not keep their access.
@@ -92,12 +92,12 @@ impl Destination<'_> {
         messages: &[Message],
         mut position: Position,
         report: &mut ChatReport,
-        reach: impl Fn(usize),
+        set_progress: impl Fn(usize),
     ) -> Result<(), Failure> {
         report.too_old.extend(0..position.first);
         report.already_imported = position.next - position.first;
         while position.next < messages.len() {
-            reach(position.next);
+            set_progress(position.next);
             match self.send_batch(messages, &position, report).await {
                 Ok(count) => (position.next, position.head) = (position.next + count, position.head + count as u64),
                 Err(Failure::Refused { status, detail }) => {
@@ -108,7 +108,7 @@ impl Destination<'_> {
                     });
                     let Some(retained) = retained.filter(|retained| *retained > position.next) else {
                         let detail =
-                            format!("{detail} (in the batch that starts at {})", messages[position.next].place);
+                            format!("{detail} (in the batch that starts at {})", messages[position.next].location);
                         return Err(Failure::Refused { status, detail });
                     };
                     report.too_old.extend(position.next..retained);

@@ -94,7 +94,7 @@ impl<'a> Uploader<'a> {
 
     async fn upload(&self, file: &Attachment, request: String, key: Uuid) -> Result<Outcome, Failure> {
         let mib = u32::try_from(file.source.size.div_ceil(1 << 20)).unwrap_or(u32::MAX).min(BUFFERED_MIB_MAX);
-        let _room = self.buffered_mib.acquire_many(mib).await.expect("the semaphore is never closed");
+        let _permit = self.buffered_mib.acquire_many(mib).await.expect("the semaphore is never closed");
         match self.attempt(file, &request, key).await {
             // An earlier run's reservation has expired, or holds other bytes.
             Err(Failure::Refused {

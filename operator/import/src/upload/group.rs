@@ -32,8 +32,8 @@ struct Member {
 }
 
 pub(super) async fn find_or_create(api: &Api, name: &str, group: &Group) -> Result<Conversation, Failure> {
-    if let Some(found) = api.get(&format!("/v1/groups/{}", segment(&group.key))).await? {
-        return Ok(found);
+    if let Some(existing) = api.get(&format!("/v1/groups/{}", segment(&group.key))).await? {
+        return Ok(existing);
     }
     // The owner may count as one more.
     let users: Vec<_> = group.members.iter().take(USERS_MAX - 1).collect();

@@ -97,7 +97,7 @@ mod tests {
     use cell_types::Timestamp;
 
     use super::*;
-    use crate::report::Place;
+    use crate::report::Location;
 
     const CHAT: [(&str, u64); 6] = [("a", 1), ("a", 2), ("a", 2), ("b", 2), ("a", 3), ("b", 4)];
 
@@ -105,7 +105,7 @@ mod tests {
     /// the chat.
     fn position(cseq: u64, stored: std::ops::Range<usize>, head: u64) -> Option<(usize, usize, u64)> {
         let message = |(from, ts): (&str, u64)| Message {
-            place: Place::of("file"),
+            location: Location::of("file"),
             from: from.parse().unwrap(),
             ts: Timestamp::from_millis(ts),
             text: String::new(),
