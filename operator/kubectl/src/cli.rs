@@ -15,14 +15,14 @@ use operator_show::duration;
   kubectl chat open alice -n chat")]
 pub(crate) struct Cli {
     #[command(flatten)]
-    pub(crate) place: PlaceArgs,
+    pub(crate) cluster: ClusterArgs,
     #[command(subcommand)]
     pub(crate) command: Command,
 }
 
 /// Which ChatCluster.
 #[derive(Debug, Args)]
-pub(crate) struct PlaceArgs {
+pub(crate) struct ClusterArgs {
     /// Namespace of the ChatCluster [default: the context's namespace]
     #[arg(short, long, global = true)]
     pub(crate) namespace: Option<String>,

@@ -6,14 +6,14 @@ use cell_admin::rotation::{Rotation, SUFFIX};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 
 pub(crate) const PEER_TOKEN: &str = "peer-token";
 pub(crate) const TOKEN_KEY: &str = "token-key";
 
-pub(crate) async fn secret(place: &Place) -> anyhow::Result<Secret> {
-    let name = format!("{}-keys", place.name);
-    place.api::<Secret>().get(&name).await.with_context(|| format!("failed to read the Secret {name}"))
+pub(crate) async fn secret(handle: &ClusterHandle) -> anyhow::Result<Secret> {
+    let name = format!("{}-keys", handle.name);
+    handle.api::<Secret>().get(&name).await.with_context(|| format!("failed to read the Secret {name}"))
 }
 
 /// Every value that a replica may expect.

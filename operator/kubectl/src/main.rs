@@ -4,10 +4,10 @@
 #![warn(clippy::print_stdout)]
 
 mod cli;
+mod cluster_handle;
 mod command;
 mod forward;
 mod keys;
-mod place;
 mod pods;
 
 use std::process::ExitCode;
@@ -16,19 +16,19 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser};
 
 use cli::{Cli, Command, Output, StatusArgs};
-use place::{NoCluster, Place};
+use cluster_handle::{ClusterHandle, NoCluster};
 
 /// The exit code of `backup` and `restore` if there is no `ChatCluster`. The older commands exit with 1.
 const EXIT_NO_CLUSTER: u8 = 4;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
-    let Cli { place, command } = Cli::parse();
+    let Cli { cluster, command } = Cli::parse();
     let reports_no_cluster = matches!(command, Command::Backup(_) | Command::Restore(_));
-    match run(&place, command).await {
+    match run(&cluster, command).await {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("kubectl chat: {}", words(&error));
+            eprintln!("kubectl chat: {}", format_error(&error));
             if reports_no_cluster && error.is::<NoCluster>() {
                 ExitCode::from(EXIT_NO_CLUSTER)
             } else {
@@ -38,35 +38,37 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn run(place: &cli::PlaceArgs, command: Command) -> anyhow::Result<ExitCode> {
-    let found = async || Place::find(place).await;
+async fn run(cluster: &cli::ClusterArgs, command: Command) -> anyhow::Result<ExitCode> {
+    let connect = async || ClusterHandle::find(cluster).await;
     match command {
-        Command::Status(args) => command::status::run(&found().await?, &args).await,
-        Command::Top => command::status::run(&found().await?, &StatusArgs { watch: true, output: Output::Table }).await,
-        Command::Token(args) => command::token::run(&found().await?, &args).await,
-        Command::Open(args) => command::open::run(&found().await?, &args).await,
-        Command::Scale(args) => command::scale::run(&found().await?, &args).await,
-        Command::Backup(command) => command::backup::run(found().await?, command).await,
+        Command::Status(args) => command::status::run(&connect().await?, &args).await,
+        Command::Top => {
+            command::status::run(&connect().await?, &StatusArgs { watch: true, output: Output::Table }).await
+        }
+        Command::Token(args) => command::token::run(&connect().await?, &args).await,
+        Command::Open(args) => command::open::run(&connect().await?, &args).await,
+        Command::Scale(args) => command::scale::run(&connect().await?, &args).await,
+        Command::Backup(command) => command::backup::run(connect().await?, command).await,
         Command::Restore(args) => match args.flags.order(&args.cells) {
-            Ok(order) => command::restore::run(&found().await?, &order, &args.flags).await,
+            Ok(order) => command::restore::run(&connect().await?, &order, &args.flags).await,
             Err(usage) => Cli::command().error(ErrorKind::ArgumentConflict, usage).exit(),
         },
-        Command::Recover(args) => command::recover::run(&found().await?, &args).await,
-        Command::Drain(args) => command::drain::run(&found().await?, &args).await,
-        Command::Move(args) => command::move_range::run(&found().await?, &args).await,
-        Command::Rebalance(args) => command::rebalance::run(&found().await?, &args).await,
-        Command::Keys(command) => command::keys::run(&found().await?, command).await,
-        Command::Rotate(args) => command::rotate::run(&found().await?, &args).await,
-        Command::Users(command) => command::users::run(found, command).await,
-        Command::Files(command) => command::files::run(found().await?, command).await,
-        Command::Compact(args) => command::compact::run(found().await?, &args).await,
-        Command::Bundle(args) => command::bundle::run(&found().await?, &args).await,
+        Command::Recover(args) => command::recover::run(&connect().await?, &args).await,
+        Command::Drain(args) => command::drain::run(&connect().await?, &args).await,
+        Command::Move(args) => command::move_range::run(&connect().await?, &args).await,
+        Command::Rebalance(args) => command::rebalance::run(&connect().await?, &args).await,
+        Command::Keys(command) => command::keys::run(&connect().await?, command).await,
+        Command::Rotate(args) => command::rotate::run(&connect().await?, &args).await,
+        Command::Users(command) => command::users::run(connect, command).await,
+        Command::Files(command) => command::files::run(connect().await?, command).await,
+        Command::Compact(args) => command::compact::run(connect().await?, &args).await,
+        Command::Bundle(args) => command::bundle::run(&connect().await?, &args).await,
     }
 }
 
 /// Formats an error with its causes. For an API error it keeps only the server's message, because the library would add
 /// every field of the response, and print it all twice.
-fn words(error: &anyhow::Error) -> String {
+fn format_error(error: &anyhow::Error) -> String {
     let mut causes = Vec::new();
     for cause in error.chain() {
         if let Some(kube::Error::Api(refusal)) = cause.downcast_ref() {
@@ -85,9 +87,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_said_once_and_in_words() {
+    fn an_api_error_is_printed_once_as_its_message() {
         let refusal = kube::Error::Api(Status::failure("spec.cells is too large", "Invalid").with_code(422).boxed());
         let error = anyhow::Error::from(refusal).context("failed to scale");
-        assert_eq!(words(&error), "failed to scale: spec.cells is too large");
+        assert_eq!(format_error(&error), "failed to scale: spec.cells is too large");
     }
 }

@@ -17,9 +17,9 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::cluster_handle::ClusterHandle;
 use crate::forward::{self, Target};
 use crate::keys;
-use crate::place::Place;
 
 /// Allows for the path through the API server and a kubelet.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -28,7 +28,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 const PORT_NAME: &str = "admin";
 
 pub(crate) struct Pods {
-    place: Place,
+    handle: ClusterHandle,
     credentials: Credentials,
     clients: BTreeMap<ReplicaName, Connection>,
     /// The port-forwarding tasks, which are aborted when this value is dropped.
@@ -44,8 +44,8 @@ struct Credentials {
 }
 
 impl Credentials {
-    async fn read(place: &Place) -> anyhow::Result<Self> {
-        let secret = keys::secret(place).await?;
+    async fn read(handle: &ClusterHandle) -> anyhow::Result<Self> {
+        let secret = keys::secret(handle).await?;
         let tls = Tls::from_files(|name| Some(secret.data.as_ref()?.get(name)?.0.as_slice()));
         let tls = tls.with_context(|| format!("the Secret {} has unusable TLS files", secret.name_any()))?;
         Ok(Self { version: secret.resource_version(), token: keys::peer_token(&secret)?, tls })
@@ -61,14 +61,14 @@ struct Connection {
 }
 
 impl Pods {
-    pub(crate) async fn of(place: Place) -> anyhow::Result<Self> {
-        let credentials = Credentials::read(&place).await?;
-        Ok(Self { place, credentials, clients: BTreeMap::new(), forwarded: JoinSet::new() })
+    pub(crate) async fn of(handle: ClusterHandle) -> anyhow::Result<Self> {
+        let credentials = Credentials::read(&handle).await?;
+        Ok(Self { handle, credentials, clients: BTreeMap::new(), forwarded: JoinSet::new() })
     }
 
     /// The current incarnation of each cell.
     async fn incarnations(&self) -> anyhow::Result<BTreeMap<CellName, Incarnation>> {
-        let cells = self.place.cells().await?.into_iter();
+        let cells = self.handle.cells().await?.into_iter();
         let incarnation = |cell: crds::ChatCellObject| {
             let incarnation = cell.status.and_then(|status| status.incarnation).unwrap_or(1);
             Some((cell.spec.cell.parse().ok()?, Incarnation::new(incarnation.into())))
@@ -77,9 +77,13 @@ impl Pods {
     }
 
     /// Creates a client for this pod, if it is a running replica, and returns the replica's name.
-    async fn reach(&mut self, pod: &Pod, of: &BTreeMap<CellName, Incarnation>) -> anyhow::Result<Option<ReplicaName>> {
+    async fn connect(
+        &mut self,
+        pod: &Pod,
+        incarnations: &BTreeMap<CellName, Incarnation>,
+    ) -> anyhow::Result<Option<ReplicaName>> {
         let (Some(name), Some(uid)) = (&pod.metadata.name, &pod.metadata.uid) else { return Ok(None) };
-        let replica = name.strip_prefix(&self.place.name).and_then(|rest| rest.strip_prefix('-')?.parse().ok());
+        let replica = name.strip_prefix(&self.handle.name).and_then(|rest| rest.strip_prefix('-')?.parse().ok());
         let is_gateway = pod.labels().contains_key("chatcells.dev/gateway");
         let Some(replica): Option<ReplicaName> = replica.filter(|_| !is_gateway) else { return Ok(None) };
         let Some((cell, target)) = replica.cell().zip(Target::of(pod, PORT_NAME)) else { return Ok(None) };
@@ -89,9 +93,9 @@ impl Pods {
         }
         let listener = TcpListener::bind("127.0.0.1:0").await.context("failed to open a local port")?;
         let address = listener.local_addr()?.to_string();
-        self.forwarded.spawn(forward::serve(listener, self.place.api(), move || ready(Ok(target.clone()))));
-        let incarnation = of.get(&cell).copied().unwrap_or(Incarnation::FIRST);
-        let cluster = self.place.name.parse().context("the ChatCluster's name is not valid")?;
+        self.forwarded.spawn(forward::serve(listener, self.handle.api(), move || ready(Ok(target.clone()))));
+        let incarnation = incarnations.get(&cell).copied().unwrap_or(Incarnation::FIRST);
+        let cluster = self.handle.name.parse().context("the ChatCluster's name is not valid")?;
         let fence = Fence { identity: CellIdentity { cluster, cell, incarnation }, term: OperatorTerm::new(0) };
         let client = Client::with_tls(&address, token, tls, fence)?;
         self.clients.insert(replica.clone(), Connection { pod_uid: uid.clone(), version: version.clone(), client });
@@ -101,30 +105,30 @@ impl Pods {
 
 impl Cells for Pods {
     fn cluster(&self) -> String {
-        format!("{}/{}", self.place.namespace, self.place.name)
+        format!("{}/{}", self.handle.namespace, self.handle.name)
     }
 
     async fn statuses(&mut self) -> anyhow::Result<BTreeMap<ReplicaName, Status>> {
-        self.credentials = Credentials::read(&self.place).await?;
+        self.credentials = Credentials::read(&self.handle).await?;
         let incarnations = self.incarnations().await?;
-        let pods = self.place.api::<Pod>().list(&self.place.ours()).await.context("failed to list the pods")?;
-        let mut there = Vec::new();
+        let pods = self.handle.api::<Pod>().list(&self.handle.selector()).await.context("failed to list the pods")?;
+        let mut running = Vec::new();
         for pod in &pods.items {
-            there.extend(self.reach(pod, &incarnations).await?);
+            running.extend(self.connect(pod, &incarnations).await?);
         }
-        self.clients.retain(|replica, _| there.contains(replica));
-        let answers = join_all(self.clients.iter().map(async |(replica, Connection { client, .. })| {
+        self.clients.retain(|replica, _| running.contains(replica));
+        let responses = join_all(self.clients.iter().map(async |(replica, Connection { client, .. })| {
             let status = timeout(STATUS_TIMEOUT, client.status()).await.ok()?.ok()?;
             Some((replica.clone(), status))
         }));
-        Ok(answers.await.into_iter().flatten().collect())
+        Ok(responses.await.into_iter().flatten().collect())
     }
 
     fn client(&self, replica: &ReplicaName) -> Option<&Client> {
         self.clients.get(replica).map(|connection| &connection.client)
     }
 
-    fn says_more(&self) -> &'static str {
+    fn status_command(&self) -> &'static str {
         "kubectl chat status"
     }
 }

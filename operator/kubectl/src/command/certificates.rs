@@ -7,11 +7,11 @@ use crds::ChatClusterObject;
 use crds::mutual_tls::{MutualTlsStatus, ROTATE_CA, ROTATE_CERTIFICATE, TlsMode};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use operator_show::output::say;
+use operator_show::output::print_line;
 use serde_json::json;
 
 use super::waiting::{State, wait_unless_stuck};
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Target {
@@ -19,29 +19,29 @@ pub(crate) enum Target {
     Certificate,
 }
 
-pub(crate) async fn rotate(place: &Place, target: Target, no_wait: bool) -> anyhow::Result<ExitCode> {
+pub(crate) async fn rotate(handle: &ClusterHandle, target: Target, no_wait: bool) -> anyhow::Result<ExitCode> {
     let (annotation, what) = match target {
         Target::Ca => (ROTATE_CA, "CA"),
         Target::Certificate => (ROTATE_CERTIFICATE, "certificate"),
     };
-    if let Some(secret) = place.whole_cluster().await?.data["spec"]["mutualTls"]["secret"].as_str() {
+    if let Some(secret) = handle.raw_cluster().await?.data["spec"]["mutualTls"]["secret"].as_str() {
         bail!("the {what} comes from the Secret {secret}: renew it with its issuer, and the operator copies it");
     }
     ensure!(
-        enabled(&place.cluster().await?).is_some(),
+        enabled(&handle.cluster().await?).is_some(),
         "{} does not use mutual TLS: set spec.mutualTls.enabled to true, and check that the CRDs are up to date",
-        place.name
+        handle.name
     );
     let request = Timestamp::now().to_string();
     let patch = json!({ "metadata": { "annotations": { annotation: request } } });
-    place.change_cluster(patch).await.context("failed to request the rotation")?;
+    handle.patch_cluster(patch).await.context("failed to request the rotation")?;
     if no_wait {
-        say(format_args!("requested a new {what}; the condition MutualTls shows the progress"))?;
+        print_line(format_args!("requested a new {what}; the condition MutualTls shows the progress"))?;
         return Ok(ExitCode::SUCCESS);
     }
-    wait_unless_stuck(place, async |cluster: &ChatClusterObject| {
+    wait_unless_stuck(handle, async |cluster: &ChatClusterObject| {
         let Some(status) = enabled(cluster) else {
-            return Ok(State::GivenUp("mutual TLS was switched off".to_owned()));
+            return Ok(State::Failed("mutual TLS was switched off".to_owned()));
         };
         let rotated = match target {
             Target::Ca => &status.rotated_ca,
@@ -50,9 +50,9 @@ pub(crate) async fn rotate(place: &Place, target: Target, no_wait: bool) -> anyh
         Ok(if rotated.as_ref() == Some(&request) {
             State::Done(format!("the replicas use a new {what}"))
         } else if cluster.annotations().get(annotation) != Some(&request) {
-            State::GivenUp("the request was replaced by another one".to_owned())
+            State::Failed("the request was replaced by another one".to_owned())
         } else {
-            State::GoesOn(progress(cluster))
+            State::InProgress(progress(cluster))
         })
     })
     .await

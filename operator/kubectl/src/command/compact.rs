@@ -4,11 +4,11 @@ use std::process::ExitCode;
 
 use operator_users::compact::{self, CompactOptions};
 
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 use crate::pods::Pods;
 
-pub(crate) async fn run(place: Place, args: &CompactOptions) -> anyhow::Result<ExitCode> {
-    let existing = super::backup::expected(&place).await?;
-    compact::run(args, Pods::of(place).await?, &existing).await?;
+pub(crate) async fn run(handle: ClusterHandle, args: &CompactOptions) -> anyhow::Result<ExitCode> {
+    let existing = super::backup::expected(&handle).await?;
+    compact::run(args, Pods::of(handle).await?, &existing).await?;
     Ok(ExitCode::SUCCESS)
 }

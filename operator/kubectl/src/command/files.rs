@@ -4,10 +4,10 @@ use std::process::ExitCode;
 
 use operator_users::files::FilesCommand;
 
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 use crate::pods::Pods;
 
-pub(crate) async fn run(place: Place, command: FilesCommand) -> anyhow::Result<ExitCode> {
-    operator_users::files::run(command, Pods::of(place).await?).await?;
+pub(crate) async fn run(handle: ClusterHandle, command: FilesCommand) -> anyhow::Result<ExitCode> {
+    operator_users::files::run(command, Pods::of(handle).await?).await?;
     Ok(ExitCode::SUCCESS)
 }

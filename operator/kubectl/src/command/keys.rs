@@ -9,41 +9,44 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use kube::api::{ObjectMeta, PostParams};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use operator_users::api_keys::{self, KeysCommand};
 
-use crate::place::{CLUSTER_LABEL, Place};
+use crate::cluster_handle::{CLUSTER_LABEL, ClusterHandle};
 
 /// In each round, one of the concurrent commands succeeds.
 const ATTEMPTS_MAX: usize = 20;
 
-pub(crate) async fn run(place: &Place, command: KeysCommand) -> anyhow::Result<ExitCode> {
-    let cluster = place.whole_cluster().await?;
+pub(crate) async fn run(handle: &ClusterHandle, command: KeysCommand) -> anyhow::Result<ExitCode> {
+    let cluster = handle.raw_cluster().await?;
     match command {
         KeysCommand::Create(args) => {
             let key = args.key(&super::rotate::random()?);
-            change(place, |keys| args.store(&key, keys)).await?;
+            change(handle, |keys| args.store(&key, keys)).await?;
             args.print(&key)?;
             if cluster.data["spec"]["api"]["enabled"] == true {
                 eprintln!("Replicas accept the key within two minutes. It cannot be shown again.");
             } else {
-                eprintln!("The server API of {} is off. Set spec.api.enabled to true to use the key.", place.name);
+                eprintln!("The server API of {} is off. Set spec.api.enabled to true to use the key.", handle.name);
             }
         }
-        KeysCommand::List(args) => args.print(&keys_in(&read(place).await?)?)?,
+        KeysCommand::List(args) => args.print(&keys_in(&read(handle).await?)?)?,
         KeysCommand::Revoke(args) => {
-            change(place, |keys| api_keys::revoke(keys, &args.name)).await?;
-            say(format_args!("revoked {}; replicas refuse it within two minutes", args.name))?;
+            change(handle, |keys| api_keys::revoke(keys, &args.name)).await?;
+            print_line(format_args!("revoked {}; replicas refuse it within two minutes", args.name))?;
         }
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// The write carries the version that was read, so concurrent commands lose no change.
-async fn change(place: &Place, edit: impl Fn(&mut KeySet) -> Result<(), api_keys::Error>) -> anyhow::Result<()> {
-    let (secrets, params, name) = (place.api::<Secret>(), PostParams::default(), api_keys_secret(&place.name));
+async fn change(
+    handle: &ClusterHandle,
+    edit: impl Fn(&mut KeySet) -> Result<(), api_keys::Error>,
+) -> anyhow::Result<()> {
+    let (secrets, params, name) = (handle.api::<Secret>(), PostParams::default(), api_keys_secret(&handle.name));
     for _ in 0..ATTEMPTS_MAX {
-        let mut secret = read(place).await?;
+        let mut secret = read(handle).await?;
         let mut keys = keys_in(&secret)?;
         edit(&mut keys)?;
         secret.data.get_or_insert_default().insert(API_KEYS_ENTRY.to_owned(), ByteString(serde_json::to_vec(&keys)?));
@@ -60,17 +63,17 @@ async fn change(place: &Place, edit: impl Fn(&mut KeySet) -> Result<(), api_keys
 }
 
 /// A Secret that does not exist yet has no resource version. It gets no owner, so the keys outlive the `ChatCluster`.
-async fn read(place: &Place) -> anyhow::Result<Secret> {
-    let name = api_keys_secret(&place.name);
-    let found = place.api::<Secret>().get_opt(&name).await;
-    let Some(secret) = found.with_context(|| format!("failed to read the Secret {name}"))? else {
-        let labels = Some([(CLUSTER_LABEL.to_owned(), place.name.clone())].into());
+async fn read(handle: &ClusterHandle) -> anyhow::Result<Secret> {
+    let name = api_keys_secret(&handle.name);
+    let result = handle.api::<Secret>().get_opt(&name).await;
+    let Some(secret) = result.with_context(|| format!("failed to read the Secret {name}"))? else {
+        let labels = Some([(CLUSTER_LABEL.to_owned(), handle.name.clone())].into());
         let metadata = ObjectMeta { name: Some(name), labels, ..ObjectMeta::default() };
         return Ok(Secret { metadata, ..Secret::default() });
     };
     // A cluster named `NAME-api` keeps its peer token under the same name.
-    let owner = secret.labels().get(CLUSTER_LABEL).unwrap_or(&place.name);
-    ensure!(*owner == place.name, "the Secret {name} belongs to the ChatCluster {owner}");
+    let owner = secret.labels().get(CLUSTER_LABEL).unwrap_or(&handle.name);
+    ensure!(*owner == handle.name, "the Secret {name} belongs to the ChatCluster {owner}");
     Ok(secret)
 }
 

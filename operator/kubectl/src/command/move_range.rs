@@ -6,36 +6,39 @@ use anyhow::Context;
 use crds::range_move::{Phase, RangeMoveObject, Spec, State};
 use kube::api::PostParams;
 use kube::{Resource, ResourceExt};
-use operator_show::output::say;
+use operator_show::output::print_line;
 
 use super::waiting::{self, wait_unless_stuck};
 use crate::cli::MoveArgs;
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 
-pub(crate) async fn run(place: &Place, args: &MoveArgs) -> anyhow::Result<ExitCode> {
+pub(crate) async fn run(handle: &ClusterHandle, args: &MoveArgs) -> anyhow::Result<ExitCode> {
     let state = args.hold.then_some(State::Hold);
-    let spec = Spec { cluster: place.name.clone(), range: args.range.to_string(), to: args.to.to_string(), state };
-    let mut wanted = RangeMoveObject::new("", spec);
-    (wanted.metadata.name, wanted.metadata.generate_name) = (None, Some(format!("{}-", place.name)));
+    let spec = Spec { cluster: handle.name.clone(), range: args.range.to_string(), to: args.to.to_string(), state };
+    let mut range_move = RangeMoveObject::new("", spec);
+    (range_move.metadata.name, range_move.metadata.generate_name) = (None, Some(format!("{}-", handle.name)));
     // The move is deleted with its cluster, because a later cluster of that name has other cells.
-    wanted.metadata.owner_references = place.cluster().await?.owner_ref(&()).map(|owner| vec![owner]);
-    let api = place.api::<RangeMoveObject>();
-    let name = api.create(&PostParams::default(), &wanted).await.context("failed to create the RangeMove")?.name_any();
+    range_move.metadata.owner_references = handle.cluster().await?.owner_ref(&()).map(|owner| vec![owner]);
+    let api = handle.api::<RangeMoveObject>();
+    let name =
+        api.create(&PostParams::default(), &range_move).await.context("failed to create the RangeMove")?.name_any();
     if args.no_wait || args.hold {
-        say(format_args!(
+        print_line(format_args!(
             "rangemove/{name} created; its status shows the progress. Set spec.state to Go, Hold (pause) or Back (roll back)"
         ))?;
         return Ok(ExitCode::SUCCESS);
     }
-    wait_unless_stuck(place, async |_| {
+    wait_unless_stuck(handle, async |_| {
         let status = api.get(&name).await.context("failed to read the RangeMove")?.status.unwrap_or_default();
         Ok(match status.phase {
             Phase::Done => waiting::State::Done(status.message),
-            Phase::Refused | Phase::WentBack => waiting::State::GivenUp(status.message),
+            Phase::Refused | Phase::WentBack => waiting::State::Failed(status.message),
             Phase::Blocked => {
-                waiting::State::GivenUp(format!("{}; rangemove/{name} resumes once this is resolved", status.message))
+                waiting::State::Failed(format!("{}; rangemove/{name} resumes once this is resolved", status.message))
             }
-            Phase::Moving | Phase::Held => waiting::State::GoesOn(format!("{} {}", status.progress, status.message)),
+            Phase::Moving | Phase::Held => {
+                waiting::State::InProgress(format!("{} {}", status.progress, status.message))
+            }
         })
     })
     .await

@@ -6,30 +6,30 @@ use std::process::ExitCode;
 use anyhow::Context;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ListParams};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use tokio::net::TcpListener;
 
 use crate::cli::OpenArgs;
+use crate::cluster_handle::ClusterHandle;
 use crate::forward::{self, Target};
-use crate::place::Place;
 
 /// The operator's name for the client port.
 const PORT_NAME: &str = "chat";
 
-pub(crate) async fn run(place: &Place, args: &OpenArgs) -> anyhow::Result<ExitCode> {
-    let cluster = place.whole_cluster().await?;
+pub(crate) async fn run(handle: &ClusterHandle, args: &OpenArgs) -> anyhow::Result<ExitCode> {
+    let cluster = handle.raw_cluster().await?;
     let spec = &cluster.data["spec"];
-    let token = super::token::sign(place, spec, &args.token).await?;
+    let token = super::token::sign(handle, spec, &args.token).await?;
     // A pod is chosen for each connection, so the page survives restarts of pods.
-    let choose = || ready_pod(place.api(), place.ours());
+    let choose = || ready_pod(handle.api(), handle.selector());
     choose().await?;
     let port = args.port.unwrap_or(0);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
     let listener = listener.with_context(|| format!("failed to listen on local port {port}"))?;
     let scheme = if spec["gateway"]["tlsSecret"].is_string() { "https" } else { "http" };
     eprintln!("Open this URL to chat as {}. Press Ctrl-C to stop forwarding.", args.token.user);
-    say(format_args!("{scheme}://{}/#token={token}", listener.local_addr()?))?;
-    Err(forward::serve(listener, place.api(), choose).await).context("failed to accept a connection")
+    print_line(format_args!("{scheme}://{}/#token={token}", listener.local_addr()?))?;
+    Err(forward::serve(listener, handle.api(), choose).await).context("failed to accept a connection")
 }
 
 async fn ready_pod(pods: Api<Pod>, selector: ListParams) -> anyhow::Result<Target> {

@@ -7,18 +7,18 @@ use crds::ChatClusterObject;
 use crds::status::{REBALANCE, REBALANCE_DRY_RUN, Rebalance};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use operator_show::output::say;
+use operator_show::output::print_line;
 use serde_json::json;
 
-use super::status::NOT_SEEN;
+use super::status::NOT_OBSERVED;
 use super::waiting::{State, wait_unless_blocked, wait_unless_stuck};
 use crate::cli::RebalanceArgs;
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 
-pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
+pub(crate) async fn run(handle: &ClusterHandle, args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
     if args.cancel {
-        annotate(place, None).await.context("failed to cancel the rebalance")?;
-        say(
+        annotate(handle, None).await.context("failed to cancel the rebalance")?;
+        print_line(
             "the rebalance stops at the next reconcile; moves in progress will finish, and `balance: automatic` is not affected",
         )?;
         return Ok(ExitCode::SUCCESS);
@@ -26,22 +26,22 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
     // A dry-run request would cancel the running rebalance, so its steps are printed instead.
     if args.dry_run
         && let Some(Rebalance { steps, done: false, .. }) =
-            place.cluster().await?.status.and_then(|status| status.rebalance)
+            handle.cluster().await?.status.and_then(|status| status.rebalance)
     {
-        say(format_args!("{}\nthis rebalance is in progress", steps.join("\n")))?;
+        print_line(format_args!("{}\nthis rebalance is in progress", steps.join("\n")))?;
         return Ok(ExitCode::SUCCESS);
     }
     // Only a new annotation value counts as a new request.
     let now = Timestamp::now();
-    let asked = if args.dry_run { format!("{REBALANCE_DRY_RUN} {now}") } else { now.to_string() };
-    annotate(place, Some(&asked)).await.context("failed to request a rebalance")?;
-    let look = async |cluster: &ChatClusterObject| {
-        let answer = cluster.status.as_ref().and_then(|status| status.rebalance.clone());
-        Ok(match answer.filter(|answer| answer.asked == asked) {
-            None if cluster.annotations().get(REBALANCE) != Some(&asked) => {
-                State::GivenUp("the rebalance request was replaced or cancelled".to_owned())
+    let request = if args.dry_run { format!("{REBALANCE_DRY_RUN} {now}") } else { now.to_string() };
+    annotate(handle, Some(&request)).await.context("failed to request a rebalance")?;
+    let poll = async |cluster: &ChatClusterObject| {
+        let response = cluster.status.as_ref().and_then(|status| status.rebalance.clone());
+        Ok(match response.filter(|response| response.asked == request) {
+            None if cluster.annotations().get(REBALANCE) != Some(&request) => {
+                State::Failed("the rebalance request was replaced or cancelled".to_owned())
             }
-            None => State::GoesOn(NOT_SEEN.to_owned()),
+            None => State::InProgress(NOT_OBSERVED.to_owned()),
             Some(Rebalance { steps, .. }) if steps.is_empty() => {
                 State::Done("nothing to do: no move would improve the balance".to_owned())
             }
@@ -51,13 +51,13 @@ pub(crate) async fn run(place: &Place, args: &RebalanceArgs) -> anyhow::Result<E
                 "{}\nrebalancing; follow the progress with `kubectl chat status --watch`",
                 steps.join("\n")
             )),
-            Some(Rebalance { steps, .. }) => State::GoesOn(steps.join("; ")),
+            Some(Rebalance { steps, .. }) => State::InProgress(steps.join("; ")),
         })
     };
-    if args.dry_run { wait_unless_blocked(place, look).await } else { wait_unless_stuck(place, look).await }
+    if args.dry_run { wait_unless_blocked(handle, poll).await } else { wait_unless_stuck(handle, poll).await }
 }
 
 /// Sets the rebalance annotation. `None` removes it, which cancels the request.
-async fn annotate(place: &Place, asked: Option<&str>) -> kube::Result<()> {
-    place.change_cluster(json!({ "metadata": { "annotations": { REBALANCE: asked } } })).await
+async fn annotate(handle: &ClusterHandle, request: Option<&str>) -> kube::Result<()> {
+    handle.patch_cluster(json!({ "metadata": { "annotations": { REBALANCE: request } } })).await
 }

@@ -2,17 +2,17 @@
 
 use std::process::ExitCode;
 
-use operator_show::output::say;
+use operator_show::output::print_line;
 use serde_json::json;
 
 use super::restore::{follow, pending, read, refuse_unless_reconciled, response, send};
 use super::waiting::{State, wait};
 use crate::cli::RecoverArgs;
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 
-pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<ExitCode> {
-    refuse_unless_reconciled(&place.cluster().await?)?;
-    let cell = place.cell(&args.cell).await?;
+pub(crate) async fn run(handle: &ClusterHandle, args: &RecoverArgs) -> anyhow::Result<ExitCode> {
+    refuse_unless_reconciled(&handle.cluster().await?)?;
+    let cell = handle.cell(&args.cell).await?;
     let before = cell.status.as_ref().and_then(|status| status.incarnation).unwrap_or(1);
     let empty: Vec<_> = args.empty.iter().map(ToString::to_string).collect();
     let recovery = json!({
@@ -21,9 +21,9 @@ pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<Exi
         "empty": (!empty.is_empty()).then_some(empty),
         "without": (!args.without.is_empty()).then_some(&args.without),
     });
-    let sent = send(place, &cell, json!({ "recovery": recovery, "restore": null })).await?;
+    let sent = send(handle, &cell, json!({ "recovery": recovery, "restore": null })).await?;
     if args.no_wait {
-        say("recovery requested; follow the progress with `kubectl chat status --watch`")?;
+        print_line("recovery requested; follow the progress with `kubectl chat status --watch`")?;
         return Ok(ExitCode::SUCCESS);
     }
     let name = &args.cell;
@@ -31,12 +31,12 @@ pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<Exi
         State::Done(format!("{name} is recovered with leader {leader}; its other replicas rejoin with new volumes"))
     };
     wait(async || {
-        let cell = read(place, &sent).await?;
+        let cell = read(handle, &sent).await?;
         let status = cell.status.clone().unwrap_or_default();
         let is_recovered = status.incarnation.is_some_and(|incarnation| incarnation > before);
         let leader = status.leader.as_deref().filter(|_| is_recovered);
         if let Some(era) = response(&sent, &cell).and_then(|response| response.era) {
-            return Ok(match (follow(place, era).await?, leader) {
+            return Ok(match (follow(handle, era).await?, leader) {
                 (State::Done(_), Some(leader)) => recovered(leader),
                 (state, _) => state,
             });
@@ -46,9 +46,9 @@ pub(crate) async fn run(place: &Place, args: &RecoverArgs) -> anyhow::Result<Exi
             Some(leader) => recovered(leader),
             None if !is_recovered && cell.spec.recovery.is_none() => {
                 let why = status.not_recovered.as_deref().unwrap_or("the recovery request was withdrawn");
-                State::GivenUp(format!("failed to recover {name}: {why}"))
+                State::Failed(format!("failed to recover {name}: {why}"))
             }
-            None => pending(place, &sent).await?,
+            None => pending(handle, &sent).await?,
         })
     })
     .await

@@ -14,44 +14,44 @@ use operator_users::restore::RestoreFlags;
 use serde_json::{Value, json};
 
 use super::waiting::{State, refuse_if_paused, wait, why_halted};
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 
-pub(crate) async fn run(place: &Place, order: &Order, flags: &RestoreFlags) -> anyhow::Result<ExitCode> {
+pub(crate) async fn run(handle: &ClusterHandle, order: &Order, flags: &RestoreFlags) -> anyhow::Result<ExitCode> {
     let request = RestoreRequest { dry_run: Some(flags.dry_run), ..RestoreRequest::of(order) };
-    refuse_unless_reconciled(&place.cluster().await?)?;
-    let cell = place.cell(order.cells.keys().next().context("name at least one cell")?).await?;
-    let sent = send(place, &cell, json!({ "restore": request, "recovery": null })).await?;
+    refuse_unless_reconciled(&handle.cluster().await?)?;
+    let cell = handle.cell(order.cells.keys().next().context("name at least one cell")?).await?;
+    let sent = send(handle, &cell, json!({ "restore": request, "recovery": null })).await?;
     if sent.spec.restore.is_none() {
         bail!("the ChatCell CRD has no spec.restore; apply the CRDs of this release and upgrade the operator");
     }
     wait(async || {
-        let cell = read(place, &sent).await?;
+        let cell = read(handle, &sent).await?;
         let refusal = cell.status.as_ref().and_then(|status| status.not_recovered.as_deref());
         Ok(match response(&sent, &cell) {
             Some(Response { report: Some(report), .. }) => State::Done(report.trim_end().to_owned()),
             Some(Response { era: Some(_), .. }) if flags.no_wait => {
                 State::Done("restore started; follow the progress with `kubectl chat status --watch`".to_owned())
             }
-            Some(Response { era: Some(era), .. }) => follow(place, *era).await?,
-            Some(_) => State::GivenUp(format!("restore refused: {}", refusal.unwrap_or("no reason was given"))),
+            Some(Response { era: Some(era), .. }) => follow(handle, *era).await?,
+            Some(_) => State::Failed(format!("restore refused: {}", refusal.unwrap_or("no reason was given"))),
             None if cell.spec.restore != sent.spec.restore => {
-                State::GivenUp("the request was removed or replaced by another".to_owned())
+                State::Failed("the request was removed or replaced by another".to_owned())
             }
-            None => pending(place, &sent).await?,
+            None => pending(handle, &sent).await?,
         })
     })
     .await
 }
 
 /// Merges `spec` into the cell's. Returns the cell with the generation that identifies the request.
-pub(super) async fn send(place: &Place, cell: &ChatCellObject, spec: Value) -> anyhow::Result<ChatCellObject> {
+pub(super) async fn send(handle: &ClusterHandle, cell: &ChatCellObject, spec: Value) -> anyhow::Result<ChatCellObject> {
     let patch = Patch::Merge(json!({ "spec": spec }));
-    let sent = place.api::<ChatCellObject>().patch(&cell.name_any(), &PatchParams::default(), &patch).await;
+    let sent = handle.api::<ChatCellObject>().patch(&cell.name_any(), &PatchParams::default(), &patch).await;
     sent.context("failed to update the ChatCell")
 }
 
-pub(super) async fn read(place: &Place, cell: &ChatCellObject) -> anyhow::Result<ChatCellObject> {
-    place.api::<ChatCellObject>().get(&cell.name_any()).await.context("failed to read the ChatCell")
+pub(super) async fn read(handle: &ClusterHandle, cell: &ChatCellObject) -> anyhow::Result<ChatCellObject> {
+    handle.api::<ChatCellObject>().get(&cell.name_any()).await.context("failed to read the ChatCell")
 }
 
 /// The operator's response to the request in `sent`, if `now` has it.
@@ -60,21 +60,21 @@ pub(super) fn response<'a>(sent: &ChatCellObject, now: &'a ChatCellObject) -> Op
 }
 
 /// The state while the operator has not responded yet.
-pub(super) async fn pending(place: &Place, sent: &ChatCellObject) -> anyhow::Result<State> {
-    if let Err(why) = refuse_unless_reconciled(&place.cluster().await?) {
+pub(super) async fn pending(handle: &ClusterHandle, sent: &ChatCellObject) -> anyhow::Result<State> {
+    if let Err(why) = refuse_unless_reconciled(&handle.cluster().await?) {
         // Withdraws the request: the administrator accepted a loss for the cell as it is now, not as it will be when
         // the operator resumes.
-        send(place, sent, json!({ "restore": null, "recovery": null })).await?;
+        send(handle, sent, json!({ "restore": null, "recovery": null })).await?;
         return Err(why.context("request withdrawn; if the restore has started, it resumes with the operator"));
     }
-    Ok(State::GoesOn("waiting for the operator to check the request".to_owned()))
+    Ok(State::InProgress("waiting for the operator to check the request".to_owned()))
 }
 
 /// The state of the restore of this era.
-pub(super) async fn follow(place: &Place, era: i64) -> anyhow::Result<State> {
-    let cluster = place.cluster().await?;
+pub(super) async fn follow(handle: &ClusterHandle, era: i64) -> anyhow::Result<State> {
+    let cluster = handle.cluster().await?;
     let state = state(cluster.status.as_ref().and_then(|status| status.restore.as_ref()), era);
-    if matches!(state, State::GoesOn(_)) {
+    if matches!(state, State::InProgress(_)) {
         refuse_unless_reconciled(&cluster).context("the restore has started, and resumes with the operator")?;
     }
     Ok(state)
@@ -82,13 +82,13 @@ pub(super) async fn follow(place: &Place, era: i64) -> anyhow::Result<State> {
 
 fn state(restore: Option<&RestoreStatus>, era: i64) -> State {
     let Some(restore) = restore.filter(|restore| restore.era >= era) else {
-        return State::GoesOn("the request is accepted".to_owned());
+        return State::InProgress("the request is accepted".to_owned());
     };
     match restore.phase.as_str() {
-        _ if restore.era > era => State::GivenUp("a later restore has replaced this one".to_owned()),
-        "Failed" => State::GivenUp(format!("the restore failed: {}", restore.message)),
+        _ if restore.era > era => State::Failed("a later restore has replaced this one".to_owned()),
+        "Failed" => State::Failed(format!("the restore failed: {}", restore.message)),
         "Done" => State::Done(summary(restore)),
-        phase => State::GoesOn(format!("{phase}: {}", restore.message)),
+        phase => State::InProgress(format!("{phase}: {}", restore.message)),
     }
 }
 
@@ -120,10 +120,10 @@ mod tests {
 
     #[test]
     fn only_the_end_of_its_own_restore_ends_the_command() {
-        assert!(matches!(state_in(6, "Done"), State::GoesOn(_)));
-        assert_eq!(state_in(7, "Loading"), State::GoesOn("Loading: why".into()));
+        assert!(matches!(state_in(6, "Done"), State::InProgress(_)));
+        assert_eq!(state_in(7, "Loading"), State::InProgress("Loading: why".into()));
         assert_eq!(state_in(7, "Done"), State::Done("c1 is restored to noon".into()));
-        assert_eq!(state_in(7, "Failed"), State::GivenUp("the restore failed: why".into()));
-        assert!(matches!(state_in(8, "Done"), State::GivenUp(_)));
+        assert_eq!(state_in(7, "Failed"), State::Failed("the restore failed: why".into()));
+        assert!(matches!(state_in(8, "Done"), State::Failed(_)));
     }
 }

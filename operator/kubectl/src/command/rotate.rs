@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::PostParams;
-use operator_show::output::say;
+use operator_show::output::print_line;
 use rand::TryRng;
 use rand::rngs::SysRng;
 
@@ -20,27 +20,27 @@ use super::certificates::{self, Target};
 use super::status::condition;
 use super::waiting::{State, refuse_if_paused, wait, why_halted};
 use crate::cli::{RotateArgs, RotateTarget};
+use crate::cluster_handle::ClusterHandle;
 use crate::keys::{self, PEER_TOKEN, TOKEN_KEY};
-use crate::place::Place;
 
 const CONDITION: &str = "KeysInSync";
 
 /// The operator writes the Secret too, a few times per rotation.
 const ATTEMPTS_MAX: u32 = 5;
 
-pub(crate) async fn run(place: &Place, args: &RotateArgs) -> anyhow::Result<ExitCode> {
+pub(crate) async fn run(handle: &ClusterHandle, args: &RotateArgs) -> anyhow::Result<ExitCode> {
     let target = match args.target {
-        RotateTarget::TokenKey => return rotate_key(place, TOKEN_KEY, args).await,
-        RotateTarget::PeerToken => return rotate_key(place, PEER_TOKEN, args).await,
+        RotateTarget::TokenKey => return rotate_key(handle, TOKEN_KEY, args).await,
+        RotateTarget::PeerToken => return rotate_key(handle, PEER_TOKEN, args).await,
         RotateTarget::Ca => Target::Ca,
         RotateTarget::Certificate => Target::Certificate,
     };
     ensure!(!args.now && !args.revoke_previous, "--now and --revoke-previous apply only to token-key and peer-token");
-    certificates::rotate(place, target, args.no_wait).await
+    certificates::rotate(handle, target, args.no_wait).await
 }
 
-async fn rotate_key(place: &Place, entry: &str, args: &RotateArgs) -> anyhow::Result<ExitCode> {
-    let cluster = place.cluster().await?;
+async fn rotate_key(handle: &ClusterHandle, entry: &str, args: &RotateArgs) -> anyhow::Result<ExitCode> {
+    let cluster = handle.cluster().await?;
     let unsupported = condition(&cluster, CONDITION).filter(|keys| keys.reason == Reason::KeysNotReloadable.as_str());
     if let Some(unsupported) = unsupported {
         bail!("{}", unsupported.message);
@@ -50,42 +50,42 @@ async fn rotate_key(place: &Place, entry: &str, args: &RotateArgs) -> anyhow::Re
     if !(is_urgent && entry == TOKEN_KEY) {
         refuse_if_paused(&cluster)?;
     }
-    let external = if entry == TOKEN_KEY { external_key(place, args).await? } else { None };
+    let external = if entry == TOKEN_KEY { external_key(handle, args).await? } else { None };
     let value = if args.revoke_previous { external } else { Some(random()?) };
     let mut attempts = 1..=ATTEMPTS_MAX;
     let desired = loop {
-        let mut secret = keys::secret(place).await?;
+        let mut secret = keys::secret(handle).await?;
         let now = Timestamp::now().as_second().unsigned_abs();
         let desired = change(&mut secret, entry, value.as_deref(), is_urgent.then_some(now))?;
-        match place.api::<Secret>().replace(&secret.name_any(), &PostParams::default(), &secret).await {
+        match handle.api::<Secret>().replace(&secret.name_any(), &PostParams::default(), &secret).await {
             Ok(_) => break desired,
             Err(kube::Error::Api(status)) if status.is_conflict() && attempts.next().is_some() => {}
             Err(error) => return Err(error).context("failed to update the keys Secret"),
         }
     };
     if entry == TOKEN_KEY && !args.revoke_previous {
-        eprintln!("Your backend must switch to the new token-key in the Secret {}-keys.", place.name);
+        eprintln!("Your backend must switch to the new token-key in the Secret {}-keys.", handle.name);
     }
     if args.no_wait {
-        say(format_args!("rotation requested; follow the condition {CONDITION} of the ChatCluster"))?;
+        print_line(format_args!("rotation requested; follow the condition {CONDITION} of the ChatCluster"))?;
         return Ok(ExitCode::SUCCESS);
     }
     wait(async || {
-        let rotation = keys::rotation(&keys::secret(place).await?, entry)?;
+        let rotation = keys::rotation(&keys::secret(handle).await?, entry)?;
         ensure!(rotation.desired() == desired, "another request changed the {entry}");
-        progress(&place.cluster().await?, entry, &rotation)
+        progress(&handle.cluster().await?, entry, &rotation)
     })
     .await
 }
 
 /// The key of `spec.tokens.keySecret`, which the operator may not have copied yet.
-async fn external_key(place: &Place, args: &RotateArgs) -> anyhow::Result<Option<String>> {
-    let cluster = place.whole_cluster().await?;
+async fn external_key(handle: &ClusterHandle, args: &RotateArgs) -> anyhow::Result<Option<String>> {
+    let cluster = handle.raw_cluster().await?;
     let spec = &cluster.data["spec"];
     if let Some(field) = super::token::key_set_field(spec) {
         bail!(
             "{} does not use a token key (spec.tokens.{field}); rotate the keys at your identity provider",
-            place.name
+            handle.name
         );
     }
     let source: Option<KeySecret> =
@@ -97,7 +97,7 @@ async fn external_key(place: &Place, args: &RotateArgs) -> anyhow::Result<Option
         "the token key comes from the Secret {name} (spec.tokens.keySecret): change it there, and after a leak run this \
          command with --revoke-previous"
     );
-    let secret = place.api::<Secret>().get(name).await.with_context(|| format!("failed to read the Secret {name}"))?;
+    let secret = handle.api::<Secret>().get(name).await.with_context(|| format!("failed to read the Secret {name}"))?;
     let key = source.read(|entry| Some(secret.data.as_ref()?.get(entry)?.0.as_slice()));
     key.map(Some).map_err(|defect| anyhow!("the Secret {name} {defect}"))
 }
@@ -117,7 +117,7 @@ fn change(secret: &mut Secret, entry: &str, value: Option<&str>, revoke_at: Opti
         if entry == TOKEN_KEY {
             rotation.revoke(now);
         } else {
-            rotation.hurry();
+            rotation.expedite();
         }
         data.insert(state_entry, ByteString(rotation.to_json().into()));
     }
@@ -126,18 +126,18 @@ fn change(secret: &mut Secret, entry: &str, value: Option<&str>, revoke_at: Opti
 
 fn progress(cluster: &ChatClusterObject, entry: &str, rotation: &Rotation) -> anyhow::Result<State> {
     if let Some(why) = why_halted(cluster) {
-        return Ok(State::GivenUp(format!("the Secret was updated, but the operator is blocked: {why}")));
+        return Ok(State::Failed(format!("the Secret was updated, but the operator is blocked: {why}")));
     }
     let keys = condition(cluster, CONDITION).map(|keys| (Reason::parse(&keys.reason), keys.message.clone()));
     let state = match keys {
-        Some((Some(Reason::KeysNotReloaded), why)) => State::GivenUp(why),
-        Some((Some(Reason::KeysRotating), what)) => State::GoesOn(what),
-        _ if !rotation.is_settled() => State::GoesOn("waiting for the operator".to_owned()),
+        Some((Some(Reason::KeysNotReloaded), why)) => State::Failed(why),
+        Some((Some(Reason::KeysRotating), what)) => State::InProgress(what),
+        _ if !rotation.is_settled() => State::InProgress("waiting for the operator".to_owned()),
         Some((Some(Reason::KeysOverlap), overlap)) if rotation.accepted().count() > 1 => State::Done(overlap),
         _ if rotation.accepted().count() > 1 => State::Done(format!("the new {entry} is in use")),
         _ => State::Done(format!("replicas accept only the latest {entry}")),
     };
-    if matches!(state, State::GoesOn(_)) {
+    if matches!(state, State::InProgress(_)) {
         refuse_if_paused(cluster).context("the Secret was updated, but its delivery cannot be confirmed")?;
     }
     Ok(state)

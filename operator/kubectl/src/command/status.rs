@@ -10,16 +10,16 @@ use crds::{ChatCellObject, ChatClusterObject};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use operator_show::amount::{self, bytes};
-use operator_show::output::say_parts;
+use operator_show::output::print_sections;
 use operator_show::screen::Screen;
 use operator_show::table::align;
 
 use crate::cli::{Output, StatusArgs};
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 
 const EXIT_NOT_READY: u8 = 3;
 
-pub(super) const NOT_SEEN: &str = "the operator has not observed the latest change yet";
+pub(super) const NOT_OBSERVED: &str = "the operator has not observed the latest change yet";
 
 const PERIOD: Duration = Duration::from_secs(1);
 
@@ -33,24 +33,24 @@ const SHOWN_IF_TRUE: [(&str, &str); 6] = [
     ("StorageLow", "warning"),
 ];
 
-const HEADS: [&str; 7] = ["CELL", "REPLICAS", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS"];
+const HEADERS: [&str; 7] = ["CELL", "REPLICAS", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS"];
 
-pub(crate) async fn run(place: &Place, args: &StatusArgs) -> anyhow::Result<ExitCode> {
+pub(crate) async fn run(handle: &ClusterHandle, args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let mut screen = Screen::default();
     loop {
-        let cluster = place.cluster().await?;
-        let stale = stale::why(place, &cluster).await;
-        let is_read = if args.output == Output::Json {
-            say_parts(&[vec![json(&cluster, stale.as_deref())?.to_string()]])?
+        let cluster = handle.cluster().await?;
+        let stale = stale::reason(handle, &cluster).await;
+        let is_open = if args.output == Output::Json {
+            print_sections(&[vec![json(&cluster, stale.as_deref())?.to_string()]])?
         } else {
-            let mut parts = parts(&cluster, &place.cells().await?, &place.moves().await?);
+            let mut sections = sections(&cluster, &handle.cells().await?, &handle.moves().await?);
             if let Some(why) = &stale {
                 let last = format!("last reported, and possibly outdated: {}", verdict(&cluster));
-                parts[0].splice(..1, [format!("cluster {}: status is stale: {why}", cluster.name_any()), last]);
+                sections[0].splice(..1, [format!("cluster {}: status is stale: {why}", cluster.name_any()), last]);
             }
-            if args.watch { screen.draw(&parts)? } else { say_parts(&parts)? }
+            if args.watch { screen.draw(&sections)? } else { print_sections(&sections)? }
         };
-        if !args.watch || !is_read {
+        if !args.watch || !is_open {
             let is_ready = stale.is_none() && why_not_ready(&cluster).is_none();
             return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) });
         }
@@ -75,18 +75,18 @@ pub(super) fn condition<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Optio
 }
 
 /// The message of a condition that is true.
-pub(super) fn holding<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Option<&'a str> {
+pub(super) fn true_message<'a>(cluster: &'a ChatClusterObject, kind: &str) -> Option<&'a str> {
     condition(cluster, kind).filter(|condition| condition.status == "True").map(|condition| condition.message.as_str())
 }
 
 /// Why the cluster is not ready. A `Ready` condition for an earlier generation of the spec does not count.
 pub(super) fn why_not_ready(cluster: &ChatClusterObject) -> Option<&str> {
-    let is_seen =
+    let is_observed =
         cluster.status.as_ref().is_some_and(|status| status.observed_generation == cluster.metadata.generation);
     match condition(cluster, "Ready") {
         Some(ready) if ready.status != "True" => Some(&ready.message),
-        Some(_) if is_seen => None,
-        _ => Some(NOT_SEEN),
+        Some(_) if is_observed => None,
+        _ => Some(NOT_OBSERVED),
     }
 }
 
@@ -95,11 +95,11 @@ fn verdict(cluster: &ChatClusterObject) -> String {
 }
 
 /// The sections of the output: health and problems first, then cells and moves.
-fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> [Vec<String>; 3] {
+fn sections(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMoveObject]) -> [Vec<String>; 3] {
     let why = why_not_ready(cluster);
     let mut lines = vec![format!("cluster {}: {}", cluster.name_any(), verdict(cluster))];
     for (kind, label) in SHOWN_IF_TRUE {
-        if let Some(message) = holding(cluster, kind).filter(|message| Some(*message) != why) {
+        if let Some(message) = true_message(cluster, kind).filter(|message| Some(*message) != why) {
             lines.push(format!("{label}: {message}"));
         }
     }
@@ -125,20 +125,20 @@ fn parts(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[RangeMo
         ]
     });
     lines.push(String::new());
-    let table = align(&[HEADS.map(str::to_owned)].into_iter().chain(rows).collect::<Vec<_>>());
-    let under_way = moves.iter().filter_map(|wanted| {
-        let status = wanted
+    let table = align(&[HEADERS.map(str::to_owned)].into_iter().chain(rows).collect::<Vec<_>>());
+    let active_moves = moves.iter().filter_map(|range_move| {
+        let status = range_move
             .status
             .as_ref()
             .filter(|status| matches!(status.phase, Phase::Moving | Phase::Held | Phase::Blocked))?;
-        Some(format!("{} to {}: {}, {}", wanted.spec.range, wanted.spec.to, status.progress, status.message))
+        Some(format!("{} to {}: {}, {}", range_move.spec.range, range_move.spec.to, status.progress, status.message))
     });
-    [lines, table, under_way.collect()]
+    [lines, table, active_moves.collect()]
 }
 
 /// The state of the keys, of mutual TLS and of the backend settings, unless it is normal or already shown.
 fn keys(cluster: &ChatClusterObject) -> impl Iterator<Item = String> {
-    let is_at_rest = |reason: &str| matches!(reason, "KeysLoaded" | "TlsRequired" | "BackendSupported");
+    let is_normal = |reason: &str| matches!(reason, "KeysLoaded" | "TlsRequired" | "BackendSupported");
     [
         ("KeysInSync", "keys"),
         ("MutualTls", "mutual TLS"),
@@ -148,7 +148,7 @@ fn keys(cluster: &ChatClusterObject) -> impl Iterator<Item = String> {
     .into_iter()
     .filter_map(move |(kind, label)| {
         let Condition { reason, message, .. } = condition(cluster, kind)?;
-        (!is_at_rest(reason) && why_not_ready(cluster) != Some(message.as_str())).then(|| format!("{label}: {message}"))
+        (!is_normal(reason) && why_not_ready(cluster) != Some(message.as_str())).then(|| format!("{label}: {message}"))
     })
 }
 
@@ -212,21 +212,21 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_first_and_once() {
-        let sick = cluster(&[
+    fn problems_are_shown_first_and_once() {
+        let unhealthy = cluster(&[
             ("Ready", "False", "c0-1 is down"),
             ("Degraded", "True", "c0-1 is down"),
             ("Progressing", "True", "wait for c0-1"),
         ]);
-        let said = parts(&sick, &[], &[]).concat();
-        assert_eq!(said[..2], ["cluster demo: not ready: c0-1 is down", "progressing: wait for c0-1"]);
+        let lines = sections(&unhealthy, &[], &[]).concat();
+        assert_eq!(lines[..2], ["cluster demo: not ready: c0-1 is down", "progressing: wait for c0-1"]);
     }
 
     #[test]
-    fn a_cluster_is_not_ready_for_a_wish_that_nobody_has_looked_at() {
+    fn a_cluster_is_not_ready_until_its_spec_is_observed() {
         let mut changed = cluster(&[("Ready", "True", "all is well")]);
         changed.metadata.generation = Some(2);
-        assert_eq!(parts(&changed, &[], &[])[0][0], format!("cluster demo: not ready: {NOT_SEEN}"));
+        assert_eq!(sections(&changed, &[], &[])[0][0], format!("cluster demo: not ready: {NOT_OBSERVED}"));
     }
 
     #[test]
@@ -234,7 +234,7 @@ pub(super) mod tests {
         let line = |status: Value| {
             let mut cluster = cluster(&[]);
             cluster.status = Some(serde_json::from_value(status).unwrap());
-            parts(&cluster, &[], &[])[0][1].clone()
+            sections(&cluster, &[], &[])[0][1].clone()
         };
         assert_eq!(line(json!({ "level": 2, "upgrade": { "supportedLevel": 2 } })), "feature level: 2");
         assert_eq!(
@@ -252,7 +252,7 @@ pub(super) mod tests {
         let mut cluster = cluster(&[("Ready", "True", "healthy")]);
         cluster.status.as_mut().unwrap().capacity = serde_json::from_value(full.clone()).unwrap();
         assert_eq!(
-            parts(&cluster, &[], &[])[0][1..3],
+            sections(&cluster, &[], &[])[0][1..3],
             ["capacity: 91% used (disk in c1), 3 cells needed, data limit reached in 12 days", "capacity: why"]
         );
         let [current, stale] = [None, Some("no operator")].map(|why| super::json(&cluster, why).unwrap());
@@ -260,14 +260,14 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn every_cell_has_a_line_and_one_that_was_not_seen_yet_too() {
+    fn every_cell_has_a_line_even_without_a_status() {
         let load = json!({ "messagesPerS": 12, "megabytes": 3400, "sessions": 7, "toldAt": "2026-01-01T00:00:00Z" });
         let seen = json!({ "replicas": "3/3", "leader": "c0-2", "ranges": 4, "load": load });
         let cells = [cell("c0", &Value::Null, &seen), cell("c1", &json!(true), &Value::Null)];
-        let said = parts(&cluster(&[("Ready", "True", "all is well")]), &cells, &[]).concat();
+        let lines = sections(&cluster(&[("Ready", "True", "all is well")]), &cells, &[]).concat();
         let words = |line: &str| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>().join(" ");
-        assert_eq!(said[0], "cluster demo: ready");
-        assert_eq!(words(&said[3]), "c0 3/3 c0-2 4 12 3.4 GB 7");
-        assert_eq!(words(&said[4]), "c1 (offline) - 0 - - -");
+        assert_eq!(lines[0], "cluster demo: ready");
+        assert_eq!(words(&lines[3]), "c0 3/3 c0-2 4 12 3.4 GB 7");
+        assert_eq!(words(&lines[4]), "c1 (offline) - 0 - - -");
     }
 }

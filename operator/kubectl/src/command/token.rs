@@ -5,26 +5,29 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use cell_admin::user_token::Signer;
 use k8s_openapi::jiff::Timestamp;
-use operator_show::output::say;
+use operator_show::output::print_line;
 use serde_json::Value;
 
 use crate::cli::TokenArgs;
+use crate::cluster_handle::ClusterHandle;
 use crate::keys;
-use crate::place::Place;
 
-pub(crate) async fn run(place: &Place, args: &TokenArgs) -> anyhow::Result<ExitCode> {
-    say(sign(place, &place.whole_cluster().await?.data["spec"], args).await?)?;
+pub(crate) async fn run(handle: &ClusterHandle, args: &TokenArgs) -> anyhow::Result<ExitCode> {
+    print_line(sign(handle, &handle.raw_cluster().await?.data["spec"], args).await?)?;
     Ok(ExitCode::SUCCESS)
 }
 
 /// Reads `spec` as plain JSON, because it may contain fields of a later version.
-pub(super) async fn sign(place: &Place, spec: &Value, args: &TokenArgs) -> anyhow::Result<String> {
+pub(super) async fn sign(handle: &ClusterHandle, spec: &Value, args: &TokenArgs) -> anyhow::Result<String> {
     let setting = |name: &str| spec["tokens"][name].as_str().map(str::to_owned);
     if let Some(field) = key_set_field(spec) {
-        bail!("{} only accepts tokens from its identity provider (spec.tokens.{field}); get a token there", place.name);
+        bail!(
+            "{} only accepts tokens from its identity provider (spec.tokens.{field}); get a token there",
+            handle.name
+        );
     }
     // The operator copies the key of `spec.tokens.keySecret`, and every replica accepts the current value.
-    let key = keys::rotation(&keys::secret(place).await?, keys::TOKEN_KEY)?.current().to_owned();
+    let key = keys::rotation(&keys::secret(handle).await?, keys::TOKEN_KEY)?.current().to_owned();
     let audience = setting("audience").or_else(|| spec["tokens"]["audiences"][0].as_str().map(str::to_owned));
     let signer = Signer { key, issuer: setting("issuer"), audience };
     let now = Timestamp::now().as_second().try_into().context("the system clock is before 1970")?;

@@ -7,14 +7,14 @@ use std::time::Duration;
 use anyhow::{bail, ensure};
 use crds::ChatClusterObject;
 use crds::status::Reason;
-use operator_show::output::say;
+use operator_show::output::print_line;
 use operator_show::progress::Progress;
 use tokio::time::{Instant, sleep};
 
-use super::status::{condition, holding, why_not_ready};
-use crate::place::Place;
+use super::status::{condition, true_message, why_not_ready};
+use crate::cluster_handle::ClusterHandle;
 
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a block must last to count. Some clear by themselves, for example after an election.
 const BLOCKED_MAX: Duration = Duration::from_secs(15);
@@ -24,35 +24,35 @@ const BLOCKED_MAX: Duration = Duration::from_secs(15);
 pub(super) enum State {
     Done(String),
     /// Describes what is being waited for.
-    GoesOn(String),
+    InProgress(String),
     /// The operation cannot complete any more.
-    GivenUp(String),
+    Failed(String),
 }
 
 /// Polls every second until a final state. Ctrl-C stops the waiting, but not the operation.
-pub(super) async fn wait(look: impl AsyncFn() -> anyhow::Result<State>) -> anyhow::Result<ExitCode> {
+pub(super) async fn wait(poll: impl AsyncFn() -> anyhow::Result<State>) -> anyhow::Result<ExitCode> {
     let mut progress = Progress::to_stdout();
     let done = loop {
-        match look().await? {
+        match poll().await? {
             State::Done(done) => break done,
-            State::GivenUp(why) => bail!("{why}"),
-            State::GoesOn(what) => progress.draw(&what, &what)?,
+            State::Failed(why) => bail!("{why}"),
+            State::InProgress(what) => progress.draw(&what, &what)?,
         }
-        sleep(BETWEEN_LOOKS).await;
+        sleep(POLL_INTERVAL).await;
     };
     progress.close()?;
-    say(done)?;
+    print_line(done)?;
     Ok(ExitCode::SUCCESS)
 }
 
 /// Like [`wait`], for an operation that makes no progress while the cluster is paused or blocked.
 pub(super) async fn wait_unless_stuck(
-    place: &Place,
-    look: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
+    handle: &ClusterHandle,
+    poll: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
 ) -> anyhow::Result<ExitCode> {
-    wait_unless_blocked(place, async |cluster| {
-        let state = look(cluster).await?;
-        if matches!(state, State::GoesOn(_)) {
+    wait_unless_blocked(handle, async |cluster| {
+        let state = poll(cluster).await?;
+        if matches!(state, State::InProgress(_)) {
             refuse_if_paused(cluster)?;
         }
         Ok(state)
@@ -62,22 +62,22 @@ pub(super) async fn wait_unless_stuck(
 
 /// Like [`wait`], for a response that the operator also gives while the cluster is paused.
 pub(super) async fn wait_unless_blocked(
-    place: &Place,
-    look: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
+    handle: &ClusterHandle,
+    poll: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
 ) -> anyhow::Result<ExitCode> {
-    let free_at = Cell::new(Instant::now());
+    let unblocked_at = Cell::new(Instant::now());
     wait(async || {
-        let cluster = place.cluster().await?;
-        let state = look(&cluster).await?;
-        if !matches!(state, State::GoesOn(_)) {
+        let cluster = handle.cluster().await?;
+        let state = poll(&cluster).await?;
+        if !matches!(state, State::InProgress(_)) {
             return Ok(state);
         }
         let Some(blocked) = why_stuck(&cluster) else {
-            free_at.set(Instant::now());
+            unblocked_at.set(Instant::now());
             return Ok(state);
         };
         let why = format!("manual action required: {blocked}");
-        Ok(if free_at.get().elapsed() < BLOCKED_MAX { State::GoesOn(why) } else { State::GivenUp(why) })
+        Ok(if unblocked_at.get().elapsed() < BLOCKED_MAX { State::InProgress(why) } else { State::Failed(why) })
     })
     .await
 }
@@ -86,13 +86,14 @@ pub(super) async fn wait_unless_blocked(
 /// moves.
 fn why_stuck(cluster: &ChatClusterObject) -> Option<&str> {
     let is_moving = reason(cluster, "Balanced") == Some(Reason::Moving);
-    why_halted(cluster).or(holding(cluster, "Blocked").filter(|_| !is_moving && !is_for_volumes(cluster, "Blocked")))
+    why_halted(cluster)
+        .or(true_message(cluster, "Blocked").filter(|_| !is_moving && !is_for_volumes(cluster, "Blocked")))
 }
 
 /// Why the operator cannot reconcile the cluster at all. The status of moves is then outdated.
 pub(super) fn why_halted(cluster: &ChatClusterObject) -> Option<&str> {
-    let is_whole = reason(cluster, "Blocked").is_some_and(Reason::is_halting);
-    holding(cluster, "Blocked").filter(|_| is_whole)
+    let is_halting = reason(cluster, "Blocked").is_some_and(Reason::is_halting);
+    true_message(cluster, "Blocked").filter(|_| is_halting)
 }
 
 /// Whether the condition is about volumes that cannot grow. Such a block delays nothing else, and is reported only if
@@ -111,7 +112,7 @@ pub(super) fn refuse_if_paused(cluster: &ChatClusterObject) -> anyhow::Result<()
         "the ChatCluster is paused: set spec.paused to false to resume reconciliation"
     );
     ensure!(
-        cluster.spec.hibernate != Some(true) || holding(cluster, "Hibernated").is_none(),
+        cluster.spec.hibernate != Some(true) || true_message(cluster, "Hibernated").is_none(),
         "the ChatCluster is hibernated: set spec.hibernate to false to wake it up"
     );
     Ok(())
@@ -119,29 +120,29 @@ pub(super) fn refuse_if_paused(cluster: &ChatClusterObject) -> anyhow::Result<()
 
 /// Waits until the cluster matches its spec, except for the size of volumes: adding cells is the remedy if those cannot
 /// grow.
-pub(super) async fn until_as_wished(place: &Place, cells: u32) -> anyhow::Result<ExitCode> {
-    wait_unless_stuck(place, async |cluster| Ok(scaled(cluster, cells))).await
+pub(super) async fn wait_until_scaled(handle: &ClusterHandle, cells: u32) -> anyhow::Result<ExitCode> {
+    wait_unless_stuck(handle, async |cluster| Ok(scaled(cluster, cells))).await
 }
 
 fn scaled(cluster: &ChatClusterObject, cells: u32) -> State {
     if cluster.spec.cells == Some(cells) {
-        as_wished(cluster)
+        converged(cluster)
     } else {
-        State::GivenUp(format!("another request changed spec.cells, which is no longer {cells}"))
+        State::Failed(format!("another request changed spec.cells, which is no longer {cells}"))
     }
 }
 
-fn as_wished(cluster: &ChatClusterObject) -> State {
-    if let Some(what) = holding(cluster, "Progressing") {
-        return State::GoesOn(what.to_owned());
+fn converged(cluster: &ChatClusterObject) -> State {
+    if let Some(what) = true_message(cluster, "Progressing") {
+        return State::InProgress(what.to_owned());
     }
     // A spec whose volume size cannot be reached never counts as observed.
     let cells = cluster.status.as_ref().and_then(|status| u32::try_from(status.cells?).ok());
     let lacks_only_size = is_for_volumes(cluster, "Ready") && cells.is_some() && cells == cluster.spec.cells;
     match why_not_ready(cluster) {
-        None => State::Done(holding(cluster, "Ready").unwrap_or_default().to_owned()),
+        None => State::Done(true_message(cluster, "Ready").unwrap_or_default().to_owned()),
         Some(why) if lacks_only_size => State::Done(format!("the cluster has the desired number of cells, but {why}")),
-        Some(why) => State::GoesOn(why.to_owned()),
+        Some(why) => State::InProgress(why.to_owned()),
     }
 }
 
@@ -151,7 +152,7 @@ mod tests {
     use crate::command::status::tests::cluster;
 
     #[test]
-    fn a_block_elsewhere_is_no_reason_to_give_up_while_ranges_move() {
+    fn a_block_elsewhere_does_not_end_the_wait_while_ranges_move() {
         let mut blocked = cluster(&[("Balanced", "False", "uneven"), ("Blocked", "True", "c7-0 cannot go on")]);
         assert_eq!(why_stuck(&blocked), Some("c7-0 cannot go on"));
         blocked.status.as_mut().unwrap().conditions[0].reason = "Moving".into();
@@ -161,22 +162,28 @@ mod tests {
     }
 
     #[test]
-    fn a_scaling_that_somebody_has_changed_is_not_done() {
+    fn a_scaling_that_another_request_has_changed_fails() {
         let mut ready = cluster(&[("Ready", "True", "as wished")]);
         ready.spec.cells = Some(1);
-        assert_eq!(scaled(&ready, 1), as_wished(&ready));
-        assert!(matches!(scaled(&ready, 4), State::GivenUp(_)));
+        assert_eq!(scaled(&ready, 1), converged(&ready));
+        assert!(matches!(scaled(&ready, 4), State::Failed(_)));
     }
 
     #[test]
     fn volumes_that_cannot_grow_neither_end_a_scaling_nor_keep_it_from_being_done() {
         let mut tight = cluster(&[("Ready", "False", "no room"), ("Blocked", "True", "no room")]);
         (tight.spec.cells, tight.status.as_mut().unwrap().cells) = (Some(2), Some(2));
-        assert_eq!((why_stuck(&tight), as_wished(&tight)), (Some("no room"), State::GoesOn("no room".into())));
-        tight.status.as_mut().unwrap().conditions.iter_mut().for_each(|said| said.reason = "VolumesFixed".into());
+        assert_eq!((why_stuck(&tight), converged(&tight)), (Some("no room"), State::InProgress("no room".into())));
+        tight
+            .status
+            .as_mut()
+            .unwrap()
+            .conditions
+            .iter_mut()
+            .for_each(|condition| condition.reason = "VolumesFixed".into());
         let done = State::Done("the cluster has the desired number of cells, but no room".into());
-        assert_eq!((why_stuck(&tight), as_wished(&tight)), (None, done));
+        assert_eq!((why_stuck(&tight), converged(&tight)), (None, done));
         tight.spec.cells = Some(3);
-        assert_eq!(as_wished(&tight), State::GoesOn("no room".into()));
+        assert_eq!(converged(&tight), State::InProgress("no room".into()));
     }
 }

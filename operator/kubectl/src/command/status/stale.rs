@@ -12,7 +12,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::Api;
 use tokio::time::{Instant, sleep};
 
-use crate::place::Place;
+use crate::cluster_handle::ClusterHandle;
 
 /// The margin covers a busy operator and a clock that is slightly off.
 const HEARTBEAT_AGE_MAX_S: i64 = HEARTBEAT_PERIOD_S + 120;
@@ -31,23 +31,23 @@ enum Operator {
     /// The operator has just renewed the Lease, at this time by the cluster's clock.
     Running(Timestamp),
     /// No operator is running. Holds the time of the last renewal, if the Lease has one.
-    Gone(Option<Timestamp>),
+    NotRunning(Option<Timestamp>),
     /// The Lease is not named, or cannot be read.
     Unknown,
 }
 
 /// Why the status is stale. None if it is current, or if the operator or CRD is too old to have a heartbeat.
-pub(super) async fn why(place: &Place, cluster: &ChatClusterObject) -> Option<String> {
+pub(super) async fn reason(handle: &ClusterHandle, cluster: &ChatClusterObject) -> Option<String> {
     let status = cluster.status.as_ref()?;
     let heartbeat = status.heartbeat.as_ref().filter(|heartbeat| heartbeat.operator_term == status.operator_term)?;
     let operator = match heartbeat.lease.as_deref().and_then(|lease| lease.split_once('/')) {
         // Most users may not read the operator's namespace. The heartbeat then decides alone.
         Some((namespace, name)) => {
-            watch(&Api::namespaced(place.client.clone(), namespace), name).await.unwrap_or(Operator::Unknown)
+            watch(&Api::namespaced(handle.client.clone(), namespace), name).await.unwrap_or(Operator::Unknown)
         }
         None => Operator::Unknown,
     };
-    judge(heartbeat, operator, Timestamp::now())
+    evaluate(heartbeat, operator, Timestamp::now())
 }
 
 async fn watch(leases: &Api<Lease>, name: &str) -> kube::Result<Operator> {
@@ -55,7 +55,7 @@ async fn watch(leases: &Api<Lease>, name: &str) -> kube::Result<Operator> {
     let mut first = None;
     loop {
         let Some(lease) = leases.get_opt(name).await?.and_then(|lease| lease.spec) else {
-            return Ok(Operator::Gone(None));
+            return Ok(Operator::NotRunning(None));
         };
         let renewed = lease.renew_time.map(|time| time.0);
         let has_changed = *first.get_or_insert(renewed) != renewed;
@@ -65,20 +65,20 @@ async fn watch(leases: &Api<Lease>, name: &str) -> kube::Result<Operator> {
             return Ok(Operator::Running(time));
         }
         if Instant::now() >= deadline {
-            return Ok(Operator::Gone(renewed));
+            return Ok(Operator::NotRunning(renewed));
         }
         sleep(LEASE_READ_EVERY).await;
     }
 }
 
-fn judge(heartbeat: &Heartbeat, operator: Operator, now: Timestamp) -> Option<String> {
+fn evaluate(heartbeat: &Heartbeat, operator: Operator, now: Timestamp) -> Option<String> {
     let (written, lease) = (heartbeat.time.0, heartbeat.lease.as_deref().unwrap_or_default());
     let is_old = |now: Timestamp| now.duration_since(written).as_secs() > HEARTBEAT_AGE_MAX_S;
     match operator {
-        Operator::Gone(Some(renewed)) => {
+        Operator::NotRunning(Some(renewed)) => {
             Some(format!("no operator is running: its Lease {lease} was last renewed at {renewed:.0}"))
         }
-        Operator::Gone(None) => Some(format!("no operator is running: nothing holds its Lease {lease}")),
+        Operator::NotRunning(None) => Some(format!("no operator is running: nothing holds its Lease {lease}")),
         Operator::Running(now) => is_old(now).then(|| {
             format!("the operator is running, but has not updated the status since {written:.0}; check its log")
         }),
@@ -99,13 +99,13 @@ mod tests {
 
     fn verdict(operator: Operator, now: i64) -> Option<String> {
         let heartbeat = Heartbeat { time: Time(minute(0)), lease: Some("ops/leader".into()), operator_term: None };
-        judge(&heartbeat, operator, minute(now))
+        evaluate(&heartbeat, operator, minute(now))
     }
 
     #[test]
     fn a_fresh_heartbeat_is_stale_once_the_operator_is_gone() {
         let expected = "no operator is running: its Lease ops/leader was last renewed at 1970-01-01T00:01:00Z";
-        assert_eq!(verdict(Operator::Gone(Some(minute(1))), 1).unwrap(), expected);
+        assert_eq!(verdict(Operator::NotRunning(Some(minute(1))), 1).unwrap(), expected);
     }
 
     #[test]

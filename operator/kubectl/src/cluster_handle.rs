@@ -12,14 +12,14 @@ use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Config, ResourceExt};
 use serde_json::Value;
 
-use crate::cli::PlaceArgs;
+use crate::cli::ClusterArgs;
 
 /// The label that names the `ChatCluster` to which an object belongs.
 pub(crate) const CLUSTER_LABEL: &str = "chatcells.dev/cluster";
 
 /// Without a read timeout, a request to an API server whose machine is down would hang forever. A connection's earlier
 /// idle time counts too, which is up to 90 s in hyper's pool.
-const SILENCE_MAX: Duration = Duration::from_secs(130);
+const READ_TIMEOUT: Duration = Duration::from_secs(130);
 
 /// The namespace has no such `ChatCluster`.
 #[derive(Debug, thiserror::Error)]
@@ -27,22 +27,22 @@ const SILENCE_MAX: Duration = Duration::from_secs(130);
 pub(crate) struct NoCluster(String);
 
 /// The name of one `ChatCluster`, and a client for its API server.
-pub(crate) struct Place {
+pub(crate) struct ClusterHandle {
     pub(crate) client: Client,
     pub(crate) namespace: String,
     pub(crate) name: String,
 }
 
-impl Place {
-    pub(crate) async fn find(args: &PlaceArgs) -> anyhow::Result<Self> {
+impl ClusterHandle {
+    pub(crate) async fn find(args: &ClusterArgs) -> anyhow::Result<Self> {
         let mut config = config(args).await?;
-        config.read_timeout = Some(SILENCE_MAX);
+        config.read_timeout = Some(READ_TIMEOUT);
         let namespace = args.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
         let client = Client::try_from(config).context("invalid kubeconfig")?;
         let clusters: Api<ChatClusterObject> = Api::namespaced(client.clone(), &namespace);
         let name = match &args.cluster {
             Some(name) => name.clone(),
-            None => only(&clusters, &namespace).await?,
+            None => only_cluster(&clusters, &namespace).await?,
         };
         Ok(Self { client, namespace, name })
     }
@@ -55,22 +55,22 @@ impl Place {
     }
 
     /// Selects the objects that belong to the cluster.
-    pub(crate) fn ours(&self) -> ListParams {
+    pub(crate) fn selector(&self) -> ListParams {
         ListParams::default().labels(&format!("{CLUSTER_LABEL}={}", self.name))
     }
 
     /// Reads the `ChatCluster` with only those fields of its spec that the commands use. The others may be from a later
     /// version, or invalid.
     pub(crate) async fn cluster(&self) -> anyhow::Result<ChatClusterObject> {
-        let mut found = self.whole_cluster().await?;
-        if let Some(spec) = found.data["spec"].as_object_mut() {
+        let mut object = self.raw_cluster().await?;
+        if let Some(spec) = object.data["spec"].as_object_mut() {
             spec.retain(|field, _| ["cells", "hibernate", "offline", "paused"].contains(&field.as_str()));
         }
-        found.try_parse().context("failed to read the ChatCluster")
+        object.try_parse().context("failed to read the ChatCluster")
     }
 
     /// Applies a merge patch to the `ChatCluster`.
-    pub(crate) async fn change_cluster(&self, patch: Value) -> kube::Result<()> {
+    pub(crate) async fn patch_cluster(&self, patch: Value) -> kube::Result<()> {
         self.clusters().patch(&self.name, &PatchParams::default(), &Patch::Merge(patch)).await.map(drop)
     }
 
@@ -78,15 +78,15 @@ impl Place {
         Api::namespaced_with(self.client.clone(), &self.namespace, &ApiResource::erase::<ChatClusterObject>(&()))
     }
 
-    pub(crate) async fn whole_cluster(&self) -> anyhow::Result<DynamicObject> {
-        let found = self.clusters().get_opt(&self.name).await.context("failed to read the ChatCluster")?;
-        Ok(found
+    pub(crate) async fn raw_cluster(&self) -> anyhow::Result<DynamicObject> {
+        let object = self.clusters().get_opt(&self.name).await.context("failed to read the ChatCluster")?;
+        Ok(object
             .ok_or_else(|| NoCluster(format!("ChatCluster {} not found in namespace {}", self.name, self.namespace)))?)
     }
 
     /// The cluster's cells in numeric order: c2 before c10.
     pub(crate) async fn cells(&self) -> anyhow::Result<Vec<ChatCellObject>> {
-        let cells = self.api::<ChatCellObject>().list(&self.ours()).await;
+        let cells = self.api::<ChatCellObject>().list(&self.selector()).await;
         let mut cells = cells.context("failed to list ChatCells (is the CRD installed?)")?.items;
         cells.sort_by_key(|cell| (cell.spec.cell.len(), cell.spec.cell.clone()));
         Ok(cells)
@@ -95,21 +95,21 @@ impl Place {
     pub(crate) async fn cell(&self, name: &CellName) -> anyhow::Result<ChatCellObject> {
         let mut cells = self.cells().await?;
         let known: Vec<String> = cells.iter().map(|cell| cell.spec.cell.clone()).collect();
-        let place = known.iter().position(|known| known == name.as_str());
-        let place =
-            place.with_context(|| format!("{} has no cell {name}; its cells are {}", self.name, known.join(", ")))?;
-        Ok(cells.swap_remove(place))
+        let index = known.iter().position(|known| known == name.as_str());
+        let index =
+            index.with_context(|| format!("{} has no cell {name}; its cells are {}", self.name, known.join(", ")))?;
+        Ok(cells.swap_remove(index))
     }
 
     pub(crate) async fn moves(&self) -> anyhow::Result<Vec<RangeMoveObject>> {
         let moves = self.api::<RangeMoveObject>().list(&ListParams::default()).await;
         let moves = moves.context("failed to list RangeMoves")?.items.into_iter();
-        Ok(moves.filter(|wanted| wanted.spec.cluster == self.name).collect())
+        Ok(moves.filter(|range_move| range_move.spec.cluster == self.name).collect())
     }
 }
 
 /// Loads the configuration as kubectl does: from the kubeconfig, or else from the pod's service account.
-async fn config(args: &PlaceArgs) -> anyhow::Result<Config> {
+async fn config(args: &ClusterArgs) -> anyhow::Result<Config> {
     let options = KubeConfigOptions { context: args.context.clone(), ..KubeConfigOptions::default() };
     match Kubeconfig::read() {
         Ok(file) => Config::from_custom_kubeconfig(file, &options).await.context("invalid kubeconfig"),
@@ -119,10 +119,10 @@ async fn config(args: &PlaceArgs) -> anyhow::Result<Config> {
     }
 }
 
-async fn only(clusters: &Api<ChatClusterObject>, namespace: &str) -> anyhow::Result<String> {
-    let found = clusters.list_metadata(&ListParams::default()).await;
+async fn only_cluster(clusters: &Api<ChatClusterObject>, namespace: &str) -> anyhow::Result<String> {
+    let listed = clusters.list_metadata(&ListParams::default()).await;
     let names: Vec<String> =
-        found.context("failed to list ChatClusters")?.items.iter().map(ResourceExt::name_any).collect();
+        listed.context("failed to list ChatClusters")?.items.iter().map(ResourceExt::name_any).collect();
     match names.as_slice() {
         [name] => Ok(name.clone()),
         [] => {
