@@ -8,7 +8,7 @@ use cell_types::{
     VolumeId,
 };
 use operator_plan::{
-    Desired, FoundingRecord, Limits, Observed, ObservedCell, Process, ReplicaStatus, Slot, Tokens, assess, plan,
+    BootstrapRecord, Desired, Limits, Observed, ObservedCell, Process, ReplicaStatus, Slot, Tokens, assess, plan,
 };
 
 pub(crate) const CELLS: u32 = 1_000;
@@ -64,13 +64,13 @@ fn cell(name: &CellName, number: u32, count: u32) -> ObservedCell {
             level: Level::NEWEST,
             level_supported: Level::NEWEST,
             voters: replicas.iter().cloned().collect(),
-            voters_wanted: Some(ReplicaCount::Three),
+            desired_voters: Some(ReplicaCount::Three),
             ranges: ranges(number, count).map(|range| (range, Epoch::new(1))).collect(),
             loads: ranges(number, count).filter(|_| leads).map(|range| load(range, number)).collect(),
             moves: Vec::new(),
             arrived: Vec::new(),
-            took_too_long: Vec::new(),
-            outranked: Vec::new(),
+            cutover_timeouts: Vec::new(),
+            superseding_claims: Vec::new(),
             lacks_token_keys: false,
             durability: Default::default(),
             damaged: false,
@@ -79,8 +79,8 @@ fn cell(name: &CellName, number: u32, count: u32) -> ObservedCell {
             connections: 0,
             capacity: Default::default(),
             measuring: false,
-            receives: Vec::new(),
-            retired: false,
+            incoming: Vec::new(),
+            decommissioned: false,
             serving: leads,
             messages: Vec::new(),
         };
@@ -89,17 +89,17 @@ fn cell(name: &CellName, number: u32, count: u32) -> ObservedCell {
             Slot { volume_exists: true, process: Process::Running, status: Some(status), ..Slot::default() },
         )
     });
-    let founding = FoundingRecord {
+    let bootstrap = BootstrapRecord {
         cluster: "large".parse().expect("a valid name"),
         cell: name.clone(),
         incarnation: cell_types::Incarnation::new(1),
-        founders: Default::default(),
+        initial_members: Default::default(),
         voters: ReplicaCount::Three,
         ranges: Vec::new(),
     };
     ObservedCell {
-        founding: Some(founding),
-        founding_confirmed: true,
+        bootstrap: Some(bootstrap),
+        bootstrap_confirmed: true,
         slots: slots.collect(),
         ..ObservedCell::default()
     }

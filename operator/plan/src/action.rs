@@ -5,7 +5,7 @@ use std::fmt;
 use cell_types::restore::{LoadSource, RestoreStep};
 use cell_types::{CellName, Era, KeyRange, Level, PlacementKey, ReplicaCount, ReplicaName, UserId};
 
-use crate::FoundingRecord;
+use crate::BootstrapRecord;
 use crate::restore::Restore;
 
 /// One step of a plan, with the reason that administrators are shown.
@@ -36,28 +36,28 @@ pub enum Verb {
     },
     /// Stops the process, then releases a volume that its cell does not need any more. A local cluster quarantines the
     /// directory. On Kubernetes the PVC is deleted, unless `storage.whenScaled` retains that of a decommissioned cell.
-    SetVolumeAside {
+    ReleaseVolume {
         replica: ReplicaName,
     },
     /// Writes the bootstrap record if there is none. An existing record takes precedence.
-    RecordFounders(FoundingRecord),
+    RecordInitialMembers(BootstrapRecord),
     /// Sends the bootstrap request to one initial member. Only the stored record may be sent.
-    Found {
+    Bootstrap {
         replica: ReplicaName,
-        record: FoundingRecord,
+        record: BootstrapRecord,
         /// The feature level at which the cell starts. It is not recorded, so a repeated request may name another one.
         level: Level,
     },
     /// Records permanently that the bootstrap is committed.
-    ConfirmFounding {
+    ConfirmBootstrap {
         cell: CellName,
     },
     /// Records permanently that the cell is decommissioned, before the last volume that knows this is removed.
-    ConfirmEnd {
+    ConfirmDecommission {
         cell: CellName,
     },
     /// Asks the leader to transfer leadership to another voter.
-    HandOver {
+    TransferLeadership {
         cell: CellName,
         leader: ReplicaName,
         to: ReplicaName,
@@ -88,7 +88,7 @@ pub enum Verb {
         to: CellName,
     },
     /// Asks the leader to abort an outgoing move, unless the range has already changed its owner.
-    TakeBack {
+    AbortMove {
         cell: CellName,
         leader: ReplicaName,
         range: KeyRange,
@@ -101,7 +101,7 @@ pub enum Verb {
     },
     /// Asks the leader to decommission its cell permanently. Refused unless the cell owns, sends and receives no
     /// ranges.
-    Retire {
+    Decommission {
         cell: CellName,
         leader: ReplicaName,
     },
@@ -129,7 +129,7 @@ pub enum Verb {
         era: Era,
         user: UserId,
         /// When the original erasure finished. Newer data belongs to the ID's next owner.
-        ended: Option<cell_types::Timestamp>,
+        erased_at: Option<cell_types::Timestamp>,
         ranges: Vec<KeyRange>,
     },
     /// Nothing can be done before the next observation.
@@ -142,7 +142,7 @@ pub enum Verb {
         gate: Gate,
         object: Object,
         /// What the administrator can do to unblock it.
-        clears: String,
+        remedy: String,
     },
 }
 
@@ -181,20 +181,20 @@ pub enum Restart {
     /// Immediately: the replica is of no use to its cell as it is, or the restart makes the cell healthy.
     Now,
     /// As soon as the cell can spare the replica. A node drain, for example, may be removing another one right now.
-    WhenSpared,
+    WhenSafe,
 }
 
 /// Rules that block the planner until an administrator decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Gate {
     /// A cell is bootstrapped only once, and an initial member's volume differs from the recorded one.
-    FoundingOnce,
+    BootstrapOnce,
     /// The cell has lost more volumes than it can tolerate.
     QuorumLost,
     /// A replica reports that it cannot continue.
     ReplicaFailed,
     /// Ranges must move, but every possible target is being drained or is out of space.
-    NobodyTakes,
+    NoTarget,
     /// A cell runs on old copies of its volumes, and has stopped serving.
     RolledBack,
     /// The cluster is older than the previous release, and must be upgraded through that one.
@@ -211,10 +211,10 @@ impl Gate {
     /// The `reason` of the condition.
     pub const fn reason(self) -> &'static str {
         match self {
-            Self::FoundingOnce => "FoundingOnce",
+            Self::BootstrapOnce => "FoundingOnce",
             Self::QuorumLost => "QuorumLost",
             Self::ReplicaFailed => "ReplicaFailed",
-            Self::NobodyTakes => "NobodyTakes",
+            Self::NoTarget => "NobodyTakes",
             Self::RolledBack => "RolledBack",
             Self::ReleaseSkipped => "ReleaseSkipped",
             Self::RestoreFailed => "RestoreFailed",
@@ -232,19 +232,19 @@ impl Verb {
             Self::StopReplica { .. } => "StopReplica",
             Self::RestartReplica { .. } => "RestartReplica",
             Self::ReplaceReplica { .. } => "ReplaceReplica",
-            Self::SetVolumeAside { .. } => "SetVolumeAside",
-            Self::RecordFounders(_) => "RecordFounders",
-            Self::Found { .. } => "Found",
-            Self::ConfirmFounding { .. } => "ConfirmFounding",
-            Self::ConfirmEnd { .. } => "ConfirmEnd",
-            Self::HandOver { .. } => "HandOver",
+            Self::ReleaseVolume { .. } => "SetVolumeAside",
+            Self::RecordInitialMembers(_) => "RecordFounders",
+            Self::Bootstrap { .. } => "Found",
+            Self::ConfirmBootstrap { .. } => "ConfirmFounding",
+            Self::ConfirmDecommission { .. } => "ConfirmEnd",
+            Self::TransferLeadership { .. } => "HandOver",
             Self::SetVoters { .. } => "SetVoters",
             Self::Split { .. } => "Split",
             Self::Merge { .. } => "Merge",
             Self::Move { .. } => "Move",
-            Self::TakeBack { .. } => "TakeBack",
+            Self::AbortMove { .. } => "TakeBack",
             Self::Activate { .. } => "Activate",
-            Self::Retire { .. } => "Retire",
+            Self::Decommission { .. } => "Retire",
             Self::ForgetCell { .. } => "ForgetCell",
             Self::RecordRestore(_) => "RecordRestore",
             Self::RestoreStep { .. } => "RestoreStep",
@@ -263,19 +263,19 @@ impl fmt::Display for Verb {
             Self::StopReplica { replica } => write!(f, "stop {replica}"),
             Self::RestartReplica { replica, .. } => write!(f, "restart {replica}"),
             Self::ReplaceReplica { replica } => write!(f, "replace {replica}"),
-            Self::SetVolumeAside { replica } => write!(f, "release the volume of {replica}"),
-            Self::RecordFounders(record) => write!(f, "record the initial members of {}", record.cell),
-            Self::Found { replica, .. } => write!(f, "bootstrap {replica}"),
-            Self::ConfirmFounding { cell } => write!(f, "mark {cell} as bootstrapped"),
-            Self::ConfirmEnd { cell } => write!(f, "mark {cell} as decommissioned"),
-            Self::HandOver { leader, to, .. } => write!(f, "transfer leadership from {leader} to {to}"),
+            Self::ReleaseVolume { replica } => write!(f, "release the volume of {replica}"),
+            Self::RecordInitialMembers(record) => write!(f, "record the initial members of {}", record.cell),
+            Self::Bootstrap { replica, .. } => write!(f, "bootstrap {replica}"),
+            Self::ConfirmBootstrap { cell } => write!(f, "mark {cell} as bootstrapped"),
+            Self::ConfirmDecommission { cell } => write!(f, "mark {cell} as decommissioned"),
+            Self::TransferLeadership { leader, to, .. } => write!(f, "transfer leadership from {leader} to {to}"),
             Self::SetVoters { cell, voters, .. } => write!(f, "set the voters of {cell} to {voters}"),
             Self::Split { cell, at, .. } => write!(f, "split the range of {cell} at {at}"),
             Self::Merge { cell, at, .. } => write!(f, "merge the ranges of {cell} that meet at {at}"),
             Self::Move { cell, range, to, .. } => write!(f, "move {range} from {cell} to {to}"),
-            Self::TakeBack { cell, range, .. } => write!(f, "abort the move of {range} from {cell}"),
+            Self::AbortMove { cell, range, .. } => write!(f, "abort the move of {range} from {cell}"),
             Self::Activate { cell, level, .. } => write!(f, "raise {cell} to feature level {level}"),
-            Self::Retire { cell, .. } => write!(f, "decommission {cell}"),
+            Self::Decommission { cell, .. } => write!(f, "decommission {cell}"),
             Self::ForgetCell { cell } => write!(f, "remove {cell} from the cluster state"),
             Self::RecordRestore(restore) => write!(f, "record the restore phase {}", restore.phase),
             Self::RestoreStep { cell, step, .. } => match step {
@@ -297,8 +297,8 @@ impl fmt::Display for Verb {
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.verb, self.why)?;
-        if let Verb::Blocked { clears, .. } = &self.verb {
-            write!(f, ". {clears}")?;
+        if let Verb::Blocked { remedy, .. } = &self.verb {
+            write!(f, ". {remedy}")?;
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ pub(crate) fn condition(desired: &Desired, observed: &Observed) -> Option<Condit
         ("spec.beforeSend", before_send.is_some()),
     ];
     let fields: Vec<_> = fields.into_iter().filter_map(|(name, is_set)| is_set.then_some(name)).collect();
-    let serves = observed.cells.values().flat_map(|seen| seen.answers()).any(|(_, status)| status.serving);
+    let serves = observed.cells.values().flat_map(|state| state.statuses()).any(|(_, status)| status.serving);
     (serves && !fields.is_empty()).then(|| {
         let message = format!("the replicas support {}", fields.join(", "));
         Condition { kind: ConditionKind::BackendActive, holds: true, reason: "BackendSupported", message }

@@ -6,7 +6,7 @@ use cell_types::{CellName, Level, MovePhase, MoveStatus, Timestamp};
 use crate::action::Gate;
 use crate::cell::Cell;
 use crate::cells::Cells;
-use crate::{Action, Condition, ConditionKind, Desired, Object, Observed, ObservedCell, Verb, ending};
+use crate::{Action, Condition, ConditionKind, Desired, Object, Observed, ObservedCell, Verb, decommission};
 
 /// A backup counts as current up to this long after its interval.
 const LAG_SLACK_S: u64 = 10;
@@ -74,19 +74,19 @@ pub(crate) fn condition(desired: &Desired, observed: &Observed) -> Condition {
     let Some(backup) = &desired.backup else {
         return condition(false, "Off", "backups are off: set `spec.backup.store`".to_owned());
     };
-    let living = || observed.cells.iter().filter(|(_, seen)| seen.is_living());
-    let fault = living()
-        .find_map(|(name, seen)| problem(name, seen))
-        .or_else(|| living().find_map(|(name, seen)| symptom(backup, name, seen)));
+    let live = || observed.cells.iter().filter(|(_, state)| state.is_live());
+    let fault = live()
+        .find_map(|(name, state)| problem(name, state))
+        .or_else(|| live().find_map(|(name, state)| symptom(backup, name, state)));
     match fault {
         Some((reason, message)) => condition(false, reason, message),
-        None if living().next().is_none() => condition(false, "NoBase", "no cell is bootstrapped yet".to_owned()),
+        None if live().next().is_none() => condition(false, "NoBase", "no cell is bootstrapped yet".to_owned()),
         None => condition(true, "Current", format!("every cell has a current backup in {}", backup.store)),
     }
 }
 
-fn problem(name: &CellName, seen: &ObservedCell) -> Option<(&'static str, String)> {
-    let (problem, why) = seen.backup()?.problem.as_ref()?;
+fn problem(name: &CellName, state: &ObservedCell) -> Option<(&'static str, String)> {
+    let (problem, why) = state.backup()?.problem.as_ref()?;
     let reason = match problem {
         BackupProblem::StoreUnreachable => "StoreUnreachable",
         BackupProblem::StoreInUse => "StoreInUse",
@@ -96,11 +96,11 @@ fn problem(name: &CellName, seen: &ObservedCell) -> Option<(&'static str, String
     Some((reason, format!("{name}: {why}")))
 }
 
-fn symptom(backup: &Backup, name: &CellName, seen: &ObservedCell) -> Option<(&'static str, String)> {
-    if seen.leader().is_none() {
+fn symptom(backup: &Backup, name: &CellName, state: &ObservedCell) -> Option<(&'static str, String)> {
+    if state.leader().is_none() {
         return Some(("Lagging", format!("{name} has no leader, so the state of its backup is unknown")));
     }
-    let Some(status) = seen.backup() else {
+    let Some(status) = state.backup() else {
         let why = "its leader must run with the current settings, and any upgrade must be finalized";
         return Some(("NoBase", format!("{name} is not writing backups yet: {why}")));
     };
@@ -122,10 +122,10 @@ pub(crate) fn foreign_files(observed: &Observed) -> Option<Condition> {
 pub(crate) fn guard_store(cell: &Cell<'_>) -> Option<Action> {
     let store = &cell.desired.backup.as_ref().filter(|backup| !backup.is_in_cells())?.store;
     // An image of release 0.2.0 does not read the store.
-    cell.answers().find(|(_, status)| status.level_supported >= Level::CLUSTER_BACKUPS)?;
-    let uses = cell.answers().filter_map(|(_, status)| status.durability.store_use.as_ref());
+    cell.statuses().find(|(_, status)| status.level_supported >= Level::CLUSTER_BACKUPS)?;
+    let uses = cell.statuses().filter_map(|(_, status)| status.durability.store_use.as_ref());
     let object = Object::Cell(cell.name.clone());
-    let (why, clears) = match uses.min_by_key(|of| matches!(of, StoreUse::Unknown(_))) {
+    let (why, remedy) = match uses.min_by_key(|usage| matches!(usage, StoreUse::Unknown(_))) {
         Some(StoreUse::Vacant) => return None,
         Some(StoreUse::Occupied(cluster)) => (
             format!("{store} holds a backup of the cluster `{cluster}`, so this cluster does not start empty"),
@@ -137,46 +137,46 @@ pub(crate) fn guard_store(cell: &Cell<'_>) -> Option<Action> {
         ),
         None => return Some(Action { verb: Verb::Wait { object }, why: format!("{store} has not been read yet") }),
     };
-    Some(Action { verb: Verb::Blocked { gate: Gate::StoreHoldsBackup, object, clears: clears.to_owned() }, why })
+    Some(Action { verb: Verb::Blocked { gate: Gate::StoreHoldsBackup, object, remedy: remedy.to_owned() }, why })
 }
 
 /// Whether the range has arrived, and the source has not started to delete its copy.
-pub(crate) fn is_copy_kept(of: &MoveStatus) -> bool {
-    of.phase == MovePhase::CleaningUp && of.permille == 0
+pub(crate) fn is_copy_kept(in_flight: &MoveStatus) -> bool {
+    in_flight.phase == MovePhase::CleaningUp && in_flight.permille == 0
 }
 
 /// Keeps the replicas of a decommissioned cell running until the owners of its pieces have written a base elsewhere.
 pub(crate) fn keep_pieces(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Vec<Action>> {
-    let living = || cells.all.iter().filter(|other| other.seen.is_living());
+    let live = || cells.all.iter().filter(|other| other.observed.is_live());
     let is_in_cells = cell.desired.backup.as_ref().is_some_and(Backup::is_in_cells);
     // The last cell has no other place for its pieces.
-    if !is_in_cells || !cell.seen.has_ended() || cell.seen.nothing_is_left() || living().count() < 2 {
+    if !is_in_cells || !cell.observed.is_decommissioned() || cell.observed.has_no_data() || live().count() < 2 {
         return None;
     }
     let needs = |owner: &&Cell<'_>| {
         owner
-            .seen
+            .observed
             .backup()
-            .is_some_and(|backup| backup.holders.iter().any(|holder| cell.seen.slots.contains_key(holder)))
+            .is_some_and(|backup| backup.holders.iter().any(|holder| cell.observed.slots.contains_key(holder)))
     };
     let why = format!(
         "{} is decommissioned, and is kept until the backup of {} no longer needs its pieces",
         cell.name,
-        living().find(needs)?.name
+        live().find(needs)?.name
     );
-    Some(ending::keep_running(cell, &why))
+    Some(decommission::keep_running(cell, &why))
 }
 
 /// A cell that runs on old volumes stays stopped until an administrator decides what it continues from.
 pub(crate) fn rolled_back(cell: &Cell<'_>) -> Option<Action> {
     let name = &cell.name;
-    let why = format!("{name} was rolled back and has stopped serving: {}", cell.seen.rolled_back()?);
+    let why = format!("{name} was rolled back and has stopped serving: {}", cell.observed.rolled_back()?);
     Some(choose_source(name, why))
 }
 
 pub(crate) fn choose_source(name: &CellName, why: String) -> Action {
-    let clears = format!(
+    let remedy = format!(
         "Run `restore {name} --accept-loss` to use the backup, or add `--from REPLICA` to continue from these volumes"
     );
-    Action { verb: Verb::Blocked { gate: Gate::RolledBack, object: Object::Cell(name.clone()), clears }, why }
+    Action { verb: Verb::Blocked { gate: Gate::RolledBack, object: Object::Cell(name.clone()), remedy }, why }
 }

@@ -88,8 +88,8 @@ pub struct Capacity {
 
 /// None while no cell has a serving leader.
 pub fn assess(desired: &Desired, observed: &Observed, target: f64) -> Option<Capacity> {
-    let living = || observed.cells.iter().filter(|(_, seen)| seen.is_living());
-    let cells: Vec<_> = living().filter_map(|(name, seen)| Some((name, CellUsage::of(desired, seen)?))).collect();
+    let live = || observed.cells.iter().filter(|(_, state)| state.is_live());
+    let cells: Vec<_> = live().filter_map(|(name, state)| Some((name, CellUsage::of(desired, state)?))).collect();
     let amounts = cells.iter().flat_map(|(name, usage)| {
         usage.amounts().map(move |(resource, amount)| ((*name, resource), amount.fraction()))
     });
@@ -107,7 +107,7 @@ pub fn assess(desired: &Desired, observed: &Observed, target: f64) -> Option<Cap
         message: highest(obstacles).map(|(message, _)| message),
         demand,
         demand_by,
-        is_complete: cells.len() == living().count() && cells.iter().all(|(_, usage)| !usage.is_measuring),
+        is_complete: cells.len() == live().count() && cells.iter().all(|(_, usage)| !usage.is_measuring),
     })
 }
 

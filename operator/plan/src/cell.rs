@@ -9,14 +9,14 @@ use crate::{Desired, ObservedCell, Process, ReplicaStatus, Slot};
 /// A slot that was not observed.
 const NO_SLOT: Slot = Slot {
     volume_exists: false,
-    volume_ending: false,
+    volume_deleting: false,
     needs_new_volume: false,
     volume_unreadable: false,
     process: Process::Absent,
-    unplaced: None,
+    unschedulable: None,
     failure: None,
     unready_sidecar: None,
-    ending: false,
+    terminating: false,
     outdated: false,
     of_earlier_incarnation: false,
     lost: false,
@@ -27,22 +27,22 @@ const NO_SLOT: Slot = Slot {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// The cell should own ranges.
-    Serves,
+    Serving,
     /// An administrator has taken the cell offline, so it should own nothing for now.
     Offline,
     /// The cell is surplus, or its only volume is being deleted. It is drained and then decommissioned.
-    Leaves,
+    Leaving,
     /// The cell is decommissioned, or was never bootstrapped and is not needed. Its remains are cleaned up.
-    Over,
+    Obsolete,
 }
 
 pub(crate) struct Cell<'a> {
     pub(crate) desired: &'a Desired,
     pub(crate) name: CellName,
-    pub(crate) seen: &'a ObservedCell,
+    pub(crate) observed: &'a ObservedCell,
     pub(crate) purpose: Purpose,
     /// Some cell of this cluster is recorded, so the key space is already assigned.
-    pub(crate) cluster_has_begun: bool,
+    pub(crate) cluster_is_created: bool,
 }
 
 impl<'a> Cell<'a> {
@@ -52,34 +52,34 @@ impl<'a> Cell<'a> {
     }
 
     pub(crate) fn slot(&self, replica: &ReplicaName) -> &'a Slot {
-        self.seen.slots.get(replica).unwrap_or(&NO_SLOT)
+        self.observed.slots.get(replica).unwrap_or(&NO_SLOT)
     }
 
     pub(crate) fn status(&self, replica: &ReplicaName) -> Option<&'a ReplicaStatus> {
         self.slot(replica).status.as_ref()
     }
 
-    pub(crate) fn answers(&self) -> impl Iterator<Item = (&'a ReplicaName, &'a ReplicaStatus)> {
-        self.seen.answers()
+    pub(crate) fn statuses(&self) -> impl Iterator<Item = (&'a ReplicaName, &'a ReplicaStatus)> {
+        self.observed.statuses()
     }
 
     pub(crate) fn leader(&self) -> Option<(&'a ReplicaName, &'a ReplicaStatus)> {
-        self.seen.leader()
+        self.observed.leader()
     }
 
     /// The leader, if it has a quorum and serves requests.
     pub(crate) fn serving_leader(&self) -> Option<(&'a ReplicaName, &'a ReplicaStatus)> {
-        self.seen.serving_leader()
+        self.observed.serving_leader()
     }
 
     /// Whether the cell should serve but has no serving leader, so that its load is unknown.
-    pub(crate) fn is_silent(&self) -> bool {
-        self.purpose == Purpose::Serves && self.serving_leader().is_none()
+    pub(crate) fn is_unresponsive(&self) -> bool {
+        self.purpose == Purpose::Serving && self.serving_leader().is_none()
     }
 
     /// Whether the cell is bootstrapped, is not obsolete, and has no serving leader.
-    pub(crate) fn is_founded_and_down(&self) -> bool {
-        self.purpose != Purpose::Over && self.is_founded() && self.serving_leader().is_none()
+    pub(crate) fn is_down(&self) -> bool {
+        self.purpose != Purpose::Obsolete && self.is_bootstrapped() && self.serving_leader().is_none()
     }
 
     pub(crate) fn runs(&self, replica: &ReplicaName) -> bool {
@@ -92,7 +92,7 @@ impl<'a> Cell<'a> {
     }
 
     /// Whether the replica's volume may be abandoned, and the replica does not even respond.
-    pub(crate) fn is_gone(&self, replica: &ReplicaName) -> bool {
+    pub(crate) fn is_unreachable(&self, replica: &ReplicaName) -> bool {
         self.slot(replica).lost && self.status(replica).is_none()
     }
 
@@ -107,13 +107,13 @@ impl<'a> Cell<'a> {
     }
 
     /// Whether the bootstrap is committed. The report of one replica is enough.
-    pub(crate) fn is_founded(&self) -> bool {
-        self.seen.is_founded()
+    pub(crate) fn is_bootstrapped(&self) -> bool {
+        self.observed.is_bootstrapped()
     }
 
     /// The desired slots. A cell that shrinks from five replicas to one first needs three healthy ones.
     pub(crate) fn needed(&self) -> BTreeSet<ReplicaName> {
-        let has_five = self.leader().is_some_and(|(_, leader)| leader.voters_wanted == Some(ReplicaCount::Five));
+        let has_five = self.leader().is_some_and(|(_, leader)| leader.desired_voters == Some(ReplicaCount::Five));
         let is_between = has_five && self.desired.replicas == ReplicaCount::One;
         self.slots_of(if is_between { ReplicaCount::Three } else { self.desired.replicas })
     }
@@ -123,9 +123,11 @@ impl<'a> Cell<'a> {
     /// is left of the cell.
     pub(crate) fn must_run(&self) -> BTreeSet<ReplicaName> {
         let mut slots = self.needed();
-        let founding = self.seen.founding.iter().filter(|_| !self.is_founded());
-        slots.extend(founding.flat_map(|record| record.founders.keys().cloned()));
-        slots.extend(self.seen.slots.iter().filter(|(_, slot)| slot.volume_exists).map(|(replica, _)| replica.clone()));
+        let bootstrap = self.observed.bootstrap.iter().filter(|_| !self.is_bootstrapped());
+        slots.extend(bootstrap.flat_map(|record| record.initial_members.keys().cloned()));
+        slots.extend(
+            self.observed.slots.iter().filter(|(_, slot)| slot.volume_exists).map(|(replica, _)| replica.clone()),
+        );
         slots.retain(|replica| !self.has_left(replica));
         slots
     }
@@ -136,7 +138,7 @@ impl<'a> Cell<'a> {
         let Some((leader, status)) = self.serving_leader() else { return false };
         let beyond = |count: ReplicaCount| !self.slots_of(count).contains(replica);
         beyond(self.desired.replicas)
-            && status.voters_wanted.is_some_and(beyond)
+            && status.desired_voters.is_some_and(beyond)
             && !status.voters.contains(replica)
             && leader != replica
     }

@@ -10,22 +10,22 @@ use crate::cell::{Cell, Purpose};
 use crate::{Action, Desired, Object, ObservedCell, Process, Restart, Verb};
 
 /// Whether the cell is replaced by a new one. It does not depend on a status, which a live replica may fail to send once.
-pub(crate) fn is_replaced(desired: &Desired, seen: &ObservedCell) -> bool {
-    let mut volumes = seen.slots.values().filter(|slot| slot.volume_exists);
+pub(crate) fn is_replaced(desired: &Desired, state: &ObservedCell) -> bool {
+    let mut volumes = state.slots.values().filter(|slot| slot.volume_exists);
     let is_only_volume = volumes.next().is_some_and(|slot| slot.needs_new_volume) && volumes.next().is_none();
-    desired.replicas == ReplicaCount::One && seen.is_living() && is_only_volume
+    desired.replicas == ReplicaCount::One && state.is_live() && is_only_volume
 }
 
 /// The next step towards new volumes in a cell with several replicas.
 pub(crate) fn rebuild(cell: &Cell<'_>) -> Option<Action> {
-    let (leader, status) = cell.serving_leader().filter(|_| cell.purpose != Purpose::Over)?;
+    let (leader, status) = cell.serving_leader().filter(|_| cell.purpose != Purpose::Obsolete)?;
     let wanted = cell.slots_of(cell.desired.replicas);
     // A cell that shrinks rebuilds the replicas that stay by itself.
     if status.voters.len() == 1 || !status.voters.is_subset(&wanted) {
         return None;
     }
-    let doomed = wanted.iter().filter(|replica| cell.slot(replica).needs_new_volume);
-    let replica = doomed.min_by_key(|replica| (is_healthy(cell, replica), *replica == leader))?;
+    let affected = wanted.iter().filter(|replica| cell.slot(replica).needs_new_volume);
+    let replica = affected.min_by_key(|replica| (is_healthy(cell, replica), *replica == leader))?;
     let why = format!("the volume of {replica} is being deleted");
     // Every other replica must be a voter again, also one whose successor the cell is just admitting.
     if let Some(other) = wanted.iter().find(|other| *other != replica && !is_healthy(cell, other)) {
@@ -34,10 +34,10 @@ pub(crate) fn rebuild(cell: &Cell<'_>) -> Option<Action> {
     }
     let verb = if replica == leader {
         let to = wanted.iter().find(|other| *other != leader)?.clone();
-        Verb::HandOver { cell: cell.name.clone(), leader: leader.clone(), to }
+        Verb::TransferLeadership { cell: cell.name.clone(), leader: leader.clone(), to }
     } else {
         // By eviction also if it is unhealthy: a drain may be taking another replica away.
-        Verb::RestartReplica { replica: replica.clone(), restart: Restart::WhenSpared }
+        Verb::RestartReplica { replica: replica.clone(), restart: Restart::WhenSafe }
     };
     Some(Action { verb, why: format!("{why}, so the replica is rebuilt on a new one") })
 }
@@ -50,16 +50,16 @@ pub(crate) fn is_rebuilding(cell: &Cell<'_>) -> bool {
 fn is_healthy(cell: &Cell<'_>, replica: &ReplicaName) -> bool {
     let slot = cell.slot(replica);
     let is_intact = slot.status.as_ref().is_some_and(|status| !status.damaged);
-    let is_ready = slot.process == Process::Running && !slot.ending && slot.unready_sidecar.is_none();
+    let is_ready = slot.process == Process::Running && !slot.terminating && slot.unready_sidecar.is_none();
     cell.votes(replica) && cell.serves(replica) && is_intact && is_ready
 }
 
 /// The message of `Degraded`, if volumes are being deleted.
 pub(crate) fn describe(cells: &[Cell<'_>]) -> Option<String> {
-    let mut affected = cells.iter().filter(|cell| cell.seen.deleting_volumes().next().is_some());
+    let mut affected = cells.iter().filter(|cell| cell.observed.deleting_volumes().next().is_some());
     let cell = affected.next()?;
-    let replicas: Vec<&str> = cell.seen.deleting_volumes().map(ReplicaName::as_str).collect();
-    let remedy = if cell.seen.slots.values().filter(|slot| slot.volume_exists).count() == 1 {
+    let replicas: Vec<&str> = cell.observed.deleting_volumes().map(ReplicaName::as_str).collect();
+    let remedy = if cell.observed.slots.values().filter(|slot| slot.volume_exists).count() == 1 {
         format!("the ranges of {} move to other cells", cell.name)
     } else {
         "the replicas are rebuilt one at a time".to_owned()

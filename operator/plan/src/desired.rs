@@ -214,14 +214,14 @@ mod tests {
 
     #[test]
     fn a_cluster_has_one_to_ten_thousand_cells() {
-        let ask = |cells| {
+        let with_cells = |cells| {
             Desired::new("local".parse().unwrap(), cells, ReplicaCount::Three, Tokens::default(), Limits::default())
         };
         for cells in [1, 4, 10_000] {
-            assert_eq!(ask(cells).unwrap().cells(), cells);
+            assert_eq!(with_cells(cells).unwrap().cells(), cells);
         }
         for cells in [0, 10_001] {
-            assert_eq!(ask(cells), Err(Error::CellCount(cells)));
+            assert_eq!(with_cells(cells), Err(Error::CellCount(cells)));
         }
     }
 }

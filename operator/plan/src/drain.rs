@@ -2,79 +2,80 @@
 
 use crate::action::Gate;
 use crate::cell::{Cell, Purpose};
-use crate::ledger::Ledger;
+use crate::load_map::LoadMap;
 use crate::pieces::{self, Piece, TOLERANCE};
-use crate::{Action, Object, Verb, deleting, room};
+use crate::{Action, Object, Verb, deleting, space};
 
 /// A range is split during a drain only above this fraction of the mean. Smaller ones move whole, and rebalancing
 /// corrects the result later.
-const CUT_MIN: f64 = 0.25;
+const SPLIT_MIN: f64 = 0.25;
 
-pub(crate) fn give_away(ledger: &mut Ledger<'_>) -> Vec<Action> {
-    let staying: Vec<_> = ledger.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serves).collect();
+pub(crate) fn drain(load_map: &mut LoadMap<'_>) -> Vec<Action> {
+    let staying: Vec<_> = load_map.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serving).collect();
     if staying.is_empty() {
-        return Vec::from_iter(nobody_takes(ledger));
+        return Vec::from_iter(no_target(load_map));
     }
     // An unresponsive cell may be decommissioned, in which case another cell is not surplus.
-    let sure = ledger.cells.all_heard;
-    let givers = ledger.givers(|purpose| purpose == Purpose::Offline || (purpose == Purpose::Leaves && sure));
-    let givers = givers.into_iter().filter(|giver| !ledger.carriers[*giver].pieces.is_empty());
-    let givers: Vec<usize> = givers.collect();
+    let is_certain = load_map.cells.all_responded;
+    let sources =
+        load_map.sources(|purpose| purpose == Purpose::Offline || (purpose == Purpose::Leaving && is_certain));
+    let sources = sources.into_iter().filter(|source| !load_map.entries[*source].pieces.is_empty());
+    let sources: Vec<usize> = sources.collect();
     // None if one of the remaining cells can accept ranges.
-    let unfit: Option<Vec<_>> = staying.iter().map(|cell| cell.seen.unfit()).collect();
-    if let (Some(giver), Some([unfit, ..])) = (givers.first(), unfit.as_deref()) {
-        let waits = format!("no cell can accept the ranges of {}", ledger.carriers[*giver].cell.name);
-        return vec![room::blocked(*unfit, &waits)];
+    let obstacle: Option<Vec<_>> = staying.iter().map(|cell| cell.observed.volume_obstacle()).collect();
+    if let (Some(source), Some([obstacle, ..])) = (sources.first(), obstacle.as_deref()) {
+        let consequence = format!("no cell can accept the ranges of {}", load_map.entries[*source].cell.name);
+        return vec![space::blocked(*obstacle, &consequence)];
     }
     let mut actions = Vec::new();
-    let mut takers = ledger.takers();
+    let mut targets = load_map.targets();
     // A cell that has just shed ranges to free space is the lightest, but has the least space.
-    takers.sort_by_key(|taker| room::spare_bytes(ledger.carriers[*taker].cell.seen) == Some(0));
-    for (from, to) in givers.into_iter().zip(takers) {
-        if ledger.moves_left == 0 {
+    targets.sort_by_key(|target| space::spare_bytes(load_map.entries[*target].cell.observed) == Some(0));
+    for (from, to) in sources.into_iter().zip(targets) {
+        if load_map.moves_left == 0 {
             break;
         }
-        actions.push(send(ledger, from, to));
+        actions.push(send(load_map, from, to));
     }
     actions
 }
 
-fn send(ledger: &mut Ledger<'_>, from: usize, to: usize) -> Action {
-    let (giver, taker) = (&ledger.carriers[from], &ledger.carriers[to].cell.name);
-    let (cell, leader) = (giver.cell.name.clone(), giver.leader.clone());
-    let reason = match giver.cell.purpose {
+fn send(load_map: &mut LoadMap<'_>, from: usize, to: usize) -> Action {
+    let (source, target) = (&load_map.entries[from], &load_map.entries[to].cell.name);
+    let (cell, leader) = (source.cell.name.clone(), source.leader.clone());
+    let reason = match source.cell.purpose {
         Purpose::Offline => format!("{cell} is offline and is being drained"),
-        _ if deleting::is_replaced(giver.cell.desired, giver.cell.seen) => {
+        _ if deleting::is_replaced(source.cell.desired, source.cell.observed) => {
             format!("the only volume of {cell} is being deleted")
         }
-        _ => format!("{cell} is being removed (desired cells: {})", giver.cell.desired.cells()),
+        _ => format!("{cell} is being removed (desired cells: {})", source.cell.desired.cells()),
     };
-    let room = (ledger.mean - ledger.weight(to)).max(ledger.mean * CUT_MIN);
-    let whole = pieces::nearest(&giver.pieces, room, 0.0..=room * TOLERANCE);
-    let heavy = pieces::too_heavy(&giver.pieces, room, |_| true);
+    let room = (load_map.mean - load_map.weight(to)).max(load_map.mean * SPLIT_MIN);
+    let whole = pieces::nearest(&source.pieces, room, 0.0..=room * TOLERANCE);
+    let heavy = pieces::too_heavy(&source.pieces, room, |_| true);
     if let (None, Some((piece, at))) = (whole, heavy) {
-        let why = format!("{reason}, and {} is too large for the spare capacity of {taker}", piece.range);
-        ledger.carriers[from].changes = true;
+        let why = format!("{reason}, and {} is too large for the spare capacity of {target}", piece.range);
+        load_map.entries[from].is_changing = true;
         return Action { verb: Verb::Split { cell, leader, at }, why };
     }
     // A range that cannot be split moves whole.
-    let lightest = || giver.pieces.iter().min_by(|a, b| a.weight.total().total_cmp(&b.weight.total()));
+    let lightest = || source.pieces.iter().min_by(|a, b| a.weight.total().total_cmp(&b.weight.total()));
     let Piece { range, weight, .. } = whole.or_else(lightest).expect("a cell that gives has a range").clone();
-    let why = format!("{reason}; {taker} has the lowest load");
-    let verb = Verb::Move { cell, leader, range, to: taker.clone() };
-    ledger.begin_move(from, to, weight);
+    let why = format!("{reason}; {target} has the lowest load");
+    let verb = Verb::Move { cell, leader, range, to: target.clone() };
+    load_map.begin_move(from, to, weight);
     Action { verb, why }
 }
 
 /// Blocks when no cell is meant to own ranges, whichever cells respond. The action names the first cell that has
 /// ranges, or else the first that may have some.
-fn nobody_takes(ledger: &Ledger<'_>) -> Option<Action> {
-    let owner = ledger.carriers.iter().find(|carrier| !carrier.pieces.is_empty()).map(|carrier| carrier.cell);
-    let is_unheard = |cell: &&Cell<'_>| cell.purpose != Purpose::Over && cell.serving_leader().is_none();
-    let cell = &owner.or_else(|| ledger.cells.all.iter().find(is_unheard))?.name;
-    let clears = "Remove a cell from `offline`, or add a cell".to_owned();
-    let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: Object::Cell(cell.clone()), clears };
-    let offline = match ledger.cells.all.iter().find(|cell| cell.purpose == Purpose::Leaves) {
+fn no_target(load_map: &LoadMap<'_>) -> Option<Action> {
+    let owner = load_map.entries.iter().find(|entry| !entry.pieces.is_empty()).map(|entry| entry.cell);
+    let is_unresponsive = |cell: &&Cell<'_>| cell.purpose != Purpose::Obsolete && cell.serving_leader().is_none();
+    let cell = &owner.or_else(|| load_map.cells.all.iter().find(is_unresponsive))?.name;
+    let remedy = "Remove a cell from `offline`, or add a cell".to_owned();
+    let verb = Verb::Blocked { gate: Gate::NoTarget, object: Object::Cell(cell.clone()), remedy };
+    let offline = match load_map.cells.all.iter().find(|cell| cell.purpose == Purpose::Leaving) {
         Some(last) => {
             format!("{} is being removed (highest-numbered cells first), every remaining cell is offline", last.name)
         }

@@ -6,10 +6,10 @@ use cell_types::{CellName, ReplicaName};
 
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
-use crate::ledger::Ledger;
+use crate::load_map::LoadMap;
 use crate::{
     Action, Desired, Observed, Policy, Verb, backend, backup, balance, deleting, drain, key_set, ownership,
-    plan_following, relief, renew, restore, room,
+    plan_with_policy, relief, restore, rolling_update, space,
 };
 
 /// The most cell names that a message lists.
@@ -66,20 +66,20 @@ impl Health {
 /// Derives the conditions from the observed state. A new cell that owns nothing yet does not affect `Ready`, because
 /// all users are served.
 pub fn assess(desired: &Desired, observed: &Observed) -> Health {
-    assess_but_for(desired, observed, has_nothing_yet)
+    assess_except(desired, observed, is_new_and_empty)
 }
 
 /// Like [`assess`], but `Ready` also requires a leader in each new cell, as `chatctl status` guarantees.
 pub fn assess_every_cell(desired: &Desired, observed: &Observed) -> Health {
-    assess_but_for(desired, observed, |_| false)
+    assess_except(desired, observed, |_| false)
 }
 
-fn assess_but_for(desired: &Desired, observed: &Observed, is_excused: fn(&Cell<'_>) -> bool) -> Health {
+fn assess_except(desired: &Desired, observed: &Observed, is_exempt: fn(&Cell<'_>) -> bool) -> Health {
     // An administrator may have requested a move that unbalances the load, and such a move is not aborted.
-    let actions = plan_following(desired, observed, Policy::Manual);
+    let actions = plan_with_policy(desired, observed, Policy::Manual);
     let cells = Cells::of(desired, observed);
     let mut conditions = vec![
-        restore::not_ready(desired, observed).unwrap_or_else(|| ready(&cells.all, is_excused)),
+        restore::not_ready(desired, observed).unwrap_or_else(|| ready(&cells.all, is_exempt)),
         progressing(&cells.all, &actions, desired.updates),
         degraded(&cells.all, &actions),
         balanced(&cells, desired.balance),
@@ -93,40 +93,40 @@ fn assess_but_for(desired: &Desired, observed: &Observed, is_excused: fn(&Cell<'
     Health { conditions }
 }
 
-fn ready(cells: &[Cell<'_>], is_excused: fn(&Cell<'_>) -> bool) -> Condition {
+fn ready(cells: &[Cell<'_>], is_exempt: fn(&Cell<'_>) -> bool) -> Condition {
     let condition = |holds, reason, message| Condition { kind: ConditionKind::Ready, holds, reason, message };
-    let seen = || cells.iter().map(|cell| (&cell.name, cell.seen));
-    let mut directory = ownership::directory(seen());
+    let state = || cells.iter().map(|cell| (&cell.name, cell.observed));
+    let mut directory = ownership::directory(state());
     let is_owned = ownership::first_gap(&directory).is_none();
-    for cell in cells.iter().filter(|cell| counts(cell) && !(is_owned && is_excused(cell))) {
-        if let Some(why) = cell.seen.rolled_back() {
+    for cell in cells.iter().filter(|cell| affects_users(cell) && !(is_owned && is_exempt(cell))) {
+        if let Some(why) = cell.observed.rolled_back() {
             return condition(false, "NotServing", format!("{} was rolled back: {why}", cell.name));
         }
         let Some((leader, status)) = cell.leader() else {
-            return condition(false, "NoLeader", format!("{} has no leader{}", cell.name, last_resort(cell)));
+            return condition(false, "NoLeader", format!("{} has no leader{}", cell.name, recovery_advice(cell)));
         };
         if !status.serving {
             return condition(
                 false,
                 "NotServing",
-                format!("{leader} is the leader of {} but is not serving yet{}", cell.name, last_resort(cell)),
+                format!("{leader} is the leader of {} but is not serving yet{}", cell.name, recovery_advice(cell)),
             );
         }
-        if !cell.seen.has_quorum(&status.voters) {
-            let message = format!("{leader} is the leader of {} but has no quorum{}", cell.name, last_resort(cell));
+        if !cell.observed.has_quorum(&status.voters) {
+            let message = format!("{leader} is the leader of {} but has no quorum{}", cell.name, recovery_advice(cell));
             return condition(false, "NoQuorum", message);
         }
     }
     if !is_owned {
-        let silent = |cell: &&Cell<'_>| cell.purpose == Purpose::Leaves && cell.leader().is_none();
-        if let Some(cell) = cells.iter().find(silent) {
+        let unresponsive = |cell: &&Cell<'_>| cell.purpose == Purpose::Leaving && cell.leader().is_none();
+        if let Some(cell) = cells.iter().find(unresponsive) {
             return condition(
                 false,
                 "NoLeader",
                 format!("{} has no leader, and may own ranges that no other cell serves", cell.name),
             );
         }
-        ownership::add_moving(&mut directory, seen(), |_| true);
+        ownership::add_moving(&mut directory, state(), |_| true);
     }
     match ownership::first_gap(&directory) {
         Some(key) => condition(false, "NoOwner", format!("no cell owns the range starting at {key}")),
@@ -136,10 +136,11 @@ fn ready(cells: &[Cell<'_>], is_excused: fn(&Cell<'_>) -> bool) -> Condition {
 
 /// Advice for an administrator if so many voters are permanently unreachable that the rest cannot replace them.
 /// Otherwise empty.
-fn last_resort(cell: &Cell<'_>) -> String {
-    let knowing = cell.answers().map(|(_, status)| status).filter(|status| !status.voters.is_empty());
-    let Some(status) = knowing.max_by_key(|status| status.raft_term) else { return String::new() };
-    let lost: Vec<&str> = status.voters.iter().filter(|voter| cell.is_gone(voter)).map(ReplicaName::as_str).collect();
+fn recovery_advice(cell: &Cell<'_>) -> String {
+    let informed = cell.statuses().map(|(_, status)| status).filter(|status| !status.voters.is_empty());
+    let Some(status) = informed.max_by_key(|status| status.raft_term) else { return String::new() };
+    let lost: Vec<&str> =
+        status.voters.iter().filter(|voter| cell.is_unreachable(voter)).map(ReplicaName::as_str).collect();
     if status.voters.len() - lost.len() > status.voters.len() / 2 {
         return String::new();
     }
@@ -152,25 +153,29 @@ fn last_resort(cell: &Cell<'_>) -> String {
 }
 
 /// Whether an outage of this cell affects users, now or soon.
-fn counts(cell: &Cell<'_>) -> bool {
+fn affects_users(cell: &Cell<'_>) -> bool {
     match cell.purpose {
-        Purpose::Serves | Purpose::Offline => true,
-        Purpose::Leaves => cell.leader().is_some_and(|(_, status)| !status.ranges.is_empty()),
-        Purpose::Over => false,
+        Purpose::Serving | Purpose::Offline => true,
+        Purpose::Leaving => cell.leader().is_some_and(|(_, status)| !status.ranges.is_empty()),
+        Purpose::Obsolete => false,
     }
 }
 
 /// A new cell is not needed until it owns a range.
-fn has_nothing_yet(cell: &Cell<'_>) -> bool {
-    !cell.is_founded() || cell.leader().is_some_and(|(_, status)| status.ranges.is_empty())
+fn is_new_and_empty(cell: &Cell<'_>) -> bool {
+    !cell.is_bootstrapped() || cell.leader().is_some_and(|(_, status)| status.ranges.is_empty())
 }
 
 fn progressing(cells: &[Cell<'_>], actions: &[Action], updates: Policy) -> Condition {
     let first = actions.iter().find(|action| !matches!(action.verb, Verb::Blocked { .. }));
-    let outdated =
-        || cells.iter().filter(|cell| cell.purpose != Purpose::Over).find_map(|cell| renew::outdated(cell).pop());
+    let outdated = || {
+        cells
+            .iter()
+            .filter(|cell| cell.purpose != Purpose::Obsolete)
+            .find_map(|cell| rolling_update::outdated(cell).pop())
+    };
     let (reason, message) = match first {
-        Some(action) => ("Acting", format!("{}{action}", comings_and_goings(cells))),
+        Some(action) => ("Acting", format!("{}{action}", scaling_summary(cells))),
         None if updates == Policy::Manual
             && let Some(replica) = outdated() =>
         {
@@ -183,9 +188,9 @@ fn progressing(cells: &[Cell<'_>], actions: &[Action], updates: Policy) -> Condi
     Condition { kind: ConditionKind::Progressing, holds: first.is_some(), reason, message }
 }
 
-fn comings_and_goings(cells: &[Cell<'_>]) -> String {
-    let say = |what: &str, is_one: &dyn Fn(&Cell<'_>) -> bool| {
-        let names: Vec<&str> = cells.iter().filter(|cell| is_one(cell)).map(|cell| cell.name.as_str()).collect();
+fn scaling_summary(cells: &[Cell<'_>]) -> String {
+    let describe = |what: &str, matches_cell: &dyn Fn(&Cell<'_>) -> bool| {
+        let names: Vec<&str> = cells.iter().filter(|cell| matches_cell(cell)).map(|cell| cell.name.as_str()).collect();
         match names.split_at_checked(NAMES_MAX) {
             _ if names.is_empty() => String::new(),
             Some((first, more)) if !more.is_empty() => {
@@ -194,30 +199,30 @@ fn comings_and_goings(cells: &[Cell<'_>]) -> String {
             _ => format!("{what}: {}; ", names.join(", ")),
         }
     };
-    let joins = |cell: &Cell<'_>| cell.cluster_has_begun && cell.purpose == Purpose::Serves && !cell.is_founded();
-    let leaves = |cell: &Cell<'_>| matches!(cell.purpose, Purpose::Leaves | Purpose::Over);
-    say("joining", &joins) + &say("leaving", &leaves)
+    let joins =
+        |cell: &Cell<'_>| cell.cluster_is_created && cell.purpose == Purpose::Serving && !cell.is_bootstrapped();
+    let leaves = |cell: &Cell<'_>| matches!(cell.purpose, Purpose::Leaving | Purpose::Obsolete);
+    describe("joining", &joins) + &describe("leaving", &leaves)
 }
 
 fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
     let condition = |holds, reason, message| Condition { kind: ConditionKind::Balanced, holds, reason, message };
-    let mut ledger = Ledger::of(cells);
-    let heaviest = (0..ledger.carriers.len()).max_by(|a, b| ledger.weight(*a).total_cmp(&ledger.weight(*b)));
+    let mut load_map = LoadMap::of(cells);
+    let heaviest = (0..load_map.entries.len()).max_by(|a, b| load_map.weight(*a).total_cmp(&load_map.weight(*b)));
     let Some(heaviest) = heaviest else {
         return condition(false, "Unknown", "no cell is reporting its load".to_owned());
     };
-    let carries = format!("{} carries {}", ledger.carriers[heaviest].cell.name, ledger.times_mean(heaviest));
+    let carries = format!("{} carries {}", load_map.entries[heaviest].cell.name, load_map.times_mean(heaviest));
     // A move to a cell that is down makes no progress, so the condition reports the outage instead.
-    let is_served = |cell: &CellName| ledger.carriers.iter().any(|carrier| carrier.cell.name == *cell);
-    let moves =
-        ledger.carriers.iter().flat_map(|carrier| &carrier.status.moves).filter(|one| is_served(&one.to)).count();
-    let (drains, moves_wanted) = (drain::give_away(&mut ledger), balance::even_out(&mut ledger, Policy::Automatic));
-    match drains.first().or(moves_wanted.first()).or(room::stay_empty(&ledger).first()) {
+    let is_served = |cell: &CellName| load_map.entries.iter().any(|entry| entry.cell.name == *cell);
+    let moves = load_map.entries.iter().flat_map(|entry| &entry.status.moves).filter(|one| is_served(&one.to)).count();
+    let (drains, moves_wanted) = (drain::drain(&mut load_map), balance::rebalance(&mut load_map, Policy::Automatic));
+    match drains.first().or(moves_wanted.first()).or(space::report_unfillable(&load_map).first()) {
         _ if moves > 0 => condition(false, "Moving", format!("range moves in progress: {moves}; {carries}")),
-        None if let Some(cell) = cells.all.iter().find(|cell| cell.is_founded_and_down()) => {
+        None if let Some(cell) = cells.all.iter().find(|cell| cell.is_down()) => {
             condition(false, "Unknown", format!("{} has no serving leader, so its load is unknown", cell.name))
         }
-        None if is_in_a_lull(cells) => condition(
+        None if is_held_by_peaks(cells) => condition(
             true,
             "Even",
             format!(
@@ -237,10 +242,10 @@ fn balanced(cells: &Cells<'_>, balance: Policy) -> Condition {
 }
 
 /// Whether ranges would move if only the current load counted, without recent peaks.
-fn is_in_a_lull(cells: &Cells<'_>) -> bool {
-    let mut ledger = Ledger::of(cells);
-    ledger.heeds_peaks = false;
-    !balance::even_out(&mut ledger, Policy::Automatic).is_empty()
+fn is_held_by_peaks(cells: &Cells<'_>) -> bool {
+    let mut load_map = LoadMap::of(cells);
+    load_map.uses_peaks = false;
+    !balance::rebalance(&mut load_map, Policy::Automatic).is_empty()
 }
 
 fn degraded(cells: &[Cell<'_>], actions: &[Action]) -> Condition {
@@ -251,27 +256,27 @@ fn degraded(cells: &[Cell<'_>], actions: &[Action]) -> Condition {
     if let Some(message) = deleting::describe(cells) {
         return condition(true, "VolumeDeleting", message);
     }
-    for cell in cells.iter().filter(|cell| cell.purpose != Purpose::Over) {
-        let unwell = unwell(cell);
-        let unplaced = |replica: &ReplicaName| {
-            Some(format!("{replica} cannot be scheduled: {}", cell.slot(replica).unplaced.as_ref()?))
+    for cell in cells.iter().filter(|cell| cell.purpose != Purpose::Obsolete) {
+        let unhealthy = unhealthy(cell);
+        let unschedulable = |replica: &ReplicaName| {
+            Some(format!("{replica} cannot be scheduled: {}", cell.slot(replica).unschedulable.as_ref()?))
         };
-        if let Some(why) = unwell.iter().find_map(unplaced) {
+        if let Some(why) = unhealthy.iter().find_map(unschedulable) {
             return condition(true, "NoNodeTakes", why);
         }
-        let unwell: Vec<String> = unwell.iter().map(ToString::to_string).collect();
-        if !unwell.is_empty() {
+        let unhealthy: Vec<String> = unhealthy.iter().map(ToString::to_string).collect();
+        if !unhealthy.is_empty() {
             return condition(
                 true,
                 "ReplicasDown",
-                format!("unhealthy replicas in {}: {}", cell.name, unwell.join(", ")),
+                format!("unhealthy replicas in {}: {}", cell.name, unhealthy.join(", ")),
             );
         }
     }
     condition(false, "AllWell", "all replicas are healthy".to_owned())
 }
 
-fn unwell(cell: &Cell<'_>) -> Vec<ReplicaName> {
+fn unhealthy(cell: &Cell<'_>) -> Vec<ReplicaName> {
     cell.slots_of(cell.desired.replicas).into_iter().filter(|replica| !cell.serves(replica)).collect()
 }
 

@@ -45,9 +45,9 @@ pub fn warning(desired: &Desired) -> Option<String> {
 /// `TokenWarning`.
 pub(crate) fn condition(desired: &Desired, cells: &[Cell<'_>]) -> Condition {
     let condition = |holds, reason, message| Condition { kind: ConditionKind::TokenWarning, holds, reason, message };
-    let answers = cells.iter().filter(|cell| cell.purpose != Purpose::Over).flat_map(Cell::answers);
+    let statuses = cells.iter().filter(|cell| cell.purpose != Purpose::Obsolete).flat_map(Cell::statuses);
     let (keyless, others): (Vec<_>, Vec<_>) =
-        answers.filter(|(_, status)| status.serving).partition(|(_, status)| status.lacks_token_keys);
+        statuses.filter(|(_, status)| status.serving).partition(|(_, status)| status.lacks_token_keys);
     match (keyless.first(), warning(desired)) {
         (Some((replica, _)), warning) => {
             let who =

@@ -7,7 +7,7 @@ use cell_types::{Level, ReplicaName};
 
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
-use crate::{Action, Desired, FoundingRecord, Object, Observed, ObservedCell, Policy, Process, Slot, Verb};
+use crate::{Action, BootstrapRecord, Desired, Object, Observed, ObservedCell, Policy, Process, Slot, Verb};
 
 /// The feature levels of a cluster. An upgrade is waiting to be finalized while `supported` is above `active`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,11 +21,11 @@ pub struct Levels {
 
 /// The levels that the replicas report.
 pub fn levels(observed: &Observed) -> Levels {
-    let answers = observed.cells.values().flat_map(|seen| seen.answers());
-    let active = answers.filter(|(_, status)| status.has_seen_founding()).map(|(_, status)| status.level).max();
-    let is_current = |seen: &ObservedCell| seen.slots.values().all(|slot| !slot.outdated && !slot.ending);
-    let living = observed.cells.values().filter(|seen| !seen.has_ended());
-    let supported = lowest(living.map(|seen| supported_by(seen).filter(|_| is_current(seen))));
+    let statuses = observed.cells.values().flat_map(|state| state.statuses());
+    let active = statuses.filter(|(_, status)| status.has_applied_bootstrap()).map(|(_, status)| status.level).max();
+    let is_current = |state: &ObservedCell| state.slots.values().all(|slot| !slot.outdated && !slot.terminating);
+    let live = observed.cells.values().filter(|state| !state.is_decommissioned());
+    let supported = lowest(live.map(|state| supported_by(state).filter(|_| is_current(state))));
     Levels { active, supported }
 }
 
@@ -35,28 +35,29 @@ pub(crate) fn activate(cells: &Cells<'_>, desired: &Desired, observed: &Observed
     let Some(target) = levels.active.max(levels.supported.filter(|_| finalizes)) else { return Vec::new() };
     let raise = |cell: &Cell<'_>| {
         let (leader, status) = cell.serving_leader().filter(|(_, status)| status.level < target)?;
-        let level = Some(supported_by(cell.seen)?.min(target)).filter(|level| *level > status.level)?;
+        let level = Some(supported_by(cell.observed)?.min(target)).filter(|level| *level > status.level)?;
         let why = match levels.active.filter(|active| level <= *active) {
             Some(active) => format!("another cell has reached feature level {active}"),
             None => "every replica supports this level, so the upgrade is being finalized".to_owned(),
         };
         Some(Action { verb: Verb::Activate { cell: cell.name.clone(), leader: leader.clone(), level }, why })
     };
-    cells.all.iter().filter(|cell| cell.purpose != Purpose::Over).filter_map(raise).collect()
+    cells.all.iter().filter(|cell| cell.purpose != Purpose::Obsolete).filter_map(raise).collect()
 }
 
 /// Stops rolling updates of a cluster that is older than [`Level::OLDEST`], whose replicas could not talk to the new ones.
 ///
 /// A replica that supports a higher level raises its cell by itself.
 pub(crate) fn too_old(observed: &Observed) -> Option<Action> {
-    let mut answers = observed.cells.values().filter(|seen| !seen.has_ended()).flat_map(ObservedCell::answers);
+    let mut statuses =
+        observed.cells.values().filter(|state| !state.is_decommissioned()).flat_map(ObservedCell::statuses);
     let is_unfinalized = |status: &crate::ReplicaStatus| {
         status.serving && status.level < Level::OLDEST && status.level_supported == Level::OLDEST
     };
     let (replica, status) =
-        answers.find(|(_, status)| status.level_supported < Level::OLDEST || is_unfinalized(status))?;
+        statuses.find(|(_, status)| status.level_supported < Level::OLDEST || is_unfinalized(status))?;
     let why = format!("{replica} is at feature level {}, and this release needs level {}", status.level, Level::OLDEST);
-    let clears = format!(
+    let remedy = format!(
         "Upgrade to {} first, with its operator and its image, and finalize that upgrade",
         Level::OLDEST_RELEASE
     );
@@ -64,7 +65,7 @@ pub(crate) fn too_old(observed: &Observed) -> Option<Action> {
         verb: Verb::Blocked {
             gate: crate::action::Gate::ReleaseSkipped,
             object: Object::Replica(replica.clone()),
-            clears,
+            remedy,
         },
         why,
     })
@@ -74,8 +75,8 @@ pub(crate) fn too_old(observed: &Observed) -> Option<Action> {
 ///
 /// An added cell must not start above the cluster's level, which would finalize an upgrade. If that level is unknown, the cell starts
 /// at the oldest one and is raised later.
-pub(crate) fn initial(cell: &Cell<'_>, record: &FoundingRecord, levels: Levels) -> Level {
-    let members = lowest(record.founders.keys().map(|replica| supported_in(cell.seen, replica)));
+pub(crate) fn initial(cell: &Cell<'_>, record: &BootstrapRecord, levels: Levels) -> Level {
+    let members = lowest(record.initial_members.keys().map(|replica| supported_in(cell.observed, replica)));
     let is_first_cell = !record.ranges.is_empty();
     let level = if is_first_cell { members } else { members.min(levels.active) };
     level.unwrap_or(Level::OLDEST)
@@ -93,15 +94,15 @@ pub(crate) fn wait_for_target(verb: &Verb, observed: &Observed) -> Option<Action
 }
 
 /// The highest level that every replica of a cell supports. A slot without a process or a volume counts only if it is a voter.
-fn supported_by(seen: &ObservedCell) -> Option<Level> {
+fn supported_by(state: &ObservedCell) -> Option<Level> {
     let is_used = |slot: &Slot| slot.volume_exists || slot.process != Process::Absent;
-    let used = seen.slots.iter().filter(|(_, slot)| is_used(slot)).map(|(replica, _)| replica);
-    let voters = seen.leader().into_iter().flat_map(|(_, leader)| &leader.voters);
-    lowest(used.chain(voters).map(|replica| supported_in(seen, replica)))
+    let used = state.slots.iter().filter(|(_, slot)| is_used(slot)).map(|(replica, _)| replica);
+    let voters = state.leader().into_iter().flat_map(|(_, leader)| &leader.voters);
+    lowest(used.chain(voters).map(|replica| supported_in(state, replica)))
 }
 
-fn supported_in(seen: &ObservedCell, replica: &ReplicaName) -> Option<Level> {
-    Some(seen.slots.get(replica)?.status.as_ref()?.level_supported)
+fn supported_in(state: &ObservedCell, replica: &ReplicaName) -> Option<Level> {
+    Some(state.slots.get(replica)?.status.as_ref()?.level_supported)
 }
 
 /// None if there are no levels, or if one of them is unknown: `None` sorts below every level.

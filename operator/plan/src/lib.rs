@@ -5,23 +5,24 @@
 //! action at a time, idempotently, then observes and plans again. An empty plan means that the cluster has converged.
 
 pub mod action;
-pub mod asked;
 pub mod autoscale;
 mod backend;
 mod backup;
 mod balance;
+mod bootstrap;
+mod busy_cells;
 pub mod capacity;
 mod cell;
 mod cells;
+mod decommission;
 mod deleting;
 pub mod desired;
 mod drain;
-mod ending;
-mod founding;
 pub mod health;
 pub mod key_set;
-mod ledger;
 mod level;
+mod load_map;
+pub mod manual_moves;
 mod merge;
 mod moves;
 pub mod names;
@@ -31,13 +32,12 @@ mod pieces;
 pub mod range_text;
 pub mod recovery;
 mod relief;
-mod renew;
 mod replace;
 mod replicas;
 pub mod restore;
-mod room;
+mod rolling_update;
 mod settings;
-mod turns;
+mod space;
 pub mod view;
 mod voters;
 mod weight;
@@ -47,7 +47,7 @@ pub use backup::{Backup, RestoreFrom};
 pub use desired::{Desired, Error, Limits, Policy, Retention, Tokens};
 pub use health::{Condition, ConditionKind, Health, assess, assess_every_cell};
 pub use level::{Levels, levels};
-pub use observed::{Durability, FoundingRecord, Observed, ObservedCell, OwnedRange, Process, ReplicaStatus, Slot};
+pub use observed::{BootstrapRecord, Durability, Observed, ObservedCell, OwnedRange, Process, ReplicaStatus, Slot};
 pub use recovery::Recovery;
 pub use settings::{Environment, ReplicaFiles};
 
@@ -56,15 +56,15 @@ use std::cell::LazyCell;
 use cell::{Cell, Purpose};
 use cell_types::CellName;
 use cells::Cells;
-use ledger::Ledger;
+use load_map::LoadMap;
 
 /// The next actions, with their reasons. The actions of one plan may be performed in any order, or only in part.
 pub fn plan(desired: &Desired, observed: &Observed) -> Vec<Action> {
-    plan_following(desired, observed, desired.balance)
+    plan_with_policy(desired, observed, desired.balance)
 }
 
 /// Like [`plan`]. If `moves` is [`Policy::Manual`], no move is aborted for the sake of balance.
-fn plan_following(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<Action> {
+fn plan_with_policy(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<Action> {
     let cells = Cells::of(desired, observed);
     let levels = levels(observed);
     if let Some(actions) = restore::plan(&cells, desired, observed, levels) {
@@ -74,21 +74,21 @@ fn plan_following(desired: &Desired, observed: &Observed, moves: Policy) -> Vec<
         return vec![order];
     }
     let mut actions = Vec::from_iter(restore::not_followed(desired, observed));
-    actions.extend(cells.all.iter().flat_map(|cell| look_after(&cells, cell, levels)));
+    actions.extend(cells.all.iter().flat_map(|cell| reconcile_cell(&cells, cell, levels)));
     actions.extend(cells.all.iter().filter_map(deleting::rebuild));
     actions.extend(level::activate(&cells, desired, observed, levels));
-    let mut ledger = Ledger::of(&cells);
-    actions.extend(moves::follow(&ledger, moves));
-    actions.extend(relief::relieve(&mut ledger));
-    actions.extend(drain::give_away(&mut ledger));
-    actions.extend(room::stay_empty(&ledger));
-    actions.extend(ending::retire(&ledger));
+    let mut load_map = LoadMap::of(&cells);
+    actions.extend(moves::track(&load_map, moves));
+    actions.extend(relief::relieve(&mut load_map));
+    actions.extend(drain::drain(&mut load_map));
+    actions.extend(space::report_unfillable(&load_map));
+    actions.extend(decommission::decommission(&load_map));
     match level::too_old(observed) {
         Some(blocked) => actions.push(blocked),
-        None => actions.extend(renew::renew(&cells, desired.updates)),
+        None => actions.extend(rolling_update::update(&cells, desired.updates)),
     }
-    actions.extend(even_out(&mut ledger, desired.balance));
-    moves::prepared(actions, observed)
+    actions.extend(balance_and_merge(&mut load_map, desired.balance));
+    moves::with_prerequisites(actions, observed)
 }
 
 /// The next steps of a requested rebalance, as after [`Desired::begin_rebalancing`]. Moves in flight are awaited, so
@@ -100,25 +100,27 @@ pub fn rebalance(desired: &Desired, observed: &Observed) -> Vec<Action> {
     let mut desired = desired.clone();
     desired.begin_rebalancing();
     let cells = Cells::of(&desired, observed);
-    let mut ledger = Ledger::of(&cells);
+    let mut load_map = LoadMap::of(&cells);
     let wait = |cell: &Cell<'_>| Action {
         verb: Verb::Wait { object: Object::Cell(cell.name.clone()) },
         why: "the cell has no serving leader, so its load is unknown".to_owned(),
     };
     // A draining cell counts too, unless the other cells are known to own every key.
     let has_gap = LazyCell::new(|| !ownership::is_all_served(observed.cells.iter()));
-    let may_carry = |cell: &Cell<'_>| cell.is_founded_and_down() && *has_gap;
+    let may_carry = |cell: &Cell<'_>| cell.is_down() && *has_gap;
     let mut actions: Vec<Action> =
-        cells.all.iter().filter(|cell| cell.is_silent() || may_carry(cell)).map(wait).collect();
-    actions.extend(moves::follow(&ledger, Policy::Automatic));
+        cells.all.iter().filter(|cell| cell.is_unresponsive() || may_carry(cell)).map(wait).collect();
+    actions.extend(moves::track(&load_map, Policy::Automatic));
     // The balance can be judged only once the draining cells are empty.
-    let draining = drain::give_away(&mut ledger).into_iter();
+    let draining = drain::drain(&mut load_map).into_iter();
     actions.extend(draining.filter(|action| !matches!(action.verb, Verb::Blocked { .. })));
-    actions.extend(even_out(&mut ledger, Policy::Automatic));
+    actions.extend(balance_and_merge(&mut load_map, Policy::Automatic));
     if actions.is_empty() {
-        actions.extend(ledger.carriers.iter().filter(|_| ledger.carriers.len() > 1).filter_map(balance::measuring));
+        actions.extend(
+            load_map.entries.iter().filter(|_| load_map.entries.len() > 1).filter_map(balance::wait_if_measuring),
+        );
     }
-    moves::prepared(actions, observed)
+    moves::with_prerequisites(actions, observed)
 }
 
 /// The desired cells, ordered by number: those that stay, then new ones, whose names come from the counter.
@@ -126,40 +128,40 @@ pub fn cells(desired: &Desired, observed: &Observed) -> Vec<CellName> {
     let cells = Cells::of(desired, observed);
     // While an unresponsive cell may be decommissioned, no other cell is certainly surplus.
     let stays = |cell: &Cell<'_>| match cell.purpose {
-        Purpose::Serves | Purpose::Offline => true,
-        Purpose::Leaves => !cells.all_heard,
-        Purpose::Over => false,
+        Purpose::Serving | Purpose::Offline => true,
+        Purpose::Leaving => !cells.all_responded,
+        Purpose::Obsolete => false,
     };
     cells.all.iter().filter(|cell| stays(cell)).map(|cell| cell.name.clone()).collect()
 }
 
 /// The actions for one cell alone: its processes, its bootstrap and its voters.
-fn look_after(cells: &Cells<'_>, cell: &Cell<'_>, levels: Levels) -> Vec<Action> {
-    if cell.purpose == Purpose::Over {
-        if let Some(questions) = ending::find_out(cell) {
-            return questions;
+fn reconcile_cell(cells: &Cells<'_>, cell: &Cell<'_>, levels: Levels) -> Vec<Action> {
+    if cell.purpose == Purpose::Obsolete {
+        if let Some(inspections) = decommission::inspect_forgotten(cell) {
+            return inspections;
         }
-        if let Some(first) = ending::remember(cells, cell) {
+        if let Some(first) = decommission::confirm(cells, cell) {
             return vec![first];
         }
-        return if cells.nobody_asks(cell) {
-            backup::keep_pieces(cells, cell).unwrap_or_else(|| ending::clear_away(cell))
-        } else if let Some(blocked) = ending::strands(cells, cell) {
+        return if cells.can_be_removed(cell) {
+            backup::keep_pieces(cells, cell).unwrap_or_else(|| decommission::clean_up(cell))
+        } else if let Some(blocked) = decommission::stranded_range(cells, cell) {
             vec![blocked]
         } else {
-            ending::stay(cell, cells.is_target(&cell.name))
+            decommission::retain(cell, cells.is_target(&cell.name))
         };
     }
     let (start, stop, wait) = (replicas::start(cell), replicas::stop(cell), replicas::wait(cell));
     let voters = backup::rolled_back(cell)
         .or_else(|| restore::copied::hold(cells, cell))
         .map_or_else(|| voters::change(cell), |blocked| vec![blocked]);
-    let renounce = recovery::renounce(cell);
-    [renounce, start, founding::found(cell, levels), voters, replace::replace(cell), stop, wait].concat()
+    let restarts = recovery::restart_stale(cell);
+    [restarts, start, bootstrap::bootstrap(cell, levels), voters, replace::replace(cell), stop, wait].concat()
 }
 
-fn even_out(ledger: &mut Ledger<'_>, balance: Policy) -> Vec<Action> {
-    let mut actions = balance::even_out(ledger, balance);
-    actions.extend(merge::merge(ledger, balance));
+fn balance_and_merge(load_map: &mut LoadMap<'_>, balance: Policy) -> Vec<Action> {
+    let mut actions = balance::rebalance(load_map, balance);
+    actions.extend(merge::merge(load_map, balance));
     actions
 }

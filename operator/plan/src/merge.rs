@@ -4,47 +4,47 @@ use std::collections::BTreeMap;
 
 use cell_types::{Era, KeyRange, PlacementKey};
 
-use crate::balance::WORTH;
+use crate::balance::MOVE_MIN;
 use crate::cell::Purpose;
-use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Policy, Verb, room};
+use crate::load_map::{CellLoad, LoadMap};
+use crate::{Action, Policy, Verb, space};
 
 /// With this many ranges, a cell can shed any fraction of its load to within an eighth.
-const USEFUL: usize = 8;
+const USEFUL_RANGES: usize = 8;
 
 /// A cluster's only cell is merged down to one range under either policy.
-pub(crate) fn merge(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
-    let alone = ledger.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serves).count() == 1;
+pub(crate) fn merge(load_map: &LoadMap<'_>, balance: Policy) -> Vec<Action> {
+    let alone = load_map.cells.all.iter().filter(|cell| cell.purpose == Purpose::Serving).count() == 1;
     if balance == Policy::Manual && !alone {
         return Vec::new();
     }
-    let rests = |carrier: &&Carrier<'_>| carrier.cell.purpose == Purpose::Serves && !carrier.changes;
+    let is_unchanged = |entry: &&CellLoad<'_>| entry.cell.purpose == Purpose::Serving && !entry.is_changing;
     // To a new leader all ranges seem light.
-    let knows = |carrier: &&Carrier<'_>| alone || !carrier.status.measuring;
+    let is_measured = |entry: &&CellLoad<'_>| alone || !entry.status.measuring;
     // A nearly full cell would split them again, to find a range that fits elsewhere.
-    let has_room = |carrier: &&Carrier<'_>| alone || room::excess_bytes(carrier.cell.seen).is_none();
-    let merge = |carrier: &Carrier<'_>| {
+    let has_room = |entry: &&CellLoad<'_>| alone || space::excess_bytes(entry.cell.observed).is_none();
+    let merge = |entry: &CellLoad<'_>| {
         // Two ranges that are not worth a move together will not be split again.
-        let (useful, limit) = if alone { (1, f64::INFINITY) } else { (USEFUL, WORTH * ledger.share) };
-        let at = lightest_pair(carrier, limit).filter(|_| carrier.pieces.len() > useful)?;
-        let (cell, leader) = (carrier.cell.name.clone(), carrier.leader.clone());
+        let (useful, limit) = if alone { (1, f64::INFINITY) } else { (USEFUL_RANGES, MOVE_MIN * load_map.share) };
+        let at = lightest_pair(entry, limit).filter(|_| entry.pieces.len() > useful)?;
+        let (cell, leader) = (entry.cell.name.clone(), entry.leader.clone());
         let why = match alone {
             true => format!("{cell} is the only active cell, so it needs only one range"),
-            false => format!("{cell} has {} ranges, and these two are lightly loaded", carrier.pieces.len()),
+            false => format!("{cell} has {} ranges, and these two are lightly loaded", entry.pieces.len()),
         };
         Some(Action { verb: Verb::Merge { cell, leader, at }, why })
     };
-    ledger.carriers.iter().filter(rests).filter(knows).filter(has_room).filter_map(merge).collect()
+    load_map.entries.iter().filter(is_unchanged).filter(is_measured).filter(has_room).filter_map(merge).collect()
 }
 
 /// The boundary between the two neighbours with the lowest combined weight. Pairs that would be split again, at their
 /// next peak or for a cutover, are skipped.
-fn lightest_pair(carrier: &Carrier<'_>, limit: f64) -> Option<PlacementKey> {
-    let may_be_one = |both: KeyRange| limit.is_infinite() || !carrier.status.took_too_long.contains(&both);
-    let pairs = carrier.pieces.windows(2).filter(|pair| pair[0].range.join(pair[1].range).is_some_and(may_be_one));
+fn lightest_pair(entry: &CellLoad<'_>, limit: f64) -> Option<PlacementKey> {
+    let may_merge = |both: KeyRange| limit.is_infinite() || !entry.status.cutover_timeouts.contains(&both);
+    let pairs = entry.pieces.windows(2).filter(|pair| pair[0].range.join(pair[1].range).is_some_and(may_merge));
     // A row's era follows from the epoch of its range, so a merge would change it.
     let eras: BTreeMap<_, _> =
-        carrier.status.ranges.iter().map(|(range, epoch)| (range, Era::of_epoch(*epoch))).collect();
+        entry.status.ranges.iter().map(|(range, epoch)| (range, Era::of_epoch(*epoch))).collect();
     let pairs = pairs.filter(|pair| eras.get(&pair[0].range) == eras.get(&pair[1].range));
     let weighed = pairs.map(|pair| ((pair[0].weight + pair[1].weight).at_peak(), pair[1].range.start()));
     let lightest = weighed.min_by(|(a, _), (b, _)| a.total_cmp(b));

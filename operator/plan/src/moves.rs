@@ -6,73 +6,78 @@ use std::collections::BTreeMap;
 use cell_types::moves::RANGES_MAX;
 use cell_types::{CellName, MovePhase, MoveStatus, PlacementKey};
 
-use crate::balance::would_come_back;
+use crate::balance::would_move_back;
 use crate::cell::Purpose;
-use crate::ledger::{Carrier, Ledger};
-use crate::{Action, Object, Observed, Policy, Verb, backup, level, pieces, restore, room};
+use crate::load_map::{CellLoad, LoadMap};
+use crate::{Action, Object, Observed, Policy, Verb, backup, level, pieces, restore, space};
 
-pub(crate) fn follow(ledger: &Ledger<'_>, balance: Policy) -> Vec<Action> {
+pub(crate) fn track(load_map: &LoadMap<'_>, balance: Policy) -> Vec<Action> {
     let purposes: BTreeMap<&CellName, Purpose> =
-        ledger.cells.all.iter().map(|cell| (&cell.name, cell.purpose)).collect();
-    let target = |to: &CellName| ledger.cells.all.iter().find(|cell| cell.name == *to);
-    let follow = |from: usize, under_way: &MoveStatus| {
-        let (carrier, to) = (&ledger.carriers[from], &under_way.to);
-        let why_not = match purposes.get(to) {
+        load_map.cells.all.iter().map(|cell| (&cell.name, cell.purpose)).collect();
+    let target = |to: &CellName| load_map.cells.all.iter().find(|cell| cell.name == *to);
+    let track = |from: usize, in_flight: &MoveStatus| {
+        let (entry, to) = (&load_map.entries[from], &in_flight.to);
+        let abort_reason = match purposes.get(to) {
             // In later phases the target may already own the range.
-            _ if under_way.phase != MovePhase::Copying => None,
-            Some(Purpose::Serves) if let Some(why) = target(to).and_then(|cell| room::stops_copy(cell.seen)) => {
+            _ if in_flight.phase != MovePhase::Copying => None,
+            Some(Purpose::Serving)
+                if let Some(why) = target(to).and_then(|cell| space::abort_reason(cell.observed)) =>
+            {
                 Some(why)
             }
-            Some(Purpose::Serves) => in_vain(ledger, from, under_way).filter(|_| balance == Policy::Automatic),
+            Some(Purpose::Serving) => {
+                overload_reason(load_map, from, in_flight).filter(|_| balance == Policy::Automatic)
+            }
             // An unresponsive cell may be decommissioned, in which case this one is not surplus.
-            Some(Purpose::Leaves) if !ledger.cells.all_heard => None,
-            _ => Some(format!("{to} is being drained, so {} keeps this range", carrier.cell.name)),
+            Some(Purpose::Leaving) if !load_map.cells.all_responded => None,
+            _ => Some(format!("{to} is being drained, so {} keeps this range", entry.cell.name)),
         };
-        let (cell, leader, range) = (carrier.cell.name.clone(), carrier.leader.clone(), under_way.range);
-        match why_not {
-            Some(why) => Action { verb: Verb::TakeBack { cell, leader, range }, why },
-            None => wait_for(&cell, under_way),
+        let (cell, leader, range) = (entry.cell.name.clone(), entry.leader.clone(), in_flight.range);
+        match abort_reason {
+            Some(why) => Action { verb: Verb::AbortMove { cell, leader, range }, why },
+            None => wait_for(&cell, in_flight),
         }
     };
-    let moves = ledger.carriers.iter().enumerate();
-    let moves = moves.flat_map(|(from, carrier)| carrier.status.moves.iter().map(move |one| (from, one)));
-    let forgets = ledger.carriers.iter().filter_map(|carrier| forget(ledger, carrier));
-    moves.map(|(from, under_way)| follow(from, under_way)).chain(forgets).collect()
+    let moves = load_map.entries.iter().enumerate();
+    let moves = moves.flat_map(|(from, entry)| entry.status.moves.iter().map(move |outgoing| (from, outgoing)));
+    let discards = load_map.entries.iter().filter_map(|entry| wait_for_discard(load_map, entry));
+    moves.map(|(from, in_flight)| track(from, in_flight)).chain(discards).collect()
 }
 
 /// The reason to keep a range in its serving source, if there is one.
-fn in_vain(ledger: &Ledger<'_>, from: usize, under_way: &MoveStatus) -> Option<String> {
-    let source = Some(&ledger.carriers[from]).filter(|source| source.cell.purpose == Purpose::Serves)?;
-    if room::excess_bytes(source.cell.seen).is_some() {
+fn overload_reason(load_map: &LoadMap<'_>, from: usize, in_flight: &MoveStatus) -> Option<String> {
+    let source = Some(&load_map.entries[from]).filter(|source| source.cell.purpose == Purpose::Serving)?;
+    if space::excess_bytes(source.cell.observed).is_some() {
         return None;
     }
-    let to = ledger.carriers.iter().position(|carrier| carrier.cell.name == under_way.to)?;
-    would_come_back(ledger, (from, to), source.weight_of(under_way.range)).then(|| {
-        let (source, target) = (ledger.times_mean(from), ledger.times_mean(to));
-        format!("the move would overload the target: {} would carry {target} and the source {source}", under_way.to)
+    let to = load_map.entries.iter().position(|entry| entry.cell.name == in_flight.to)?;
+    would_move_back(load_map, (from, to), source.weight_of(in_flight.range)).then(|| {
+        let (source, target) = (load_map.times_mean(from), load_map.times_mean(to));
+        format!("the move would overload the target: {} would carry {target} and the source {source}", in_flight.to)
     })
 }
 
 /// Waits for a target to learn that a move was aborted. Until then it is not empty and accepts no other range.
-fn forget(ledger: &Ledger<'_>, carrier: &Carrier<'_>) -> Option<Action> {
-    let cell = carrier.cell;
-    let range = carrier.status.receives.first()?;
-    let but = if cell.purpose == Purpose::Serves { "cannot accept another range yet" } else { "is being drained" };
-    let why = format!("the cell {but}, and still holds a partial copy of {range}");
-    (!ledger.cells.is_target(&cell.name))
+fn wait_for_discard(load_map: &LoadMap<'_>, entry: &CellLoad<'_>) -> Option<Action> {
+    let cell = entry.cell;
+    let range = entry.status.incoming.first()?;
+    let situation =
+        if cell.purpose == Purpose::Serving { "cannot accept another range yet" } else { "is being drained" };
+    let why = format!("the cell {situation}, and still holds a partial copy of {range}");
+    (!load_map.cells.is_target(&cell.name))
         .then(|| Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why })
 }
 
 /// Waits until a move has finished or is aborted.
-pub(crate) fn wait_for(from: &CellName, under_way: &MoveStatus) -> Action {
-    let to = &under_way.to;
-    let why = match under_way.phase {
-        MovePhase::Copying if under_way.is_catching_up() => {
+pub(crate) fn wait_for(from: &CellName, in_flight: &MoveStatus) -> Action {
+    let to = &in_flight.to;
+    let why = match in_flight.phase {
+        MovePhase::Copying if in_flight.is_catching_up() => {
             format!("{from} is sending {to} the changes made since the initial copy")
         }
-        MovePhase::Copying => format!("{from} is copying the range to {to} ({} % done)", under_way.permille / 10),
+        MovePhase::Copying => format!("{from} is copying the range to {to} ({} % done)", in_flight.permille / 10),
         MovePhase::HandingOver => format!("{from} is cutting the range over to {to}"),
-        _ if backup::is_copy_kept(under_way) => {
+        _ if backup::is_copy_kept(in_flight) => {
             format!("{to} owns the range, and {from} keeps its old copy until the backup of {to} has the range")
         }
         MovePhase::CleaningUp => format!("{to} owns the range, and {from} is deleting its old copy"),
@@ -80,18 +85,18 @@ pub(crate) fn wait_for(from: &CellName, under_way: &MoveStatus) -> Action {
             format!("the move is being aborted: {from} keeps the range, and {to} discards its partial copy")
         }
     };
-    Action { verb: Verb::Wait { object: Object::Range(under_way.range) }, why }
+    Action { verb: Verb::Wait { object: Object::Range(in_flight.range) }, why }
 }
 
 /// Replaces each move that would fail with the action that must precede it.
-pub(crate) fn prepared(actions: Vec<Action>, observed: &Observed) -> Vec<Action> {
-    let before = |verb: &Verb| {
+pub(crate) fn with_prerequisites(actions: Vec<Action>, observed: &Observed) -> Vec<Action> {
+    let prerequisite = |verb: &Verb| {
         wait_for_restore(verb, observed)
             .or_else(|| level::wait_for_target(verb, observed))
-            .or_else(|| cut(verb, observed))
+            .or_else(|| split_after_timeout(verb, observed))
             .or_else(|| wait_for_removal(verb, observed))
     };
-    actions.into_iter().map(|action| before(&action.verb).unwrap_or(action)).collect()
+    actions.into_iter().map(|action| prerequisite(&action.verb).unwrap_or(action)).collect()
 }
 
 /// A restore decides on the ranges as they are.
@@ -104,17 +109,20 @@ fn wait_for_restore(verb: &Verb, observed: &Observed) -> Option<Action> {
 fn wait_for_removal(verb: &Verb, observed: &Observed) -> Option<Action> {
     let Verb::Move { range, to, .. } = verb else { return None };
     let (_, target) = observed.cells.get(to)?.leader()?;
-    let left = target.moves.iter().find(|one| one.phase == MovePhase::CleaningUp && one.range.overlaps(*range))?;
+    let left = target
+        .moves
+        .iter()
+        .find(|outgoing| outgoing.phase == MovePhase::CleaningUp && outgoing.range.overlaps(*range))?;
     let why = format!("the target {to} is still deleting its old copy of {}", left.range);
     Some(Action { verb: Verb::Wait { object: Object::Range(*range) }, why })
 }
 
 /// Splits a range whose cutover timed out, if the cell may have one more range. Its users have already waited in vain
 /// once.
-fn cut(verb: &Verb, observed: &Observed) -> Option<Action> {
+fn split_after_timeout(verb: &Verb, observed: &Observed) -> Option<Action> {
     let Verb::Move { cell, leader, range, .. } = verb else { return None };
     let (_, status) = observed.cells.get(cell)?.leader()?;
-    if !status.took_too_long.contains(range) || status.ranges.len() >= RANGES_MAX {
+    if !status.cutover_timeouts.contains(range) || status.ranges.len() >= RANGES_MAX {
         return None;
     }
     let load = status.loads.iter().find(|load| load.range == *range);

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::restore::{BackupStatus, CellRestore, CopiedVolume, Load, LogEnd, StoreUse};
 use cell_types::{
-    ArrivedMove, CapacityReport, CellName, Claim, ClusterId, Epoch, Incarnation, KeyRange, Level, Lifecycle, MovePhase,
-    MoveStatus, NodeId, RangeLoad, ReplicaCount, ReplicaName, Role, Space, VolumeId,
+    CapacityReport, CellName, Claim, ClusterId, CompletedMove, Epoch, Incarnation, KeyRange, Level, Lifecycle,
+    MovePhase, MoveStatus, NodeId, RangeLoad, ReplicaCount, ReplicaName, Role, Space, VolumeId,
 };
 
 use crate::Recovery;
@@ -36,19 +36,19 @@ impl Observed {
     }
 
     /// Whether the move's range is frozen for a target that does not serve. No cell serves the range in that case.
-    pub fn is_stuck(&self, under_way: &MoveStatus) -> bool {
-        under_way.phase == MovePhase::HandingOver && !self.serves(&under_way.to)
+    pub fn is_stuck(&self, in_flight: &MoveStatus) -> bool {
+        in_flight.phase == MovePhase::HandingOver && !self.serves(&in_flight.to)
     }
 }
 
 /// The observed state of one cell.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ObservedCell {
-    pub founding: Option<FoundingRecord>,
+    pub bootstrap: Option<BootstrapRecord>,
     /// The bootstrap is known to be committed. Never goes back to false.
-    pub founding_confirmed: bool,
+    pub bootstrap_confirmed: bool,
     /// The cell is known to be decommissioned. Never goes back to false.
-    pub end_confirmed: bool,
+    pub decommission_confirmed: bool,
     /// The name was used before, but the cell has no record: it was cleaned up and a part has reappeared, or the record
     /// is lost.
     pub forgotten: bool,
@@ -60,20 +60,20 @@ pub struct ObservedCell {
 
 /// A replica whose volume keeps its cell from accepting ranges.
 #[derive(Clone, Copy)]
-pub(crate) enum Unfit<'a> {
+pub(crate) enum VolumeObstacle<'a> {
     Full(&'a ReplicaName),
     Deleted(&'a ReplicaName),
 }
 
 impl ObservedCell {
     /// The replicas that responded, with their statuses.
-    pub fn answers(&self) -> impl Iterator<Item = (&ReplicaName, &ReplicaStatus)> {
+    pub fn statuses(&self) -> impl Iterator<Item = (&ReplicaName, &ReplicaStatus)> {
         self.slots.iter().filter_map(|(replica, slot)| Some((replica, slot.status.as_ref()?)))
     }
 
     /// The leader. If two replicas claim the role, the higher term wins, and within a term the higher node ID.
     pub fn leader(&self) -> Option<(&ReplicaName, &ReplicaStatus)> {
-        let leaders = self.answers().filter(|(_, status)| status.role == Role::Leader);
+        let leaders = self.statuses().filter(|(_, status)| status.role == Role::Leader);
         leaders.max_by_key(|(_, status)| (status.raft_term, status.node))
     }
 
@@ -85,16 +85,17 @@ impl ObservedCell {
     /// The leader, if a majority follows it. It can commit entries even while it serves no clients.
     pub(crate) fn elected_leader(&self) -> Option<(&ReplicaName, &ReplicaStatus)> {
         // A voter in a later term may follow another leader, which does not respond.
-        self.leader().filter(|(_, leader)| self.most_run(&leader.voters, |voter| voter.raft_term <= leader.raft_term))
+        self.leader()
+            .filter(|(_, leader)| self.majority_runs(&leader.voters, |voter| voter.raft_term <= leader.raft_term))
     }
 
     /// Whether a majority of the voters responds. A leader without a quorum still reports its role, but can do nothing.
     pub(crate) fn has_quorum(&self, voters: &BTreeSet<ReplicaName>) -> bool {
-        self.most_run(voters, |_| true)
+        self.majority_runs(voters, |_| true)
     }
 
     /// Whether a majority of the voters runs and satisfies `counts`.
-    fn most_run(&self, voters: &BTreeSet<ReplicaName>, counts: impl Fn(&ReplicaStatus) -> bool) -> bool {
+    fn majority_runs(&self, voters: &BTreeSet<ReplicaName>, counts: impl Fn(&ReplicaStatus) -> bool) -> bool {
         let runs = |replica: &&ReplicaName| {
             let status = self.slots.get(*replica).and_then(|slot| slot.status.as_ref());
             status.is_some_and(|status| status.lifecycle == Lifecycle::Running && counts(status))
@@ -103,13 +104,13 @@ impl ObservedCell {
     }
 
     /// Whether every slot with a readable volume has reported its status.
-    pub(crate) fn is_all_heard(&self) -> bool {
+    pub(crate) fn all_responded(&self) -> bool {
         self.slots.values().all(|slot| slot.status.is_some() || !slot.volume_exists || slot.volume_unreadable)
     }
 
     /// Why the cell counts as restored from old volumes.
     pub(crate) fn rolled_back(&self) -> Option<&str> {
-        self.answers().find_map(|(_, status)| status.durability.rolled_back.as_deref())
+        self.statuses().find_map(|(_, status)| status.durability.rolled_back.as_deref())
     }
 
     /// The state of its backup, as its leader reports it.
@@ -118,8 +119,8 @@ impl ObservedCell {
     }
 
     /// Whether the cell is bootstrapped and not decommissioned.
-    pub fn is_living(&self) -> bool {
-        self.is_founded() && !self.has_ended() && !self.may_have_ended()
+    pub fn is_live(&self) -> bool {
+        self.is_bootstrapped() && !self.is_decommissioned() && !self.may_be_decommissioned()
     }
 
     /// Whether the replica's volume is being deleted and disappears with its process, while no intact, serving majority
@@ -127,62 +128,65 @@ impl ObservedCell {
     pub(crate) fn has_last_volume(&self, replica: &ReplicaName) -> bool {
         let others_serve = self.serving_leader().is_some_and(|(_, leader)| {
             let others =
-                self.answers().filter(|(other, status)| *other != replica && status.serving && !status.damaged);
+                self.statuses().filter(|(other, status)| *other != replica && status.serving && !status.damaged);
             others.filter(|(other, _)| leader.voters.contains(*other)).count() > leader.voters.len() / 2
         });
-        self.is_founded() && self.slots.get(replica).is_some_and(|slot| slot.volume_ending) && !others_serve
+        self.is_bootstrapped() && self.slots.get(replica).is_some_and(|slot| slot.volume_deleting) && !others_serve
     }
 
     /// The replicas of a live cell whose volume is being deleted and is kept only by their process.
     pub fn deleting_volumes(&self) -> impl Iterator<Item = &ReplicaName> {
-        let deleting = self.slots.iter().filter(|(_, slot)| slot.volume_exists && slot.volume_ending && !slot.lost);
-        deleting.filter(|_| self.is_living()).map(|(replica, _)| replica)
+        let deleting = self.slots.iter().filter(|(_, slot)| slot.volume_exists && slot.volume_deleting && !slot.lost);
+        deleting.filter(|_| self.is_live()).map(|(replica, _)| replica)
     }
 
     /// Why the cell must not receive ranges, if there is a reason.
-    pub(crate) fn unfit(&self) -> Option<Unfit<'_>> {
+    pub(crate) fn volume_obstacle(&self) -> Option<VolumeObstacle<'_>> {
         let voters = self.leader().map(|(_, leader)| &leader.voters);
         let deleted = voters.and_then(|voters| {
-            let ending: Vec<_> =
-                voters.iter().filter(|voter| self.slots.get(*voter).is_some_and(|slot| slot.volume_ending)).collect();
-            ending.first().copied().filter(|_| ending.len() > voters.len() / 2)
+            let deleting: Vec<_> =
+                voters.iter().filter(|voter| self.slots.get(*voter).is_some_and(|slot| slot.volume_deleting)).collect();
+            deleting.first().copied().filter(|_| deleting.len() > voters.len() / 2)
         });
-        let full = || self.answers().find(|(_, status)| status.lacks_room).map(|(replica, _)| Unfit::Full(replica));
-        deleted.map(Unfit::Deleted).or_else(full)
+        let full =
+            || self.statuses().find(|(_, status)| status.lacks_room).map(|(replica, _)| VolumeObstacle::Full(replica));
+        deleted.map(VolumeObstacle::Deleted).or_else(full)
     }
 
     /// Whether the bootstrap is committed. The report of one replica is enough.
-    pub(crate) fn is_founded(&self) -> bool {
-        self.founding_confirmed || self.answers().any(|(_, status)| status.has_seen_founding())
+    pub(crate) fn is_bootstrapped(&self) -> bool {
+        self.bootstrap_confirmed || self.statuses().any(|(_, status)| status.has_applied_bootstrap())
     }
 
     /// Whether the cell is decommissioned. One replica that has applied the entry is enough.
-    pub fn has_ended(&self) -> bool {
-        self.end_confirmed || self.answers().any(|(_, status)| status.retired)
+    pub fn is_decommissioned(&self) -> bool {
+        self.decommission_confirmed || self.statuses().any(|(_, status)| status.decommissioned)
     }
 
     /// Whether the cell is forgotten and no replica knows its fate. A replica learns of the decommissioning only after
     /// its peers have confirmed its start.
-    pub(crate) fn may_have_ended(&self) -> bool {
-        self.forgotten && !self.has_ended() && !self.answers().any(|(_, status)| status.lifecycle == Lifecycle::Running)
+    pub(crate) fn may_be_decommissioned(&self) -> bool {
+        self.forgotten
+            && !self.is_decommissioned()
+            && !self.statuses().any(|(_, status)| status.lifecycle == Lifecycle::Running)
     }
 
     /// Whether initial members are recorded or the cell is bootstrapped, so that it exists or will.
-    pub(crate) fn has_begun(&self) -> bool {
-        self.founding.is_some() || self.is_founded()
+    pub(crate) fn is_created(&self) -> bool {
+        self.bootstrap.is_some() || self.is_bootstrapped()
     }
 
     /// Whether the cell was created and is not decommissioned, but no volume has its data.
-    pub(crate) fn has_lost_all(&self) -> bool {
-        self.has_begun() && !self.has_ended() && self.nothing_is_left()
+    pub(crate) fn has_lost_all_data(&self) -> bool {
+        self.is_created() && !self.is_decommissioned() && self.has_no_data()
     }
 
     /// Whether every existing volume reports that it has no state of the cell, and none belongs to an initial member.
-    pub(crate) fn nothing_is_left(&self) -> bool {
-        let founders = self.founding.iter().flat_map(|record| record.founders.values());
-        let founders: Vec<&VolumeId> = founders.collect();
+    pub(crate) fn has_no_data(&self) -> bool {
+        let initial_members = self.bootstrap.iter().flat_map(|record| record.initial_members.values());
+        let initial_members: Vec<&VolumeId> = initial_members.collect();
         self.slots.values().all(|slot| match &slot.status {
-            Some(status) => !status.holds_a_part() && !founders.contains(&&status.volume),
+            Some(status) => !status.has_cell_state() && !initial_members.contains(&&status.volume),
             None => !slot.volume_exists,
         })
     }
@@ -191,11 +195,11 @@ impl ObservedCell {
 /// The initial members of a cell. The record is written once, by compare-and-swap, before any member is called, and is
 /// kept as long as the volumes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct FoundingRecord {
+pub struct BootstrapRecord {
     pub cluster: ClusterId,
     pub cell: CellName,
     pub incarnation: Incarnation,
-    pub founders: BTreeMap<ReplicaName, VolumeId>,
+    pub initial_members: BTreeMap<ReplicaName, VolumeId>,
     pub voters: ReplicaCount,
     /// The initial ranges: the whole key space at epoch 1 for the first cell, and none for a later one.
     pub ranges: Vec<OwnedRange>,
@@ -207,20 +211,20 @@ pub struct Slot {
     /// The slot has a volume, whatever it contains.
     pub volume_exists: bool,
     /// The volume is being deleted, and disappears whenever the process exits.
-    pub volume_ending: bool,
+    pub volume_deleting: bool,
     /// Its volume has been in deletion for a while, and nothing has stopped its process, so the planner has to act.
     pub needs_new_volume: bool,
     /// The volume cannot be inspected: it is not provisioned yet, or it is being deleted and has no process.
     pub volume_unreadable: bool,
     pub process: Process,
     /// Why the process cannot be scheduled.
-    pub unplaced: Option<String>,
+    pub unschedulable: Option<String>,
     /// The last error of a process that keeps exiting.
     pub failure: Option<String>,
     /// Another container that keeps clients from the replica, and makes a disruption budget count it as missing.
     pub unready_sidecar: Option<String>,
     /// The process was asked to terminate, and may still respond.
-    pub ending: bool,
+    pub terminating: bool,
     /// The process was started with settings or an image that differ from the current spec.
     pub outdated: bool,
     /// The process was started before its cell was recovered, and does not know of the recovery.
@@ -260,7 +264,7 @@ pub struct ReplicaStatus {
     pub level_supported: Level,
     pub voters: BTreeSet<ReplicaName>,
     /// The bootstrap commits this value, so a replica that reports it knows that its cell is bootstrapped.
-    pub voters_wanted: Option<ReplicaCount>,
+    pub desired_voters: Option<ReplicaCount>,
     pub ranges: Vec<OwnedRange>,
     /// From the leader: the load of each of its cell's ranges.
     pub loads: Vec<RangeLoad>,
@@ -270,15 +274,15 @@ pub struct ReplicaStatus {
     /// The cell's outgoing moves. Only the leader knows their progress.
     pub moves: Vec<MoveStatus>,
     /// From the leader: outgoing moves that have completed recently.
-    pub arrived: Vec<ArrivedMove>,
+    pub arrived: Vec<CompletedMove>,
     /// From the leader: ranges whose cutover has timed out recently.
-    pub took_too_long: Vec<KeyRange>,
+    pub cutover_timeouts: Vec<KeyRange>,
     /// From the leader: known claims of other cells on its ranges, at a later epoch.
-    pub outranked: Vec<Claim>,
+    pub superseding_claims: Vec<Claim>,
     /// Ranges that other cells are sending here.
-    pub receives: Vec<KeyRange>,
+    pub incoming: Vec<KeyRange>,
     /// The cell is decommissioned: it owns nothing and never will again.
-    pub retired: bool,
+    pub decommissioned: bool,
     /// The replica accepts clients, and has caught up with its cell since it started.
     pub serving: bool,
     /// The replica has none of the identity provider's keys, so it admits only clients that resume.
@@ -317,12 +321,12 @@ pub struct Durability {
 
 impl ReplicaStatus {
     /// Whether the replica has applied the bootstrap entry, which is therefore committed.
-    pub(crate) fn has_seen_founding(&self) -> bool {
-        self.voters_wanted.is_some()
+    pub(crate) fn has_applied_bootstrap(&self) -> bool {
+        self.desired_voters.is_some()
     }
 
     /// Whether the volume holds state of the cell, unlike an empty volume that is only discovering its peers.
-    pub(crate) fn holds_a_part(&self) -> bool {
-        self.node.is_some() || matches!(self.lifecycle, Lifecycle::Running | Lifecycle::Founding)
+    pub(crate) fn has_cell_state(&self) -> bool {
+        self.node.is_some() || matches!(self.lifecycle, Lifecycle::Running | Lifecycle::Bootstrapping)
     }
 }

@@ -7,8 +7,8 @@ use crate::ObservedCell;
 /// The ranges that the leaders report.
 pub(crate) fn directory<'a>(cells: impl Iterator<Item = (&'a CellName, &'a ObservedCell)>) -> Directory {
     let mut directory = Directory::default();
-    for (name, seen) in cells {
-        for (range, epoch) in seen.leader().iter().flat_map(|(_, status)| &status.ranges) {
+    for (name, state) in cells {
+        for (range, epoch) in state.leader().iter().flat_map(|(_, status)| &status.ranges) {
             directory.merge(&Claim { range: *range, cell: name.clone(), epoch: *epoch });
         }
     }
@@ -17,7 +17,7 @@ pub(crate) fn directory<'a>(cells: impl Iterator<Item = (&'a CellName, &'a Obser
 
 /// Whether serving leaders own every key. Other leaders may report ranges that have long since moved.
 pub(crate) fn is_all_served<'a>(cells: impl Iterator<Item = (&'a CellName, &'a ObservedCell)>) -> bool {
-    first_gap(&directory(cells.filter(|(_, seen)| seen.serving_leader().is_some()))).is_none()
+    first_gap(&directory(cells.filter(|(_, state)| state.serving_leader().is_some()))).is_none()
 }
 
 /// Adds the ranges in flight. One of the two cells owns such a range, but queried one after the other, each may report
@@ -27,10 +27,10 @@ pub(crate) fn add_moving<'a>(
     cells: impl Iterator<Item = (&'a CellName, &'a ObservedCell)>,
     counts: impl Fn(&MoveStatus) -> bool,
 ) {
-    for (name, seen) in cells {
-        let Some((_, status)) = seen.leader() else { continue };
-        let leaving = status.moves.iter().filter(|under_way| counts(under_way)).map(|under_way| &under_way.range);
-        for range in leaving.chain(&status.receives) {
+    for (name, state) in cells {
+        let Some((_, status)) = state.leader() else { continue };
+        let leaving = status.moves.iter().filter(|in_flight| counts(in_flight)).map(|in_flight| &in_flight.range);
+        for range in leaving.chain(&status.incoming) {
             directory.merge(&Claim { range: *range, cell: name.clone(), epoch: Epoch::ZERO });
         }
     }

@@ -27,33 +27,34 @@ const NARROW_PIECES_MAX: usize = 64;
 pub(crate) const PIECES_MAX: usize = 1_000;
 
 /// The range whose weight is nearest to `amount`, among those with an allowed weight.
-pub(crate) fn nearest(pieces: &[Piece], wish: f64, allowed: RangeInclusive<f64>) -> Option<&Piece> {
-    let off = |piece: &Piece| (piece.weight.total() - wish).abs();
+pub(crate) fn nearest(pieces: &[Piece], amount: f64, allowed: RangeInclusive<f64>) -> Option<&Piece> {
+    let off = |piece: &Piece| (piece.weight.total() - amount).abs();
     pieces.iter().filter(|piece| allowed.contains(&piece.weight.total())).min_by(|a, b| off(a).total_cmp(&off(b)))
 }
 
 /// The lightest range that is too heavy, can be split and satisfies `is_worth`, with the key at which to split it.
 pub(crate) fn too_heavy(
     pieces: &[Piece],
-    wish: f64,
+    amount: f64,
     is_worth: impl Fn(&Piece) -> bool,
 ) -> Option<(&Piece, PlacementKey)> {
-    let heavy = pieces.iter().filter(|piece| piece.weight.total() > wish * TOLERANCE && piece.range.len() > 1);
+    let heavy = pieces.iter().filter(|piece| piece.weight.total() > amount * TOLERANCE && piece.range.len() > 1);
     let is_wide = |piece: &Piece| piece.range.start().slice() < piece.range.last().slice();
-    let may_be_cut = heavy.filter(|piece| pieces.len() < if is_wide(piece) { PIECES_MAX } else { NARROW_PIECES_MAX });
-    let cuts = may_be_cut.filter(|piece| is_worth(piece)).filter_map(|piece| Some((piece, cut(piece, wish)?)));
-    cuts.min_by(|(a, _), (b, _)| a.weight.total().total_cmp(&b.weight.total()))
+    let splittable = heavy.filter(|piece| pieces.len() < if is_wide(piece) { PIECES_MAX } else { NARROW_PIECES_MAX });
+    let splits =
+        splittable.filter(|piece| is_worth(piece)).filter_map(|piece| Some((piece, split_key(piece, amount)?)));
+    splits.min_by(|(a, _), (b, _)| a.weight.total().total_cmp(&b.weight.total()))
 }
 
 /// The split key. A measured load may be uneven over the keys, and only its median is known. Keys and bytes are mostly
 /// even, so `amount` can be split off directly. A single slice is not split for its bytes, which may all be at one key.
-fn cut(piece: &Piece, wish: f64) -> Option<PlacementKey> {
+fn split_key(piece: &Piece, amount: f64) -> Option<PlacementKey> {
     let (range, start) = (piece.range, piece.range.start().get());
     if let Some(middle) = piece.middle.filter(|_| piece.weight.is_mostly_measured()) {
         // Each part has at least one key.
         return between_slices(range, middle).or(Some(middle.clamp(PlacementKey::new(start + 1), range.last())));
     }
-    let keys = range.len() as f64 * (wish / piece.weight.total());
+    let keys = range.len() as f64 * (amount / piece.weight.total());
     let half_a_slice = 1 << (PlacementKey::SLICE_BITS - 1);
     between_slices(range, PlacementKey::new(start.saturating_add(keys as u64).saturating_add(half_a_slice)))
 }
@@ -82,8 +83,8 @@ mod tests {
     use super::*;
     use crate::weight::Weight;
 
-    fn too_heavy(pieces: &[Piece], wish: f64) -> Option<(&Piece, PlacementKey)> {
-        super::too_heavy(pieces, wish, |_| true)
+    fn too_heavy(pieces: &[Piece], amount: f64) -> Option<(&Piece, PlacementKey)> {
+        super::too_heavy(pieces, amount, |_| true)
     }
 
     fn range(start: u64, end: u128) -> KeyRange {
@@ -108,7 +109,7 @@ mod tests {
     const UNIT: f64 = 0.1;
 
     #[test]
-    fn the_range_that_is_nearest_to_the_wish_goes() {
+    fn the_range_nearest_to_the_amount_is_chosen() {
         let pieces = [piece(range(0, 10), 1.0, None), piece(range(10, 20), 3.0, None), piece(range(20, 30), 2.0, None)];
         assert_eq!(nearest(&pieces, 2.2 * UNIT, 0.0..=9.0 * UNIT).unwrap().range, range(20, 30));
         assert_eq!(nearest(&pieces, 2.2 * UNIT, 0.0..=1.5 * UNIT).unwrap().range, range(0, 10));
@@ -116,21 +117,21 @@ mod tests {
     }
 
     #[test]
-    fn a_range_that_is_too_heavy_is_cut_at_the_middle_of_its_load() {
+    fn a_heavy_range_is_split_at_the_median_of_its_load() {
         let pieces = [piece(range(0, 100), 4.0, Some(70)), piece(range(100, 200), 9.0, Some(150))];
         let (heavy, at) = too_heavy(&pieces, UNIT).unwrap();
         assert_eq!((heavy.range, at), (range(0, 100), PlacementKey::new(70)));
     }
 
     #[test]
-    fn keys_without_load_are_cut_to_measure() {
+    fn keys_without_load_are_split_proportionally() {
         let keys = Piece { range: KeyRange::ALL, weight: Weight::of_keys(KeyRange::ALL, 4), middle: None };
         let (_, at) = too_heavy(std::slice::from_ref(&keys), keys.weight.total() / 4.0).unwrap();
         assert_eq!(at, PlacementKey::new(1 << 62));
     }
 
     #[test]
-    fn cuts_fall_between_slices_and_one_slice_is_cut_only_for_its_messages() {
+    fn splits_fall_between_slices_and_one_slice_is_split_only_for_its_messages() {
         const SLICE: u64 = 1 << PlacementKey::SLICE_BITS;
         let at = |slices: u64, middle| {
             too_heavy(&[piece(range(0, (slices * SLICE).into()), 4.0, middle)], UNIT).map(|(_, at)| at.get())
@@ -141,16 +142,16 @@ mod tests {
     }
 
     #[test]
-    fn crumbs_beside_a_wide_range_do_not_keep_it_whole() {
-        let is_cut = |end| {
-            let crumbs = (0..100).map(|key| piece(range(2 * key, (2 * key + 1).into()), 0.0, None));
-            too_heavy(&crumbs.chain([piece(range(200, end), 4.0, Some(250))]).collect::<Vec<_>>(), UNIT).is_some()
+    fn many_tiny_ranges_do_not_prevent_splitting_a_wide_one() {
+        let is_split = |end| {
+            let tiny = (0..100).map(|key| piece(range(2 * key, (2 * key + 1).into()), 0.0, None));
+            too_heavy(&tiny.chain([piece(range(200, end), 4.0, Some(250))]).collect::<Vec<_>>(), UNIT).is_some()
         };
-        assert_eq!([1 << 60, 300].map(is_cut), [true, false]);
+        assert_eq!([1 << 60, 300].map(is_split), [true, false]);
     }
 
     #[test]
-    fn one_user_who_is_a_whole_load_ends_up_alone_and_is_not_cut_again() {
+    fn a_user_who_causes_all_load_is_isolated_and_not_split_again() {
         let at = |range, middle| too_heavy(&[piece(range, 4.0, Some(middle))], UNIT).map(|(_, at)| at.get());
         assert_eq!(at(range(0, 100), 70), Some(70), "begins the second part");
         assert_eq!(at(range(70, 100), 70), Some(71), "is the first part");

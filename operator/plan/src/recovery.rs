@@ -70,18 +70,19 @@ impl Recovery {
 }
 
 /// Restarts the processes that do not know of the recovery, because they belong to an earlier incarnation.
-pub(crate) fn renounce(cell: &Cell<'_>) -> Vec<Action> {
-    let of_before =
-        || cell.seen.slots.iter().filter(|(_, slot)| slot.of_earlier_incarnation && slot.process != Process::Absent);
+pub(crate) fn restart_stale(cell: &Cell<'_>) -> Vec<Action> {
+    let stale = || {
+        cell.observed.slots.iter().filter(|(_, slot)| slot.of_earlier_incarnation && slot.process != Process::Absent)
+    };
     // If the leader restarted first, two other replicas could continue and acknowledge writes that it never receives.
     // None of them responds to the planner any more.
-    let leader = cell.seen.recovery.as_ref().and_then(|recovery| recovery.leader.as_ref());
-    let others = of_before().filter(|(replica, slot)| Some(*replica) != leader && !slot.lost);
+    let leader = cell.observed.recovery.as_ref().and_then(|recovery| recovery.leader.as_ref());
+    let others = stale().filter(|(replica, slot)| Some(*replica) != leader && !slot.lost);
     let last = leader.filter(|_| others.count() > 1);
-    let of_before = of_before().filter(|(replica, slot)| !slot.ending && Some(*replica) != last);
+    let stale = stale().filter(|(replica, slot)| !slot.terminating && Some(*replica) != last);
     let restart = |(replica, _): (&ReplicaName, _)| Action {
         verb: Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now },
         why: format!("{} is being restored, and {replica} must restart in the new era", cell.name),
     };
-    of_before.map(restart).collect()
+    stale.map(restart).collect()
 }

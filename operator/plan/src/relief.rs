@@ -8,9 +8,9 @@ use cell_types::{KeyRange, PlacementKey};
 
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
-use crate::ledger::{Carrier, Ledger};
+use crate::load_map::{CellLoad, LoadMap};
 use crate::pieces::{self, PIECES_MAX};
-use crate::{Action, Condition, ConditionKind, Object, Verb, room};
+use crate::{Action, Condition, ConditionKind, Object, Verb, space};
 
 /// A cell keeps one in this many keys of an even share. Other files may be what fills its disk, and then no move ends the shortage.
 const KEEPS_ONE_IN: u128 = 16;
@@ -28,27 +28,29 @@ enum Step {
     Move(KeyRange),
 }
 
-pub(crate) fn relieve(ledger: &mut Ledger<'_>) -> Vec<Action> {
+pub(crate) fn relieve(load_map: &mut LoadMap<'_>) -> Vec<Action> {
     let mut actions = Vec::new();
-    for from in ledger.givers(|purpose| purpose == Purpose::Serves) {
-        let giver = &ledger.carriers[from];
+    for from in load_map.sources(|purpose| purpose == Purpose::Serving) {
+        let source = &load_map.entries[from];
         // A copy that fills a cell is aborted, which frees its space.
-        if ledger.moves_left == 0 || giver.takes || room::excess_bytes(giver.cell.seen).is_none() {
+        if load_map.moves_left == 0 || source.is_receiving || space::excess_bytes(source.cell.observed).is_none() {
             continue;
         }
-        let Some((to, step)) = next_step(ledger, giver, ledger.takers()) else { continue };
-        let (cell, leader, target) = (giver.cell.name.clone(), giver.leader.clone(), &ledger.carriers[to].cell.name);
-        let why = format!("a volume of {cell} is nearly full, and {target} has room for some of its ranges");
+        let Some((to, step)) = next_step(load_map, source, load_map.targets()) else { continue };
+        let (cell, leader, target_name) =
+            (source.cell.name.clone(), source.leader.clone(), &load_map.entries[to].cell.name);
+        let why = format!("a volume of {cell} is nearly full, and {target_name} has room for some of its ranges");
         let verb = match step {
             Step::Measure => Verb::Wait { object: Object::Cell(cell) },
             Step::Split(at) => Verb::Split { cell, leader, at },
             Step::Move(range) => {
-                let (verb, weight) = (Verb::Move { cell, leader, range, to: target.clone() }, giver.weight_of(range));
-                ledger.begin_move(from, to, weight);
+                let (verb, weight) =
+                    (Verb::Move { cell, leader, range, to: target_name.clone() }, source.weight_of(range));
+                load_map.begin_move(from, to, weight);
                 verb
             }
         };
-        ledger.carriers[from].changes = true;
+        load_map.entries[from].is_changing = true;
         actions.push(Action { verb, why });
     }
     actions
@@ -57,14 +59,14 @@ pub(crate) fn relieve(ledger: &mut Ledger<'_>) -> Vec<Action> {
 /// `StorageLow`. It names a cell that needs an administrator before one that is being relieved.
 pub(crate) fn condition(cells: &Cells<'_>) -> Condition {
     let condition = |holds, reason, message| Condition { kind: ConditionKind::StorageLow, holds, reason, message };
-    let living = cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);
+    let live = cells.all.iter().filter(|cell| cell.purpose != Purpose::Obsolete);
     let full: Vec<_> =
-        living.filter_map(|cell| Some((cell, cell.answers().find(|(_, status)| status.lacks_room)?.0))).collect();
+        live.filter_map(|cell| Some((cell, cell.statuses().find(|(_, status)| status.lacks_room)?.0))).collect();
     let Some(first) = full.first() else {
         return condition(false, "EnoughSpace", "all volumes have enough free space".to_owned());
     };
-    let ledger = Ledger::of(cells);
-    let stuck = full.iter().find(|(cell, _)| !can_be_relieved(&ledger, cell));
+    let load_map = LoadMap::of(cells);
+    let stuck = full.iter().find(|(cell, _)| !can_be_relieved(&load_map, cell));
     let (cell, replica) = stuck.unwrap_or(first);
     let others = if full.len() > 1 { format!(" ({} cells are affected)", full.len()) } else { String::new() };
     let problem = format!("the volume of {replica} is nearly full, so {} may refuse new messages{others}", cell.name);
@@ -77,28 +79,31 @@ pub(crate) fn condition(cells: &Cells<'_>) -> Condition {
 }
 
 /// Whether a range is leaving the cell, or will once other moves have finished.
-fn can_be_relieved(ledger: &Ledger<'_>, cell: &Cell<'_>) -> bool {
-    let Some(giver) = ledger.carriers.iter().find(|carrier| carrier.cell.name == cell.name) else { return false };
-    let is_fit = |carrier: &Carrier<'_>| carrier.cell.purpose == Purpose::Serves && carrier.cell.seen.unfit().is_none();
-    let takers = (0..ledger.carriers.len()).filter(|taker| is_fit(&ledger.carriers[*taker]));
-    giver.gives || next_step(ledger, giver, takers.collect()).is_some()
+fn can_be_relieved(load_map: &LoadMap<'_>, cell: &Cell<'_>) -> bool {
+    let Some(source) = load_map.entries.iter().find(|entry| entry.cell.name == cell.name) else { return false };
+    let is_eligible = |entry: &CellLoad<'_>| {
+        entry.cell.purpose == Purpose::Serving && entry.cell.observed.volume_obstacle().is_none()
+    };
+    let targets = (0..load_map.entries.len()).filter(|target| is_eligible(&load_map.entries[*target]));
+    source.is_sending || next_step(load_map, source, targets.collect()).is_some()
 }
 
 /// The target with the most room, and the next step towards a move to it.
-fn next_step(ledger: &Ledger<'_>, giver: &Carrier<'_>, takers: Vec<usize>) -> Option<(usize, Step)> {
-    let excess = room::excess_bytes(giver.cell.seen)?;
-    let spare = |taker: usize| Some((taker, room::spare_bytes(ledger.carriers[taker].cell.seen)? / FILLS_ONE_IN));
-    let (to, bytes_max) = takers.into_iter().filter_map(spare).max_by_key(|(_, bytes)| *bytes)?;
+fn next_step(load_map: &LoadMap<'_>, source: &CellLoad<'_>, targets: Vec<usize>) -> Option<(usize, Step)> {
+    let excess = space::excess_bytes(source.cell.observed)?;
+    let spare =
+        |target: usize| Some((target, space::spare_bytes(load_map.entries[target].cell.observed)? / FILLS_ONE_IN));
+    let (to, bytes_max) = targets.into_iter().filter_map(spare).max_by_key(|(_, bytes)| *bytes)?;
     if bytes_max <= excess / TAKES_ONE_IN {
         return None;
     }
-    if giver.status.loads.iter().any(|load| giver.status.ranges.iter().all(|(range, _)| *range != load.range)) {
+    if source.status.loads.iter().any(|load| source.status.ranges.iter().all(|(range, _)| *range != load.range)) {
         return Some((to, Step::Measure));
     }
-    let keys_kept = KeyRange::ALL.len() / u128::from(giver.cell.desired.cells()) / KEEPS_ONE_IN;
-    let keys: u128 = giver.pieces.iter().map(|piece| piece.range.len()).sum();
+    let keys_kept = KeyRange::ALL.len() / u128::from(source.cell.desired.cells()) / KEEPS_ONE_IN;
+    let keys: u128 = source.pieces.iter().map(|piece| piece.range.len()).sum();
     let choice = Choice {
-        ranges: giver.pieces.iter().map(|piece| (piece.range, giver.bytes_at_worst(piece.range))).collect(),
+        ranges: source.pieces.iter().map(|piece| (piece.range, source.worst_case_bytes(piece.range))).collect(),
         bytes_max,
         keys_max: keys.checked_sub(keys_kept)?,
     };

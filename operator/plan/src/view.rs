@@ -46,7 +46,7 @@ pub struct RestoreStatus {
 /// None while backups are off.
 pub fn backup(desired: &Desired, observed: &Observed) -> Option<ClusterBackup> {
     let store = desired.backup.as_ref()?.store.clone();
-    let all = || observed.cells.values().filter(|seen| seen.is_living()).map(ObservedCell::backup);
+    let all = || observed.cells.values().filter(|state| state.is_live()).map(ObservedCell::backup);
     let restorable: Option<Vec<_>> = all().map(|backup| backup?.restorable_from).collect();
     Some(ClusterBackup {
         store,
@@ -58,8 +58,8 @@ pub fn backup(desired: &Desired, observed: &Observed) -> Option<ClusterBackup> {
 }
 
 /// None unless the cell has a leader that writes backups.
-pub fn cell_backup(seen: &ObservedCell) -> Option<CellBackup> {
-    let backup = seen.backup()?;
+pub fn cell_backup(state: &ObservedCell) -> Option<CellBackup> {
+    let backup = state.backup()?;
     Some(CellBackup {
         stored_until: backup.stored_until.map(time),
         lag_s: backup.lag_ms / 1000,

@@ -14,7 +14,7 @@ use crate::cell::Cell;
 use crate::{Action, Object, ReplicaStatus, Restart, Verb};
 
 pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
-    if !cell.is_founded() {
+    if !cell.is_bootstrapped() {
         return Vec::new();
     }
     if let Some(lost) = quorum_lost(cell) {
@@ -24,25 +24,25 @@ pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
     let Some((leader, status)) = cell.leader() else {
         return Vec::from_iter(wait(format!("{} has no leader", cell.name)));
     };
-    let Some(wanted) = status.voters_wanted else {
+    let Some(wanted) = status.desired_voters else {
         return Vec::from_iter(wait(format!(
             "{leader} is the leader but does not know the voter count of {} yet",
             cell.name
         )));
     };
     let (target, voters) = (cell.slots_of(cell.desired.replicas), &status.voters);
-    let few = u32::try_from(voters.len()).is_ok_and(|count| count < wanted.get());
-    let many = u32::try_from(voters.len()).is_ok_and(|count| count > wanted.get());
+    let too_few = u32::try_from(voters.len()).is_ok_and(|count| count < wanted.get());
+    let too_many = u32::try_from(voters.len()).is_ok_and(|count| count > wanted.get());
     let action = if *voters == target && wanted == cell.desired.replicas {
         match cell.serving_leader() {
             Some(_) => None,
             None if status.serving => wait(format!("{leader} reports that it is the leader, but has no quorum")),
             None => wait(format!("{leader} is the leader but is not serving yet")),
         }
-    } else if many || (few && !voters.is_superset(&target)) {
+    } else if too_many || (too_few && !voters.is_superset(&target)) {
         wait(format!("{} has {} of {wanted} voters: {}", cell.name, voters.len(), list(voters)))
     } else if !voters.is_superset(&target) {
-        make_room(cell, leader, wanted)
+        add_voters(cell, leader, wanted)
     } else {
         let step = next_step(wanted, cell.desired.replicas);
         shrink(cell, leader, &target, step)
@@ -51,7 +51,7 @@ pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
 }
 
 /// Raises the voter count, temporarily or permanently, when the cell has the right number of voters but the wrong ones.
-fn make_room(cell: &Cell<'_>, leader: &ReplicaName, wanted: ReplicaCount) -> Option<Action> {
+fn add_voters(cell: &Cell<'_>, leader: &ReplicaName, wanted: ReplicaCount) -> Option<Action> {
     let slots: Vec<String> = cell.slots_of(cell.desired.replicas).iter().map(ToString::to_string).collect();
     let why = format!("the desired voters of {} are {}", cell.name, slots.join(", "));
     match next_step(wanted, ReplicaCount::Five) {
@@ -70,9 +70,9 @@ fn shrink(
     let stays = step.map_or_else(BTreeSet::new, |step| cell.slots_of(step));
     let (name, replicas) = (cell.name.clone(), cell.desired.replicas);
     let is_damaged = |replica| step.is_some() && cell.status(replica).is_some_and(|status| status.damaged);
-    let is_doomed = |replica| is_damaged(replica) || (step.is_some() && cell.slot(replica).volume_ending);
+    let needs_rebuild = |replica| is_damaged(replica) || (step.is_some() && cell.slot(replica).volume_deleting);
     if let Some(blocked) =
-        target.iter().filter(|replica| is_doomed(replica)).find_map(|replica| cannot_be_rebuilt(cell, replica))
+        target.iter().filter(|replica| needs_rebuild(replica)).find_map(|replica| cannot_be_rebuilt(cell, replica))
     {
         return Some(blocked);
     }
@@ -81,14 +81,14 @@ fn shrink(
         let why = format!("{replica} must be healthy before other replicas leave {name}");
         return Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why });
     }
-    if let Some(replica) = target.iter().find(|replica| step.is_some() && cell.slot(replica).volume_ending) {
+    if let Some(replica) = target.iter().find(|replica| step.is_some() && cell.slot(replica).volume_deleting) {
         let why = format!(
             "the volume of {replica} is being deleted, and the replica must be rebuilt before other replicas \
                  leave {name}"
         );
-        let is_one_ending = cell.seen.slots.values().any(|slot| slot.ending && !slot.lost);
+        let is_one_terminating = cell.observed.slots.values().any(|slot| slot.terminating && !slot.lost);
         // This bypasses the disruption budget, which a leaving replica may have used up permanently.
-        let verb = match cell.seen.has_last_volume(replica) || is_one_ending {
+        let verb = match cell.observed.has_last_volume(replica) || is_one_terminating {
             false => Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now },
             true => Verb::Wait { object: Object::Replica(replica.clone()) },
         };
@@ -96,7 +96,7 @@ fn shrink(
     }
     if let (false, Some(to)) = (target.contains(leader), target.first()) {
         let why = format!("{leader} is the leader but must leave {name} (desired replicas: {replicas})");
-        let verb = Verb::HandOver { cell: name, leader: leader.clone(), to: to.clone() };
+        let verb = Verb::TransferLeadership { cell: name, leader: leader.clone(), to: to.clone() };
         return Some(Action { verb, why });
     }
     let why = format!("{name} has too many voters (desired replicas: {replicas})");
@@ -108,13 +108,13 @@ fn shrink(
 fn cannot_be_rebuilt(cell: &Cell<'_>, replica: &ReplicaName) -> Option<Action> {
     let voters = &cell.leader()?.1.voters;
     let needed = cell.needed();
-    let gone: Vec<_> = voters.difference(&needed).filter(|voter| cell.is_lost(voter)).collect();
-    (!gone.is_empty() && voters.len() - gone.len() - 1 <= voters.len() / 2).then(|| {
-        let clears = format!("Scale back to {} replicas until all of them are healthy", voters.len());
-        let verb = Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica.clone()), clears };
+    let lost: Vec<_> = voters.difference(&needed).filter(|voter| cell.is_lost(voter)).collect();
+    (!lost.is_empty() && voters.len() - lost.len() - 1 <= voters.len() / 2).then(|| {
+        let remedy = format!("Scale back to {} replicas until all of them are healthy", voters.len());
+        let verb = Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica.clone()), remedy };
         let why = format!(
             "the volume of {replica} is damaged or being deleted, and cannot be rebuilt without {}",
-            list(gone)
+            list(lost)
         );
         Action { verb, why }
     })
@@ -138,43 +138,44 @@ fn next_step(from: ReplicaCount, to: ReplicaCount) -> Option<ReplicaCount> {
 /// Blocks if too many volumes are permanently lost, as opposed to replicas that are down. This is reported only when
 /// every replica responds, because an unresponsive one may know a later voter set and hold the data that seems lost.
 fn quorum_lost(cell: &Cell<'_>) -> Option<Action> {
-    let leads = |(_, status): (_, &ReplicaStatus)| cell.seen.has_quorum(&status.voters);
+    let leads = |(_, status): (_, &ReplicaStatus)| cell.observed.has_quorum(&status.voters);
     if cell.leader().is_some_and(leads) || cell.must_run().iter().any(|replica| cell.status(replica).is_none()) {
         return None;
     }
-    let knows = cell.answers().filter(|(_, status)| status.holds_a_part()).max_by_key(|(_, status)| status.raft_term);
-    let voters = match (knows, &cell.seen.founding) {
+    let newest =
+        cell.statuses().filter(|(_, status)| status.has_cell_state()).max_by_key(|(_, status)| status.raft_term);
+    let voters = match (newest, &cell.observed.bootstrap) {
         (Some((_, status)), _) if !status.voters.is_empty() => status.voters.clone(),
-        (_, Some(record)) => record.founders.keys().cloned().collect(),
-        (_, None) if cell.seen.founding_confirmed => cell.slots_of(cell.desired.replicas),
+        (_, Some(record)) => record.initial_members.keys().cloned().collect(),
+        (_, None) if cell.observed.bootstrap_confirmed => cell.slots_of(cell.desired.replicas),
         (_, None) => return None,
     };
-    let gone = |replica: &&ReplicaName| {
+    let lost = |replica: &&ReplicaName| {
         let empty = |status: &ReplicaStatus| matches!(status.lifecycle, Lifecycle::Empty | Lifecycle::Joining);
-        cell.status(replica).is_some_and(|status| empty(status) && !status.holds_a_part())
+        cell.status(replica).is_some_and(|status| empty(status) && !status.has_cell_state())
     };
-    let gone: Vec<&ReplicaName> = voters.iter().filter(gone).collect();
-    if voters.len() - gone.len() > voters.len() / 2 {
+    let lost: Vec<&ReplicaName> = voters.iter().filter(lost).collect();
+    if voters.len() - lost.len() > voters.len() / 2 {
         return None;
     }
-    let left = voters.len() - gone.len();
+    let left = voters.len() - lost.len();
     let why = format!(
         "{} of {} volumes of {} are missing ({}), so the cell has lost quorum; its data is lost unless they are \
          restored",
-        gone.len(),
+        lost.len(),
         voters.len(),
         cell.name,
-        list(gone)
+        list(lost)
     );
     let name = &cell.name;
-    let way_out = match (left, &cell.desired.backup) {
+    let command = match (left, &cell.desired.backup) {
         (0, Some(_)) => format!("`restore {name} --accept-loss` to rebuild the cell from its backup"),
         (0, None) => format!("`restore {name} --accept-loss --from nothing` to continue without this cell's data"),
         _ => format!("`recover {name}` to continue without the data that only they held"),
     };
-    let clears = format!("Restore the volumes of these replicas. If they are permanently lost, run {way_out}");
+    let remedy = format!("Restore the volumes of these replicas. If they are permanently lost, run {command}");
     Some(Action {
-        verb: Verb::Blocked { gate: Gate::QuorumLost, object: Object::Cell(cell.name.clone()), clears },
+        verb: Verb::Blocked { gate: Gate::QuorumLost, object: Object::Cell(cell.name.clone()), remedy },
         why,
     })
 }

@@ -24,13 +24,13 @@ const KEYS: f64 = 0.01;
 
 /// The relative error of a measurement of messages or sessions. A minute is a short sample, and load varies over the
 /// day.
-const DOUBT: f64 = 0.2;
+const ERROR_MARGIN: f64 = 0.2;
 
 /// At this weight a cell may be saturated, so the demand may be higher than the measured load.
 const SATURATED: f64 = 2.0;
 
 /// A smaller measured weight has no noticeable effect on a cell. It equals 50 messages a second, or 500 sessions.
-const FELT: f64 = 0.005;
+const NOTICEABLE: f64 = 0.005;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Weight {
@@ -79,19 +79,19 @@ impl Weight {
 
     /// The lower bound, if every measurement was too high.
     pub(crate) fn at_least(self) -> f64 {
-        self.certain + self.measured / (1.0 + DOUBT)
+        self.certain + self.measured / (1.0 + ERROR_MARGIN)
     }
 
     /// The upper bound, if every measurement was too low.
     pub(crate) fn at_most(self) -> f64 {
-        self.certain + self.measured / (1.0 - DOUBT)
+        self.certain + self.measured / (1.0 - ERROR_MARGIN)
     }
 
     /// Whether moving this part of the source's weight to the target helps: it has noticeable messages or sessions, or
     /// else it balances the keys and bytes. A range that moved only to make room for a load that stays would have to
     /// move back when that load stops.
-    pub(crate) fn relieves(self, giver: Self, taker: Self) -> bool {
-        self.measured >= FELT || self.certain < giver.certain - taker.certain
+    pub(crate) fn relieves(self, source: Self, target: Self) -> bool {
+        self.measured >= NOTICEABLE || self.certain < source.certain - target.certain
     }
 
     /// Caps the weight of keys and bytes.
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_measured_is_in_doubt() {
+    fn only_measured_load_has_an_error_margin() {
         let (busy, big) = (load(1_200, 0, 0), load(0, 9_000_000_000, 0));
         let of = |load| Weight::of_load(load, KeyRange::ALL);
         assert!((of(&busy).at_least() - 0.1).abs() < 1e-9 && (of(&busy).at_most() - 0.15).abs() < 1e-9);

@@ -11,8 +11,8 @@ use operator_plan::autoscale::{self, Fields, Hold, Outcome, State};
 use operator_plan::restore::Restore;
 use operator_plan::{Observed, Policy, Slot};
 use support::cluster::{Cluster, Noise, name};
-use support::example::{status, under_way};
-use support::users::{Dice, Users};
+use support::example::{in_flight, status};
+use support::users::{Rng, Users};
 
 const HOUR: u64 = 3_600;
 const DAY: u64 = 24 * HOUR;
@@ -105,9 +105,9 @@ fn daily(peak: f64, now_s: u64) -> f64 {
 fn a_week_of_days_and_nights_does_not_flap() {
     // Two of these peaks are exactly at the threshold between two sizes.
     for (seed, peak) in [(1, 0.8), (2, 2.2), (3, 3.2)] {
-        let (mut week, mut dice) = (Autoscaled::new(1, daily(peak, 0)), Dice::new(seed));
+        let (mut week, mut rng) = (Autoscaled::new(1, daily(peak, 0)), Rng::new(seed));
         week.cluster.noise = Noise::Ranges(0.1);
-        week.run(7 * DAY, |now_s| daily(peak, now_s) * (0.9 + 0.2 * dice.part()));
+        week.run(7 * DAY, |now_s| daily(peak, now_s) * (0.9 + 0.2 * rng.fraction()));
 
         let (sizes, cells) = (week.sizes(), f64::from(week.cluster.desired.cells()));
         assert!(sizes.is_sorted_by(|a, b| a < b), "peak {peak}: {:?}", week.steps);
@@ -118,11 +118,11 @@ fn a_week_of_days_and_nights_does_not_flap() {
 
 #[test]
 fn with_a_short_waiting_period_the_size_turns_only_at_noon_and_at_midnight() {
-    let (mut days, mut dice) = (Autoscaled::new(1, 0.6), Dice::new(4));
+    let (mut days, mut rng) = (Autoscaled::new(1, 0.6), Rng::new(4));
     let fields = Fields { max_cells: Some(20), scale_down_after_s: Some(3_600), ..Fields::default() };
     days.cluster.desired.autoscaling = Some(fields.try_into().unwrap());
     days.cluster.noise = Noise::Ranges(0.05);
-    days.run(3 * DAY, |now_s| daily(2.8, now_s) * (0.95 + 0.1 * dice.part()));
+    days.run(3 * DAY, |now_s| daily(2.8, now_s) * (0.95 + 0.1 * rng.fraction()));
     assert_eq!(days.sizes(), [2, 3, 4, 3, 2, 1].repeat(3), "{:?}", days.steps);
 }
 
@@ -161,22 +161,24 @@ fn a_cell_is_removed_only_if_the_rest_stays_clearly_below_the_target() {
 fn no_step_is_taken_while_the_cluster_is_unhealthy_or_changing() {
     type Cause = fn(&mut Observed);
     let causes: [(Hold, Cause); 6] = [
-        (Hold::Degraded, |seen| follower(seen).status = None),
-        (Hold::Upgrading, |seen| follower(seen).outdated = true),
-        (Hold::Upgrading, |seen| follower(seen).status.as_mut().unwrap().level_supported = Level::OLDEST),
-        (Hold::Upgrading, |seen| seen.is_finalize_deferred = true),
-        (Hold::Restoring, |seen| {
-            seen.restore = Some(Restore::of_cluster([name(0)].into(), "s3://old", None, Era::ZERO, 1))
+        (Hold::Degraded, |observed| follower(observed).status = None),
+        (Hold::Upgrading, |observed| follower(observed).outdated = true),
+        (Hold::Upgrading, |observed| follower(observed).status.as_mut().unwrap().level_supported = Level::OLDEST),
+        (Hold::Upgrading, |observed| observed.is_finalize_deferred = true),
+        (Hold::Restoring, |observed| {
+            observed.restore = Some(Restore::of_cluster([name(0)].into(), "s3://old", None, Era::ZERO, 1))
         }),
-        (Hold::Changing, |seen| status(seen, "c0").moves = vec![under_way("0-10", "c1", MovePhase::Copying, 1)]),
+        (Hold::Changing, |observed| {
+            status(observed, "c0").moves = vec![in_flight("0-10", "c1", MovePhase::Copying, 1)]
+        }),
     ];
     for (load, cells) in [(2.0, 3), (0.1, 1)] {
         let mut cluster = Autoscaled::with_step_due(2, load);
         for (hold, cause) in causes {
             assert_eq!(cluster.decide(cause), Outcome::Held(hold));
         }
-        assert_eq!(cluster.decide(|seen| status(seen, "c1").measuring = true), Outcome::LoadUnknown);
-        assert_eq!(cluster.decide(|seen| status(seen, "c1").serving = false), Outcome::LoadUnknown);
+        assert_eq!(cluster.decide(|observed| status(observed, "c1").measuring = true), Outcome::LoadUnknown);
+        assert_eq!(cluster.decide(|observed| status(observed, "c1").serving = false), Outcome::LoadUnknown);
         cluster.decide(|_| ());
         assert_eq!(cluster.sizes(), [cells], "the waiting period does not start again");
     }
@@ -186,7 +188,7 @@ fn no_step_is_taken_while_the_cluster_is_unhealthy_or_changing() {
 fn an_update_that_waits_for_an_administrator_delays_no_step() {
     let mut cluster = Autoscaled::with_step_due(1, 1.0);
     cluster.cluster.desired.updates = Policy::Manual;
-    cluster.decide(|seen| follower(seen).outdated = true);
+    cluster.decide(|observed| follower(observed).outdated = true);
     assert_eq!(cluster.sizes(), [2]);
 }
 
@@ -194,15 +196,18 @@ fn an_update_that_waits_for_an_administrator_delays_no_step() {
 fn one_busy_user_adds_no_cell() {
     let mut cluster = Autoscaled::with_step_due(1, 2.0);
     let busiest = Busiest { spot: HotSpot::User(PlacementKey::new(7)), permille: 970 };
-    assert_eq!(cluster.decide(|seen| status(seen, "c0").capacity.busiest = Some(busiest)), Outcome::Concentrated);
+    assert_eq!(
+        cluster.decide(|observed| status(observed, "c0").capacity.busiest = Some(busiest)),
+        Outcome::Concentrated
+    );
 }
 
 #[test]
 fn an_imbalance_adds_no_cell() {
     let mut cluster = Autoscaled::new(2, 1.2);
-    let skew = |seen: &mut Observed| {
+    let skew = |observed: &mut Observed| {
         for (cell, percent) in [("c0", 180), ("c1", 20)] {
-            status(seen, cell)
+            status(observed, cell)
                 .loads
                 .iter_mut()
                 .for_each(|load| load.millimessages_per_s = load.millimessages_per_s * percent / 100);
@@ -220,7 +225,7 @@ fn an_offline_cell_counts_towards_the_size_and_carries_no_load() {
 }
 
 #[test]
-fn turning_it_on_keeps_the_existing_cells_whatever_the_spec_says() {
+fn enabling_autoscaling_keeps_the_existing_cells_regardless_of_the_spec() {
     let mut cluster = Autoscaled::new(3, 2.0);
     cluster.cluster.scale(1);
     cluster.bound(1, 20);
@@ -232,7 +237,7 @@ fn turning_it_on_keeps_the_existing_cells_whatever_the_spec_says() {
 fn new_bounds_apply_at_once_even_while_degraded() {
     let mut cluster = Autoscaled::new(3, 2.0);
     cluster.bound(1, 2);
-    let step = cluster.decide(|seen| follower(seen).status = None);
+    let step = cluster.decide(|observed| follower(observed).status = None);
     assert_eq!(step.to_string(), "scaling down from 3 to 2 cells: spec.autoscaling.maxCells is 2");
     cluster.bound(4, 8);
     assert_eq!(cluster.decide(|_| ()).to_string(), "scaling up from 2 to 4 cells: spec.autoscaling.minCells is 4");
@@ -242,8 +247,8 @@ fn new_bounds_apply_at_once_even_while_degraded() {
 fn a_restored_cluster_keeps_the_cells_of_its_backup() {
     let mut cluster = Autoscaled::new(1, 0.1);
     cluster.decide(|_| ());
-    cluster.decide(|seen| {
-        seen.restore = Some(Restore::of_cluster((0..5).map(name).collect(), "s3://old", None, Era::ZERO, 1))
+    cluster.decide(|observed| {
+        observed.restore = Some(Restore::of_cluster((0..5).map(name).collect(), "s3://old", None, Era::ZERO, 1))
     });
     assert_eq!(cluster.state.unwrap().cells, 5);
 }

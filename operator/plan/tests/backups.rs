@@ -6,7 +6,7 @@ mod support;
 use cell_types::restore::{BackupProblem, BackupStatus};
 use cell_types::{Era, MovePhase, Timestamp};
 use operator_plan::{ConditionKind, assess, view};
-use support::cluster::wish;
+use support::cluster::spec;
 use support::example::cell;
 use support::restoring::Restoring;
 
@@ -28,7 +28,7 @@ fn backup<'a>(cluster: &'a mut Restoring, name: &str) -> &'a mut BackupStatus {
 }
 
 fn reason(cluster: &Restoring) -> &'static str {
-    let health = assess(&cluster.desired, &cluster.seen);
+    let health = assess(&cluster.desired, &cluster.observed);
     let last = health.conditions.last().unwrap();
     assert!(health.is_ready() && last.kind == ConditionKind::BackedUp && last.holds == (last.reason == "Current"));
     last.reason
@@ -40,7 +40,7 @@ fn kinds(cluster: &Restoring) -> Vec<&'static str> {
 
 fn scale(cluster: &mut Restoring, cells: u32) {
     let backup = cluster.desired.backup.take();
-    cluster.desired = wish(cells, 1);
+    cluster.desired = spec(cells, 1);
     cluster.desired.backup = backup;
 }
 
@@ -64,12 +64,12 @@ fn the_cluster_shows_the_worst_of_its_cells() {
     let mut cluster = backed_up(&[("c0", &[LOW]), ("c1", &[HIGH])]);
     backup(&mut cluster, "c1").lag_ms = 3_400;
     assert_eq!(
-        serde_json::to_value(view::backup(&cluster.desired, &cluster.seen)).unwrap(),
+        serde_json::to_value(view::backup(&cluster.desired, &cluster.observed)).unwrap(),
         serde_json::json!({"store": "cells", "restorableFrom": "1970-01-01T00:00:02.000Z", "lagS": 3,
             "lastVerified": "1970-01-01T00:00:01.000Z"})
     );
     assert_eq!(
-        serde_json::to_value(view::cell_backup(&cluster.seen.cells[&cell("c1")])).unwrap(),
+        serde_json::to_value(view::cell_backup(&cluster.observed.cells[&cell("c1")])).unwrap(),
         serde_json::json!({"storedUntil": null, "lagS": 3, "baseAt": "1970-01-01T00:00:02.000Z", "code": null})
     );
 }
@@ -93,7 +93,7 @@ fn a_kept_copy_does_not_delay_the_next_move_but_delays_decommissioning() {
 fn a_decommissioned_cell_stays_while_a_backup_needs_its_pieces() {
     let mut cluster = backed_up(&[("c0", &[LOW]), ("c1", &[HIGH]), ("c2", &[])]);
     scale(&mut cluster, 2);
-    cluster.seen.cells.get_mut(&cell("c2")).unwrap().end_confirmed = true;
+    cluster.observed.cells.get_mut(&cell("c2")).unwrap().decommission_confirmed = true;
     backup(&mut cluster, "c0").holders.insert("c2-0".parse().unwrap());
     assert_eq!(kinds(&cluster), ["Wait"]);
     backup(&mut cluster, "c0").holders.clear();

@@ -5,9 +5,9 @@ mod support;
 
 use cell_types::{Epoch, KeyRange, PlacementKey, RangeLoad};
 use operator_plan::{Action, ConditionKind, Policy, ReplicaStatus, Verb, plan, rebalance};
-use support::cluster::{Cluster, Noise, name, wish};
+use support::cluster::{Cluster, Noise, name, spec};
 use support::example;
-use support::users::{Dice, Users};
+use support::users::{Rng, Users};
 
 /// One user in a hundred writes a hundred times as much as the others.
 fn a_few_heavy_users(seed: u64, messages_per_s: f64) -> Users {
@@ -30,7 +30,7 @@ fn fifty_cells_share_the_load_of_users_that_differ_a_hundredfold() {
 }
 
 #[test]
-fn measurements_that_are_off_by_a_fifth_hardly_spoil_that() {
+fn measurement_errors_of_a_fifth_hardly_affect_the_balance() {
     let mut cluster = Cluster::settled(1, a_few_heavy_users(5, 40_000.0));
     cluster.noise = Noise::Ranges(0.2);
     cluster.scale(20).steps(500);
@@ -57,23 +57,23 @@ fn a_load_that_swings_by_a_fifth_moves_next_to_nothing() {
 }
 
 /// A thousand users write 8,000 messages a second, and two more write at `rates`.
-fn beside_two_who_write(seed: u64, rates: [f64; 2]) -> Users {
+fn with_two_hot_users(seed: u64, rates: [f64; 2]) -> Users {
     Users::of(seed, 1_002, 8_000.0 + rates[0] + rates[1], |number| rates.get(number).copied().unwrap_or(8.0))
 }
 
 /// The number of moves in each of thirty periods. In a period, the two hot users write at the rates of each phase for
 /// `steps` steps.
-fn moves_by_period(seed: u64, cells: u32, phases: [[f64; 2]; 2], steps: usize, heeds_peaks: bool) -> Vec<usize> {
-    let mut cluster = Cluster::settled(cells, beside_two_who_write(seed, [0.0; 2]));
-    if !heeds_peaks {
+fn moves_by_period(seed: u64, cells: u32, phases: [[f64; 2]; 2], steps: usize, uses_peaks: bool) -> Vec<usize> {
+    let mut cluster = Cluster::settled(cells, with_two_hot_users(seed, [0.0; 2]));
+    if !uses_peaks {
         cluster.desired.begin_rebalancing();
     }
     let period = |_| {
         let before = cluster.moves_begun;
         for rates in phases {
-            cluster.users = beside_two_who_write(seed, rates);
-            if cluster.lately.len() < phases.len() {
-                cluster.lately.push(beside_two_who_write(seed, rates));
+            cluster.users = with_two_hot_users(seed, rates);
+            if cluster.past_loads.len() < phases.len() {
+                cluster.past_loads.push(with_two_hot_users(seed, rates));
             }
             cluster.steps(steps);
         }
@@ -83,18 +83,18 @@ fn moves_by_period(seed: u64, cells: u32, phases: [[f64; 2]; 2], steps: usize, h
 }
 
 #[test]
-fn a_load_that_comes_and_goes_is_made_room_for_once() {
+fn a_periodic_load_is_rebalanced_only_once() {
     let alone = |rate| [[rate, 0.0], [0.0; 2]];
     let in_turn = |rate| [[rate, 0.0], [0.0, rate]];
-    let mut forgetful = 0;
+    let mut without_peaks = 0;
     for (seed, cells, steps) in [(1, 2, 60), (2, 3, 2), (3, 4, 60), (4, 4, 5), (5, 8, 20)] {
         for phases in [1_500.0, 3_000.0, 6_000.0].into_iter().flat_map(|rate| [alone(rate), in_turn(rate)]) {
-            let [with, without] = [true, false].map(|heeds| moves_by_period(seed, cells, phases, steps, heeds));
+            let [with, without] = [true, false].map(|uses| moves_by_period(seed, cells, phases, steps, uses));
             assert_eq!(with[15..], [0; 15], "{cells} cells, {phases:?}: {with:?}");
-            forgetful += without[15..].iter().sum::<usize>();
+            without_peaks += without[15..].iter().sum::<usize>();
         }
     }
-    assert!(forgetful > 100, "these loads show nothing: {forgetful} moves where peaks do not count");
+    assert!(without_peaks > 100, "these loads show nothing: {without_peaks} moves where peaks do not count");
 }
 
 /// Each cell's message rate as a multiple of the mean, lightest first.
@@ -106,33 +106,34 @@ fn shares(cluster: &Cluster) -> Vec<f64> {
 }
 
 /// Four cells, one of which has shed ranges for a hot user who is idle now.
-fn in_a_lull() -> Cluster {
-    let mut cluster = Cluster::settled(4, beside_two_who_write(3, [4_000.0, 0.0]));
-    cluster.lately = vec![beside_two_who_write(3, [4_000.0, 0.0])];
-    cluster.users = beside_two_who_write(3, [0.0; 2]);
+fn with_idle_cell() -> Cluster {
+    let mut cluster = Cluster::settled(4, with_two_hot_users(3, [4_000.0, 0.0]));
+    cluster.past_loads = vec![with_two_hot_users(3, [4_000.0, 0.0])];
+    cluster.users = with_two_hot_users(3, [0.0; 2]);
     assert!(shares(cluster.settle())[0] < 0.25, "{:?}", shares(&cluster));
     cluster
 }
 
 #[test]
-fn a_cell_in_a_lull_is_filled_when_its_peak_is_forgotten_or_a_person_asks() {
-    let mut forgotten = in_a_lull();
-    forgotten.lately.clear();
+fn an_idle_cell_is_filled_when_its_peak_expires_or_on_request() {
+    let mut forgotten = with_idle_cell();
+    forgotten.past_loads.clear();
     assert!(shares(forgotten.settle())[0] > 0.5, "{:?}", shares(&forgotten));
-    let mut asked = in_a_lull();
-    let observed = asked.observed();
-    let steps = rebalance(&asked.desired, &observed);
-    let said = asked.health().conditions.into_iter().find(|one| one.kind == ConditionKind::Balanced).unwrap().message;
-    assert!(said.ends_with("run `rebalance` to move ranges anyway"), "{said}");
-    asked.desired.begin_rebalancing();
-    assert!(!steps.is_empty() && steps == asked.plan(), "{steps:?}");
-    assert!(shares(asked.settle())[0] > 0.5, "{:?}", shares(&asked));
+    let mut requested = with_idle_cell();
+    let observed = requested.observed();
+    let steps = rebalance(&requested.desired, &observed);
+    let message =
+        requested.health().conditions.into_iter().find(|one| one.kind == ConditionKind::Balanced).unwrap().message;
+    assert!(message.ends_with("run `rebalance` to move ranges anyway"), "{message}");
+    requested.desired.begin_rebalancing();
+    assert!(!steps.is_empty() && steps == requested.plan(), "{steps:?}");
+    assert!(shares(requested.settle())[0] > 0.5, "{:?}", shares(&requested));
 }
 
 #[test]
-fn a_rebalance_that_waits_for_a_silent_cell_follows_no_swings_meanwhile() {
-    let mut cluster = in_a_lull();
-    cluster.silent =
+fn a_rebalance_that_waits_for_an_unresponsive_cell_ignores_load_swings() {
+    let mut cluster = with_idle_cell();
+    cluster.unresponsive =
         cluster.cells.iter().find(|(_, cell)| cluster.messages_per_s(cell) > 2_000.0).map(|(name, _)| name.clone());
     cluster.desired.begin_rebalancing();
     let before = cluster.moves_begun;
@@ -140,8 +141,8 @@ fn a_rebalance_that_waits_for_a_silent_cell_follows_no_swings_meanwhile() {
 }
 
 #[test]
-fn a_cell_in_a_lull_does_not_keep_a_new_one_from_being_filled() {
-    let shares = shares(in_a_lull().scale(5).settle());
+fn an_idle_cell_does_not_keep_a_new_one_from_being_filled() {
+    let shares = shares(with_idle_cell().scale(5).settle());
     assert!(shares[0] < 0.25 && shares[1] > 0.6, "{shares:?}");
 }
 
@@ -171,15 +172,15 @@ fn a_cell_is_relieved_at_once_if_it_is_busier_than_others_have_been_or_may_be_sa
 }
 
 #[test]
-fn a_cell_with_a_low_peak_and_no_room_does_not_keep_another_from_taking() {
+fn a_cell_with_a_low_peak_and_no_room_does_not_block_another_target() {
     assert_ne!(after_peaks(&[(8_000, 8_000), (4_400, 4_400), (4_600, 800), (4_600, 2_800)]), []);
 }
 
 #[test]
-fn a_scale_down_that_is_called_off_is_taken_back_beside_a_user_who_is_heavier_than_a_cell() {
+fn a_cancelled_scale_down_aborts_its_move_despite_a_user_heavier_than_a_cell() {
     let mut tried = 0;
     for seed in 0..8 {
-        let mut cluster = Cluster::settled(4, beside_two_who_write(seed, [24_000.0, 0.0]));
+        let mut cluster = Cluster::settled(4, with_two_hot_users(seed, [24_000.0, 0.0]));
         let before = cluster.moves_begun;
         if cluster.messages_per_s(&cluster.cells[&name(3)]) > 24_000.0 {
             continue;
@@ -190,7 +191,7 @@ fn a_scale_down_that_is_called_off_is_taken_back_beside_a_user_who_is_heavier_th
         }
         let plan = cluster.scale(4).plan();
         tried += 1;
-        assert!(plan.iter().any(|action| matches!(action.verb, Verb::TakeBack { .. })), "{seed}: {plan:?}");
+        assert!(plan.iter().any(|action| matches!(action.verb, Verb::AbortMove { .. })), "{seed}: {plan:?}");
     }
     assert!(tried > 0);
 }
@@ -200,15 +201,15 @@ fn merges(change: impl Fn(&mut ReplicaStatus)) -> bool {
     let ends = ["0", "10", "20"].map(String::from).into_iter().chain((2..=8).map(|n| format!("{n}000000000000000")));
     let ranges: Vec<_> = ends.collect::<Vec<_>>().windows(2).map(|ends| ends.join("-")).collect();
     let ranges: Vec<_> = ranges.iter().map(String::as_str).collect();
-    let mut seen = example::observed(&[("c0", &ranges), ("c1", &["8000000000000000-10000000000000000"])]);
-    change(example::status(&mut seen, "c0"));
-    plan(&wish(2, 1), &seen).iter().any(|action| matches!(action.verb, Verb::Merge { .. }))
+    let mut state = example::observed(&[("c0", &ranges), ("c1", &["8000000000000000-10000000000000000"])]);
+    change(example::status(&mut state, "c0"));
+    plan(&spec(2, 1), &state).iter().any(|action| matches!(action.verb, Verb::Merge { .. }))
 }
 
 #[test]
-fn two_light_ranges_are_not_merged_if_they_would_be_cut_again() {
+fn two_light_ranges_are_not_merged_if_they_would_be_split_again() {
     let both: KeyRange = "0-20".parse().unwrap();
-    let silent = RangeLoad {
+    let unresponsive = RangeLoad {
         range: both,
         epoch: Epoch::new(1),
         millimessages_per_s: 0,
@@ -218,8 +219,8 @@ fn two_light_ranges_are_not_merged_if_they_would_be_cut_again() {
         middle: None,
     };
     assert!(merges(|_| ()));
-    assert!(!merges(|status| status.loads = vec![silent]), "they are in a lull");
-    assert!(!merges(|status| status.took_too_long = vec![both]), "they are to go one by one");
+    assert!(!merges(|status| status.loads = vec![unresponsive]), "they are in a lull");
+    assert!(!merges(|status| status.cutover_timeouts = vec![both]), "they are to go one by one");
     assert!(!merges(|status| status.measuring = true), "a new leader does not know yet");
 }
 
@@ -238,8 +239,8 @@ fn planned_by(cluster: &mut Cluster, percent: u64, measuring: bool) -> Vec<Strin
 fn nothing_moves_for_what_a_new_leader_has_measured_at_first() {
     let mut cluster = Cluster::settled(2, a_few_heavy_users(5, 4_000.0));
     for percent in [0, 300] {
-        let believed = planned_by(&mut cluster, percent, false);
-        assert!(believed.iter().any(|verb| verb.starts_with("split") || verb.starts_with("move")), "{believed:?}");
+        let trusted = planned_by(&mut cluster, percent, false);
+        assert!(trusted.iter().any(|verb| verb.starts_with("split") || verb.starts_with("move")), "{trusted:?}");
         assert_eq!(planned_by(&mut cluster, percent, true), ["wait for c0"]);
     }
     assert_eq!(planned_by(&mut cluster, 100, true), [""; 0]);
@@ -265,7 +266,7 @@ fn one_user_who_is_heavier_than_a_cell_is_left_alone_by_the_others() {
 }
 
 #[test]
-fn a_person_may_ask_for_what_does_not_go_by_itself() {
+fn a_rebalance_can_be_requested_under_the_manual_policy() {
     let mut cluster = Cluster::settled(4, a_few_heavy_users(5, 8_000.0));
     // The users are replaced by others at different keys.
     cluster.users = Users::of(9, 40, 8_000.0, |number| if number.is_multiple_of(8) { 10.0 } else { 1.0 });
@@ -274,14 +275,14 @@ fn a_person_may_ask_for_what_does_not_go_by_itself() {
     let health = cluster.health();
     assert!(health.conditions.iter().any(|condition| condition.reason == "Manual" && !condition.holds), "{health:#?}");
     let observed = cluster.observed();
-    let asked = rebalance(&cluster.desired, &observed);
+    let requested = rebalance(&cluster.desired, &observed);
     cluster.desired.balance = Policy::Automatic;
-    let by_itself = cluster.plan();
-    assert!(!asked.is_empty() && asked == by_itself, "{asked:?}");
+    let automatic = cluster.plan();
+    assert!(!requested.is_empty() && requested == automatic, "{requested:?}");
 }
 
 #[test]
-fn an_action_says_in_numbers_why() {
+fn the_reason_of_an_action_includes_the_numbers() {
     let mut cluster = Cluster::settled(1, a_few_heavy_users(5, 8_000.0));
     cluster.scale(4);
     let mut reasons = Vec::new();
@@ -297,9 +298,9 @@ fn an_action_says_in_numbers_why() {
 }
 
 #[test]
-fn while_a_cell_is_down_nobody_knows_whether_the_load_is_even() {
+fn the_balance_is_unknown_while_a_cell_is_down() {
     let mut cluster = Cluster::settled(2, Users::none());
-    cluster.silent = Some(name(1));
+    cluster.unresponsive = Some(name(1));
     let balanced = cluster.health().conditions.into_iter().find(|one| one.kind == ConditionKind::Balanced).unwrap();
     assert_eq!((balanced.holds, balanced.reason), (false, "Unknown"), "{balanced:?}");
     assert!(balanced.message.starts_with("c1 has no serving leader"), "{balanced:?}");
@@ -324,15 +325,15 @@ fn light_neighbours_are_merged_and_heavy_ones_stay_apart() {
 }
 
 #[test]
-fn a_user_who_comes_and_goes_sends_no_idle_ranges_to_and_fro() {
+fn an_intermittent_user_moves_no_idle_ranges_back_and_forth() {
     for (cells, messages_per_s) in [(2, 300.0), (2, 3_000.0), (4, 300.0), (4, 3_000.0)] {
         let mut cluster = Cluster::settled(cells, Users::none());
         let moves = [(); 4].map(|()| {
             let before = cluster.moves_begun;
             // What the user has written stays.
-            let silent =
-                Users::none().with_bytes_at(PlacementKey::new(Dice::new(1).roll()), messages_per_s as u64 * 1_000_000);
-            for users in [Users::of(1, 1, messages_per_s, |_| 1.0), silent] {
+            let unresponsive = Users::none()
+                .with_bytes_at(PlacementKey::new(Rng::new(1).next_u64()), messages_per_s as u64 * 1_000_000);
+            for users in [Users::of(1, 1, messages_per_s, |_| 1.0), unresponsive] {
                 cluster.users = users;
                 cluster.settle();
             }

@@ -11,8 +11,8 @@ mod support;
 use std::collections::{BTreeMap, HashSet, VecDeque};
 
 use cell_types::{Lifecycle, ReplicaName, VolumeId};
-use operator_plan::{FoundingRecord, ObservedCell, Process, ReplicaStatus, Slot, Verb};
-use support::{Seen, count, replica};
+use operator_plan::{BootstrapRecord, ObservedCell, Process, ReplicaStatus, Slot, Verb};
+use support::{CellFixture, count, replica};
 
 /// The cell's size, and the total number of faults to inject.
 #[derive(Clone, Copy)]
@@ -30,14 +30,14 @@ struct Machine {
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-struct World {
+struct Model {
     machines: BTreeMap<ReplicaName, Machine>,
-    record: Option<FoundingRecord>,
+    record: Option<BootstrapRecord>,
     confirmed: bool,
     /// An action that was planned earlier and may still be performed.
     pending: Option<PlannedVerb>,
     /// The initial members of the cell, once its bootstrap is committed.
-    founded_by: Option<BTreeMap<ReplicaName, VolumeId>>,
+    bootstrapped_by: Option<BTreeMap<ReplicaName, VolumeId>>,
     crashes: u8,
     wipes: u8,
     volumes_made: u8,
@@ -47,12 +47,12 @@ struct World {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 enum PlannedVerb {
     Start(ReplicaName),
-    Record(FoundingRecord),
-    Found(ReplicaName, FoundingRecord),
+    Record(BootstrapRecord),
+    Bootstrap(ReplicaName, BootstrapRecord),
     Confirm,
 }
 
-impl World {
+impl Model {
     fn new(budget: Budget) -> Self {
         let machine = Machine { running: false, volume: None };
         Self {
@@ -60,7 +60,7 @@ impl World {
             record: None,
             confirmed: false,
             pending: None,
-            founded_by: None,
+            bootstrapped_by: None,
             crashes: 0,
             wipes: 0,
             volumes_made: 0,
@@ -68,31 +68,31 @@ impl World {
     }
 
     /// The planner's observation, with at most one slot that does not respond in time.
-    fn seen(&self, silent: Option<&ReplicaName>) -> Seen {
+    fn observe(&self, unresponsive: Option<&ReplicaName>) -> CellFixture {
         let mut cell =
-            ObservedCell { founding: self.record.clone(), founding_confirmed: self.confirmed, ..Default::default() };
+            ObservedCell { bootstrap: self.record.clone(), bootstrap_confirmed: self.confirmed, ..Default::default() };
         for (name, machine) in &self.machines {
             let process = if machine.running { Process::Running } else { Process::Absent };
             let mut slot = Slot { volume_exists: machine.volume.is_some(), process, status: None, ..Slot::default() };
-            if machine.running && silent != Some(name) {
+            if machine.running && unresponsive != Some(name) {
                 slot.status = machine.volume.map(|(volume, lifecycle)| self.status(name, volume, lifecycle));
             }
             cell.slots.insert(name.clone(), slot);
         }
-        Seen(cell)
+        CellFixture(cell)
     }
 
     fn status(&self, name: &ReplicaName, volume: VolumeId, lifecycle: Lifecycle) -> ReplicaStatus {
         let mut status = support::status(name.ordinal().unwrap(), lifecycle);
         status.volume = volume;
-        if lifecycle == Lifecycle::Founding && name.ordinal() == Some(1) {
+        if lifecycle == Lifecycle::Bootstrapping && name.ordinal() == Some(1) {
             // A replica may also report that it is running once it was called, although it knows of no committed
             // bootstrap.
             status.lifecycle = Lifecycle::Running;
         }
         if lifecycle == Lifecycle::Running {
             status.voters = self.machines.keys().cloned().collect();
-            status.voters_wanted = Some(count(u32::try_from(self.machines.len()).unwrap()));
+            status.desired_voters = Some(count(u32::try_from(self.machines.len()).unwrap()));
             if self.leader() == Some(name) {
                 status.role = cell_types::Role::Leader;
                 status.serving = true;
@@ -108,29 +108,29 @@ impl World {
         (members.len() > self.machines.len() / 2).then(|| members[0])
     }
 
-    fn plans(&self, budget: Budget, silent: Option<&ReplicaName>) -> Vec<PlannedVerb> {
-        let seen = self.seen(silent);
-        let actions = seen.actions(budget.replicas);
+    fn plans(&self, budget: Budget, unresponsive: Option<&ReplicaName>) -> Vec<PlannedVerb> {
+        let state = self.observe(unresponsive);
+        let actions = state.actions(budget.replicas);
         let verbs: Vec<PlannedVerb> = actions
             .into_iter()
             .filter_map(|action| match action.verb {
                 Verb::StartReplica { replica } => Some(PlannedVerb::Start(replica)),
-                Verb::RecordFounders(record) => Some(PlannedVerb::Record(record)),
-                Verb::Found { replica, record, .. } => Some(PlannedVerb::Found(replica, record)),
-                Verb::ConfirmFounding { .. } => Some(PlannedVerb::Confirm),
+                Verb::RecordInitialMembers(record) => Some(PlannedVerb::Record(record)),
+                Verb::Bootstrap { replica, record, .. } => Some(PlannedVerb::Bootstrap(replica, record)),
+                Verb::ConfirmBootstrap { .. } => Some(PlannedVerb::Confirm),
                 Verb::Wait { .. } | Verb::Blocked { .. } => None,
                 verb => panic!("nothing is to be stopped or changed here, but: {verb}"),
             })
             .collect();
         for verb in &verbs {
             if let PlannedVerb::Record(_) = verb {
-                assert!(self.record.is_none() && !self.confirmed && silent.is_none(), "recorded twice: {self:?}");
+                assert!(self.record.is_none() && !self.confirmed && unresponsive.is_none(), "recorded twice: {self:?}");
                 let empty =
                     |machine: &Machine| machine.volume.is_some_and(|(_, lifecycle)| lifecycle == Lifecycle::Empty);
                 assert!(self.machines.values().all(empty), "a volume was not asked: {self:?}");
             }
-            if let PlannedVerb::Found(_, told) = verb {
-                assert_eq!(Some(told), self.record.as_ref(), "told what is not recorded: {self:?}");
+            if let PlannedVerb::Bootstrap(_, sent) = verb {
+                assert_eq!(Some(sent), self.record.as_ref(), "told what is not recorded: {self:?}");
             }
         }
         verbs
@@ -142,11 +142,11 @@ impl World {
             PlannedVerb::Record(record) => {
                 self.record.get_or_insert_with(|| record.clone());
             }
-            PlannedVerb::Found(name, record) => {
+            PlannedVerb::Bootstrap(name, record) => {
                 let machine = self.machines.get_mut(name).unwrap();
-                let own = record.founders[name];
+                let own = record.initial_members[name];
                 if machine.running && machine.volume == Some((own, Lifecycle::Empty)) {
-                    machine.volume = Some((own, Lifecycle::Founding));
+                    machine.volume = Some((own, Lifecycle::Bootstrapping));
                 }
             }
             PlannedVerb::Confirm => self.confirmed = true,
@@ -166,22 +166,22 @@ impl World {
 
     /// Models what replicas do by themselves: commit a bootstrap that a majority has accepted, and join a live cell.
     fn settle(&mut self) {
-        let obeyed: BTreeMap<_, _> = self
+        let accepted: BTreeMap<_, _> = self
             .machines
             .iter()
             .filter(|(_, machine)| machine.running)
             .filter_map(|(name, machine)| Some((name.clone(), machine.volume?)))
-            .filter(|(_, (_, lifecycle))| matches!(lifecycle, Lifecycle::Founding | Lifecycle::Running))
+            .filter(|(_, (_, lifecycle))| matches!(lifecycle, Lifecycle::Bootstrapping | Lifecycle::Running))
             .map(|(name, (volume, _))| (name, volume))
             .collect();
-        if obeyed.len() <= self.machines.len() / 2 {
+        if accepted.len() <= self.machines.len() / 2 {
             return;
         }
-        let recorded = self.record.as_ref().map(|record| record.founders.clone());
-        if self.founded_by.is_none() {
-            self.founded_by.clone_from(&recorded);
+        let recorded = self.record.as_ref().map(|record| record.initial_members.clone());
+        if self.bootstrapped_by.is_none() {
+            self.bootstrapped_by.clone_from(&recorded);
         }
-        assert_eq!(self.founded_by, recorded, "founded twice");
+        assert_eq!(self.bootstrapped_by, recorded, "founded twice");
         for (_, machine) in self.machines.iter_mut().filter(|(_, machine)| machine.running) {
             // Members participate, and an empty volume discovers the cell and joins.
             machine.volume = machine.volume.map(|(volume, _)| (volume, Lifecycle::Running));
@@ -191,31 +191,31 @@ impl World {
     fn next(&self, budget: Budget) -> Vec<Self> {
         let mut next = Vec::new();
         let mut push = |change: &dyn Fn(&mut Self)| {
-            let mut world = self.clone();
-            change(&mut world);
-            next.push(world);
+            let mut model = self.clone();
+            change(&mut model);
+            next.push(model);
         };
-        let silences = self.machines.keys().map(Some).chain([None]);
-        for silent in silences {
-            for verb in self.plans(budget, silent) {
-                push(&|world| world.pending = Some(verb.clone()));
+        let candidates = self.machines.keys().map(Some).chain([None]);
+        for unresponsive in candidates {
+            for verb in self.plans(budget, unresponsive) {
+                push(&|model| model.pending = Some(verb.clone()));
             }
         }
         if let Some(verb) = &self.pending {
             // The action stays pending, so it may be performed again later.
-            push(&|world| world.perform(verb));
+            push(&|model| model.perform(verb));
         }
         for (name, machine) in &self.machines {
             if machine.running && self.crashes < budget.crashes {
-                push(&|world| {
-                    world.crashes += 1;
-                    world.machines.get_mut(name).unwrap().running = false;
+                push(&|model| {
+                    model.crashes += 1;
+                    model.machines.get_mut(name).unwrap().running = false;
                 });
             }
             if !machine.running && machine.volume.is_some() && self.wipes < budget.wipes {
-                push(&|world| {
-                    world.wipes += 1;
-                    world.machines.get_mut(name).unwrap().volume = None;
+                push(&|model| {
+                    model.wipes += 1;
+                    model.machines.get_mut(name).unwrap().volume = None;
                 });
             }
         }
@@ -235,11 +235,11 @@ impl World {
 
 /// Visits every state, and heals each.
 fn explore(budget: Budget) -> usize {
-    let start = World::new(budget);
+    let start = Model::new(budget);
     let (mut visited, mut queue) = (HashSet::from([start.clone()]), VecDeque::from([start]));
-    while let Some(world) = queue.pop_front() {
-        check_healed(&world, world.clone().heal(budget), budget);
-        for next in world.next(budget) {
+    while let Some(model) = queue.pop_front() {
+        check_healed(&model, model.clone().heal(budget), budget);
+        for next in model.next(budget) {
             if visited.insert(next.clone()) {
                 queue.push_back(next);
             }
@@ -248,19 +248,23 @@ fn explore(budget: Budget) -> usize {
     visited.len()
 }
 
-fn check_healed(from: &World, healed: World, budget: Budget) {
-    let left = healed.seen(None).actions(budget.replicas);
+fn check_healed(from: &Model, healed: Model, budget: Budget) {
+    let left = healed.observe(None).actions(budget.replicas);
     let blocked = left.iter().any(|action| matches!(action.verb, Verb::Blocked { .. }));
     if healed.wipes == 0 {
         assert!(left.is_empty(), "does not converge: {from:?}\nleft: {left:?}");
     } else if blocked {
-        let was_founder =
+        let lost_its_volume =
             |(name, volume): (&ReplicaName, &VolumeId)| healed.machines[name].volume.map(|(id, _)| id) != Some(*volume);
-        let gone =
-            healed.record.iter().flat_map(|record| &record.founders).filter(|founder| was_founder(*founder)).count();
-        assert!(gone > 0, "blocked, and nothing is gone: {from:?}\nleft: {left:?}");
+        let lost = healed
+            .record
+            .iter()
+            .flat_map(|record| &record.initial_members)
+            .filter(|member| lost_its_volume(*member))
+            .count();
+        assert!(lost > 0, "blocked, and nothing is gone: {from:?}\nleft: {left:?}");
         assert!(
-            !from.confirmed || gone * 2 >= healed.machines.len(),
+            !from.confirmed || lost * 2 >= healed.machines.len(),
             "a confirmed founding that lost a minority heals: {from:?}\nleft: {left:?}"
         );
     } else {
@@ -269,19 +273,19 @@ fn check_healed(from: &World, healed: World, budget: Budget) {
 }
 
 #[test]
-fn a_cell_of_one_is_founded_once_through_any_crashes_and_wipes() {
+fn a_cell_of_one_is_bootstrapped_once_despite_crashes_and_wipes() {
     let states = explore(Budget { replicas: 1, crashes: 3, wipes: 2 });
     assert!(states > 50, "{states}");
 }
 
 #[test]
-fn a_cell_of_three_is_founded_once_through_any_crash() {
+fn a_cell_of_three_is_bootstrapped_once_despite_any_crash() {
     let states = explore(Budget { replicas: 3, crashes: 2, wipes: 0 });
     assert!(states > 500, "{states}");
 }
 
 #[test]
-fn a_cell_of_three_is_founded_once_through_any_wipe() {
+fn a_cell_of_three_is_bootstrapped_once_despite_any_wipe() {
     let states = explore(Budget { replicas: 3, crashes: 1, wipes: 1 });
     assert!(states > 500, "{states}");
 }

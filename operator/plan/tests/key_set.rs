@@ -5,11 +5,11 @@ mod support;
 
 use operator_plan::key_set::DISCOVERY;
 use operator_plan::{Condition, ConditionKind, Desired, Observed, assess};
-use support::cluster::wish;
+use support::cluster::spec;
 use support::example::{observed, status};
 
-fn spec(url: &str, issuer: Option<&str>, audience: Option<&str>) -> Desired {
-    let mut desired = wish(2, 1);
+fn with_key_set(url: &str, issuer: Option<&str>, audience: Option<&str>) -> Desired {
+    let mut desired = spec(2, 1);
     desired.tokens.jwks = Some(url.to_owned());
     (desired.tokens.issuer, desired.tokens.audience) = (issuer.map(str::to_owned), audience.map(str::to_owned));
     desired
@@ -19,8 +19,8 @@ fn two_cells() -> Observed {
     observed(&[("c0", &["0-8000000000000000"]), ("c1", &["8000000000000000-10000000000000000"])])
 }
 
-fn condition(desired: &Desired, seen: &Observed) -> Condition {
-    let health = assess(desired, seen);
+fn condition(desired: &Desired, state: &Observed) -> Condition {
+    let health = assess(desired, state);
     assert!(health.is_ready());
     health.conditions.into_iter().find(|one| one.kind == ConditionKind::TokenWarning).unwrap()
 }
@@ -28,12 +28,12 @@ fn condition(desired: &Desired, seen: &Observed) -> Condition {
 #[test]
 fn a_key_set_of_any_source_raises_a_warning_until_the_issuer_is_set() {
     let reason = |desired: &Desired| condition(desired, &two_cells()).reason;
-    let [mut mounted, mut discovered] = [wish(2, 1), wish(2, 1)];
+    let [mut mounted, mut discovered] = [spec(2, 1), spec(2, 1)];
     assert_eq!(reason(&mounted), "TokensChecked");
     mounted.tokens.has_mounted_keys = true;
     discovered.environment.set(DISCOVERY, Some(true));
     discovered.tokens.issuer = Some("https://id.example".into());
-    for desired in [&mounted, &spec("https://id.example", None, Some("chat"))] {
+    for desired in [&mounted, &with_key_set("https://id.example", None, Some("chat"))] {
         assert_eq!(reason(desired), "ClaimsUnchecked");
     }
     assert!(condition(&mounted, &two_cells()).message.ends_with("; set spec.tokens.issuer"));
@@ -42,10 +42,10 @@ fn a_key_set_of_any_source_raises_a_warning_until_the_issuer_is_set() {
 
 #[test]
 fn replicas_without_keys_are_reported() {
-    let (desired, mut seen) = (spec("https://id.example", Some("id"), Some("chat")), two_cells());
-    status(&mut seen, "c1").lacks_token_keys = true;
-    let some = condition(&desired, &seen);
+    let (desired, mut state) = (with_key_set("https://id.example", Some("id"), Some("chat")), two_cells());
+    status(&mut state, "c1").lacks_token_keys = true;
+    let some = condition(&desired, &state);
     assert!(some.holds && some.reason == "NoTokenKeys" && some.message.contains("c1-0"), "{some:?}");
-    status(&mut seen, "c0").lacks_token_keys = true;
-    assert!(condition(&desired, &seen).message.starts_with("no replica can verify tokens"));
+    status(&mut state, "c0").lacks_token_keys = true;
+    assert!(condition(&desired, &state).message.starts_with("no replica can verify tokens"));
 }

@@ -4,12 +4,12 @@
 mod support;
 
 use cell_types::{Level, Lifecycle};
-use operator_plan::asked::WantedMove;
+use operator_plan::manual_moves::RequestedMove;
 use operator_plan::{ConditionKind, Desired, Levels, Observed, Policy, Slot, Verb, assess, levels, plan};
-use support::cluster::{Cluster, name, wish};
+use support::cluster::{Cluster, name, spec};
 use support::example::{cell, observed, range, status};
 use support::users::Users;
-use support::{Seen, desired, replica};
+use support::{CellFixture, desired, replica};
 
 const OLD: Level = Level::OLDEST;
 const NEW: Level = Level::NEWEST;
@@ -21,23 +21,23 @@ const RAISE_C0: &str = "raise c0 to feature level 7";
 const RAISE_C1: &str = "raise c1 to feature level 7";
 
 /// A cell of three replicas at the old level, all of which run the new program.
-fn upgraded() -> Seen {
-    let mut seen = Seen::serving(3);
+fn upgraded() -> CellFixture {
+    let mut state = CellFixture::serving(3);
     for ordinal in 0..3 {
-        let status = seen.status(ordinal);
+        let status = state.status(ordinal);
         (status.level, status.level_supported) = (OLD, NEW);
     }
-    seen
+    state
 }
 
 /// Two cells that run the new program, at these levels.
 fn two_cells(first: Level, second: Level) -> Observed {
-    let mut seen = observed(&[("c0", &[LOW]), ("c1", &[HIGH])]);
+    let mut state = observed(&[("c0", &[LOW]), ("c1", &[HIGH])]);
     for (name, level) in [("c0", first), ("c1", second)] {
-        let status = status(&mut seen, name);
+        let status = status(&mut state, name);
         (status.level, status.level_supported) = (level, NEW);
     }
-    seen
+    state
 }
 
 fn manual(mut desired: Desired) -> Desired {
@@ -45,8 +45,8 @@ fn manual(mut desired: Desired) -> Desired {
     desired
 }
 
-fn activations(desired: &Desired, seen: &Observed) -> Vec<String> {
-    let verbs = plan(desired, seen).into_iter().map(|action| action.verb);
+fn activations(desired: &Desired, state: &Observed) -> Vec<String> {
+    let verbs = plan(desired, state).into_iter().map(|action| action.verb);
     verbs.filter(|verb| matches!(verb, Verb::Activate { .. })).map(|verb| verb.to_string()).collect()
 }
 
@@ -69,20 +69,20 @@ fn levels_of(cluster: &Cluster) -> Vec<Level> {
 
 #[test]
 fn the_leader_of_every_cell_is_asked_once_every_replica_supports_a_higher_level() {
-    let seen = upgraded();
-    assert_eq!(levels(&seen.observed()), Levels { active: Some(OLD), supported: Some(NEW) });
-    let verbs: Vec<Verb> = seen.actions(3).into_iter().map(|action| action.verb).collect();
+    let state = upgraded();
+    assert_eq!(levels(&state.observed()), Levels { active: Some(OLD), supported: Some(NEW) });
+    let verbs: Vec<Verb> = state.actions(3).into_iter().map(|action| action.verb).collect();
     assert_eq!(verbs, [Verb::Activate { cell: cell("c0"), leader: replica(0), level: NEW }]);
-    assert_eq!(activations(&wish(2, 1), &two_cells(OLD, OLD)), [RAISE_C0, RAISE_C1]);
-    assert_eq!(activations(&wish(2, 1), &two_cells(NEW, NEW)), [""; 0]);
+    assert_eq!(activations(&spec(2, 1), &two_cells(OLD, OLD)), [RAISE_C0, RAISE_C1]);
+    assert_eq!(activations(&spec(2, 1), &two_cells(NEW, NEW)), [""; 0]);
 }
 
 #[test]
 fn one_old_replica_keeps_every_cell_at_the_old_level() {
-    let mut seen = two_cells(OLD, OLD);
-    status(&mut seen, "c1").level_supported = OLD;
-    assert_eq!(levels(&seen).supported, Some(OLD));
-    assert_eq!(activations(&wish(2, 1), &seen), [""; 0]);
+    let mut state = two_cells(OLD, OLD);
+    status(&mut state, "c1").level_supported = OLD;
+    assert_eq!(levels(&state).supported, Some(OLD));
+    assert_eq!(activations(&spec(2, 1), &state), [""; 0]);
 
     let mut with_learner = upgraded().answering(3, Lifecycle::Joining);
     with_learner.status(3).level_supported = OLD;
@@ -94,14 +94,14 @@ fn support_is_unknown_while_a_replica_may_come_back_as_an_older_program() {
     let changes: [fn(&mut Slot); 4] = [
         |slot| slot.status = None,
         |slot| slot.outdated = true,
-        |slot| slot.ending = true,
+        |slot| slot.terminating = true,
         |slot| *slot = Slot::default(),
     ];
     for change in changes {
-        let mut seen = upgraded();
-        change(seen.0.slots.get_mut(&replica(2)).unwrap());
-        assert_eq!(levels(&seen.observed()), Levels { active: Some(OLD), supported: None });
-        assert_eq!(activations(&desired(3), &seen.observed()), [""; 0]);
+        let mut state = upgraded();
+        change(state.0.slots.get_mut(&replica(2)).unwrap());
+        assert_eq!(levels(&state.observed()), Levels { active: Some(OLD), supported: None });
+        assert_eq!(activations(&desired(3), &state.observed()), [""; 0]);
     }
 }
 
@@ -111,18 +111,18 @@ fn unused_slots_and_decommissioned_cells_do_not_delay_finalization() {
     shrunk.0.slots.insert(replica(4), Slot::default());
     assert_eq!(shrunk.planned(3), [RAISE_C0]);
 
-    let mut seen = two_cells(OLD, OLD);
-    let decommissioned = status(&mut seen, "c1");
-    (decommissioned.retired, decommissioned.level_supported) = (true, OLD);
-    assert_eq!(activations(&wish(1, 1), &seen), [RAISE_C0]);
+    let mut state = two_cells(OLD, OLD);
+    let decommissioned = status(&mut state, "c1");
+    (decommissioned.decommissioned, decommissioned.level_supported) = (true, OLD);
+    assert_eq!(activations(&spec(1, 1), &state), [RAISE_C0]);
 }
 
 #[test]
 fn a_cluster_that_only_waits_for_finalization_is_ready_and_not_progressing() {
     let deferred = Observed { is_finalize_deferred: true, ..upgraded().observed() };
-    for (desired, seen) in [(manual(desired(3)), upgraded().observed()), (desired(3), deferred)] {
-        assert_eq!(plan(&desired, &seen), []);
-        let health = assess(&desired, &seen);
+    for (desired, state) in [(manual(desired(3)), upgraded().observed()), (desired(3), deferred)] {
+        assert_eq!(plan(&desired, &state), []);
+        let health = assess(&desired, &state);
         let progressing = health.conditions.iter().find(|one| one.kind == ConditionKind::Progressing).unwrap();
         assert_eq!((health.is_ready(), progressing.holds, progressing.reason), (true, false, "Converged"));
     }
@@ -130,26 +130,26 @@ fn a_cluster_that_only_waits_for_finalization_is_ready_and_not_progressing() {
 
 #[test]
 fn a_cell_follows_a_higher_one_under_any_policy_as_soon_as_its_own_replicas_can() {
-    let mut seen = Observed { is_finalize_deferred: true, ..two_cells(NEW, OLD) };
-    seen.cells.get_mut(&cell("c0")).unwrap().slots.values_mut().for_each(|slot| slot.outdated = true);
-    assert_eq!(levels(&seen), Levels { active: Some(NEW), supported: None });
-    assert_eq!(activations(&manual(wish(2, 1)), &seen), [RAISE_C1]);
+    let mut state = Observed { is_finalize_deferred: true, ..two_cells(NEW, OLD) };
+    state.cells.get_mut(&cell("c0")).unwrap().slots.values_mut().for_each(|slot| slot.outdated = true);
+    assert_eq!(levels(&state), Levels { active: Some(NEW), supported: None });
+    assert_eq!(activations(&manual(spec(2, 1)), &state), [RAISE_C1]);
 
-    status(&mut seen, "c1").level_supported = OLD;
-    assert_eq!(activations(&wish(2, 1), &seen), [""; 0]);
+    status(&mut state, "c1").level_supported = OLD;
+    assert_eq!(activations(&spec(2, 1), &state), [""; 0]);
 }
 
 #[test]
 fn the_first_cell_starts_at_the_level_that_all_its_initial_members_support() {
-    let initial = |seen: &Seen| -> Vec<Level> {
-        let verbs = plan(&manual(desired(3)), &seen.observed()).into_iter().map(|action| action.verb);
-        verbs.filter_map(|verb| if let Verb::Found { level, .. } = verb { Some(level) } else { None }).collect()
+    let initial = |state: &CellFixture| -> Vec<Level> {
+        let verbs = plan(&manual(desired(3)), &state.observed()).into_iter().map(|action| action.verb);
+        verbs.filter_map(|verb| if let Verb::Bootstrap { level, .. } = verb { Some(level) } else { None }).collect()
     };
-    let mut seen = Seen::empty(3).recorded(3);
-    assert_eq!(levels(&seen.observed()).active, None);
-    assert_eq!(initial(&seen), [Level::NEWEST; 3]);
-    seen.status(1).level_supported = OLD;
-    assert_eq!(initial(&seen), [OLD; 3]);
+    let mut state = CellFixture::empty(3).recorded(3);
+    assert_eq!(levels(&state.observed()).active, None);
+    assert_eq!(initial(&state), [Level::NEWEST; 3]);
+    state.status(1).level_supported = OLD;
+    assert_eq!(initial(&state), [OLD; 3]);
 }
 
 #[test]
@@ -178,7 +178,7 @@ fn an_added_cell_starts_at_the_level_of_the_cluster_and_is_finalized_with_it() {
 fn a_cell_that_is_added_while_no_other_responds_does_not_finalize_an_upgrade() {
     let mut cluster = cluster_of(1, OLD);
     upgrade(&mut cluster);
-    cluster.silent = Some(name(0));
+    cluster.unresponsive = Some(name(0));
     cluster.scale(2).steps(10);
     assert!(cluster.observed().serves(&name(1)));
     assert_eq!(levels_of(&cluster), [OLD; 2]);
@@ -199,8 +199,8 @@ fn an_added_cell_with_an_old_program_stays_empty_until_it_is_upgraded() {
 
 #[test]
 fn a_requested_move_waits_for_a_target_at_a_lower_level_but_not_for_one_at_a_higher_level() {
-    let wanted = WantedMove { range: range(LOW), to: cell("c1") };
-    let next = |seen: &Observed| wanted.next(seen).iter().map(ToString::to_string).collect::<Vec<_>>();
+    let requested = RequestedMove { range: range(LOW), to: cell("c1") };
+    let next = |state: &Observed| requested.next(state).iter().map(ToString::to_string).collect::<Vec<_>>();
     let why = "the target c1 is at feature level 6, and must first reach level 7 like c0";
     assert_eq!(next(&two_cells(NEW, OLD)), [format!("wait for {}: {why}", range(LOW))]);
     assert_eq!(next(&two_cells(OLD, NEW)), [format!("move {} from c0 to c1: requested manually", range(LOW))]);
@@ -209,15 +209,18 @@ fn a_requested_move_waits_for_a_target_at_a_lower_level_but_not_for_one_at_a_hig
 #[test]
 fn a_cluster_that_is_older_than_the_previous_release_is_not_updated() {
     for (level, level_supported) in [(Level::new(1), Level::new(1)), (Level::new(5), OLD)] {
-        let mut seen = Seen::serving(3);
+        let mut state = CellFixture::serving(3);
         for ordinal in 0..3 {
-            let status = seen.status(ordinal);
+            let status = state.status(ordinal);
             (status.level, status.level_supported) = (level, level_supported);
         }
-        seen.0.slots.values_mut().for_each(|slot| slot.outdated = true);
+        state.0.slots.values_mut().for_each(|slot| slot.outdated = true);
 
-        let verbs: Vec<Verb> = seen.actions(3).into_iter().map(|action| action.verb).collect();
+        let verbs: Vec<Verb> = state.actions(3).into_iter().map(|action| action.verb).collect();
 
-        assert!(matches!(&verbs[..], [Verb::Blocked { clears, .. }] if clears.contains("release 0.2.0")), "{verbs:?}");
+        assert!(
+            matches!(&verbs[..], [Verb::Blocked { remedy: clears, .. }] if clears.contains("release 0.2.0")),
+            "{verbs:?}"
+        );
     }
 }

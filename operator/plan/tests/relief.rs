@@ -35,7 +35,7 @@ fn storage(cluster: &mut Cluster) -> Condition {
 #[track_caller]
 fn settle(cluster: &mut Cluster) {
     let full = |cluster: &mut Cluster| -> Vec<bool> {
-        cluster.observed().cells.values().map(|cell| cell.answers().any(|(_, status)| status.lacks_room)).collect()
+        cluster.observed().cells.values().map(|cell| cell.statuses().any(|(_, status)| status.lacks_room)).collect()
     };
     for _ in 0..400 {
         let before = full(cluster);

@@ -9,30 +9,30 @@ use std::collections::{BTreeMap, BTreeSet};
 use cell_types::{Lifecycle, ReplicaCount, ReplicaName, Role};
 use operator_plan::{ObservedCell, Process, Slot, Verb};
 use proptest::prelude::*;
-use support::{Seen, count, record, replica};
+use support::{CellFixture, count, record, replica};
 
 /// A model cell that changes its voters on request.
 struct CellModel {
-    founders: u32,
+    initial_members: u32,
     /// The desired number of replicas.
     to: u32,
     /// Whether each slot's process runs. Every listed slot has a volume.
     slots: BTreeMap<ReplicaName, bool>,
     voters: BTreeSet<ReplicaName>,
-    wanted: ReplicaCount,
+    desired_count: ReplicaCount,
     /// The replica that leadership was transferred to.
     led_by: Option<ReplicaName>,
 }
 
 impl CellModel {
-    fn founded(replicas: u32) -> Self {
+    fn bootstrapped(replicas: u32) -> Self {
         let slots: BTreeMap<_, _> = (0..replicas).map(|ordinal| (replica(ordinal), true)).collect();
         Self {
-            founders: replicas,
+            initial_members: replicas,
             to: replicas,
             voters: slots.keys().cloned().collect(),
             slots,
-            wanted: count(replicas),
+            desired_count: count(replicas),
             led_by: None,
         }
     }
@@ -40,18 +40,21 @@ impl CellModel {
     /// None without a quorum. Unless leadership was transferred, the last slot leads, which is the hardest case.
     fn leader(&self) -> Option<&ReplicaName> {
         let live: Vec<_> = self.voters.iter().filter(|name| self.slots.get(*name) == Some(&true)).collect();
-        let handed_over = live.iter().copied().find(|name| self.led_by.as_ref() == Some(name));
-        (live.len() > self.voters.len() / 2).then(|| handed_over.unwrap_or_else(|| live.last().unwrap()))
+        let transferred = live.iter().copied().find(|name| self.led_by.as_ref() == Some(name));
+        (live.len() > self.voters.len() / 2).then(|| transferred.unwrap_or_else(|| live.last().unwrap()))
     }
 
-    fn seen(&self) -> Seen {
-        let mut cell =
-            ObservedCell { founding: Some(record(self.founders)), founding_confirmed: true, ..Default::default() };
+    fn observe(&self) -> CellFixture {
+        let mut cell = ObservedCell {
+            bootstrap: Some(record(self.initial_members)),
+            bootstrap_confirmed: true,
+            ..Default::default()
+        };
         for (name, running) in &self.slots {
             let lifecycle = if self.voters.contains(name) { Lifecycle::Running } else { Lifecycle::Joining };
             let mut status = support::status(name.ordinal().unwrap(), lifecycle);
             status.voters.clone_from(&self.voters);
-            status.voters_wanted = Some(self.wanted);
+            status.desired_voters = Some(self.desired_count);
             status.serving = lifecycle == Lifecycle::Running && self.leader().is_some();
             if self.leader() == Some(name) {
                 status.role = Role::Leader;
@@ -66,7 +69,7 @@ impl CellModel {
         for ordinal in 0..5 {
             cell.slots.entry(replica(ordinal)).or_default();
         }
-        Seen(cell)
+        CellFixture(cell)
     }
 
     /// Makes one membership change, if there is a quorum. With too many voters, those that are down leave first, then
@@ -74,15 +77,15 @@ impl CellModel {
     /// hardest case.
     fn settle(&mut self) {
         let Some(leader) = self.leader().cloned() else { return };
-        let wanted = usize::try_from(self.wanted.get()).unwrap();
+        let desired_count = usize::try_from(self.desired_count.get()).unwrap();
         let runs = |slots: &BTreeMap<ReplicaName, bool>, name: &ReplicaName| slots.get(name) == Some(&true);
-        if self.voters.len() > wanted {
+        if self.voters.len() > desired_count {
             let mut others: Vec<_> = self.voters.iter().filter(|name| **name != leader).cloned().collect();
             others.sort_by_key(|name| (runs(&self.slots, name), std::cmp::Reverse(name.clone())));
-            for gone in others.into_iter().take(self.voters.len() - wanted) {
-                self.voters.remove(&gone);
+            for removed in others.into_iter().take(self.voters.len() - desired_count) {
+                self.voters.remove(&removed);
             }
-        } else if self.voters.len() < wanted {
+        } else if self.voters.len() < desired_count {
             let joins = self.slots.keys().rfind(|name| !self.voters.contains(*name) && runs(&self.slots, name));
             self.voters.extend(joins.cloned());
         }
@@ -97,7 +100,7 @@ impl CellModel {
                 assert!(!self.voters.contains(&replica), "{replica} votes and is stopped");
                 self.slots.insert(replica, false);
             }
-            Verb::SetVolumeAside { replica } => {
+            Verb::ReleaseVolume { replica } => {
                 assert!(!self.voters.contains(&replica), "{replica} votes and its volume is taken away");
                 assert!(
                     self.slots.keys().all(|other| other.ordinal() <= replica.ordinal()),
@@ -106,14 +109,15 @@ impl CellModel {
                 self.slots.remove(&replica);
             }
             // A replica that has lost the leadership refuses.
-            Verb::SetVoters { leader, .. } | Verb::HandOver { leader, .. } if Some(&leader) != self.leader() => {}
-            Verb::HandOver { to, .. } => {
+            Verb::SetVoters { leader, .. } | Verb::TransferLeadership { leader, .. }
+                if Some(&leader) != self.leader() => {}
+            Verb::TransferLeadership { to, .. } => {
                 assert!(self.voters.contains(&to), "{to} has no vote");
                 self.led_by = Some(to);
             }
             Verb::SetVoters { voters, .. } => {
-                assert_eq!(voters.get().abs_diff(self.wanted.get()), 2, "more than one step");
-                self.wanted = voters;
+                assert_eq!(voters.get().abs_diff(self.desired_count.get()), 2, "more than one step");
+                self.desired_count = voters;
             }
             Verb::Wait { .. } => {}
             verb => panic!("a founded cell that lost no volume needs none of: {verb}"),
@@ -122,16 +126,16 @@ impl CellModel {
 }
 
 /// Each round performs one plan, and a process may exit before it.
-fn resize(from: u32, to: u32, ends: &[Option<u32>]) {
-    let mut cell = CellModel::founded(from);
+fn resize(from: u32, to: u32, exits: &[Option<u32>]) {
+    let mut cell = CellModel::bootstrapped(from);
     cell.to = to;
     for round in 0..60 {
-        let ends_now = ends.get(round).copied().flatten();
-        if let Some(running) = ends_now.and_then(|ordinal| cell.slots.get_mut(&replica(ordinal))) {
+        let exits_now = exits.get(round).copied().flatten();
+        if let Some(running) = exits_now.and_then(|ordinal| cell.slots.get_mut(&replica(ordinal))) {
             *running = false;
         }
-        let actions = cell.seen().actions(to);
-        if actions.is_empty() && round >= ends.len() {
+        let actions = cell.observe().actions(to);
+        if actions.is_empty() && round >= exits.len() {
             assert_eq!(cell.slots.keys().cloned().collect::<BTreeSet<_>>(), (0..to).map(replica).collect());
             assert_eq!(cell.voters.len(), usize::try_from(to).unwrap());
             return;
@@ -141,7 +145,7 @@ fn resize(from: u32, to: u32, ends: &[Option<u32>]) {
         }
         cell.settle();
     }
-    panic!("{from} to {to} does not converge, left: {:?}", cell.seen().planned(to));
+    panic!("{from} to {to} does not converge, left: {:?}", cell.observe().planned(to));
 }
 
 #[test]
@@ -158,11 +162,11 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn processes_that_end_on_the_way_change_nothing_of_that(
+    fn resizing_converges_despite_process_exits(
         from in prop::sample::select(vec![1u32, 3, 5]),
         to in prop::sample::select(vec![1u32, 3, 5]),
-        ends in proptest::collection::vec(proptest::option::of(0u32..5), 0..20),
+        exits in proptest::collection::vec(proptest::option::of(0u32..5), 0..20),
     ) {
-        resize(from, to, &ends);
+        resize(from, to, &exits);
     }
 }

@@ -5,7 +5,7 @@ mod support;
 
 use cell_types::restore::{CopiedVolume, LoadState, Loaded, Revocation, StoreUse};
 use cell_types::{Era, Level, Lifecycle, MovePhase, Timestamp, UserId};
-use operator_plan::asked::WantedMove;
+use operator_plan::manual_moves::RequestedMove;
 use operator_plan::restore::{self, Order, Phase, Refusal, Report, Restore, Source};
 use operator_plan::{ConditionKind, RestoreFrom, Verb, assess, recovery, view};
 use support::example::{cell, range};
@@ -38,8 +38,9 @@ fn only_c1_is_new() -> [String; 4] {
 }
 
 fn condition(cluster: &Restoring, kind: ConditionKind) -> (bool, &'static str) {
-    let found = assess(&cluster.desired, &cluster.seen).conditions.into_iter().find(|one| one.kind == kind).unwrap();
-    (found.holds, found.reason)
+    let matching =
+        assess(&cluster.desired, &cluster.observed).conditions.into_iter().find(|one| one.kind == kind).unwrap();
+    (matching.holds, matching.reason)
 }
 
 fn user_in(text: &str) -> UserId {
@@ -65,7 +66,7 @@ fn a_lost_cell_passes_through_the_phases_and_is_ready_from_resyncing_on() {
     cluster.run_until(Phase::Done);
     assert_eq!(cluster.owners(), only_c1_is_new());
     assert_eq!(
-        serde_json::to_value(view::restore(&cluster.seen)).unwrap(),
+        serde_json::to_value(view::restore(&cluster.observed)).unwrap(),
         serde_json::json!({"era": NOW_S, "cells": ["c1"], "phase": "Done", "emptyRanges": [],
             "restoredUntil": {"c1": "1970-01-01T00:00:01.000Z"}, "message": "restored c1"})
     );
@@ -121,7 +122,7 @@ fn of_two_lost_cells_the_one_with_the_later_copy_gets_the_range() {
 #[test]
 fn fencing_finalizes_the_upgrade_and_ends_moves_between_healthy_cells() {
     let mut cluster = c1_lost(copies(&[(C, 1)]));
-    (cluster.status("c2").level, cluster.seen.is_finalize_deferred) = (Level::OLDEST, true);
+    (cluster.status("c2").level, cluster.observed.is_finalize_deferred) = (Level::OLDEST, true);
     cluster.sends("c0", B, "c2", MovePhase::Copying);
     cluster.order(&from_backup(&["c1"])).unwrap();
     let kinds: Vec<_> = cluster.run_until(Phase::Loading).iter().map(Verb::kind).collect();
@@ -136,12 +137,12 @@ fn fencing_finalizes_the_upgrade_and_ends_moves_between_healthy_cells() {
 fn nothing_is_scaled_updated_or_moved_while_an_order_is_open() {
     let mut cluster = c1_lost(copies(&[(C, 1)]));
     cluster.order(&from_backup(&["c1"])).unwrap();
-    cluster.desired = support::cluster::wish(5, 1);
-    cluster.seen.cells.get_mut(&cell("c0")).unwrap().slots.values_mut().for_each(|slot| slot.outdated = true);
-    let by_hand = WantedMove { range: range(A), to: cell("c2") }.next(&cluster.seen);
-    assert_eq!(by_hand.iter().map(|action| action.verb.kind()).collect::<Vec<_>>(), ["Wait"]);
+    cluster.desired = support::cluster::spec(5, 1);
+    cluster.observed.cells.get_mut(&cell("c0")).unwrap().slots.values_mut().for_each(|slot| slot.outdated = true);
+    let manual = RequestedMove { range: range(A), to: cell("c2") }.next(&cluster.observed);
+    assert_eq!(manual.iter().map(|action| action.verb.kind()).collect::<Vec<_>>(), ["Wait"]);
     cluster.run_until(Phase::Done);
-    assert_eq!(cluster.seen.cells.len(), 3);
+    assert_eq!(cluster.observed.cells.len(), 3);
     assert!(cluster.plan().iter().any(|action| action.verb.to_string() == "start c3-0"));
 }
 
@@ -165,7 +166,7 @@ fn a_restore_that_cannot_read_the_notes_fails_until_an_order_does_without_them()
 
     cluster.order(&Order { skip_erasures: true, ..from_backup(&["c1"]) }).unwrap();
     cluster.run_until(Phase::Done);
-    let message = view::restore(&cluster.seen).unwrap().message;
+    let message = view::restore(&cluster.observed).unwrap().message;
     assert!(message.starts_with("restored c1; warning: ") && message.contains("the store is down"), "{message}");
 }
 
@@ -185,13 +186,13 @@ fn a_cell_that_is_lost_again_during_its_restore_gets_a_later_era_and_inherits_th
 fn a_range_without_a_copy_fails_the_restore_until_a_new_order_allows_it() {
     let mut cluster = c1_lost(copies(&[]));
     cluster.order(&from_backup(&["c1"])).unwrap();
-    let report = Report::of(cluster.record(), &cluster.seen, &[(cell("c1"), copies(&[]))].into()).to_string();
+    let report = Report::of(cluster.record(), &cluster.observed, &[(cell("c1"), copies(&[]))].into()).to_string();
     assert!(
         report.contains("until 1970-01-01T00:00:01.000Z") && report.contains(&format!("{C} has no copy")),
         "{report}"
     );
     cluster.run_until(Phase::Failed);
-    assert!(view::restore(&cluster.seen).unwrap().message.contains(C));
+    assert!(view::restore(&cluster.observed).unwrap().message.contains(C));
     assert_eq!(condition(&cluster, ConditionKind::Blocked), (true, "RestoreFailed"));
 
     cluster.order(&Order { allow_empty: true, ..from_backup(&["c1"]) }).unwrap();
@@ -230,7 +231,7 @@ fn an_order_that_replaces_an_undecided_one_names_its_cells_again() {
 #[test]
 fn an_order_is_refused_for_a_serving_or_unknown_cell_and_beside_an_old_program() {
     let mut cluster = c1_lost(copies(&[(C, 1)]));
-    assert!(matches!(cluster.order(&from_backup(&["c0", "c1"])), Err(Refusal::Serves { .. })));
+    assert!(matches!(cluster.order(&from_backup(&["c0", "c1"])), Err(Refusal::Serving { .. })));
     assert_eq!(cluster.order(&from_backup(&["c9"])), Err(Refusal::NoSuchCell(cell("c9"))));
     cluster.status("c2").level_supported = Level::new(5);
     assert_eq!(cluster.order(&from_backup(&["c1"])), Err(Refusal::TooOld("c2-0".parse().unwrap())));
@@ -249,15 +250,15 @@ fn a_rolled_back_cell_is_blocked_until_it_is_restored() {
 #[test]
 fn recover_means_the_surviving_replica_and_leaves_a_serving_cell_out() {
     let mut cluster = c1_lost(copies(&[]));
-    let recover = |cluster: &Restoring, name, asked| {
-        restore::order_of_recover(&cluster.seen, &cell(name), &asked).map(|order| Vec::from_iter(order.cells))
+    let recover = |cluster: &Restoring, name, request| {
+        restore::order_of_recover(&cluster.observed, &cell(name), &request).map(|order| Vec::from_iter(order.cells))
     };
     let plain = recovery::Order::default;
-    assert_eq!(recover(&cluster, "c1", plain()), Err(Refusal::NothingIsLeft(cell("c1"))));
-    assert!(matches!(recover(&cluster, "c0", plain()), Err(Refusal::Serves { .. })));
+    assert_eq!(recover(&cluster, "c1", plain()), Err(Refusal::NoData(cell("c1"))));
+    assert!(matches!(recover(&cluster, "c0", plain()), Err(Refusal::Serving { .. })));
     let without = |name| recovery::Order { without: vec![cell(name)], ..plain() };
     assert_eq!(recover(&cluster, "c0", without("c1")), Ok(vec![(cell("c1"), Source::Nothing)]));
-    assert_eq!(recover(&cluster, "c0", without("c2")), Err(Refusal::NotGone(cell("c2"))));
+    assert_eq!(recover(&cluster, "c0", without("c2")), Err(Refusal::StillHasData(cell("c2"))));
 
     cluster.status("c2").role = cell_types::Role::Follower;
     assert_eq!(recover(&cluster, "c2", plain()), Ok(vec![(cell("c2"), Source::Replica("c2-0".parse().unwrap()))]));
@@ -271,18 +272,18 @@ fn a_whole_cluster_is_restored_without_a_bootstrap_and_scales_afterwards() {
         Some(RestoreFrom { store, endpoint: None, region: None, secret: None, key_file: None, at: None });
     assert_eq!(cluster.step().to_string(), "start c0-0");
     assert_eq!(cluster.plan().iter().map(|action| action.verb.kind()).collect::<Vec<_>>(), ["Wait"]);
-    assert_eq!(restore::replica_to_list_store(&cluster.desired, &cluster.seen), Some(&"c0-0".parse().unwrap()));
+    assert_eq!(restore::replica_to_list_store(&cluster.desired, &cluster.observed), Some(&"c0-0".parse().unwrap()));
 
     let highest = Era::new(1_900_000_000);
-    cluster.seen.restore =
+    cluster.observed.restore =
         Some(Restore::of_cluster([cell("c1"), cell("c3")].into(), "s3://bucket/older", None, highest, NOW_S));
-    cluster.seen.cells.extend(["c1", "c3"].map(|name| (cell(name), Default::default())));
+    cluster.observed.cells.extend(["c1", "c3"].map(|name| (cell(name), Default::default())));
     cluster.sources.insert(cell("c1"), LoadState::Loaded(copies(&[(A, 1), (D, 1)])));
     cluster.sources.insert(cell("c3"), LoadState::Loaded(copies(&[(BC, 2)])));
     cluster.run_until(Phase::Done);
     assert_eq!(cluster.owners(), [format!("c1 {A} new"), format!("c1 {D} new"), format!("c3 {BC} new")]);
     assert!(cluster.status("c3").ranges[0].1 > highest.epoch());
-    assert_eq!(operator_plan::cells(&cluster.desired, &cluster.seen), [cell("c1")]);
+    assert_eq!(operator_plan::cells(&cluster.desired, &cluster.observed), [cell("c1")]);
     assert!(cluster.plan().iter().any(|action| action.why.contains("c3 is being removed")), "{:#?}", cluster.plan());
 }
 

@@ -6,7 +6,7 @@ mod support;
 use cell_types::{KeyRange, Lifecycle, MovePhase, MoveStatus, VolumeId};
 use operator_plan::{Observed, Policy, Process, Slot, Verb, plan};
 use proptest::prelude::*;
-use support::cluster::{Cluster, Moving, name, wish};
+use support::cluster::{Cluster, Moving, name, spec};
 use support::example;
 use support::users::Users;
 
@@ -29,15 +29,15 @@ fn an_idle_cluster_spreads_the_key_space_evenly() {
     for cells in [2, 3, 4, 7, 16] {
         let mut cluster = idle(1);
         cluster.scale(cells).settle();
-        let wanted = 1.0 / f64::from(cells);
+        let even_share = 1.0 / f64::from(cells);
         let parts = cluster.key_parts();
         assert_eq!(parts.len(), cells as usize);
-        assert!(parts.iter().all(|part| (part / wanted - 1.0).abs() < 0.05), "{cells}: {parts:?}");
+        assert!(parts.iter().all(|part| (part / even_share - 1.0).abs() < 0.05), "{cells}: {parts:?}");
     }
 }
 
 #[test]
-fn a_first_start_with_many_cells_of_three_replicas_gives_the_key_space_away_once() {
+fn a_first_start_with_many_cells_assigns_the_key_space_once() {
     let mut cluster = Cluster::new(4, 3, Users::none());
     cluster.settle();
     assert_eq!(cluster.names(), ["c0", "c1", "c2", "c3"]);
@@ -56,7 +56,7 @@ fn the_last_cells_leave_and_everything_comes_back_to_the_first() {
 }
 
 #[test]
-fn growing_taken_back_at_any_instant_equals_never_having_asked() {
+fn a_scale_up_reverted_at_any_point_leaves_no_trace() {
     for rounds in 0..60 {
         let mut cluster = idle(1);
         cluster.scale(4).steps(rounds).scale(1).settle();
@@ -66,7 +66,7 @@ fn growing_taken_back_at_any_instant_equals_never_having_asked() {
 }
 
 #[test]
-fn shrinking_taken_back_keeps_the_cells_that_have_not_ended() {
+fn a_reverted_scale_down_keeps_the_cells_that_are_not_decommissioned() {
     for rounds in 0..60 {
         let mut cluster = busy(4);
         cluster.scale(2).steps(rounds);
@@ -80,14 +80,14 @@ fn shrinking_taken_back_keeps_the_cells_that_have_not_ended() {
 }
 
 #[test]
-fn a_cell_that_has_ended_never_comes_back_under_its_name() {
+fn the_name_of_a_decommissioned_cell_is_never_reused() {
     let mut cluster = idle(3);
     cluster.scale(1).settle().scale(3).settle();
     assert_eq!(cluster.names(), ["c0", "c3", "c4"]);
 }
 
 #[test]
-fn an_offline_cell_is_emptied_and_stays_empty_until_it_is_named_no_more() {
+fn an_offline_cell_is_drained_and_stays_empty_until_it_is_online_again() {
     let mut cluster = busy(4);
     cluster.desired.offline = [name(0)].into();
     cluster.settle();
@@ -99,7 +99,7 @@ fn an_offline_cell_is_emptied_and_stays_empty_until_it_is_named_no_more() {
 }
 
 #[test]
-fn the_first_cell_may_end_like_any_other() {
+fn the_first_cell_can_be_drained_like_any_other() {
     let mut cluster = idle(2);
     cluster.desired.offline = [name(0)].into();
     cluster.settle();
@@ -110,44 +110,44 @@ fn the_first_cell_may_end_like_any_other() {
 fn beside_unrecorded(unrecorded: u32, lifecycle: Option<Lifecycle>) -> Observed {
     let owned = |cell| if cell == unrecorded { &[][..] } else { &["0-10000000000000000"] };
     let mut observed = example::observed(&[("c0", owned(0)), ("c1", owned(1))]);
-    let seen = observed.cells.get_mut(&name(unrecorded)).unwrap();
-    seen.founding_confirmed = false;
-    seen.slots.values_mut().for_each(|slot| slot.status = lifecycle.map(|lifecycle| support::status(0, lifecycle)));
+    let state = observed.cells.get_mut(&name(unrecorded)).unwrap();
+    state.bootstrap_confirmed = false;
+    state.slots.values_mut().for_each(|slot| slot.status = lifecycle.map(|lifecycle| support::status(0, lifecycle)));
     observed
 }
 
 fn planned_beside_unrecorded(unrecorded: u32, lifecycle: Option<Lifecycle>, cells: u32) -> Vec<Verb> {
-    plan(&wish(cells, 1), &beside_unrecorded(unrecorded, lifecycle)).into_iter().map(|action| action.verb).collect()
+    plan(&spec(cells, 1), &beside_unrecorded(unrecorded, lifecycle)).into_iter().map(|action| action.verb).collect()
 }
 
 #[test]
-fn a_cell_too_many_whose_record_is_lost_keeps_its_volume_unless_that_is_empty() {
-    let is_set_aside = |lifecycle| {
-        planned_beside_unrecorded(1, lifecycle, 1).iter().any(|verb| matches!(verb, Verb::SetVolumeAside { .. }))
+fn a_surplus_cell_whose_record_is_lost_keeps_its_volume_unless_that_is_empty() {
+    let is_released = |lifecycle| {
+        planned_beside_unrecorded(1, lifecycle, 1).iter().any(|verb| matches!(verb, Verb::ReleaseVolume { .. }))
     };
-    assert_eq!([None, Some(Lifecycle::Running), Some(Lifecycle::Empty)].map(is_set_aside), [false, false, true]);
+    assert_eq!([None, Some(Lifecycle::Running), Some(Lifecycle::Empty)].map(is_released), [false, false, true]);
 }
 
 /// The new cell's processes may hold resources that the unresponsive cell waits for.
 #[test]
-fn a_cell_that_never_began_is_taken_back_though_another_is_silent() {
-    let is_set_aside = |lifecycle| {
+fn a_cell_that_was_never_created_is_removed_while_another_is_unresponsive() {
+    let is_released = |lifecycle| {
         let mut observed = beside_unrecorded(1, lifecycle);
         observed.cells.get_mut(&name(0)).unwrap().slots.values_mut().for_each(|slot| slot.status = None);
-        plan(&wish(1, 1), &observed).iter().any(|action| matches!(action.verb, Verb::SetVolumeAside { .. }))
+        plan(&spec(1, 1), &observed).iter().any(|action| matches!(action.verb, Verb::ReleaseVolume { .. }))
     };
-    assert_eq!([None, Some(Lifecycle::Running), Some(Lifecycle::Empty)].map(is_set_aside), [false, false, true]);
+    assert_eq!([None, Some(Lifecycle::Running), Some(Lifecycle::Empty)].map(is_released), [false, false, true]);
 }
 
 #[test]
-fn a_first_cell_that_is_founded_late_is_born_with_nothing() {
+fn a_first_cell_that_is_bootstrapped_late_starts_without_ranges() {
     let planned = planned_beside_unrecorded(0, Some(Lifecycle::Empty), 2);
-    let is_it = |verb: &Verb| matches!(verb, Verb::RecordFounders(record) if record.ranges.is_empty());
-    assert!(planned.iter().any(is_it), "{planned:?}");
+    let is_expected = |verb: &Verb| matches!(verb, Verb::RecordInitialMembers(record) if record.ranges.is_empty());
+    assert!(planned.iter().any(is_expected), "{planned:?}");
 }
 
 #[test]
-fn a_range_on_its_way_to_a_cell_that_is_to_go_stays_where_it_is() {
+fn a_move_to_a_leaving_cell_is_aborted() {
     let mut cluster = idle(1);
     cluster.scale(2);
     while cluster.moves_begun == 0 {
@@ -164,7 +164,7 @@ fn a_range_on_its_way_to_a_cell_that_is_to_go_stays_where_it_is() {
 }
 
 #[test]
-fn a_range_on_its_way_out_of_a_cell_that_is_wanted_again_stays_where_it_is() {
+fn a_move_out_of_a_cell_that_is_needed_again_is_aborted() {
     for (mut cluster, cells) in [(idle(2), 2), (busy(2), 2), (idle(4), 4), (busy(4), 4)] {
         let (before, parts) = (cluster.moves_begun, cluster.key_parts());
         cluster.scale(cells / 2);
@@ -179,11 +179,11 @@ fn a_range_on_its_way_out_of_a_cell_that_is_wanted_again_stays_where_it_is() {
 }
 
 #[test]
-fn nothing_is_taken_from_a_cell_while_another_is_silent_that_may_have_ended() {
+fn no_cell_is_drained_while_an_unresponsive_one_may_be_decommissioned() {
     let mut cluster = idle(3);
-    cluster.scale(2).silent = Some(name(1));
+    cluster.scale(2).unresponsive = Some(name(1));
     assert!(cluster.planned().iter().all(|action| action.starts_with("wait for c1")), "{:?}", cluster.planned());
-    cluster.silent = None;
+    cluster.unresponsive = None;
     assert!(
         cluster.planned().iter().any(|action| action.contains("c2 is being removed (desired cells: 2)")),
         "{:?}",
@@ -192,7 +192,7 @@ fn nothing_is_taken_from_a_cell_while_another_is_silent_that_may_have_ended() {
 }
 
 #[test]
-fn a_move_holds_the_next_one_up_only_while_its_source_is_heard() {
+fn a_move_delays_the_next_one_only_while_its_source_responds() {
     let mut cluster = idle(4);
     cluster.desired.offline = [name(0), name(1)].into();
     let source =
@@ -205,16 +205,16 @@ fn a_move_holds_the_next_one_up_only_while_its_source_is_heard() {
     }
     assert!(!begins(&mut cluster), "{:?}", cluster.planned());
     // The source may be down for an hour, and the other cell must be drained in the meantime.
-    cluster.silent = source(&cluster);
+    cluster.unresponsive = source(&cluster);
     assert!(begins(&mut cluster), "{:?}", cluster.planned());
 }
 
 #[test]
-fn a_range_that_is_frozen_for_a_silent_cell_holds_up_no_move_between_others() {
+fn a_range_frozen_for_an_unresponsive_cell_delays_no_move_between_others() {
     let mut cluster = idle(4);
     let range = *cluster.cells[&name(0)].ranges.keys().next().unwrap();
     cluster.desired.offline = [name(2)].into();
-    cluster.silent = Some(name(1));
+    cluster.unresponsive = Some(name(1));
     let mut begins = |phase| {
         cluster.cells.get_mut(&name(0)).unwrap().moves = vec![Moving { range, to: name(1), rounds: 1, phase }];
         cluster.plan().iter().any(|action| matches!(action.verb, Verb::Move { .. } | Verb::Split { .. }))
@@ -225,47 +225,47 @@ fn a_range_that_is_frozen_for_a_silent_cell_holds_up_no_move_between_others() {
 }
 
 #[test]
-fn volumes_go_when_their_cell_has_ended_and_those_that_do_not_know_it_go_first() {
+fn volumes_are_released_after_decommissioning_and_uninformed_ones_first() {
     let mut cluster = Cluster::new(2, 3, Users::none());
     cluster.settle().scale(1);
-    while !cluster.cells[&name(1)].retired {
+    while !cluster.cells[&name(1)].decommissioned {
         assert!(!cluster.planned().iter().any(|action| action.starts_with("release the volume")));
         cluster.step();
     }
     let mut observed = cluster.observed();
     let behind = observed.cells.get_mut(&name(1)).unwrap().slots.get_mut(&"c1-1".parse().unwrap()).unwrap();
-    behind.status.as_mut().unwrap().retired = false;
+    behind.status.as_mut().unwrap().decommissioned = false;
     let verbs = |observed: &Observed| -> Vec<String> {
         plan(&cluster.desired, observed).iter().map(|action| action.verb.to_string()).collect()
     };
     assert_eq!(verbs(&observed), ["mark c1 as decommissioned"]);
-    observed.cells.get_mut(&name(1)).unwrap().end_confirmed = true;
+    observed.cells.get_mut(&name(1)).unwrap().decommission_confirmed = true;
     assert_eq!(verbs(&observed), ["release the volume of c1-1"]);
     observed.cells.get_mut(&name(1)).unwrap().slots.remove(&"c1-1".parse().unwrap());
     assert_eq!(verbs(&observed), ["release the volume of c1-0", "release the volume of c1-2"]);
 }
 
 #[test]
-fn a_cell_that_has_ended_does_not_come_back_though_nothing_is_left_of_it_and_the_others_are_silent() {
+fn a_decommissioned_cell_without_volumes_is_not_re_created_while_others_are_unresponsive() {
     let mut cluster = idle(2);
     cluster.settle().scale(1);
-    while !cluster.cells[&name(1)].retired {
+    while !cluster.cells[&name(1)].decommissioned {
         cluster.step();
     }
     cluster.scale(2);
     let mut observed = cluster.observed();
-    let ended = observed.cells.get_mut(&name(1)).unwrap();
-    (ended.end_confirmed, ended.slots) = (true, Default::default());
+    let decommissioned = observed.cells.get_mut(&name(1)).unwrap();
+    (decommissioned.decommission_confirmed, decommissioned.slots) = (true, Default::default());
     observed.cells.get_mut(&name(0)).unwrap().slots.values_mut().for_each(|slot| slot.status = None);
     let actions = plan(&cluster.desired, &observed);
     assert!(!actions.iter().any(|action| action.to_string().contains("c1-")), "{actions:?}");
 }
 
 #[test]
-fn a_further_cell_that_loses_a_founder_is_replaced_when_people_do_as_they_are_told() {
+fn an_added_cell_that_loses_an_initial_member_is_replaced_if_the_remedy_is_followed() {
     let mut cluster = Cluster::new(1, 3, Users::none());
     cluster.settle().scale(2);
-    while cluster.observed().cells.get(&name(1)).is_none_or(|cell| cell.founding.is_none()) {
+    while cluster.observed().cells.get(&name(1)).is_none_or(|cell| cell.bootstrap.is_none()) {
         cluster.step();
     }
     let mut planned_after_wiping = |count| {
@@ -281,33 +281,33 @@ fn a_further_cell_that_loses_a_founder_is_replaced_when_people_do_as_they_are_to
 }
 
 #[test]
-fn the_end_of_a_wiped_cell_is_remembered_once_the_others_are_sure_that_they_own_everything() {
-    let mut seen = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
-    *example::status(&mut seen, "c1") = support::status(0, Lifecycle::Empty);
-    let verbs = |seen: &Observed| -> Vec<String> {
-        plan(&wish(1, 1), seen).iter().map(|action| action.verb.to_string()).collect()
+fn a_wiped_cell_is_marked_decommissioned_once_serving_leaders_own_every_key() {
+    let mut state = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
+    *example::status(&mut state, "c1") = support::status(0, Lifecycle::Empty);
+    let verbs = |state: &Observed| -> Vec<String> {
+        plan(&spec(1, 1), state).iter().map(|action| action.verb.to_string()).collect()
     };
-    assert_eq!(verbs(&seen), ["mark c1 as decommissioned"]);
-    example::status(&mut seen, "c0").serving = false;
+    assert_eq!(verbs(&state), ["mark c1 as decommissioned"]);
+    example::status(&mut state, "c0").serving = false;
     assert_eq!(
-        verbs(&seen),
+        verbs(&state),
         ["wait for c0", "wait for c1"],
         "a leader that does not serve may not know what it has sent"
     );
 }
 
 #[test]
-fn a_cell_that_has_ended_stays_and_runs_while_another_asks_it_what_became_of_a_range() {
+fn a_decommissioned_cell_keeps_running_while_a_source_needs_the_outcome_of_a_move() {
     let mut cluster = idle(2);
     cluster.scale(1);
-    while !cluster.cells[&name(1)].retired {
+    while !cluster.cells[&name(1)].decommissioned {
         cluster.step();
     }
     let mut observed = cluster.observed();
-    let asks = MoveStatus { range: KeyRange::ALL, to: name(1), phase: MovePhase::HandingOver, permille: 1_000 };
+    let pending = MoveStatus { range: KeyRange::ALL, to: name(1), phase: MovePhase::HandingOver, permille: 1_000 };
     let source = observed.cells.get_mut(&name(0)).unwrap().slots.values_mut().next().unwrap();
-    source.status.as_mut().unwrap().moves.push(asks);
-    observed.cells.get_mut(&name(1)).unwrap().end_confirmed = true;
+    source.status.as_mut().unwrap().moves.push(pending);
+    observed.cells.get_mut(&name(1)).unwrap().decommission_confirmed = true;
     let actions = plan(&cluster.desired, &observed);
     assert!(
         !actions.is_empty() && actions.iter().all(|action| action.verb.to_string().starts_with("wait")),
@@ -321,7 +321,7 @@ fn a_cell_that_has_ended_stays_and_runs_while_another_asks_it_what_became_of_a_r
 }
 
 #[test]
-fn when_the_only_cell_that_is_not_offline_is_to_go_a_person_is_told_that() {
+fn removing_the_only_online_cell_is_blocked() {
     let mut cluster = idle(2);
     cluster.desired.offline = [name(0)].into();
     let planned = cluster.settle().scale(1).planned();
@@ -330,7 +330,7 @@ fn when_the_only_cell_that_is_not_offline_is_to_go_a_person_is_told_that() {
 }
 
 #[test]
-fn when_every_cell_is_offline_a_person_is_told() {
+fn taking_every_cell_offline_is_blocked() {
     let mut cluster = idle(2);
     cluster.desired.offline = [name(0), name(1)].into();
     let planned = cluster.planned();
@@ -341,13 +341,13 @@ fn when_every_cell_is_offline_a_person_is_told() {
     );
 
     let mut alone = idle(1);
-    (alone.desired.offline, alone.silent) = ([name(0)].into(), Some(name(0)));
+    (alone.desired.offline, alone.unresponsive) = ([name(0)].into(), Some(name(0)));
     let planned = alone.planned();
     assert!(planned.iter().any(|action| action.contains("no cell can take over the ranges of c0")), "{planned:?}");
 }
 
 #[test]
-fn by_hand_only_new_cells_are_filled_and_cells_that_go_are_emptied() {
+fn the_manual_policy_only_fills_new_cells_and_drains_leaving_ones() {
     let mut cluster = Cluster::new(1, 1, Users::of(1, 2_000, 4_000.0, |_| 1.0));
     cluster.desired.balance = Policy::Manual;
     cluster.settle().scale(3).settle();
@@ -358,7 +358,7 @@ fn by_hand_only_new_cells_are_filled_and_cells_that_go_are_emptied() {
 }
 
 #[test]
-fn a_cluster_stays_ready_while_ranges_move_and_says_that_they_do() {
+fn a_cluster_stays_ready_while_ranges_move_and_reports_the_moves() {
     let mut cluster = busy(2);
     cluster.scale(4);
     let mut moving = 0;
@@ -377,36 +377,37 @@ struct Episode {
     cells: u32,
     rounds: usize,
     offline: Option<u32>,
-    silent: u32,
+    unresponsive: u32,
     /// The new users: their number, and the relative rate of every seventh one.
     users: (usize, f64),
 }
 
 fn episode() -> impl Strategy<Value = Episode> {
     let users = (0usize..300, prop::sample::select(vec![1.0, 5.0, 100.0, 10_000.0]));
-    (1u32..9, 0usize..40, prop::option::of(0u32..9), 0u32..12, users)
-        .prop_map(|(cells, rounds, offline, silent, users)| Episode { cells, rounds, offline, silent, users })
+    (1u32..9, 0usize..40, prop::option::of(0u32..9), 0u32..12, users).prop_map(
+        |(cells, rounds, offline, unresponsive, users)| Episode { cells, rounds, offline, unresponsive, users },
+    )
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, cases: 64, ..ProptestConfig::default() })]
 
     #[test]
-    fn any_chain_of_wishes_ends_in_the_last_one(
+    fn any_sequence_of_specs_converges_to_the_last_one(
         episodes in prop::collection::vec(episode(), 1..6),
-        one_fails_of in prop::sample::select(vec![0usize, 2, 5]),
+        fail_one_in in prop::sample::select(vec![0usize, 2, 5]),
     ) {
         let mut cluster = Cluster::new(1, 1, Users::none());
-        cluster.one_fails_of = one_fails_of;
-        for (seed, Episode { cells, rounds, offline, silent, users: (count, heavy) }) in episodes.iter().enumerate() {
+        cluster.fail_one_in = fail_one_in;
+        for (seed, Episode { cells, rounds, offline, unresponsive, users: (count, heavy) }) in episodes.iter().enumerate() {
             let part = |number: usize| if number.is_multiple_of(7) { *heavy } else { 1.0 };
             cluster.users = Users::of(seed as u64, *count, *count as f64 * 20.0, part);
             // Only one of several cells goes offline, so that another can accept its ranges.
             cluster.desired.offline = offline.filter(|_| *cells > 1).map(name).into_iter().collect();
-            cluster.scale(*cells).silent = Some(name(*silent));
+            cluster.scale(*cells).unresponsive = Some(name(*unresponsive));
             cluster.steps(*rounds);
         }
-        cluster.silent = None;
+        cluster.unresponsive = None;
         cluster.settle();
         let last = episodes.last().unwrap();
         prop_assert_eq!(cluster.cells.len(), last.cells as usize);
@@ -420,13 +421,13 @@ proptest! {
 }
 
 #[test]
-fn a_cell_that_was_added_with_a_bad_image_is_renewed_so_that_it_can_be_taken_back() {
-    let planned = |outdated, volume_ending| {
+fn a_cell_added_with_a_bad_image_is_updated_so_that_it_can_be_removed() {
+    let planned = |outdated, volume_deleting| {
         let mut observed = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[])]);
         let added = observed.cells.get_mut(&example::cell("c1")).unwrap();
-        added.founding_confirmed = false;
+        added.bootstrap_confirmed = false;
         let broken =
-            Slot { volume_exists: true, process: Process::BackingOff, outdated, volume_ending, ..Slot::default() };
+            Slot { volume_exists: true, process: Process::BackingOff, outdated, volume_deleting, ..Slot::default() };
         added.slots.values_mut().for_each(|slot| *slot = broken.clone());
         plan(&support::desired(1), &observed).iter().map(|action| action.verb.to_string()).collect::<Vec<_>>()
     };
@@ -436,13 +437,13 @@ fn a_cell_that_was_added_with_a_bad_image_is_renewed_so_that_it_can_be_taken_bac
 }
 
 #[test]
-fn a_new_cell_that_is_a_moment_late_gets_its_part_all_the_same() {
-    let mut seen = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[]), ("c2", &[])]);
-    let cuts = |seen: &Observed| -> Vec<_> {
-        let cut = |verb| if let Verb::Split { at, .. } = verb { Some(at) } else { None };
-        plan(&wish(3, 1), seen).into_iter().filter_map(|action| cut(action.verb)).collect()
+fn a_new_cell_that_starts_late_still_gets_its_share() {
+    let mut state = example::observed(&[("c0", &["0-10000000000000000"]), ("c1", &[]), ("c2", &[])]);
+    let splits = |state: &Observed| -> Vec<_> {
+        let split = |verb| if let Verb::Split { at, .. } = verb { Some(at) } else { None };
+        plan(&spec(3, 1), state).into_iter().filter_map(|action| split(action.verb)).collect()
     };
-    let for_three = cuts(&seen);
-    example::status(&mut seen, "c1").serving = false;
-    assert_eq!((cuts(&seen), 1), (for_three.clone(), for_three.len()));
+    let for_three = splits(&state);
+    example::status(&mut state, "c1").serving = false;
+    assert_eq!((splits(&state), 1), (for_three.clone(), for_three.len()));
 }

@@ -19,16 +19,16 @@ fn a_thousand_cells_with_ten_thousand_ranges_are_planned_quickly() {
 }
 
 #[test]
-fn thousands_of_cells_that_have_ended_are_cleared_away_quickly() {
+fn thousands_of_decommissioned_cells_are_cleaned_up_quickly() {
     let (desired, mut observed) = speed::large_cluster(5_000);
     let (_, more) = speed::large_cluster(10_000);
-    for (name, mut seen) in more.cells {
-        seen.end_confirmed = true;
-        seen.slots.values_mut().for_each(|slot| slot.status = None);
-        observed.cells.entry(name).or_insert(seen);
+    for (name, mut state) in more.cells {
+        state.decommission_confirmed = true;
+        state.slots.values_mut().for_each(|slot| slot.status = None);
+        observed.cells.entry(name).or_insert(state);
     }
-    let is_set_aside = |action: &Action| matches!(action.verb, Verb::SetVolumeAside { .. });
-    let cleared = || operator_plan::plan(&desired, &observed).into_iter().filter(is_set_aside).count();
+    let is_released = |action: &Action| matches!(action.verb, Verb::ReleaseVolume { .. });
+    let cleared = || operator_plan::plan(&desired, &observed).into_iter().filter(is_released).count();
     let taken = speed::time(|| assert_eq!(cleared(), 15_000));
     assert!(taken < TIME_MAX, "{taken:?}");
 }

@@ -38,16 +38,16 @@ pub(super) fn of(desired: &Desired, observed: &Observed, cells: u32) -> Option<H
 
 /// An update that waits for an administrator or a maintenance window has not begun, and may wait for days.
 fn is_upgrading(desired: &Desired, observed: &Observed) -> bool {
-    let living = || observed.cells.values().filter(|seen| !seen.has_ended());
-    let restarts = |slot: &Slot| slot.ending || (slot.outdated && desired.updates == Policy::Automatic);
+    let live = || observed.cells.values().filter(|state| !state.is_decommissioned());
+    let restarts = |slot: &Slot| slot.terminating || (slot.outdated && desired.updates == Policy::Automatic);
     let versions: BTreeSet<_> =
-        living().flat_map(|seen| seen.answers()).map(|(_, status)| status.level_supported).collect();
+        live().flat_map(|state| state.statuses()).map(|(_, status)| status.level_supported).collect();
     let finalizes_soon = observed.is_finalize_deferred && desired.finalize == Policy::Automatic;
-    living().flat_map(|seen| seen.slots.values()).any(restarts) || versions.len() > 1 || finalizes_soon
+    live().flat_map(|state| state.slots.values()).any(restarts) || versions.len() > 1 || finalizes_soon
 }
 
 /// A source that only keeps its copy for the backup has finished its move.
 fn has_moves(observed: &Observed) -> bool {
-    let mut leaders = observed.cells.values().filter_map(|seen| seen.leader());
-    leaders.any(|(_, leader)| leader.moves.iter().any(|under_way| !backup::is_copy_kept(under_way)))
+    let mut leaders = observed.cells.values().filter_map(|state| state.leader());
+    leaders.any(|(_, leader)| leader.moves.iter().any(|in_flight| !backup::is_copy_kept(in_flight)))
 }

@@ -101,14 +101,14 @@ pub fn decide(desired: &Desired, observed: &Observed, stored: Option<State>, now
         return Step { from, to: cells, why: format!("spec.autoscaling.{bound} is {cells}") }.into();
     }
     let pending = stored.filter(|stored| stored.cells == cells).and_then(|stored| stored.pending);
-    let stay = |pending, outcome| Decision { state: Some(State { cells, pending }), outcome };
+    let unchanged = |pending, outcome| Decision { state: Some(State { cells, pending }), outcome };
     let Some(load) = capacity::assess(desired, observed, settings.target()).filter(|load| load.is_complete) else {
         // A failover must not restart a period of a day.
-        return stay(pending, Outcome::LoadUnknown);
+        return unchanged(pending, Outcome::LoadUnknown);
     };
     let wanted = match recommend(settings, desired, observed, &load) {
         Ok(wanted) => wanted,
-        Err(outcome) => return stay(None, outcome),
+        Err(outcome) => return unchanged(None, outcome),
     };
     let is_up = wanted > cells;
     let pending = match pending.filter(|pending| (pending.cells > cells) == is_up) {
@@ -122,10 +122,10 @@ pub fn decide(desired: &Desired, observed: &Observed, stored: Option<State>, now
         (settings.clamp(pending.cells), settings.scale_down_after_s)
     };
     if now_s - pending.since_s < period_s.into() {
-        return stay(Some(pending), Outcome::Waiting);
+        return unchanged(Some(pending), Outcome::Waiting);
     }
     match hold::of(desired, observed, to) {
-        Some(hold) => stay(Some(pending), Outcome::Held(hold)),
+        Some(hold) => unchanged(Some(pending), Outcome::Held(hold)),
         None => Step { from, to, why: reason(settings, &load, is_up, now_s - pending.since_s) }.into(),
     }
 }
@@ -135,11 +135,16 @@ fn chosen(desired: &Desired, observed: &Observed, stored: Option<State>) -> u32 
     let restored = observed.open_restore().map_or(0, |restore| count(restore.order.cells.keys()));
     let existing = || {
         let cells = Cells::of(desired, observed);
-        count(cells.all.iter().filter(|cell| cell.purpose != Purpose::Over && observed.cells.contains_key(&cell.name)))
+        count(
+            cells
+                .all
+                .iter()
+                .filter(|cell| cell.purpose != Purpose::Obsolete && observed.cells.contains_key(&cell.name)),
+        )
     };
     let cells = match stored {
         Some(stored) => stored.cells,
-        None if observed.cells.values().any(ObservedCell::has_begun) => existing(),
+        None if observed.cells.values().any(ObservedCell::is_created) => existing(),
         None => desired.cells(),
     };
     cells.max(restored)
@@ -153,8 +158,8 @@ fn recommend(settings: Autoscaling, desired: &Desired, observed: &Observed, load
         let more = settings.clamp(needed.min(now * GROWTH_MAX));
         return if more > now { Ok(more) } else { Err(Outcome::AtMaximum) };
     }
-    let roomy = (load.demand / (settings.target() * SCALE_DOWN_FILL)).ceil() as u32;
-    match settings.clamp(with_offline(&cells, roomy.max(load.cells_needed))) {
+    let with_headroom = (load.demand / (settings.target() * SCALE_DOWN_FILL)).ceil() as u32;
+    match settings.clamp(with_offline(&cells, with_headroom.max(load.cells_needed))) {
         fewer if fewer < now => Ok(fewer),
         _ if load.used > settings.target() => Err(Outcome::Concentrated),
         _ => Err(Outcome::Steady),
@@ -166,7 +171,7 @@ fn with_offline(cells: &Cells<'_>, online: u32) -> u32 {
     let mut missing = online;
     let stays = |cell: &&Cell<'_>| {
         let stays = missing > 0;
-        missing = missing.saturating_sub((cell.purpose == Purpose::Serves).into());
+        missing = missing.saturating_sub((cell.purpose == Purpose::Serving).into());
         stays
     };
     online.saturating_add(count(cells.all.iter().take_while(stays).filter(|cell| cell.purpose == Purpose::Offline)))

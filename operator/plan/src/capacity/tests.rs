@@ -35,16 +35,16 @@ fn replica(voters: &[ReplicaName], role: Role) -> ReplicaStatus {
         level: Level::NEWEST,
         level_supported: Level::NEWEST,
         voters: voters.iter().cloned().collect(),
-        voters_wanted: Some(ReplicaCount::Three),
+        desired_voters: Some(ReplicaCount::Three),
         ranges: Vec::new(),
         loads: vec![load],
         measuring: false,
         moves: Vec::new(),
         arrived: Vec::new(),
-        took_too_long: Vec::new(),
-        outranked: Vec::new(),
-        receives: Vec::new(),
-        retired: false,
+        cutover_timeouts: Vec::new(),
+        superseding_claims: Vec::new(),
+        incoming: Vec::new(),
+        decommissioned: false,
         serving: true,
         lacks_token_keys: false,
         damaged: false,
@@ -69,7 +69,7 @@ impl Cluster {
             let voters = [0, 1, 2].map(|ordinal| ReplicaName::in_cell(&name, ordinal));
             let slot = |role| Slot { status: Some(replica(&voters, role)), ..Slot::default() };
             let slots = voters.clone().into_iter().zip([Role::Leader, Role::Follower, Role::Follower].map(slot));
-            (name, ObservedCell { slots: slots.collect(), founding_confirmed: true, ..ObservedCell::default() })
+            (name, ObservedCell { slots: slots.collect(), bootstrap_confirmed: true, ..ObservedCell::default() })
         };
         let observed = Observed { cells: (0..cells).map(cell).collect(), ..Observed::default() };
         Self { desired: Desired::default_of("test".parse().unwrap()), observed }
@@ -194,7 +194,7 @@ fn replicas_of_an_older_release_get_the_benchmarks_limits() {
 }
 
 #[test]
-fn the_result_is_incomplete_while_a_cell_is_silent_or_measuring() {
+fn the_result_is_incomplete_while_a_cell_is_unresponsive_or_measuring() {
     let mut cluster = Cluster::of(2);
     assert!(cluster.capacity().is_complete);
     cluster.leader(0).measuring = true;

@@ -60,9 +60,9 @@ pub struct CellUsage {
 
 impl CellUsage {
     /// None while the cell has no serving leader.
-    pub fn of(desired: &Desired, seen: &ObservedCell) -> Option<Self> {
-        let (_, leader) = seen.serving_leader()?;
-        let voters = seen.answers().filter(|(replica, _)| leader.voters.contains(*replica));
+    pub fn of(desired: &Desired, state: &ObservedCell) -> Option<Self> {
+        let (_, leader) = state.serving_leader()?;
+        let voters = state.statuses().filter(|(replica, _)| leader.voters.contains(*replica));
         let voters: Vec<&ReplicaStatus> = voters.map(|(_, status)| status).collect();
         // An empty sum is -0.0, which JSON would show with its sign.
         let sum = |of: fn(&RangeLoad) -> u64| leader.loads.iter().map(|load| of(load) as f64).sum::<f64>().abs();

@@ -35,7 +35,7 @@ pub(crate) fn new_era(cells: &Cells<'_>, observed: &Observed) -> Option<Action> 
 /// Why a cell that needs copies or foreign volumes for a quorum has not begun a new era yet.
 pub(crate) fn hold(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Action> {
     let name = &cell.name;
-    let has_original = cells.all.iter().any(|other| other.seen.elected_leader().is_some());
+    let has_original = cells.all.iter().any(|other| other.observed.elected_leader().is_some());
     Some(judge(cell)?.err().unwrap_or_else(|| {
         if is_in_cells(cell) && has_original {
             let why = format!("the volumes of {name} are copies, and its backup on the other cells may be newer");
@@ -52,22 +52,22 @@ fn is_in_cells(cell: &Cell<'_>) -> bool {
 /// The replica to continue from. `None` if the cell has no such volume, or a quorum without them.
 fn judge<'a>(cell: &Cell<'a>) -> Option<Result<(&'a ReplicaName, &'a CopiedVolume), Action>> {
     let copy = |status: &'a ReplicaStatus| status.durability.copied.as_ref();
-    let unusable: Vec<_> = cell.answers().filter_map(|(replica, status)| Some((replica, copy(status)?))).collect();
-    if unusable.is_empty() || !cell.seen.is_living() || cell.seen.elected_leader().is_some() {
+    let unusable: Vec<_> = cell.statuses().filter_map(|(replica, status)| Some((replica, copy(status)?))).collect();
+    if unusable.is_empty() || !cell.observed.is_live() || cell.observed.elected_leader().is_some() {
         return None;
     }
     let name = &cell.name;
     let is_own = |status| copy(status).is_none_or(|copied| !copied.is_foreign);
-    let own: Vec<_> = cell.answers().filter(|(_, status)| status.node.is_some() && is_own(status)).collect();
+    let own: Vec<_> = cell.statuses().filter(|(_, status)| status.node.is_some() && is_own(status)).collect();
     let best = own.iter().max_by_key(|(_, status)| (status.durability.log_end, copy(status).is_none()));
-    let voters = best.and_then(|(_, status)| status.voters_wanted).unwrap_or(cell.desired.replicas).get() as usize;
+    let voters = best.and_then(|(_, status)| status.desired_voters).unwrap_or(cell.desired.replicas).get() as usize;
     if 2 * own.iter().filter(|(_, status)| copy(status).is_none()).count() > voters {
         return None;
     }
-    if let Some(silent) = cell.must_run().into_iter().find(|replica| cell.status(replica).is_none()) {
+    if let Some(unresponsive) = cell.must_run().into_iter().find(|replica| cell.status(replica).is_none()) {
         let unusable = list(unusable.iter().map(|(replica, _)| replica));
-        let why = format!("{silent} may hold data that the copied or foreign volumes of {unusable} lack");
-        return Some(Err(if cell.is_gone(&silent) { quorum_lost(cell, why) } else { wait(cell, why) }));
+        let why = format!("{unresponsive} may hold data that the copied or foreign volumes of {unusable} lack");
+        return Some(Err(if cell.is_unreachable(&unresponsive) { quorum_lost(cell, why) } else { wait(cell, why) }));
     }
     let copied = unusable.iter().map(|(_, copied)| *copied).filter(|copied| !copied.is_foreign);
     let (Some((best, status)), Some(copied), true) =
@@ -92,12 +92,12 @@ fn judge<'a>(cell: &Cell<'a>) -> Option<Result<(&'a ReplicaName, &'a CopiedVolum
 }
 
 fn quorum_lost(cell: &Cell<'_>, why: String) -> Action {
-    let clears = format!(
+    let remedy = format!(
         "Bring back the original volumes. If they are permanently lost, run `restore {} --accept-loss` to use the backup, or add \
          `--from REPLICA` to continue from a volume",
         cell.name
     );
-    Action { verb: Verb::Blocked { gate: Gate::QuorumLost, object: Object::Cell(cell.name.clone()), clears }, why }
+    Action { verb: Verb::Blocked { gate: Gate::QuorumLost, object: Object::Cell(cell.name.clone()), remedy }, why }
 }
 
 fn wait(cell: &Cell<'_>, why: String) -> Action {

@@ -10,14 +10,14 @@ use super::{Restore, Source};
 use crate::{Observed, OwnedRange, ReplicaStatus, ownership};
 
 /// The ranges and copies that a cell holds if it is not being restored.
-pub(super) struct Holding<'a> {
+pub(super) struct Holdings<'a> {
     pub(super) cell: &'a CellName,
     pub(super) served: Vec<KeyRange>,
     /// Whole copies that it does not serve.
     pub(super) copies: Vec<OwnedRange>,
 }
 
-impl<'a> Holding<'a> {
+impl<'a> Holdings<'a> {
     /// As a fenced leader reports it. Its frozen ranges are among both its ranges and its copies.
     pub(super) fn reported(cell: &'a CellName, status: &ReplicaStatus) -> Self {
         let copies = status.durability.restore.iter().flat_map(|restore| restore.copies.clone()).collect::<Vec<_>>();
@@ -35,11 +35,12 @@ pub(super) struct Choice {
 }
 
 /// A healthy cell keeps what it serves. Elsewhere the highest epoch wins, and at equal epochs a healthy cell.
-pub(super) fn choose(healthy: &[Holding<'_>], loaded: &BTreeMap<CellName, Loaded>) -> Choice {
+pub(super) fn choose(healthy: &[Holdings<'_>], loaded: &BTreeMap<CellName, Loaded>) -> Choice {
     const SERVED: Epoch = Epoch::new(u64::MAX);
     let mut directory = Directory::default();
-    let served = healthy.iter().flat_map(|of| of.served.iter().map(|range| (of.cell, (*range, SERVED))));
-    let kept = healthy.iter().flat_map(|of| of.copies.iter().map(|copy| (of.cell, *copy)));
+    let served =
+        healthy.iter().flat_map(|holdings| holdings.served.iter().map(|range| (holdings.cell, (*range, SERVED))));
+    let kept = healthy.iter().flat_map(|holdings| holdings.copies.iter().map(|copy| (holdings.cell, *copy)));
     let restored = loaded.iter().flat_map(|(cell, loaded)| loaded.copies.iter().map(move |copy| (cell, *copy)));
     for (cell, (range, epoch)) in served.chain(kept).chain(restored) {
         directory.merge(&Claim { range, cell: cell.clone(), epoch });
@@ -55,18 +56,25 @@ pub(super) fn claims(restore: &Restore, observed: &Observed, choice: &Choice) ->
         directory.merge(&Claim { epoch, ..claim.clone() });
     }
     for range in &choice.empty {
-        let cell = heir(restore, observed, &directory, *range)?.clone();
+        let cell = new_owner(restore, observed, &directory, *range)?.clone();
         directory.merge(&Claim { range: *range, cell, epoch });
     }
     Some(directory.claims().collect())
 }
 
 /// The loaded cell that most plausibly owned a range: one that it was sent to, else one without data, else the one with the fewest keys.
-fn heir<'a>(restore: &'a Restore, observed: &Observed, decided: &Directory, range: KeyRange) -> Option<&'a CellName> {
-    let leaders = || restore.order.others(observed).filter_map(|(_, seen)| seen.leader());
+fn new_owner<'a>(
+    restore: &'a Restore,
+    observed: &Observed,
+    decided: &Directory,
+    range: KeyRange,
+) -> Option<&'a CellName> {
+    let leaders = || restore.order.others(observed).filter_map(|(_, state)| state.leader());
     restore.loaders.keys().min_by_key(|cell| {
         let mut moves = leaders().flat_map(|(_, status)| &status.moves);
-        let was_sent = moves.any(|of| of.to == **cell && of.phase == MovePhase::CleaningUp && of.range.overlaps(range));
+        let was_sent = moves.any(|outgoing| {
+            outgoing.to == **cell && outgoing.phase == MovePhase::CleaningUp && outgoing.range.overlaps(range)
+        });
         let has_no_data = restore.order.cells.get(*cell) == Some(&Source::Nothing);
         let keys: u128 = decided.claims().filter(|claim| claim.cell == **cell).map(|claim| claim.range.len()).sum();
         (Reverse((was_sent, has_no_data)), keys)

@@ -31,18 +31,18 @@ use crate::cell::Cell;
 use crate::cells::Cells;
 use crate::{
     Action, Condition, ConditionKind, Desired, Levels, Object, Observed, ObservedCell, Process, Restart, Verb,
-    founding, look_after, recovery, renew, replicas,
+    bootstrap, reconcile_cell, recovery, replicas, rolling_update,
 };
 
 /// The replica that can list the store of `spec.restore`, while the order for the whole cluster is still to be made from that list.
 pub fn replica_to_list_store<'a>(desired: &Desired, observed: &'a Observed) -> Option<&'a ReplicaName> {
-    let mut answers = observed.cells.values().flat_map(ObservedCell::answers);
-    let empty = answers.find(|(_, status)| status.lifecycle == Lifecycle::Empty);
+    let mut statuses = observed.cells.values().flat_map(ObservedCell::statuses);
+    let empty = statuses.find(|(_, status)| status.lifecycle == Lifecycle::Empty);
     // A volume that has not answered may have been retained from an earlier cluster.
-    let is_all_heard = observed.cells.values().all(ObservedCell::is_all_heard);
+    let all_responded = observed.cells.values().all(ObservedCell::all_responded);
     // A load must see the settings for attachments.
-    let is_current = observed.cells.values().flat_map(|seen| seen.slots.values()).all(|slot| !slot.outdated);
-    empty.map(|(replica, _)| replica).filter(|_| is_all_heard && is_current && awaits_order(desired, observed))
+    let is_current = observed.cells.values().flat_map(|state| state.slots.values()).all(|slot| !slot.outdated);
+    empty.map(|(replica, _)| replica).filter(|_| all_responded && is_current && awaits_order(desired, observed))
 }
 
 /// Blocks a cluster whose `spec.restore` names a backup that it did not start from. Its cells keep running.
@@ -51,9 +51,9 @@ pub fn not_followed(desired: &Desired, observed: &Observed) -> Option<Action> {
         desired.restore.as_ref().or(desired.past_restore.as_ref()).filter(|_| !awaits_order(desired, observed))?;
     let origin = observed.restore.as_ref().map_or(&Origin::Bootstrap, |restore| &restore.origin);
     let why = format!("`spec.restore` cannot be followed: {}", origin.contradicts(from)?);
-    let clears = "To keep the present data, remove `spec.restore`. To restore the backup, delete this cluster with its volumes and create it again".to_owned();
+    let remedy = "To keep the present data, remove `spec.restore`. To restore the backup, delete this cluster with its volumes and create it again".to_owned();
     let object = observed.cells.keys().next().cloned().map_or(Object::Range(KeyRange::ALL), Object::Cell);
-    Some(Action { verb: Verb::Blocked { gate: Gate::RestoreNotFollowed, object, clears }, why })
+    Some(Action { verb: Verb::Blocked { gate: Gate::RestoreNotFollowed, object, remedy }, why })
 }
 
 fn awaits_order(desired: &Desired, observed: &Observed) -> bool {
@@ -62,7 +62,7 @@ fn awaits_order(desired: &Desired, observed: &Observed) -> bool {
         && !observed
             .cells
             .values()
-            .any(|seen| seen.has_begun() || seen.answers().any(|(_, status)| status.holds_a_part()))
+            .any(|state| state.is_created() || state.statuses().any(|(_, status)| status.has_cell_state()))
 }
 
 /// The whole plan while a restore is open or awaited: nothing is moved, scaled, bootstrapped or updated meanwhile.
@@ -71,7 +71,7 @@ pub(crate) fn plan(cells: &Cells<'_>, desired: &Desired, observed: &Observed, le
         let first = cells.all.first()?;
         // The store is listed only once every volume has answered, and every replica has the settings of `spec.restore`.
         let is_awaited =
-            |cell: &&Cell<'_>| !cell.seen.is_all_heard() || cell.seen.slots.values().any(|slot| slot.outdated);
+            |cell: &&Cell<'_>| !cell.observed.all_responded() || cell.observed.slots.values().any(|slot| slot.outdated);
         let retained = cells.all.iter().skip(1).filter(is_awaited).flat_map(prepare).collect();
         let why = "the cluster is restored from `spec.restore`, whose cells must be listed first".to_owned();
         let wait = Action { verb: Verb::Wait { object: Object::Cell(first.name.clone()) }, why };
@@ -81,17 +81,18 @@ pub(crate) fn plan(cells: &Cells<'_>, desired: &Desired, observed: &Observed, le
     let mut actions = phases::next(restore, observed);
     for cell in &cells.all {
         let is_named = restore.loaders.contains_key(&cell.name);
-        if is_named && !cell.seen.founding_confirmed {
-            actions.push(founding::confirm_restored(cell));
+        if is_named && !cell.observed.bootstrap_confirmed {
+            actions.push(bootstrap::confirm_restored(cell));
         }
         if is_named && !restore.recoveries.contains_key(&cell.name) {
             actions.extend(prepare(cell));
-        } else if cell.seen.has_begun() && (is_named || !restore.order.cells.contains_key(&cell.name)) {
+        } else if cell.observed.is_created() && (is_named || !restore.order.cells.contains_key(&cell.name)) {
             // Until the loaded replica leads, the others appear to be lost voters.
             let is_starting = is_named && restore.phase == Phase::Starting;
             let is_false_alarm =
                 |verb: &Verb| is_starting && matches!(verb, Verb::Blocked { gate: Gate::QuorumLost, .. });
-            actions.extend(look_after(cells, cell, levels).into_iter().filter(|action| !is_false_alarm(&action.verb)));
+            actions
+                .extend(reconcile_cell(cells, cell, levels).into_iter().filter(|action| !is_false_alarm(&action.verb)));
         }
     }
     Some(actions)
@@ -101,14 +102,14 @@ pub(crate) fn plan(cells: &Cells<'_>, desired: &Desired, observed: &Observed, le
 fn prepare(cell: &Cell<'_>) -> Vec<Action> {
     let may_restart = |replica: &&ReplicaName| {
         let slot = cell.slot(replica);
-        slot.process != Process::Absent && !slot.ending && !slot.volume_ending
+        slot.process != Process::Absent && !slot.terminating && !slot.volume_deleting
     };
-    let restarts = renew::outdated(cell).into_iter().filter(may_restart).map(|replica| Action {
+    let restarts = rolling_update::outdated(cell).into_iter().filter(may_restart).map(|replica| Action {
         verb: Verb::RestartReplica { replica: replica.clone(), restart: Restart::Now },
         why: format!("{} is about to be restored, and the settings or image of {replica} are outdated", cell.name),
     });
     let failures = replicas::wait(cell).into_iter().filter(|action| matches!(action.verb, Verb::Blocked { .. }));
-    restarts.chain(recovery::renounce(cell)).chain(replicas::start(cell)).chain(failures).collect()
+    restarts.chain(recovery::restart_stale(cell)).chain(replicas::start(cell)).chain(failures).collect()
 }
 
 /// The wait that replaces a change to ranges during a restore.

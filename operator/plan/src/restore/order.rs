@@ -56,7 +56,7 @@ impl From<&Source> for LoadSource {
 
 impl Order {
     /// The parts of `empty` (ranges without any copy) that this order does not allow to begin empty.
-    pub(super) fn unconsented(&self, empty: &[KeyRange], loaded: &BTreeMap<CellName, Loaded>) -> Vec<KeyRange> {
+    pub(super) fn not_allowed_empty(&self, empty: &[KeyRange], loaded: &BTreeMap<CellName, Loaded>) -> Vec<KeyRange> {
         if self.allow_empty || self.cells.values().all(|source| *source == Source::Nothing) {
             return Vec::new();
         }
@@ -76,7 +76,7 @@ impl Order {
 
     /// The cells that keep their state, and take part in the restore.
     pub(super) fn others<'a>(&self, observed: &'a Observed) -> impl Iterator<Item = (&'a CellName, &'a ObservedCell)> {
-        observed.cells.iter().filter(|(name, seen)| !self.cells.contains_key(*name) && seen.is_living())
+        observed.cells.iter().filter(|(name, state)| !self.cells.contains_key(*name) && state.is_live())
     }
 }
 
@@ -90,29 +90,30 @@ pub fn begin(observed: &Observed, order: &Order, now_s: u64) -> Result<Restore, 
     }
     let mut loaders = BTreeMap::new();
     for (name, source) in &order.cells {
-        let seen = observed.cells.get(name).filter(|seen| seen.has_begun() || seen.forgotten || seen.has_ended());
-        let seen = seen.ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
-        if seen.has_ended() {
+        let state =
+            observed.cells.get(name).filter(|state| state.is_created() || state.forgotten || state.is_decommissioned());
+        let state = state.ok_or_else(|| Refusal::NoSuchCell(name.clone()))?;
+        if state.is_decommissioned() {
             let mut frozen = observed.cells.values().flat_map(frozen_for);
-            frozen.find(|to| *to == name).ok_or_else(|| Refusal::Ended(name.clone()))?;
+            frozen.find(|to| *to == name).ok_or_else(|| Refusal::Decommissioned(name.clone()))?;
             continue;
         }
-        if let Some((leader, _)) = serving(observed, name, seen).filter(|_| !order.even_if_serving) {
-            return Err(Refusal::Serves { cell: name.clone(), leader: leader.clone() });
+        if let Some((leader, _)) = serving(observed, name, state).filter(|_| !order.even_if_serving) {
+            return Err(Refusal::Serving { cell: name.clone(), leader: leader.clone() });
         }
-        loaders.insert(name.clone(), loader(name, seen, source)?.clone());
+        loaders.insert(name.clone(), loader(name, state, source)?.clone());
     }
     check_others(observed, order)?;
     let origin = observed.restore.as_ref().map_or(Origin::Bootstrap, |earlier| earlier.origin.clone());
     let mut restore = Restore::new(order.clone(), Era::after(highest_era(observed), now_s), loaders, origin);
     if let Some(replaced) = observed.open_restore() {
-        take_over(&mut restore, replaced);
+        inherit(&mut restore, replaced);
     }
     Ok(restore)
 }
 
 /// Continues what a replaced order has left undone.
-fn take_over(restore: &mut Restore, replaced: &Restore) {
+fn inherit(restore: &mut Restore, replaced: &Restore) {
     restore.since = replaced.since;
     restore.revocations.clone_from(&replaced.revocations);
     restore.erasures.clone_from(&replaced.erasures);
@@ -131,15 +132,16 @@ fn take_over(restore: &mut Restore, replaced: &Restore) {
 }
 
 fn check_others(observed: &Observed, order: &Order) -> Result<(), Refusal> {
-    let mut answers = observed.cells.values().filter(|seen| !seen.has_ended()).flat_map(ObservedCell::answers);
-    if let Some((old, _)) = answers.find(|(_, status)| status.level_supported < Level::OLDEST) {
+    let mut statuses =
+        observed.cells.values().filter(|state| !state.is_decommissioned()).flat_map(ObservedCell::statuses);
+    if let Some((old, _)) = statuses.find(|(_, status)| status.level_supported < Level::OLDEST) {
         return Err(Refusal::TooOld(old.clone()));
     }
-    for (name, seen) in order.others(observed) {
-        if needs_restore(observed, name, seen) {
+    for (name, state) in order.others(observed) {
+        if needs_restore(observed, name, state) {
             return Err(Refusal::AlsoNeedsRestore(name.clone()));
         }
-        seen.elected_leader().ok_or_else(|| Refusal::NoLeader(name.clone()))?;
+        state.elected_leader().ok_or_else(|| Refusal::NoLeader(name.clone()))?;
     }
     Ok(())
 }
@@ -147,28 +149,28 @@ fn check_others(observed: &Observed, order: &Order) -> Result<(), Refusal> {
 /// Whether the cell was rolled back, or the open order names it and not every cell has entered that era. In the second
 /// case the other cells have fenced it, and a range that is frozen for it stays undecided only while the newest order
 /// names it.
-fn needs_restore(observed: &Observed, name: &CellName, seen: &ObservedCell) -> bool {
+fn needs_restore(observed: &Observed, name: &CellName, state: &ObservedCell) -> bool {
     let undecided = observed.open_restore().filter(|restore| restore.phase != Phase::Resyncing);
-    seen.rolled_back().is_some() || undecided.is_some_and(|restore| restore.loaders.contains_key(name))
+    state.rolled_back().is_some() || undecided.is_some_and(|restore| restore.loaders.contains_key(name))
 }
 
 fn serving<'a>(
     observed: &Observed,
     name: &CellName,
-    seen: &'a ObservedCell,
+    state: &'a ObservedCell,
 ) -> Option<(&'a ReplicaName, &'a ReplicaStatus)> {
-    seen.serving_leader().filter(|_| !needs_restore(observed, name, seen))
+    state.serving_leader().filter(|_| !needs_restore(observed, name, state))
 }
 
 /// The targets of the ranges that a cell has frozen.
-fn frozen_for(seen: &ObservedCell) -> impl Iterator<Item = &CellName> {
-    let moves = seen.leader().into_iter().flat_map(|(_, status)| &status.moves);
-    moves.filter(|of| of.phase == MovePhase::HandingOver).map(|of| &of.to)
+fn frozen_for(state: &ObservedCell) -> impl Iterator<Item = &CellName> {
+    let moves = state.leader().into_iter().flat_map(|(_, status)| &status.moves);
+    moves.filter(|outgoing| outgoing.phase == MovePhase::HandingOver).map(|outgoing| &outgoing.to)
 }
 
 fn highest_era(observed: &Observed) -> Era {
-    let recorded = observed.cells.values().filter_map(|seen| Some(seen.recovery.as_ref()?.incarnation));
-    let reported = observed.cells.values().flat_map(ObservedCell::answers).flat_map(|(_, status)| {
+    let recorded = observed.cells.values().filter_map(|state| Some(state.recovery.as_ref()?.incarnation));
+    let reported = observed.cells.values().flat_map(ObservedCell::statuses).flat_map(|(_, status)| {
         let restore = status.durability.restore.iter().map(|restore| restore.era);
         let load = status.durability.load.iter().map(|load| load.era);
         status.ranges.iter().map(|(_, epoch)| Era::of_epoch(*epoch)).chain(restore).chain(load)
@@ -178,24 +180,26 @@ fn highest_era(observed: &Observed) -> Era {
 }
 
 /// An empty replica is preferred, because it has room for the staged file.
-fn loader<'a>(name: &CellName, seen: &'a ObservedCell, source: &'a Source) -> Result<&'a ReplicaName, Refusal> {
-    let is_doomed = |replica: &ReplicaName| seen.slots.get(replica).is_some_and(|slot| slot.volume_ending);
+fn loader<'a>(name: &CellName, state: &'a ObservedCell, source: &'a Source) -> Result<&'a ReplicaName, Refusal> {
+    let is_deleting = |replica: &ReplicaName| state.slots.get(replica).is_some_and(|slot| slot.volume_deleting);
     match source {
-        Source::Replica(from) if !survivors(seen).any(|left| left == from) => Err(Refusal::NotLeft(from.clone())),
-        Source::Replica(from) if is_doomed(from) => Err(Refusal::BeingDeleted(from.clone())),
+        Source::Replica(from) if !survivors(state).any(|left| left == from) => Err(Refusal::NotASurvivor(from.clone())),
+        Source::Replica(from) if is_deleting(from) => Err(Refusal::BeingDeleted(from.clone())),
         Source::Replica(from) => Ok(from),
         Source::Backup { .. } | Source::OtherStore { .. } | Source::Nothing => {
-            let usable = seen.answers().filter(|(replica, _)| !is_doomed(replica));
-            let best = usable.min_by_key(|(_, status)| (status.lifecycle == Lifecycle::Failed, status.holds_a_part()));
+            let usable = state.statuses().filter(|(replica, _)| !is_deleting(replica));
+            let best =
+                usable.min_by_key(|(_, status)| (status.lifecycle == Lifecycle::Failed, status.has_cell_state()));
             best.map(|(replica, _)| replica).ok_or_else(|| Refusal::NoReplica(name.clone()))
         }
     }
 }
 
-fn survivors(seen: &ObservedCell) -> impl Iterator<Item = &ReplicaName> {
-    seen.answers()
+fn survivors(state: &ObservedCell) -> impl Iterator<Item = &ReplicaName> {
+    state
+        .statuses()
         .filter(|(_, status)| {
-            status.node.is_some() && (status.has_seen_founding() || status.durability.log_end.index > 0)
+            status.node.is_some() && (status.has_applied_bootstrap() || status.durability.log_end.index > 0)
         })
         .map(|(replica, _)| replica)
 }
@@ -206,57 +210,56 @@ fn survivors(seen: &ObservedCell) -> impl Iterator<Item = &ReplicaName> {
 ///
 /// # Errors
 /// When there is nothing to recover, or the surviving replica is not clear.
-pub fn order_of_recover(observed: &Observed, cell: &CellName, asked: &recovery::Order) -> Result<Order, Refusal> {
+pub fn order_of_recover(observed: &Observed, cell: &CellName, request: &recovery::Order) -> Result<Order, Refusal> {
     let find = |name: &CellName| observed.cells.get(name).ok_or_else(|| Refusal::NoSuchCell(name.clone()));
-    let seen = find(cell)?;
-    if seen.has_ended() {
-        return Err(Refusal::Ended(cell.clone()));
+    let state = find(cell)?;
+    if state.is_decommissioned() {
+        return Err(Refusal::Decommissioned(cell.clone()));
     }
-    let mut order = Order { empty: asked.empty.clone(), ..Order::default() };
-    for lost in &asked.without {
-        if !find(lost)?.nothing_is_left() {
-            return Err(Refusal::NotGone(lost.clone()));
+    let mut order = Order { empty: request.empty.clone(), ..Order::default() };
+    for lost in &request.without {
+        if !find(lost)?.has_no_data() {
+            return Err(Refusal::StillHasData(lost.clone()));
         }
         order.cells.insert(lost.clone(), Source::Nothing);
     }
-    let Some((leader, status)) = serving(observed, cell, seen) else {
-        let from = asked.from.as_ref().map_or_else(|| only_survivor(cell, seen), Ok)?;
+    let Some((leader, status)) = serving(observed, cell, state) else {
+        let from = request.from.as_ref().map_or_else(|| only_survivor(cell, state), Ok)?;
         order.cells.insert(cell.clone(), Source::Replica(from.clone()));
         return Ok(order);
     };
-    if asked.from.as_ref() == Some(leader) {
-        let is_gone = |to: &&CellName| observed.cells.get(*to).is_some_and(ObservedCell::nothing_is_left);
-        order.cells.extend(frozen_for(seen).filter(is_gone).map(|to| (to.clone(), Source::Nothing)));
+    if request.from.as_ref() == Some(leader) {
+        let has_no_data = |to: &&CellName| observed.cells.get(*to).is_some_and(ObservedCell::has_no_data);
+        order.cells.extend(frozen_for(state).filter(has_no_data).map(|to| (to.clone(), Source::Nothing)));
         if order.cells.is_empty() && is_inconsistent(observed, cell, status) {
             order.cells.insert(cell.clone(), Source::Replica(leader.clone()));
             order.even_if_serving = true;
         }
     }
     match order.cells.is_empty() {
-        true => Err(Refusal::Serves { cell: cell.clone(), leader: leader.clone() }),
+        true => Err(Refusal::Serving { cell: cell.clone(), leader: leader.clone() }),
         false => Ok(order),
     }
 }
 
-fn only_survivor<'a>(name: &CellName, seen: &'a ObservedCell) -> Result<&'a ReplicaName, Refusal> {
-    let silent = seen.slots.iter().find(|(_, slot)| slot.volume_exists && slot.status.is_none());
-    match (survivors(seen).collect::<Vec<_>>().as_slice(), silent) {
-        ([], _) => Err(Refusal::NothingIsLeft(name.clone())),
-        (_, Some((silent, _))) => Err(Refusal::Silent { silent: silent.clone() }),
+fn only_survivor<'a>(name: &CellName, state: &'a ObservedCell) -> Result<&'a ReplicaName, Refusal> {
+    let unresponsive = state.slots.iter().find(|(_, slot)| slot.volume_exists && slot.status.is_none());
+    match (survivors(state).collect::<Vec<_>>().as_slice(), unresponsive) {
+        ([], _) => Err(Refusal::NoData(name.clone())),
+        (_, Some((unresponsive, _))) => Err(Refusal::Unresponsive { silent: unresponsive.clone() }),
         ([only], None) => Ok(only),
-        (several, None) => Err(Refusal::Several(list(several))),
+        (several, None) => Err(Refusal::SeveralSurvivors(list(several))),
     }
 }
 
 /// Whether some keys have no owner, or this cell's keys have a second one. Volumes were then rolled back before that
 /// could be detected.
 fn is_inconsistent(observed: &Observed, name: &CellName, status: &ReplicaStatus) -> bool {
-    let living = || observed.cells.iter().filter(|(_, seen)| seen.is_living());
-    let (mut all, others) =
-        (ownership::directory(living()), ownership::directory(living().filter(|(it, _)| *it != name)));
-    ownership::add_moving(&mut all, living(), |_| true);
-    let is_moving = |range| status.moves.iter().any(|of| of.range == range);
+    let live = || observed.cells.iter().filter(|(_, state)| state.is_live());
+    let (mut all, others) = (ownership::directory(live()), ownership::directory(live().filter(|(it, _)| *it != name)));
+    ownership::add_moving(&mut all, live(), |_| true);
+    let is_moving = |range| status.moves.iter().any(|outgoing| outgoing.range == range);
     let is_contested =
         status.ranges.iter().any(|&(range, epoch)| !is_moving(range) && others.highest_epoch(range) >= Some(epoch));
-    is_contested || !status.outranked.is_empty() || ownership::first_gap(&all).is_some()
+    is_contested || !status.superseding_claims.is_empty() || ownership::first_gap(&all).is_some()
 }

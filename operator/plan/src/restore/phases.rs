@@ -8,10 +8,10 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::restore::{LoadState, Loaded, RestoreStage, RestoreStep};
 use cell_types::{CellName, Era, KeyRange, Level, MovePhase, ReplicaName};
 
-use super::copies::{self, Holding};
+use super::copies::{self, Holdings};
 use super::{Phase, Restore, list};
 use crate::action::Gate;
-use crate::cells::NOTHING;
+use crate::cells::UNOBSERVED;
 use crate::{Action, Object, Observed, ObservedCell, Recovery, ReplicaStatus, Verb, moves, ownership};
 
 /// An erasure mostly waits for the cells, so several run at once.
@@ -85,13 +85,18 @@ impl<'a> Run<'a> {
         let leaders = self.fenced(self.restore.order.others(self.observed))?;
         let mut open = Vec::new();
         for Leader { cell, replica, status } in &leaders {
-            for of in status.moves.iter().filter(|of| !self.restore.order.cells.contains_key(&of.to)) {
-                match of.phase {
+            for outgoing in status.moves.iter().filter(|outgoing| !self.restore.order.cells.contains_key(&outgoing.to))
+            {
+                match outgoing.phase {
                     MovePhase::Copying => open.push(Action {
-                        verb: Verb::TakeBack { cell: (*cell).clone(), leader: (*replica).clone(), range: of.range },
+                        verb: Verb::AbortMove {
+                            cell: (*cell).clone(),
+                            leader: (*replica).clone(),
+                            range: outgoing.range,
+                        },
                         why: "a restore does not wait for a range that is being copied".to_owned(),
                     }),
-                    MovePhase::HandingOver | MovePhase::TakingBack => open.push(moves::wait_for(cell, of)),
+                    MovePhase::HandingOver | MovePhase::TakingBack => open.push(moves::wait_for(cell, outgoing)),
                     MovePhase::CleaningUp => {}
                 }
             }
@@ -106,17 +111,17 @@ impl<'a> Run<'a> {
     ) -> Result<Vec<Leader<'a>>, Pending> {
         let (mut leaders, mut pending) = (Vec::new(), Vec::new());
         let active = crate::levels(self.observed).active;
-        for (cell, seen) in cells {
-            let Some((replica, status)) = seen.elected_leader() else {
+        for (cell, state) in cells {
+            let Some((replica, status)) = state.elected_leader() else {
                 pending.push(wait(Object::Cell(cell.clone()), format!("the restore needs a leader in {cell}")));
                 continue;
             };
             let leader = Leader { cell, replica, status };
-            let restore = status.durability.restore.as_ref().filter(|of| of.era == self.restore.era);
+            let restore = status.durability.restore.as_ref().filter(|progress| progress.era == self.restore.era);
             // A loaded state can be older than the cluster's level, and would refuse what the resync delivers.
             let level =
                 active.filter(|_| self.restore.loaders.contains_key(cell)).unwrap_or_default().max(Level::OLDEST);
-            if restore.is_some_and(|of| !of.cells.is_empty()) {
+            if restore.is_some_and(|progress| !progress.cells.is_empty()) {
                 leaders.push(leader);
             } else if restore.is_none() && self.restore.loaders.contains_key(cell) {
                 pending.push(wait(Object::Cell(cell.clone()), format!("{cell} has not started in the new era yet")));
@@ -133,7 +138,8 @@ impl<'a> Run<'a> {
 
     /// The leaders of all participating cells, from [`Phase::Starting`] on.
     fn fenced_all(&self) -> Result<Vec<Leader<'a>>, Pending> {
-        let named = self.restore.loaders.keys().map(|cell| (cell, self.observed.cells.get(cell).unwrap_or(&NOTHING)));
+        let named =
+            self.restore.loaders.keys().map(|cell| (cell, self.observed.cells.get(cell).unwrap_or(&UNOBSERVED)));
         self.fenced(self.restore.order.others(self.observed).chain(named))
     }
 
@@ -168,11 +174,11 @@ impl<'a> Run<'a> {
         if let Some(why) = loaded.values().find_map(|loaded| self.restore.order.lacks_notes(loaded)) {
             return self.fail(why);
         }
-        let healthy: Vec<_> = others.iter().map(|leader| Holding::reported(leader.cell, leader.status)).collect();
+        let healthy: Vec<_> = others.iter().map(|leader| Holdings::reported(leader.cell, leader.status)).collect();
         let choice = copies::choose(&healthy, loaded);
         let until = loaded.iter().map(|(cell, loaded)| (cell.clone(), loaded.until)).collect();
         let mut next = Restore { until, empty: choice.empty.clone(), ..self.restore.clone() };
-        let refused = self.restore.order.unconsented(&choice.empty, loaded);
+        let refused = self.restore.order.not_allowed_empty(&choice.empty, loaded);
         let Some(claims) = copies::claims(self.restore, self.observed, &choice).filter(|_| refused.is_empty()) else {
             let ranges = list(if refused.is_empty() { &choice.empty } else { &refused });
             return failed(
@@ -182,7 +188,7 @@ impl<'a> Run<'a> {
         };
         next.claims = claims;
         next.recoveries = loaded.keys().filter_map(|cell| Some((cell.clone(), self.recovery(&next, cell)?))).collect();
-        note_what_to_repeat(&mut next, loaded);
+        collect_repeats(&mut next, loaded);
         record(Restore { phase: Phase::Starting, ..next }, "every cell is loaded, and every range has an owner")
     }
 
@@ -215,15 +221,16 @@ impl<'a> Run<'a> {
     fn lost_loader(&self) -> Option<String> {
         self.restore.loaders.iter().find_map(|(cell, loader)| {
             let is_replaced = status_of(self.observed, loader)?.volume != self.restore.recoveries.get(cell)?.from;
-            let mut answers = self.observed.cells.get(cell)?.answers();
-            let has_started = answers.any(|(_, status)| self.stage(status).is_some());
+            let mut statuses = self.observed.cells.get(cell)?.statuses();
+            let has_started = statuses.any(|(_, status)| self.stage(status).is_some());
             (is_replaced && !has_started)
                 .then(|| format!("the volume of {loader}, which held the loaded state, was lost"))
         })
     }
 
     fn lost_copy(&self, leader: Leader<'_>) -> Option<String> {
-        let restore = leader.status.durability.restore.as_ref().filter(|of| of.stage == RestoreStage::Fenced)?;
+        let restore =
+            leader.status.durability.restore.as_ref().filter(|progress| progress.stage == RestoreStage::Fenced)?;
         let missing =
             copies::uncovered(copies::uncovered(self.won_by(leader.cell), &restore.copies), &leader.status.ranges);
         Some(format!("{} no longer has its copy of {}", leader.cell, missing.first()?))
@@ -237,8 +244,10 @@ impl<'a> Run<'a> {
         self.advance(leaders, RestoreStage::Fenced, RestoreStage::Entered, |leader| {
             let ranges = self.won_by(leader.cell);
             let all = self.restore.revocations.iter();
-            let revocations =
-                all.filter(|of| ranges.iter().any(|range| range.contains(of.user.placement()))).cloned().collect();
+            let revocations = all
+                .filter(|revocation| ranges.iter().any(|range| range.contains(revocation.user.placement())))
+                .cloned()
+                .collect();
             RestoreStep::Enter { ranges, revocations }
         })
     }
@@ -258,7 +267,7 @@ impl<'a> Run<'a> {
             verb: Verb::RepeatErasure {
                 era: self.restore.era,
                 user: user.clone(),
-                ended: self.restore.erased_at.get(user).copied(),
+                erased_at: self.restore.erased_at.get(user).copied(),
                 ranges: restored.clone(),
             },
             why: "the user was erased after the restore point".to_owned(),
@@ -285,7 +294,12 @@ impl<'a> Run<'a> {
     }
 
     fn stage(&self, status: &ReplicaStatus) -> Option<RestoreStage> {
-        status.durability.restore.as_ref().filter(|of| of.era == self.restore.era).map(|of| of.stage)
+        status
+            .durability
+            .restore
+            .as_ref()
+            .filter(|progress| progress.era == self.restore.era)
+            .map(|progress| progress.stage)
     }
 
     fn step(&self, Leader { cell, replica, .. }: Leader<'_>, step: RestoreStep) -> Action {
@@ -299,17 +313,18 @@ impl<'a> Run<'a> {
 
     fn blocked(&self) -> Pending {
         let why = format!("the restore has failed: {}", self.restore.message.as_deref().unwrap_or_default());
-        let clears = "Fix the cause and run `restore` again".to_owned();
+        let remedy = "Fix the cause and run `restore` again".to_owned();
         let object = self.restore.order.cells.keys().next().cloned().map_or(Object::Range(KeyRange::ALL), Object::Cell);
-        vec![Action { verb: Verb::Blocked { gate: Gate::RestoreFailed, object, clears }, why }]
+        vec![Action { verb: Verb::Blocked { gate: Gate::RestoreFailed, object, remedy }, why }]
     }
 }
 
 /// Adds the notes of the store. An erased user of a healthy cell can have messages in a restored range, so every erasure counts.
-fn note_what_to_repeat(restore: &mut Restore, loaded: &BTreeMap<CellName, Loaded>) {
+fn collect_repeats(restore: &mut Restore, loaded: &BTreeMap<CellName, Loaded>) {
     let noted = loaded.values().flat_map(|loaded| &loaded.revocations).chain(&restore.revocations);
     let is_restored = |key| restore.claims.iter().any(|claim| claim.range.contains(key));
-    let mut revocations: Vec<_> = noted.filter(|of| is_restored(of.user.placement())).cloned().collect();
+    let mut revocations: Vec<_> =
+        noted.filter(|revocation| is_restored(revocation.user.placement())).cloned().collect();
     // The latest revocation of a user or device includes the earlier ones.
     revocations.sort_by(|a, b| (&a.user, &a.device, b.before).cmp(&(&b.user, &b.device, a.before)));
     revocations.dedup_by(|a, b| (&a.user, &a.device) == (&b.user, &b.device));
@@ -322,9 +337,9 @@ fn note_what_to_repeat(restore: &mut Restore, loaded: &BTreeMap<CellName, Loaded
     });
     if !is_planted(Planted::ErasureNotRepeated) {
         restore.erasures.extend(loaded.values().flat_map(|loaded| loaded.erasures.clone()));
-        for (user, ended) in loaded.values().flat_map(|loaded| &loaded.erased_at) {
+        for (user, erased_at) in loaded.values().flat_map(|loaded| &loaded.erased_at) {
             let last = restore.erased_at.entry(user.clone()).or_default();
-            *last = (*ended).max(*last);
+            *last = (*erased_at).max(*last);
         }
     }
 }

@@ -10,11 +10,11 @@ pub enum Refusal {
     #[error("there is no cell {0}")]
     NoSuchCell(CellName),
     #[error("the recovery incarnation must be {next}, not {asked}: each recovery must be requested separately")]
-    NotNext { asked: u64, next: u64 },
+    WrongIncarnation { asked: u64, next: u64 },
     #[error(
         "{cell} is serving and does not need recovery: {leader} is the leader, and a majority of replicas is responding"
     )]
-    Serves { cell: CellName, leader: ReplicaName },
+    Serving { cell: CellName, leader: ReplicaName },
     #[error(
         "{0} has no leader, and a restore needs every other cell. Wait for it or, if it is lost too, name it in the \
          same `restore` command"
@@ -25,7 +25,7 @@ pub enum Refusal {
     #[error("{0} runs a release before 0.2.0, which cannot take part in a restore: upgrade every replica first")]
     TooOld(ReplicaName),
     #[error("{0} is decommissioned and is being cleaned up: do not restore it")]
-    Ended(CellName),
+    Decommissioned(CellName),
     #[error(
         "no replica of {0} is responding. Wait until one has started; delete lost volumes so that it can start empty"
     )]
@@ -38,21 +38,21 @@ pub enum Refusal {
         "no responding replica of {0} holds any of the cell's data. Run `restore {0} --accept-loss` to rebuild it from \
          its backup, or add `--from nothing` to continue without its users' history"
     )]
-    NothingIsLeft(CellName),
+    NoData(CellName),
     #[error(
         "{0} cannot be abandoned: one of its volumes still holds data or is not responding. Restore that cell or, \
          if its volumes are permanently lost, delete them so that their replicas start empty"
     )]
-    NotGone(CellName),
+    StillHasData(CellName),
     #[error("{0} is not responding, or its volume is empty: choose a surviving replica")]
-    NotLeft(ReplicaName),
-    #[error("the volume of {replica} is being deleted and would be lost when the replica restarts. {how}", replica = .0, how = crate::room::how_to_keep(.0))]
+    NotASurvivor(ReplicaName),
+    #[error("the volume of {replica} is being deleted and would be lost when the replica restarts. {how}", replica = .0, how = crate::space::how_to_keep(.0))]
     BeingDeleted(ReplicaName),
     #[error(
         "{silent} has a volume but is not responding, and may have more data than the other replicas. Wait for it, \
          or choose the replica to recover from with `--from`"
     )]
-    Silent { silent: ReplicaName },
+    Unresponsive { silent: ReplicaName },
     #[error("several replicas survive ({0}): choose the one with the longest log with `--from`")]
-    Several(String),
+    SeveralSurvivors(String),
 }

@@ -7,7 +7,7 @@ use cell_types::restore::{LoadState, Loaded};
 use cell_types::{CellName, Epoch, KeyRange, MovePhase, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::copies::{self, Holding};
+use super::copies::{self, Holdings};
 use super::{Order, Phase, Restore, list, phases};
 use crate::{Observed, ReplicaStatus, backup, range_text, view};
 
@@ -28,7 +28,7 @@ pub struct Report {
 impl Report {
     /// `inspected` is what the source of each named cell holds.
     pub fn of(restore: &Restore, observed: &Observed, inspected: &BTreeMap<CellName, Loaded>) -> Self {
-        let leaders = restore.order.others(observed).filter_map(|(cell, seen)| Some((cell, seen.leader()?.1)));
+        let leaders = restore.order.others(observed).filter_map(|(cell, state)| Some((cell, state.leader()?.1)));
         let healthy: Vec<_> = leaders.map(|(cell, status)| expected(restore, cell, status)).collect();
         Self::with_empty(&restore.order, inspected, copies::choose(&healthy, inspected).empty)
     }
@@ -36,19 +36,18 @@ impl Report {
     /// `empty` are the ranges without any copy.
     pub fn with_empty(order: &Order, inspected: &BTreeMap<CellName, Loaded>, empty: Vec<KeyRange>) -> Self {
         let until = inspected.iter().map(|(cell, loaded)| (cell.clone(), loaded.until)).collect();
-        Self { until, refused: order.unconsented(&empty, inspected), empty }
+        Self { until, refused: order.not_allowed_empty(&empty, inspected), empty }
     }
 }
 
 /// What a cell will hold after the fence. Only the keys matter for a report, so the epochs are arbitrary.
-fn expected<'a>(restore: &Restore, cell: &'a CellName, status: &ReplicaStatus) -> Holding<'a> {
+fn expected<'a>(restore: &Restore, cell: &'a CellName, status: &ReplicaStatus) -> Holdings<'a> {
     let is_named = |to| restore.order.cells.contains_key(to);
-    let whole = status
-        .moves
-        .iter()
-        .filter(|of| !is_named(&of.to) || of.phase != MovePhase::CleaningUp || backup::is_copy_kept(of));
-    let mut holding = Holding::reported(cell, status);
-    holding.copies.extend(whole.map(|of| (of.range, Epoch::ZERO)));
+    let whole = status.moves.iter().filter(|outgoing| {
+        !is_named(&outgoing.to) || outgoing.phase != MovePhase::CleaningUp || backup::is_copy_kept(outgoing)
+    });
+    let mut holding = Holdings::reported(cell, status);
+    holding.copies.extend(whole.map(|outgoing| (outgoing.range, Epoch::ZERO)));
     holding
 }
 

@@ -8,12 +8,12 @@ use cell_types::{
     VolumeId,
 };
 use operator_plan::{
-    Action, Desired, FoundingRecord, Health, Limits, Observed, ObservedCell, Process, ReplicaStatus, Slot, Tokens,
+    Action, BootstrapRecord, Desired, Health, Limits, Observed, ObservedCell, Process, ReplicaStatus, Slot, Tokens,
     Verb, assess, plan,
 };
 
 use super::count;
-use super::users::{Dice, Users, remember};
+use super::users::{Rng, Users, apply_past_loads};
 
 /// The number of rounds that a move takes.
 const MOVE_ROUNDS: u32 = 4;
@@ -30,12 +30,12 @@ pub(crate) enum Noise {
 
 #[derive(Default)]
 pub(crate) struct ModelCell {
-    founding: Option<FoundingRecord>,
+    bootstrap: Option<BootstrapRecord>,
     confirmed: bool,
-    end_confirmed: bool,
+    decommission_confirmed: bool,
     /// Each replica's volume, and whether it has received the bootstrap request.
     volumes: BTreeMap<ReplicaName, (VolumeId, bool)>,
-    pub(crate) retired: bool,
+    pub(crate) decommissioned: bool,
     pub(crate) level: Level,
     /// The highest level that the program of its replicas supports.
     pub(crate) level_supported: Level,
@@ -57,12 +57,12 @@ pub(crate) struct Cluster {
     pub(crate) cells: BTreeMap<CellName, ModelCell>,
     pub(crate) users: Users,
     /// Earlier loads that the cells remember as peaks. The first one determines the stored bytes.
-    pub(crate) lately: Vec<Users>,
+    pub(crate) past_loads: Vec<Users>,
     pub(crate) noise: Noise,
     /// A cell that does not respond.
-    pub(crate) silent: Option<CellName>,
+    pub(crate) unresponsive: Option<CellName>,
     /// One in this many moves fails. With 0, none does.
-    pub(crate) one_fails_of: usize,
+    pub(crate) fail_one_in: usize,
     pub(crate) moves_begun: usize,
     pub(crate) round: u32,
     /// The highest level that the program of new cells supports.
@@ -70,14 +70,14 @@ pub(crate) struct Cluster {
     was_owned: bool,
     next_cell: u32,
     volumes_made: u128,
-    dice: Dice,
+    rng: Rng,
 }
 
 pub(crate) fn name(number: u32) -> CellName {
     format!("c{number}").parse().unwrap()
 }
 
-pub(crate) fn wish(cells: u32, replicas: u32) -> Desired {
+pub(crate) fn spec(cells: u32, replicas: u32) -> Desired {
     Desired::new("local".parse().unwrap(), cells, count(replicas), Tokens::default(), Limits::default()).unwrap()
 }
 
@@ -85,20 +85,20 @@ impl Cluster {
     /// A cluster in which nothing has been started yet.
     pub(crate) fn new(cells: u32, replicas: u32, users: Users) -> Self {
         Self {
-            desired: wish(cells, replicas),
+            desired: spec(cells, replicas),
             cells: BTreeMap::new(),
             users,
-            lately: Vec::new(),
+            past_loads: Vec::new(),
             noise: Noise::None,
-            silent: None,
-            one_fails_of: 0,
+            unresponsive: None,
+            fail_one_in: 0,
             moves_begun: 0,
             round: 0,
             level_supported: Level::NEWEST,
             was_owned: false,
             next_cell: 0,
             volumes_made: 0,
-            dice: Dice::new(7),
+            rng: Rng::new(7),
         }
     }
 
@@ -110,8 +110,8 @@ impl Cluster {
     }
 
     pub(crate) fn scale(&mut self, cells: u32) -> &mut Self {
-        let wish = wish(cells, self.desired.replicas.get());
-        let before = std::mem::replace(&mut self.desired, wish);
+        let scaled = spec(cells, self.desired.replicas.get());
+        let before = std::mem::replace(&mut self.desired, scaled);
         (self.desired.offline, self.desired.balance) = (before.offline, before.balance);
         self.desired.finalize = before.finalize;
         self
@@ -144,9 +144,9 @@ impl Cluster {
         }
         if actions.iter().any(|action| matches!(action.verb, Verb::Move { .. })) {
             // The moves of an unresponsive cell are unknown to the planner.
-            let heard = self.cells.iter().filter(|(name, _)| self.silent.as_ref() != Some(*name));
-            let under_way: usize = heard.map(|(_, cell)| cell.moves.len()).sum();
-            assert!(under_way <= self.cells.len().div_ceil(4), "{under_way} moves among {} cells", self.cells.len());
+            let responsive = self.cells.iter().filter(|(name, _)| self.unresponsive.as_ref() != Some(*name));
+            let in_flight: usize = responsive.map(|(_, cell)| cell.moves.len()).sum();
+            assert!(in_flight <= self.cells.len().div_ceil(4), "{in_flight} moves among {} cells", self.cells.len());
         }
         self.pass_time();
         self.check_ownership();
@@ -193,27 +193,29 @@ impl Cluster {
 
     pub(crate) fn observed(&mut self) -> Observed {
         let noise: BTreeMap<CellName, f64> = self.cells.keys().map(|name| (name.clone(), self.wave(name))).collect();
-        let Self { cells, users, lately, dice, noise: kind, .. } = self;
-        let mut factor = |cell: &CellName, dice: &mut Dice| match kind {
-            Noise::Ranges(swing) => 1.0 + *swing * (2.0 * dice.part() - 1.0),
+        let Self { cells, users, past_loads, rng, noise: kind, .. } = self;
+        let mut factor = |cell: &CellName, rng: &mut Rng| match kind {
+            Noise::Ranges(swing) => 1.0 + *swing * (2.0 * rng.fraction() - 1.0),
             Noise::None | Noise::Waves(_) => noise[cell],
         };
         let mut observed = Observed { cells: BTreeMap::new(), next_cell: self.next_cell, ..Observed::default() };
         for (name, cell) in cells.iter() {
             let owned: Vec<KeyRange> = cell.ranges.keys().copied().collect();
-            let loads = cell.ranges.iter().map(|(range, epoch)| users.load(*range, *epoch, &owned, factor(name, dice)));
+            let loads = cell.ranges.iter().map(|(range, epoch)| users.load(*range, *epoch, &owned, factor(name, rng)));
             let mut status = cell.status();
             status.loads = loads.collect();
-            remember(&mut status.loads, lately, &owned);
+            apply_past_loads(&mut status.loads, past_loads, &owned);
             let bytes: u64 = status.loads.iter().map(|load| load.bytes).sum();
             status.space = cell.disk.map(|disk| Space { used_bytes: disk.used_bytes + bytes, ..disk });
             status.lacks_room = status.space.is_some_and(Space::is_nearly_full);
-            let receives = cells.values().flat_map(|from| &from.moves).filter(|moving| moving.is_received_by(name));
-            status.receives = receives.map(|moving| moving.range).collect();
+            let incoming = cells.values().flat_map(|from| &from.moves).filter(|moving| moving.is_received_by(name));
+            status.incoming = incoming.map(|moving| moving.range).collect();
             observed.cells.insert(name.clone(), cell.observed(&status));
         }
-        if let Some(silent) = self.silent.as_ref().and_then(|silent| observed.cells.get_mut(silent)) {
-            silent.slots.values_mut().for_each(|slot| slot.status = None);
+        if let Some(unresponsive) =
+            self.unresponsive.as_ref().and_then(|unresponsive| observed.cells.get_mut(unresponsive))
+        {
+            unresponsive.slots.values_mut().for_each(|slot| slot.status = None);
         }
         observed
     }
@@ -228,7 +230,7 @@ impl Cluster {
     /// Asserts that no two actions touch the same range.
     fn check(&self, actions: &[Action]) {
         let mut touched: Vec<(CellName, KeyRange)> = Vec::new();
-        let resting = |cell: &CellName, key: PlacementKey| {
+        let idle_range = |cell: &CellName, key: PlacementKey| {
             let owner = &self.cells[cell];
             let range = *owner.ranges.keys().find(|range| range.contains(key)).expect("somebody else's range");
             assert!(owner.moves.iter().all(|moving| !moving.range.overlaps(range)), "{range} is on its way");
@@ -236,11 +238,11 @@ impl Cluster {
         };
         for action in actions {
             match &action.verb {
-                Verb::Move { cell, range, .. } => touched.push(resting(cell, range.start())),
-                Verb::Split { cell, at, .. } => touched.push(resting(cell, *at)),
+                Verb::Move { cell, range, .. } => touched.push(idle_range(cell, range.start())),
+                Verb::Split { cell, at, .. } => touched.push(idle_range(cell, *at)),
                 Verb::Merge { cell, at, .. } => {
-                    touched.push(resting(cell, *at));
-                    touched.push(resting(cell, PlacementKey::new(at.get() - 1)));
+                    touched.push(idle_range(cell, *at));
+                    touched.push(idle_range(cell, PlacementKey::new(at.get() - 1)));
                 }
                 _ => {}
             }
@@ -261,38 +263,38 @@ impl Cluster {
                 let new = ModelCell { level_supported: self.level_supported, ..ModelCell::default() };
                 self.cells.entry(cell).or_insert(new).volumes.entry(replica.clone()).or_insert((volume, false));
             }
-            Verb::RecordFounders(record) => {
-                let owners = self.cells.values().filter_map(|cell| cell.founding.as_ref());
+            Verb::RecordInitialMembers(record) => {
+                let owners = self.cells.values().filter_map(|cell| cell.bootstrap.as_ref());
                 assert!(record.ranges.is_empty() || owners.count() == 0, "the key space is given away twice");
-                self.cells.get_mut(&record.cell).unwrap().founding = Some(record.clone());
+                self.cells.get_mut(&record.cell).unwrap().bootstrap = Some(record.clone());
             }
-            Verb::Found { replica, record, level } => {
+            Verb::Bootstrap { replica, record, level } => {
                 let cell = self.cells.get_mut(&record.cell).unwrap();
                 cell.volumes.get_mut(replica).unwrap().1 = true;
                 cell.set_level(*level);
             }
             Verb::Activate { cell, level, .. } => self.cells.get_mut(cell).unwrap().set_level(*level),
-            Verb::ConfirmFounding { cell } => self.cells.get_mut(cell).unwrap().confirmed = true,
-            Verb::ConfirmEnd { cell } => {
+            Verb::ConfirmBootstrap { cell } => self.cells.get_mut(cell).unwrap().confirmed = true,
+            Verb::ConfirmDecommission { cell } => {
                 let cell = self.cells.get_mut(cell).unwrap();
-                assert!(cell.retired, "an end that never came is remembered");
-                cell.end_confirmed = true;
+                assert!(cell.decommissioned, "an end that never came is remembered");
+                cell.decommission_confirmed = true;
             }
-            Verb::SetVolumeAside { replica } => {
+            Verb::ReleaseVolume { replica } => {
                 let cell: CellName = replica.as_str().rsplit_once('-').unwrap().0.parse().unwrap();
                 let cell = self.cells.get_mut(&cell).unwrap();
-                assert!(cell.retired || cell.founding.is_none(), "{replica} goes and its cell has not ended");
+                assert!(cell.decommissioned || cell.bootstrap.is_none(), "{replica} goes and its cell has not ended");
                 cell.volumes.remove(replica).unwrap();
             }
             Verb::ForgetCell { cell } => {
                 assert!(self.cells.remove(cell).unwrap().volumes.is_empty(), "{cell} has volumes");
             }
-            Verb::Retire { cell, .. } => {
+            Verb::Decommission { cell, .. } => {
                 assert!(!self.is_involved(cell), "{cell} is not done");
-                self.cells.get_mut(cell).unwrap().retired = true;
+                self.cells.get_mut(cell).unwrap().decommissioned = true;
             }
             Verb::Move { cell, range, to, .. } => self.begin_move(cell, *range, to),
-            Verb::TakeBack { cell, range, .. } => {
+            Verb::AbortMove { cell, range, .. } => {
                 let cell = self.cells.get_mut(cell).unwrap();
                 cell.moves.retain(|moving| moving.range != *range);
                 *cell.ranges.get_mut(range).unwrap() = cell.ranges[range].next();
@@ -328,7 +330,7 @@ impl Cluster {
         let to_there =
             self.cells.values().flat_map(|cell| &cell.moves).filter(copies).filter(|moving| moving.to == *to);
         assert_eq!(to_there.count(), 0, "{to} receives two ranges at one time");
-        assert!(!self.cells[to].retired && self.cells[to].is_founded(), "{to} takes nothing");
+        assert!(!self.cells[to].decommissioned && self.cells[to].is_bootstrapped(), "{to} takes nothing");
         assert!(self.cells[to].level >= self.cells[from].level, "{to} is at a lower level than {from}");
         let source = self.cells.get_mut(from).unwrap();
         assert!(source.ranges.contains_key(&range), "{from} has no range {range}");
@@ -344,7 +346,7 @@ impl Cluster {
             for moving in &mut cell.moves {
                 moving.rounds -= 1;
             }
-            let fails = self.one_fails_of > 0 && self.dice.below(self.one_fails_of) == 0;
+            let fails = self.fail_one_in > 0 && self.rng.below(self.fail_one_in) == 0;
             for moving in cell.moves.iter_mut().filter(|moving| moving.rounds == 0) {
                 let epoch = cell.ranges.remove(&moving.range).unwrap().next();
                 moving.phase = MovePhase::CleaningUp;
@@ -361,10 +363,10 @@ impl Cluster {
         for (to, range, epoch) in arrived {
             self.cells.get_mut(&to).unwrap().ranges.insert(range, epoch);
         }
-        for cell in self.cells.values_mut().filter(|cell| !cell.confirmed && cell.is_founded()) {
-            let born_with = cell.founding.iter().flat_map(|record| record.ranges.clone());
+        for cell in self.cells.values_mut().filter(|cell| !cell.confirmed && cell.is_bootstrapped()) {
+            let initial_ranges = cell.bootstrap.iter().flat_map(|record| record.ranges.clone());
             if cell.ranges.is_empty() {
-                cell.ranges = born_with.collect();
+                cell.ranges = initial_ranges.collect();
             }
         }
     }
@@ -387,8 +389,8 @@ impl Moving {
 }
 
 impl ModelCell {
-    fn is_founded(&self) -> bool {
-        self.founding.is_some() && self.volumes.values().all(|(_, told)| *told)
+    fn is_bootstrapped(&self) -> bool {
+        self.bootstrap.is_some() && self.volumes.values().all(|(_, is_initialized)| *is_initialized)
     }
 
     fn set_level(&mut self, level: Level) {
@@ -405,28 +407,28 @@ impl ModelCell {
             permille: permille(moving),
         });
         let mut status = super::status(0, Lifecycle::Empty);
-        if self.is_founded() {
+        if self.is_bootstrapped() {
             status.lifecycle = Lifecycle::Running;
             status.voters = self.volumes.keys().cloned().collect();
-            status.voters_wanted = self.founding.as_ref().map(|record| record.voters);
+            status.desired_voters = self.bootstrap.as_ref().map(|record| record.voters);
         }
         status.ranges = self.ranges.iter().map(|(range, epoch)| (*range, *epoch)).collect();
         status.moves = moves.collect();
-        status.retired = self.retired;
+        status.decommissioned = self.decommissioned;
         (status.level, status.level_supported) = (self.level, self.level_supported);
         status
     }
 
     /// The first replica leads.
     fn observed(&self, leads: &ReplicaStatus) -> ObservedCell {
-        let slot = |(index, (replica, (volume, told))): (usize, (&ReplicaName, &(VolumeId, bool)))| {
+        let slot = |(index, (replica, (volume, is_initialized))): (usize, (&ReplicaName, &(VolumeId, bool)))| {
             let mut status = ReplicaStatus { volume: *volume, ..leads.clone() };
-            if self.is_founded() {
+            if self.is_bootstrapped() {
                 status.node = Some(NodeId::new(index as u64 + 1));
                 status.role = if index == 0 { Role::Leader } else { Role::Follower };
                 status.serving = true;
-            } else if *told {
-                status.lifecycle = Lifecycle::Founding;
+            } else if *is_initialized {
+                status.lifecycle = Lifecycle::Bootstrapping;
             }
             (
                 replica.clone(),
@@ -434,9 +436,9 @@ impl ModelCell {
             )
         };
         ObservedCell {
-            founding: self.founding.clone(),
-            founding_confirmed: self.confirmed,
-            end_confirmed: self.end_confirmed,
+            bootstrap: self.bootstrap.clone(),
+            bootstrap_confirmed: self.confirmed,
+            decommission_confirmed: self.decommission_confirmed,
             forgotten: false,
             recovery: None,
             slots: self.volumes.iter().enumerate().map(slot).collect(),

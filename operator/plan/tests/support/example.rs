@@ -27,13 +27,13 @@ pub(crate) fn leader(replica: &ReplicaName, ranges: &[&str]) -> ReplicaStatus {
         level: Level::NEWEST,
         level_supported: Level::NEWEST,
         voters: [replica.clone()].into(),
-        voters_wanted: Some(ReplicaCount::One),
+        desired_voters: Some(ReplicaCount::One),
         ranges: ranges.iter().map(|text| (range(text), Epoch::new(1))).collect(),
         loads: Vec::new(),
         moves: Vec::new(),
         arrived: Vec::new(),
-        took_too_long: Vec::new(),
-        outranked: Vec::new(),
+        cutover_timeouts: Vec::new(),
+        superseding_claims: Vec::new(),
         lacks_token_keys: false,
         durability: Default::default(),
         damaged: false,
@@ -42,8 +42,8 @@ pub(crate) fn leader(replica: &ReplicaName, ranges: &[&str]) -> ReplicaStatus {
         connections: 0,
         capacity: Default::default(),
         measuring: false,
-        receives: Vec::new(),
-        retired: false,
+        incoming: Vec::new(),
+        decommissioned: false,
         serving: true,
         messages: Vec::new(),
     }
@@ -51,17 +51,17 @@ pub(crate) fn leader(replica: &ReplicaName, ranges: &[&str]) -> ReplicaStatus {
 
 /// Cells of one replica each, from their names and ranges.
 pub(crate) fn observed(cells: &[(&str, &[&str])]) -> Observed {
-    let seen = |(name, ranges): &(&str, &[&str])| {
+    let state = |(name, ranges): &(&str, &[&str])| {
         let replica = ReplicaName::in_cell(&cell(name), 0);
         let status = Some(leader(&replica, ranges));
         let slots = BTreeMap::from([(
             replica,
             Slot { volume_exists: true, process: Process::Running, status, ..Slot::default() },
         )]);
-        (cell(name), ObservedCell { founding_confirmed: true, slots, ..Default::default() })
+        (cell(name), ObservedCell { bootstrap_confirmed: true, slots, ..Default::default() })
     };
     Observed {
-        cells: cells.iter().map(seen).collect(),
+        cells: cells.iter().map(state).collect(),
         next_cell: u32::try_from(cells.len()).unwrap(),
         ..Observed::default()
     }
@@ -69,10 +69,10 @@ pub(crate) fn observed(cells: &[(&str, &[&str])]) -> Observed {
 
 /// The status of a cell's only replica, for a test to change.
 pub(crate) fn status<'a>(observed: &'a mut Observed, name: &str) -> &'a mut ReplicaStatus {
-    let seen = observed.cells.get_mut(&cell(name)).unwrap();
-    seen.slots.values_mut().next().unwrap().status.as_mut().unwrap()
+    let state = observed.cells.get_mut(&cell(name)).unwrap();
+    state.slots.values_mut().next().unwrap().status.as_mut().unwrap()
 }
 
-pub(crate) fn under_way(text: &str, to: &str, phase: MovePhase, permille: u32) -> MoveStatus {
+pub(crate) fn in_flight(text: &str, to: &str, phase: MovePhase, permille: u32) -> MoveStatus {
     MoveStatus { range: range(text), to: cell(to), phase, permille }
 }

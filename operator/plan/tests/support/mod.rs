@@ -8,7 +8,7 @@ pub(crate) mod users;
 
 use cell_types::{Epoch, Incarnation, KeyRange, Level, Lifecycle, NodeId, ReplicaCount, ReplicaName, Role, VolumeId};
 use operator_plan::{
-    Action, Desired, FoundingRecord, Limits, Observed, ObservedCell, Process, ReplicaStatus, Slot, Tokens, plan,
+    Action, BootstrapRecord, Desired, Limits, Observed, ObservedCell, Process, ReplicaStatus, Slot, Tokens, plan,
 };
 
 pub(crate) fn count(replicas: u32) -> ReplicaCount {
@@ -28,12 +28,12 @@ pub(crate) fn volume(ordinal: u32) -> VolumeId {
     VolumeId::new(u128::from(ordinal) + 100)
 }
 
-pub(crate) fn record(replicas: u32) -> FoundingRecord {
-    FoundingRecord {
+pub(crate) fn record(replicas: u32) -> BootstrapRecord {
+    BootstrapRecord {
         cluster: "local".parse().unwrap(),
         cell: "c0".parse().unwrap(),
         incarnation: Incarnation::new(1),
-        founders: (0..replicas).map(|ordinal| (replica(ordinal), volume(ordinal))).collect(),
+        initial_members: (0..replicas).map(|ordinal| (replica(ordinal), volume(ordinal))).collect(),
         voters: count(replicas),
         ranges: vec![(KeyRange::ALL, Epoch::new(1))],
     }
@@ -49,13 +49,13 @@ pub(crate) fn status(ordinal: u32, lifecycle: Lifecycle) -> ReplicaStatus {
         level: Level::NEWEST,
         level_supported: Level::NEWEST,
         voters: Default::default(),
-        voters_wanted: None,
+        desired_voters: None,
         ranges: Vec::new(),
         loads: Vec::new(),
         moves: Vec::new(),
         arrived: Vec::new(),
-        took_too_long: Vec::new(),
-        outranked: Vec::new(),
+        cutover_timeouts: Vec::new(),
+        superseding_claims: Vec::new(),
         lacks_token_keys: false,
         durability: Default::default(),
         damaged: false,
@@ -64,8 +64,8 @@ pub(crate) fn status(ordinal: u32, lifecycle: Lifecycle) -> ReplicaStatus {
         connections: 0,
         capacity: Default::default(),
         measuring: false,
-        receives: Vec::new(),
-        retired: false,
+        incoming: Vec::new(),
+        decommissioned: false,
         serving: false,
         messages: Vec::new(),
     }
@@ -73,9 +73,9 @@ pub(crate) fn status(ordinal: u32, lifecycle: Lifecycle) -> ReplicaStatus {
 
 /// The observed state of one cell, which a test builds step by step.
 #[derive(Clone, Default)]
-pub(crate) struct Seen(pub(crate) ObservedCell);
+pub(crate) struct CellFixture(pub(crate) ObservedCell);
 
-impl Seen {
+impl CellFixture {
     /// A cell in which nothing has been started yet.
     pub(crate) fn nothing() -> Self {
         Self::default()
@@ -83,15 +83,15 @@ impl Seen {
 
     /// All processes respond, on empty volumes.
     pub(crate) fn empty(replicas: u32) -> Self {
-        (0..replicas).fold(Self::default(), |seen, ordinal| seen.answering(ordinal, Lifecycle::Empty))
+        (0..replicas).fold(Self::default(), |state, ordinal| state.answering(ordinal, Lifecycle::Empty))
     }
 
     /// A bootstrapped, serving cell that slot 0 leads.
     pub(crate) fn serving(replicas: u32) -> Self {
-        let seen = (0..replicas).fold(Self::default(), |seen, ordinal| seen.answering(ordinal, Lifecycle::Running));
-        let mut seen = seen.recorded(replicas).led(0, 0..replicas, replicas);
-        seen.0.founding_confirmed = true;
-        seen
+        let state = (0..replicas).fold(Self::default(), |state, ordinal| state.answering(ordinal, Lifecycle::Running));
+        let mut state = state.recorded(replicas).led(0, 0..replicas, replicas);
+        state.0.bootstrap_confirmed = true;
+        state
     }
 
     pub(crate) fn answering(mut self, ordinal: u32, lifecycle: Lifecycle) -> Self {
@@ -105,7 +105,7 @@ impl Seen {
         self
     }
 
-    pub(crate) fn silent(mut self, ordinal: u32) -> Self {
+    pub(crate) fn unresponsive(mut self, ordinal: u32) -> Self {
         let slot = Slot { volume_exists: true, process: Process::Running, status: None, ..Slot::default() };
         self.0.slots.insert(replica(ordinal), slot);
         self
@@ -131,22 +131,22 @@ impl Seen {
     }
 
     pub(crate) fn recorded(mut self, replicas: u32) -> Self {
-        self.0.founding = Some(record(replicas));
+        self.0.bootstrap = Some(record(replicas));
         self
     }
 
     pub(crate) fn confirmed(mut self) -> Self {
-        self.0.founding_confirmed = true;
+        self.0.bootstrap_confirmed = true;
         self
     }
 
     /// Makes the slot the leader, with voters that every member agrees on.
-    pub(crate) fn led(mut self, ordinal: u32, voters: impl IntoIterator<Item = u32>, wanted: u32) -> Self {
+    pub(crate) fn led(mut self, ordinal: u32, voters: impl IntoIterator<Item = u32>, desired_count: u32) -> Self {
         let voters: std::collections::BTreeSet<_> = voters.into_iter().map(replica).collect();
         for slot in self.0.slots.values_mut() {
             if let Some(status) = slot.status.as_mut().filter(|status| status.lifecycle == Lifecycle::Running) {
                 status.voters = voters.clone();
-                status.voters_wanted = Some(count(wanted));
+                status.desired_voters = Some(count(desired_count));
                 (status.role, status.serving) = (Role::Follower, true);
             }
         }
@@ -176,10 +176,10 @@ impl Seen {
 }
 
 /// Inserts a fixture of c0 under another cell's name.
-pub(crate) fn put(seen: &mut Observed, name: &str, what: Seen) {
+pub(crate) fn put(state: &mut Observed, name: &str, fixture: CellFixture) {
     let rename = |(replica, slot): (ReplicaName, _)| {
         (ReplicaName::in_cell(&example::cell(name), replica.ordinal().unwrap()), slot)
     };
-    let slots = what.0.slots.into_iter().map(rename).collect();
-    seen.cells.insert(example::cell(name), ObservedCell { slots, founding: None, ..what.0 });
+    let slots = fixture.0.slots.into_iter().map(rename).collect();
+    state.cells.insert(example::cell(name), ObservedCell { slots, bootstrap: None, ..fixture.0 });
 }

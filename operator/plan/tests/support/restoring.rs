@@ -8,15 +8,15 @@ use cell_types::{CellName, Epoch, Era, KeyRange, Lifecycle, MovePhase, ReplicaNa
 use operator_plan::restore::{self, Order, Phase, Refusal, Restore, Source};
 use operator_plan::{Action, Backup, Desired, Observed, Process, ReplicaStatus, Slot, Verb, plan};
 
-use super::cluster::wish;
-use super::example::{self, cell, range, under_way};
+use super::cluster::spec;
+use super::example::{self, cell, in_flight, range};
 
 pub(crate) const NOW_S: u64 = 1_800_000_000;
 
 #[derive(Clone)]
 pub(crate) struct Restoring {
     pub(crate) desired: Desired,
-    pub(crate) seen: Observed,
+    pub(crate) observed: Observed,
     /// The result of loading each cell. A cell without an entry loads no data.
     pub(crate) sources: BTreeMap<CellName, LoadState>,
     pub(crate) revoked: Vec<(CellName, Revocation)>,
@@ -36,14 +36,14 @@ pub(crate) fn copies(copies: &[(&str, u64)]) -> Loaded {
 
 impl Restoring {
     pub(crate) fn new(cells: &[(&str, &[&str])]) -> Self {
-        let mut desired = wish(u32::try_from(cells.len()).unwrap().max(1), 1);
+        let mut desired = spec(u32::try_from(cells.len()).unwrap().max(1), 1);
         desired.backup = Some(Backup::new("cells".to_owned()));
-        let (seen, sources) = (example::observed(cells), BTreeMap::new());
-        Self { desired, seen, sources, revoked: Vec::new(), erased: Vec::new(), since: None }
+        let (state, sources) = (example::observed(cells), BTreeMap::new());
+        Self { desired, observed: state, sources, revoked: Vec::new(), erased: Vec::new(), since: None }
     }
 
     pub(crate) fn status(&mut self, name: &str) -> &mut ReplicaStatus {
-        example::status(&mut self.seen, name)
+        example::status(&mut self.observed, name)
     }
 
     /// Replaces the cell's volume by an empty one.
@@ -54,19 +54,19 @@ impl Restoring {
     }
 
     pub(crate) fn sends(&mut self, name: &str, text: &str, to: &str, phase: MovePhase) {
-        self.status(name).moves.push(under_way(text, to, phase, 0));
+        self.status(name).moves.push(in_flight(text, to, phase, 0));
     }
 
     pub(crate) fn order(&mut self, order: &Order) -> Result<(), Refusal> {
-        restore::begin(&self.seen, order, NOW_S).map(|record| self.seen.restore = Some(record))
+        restore::begin(&self.observed, order, NOW_S).map(|record| self.observed.restore = Some(record))
     }
 
     pub(crate) fn record(&self) -> &Restore {
-        self.seen.restore.as_ref().unwrap()
+        self.observed.restore.as_ref().unwrap()
     }
 
     pub(crate) fn plan(&self) -> Vec<Action> {
-        plan(&self.desired, &self.seen)
+        plan(&self.desired, &self.observed)
     }
 
     /// Performs one action of the plan, as if the executor crashed after it.
@@ -90,8 +90,8 @@ impl Restoring {
 
     /// Each cell's ranges as `CELL RANGE`, followed by ` new` in the latest era.
     pub(crate) fn owners(&self) -> Vec<String> {
-        let owned = self.seen.cells.iter().flat_map(|(name, seen)| {
-            seen.leader().into_iter().flat_map(move |(_, status)| status.ranges.iter().map(move |owned| (name, owned)))
+        let owned = self.observed.cells.iter().flat_map(|(name, state)| {
+            state.leader().into_iter().flat_map(move |(_, status)| status.ranges.iter().map(move |owned| (name, owned)))
         });
         let mark = |epoch| if Era::of_epoch(epoch) == self.record().era { " new" } else { "" };
         owned.map(|(name, (range, epoch))| format!("{name} {range}{}", mark(*epoch))).collect()
@@ -109,34 +109,36 @@ impl Restoring {
             Verb::RestartReplica { replica, .. } => self.restart(replica),
             Verb::RepeatErasure { era, user, .. } => {
                 self.erased.push(user.clone());
-                self.seen.restore.as_mut().unwrap().note_erased(*era, user);
+                self.observed.restore.as_mut().unwrap().note_erased(*era, user);
             }
-            Verb::TakeBack { cell, range, .. } => self.status(cell.as_str()).moves.retain(|of| of.range != *range),
+            Verb::AbortMove { cell, range, .. } => {
+                self.status(cell.as_str()).moves.retain(|outgoing| outgoing.range != *range)
+            }
             Verb::Activate { cell, level, .. } => self.status(cell.as_str()).level = *level,
-            Verb::ConfirmFounding { cell } => self.seen.cells.get_mut(cell).unwrap().founding_confirmed = true,
+            Verb::ConfirmBootstrap { cell } => self.observed.cells.get_mut(cell).unwrap().bootstrap_confirmed = true,
             Verb::StartReplica { replica } => {
                 let status = Some(super::status(0, Lifecycle::Empty));
                 let slot = Slot { volume_exists: true, process: Process::Running, status, ..Slot::default() };
-                self.seen.cells.entry(replica.cell().unwrap()).or_default().slots.insert(replica.clone(), slot);
+                self.observed.cells.entry(replica.cell().unwrap()).or_default().slots.insert(replica.clone(), slot);
             }
             verb => panic!("a restore must not {verb}"),
         }
     }
 
     fn store(&mut self, record: &Restore) {
-        self.seen.restore = Some(serde_json::from_str(&serde_json::to_string(record).unwrap()).unwrap());
+        self.observed.restore = Some(serde_json::from_str(&serde_json::to_string(record).unwrap()).unwrap());
         for (name, recovery) in &record.recoveries {
-            let seen = self.seen.cells.get_mut(name).unwrap();
-            if seen.recovery.replace(recovery.clone()).as_ref() != Some(recovery) {
-                seen.slots.values_mut().for_each(|slot| slot.of_earlier_incarnation = true);
+            let state = self.observed.cells.get_mut(name).unwrap();
+            if state.recovery.replace(recovery.clone()).as_ref() != Some(recovery) {
+                state.slots.values_mut().for_each(|slot| slot.of_earlier_incarnation = true);
             }
         }
     }
 
     fn restart(&mut self, replica: &ReplicaName) {
-        let seen = self.seen.cells.get_mut(&replica.cell().unwrap()).unwrap();
-        let recovery = seen.recovery.clone().expect("a healthy cell is never restarted");
-        let slot = seen.slots.get_mut(replica).unwrap();
+        let state = self.observed.cells.get_mut(&replica.cell().unwrap()).unwrap();
+        let recovery = state.recovery.clone().expect("a healthy cell is never restarted");
+        let slot = state.slots.get_mut(replica).unwrap();
         if !std::mem::take(&mut slot.of_earlier_incarnation) || slot.status.as_ref().unwrap().volume != recovery.from {
             return;
         }
@@ -148,7 +150,7 @@ impl Restoring {
     }
 
     fn commit(&mut self, name: &CellName, era: Era, step: &RestoreStep) {
-        let status = example::status(&mut self.seen, name.as_str());
+        let status = example::status(&mut self.observed, name.as_str());
         let stage = status.durability.restore.as_ref().filter(|of| of.era == era).map(|of| of.stage);
         let (from, to) = match step {
             RestoreStep::Fence { cells } if stage <= Some(RestoreStage::Fenced) => {
@@ -183,7 +185,9 @@ impl Restoring {
 
 fn enter(status: &mut ReplicaStatus, era: Era, ranges: &[KeyRange]) {
     let moves = std::mem::take(&mut status.moves);
-    status.ranges.retain(|(range, _)| !ranges.contains(range) && !moves.iter().any(|of| of.range == *range));
+    status
+        .ranges
+        .retain(|(range, _)| !ranges.contains(range) && !moves.iter().any(|outgoing| outgoing.range == *range));
     status.ranges.extend(ranges.iter().map(|range| (*range, era.epoch())));
     status.ranges.sort();
     status.serving = true;

@@ -3,14 +3,14 @@
 use cell_types::{Epoch, KeyRange, PlacementKey, RangeLoad};
 
 /// A seeded pseudo-random number generator.
-pub(crate) struct Dice(u64);
+pub(crate) struct Rng(u64);
 
-impl Dice {
+impl Rng {
     pub(crate) fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    pub(crate) fn roll(&mut self) -> u64 {
+    pub(crate) fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -19,12 +19,12 @@ impl Dice {
     }
 
     /// A fraction from 0 to 1.
-    pub(crate) fn part(&mut self) -> f64 {
-        self.roll() as f64 / u64::MAX as f64
+    pub(crate) fn fraction(&mut self) -> f64 {
+        self.next_u64() as f64 / u64::MAX as f64
     }
 
     pub(crate) fn below(&mut self, end: usize) -> usize {
-        (self.part() * end as f64) as usize % end.max(1)
+        (self.fraction() * end as f64) as usize % end.max(1)
     }
 }
 
@@ -34,18 +34,18 @@ pub(crate) struct Users {
     /// The cumulative message rate of all users up to this one.
     sums: Vec<f64>,
     /// Bytes that are concentrated at single keys, in addition to those that follow from the message rates.
-    heaps: Vec<(PlacementKey, u64)>,
+    hot_spots: Vec<(PlacementKey, u64)>,
 }
 
 impl Users {
     pub(crate) fn none() -> Self {
-        Self { keys: Vec::new(), sums: Vec::new(), heaps: Vec::new() }
+        Self { keys: Vec::new(), sums: Vec::new(), hot_spots: Vec::new() }
     }
 
     /// `part(n)` is the n-th user's message rate, relative to the others.
     pub(crate) fn of(seed: u64, count: usize, messages_per_s: f64, part: impl Fn(usize) -> f64) -> Self {
-        let mut dice = Dice::new(seed);
-        let mut users: Vec<(u64, f64)> = (0..count).map(|number| (dice.roll(), part(number))).collect();
+        let mut rng = Rng::new(seed);
+        let mut users: Vec<(u64, f64)> = (0..count).map(|number| (rng.next_u64(), part(number))).collect();
         users.sort_by_key(|(key, _)| *key);
         let all: f64 = users.iter().map(|(_, part)| part).sum();
         let sum = |sum: &mut f64, (_, part): &(u64, f64)| {
@@ -53,12 +53,12 @@ impl Users {
             Some(*sum)
         };
         let (keys, sums) = (users.iter().map(|(key, _)| *key).collect(), users.iter().scan(0.0, sum).collect());
-        Self { keys, sums, heaps: Vec::new() }
+        Self { keys, sums, hot_spots: Vec::new() }
     }
 
     /// Adds bytes at one key, such as a large group or one user's whole history.
     pub(crate) fn with_bytes_at(mut self, key: PlacementKey, bytes: u64) -> Self {
-        self.heaps.push((key, bytes));
+        self.hot_spots.push((key, bytes));
         self
     }
 
@@ -97,8 +97,8 @@ impl Users {
     }
 
     fn bytes(&self, range: KeyRange) -> f64 {
-        let heaps = self.heaps.iter().filter(|(key, _)| range.contains(*key));
-        self.messages_per_s(range) * 1e6 + heaps.map(|(_, bytes)| *bytes as f64).sum::<f64>()
+        let hot_spots = self.hot_spots.iter().filter(|(key, _)| range.contains(*key));
+        self.messages_per_s(range) * 1e6 + hot_spots.map(|(_, bytes)| *bytes as f64).sum::<f64>()
     }
 
     fn inside(&self, range: KeyRange) -> (usize, usize) {
@@ -112,11 +112,11 @@ impl Users {
 }
 
 /// Sets a cell's peak loads from the busiest of the past loads, and its bytes from the first.
-pub(crate) fn remember(loads: &mut [RangeLoad], lately: &[Users], owned: &[KeyRange]) {
+pub(crate) fn apply_past_loads(loads: &mut [RangeLoad], past_loads: &[Users], owned: &[KeyRange]) {
     let all = |users: &Users| owned.iter().map(|range| users.messages_per_s(*range)).sum::<f64>();
-    let Some(busiest) = lately.iter().max_by(|a, b| all(a).total_cmp(&all(b))) else { return };
+    let Some(busiest) = past_loads.iter().max_by(|a, b| all(a).total_cmp(&all(b))) else { return };
     for load in loads {
         load.peak_millimessages_per_s = (busiest.messages_per_s(load.range) * 1_000.0) as u64;
-        load.bytes = lately[0].counted(load.range, owned) as u64;
+        load.bytes = past_loads[0].counted(load.range, owned) as u64;
     }
 }

@@ -8,8 +8,8 @@ use cell_types::{ReplicaName, Space};
 
 use crate::action::Gate;
 use crate::cell::Purpose;
-use crate::ledger::{Carrier, Ledger};
-use crate::observed::Unfit;
+use crate::load_map::{CellLoad, LoadMap};
+use crate::observed::VolumeObstacle;
 use crate::{Action, Object, ObservedCell, Verb};
 
 /// The free space that the planner aims for: this part of a small volume, and so many bytes of a large one. It is twice the reserve
@@ -24,13 +24,13 @@ fn used_bytes_max(space: Space) -> u64 {
 
 /// The bytes that every volume of a cell can take and keep its headroom. None if no replica reports its space.
 pub(crate) fn spare_bytes(cell: &ObservedCell) -> Option<u64> {
-    let spaces = cell.answers().filter_map(|(_, status)| status.space);
+    let spaces = cell.statuses().filter_map(|(_, status)| status.space);
     spaces.map(|space| used_bytes_max(space).saturating_sub(space.used_bytes)).min()
 }
 
 /// The bytes that a cell must lose for its nearly full volumes to regain their headroom. None if it has no such volume.
 pub(crate) fn excess_bytes(cell: &ObservedCell) -> Option<u64> {
-    let spaces = cell.answers().filter(|(_, status)| status.lacks_room).filter_map(|(_, status)| status.space);
+    let spaces = cell.statuses().filter(|(_, status)| status.lacks_room).filter_map(|(_, status)| status.space);
     spaces.map(|space| space.used_bytes.saturating_sub(used_bytes_max(space))).max()
 }
 
@@ -43,30 +43,35 @@ pub(crate) fn how_to_keep(replica: &ReplicaName) -> String {
 }
 
 /// Reports why an added cell receives no ranges.
-pub(crate) fn stay_empty(ledger: &Ledger<'_>) -> Vec<Action> {
-    let stays_empty = |carrier: &Carrier<'_>| {
-        let cell = carrier.cell;
-        let unfit = cell.seen.unfit().filter(|_| cell.purpose == Purpose::Serves && carrier.is_empty())?;
-        Some(blocked(unfit, &format!("{} stays empty", cell.name)))
+pub(crate) fn report_unfillable(load_map: &LoadMap<'_>) -> Vec<Action> {
+    let stays_empty = |entry: &CellLoad<'_>| {
+        let cell = entry.cell;
+        let obstacle =
+            cell.observed.volume_obstacle().filter(|_| cell.purpose == Purpose::Serving && entry.is_empty())?;
+        Some(blocked(obstacle, &format!("{} stays empty", cell.name)))
     };
-    ledger.carriers.iter().filter_map(stays_empty).collect()
+    load_map.entries.iter().filter_map(stays_empty).collect()
 }
 
 /// `consequence` describes what the obstacle prevents.
-pub(crate) fn blocked(unfit: Unfit<'_>, waits: &str) -> Action {
-    let (replica, is, clears) = match unfit {
-        Unfit::Full(replica) => (replica, "nearly full", "Free up space on that disk, or expand the volume".to_owned()),
-        Unfit::Deleted(replica) => (replica, "being deleted", how_to_keep(replica)),
+pub(crate) fn blocked(obstacle: VolumeObstacle<'_>, consequence: &str) -> Action {
+    let (replica, condition, remedy) = match obstacle {
+        VolumeObstacle::Full(replica) => {
+            (replica, "nearly full", "Free up space on that disk, or expand the volume".to_owned())
+        }
+        VolumeObstacle::Deleted(replica) => (replica, "being deleted", how_to_keep(replica)),
     };
-    let verb = Verb::Blocked { gate: Gate::NobodyTakes, object: Object::Replica(replica.clone()), clears };
-    Action { verb, why: format!("the volume of {replica} is {is}, so {waits}") }
+    let verb = Verb::Blocked { gate: Gate::NoTarget, object: Object::Replica(replica.clone()), remedy };
+    Action { verb, why: format!("the volume of {replica} is {condition}, so {consequence}") }
 }
 
 /// The reason to abort a copy to this cell, if any. A copy pauses by itself only for the leader's own volume.
-pub(crate) fn stops_copy(target: &ObservedCell) -> Option<String> {
-    match target.unfit()? {
-        Unfit::Deleted(replica) => Some(format!("the volume of {replica} is being deleted")),
-        Unfit::Full(_) if target.leader().is_none_or(|(_, leader)| leader.lacks_room) => None,
-        Unfit::Full(follower) => Some(format!("the volume of {follower} is nearly full, and the copy would fill it")),
+pub(crate) fn abort_reason(target: &ObservedCell) -> Option<String> {
+    match target.volume_obstacle()? {
+        VolumeObstacle::Deleted(replica) => Some(format!("the volume of {replica} is being deleted")),
+        VolumeObstacle::Full(_) if target.leader().is_none_or(|(_, leader)| leader.lacks_room) => None,
+        VolumeObstacle::Full(follower) => {
+            Some(format!("the volume of {follower} is nearly full, and the copy would fill it"))
+        }
     }
 }

@@ -10,18 +10,19 @@ use crate::Observed;
 /// The sources and targets of moves that are in flight, start in this pass, or are queued. Queued moves reserve their
 /// cells, because later moves could otherwise keep one of the two busy forever.
 #[derive(Debug, Default)]
-pub(crate) struct Turns {
+pub(crate) struct BusyCells {
     sources: BTreeSet<CellName>,
     targets: BTreeSet<CellName>,
 }
 
-impl Turns {
+impl BusyCells {
     /// Uses only the reports of serving sources, because a target may still wait for a copy that has stopped.
-    pub(crate) fn note_under_way(&mut self, observed: &Observed) {
-        for (cell, (_, status)) in observed.cells.iter().filter_map(|(cell, seen)| Some((cell, seen.serving_leader()?)))
+    pub(crate) fn add_in_flight(&mut self, observed: &Observed) {
+        for (cell, (_, status)) in
+            observed.cells.iter().filter_map(|(cell, state)| Some((cell, state.serving_leader()?)))
         {
-            for under_way in status.moves.iter().filter(|under_way| under_way.phase != MovePhase::CleaningUp) {
-                self.add(cell, &under_way.to);
+            for in_flight in status.moves.iter().filter(|in_flight| in_flight.phase != MovePhase::CleaningUp) {
+                self.add(cell, &in_flight.to);
             }
         }
     }
@@ -32,7 +33,7 @@ impl Turns {
     }
 
     /// Why one more move between these cells would have to wait.
-    pub(crate) fn why_not(&self, from: &CellName, to: &CellName) -> Option<String> {
+    pub(crate) fn wait_reason(&self, from: &CellName, to: &CellName) -> Option<String> {
         let sends = self.sources.contains(from).then(|| format!("{from} sends one range at a time"));
         sends.or_else(|| self.targets.contains(to).then(|| format!("{to} receives one range at a time")))
     }

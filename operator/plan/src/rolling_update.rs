@@ -6,64 +6,65 @@ use cell_types::ReplicaName;
 use crate::action::Gate;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
-use crate::{Action, Object, Policy, Process, Restart, Verb, deleting, room};
+use crate::{Action, Object, Policy, Process, Restart, Verb, deleting, space};
 
 /// One in this many cells may be updating at a time.
-const CELLS_PER_RENEWAL: usize = 10;
+const CELLS_PER_UPDATE: usize = 10;
 
-pub(crate) fn renew(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
-    let living = || cells.all.iter().filter(|cell| cell.purpose != Purpose::Over);
-    let mut outdated: Vec<&Cell<'_>> = living().filter(|cell| !outdated(cell).is_empty()).collect();
+pub(crate) fn update(cells: &Cells<'_>, updates: Policy) -> Vec<Action> {
+    let live = || cells.all.iter().filter(|cell| cell.purpose != Purpose::Obsolete);
+    let mut outdated: Vec<&Cell<'_>> = live().filter(|cell| !outdated(cell).is_empty()).collect();
     outdated.sort_by_key(|cell| keyless(cell, true).is_empty());
     // Restarting a replica that is not running risks nothing, and the newer image may fix it.
     let idle = outdated.iter().filter(|cell| !deleting::is_rebuilding(cell));
     let mut actions: Vec<Action> =
-        idle.filter_map(|cell| at_once(cell).or_else(|| left_behind(cell, updates))).collect();
+        idle.filter_map(|cell| urgent_restart(cell).or_else(|| restart_stuck(cell, updates))).collect();
     actions.extend(outdated.iter().filter_map(|cell| keep_last_volume(cell)));
     outdated.retain(|cell| keep_last_volume(cell).is_none() && !deleting::is_rebuilding(cell));
     // A new cell that cannot be scheduled, or has lost its node, has no users, and the desired settings may free
     // resources for it.
-    let has_no_place = |cell: &Cell<'_>| {
-        !cell.is_founded() && cell.seen.slots.values().any(|slot| slot.unplaced.is_some() || slot.lost)
+    let is_unschedulable = |cell: &Cell<'_>| {
+        !cell.is_bootstrapped() && cell.observed.slots.values().any(|slot| slot.unschedulable.is_some() || slot.lost)
     };
-    let unwell = living().filter(|cell| !is_well(cell) && !has_no_place(cell)).count();
-    let has_canary_lived = living().any(|cell| self::outdated(cell).is_empty() && is_well(cell));
-    let together = if has_canary_lived { (living().count() / CELLS_PER_RENEWAL).max(1) } else { 1 };
-    let may_go = |cell: &&Cell<'_>| is_well(cell) && (updates == Policy::Automatic || is_awaited(cell));
-    let renewed_keyless = living().find_map(|cell| keyless(cell, false).pop());
-    let paused = living().find_map(wait_for_sidecar);
-    let step = |cell| match renewed_keyless {
+    let unhealthy = live().filter(|cell| !is_healthy(cell) && !is_unschedulable(cell)).count();
+    let canary_is_healthy = live().any(|cell| self::outdated(cell).is_empty() && is_healthy(cell));
+    let concurrency = if canary_is_healthy { (live().count() / CELLS_PER_UPDATE).max(1) } else { 1 };
+    let may_update = |cell: &&Cell<'_>| is_healthy(cell) && (updates == Policy::Automatic || blocks_joining(cell));
+    let updated_keyless = live().find_map(|cell| keyless(cell, false).pop());
+    let paused = live().find_map(wait_for_sidecar);
+    let step = |cell| match updated_keyless {
         _ if paused.is_some() && unready(cell).is_empty() => paused.clone(),
         Some(replica) if keyless(cell, true).is_empty() => Some(wait_for_keys(replica)),
         _ => next(cell),
     };
-    actions.extend(outdated.into_iter().filter(may_go).filter_map(step).take(together.saturating_sub(unwell)));
+    actions
+        .extend(outdated.into_iter().filter(may_update).filter_map(step).take(concurrency.saturating_sub(unhealthy)));
     actions.dedup();
     actions
 }
 
 /// Replaces a restart that would lose the cell's data.
 fn keep_last_volume(cell: &Cell<'_>) -> Option<Action> {
-    let replica = outdated(cell).into_iter().find(|replica| cell.seen.has_last_volume(replica))?.clone();
+    let replica = outdated(cell).into_iter().find(|replica| cell.observed.has_last_volume(replica))?.clone();
     let why = format!("the volume of {replica} is being deleted, and a restart could lose all data of {}", cell.name);
     // Replicas that are new to the cell may be waiting for this very restart.
-    let is_new = |replica| !cell.votes(replica) && cell.status(replica).is_some_and(|status| !status.holds_a_part());
-    let slots = || cell.seen.slots.iter().filter(|(replica, slot)| slot.volume_exists && !is_new(*replica));
+    let is_new = |replica| !cell.votes(replica) && cell.status(replica).is_some_and(|status| !status.has_cell_state());
+    let slots = || cell.observed.slots.iter().filter(|(replica, slot)| slot.volume_exists && !is_new(*replica));
     let volumes = || slots().map(|(_, slot)| slot);
-    let is_handled = deleting::is_replaced(cell.desired, cell.seen) || deleting::rebuild(cell).is_some();
-    if is_handled || volumes().filter(|slot| !slot.volume_ending).count() > volumes().count() / 2 {
+    let is_handled = deleting::is_replaced(cell.desired, cell.observed) || deleting::rebuild(cell).is_some();
+    if is_handled || volumes().filter(|slot| !slot.volume_deleting).count() > volumes().count() / 2 {
         // Wait until the other replicas serve again, or the data has moved.
         return Some(Action { verb: Verb::Wait { object: Object::Replica(replica) }, why });
     }
-    let clears = room::how_to_keep(&replica);
-    Some(Action { verb: Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica), clears }, why })
+    let remedy = space::how_to_keep(&replica);
+    Some(Action { verb: Verb::Blocked { gate: Gate::ReplicaFailed, object: Object::Replica(replica), remedy }, why })
 }
 
 /// The replicas that cannot verify tokens, among either the outdated or the updated ones.
 fn keyless<'a>(cell: &Cell<'a>, is_outdated: bool) -> Vec<&'a ReplicaName> {
-    let answers = cell.seen.answers().filter(|(_, status)| status.lacks_token_keys);
+    let statuses = cell.observed.statuses().filter(|(_, status)| status.lacks_token_keys);
     let outdated = outdated(cell);
-    answers.map(|(replica, _)| replica).filter(|replica| outdated.contains(replica) == is_outdated).collect()
+    statuses.map(|(replica, _)| replica).filter(|replica| outdated.contains(replica) == is_outdated).collect()
 }
 
 /// The other replicas keep their keys only as long as they run.
@@ -81,14 +82,14 @@ fn unready<'a>(cell: &Cell<'a>) -> Vec<&'a ReplicaName> {
 /// A sidecar that fails with the current settings would fail in every other pod too.
 fn wait_for_sidecar(cell: &Cell<'_>) -> Option<Action> {
     let (replica, name) =
-        renewed(cell).find_map(|replica| Some((replica, cell.slot(replica).unready_sidecar.clone()?)))?;
+        updated(cell).find_map(|replica| Some((replica, cell.slot(replica).unready_sidecar.clone()?)))?;
     let why = format!("the rolling update is paused until the container {name} of {replica} is ready");
     Some(Action { verb: Verb::Wait { object: Object::Replica(replica.clone()) }, why })
 }
 
 /// The replicas whose settings or image differ from the spec.
 pub(crate) fn outdated<'a>(cell: &Cell<'a>) -> Vec<&'a ReplicaName> {
-    cell.seen
+    cell.observed
         .slots
         .iter()
         .filter(|(_, slot)| slot.outdated && !slot.of_earlier_incarnation)
@@ -97,64 +98,64 @@ pub(crate) fn outdated<'a>(cell: &Cell<'a>) -> Vec<&'a ReplicaName> {
 }
 
 /// The responding replicas that run with the current spec. The settings of a terminating replica are unknown.
-fn renewed<'a>(cell: &Cell<'a>) -> impl Iterator<Item = &'a ReplicaName> {
-    cell.answers()
+fn updated<'a>(cell: &Cell<'a>) -> impl Iterator<Item = &'a ReplicaName> {
+    cell.statuses()
         .map(|(replica, _)| replica)
-        .filter(|replica| !cell.slot(replica).outdated && !cell.slot(replica).ending)
+        .filter(|replica| !cell.slot(replica).outdated && !cell.slot(replica).terminating)
 }
 
 /// Whether every voter serves, so that one can be spared. Joining replicas do not count: they may be waiting for this
 /// very update, because the voters were started without their addresses.
-fn is_well(cell: &Cell<'_>) -> bool {
-    unwell_voters(cell).is_some_and(|unwell| unwell.is_empty())
+fn is_healthy(cell: &Cell<'_>) -> bool {
+    unhealthy_voters(cell).is_some_and(|unhealthy| unhealthy.is_empty())
 }
 
 /// The voters that do not serve or are terminating. None for a cell without a leader, and for a cell with two voters,
 /// which can spare neither.
-fn unwell_voters<'a>(cell: &Cell<'a>) -> Option<Vec<&'a ReplicaName>> {
+fn unhealthy_voters<'a>(cell: &Cell<'a>) -> Option<Vec<&'a ReplicaName>> {
     let (_, leader) = cell.serving_leader().filter(|(_, leader)| leader.voters.len() != 2)?;
-    Some(leader.voters.iter().filter(|voter| cell.slot(voter).ending || !cell.serves(voter)).collect())
+    Some(leader.voters.iter().filter(|voter| cell.slot(voter).terminating || !cell.serves(voter)).collect())
 }
 
 /// Restarts an outdated replica that responds but never serves, as after the rollback of an upgrade. The cell cannot
 /// become healthy until that replica is updated.
-fn left_behind(cell: &Cell<'_>, updates: Policy) -> Option<Action> {
-    let unwell = unwell_voters(cell)?;
-    let [replica] = unwell[..] else { return None };
-    if cell.seen.has_last_volume(replica) {
+fn restart_stuck(cell: &Cell<'_>, updates: Policy) -> Option<Action> {
+    let unhealthy = unhealthy_voters(cell)?;
+    let [replica] = unhealthy[..] else { return None };
+    if cell.observed.has_last_volume(replica) {
         return None;
     }
     let slot = cell.slot(replica);
-    let is_proven = renewed(cell).any(|other| cell.serves(other)) && keyless(cell, false).is_empty();
+    let is_proven = updated(cell).any(|other| cell.serves(other)) && keyless(cell, false).is_empty();
     let outdated = outdated(cell);
-    let is_due = outdated == unwell || (updates == Policy::Automatic && is_proven) || is_awaited(cell);
-    (is_due && outdated.contains(&replica) && slot.status.is_some() && !slot.ending).then(|| {
-        if is_awaited(cell) {
+    let is_due = outdated == unhealthy || (updates == Policy::Automatic && is_proven) || blocks_joining(cell);
+    (is_due && outdated.contains(&replica) && slot.status.is_some() && !slot.terminating).then(|| {
+        if blocks_joining(cell) {
             let why =
                 format!("{replica} is not serving, and must be updated before new replicas can join {}", cell.name);
             return restart(replica, Restart::Now, why);
         }
         let why =
             format!("{replica} is not serving, while another replica is serving with the current settings and image");
-        restart(replica, Restart::WhenSpared, why)
+        restart(replica, Restart::WhenSafe, why)
     })
 }
 
 /// Whether new replicas cannot join until the voters restart and learn of them. A disruption budget counts the new
 /// replicas as missing, and would allow no eviction.
-fn is_awaited(cell: &Cell<'_>) -> bool {
+fn blocks_joining(cell: &Cell<'_>) -> bool {
     cell.serving_leader().is_some_and(|(_, status)| !cell.slots_of(cell.desired.replicas).is_subset(&status.voters))
 }
 
-fn at_once(cell: &Cell<'_>) -> Option<Action> {
+fn urgent_restart(cell: &Cell<'_>) -> Option<Action> {
     // New replicas can join only a leader that knows their addresses. Until one of them responds, the leader might not
     // start again.
     if let Some((leader, status)) = cell.serving_leader()
         && status.voters.len() == 1
         && cell.slots_of(cell.desired.replicas).len() > 1
         && cell.slot(leader).outdated
-        && !cell.seen.has_last_volume(leader)
-        && renewed(cell).next().is_some()
+        && !cell.observed.has_last_volume(leader)
+        && updated(cell).next().is_some()
     {
         if let Some(keyless) = keyless(cell, false).pop().filter(|_| !status.lacks_token_keys) {
             return Some(wait_for_keys(keyless));
@@ -165,21 +166,21 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
     // Neither of two voters is updated before a third has joined, and outdated settings may keep the third from
     // joining.
     if let Some((_, status)) = cell.serving_leader().filter(|(_, status)| status.voters.len() == 2) {
-        let is_to_join = |replica: &&ReplicaName| {
+        let is_joining = |replica: &&ReplicaName| {
             let slot = cell.slot(replica);
             !status.voters.contains(*replica)
                 && cell.needed().contains(*replica)
                 && slot.status.is_some()
-                && !slot.ending
+                && !slot.terminating
         };
-        if let Some(third) = outdated(cell).into_iter().find(is_to_join) {
+        if let Some(third) = outdated(cell).into_iter().find(is_joining) {
             let why = format!("{third} is not a voter yet, and its settings or image are outdated");
             return Some(restart(third, Restart::Now, why));
         }
     }
     // A replica that is merely unresponsive may be healthy, and only unreachable for the executor.
     let is_broken = |replica: &&ReplicaName| {
-        cell.slot(replica).process == Process::BackingOff && !cell.seen.has_last_volume(replica)
+        cell.slot(replica).process == Process::BackingOff && !cell.observed.has_last_volume(replica)
     };
     let broken = outdated(cell).into_iter().find(is_broken)?;
     let why = format!("{broken} is not running, and its settings or image are outdated");
@@ -190,14 +191,14 @@ fn at_once(cell: &Cell<'_>) -> Option<Action> {
 fn next(cell: &Cell<'_>) -> Option<Action> {
     let (leader, status) = cell.serving_leader()?;
     // A shrinking cell keeps its current leader, which a restart would change.
-    if status.voters.len() > cell.slots_of(cell.desired.replicas).len() && !is_awaited(cell) {
+    if status.voters.len() > cell.slots_of(cell.desired.replicas).len() && !blocks_joining(cell) {
         return None;
     }
     // These restart first: if the new settings are no better, nothing more is lost.
     let outdated = Some(keyless(cell, true)).filter(|keyless| !keyless.is_empty()).unwrap_or_else(|| outdated(cell));
     // A disruption budget already counts these as missing, and would refuse to let another one go first.
     let unready = unready(cell);
-    let when = if is_awaited(cell) || !unready.is_empty() { Restart::Now } else { Restart::WhenSpared };
+    let when = if blocks_joining(cell) || !unready.is_empty() { Restart::Now } else { Restart::WhenSafe };
     let outdated = if unready.is_empty() { outdated } else { unready };
     if let Some(follower) = outdated.iter().find(|replica| **replica != leader) {
         let why = format!("the settings or image of {follower} are outdated");
@@ -210,7 +211,10 @@ fn next(cell: &Cell<'_>) -> Option<Action> {
     }
     // None if no other voter can take over yet. See `urgent_restart`.
     let to = status.voters.iter().filter(|voter| *voter != leader).min_by_key(|voter| !wanted.contains(*voter))?;
-    Some(Action { verb: Verb::HandOver { cell: cell.name.clone(), leader: leader.clone(), to: to.clone() }, why })
+    Some(Action {
+        verb: Verb::TransferLeadership { cell: cell.name.clone(), leader: leader.clone(), to: to.clone() },
+        why,
+    })
 }
 
 fn restart(replica: &ReplicaName, restart: Restart, why: String) -> Action {
