@@ -11,8 +11,8 @@ const BAR_LEN: u32 = 10;
 /// A progress bar, such as `[##........]`.
 pub fn bar(permille: u32) -> String {
     let full = permille.min(WHOLE) * BAR_LEN / WHOLE;
-    let signs = |sign: &str, count: u32| sign.repeat(usize::try_from(count).expect("a bar is short"));
-    format!("[{}{}]", signs("#", full), signs(".", BAR_LEN - full))
+    let repeat = |symbol: &str, count: u32| symbol.repeat(usize::try_from(count).expect("a bar is short"));
+    format!("[{}{}]", repeat("#", full), repeat(".", BAR_LEN - full))
 }
 
 /// A percentage, such as `40 %`. It rounds down, so `100 %` means complete.
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bar_is_full_only_when_everything_is_there() {
+    fn a_bar_is_full_only_at_100_percent() {
         assert_eq!(bar(0), "[..........]");
         assert_eq!(bar(400), "[####......]");
         assert_eq!((bar(999), percent(999)), ("[#########.]".into(), "99 %".into()));
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_of_nothing_is_none() {
+    fn a_share_of_zero_is_zero() {
         assert_eq!((share(1, 4), share(0, 0), share(9, 4)), (250, 0, 1000));
     }
 }

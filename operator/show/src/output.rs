@@ -8,19 +8,19 @@ use std::io::{self, Write};
 ///
 /// # Errors
 /// If the write fails for another reason, for example a full disk.
-pub fn say(text: impl Display) -> io::Result<bool> {
-    is_read(writeln!(io::stdout(), "{text}"))
+pub fn print_line(text: impl Display) -> io::Result<bool> {
+    tolerate_closed_pipe(writeln!(io::stdout(), "{text}"))
 }
 
 /// Like [`print_line`], for sections that are each a list of lines.
 ///
 /// # Errors
 /// As [`print_line`].
-pub fn say_parts(parts: &[Vec<String>]) -> io::Result<bool> {
-    say(parts.concat().join("\n"))
+pub fn print_sections(sections: &[Vec<String>]) -> io::Result<bool> {
+    print_line(sections.concat().join("\n"))
 }
 
-pub(crate) fn is_read(written: io::Result<()>) -> io::Result<bool> {
+pub(crate) fn tolerate_closed_pipe(written: io::Result<()>) -> io::Result<bool> {
     match written {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
         written => written.map(|()| true),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Arguments;
 use std::io::{self, IsTerminal, Write};
 
-use crate::output::is_read;
+use crate::output::tolerate_closed_pipe;
 use crate::terminal::{ERASE, fit, width};
 
 /// Writes progress to a terminal or a pipe. A closed pipe does not stop the operation.
@@ -14,7 +14,7 @@ pub struct Progress<W> {
     /// Returns the current width, because a window can be resized. `None` for a pipe, where nothing can be redrawn.
     columns: Option<fn() -> usize>,
     /// The keys of the permanent lines that were printed.
-    said: BTreeSet<String>,
+    printed: BTreeSet<String>,
     /// The current status line, or for a pipe the last milestone.
     drawn: String,
 }
@@ -36,12 +36,12 @@ impl Progress<io::Sink> {
 
 impl<W: Write> Progress<W> {
     fn new(out: W, columns: Option<fn() -> usize>) -> Self {
-        Self { out, columns, said: BTreeSet::new(), drawn: String::new() }
+        Self { out, columns, printed: BTreeSet::new(), drawn: String::new() }
     }
 
     /// Prints a permanent line, once for each `key`.
-    pub fn say(&mut self, what: &str, line: &str) -> io::Result<()> {
-        if !self.said.insert(what.to_owned()) {
+    pub fn print_once(&mut self, key: &str, line: &str) -> io::Result<()> {
+        if !self.printed.insert(key.to_owned()) {
             return Ok(());
         }
         match self.columns {
@@ -75,7 +75,7 @@ impl<W: Write> Progress<W> {
 }
 
 fn show(out: &mut impl Write, text: Arguments<'_>) -> io::Result<()> {
-    is_read(out.write_fmt(text).and_then(|()| out.flush())).map(drop)
+    tolerate_closed_pipe(out.write_fmt(text).and_then(|()| out.flush())).map(drop)
 }
 
 #[cfg(test)]
@@ -87,11 +87,11 @@ mod tests {
     }
 
     #[test]
-    fn on_a_terminal_one_line_is_drawn_anew_below_those_that_stay() {
+    fn on_a_terminal_the_status_line_is_redrawn_below_the_permanent_ones() {
         let mut progress = Progress::new(Vec::new(), Some(|| 20));
         progress.draw("10 % of a long line that wraps", "10").unwrap();
-        progress.say("split", "split c0").unwrap();
-        progress.say("split", "split c0 again").unwrap();
+        progress.print_once("split", "split c0").unwrap();
+        progress.print_once("split", "split c0 again").unwrap();
         progress.close().unwrap();
         let (first, erase) = ("10 % of a long lin…", ERASE);
         assert_eq!(written(&progress), format!("{erase}{first}{erase}split c0\n{first}{erase}"));
@@ -108,10 +108,10 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_that_has_gone_is_no_failure_and_a_full_disk_is() {
+    fn a_closed_pipe_is_not_an_error_but_a_full_disk_is() {
         let (_, unread) = io::pipe().unwrap();
         let mut progress = Progress::new(unread, None);
-        progress.say("split", "split c0").unwrap();
+        progress.print_once("split", "split c0").unwrap();
         progress.draw("11 %", "1").unwrap();
         let full: &mut [u8] = &mut [];
         assert!(Progress::new(full, None).draw("11 %", "1").is_err());

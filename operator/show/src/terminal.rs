@@ -43,39 +43,39 @@ pub(crate) fn fit(line: &str, columns: usize) -> String {
 
 /// Makes the terminal deliver keys immediately and without echo. Dropping it restores the terminal's modes.
 #[derive(Debug)]
-pub struct Keys {
+pub struct KeyInput {
     /// The original modes. `None` if standard input is not a terminal.
-    before: Option<Termios>,
+    original: Option<Termios>,
 }
 
-impl Keys {
+impl KeyInput {
     /// # Errors
     /// If the terminal's modes cannot be changed.
     pub fn open() -> io::Result<Self> {
         let stdin = io::stdin();
         if !stdin.is_terminal() {
-            return Ok(Self { before: None });
+            return Ok(Self { original: None });
         }
-        let before = tcgetattr(&stdin)?;
-        let mut silent = before.clone();
+        let original = tcgetattr(&stdin)?;
+        let mut modes = original.clone();
         // Ctrl-C still sends its signal.
-        silent.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO);
+        modes.local_modes.remove(LocalModes::ICANON | LocalModes::ECHO);
         // Ctrl-Z is disabled, because the shell would get a terminal without echo.
-        silent.special_codes[SpecialCodeIndex::VSUSP] = 0;
-        tcsetattr(&stdin, OptionalActions::Now, &silent)?;
-        Ok(Self { before: Some(before) })
+        modes.special_codes[SpecialCodeIndex::VSUSP] = 0;
+        tcsetattr(&stdin, OptionalActions::Now, &modes)?;
+        Ok(Self { original: Some(original) })
     }
 
     /// False if standard input is not a terminal.
-    pub fn are_there(&self) -> bool {
-        self.before.is_some()
+    pub fn is_available(&self) -> bool {
+        self.original.is_some()
     }
 }
 
-impl Drop for Keys {
+impl Drop for KeyInput {
     fn drop(&mut self) {
-        if let Some(before) = &self.before
-            && let Err(error) = tcsetattr(io::stdin(), OptionalActions::Now, before)
+        if let Some(original) = &self.original
+            && let Err(error) = tcsetattr(io::stdin(), OptionalActions::Now, original)
         {
             eprintln!("failed to give the terminal back: {error}");
         }
