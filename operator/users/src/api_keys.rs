@@ -5,7 +5,7 @@ use std::io;
 use cell_types::backend::{ApiKey, KeySet, Scope};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand, ValueEnum};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use operator_show::table::align;
 use operator_show::time::rfc3339;
 use serde_json::{Value, json};
@@ -135,8 +135,8 @@ impl CreateArgs {
         let mut described = describe(&key.stored);
         described["key"] = key.secret().into();
         match self.output {
-            Output::Text => say(key.secret()),
-            Output::Json => say(described),
+            Output::Text => print_line(key.secret()),
+            Output::Json => print_line(described),
         }
         .map(drop)
     }
@@ -151,8 +151,8 @@ impl ListArgs {
         let header = ["NAME", "SCOPES", "CREATED"].map(str::to_owned);
         let rows: Vec<_> = [header].into_iter().chain(keys.iter().map(row)).collect();
         match self.output {
-            Output::Text => say(align(&rows).join("\n")),
-            Output::Json => say(json!({ "keys": keys.iter().map(describe).collect::<Vec<_>>() })),
+            Output::Text => print_line(align(&rows).join("\n")),
+            Output::Json => print_line(json!({ "keys": keys.iter().map(describe).collect::<Vec<_>>() })),
         }
         .map(drop)
     }

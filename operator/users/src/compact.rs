@@ -10,18 +10,18 @@ use cell_types::compaction::{Compaction, Outcome, Phase};
 use cell_types::{CellName, ReplicaName, Role};
 use clap::{Args, ValueEnum};
 use operator_show::amount::{bar, bytes, counted, percent, share};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use operator_show::progress::Progress;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::Cells;
-use crate::homes::passes;
+use crate::homes::is_retryable;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How long to wait for a replica that does not respond. If only the connection is lost, its compaction continues.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+const UNREACHABLE_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Args)]
 pub struct CompactOptions {
@@ -51,9 +51,9 @@ struct Report {
 /// # Errors
 /// If the cell does not exist, and if any replica was not compacted.
 pub async fn run(args: &CompactOptions, mut cells: impl Cells, existing: &BTreeSet<CellName>) -> anyhow::Result<()> {
-    ensure!(!existing.is_empty(), "no cell is bootstrapped yet; see `{}`", cells.says_more());
+    ensure!(!existing.is_empty(), "no cell is bootstrapped yet; see `{}`", cells.status_command());
     let chosen = match &args.cell {
-        Some(cell) if !existing.contains(cell) => bail!("cell {cell} does not exist; see `{}`", cells.says_more()),
+        Some(cell) if !existing.contains(cell) => bail!("cell {cell} does not exist; see `{}`", cells.status_command()),
         Some(cell) => &BTreeSet::from([cell.clone()]),
         None => existing,
     };
@@ -63,7 +63,7 @@ pub async fn run(args: &CompactOptions, mut cells: impl Cells, existing: &BTreeS
     };
     let freed = reports.iter().map(Report::bytes_freed).sum();
     let failures: Vec<_> = reports.iter().filter(|report| report.has_failed()).map(Report::line).collect();
-    say(match args.output {
+    print_line(match args.output {
         Output::Table => format!("freed {} on {}", bytes(freed), counted(reports.len() - failures.len(), "replica")),
         Output::Json => {
             json!({"bytesFreed": freed, "replicas": Value::from_iter(reports.iter().map(Report::json))}).to_string()
@@ -82,7 +82,7 @@ async fn compact_cells(
     for cell in chosen {
         let replicas = replicas_of(cell, &cells.statuses().await?);
         if replicas.is_empty() {
-            let outcome = Outcome::Failed(format!("no replica answers; see `{}`", cells.says_more()));
+            let outcome = Outcome::Failed(format!("no replica answers; see `{}`", cells.status_command()));
             reports.push(Report { cell: cell.clone(), replica: None, outcome });
         }
         for replica in replicas {
@@ -92,7 +92,7 @@ async fn compact_cells(
                 reports.push(report);
                 break;
             }
-            progress.say(replica.as_str(), &report.line())?;
+            progress.print_once(replica.as_str(), &report.line())?;
             reports.push(report);
         }
     }
@@ -102,10 +102,10 @@ async fn compact_cells(
 
 /// The leader comes last, so that a problem shows on a follower first.
 fn replicas_of(cell: &CellName, statuses: &BTreeMap<ReplicaName, Status>) -> Vec<ReplicaName> {
-    let mut found: Vec<_> = statuses.iter().filter(|(_, status)| status.identity.cell == *cell).collect();
-    found.retain(|(_, status)| matches!(status.role, Role::Leader | Role::Follower));
-    found.sort_by_key(|(_, status)| status.role == Role::Leader);
-    found.into_iter().map(|(replica, _)| replica.clone()).collect()
+    let mut members: Vec<_> = statuses.iter().filter(|(_, status)| status.identity.cell == *cell).collect();
+    members.retain(|(_, status)| matches!(status.role, Role::Leader | Role::Follower));
+    members.sort_by_key(|(_, status)| status.role == Role::Leader);
+    members.into_iter().map(|(replica, _)| replica.clone()).collect()
 }
 
 async fn compact_replica(
@@ -113,36 +113,41 @@ async fn compact_replica(
     replica: &ReplicaName,
     progress: &mut Progress<impl Write>,
 ) -> anyhow::Result<Outcome> {
-    let (mut ended_before, mut answered_at) = (None, Instant::now());
+    let (mut finished_before, mut responded_at) = (None, Instant::now());
     loop {
-        match ask(cells.client(replica), ended_before).await {
+        match start_or_poll(cells.client(replica), finished_before).await {
             Ok(compaction) => {
-                answered_at = Instant::now();
-                if let Some(outcome) = outcome(&compaction, *ended_before.get_or_insert(compaction.ended())) {
+                responded_at = Instant::now();
+                if let Some(outcome) = outcome(&compaction, *finished_before.get_or_insert(compaction.ended())) {
                     return Ok(outcome);
                 }
                 draw(progress, replica, compaction.phase)?;
             }
             // This also picks up a new pod or new credentials.
-            Err(error) if passes(&error) && answered_at.elapsed() < SILENCE_MAX => drop(cells.statuses().await?),
+            Err(error) if is_retryable(&error) && responded_at.elapsed() < UNREACHABLE_MAX => {
+                drop(cells.statuses().await?)
+            }
             Err(error) => return Ok(Outcome::Failed(crate::reason(error))),
         }
         sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn ask(client: Option<&Client>, ended_before: Option<u64>) -> Result<Compaction, cell_admin::client::Error> {
+async fn start_or_poll(
+    client: Option<&Client>,
+    finished_before: Option<u64>,
+) -> Result<Compaction, cell_admin::client::Error> {
     let client = client.ok_or_else(|| cell_admin::client::Error::Unreachable("it is not running".to_owned()))?;
-    if ended_before.is_none() { client.compact().await } else { client.compaction().await }
+    if finished_before.is_none() { client.compact().await } else { client.compaction().await }
 }
 
 /// The outcome of a request that was made when `finished_before` compactions had finished. `None` while it is in
 /// progress.
-fn outcome(compaction: &Compaction, ended_before: u64) -> Option<Outcome> {
-    if compaction.ended() > ended_before {
+fn outcome(compaction: &Compaction, finished_before: u64) -> Option<Outcome> {
+    if compaction.ended() > finished_before {
         return compaction.last.clone();
     }
-    let is_forgotten = compaction.phase == Phase::Idle || compaction.ended() < ended_before;
+    let is_forgotten = compaction.phase == Phase::Idle || compaction.ended() < finished_before;
     is_forgotten.then(|| Outcome::Failed("the replica restarted; run the command again".to_owned()))
 }
 

@@ -5,7 +5,7 @@ use std::io::Stdout;
 use anyhow::Context;
 use cell_admin::users::lines::Counts;
 use cell_admin::users::{Export, Output};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use operator_show::progress::Progress;
 
 use crate::cli::ExportArgs;
@@ -21,18 +21,18 @@ pub(super) async fn export(homes: Homes<impl Cells>, args: &ExportArgs) -> anyho
     let counts =
         written.with_context(|| format!("{} is incomplete; delete it and export again", args.out.display()))?;
     export.output.file.close()?;
-    say(format_args!("exported: {}, into {}", summary(counts), args.out.display()))?;
+    print_line(format_args!("exported: {}, into {}", summary(counts), args.out.display()))?;
     Ok(())
 }
 
 async fn run(export: &mut Export<'_, Homes<impl Cells>, ToFile>, args: &ExportArgs) -> anyhow::Result<Counts> {
-    export.listed().await?;
+    export.add_listed().await?;
     if args.search {
         for known in search(&mut export.leaders, &args.user, &mut export.output.progress).await? {
-            export.found(&known).await?;
+            export.add_search_result(&known).await?;
         }
     }
-    export.end().await
+    export.finish().await
 }
 
 struct ToFile {

@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_is_missing_changed_or_added_is_noticed() {
+    fn missing_changed_and_added_lines_are_detected() {
         let text = written();
         let check = |text: &str| read(text.as_bytes()).map_err(|error| format!("{error:#}"));
         assert!(check(&text).is_ok());
@@ -131,9 +131,9 @@ mod tests {
         for cut in 0..text.len() {
             assert!(check(&text[..text.floor_char_boundary(cut)]).is_err(), "cut at {cut}");
         }
-        for gone in 0..lines.len() {
-            let rest: String = lines.iter().enumerate().filter(|(n, _)| *n != gone).map(|(_, line)| *line).collect();
-            assert!(check(&rest).is_err(), "without line {gone}");
+        for removed in 0..lines.len() {
+            let rest: String = lines.iter().enumerate().filter(|(n, _)| *n != removed).map(|(_, line)| *line).collect();
+            assert!(check(&rest).is_err(), "without line {removed}");
         }
         assert!(check(&text.replace("1.0e5", "1.0e6")).unwrap_err().contains("does not match the counts or checksum"));
         assert!(check(&format!("{text}{{}}\n")).unwrap_err().contains("follows"));

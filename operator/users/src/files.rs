@@ -5,7 +5,7 @@ use cell_admin::files::{Orphans, StoredFile};
 use cell_types::PlacementKey;
 use clap::{Args, Subcommand};
 use operator_show::amount::{bytes, counted};
-use operator_show::output::say;
+use operator_show::output::print_line;
 
 use crate::homes::{Cells, Homes};
 
@@ -45,8 +45,8 @@ pub async fn run(command: FilesCommand, cells: impl Cells) -> anyhow::Result<()>
         FilesCommand::Check(args) => check(args, cells).await,
         FilesCommand::Adopt => {
             let adopt = async |home: &cell_admin::Client| home.check_file_store(None, Orphans::Adopt).await;
-            Homes::new(cells).ask(PlacementKey::new(0), adopt).await?;
-            say("this cluster now owns the attachment store")?;
+            Homes::new(cells).call(PlacementKey::new(0), adopt).await?;
+            print_line("this cluster now owns the attachment store")?;
             Ok(())
         }
     }
@@ -57,7 +57,7 @@ async fn check(args: CheckArgs, cells: impl Cells) -> anyhow::Result<()> {
     let (mut homes, mut cursor, mut totals) = (Homes::new(cells), None, Totals::default());
     loop {
         // Any replica could serve this call, so the key is arbitrary.
-        let page = homes.ask(PlacementKey::new(0), async |home| home.check_file_store(cursor.clone(), action).await);
+        let page = homes.call(PlacementKey::new(0), async |home| home.check_file_store(cursor.clone(), action).await);
         let page = page.await?;
         page.orphans.iter().try_for_each(|orphan| list(label, orphan))?;
         page.missing.iter().try_for_each(|missing| list("missing", missing))?;
@@ -74,7 +74,7 @@ async fn check(args: CheckArgs, cells: impl Cells) -> anyhow::Result<()> {
 }
 
 fn list(label: &str, StoredFile { conversation, file, bytes: len }: &StoredFile) -> anyhow::Result<()> {
-    say(format_args!("{label:7}  conv {conversation}  file {file}  {}", bytes(*len)))?;
+    print_line(format_args!("{label:7}  conv {conversation}  file {file}  {}", bytes(*len)))?;
     Ok(())
 }
 
@@ -89,9 +89,13 @@ struct Totals {
 
 impl Totals {
     fn report(&self, action: Orphans) -> anyhow::Result<()> {
-        say(format_args!("checked {} and {}", counted(self.objects, "object"), counted(self.files, "attachment")))?;
+        print_line(format_args!(
+            "checked {} and {}",
+            counted(self.objects, "object"),
+            counted(self.files, "attachment")
+        ))?;
         let orphans = format!("{} ({})", counted(self.orphans, "orphan"), bytes(self.orphan_bytes));
-        say(match action {
+        print_line(match action {
             _ if self.orphans == 0 => "found no orphans".to_owned(),
             Orphans::Report | Orphans::Adopt => format!("found {orphans}; add --delete to remove them"),
             Orphans::Delete => format!("deleted {orphans}"),

@@ -11,8 +11,8 @@ use cell_types::{CellName, Epoch, PlacementKey, ReplicaName, Role};
 use tokio::time::{Instant, sleep};
 
 /// Longer than an election, and than the cutover of a range.
-const PATIENCE: Duration = Duration::from_secs(20);
-const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(200);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Access to the replicas of a cluster.
 pub trait Cells {
@@ -27,13 +27,13 @@ pub trait Cells {
     fn client(&self, replica: &ReplicaName) -> Option<&Client>;
 
     /// The status command to suggest when no replica responds.
-    fn says_more(&self) -> &'static str;
+    fn status_command(&self) -> &'static str;
 }
 
 /// A call was retried until its deadline. It may succeed later.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Unanswered(String);
+pub(crate) struct Unavailable(String);
 
 /// The cells, and their latest statuses, which list the ranges that they own.
 pub(crate) struct Homes<C> {
@@ -50,44 +50,44 @@ impl<C: Cells> Homes<C> {
 
     /// Calls the leader of the cell that owns `key`, and follows changes of leader and owner. `call` may be repeated,
     /// because a response can be lost.
-    pub(crate) async fn ask<T>(
+    pub(crate) async fn call<T>(
         &mut self,
         key: PlacementKey,
         call: impl AsyncFn(&Client) -> Result<T, Error>,
     ) -> anyhow::Result<T> {
-        self.ask_within(PATIENCE, key, call).await
+        self.call_within(RETRY_TIMEOUT, key, call).await
     }
 
     /// Like [`Self::call`], retrying for up to `timeout`.
-    pub(crate) async fn ask_within<T>(
+    pub(crate) async fn call_within<T>(
         &mut self,
-        patience: Duration,
+        timeout: Duration,
         key: PlacementKey,
         call: impl AsyncFn(&Client) -> Result<T, Error>,
     ) -> anyhow::Result<T> {
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         loop {
             let failed = match self.leader_of(key) {
                 None => "no reachable leader owns this key".to_owned(),
                 Some(home) => match call(home).await {
-                    Ok(answer) => return Ok(answer),
-                    Err(error) if passes(&error) => error.to_string(),
+                    Ok(response) => return Ok(response),
+                    Err(error) if is_retryable(&error) => error.to_string(),
                     Err(error) => return Err(error.into()),
                 },
             };
             if Instant::now() > deadline {
-                let more = self.cells.says_more();
-                bail!(Unanswered(format!("the cell that owns {key} is unavailable: {failed}; see `{more}`")));
+                let command = self.cells.status_command();
+                bail!(Unavailable(format!("the cell that owns {key} is unavailable: {failed}; see `{command}`")));
             }
             if !self.statuses.is_empty() {
-                sleep(BETWEEN_ATTEMPTS).await;
+                sleep(RETRY_DELAY).await;
             }
             self.statuses = self.cells.statuses().await?;
         }
     }
 
     /// Like [`Self::call`], for each item. The first attempts are concurrent.
-    pub(crate) async fn ask_each<I, T>(
+    pub(crate) async fn call_each<I, T>(
         &mut self,
         items: &[I],
         key: impl Fn(&I) -> PlacementKey,
@@ -95,14 +95,14 @@ impl<C: Cells> Homes<C> {
     ) -> anyhow::Result<Vec<T>> {
         let attempt = async |item| call(self.leader_of(key(item))?, item).await.ok();
         let attempts = futures_util::future::join_all(items.iter().map(attempt)).await;
-        let mut answers = Vec::with_capacity(items.len());
+        let mut responses = Vec::with_capacity(items.len());
         for (item, attempt) in items.iter().zip(attempts) {
-            answers.push(match attempt {
-                Some(answer) => answer,
-                None => self.ask(key(item), async |home| call(home, item).await).await?,
+            responses.push(match attempt {
+                Some(response) => response,
+                None => self.call(key(item), async |home| call(home, item).await).await?,
             });
         }
-        Ok(answers)
+        Ok(responses)
     }
 
     /// The cell that owns this key according to the latest statuses, and its leader.
@@ -126,7 +126,7 @@ impl<C: Cells> Homes<C> {
 }
 
 /// Whether a retry, possibly at another replica, may succeed.
-pub(crate) fn passes(error: &Error) -> bool {
+pub(crate) fn is_retryable(error: &Error) -> bool {
     matches!(
         error,
         Error::Unreachable(_)

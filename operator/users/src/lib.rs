@@ -24,7 +24,7 @@ mod search;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use cell_types::Timestamp;
-use operator_show::output::say;
+use operator_show::output::print_line;
 
 pub use cli::UsersCommand;
 pub use erase::repeat_erasure;
@@ -41,11 +41,11 @@ use homes::Homes;
 pub async fn run<C: Cells>(
     command: UsersCommand,
     cells: impl AsyncFnOnce() -> anyhow::Result<Option<C>>,
-) -> anyhow::Result<Done> {
+) -> anyhow::Result<Outcome> {
     if let UsersCommand::Verify(args) = &command {
-        return verify(args).map(|()| Done::Yes);
+        return verify(args).map(|()| Outcome::Done);
     }
-    let Some(cells) = cells().await? else { return Ok(Done::NoCluster) };
+    let Some(cells) = cells().await? else { return Ok(Outcome::NoCluster) };
     let homes = Homes::new(cells);
     match command {
         UsersCommand::Locate(args) => locate::locate(homes, &args).await?,
@@ -55,20 +55,20 @@ pub async fn run<C: Cells>(
         UsersCommand::Erase(args) => erase::erase(homes, &args).await?,
         UsersCommand::Pushes(args) => pushes::pushes(homes, &args).await?,
     }
-    Ok(Done::Yes)
+    Ok(Outcome::Done)
 }
 
 /// Whether a command was carried out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Done {
-    Yes,
+pub enum Outcome {
+    Done,
     /// No cluster is running.
     NoCluster,
 }
 
 fn verify(args: &VerifyArgs) -> anyhow::Result<()> {
     let (user, counts) = file::verify(&args.file)?;
-    say(format_args!("{} is complete: {user}, {}", args.file.display(), file::summary(counts)))?;
+    print_line(format_args!("{} is complete: {user}, {}", args.file.display(), file::summary(counts)))?;
     Ok(())
 }
 

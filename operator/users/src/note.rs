@@ -8,13 +8,13 @@ use cell_admin::users::BackupNote;
 const TOOK_EFFECT: &str = "the change took effect";
 
 /// The outcome of a change that took effect.
-pub(crate) enum Noted<T> {
+pub(crate) enum NoteOutcome<T> {
     Stored(T),
     /// Holds the leader's explanation.
     NotStored(String),
 }
 
-impl<T> Noted<T> {
+impl<T> NoteOutcome<T> {
     pub(crate) fn of(response: Result<T, Error>) -> Result<Self, Error> {
         match response {
             Err(Error::Refused(Refusal::Conflict(why))) if why.starts_with(TOOK_EFFECT) => Ok(Self::NotStored(why)),

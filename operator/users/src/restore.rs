@@ -6,7 +6,7 @@ use std::str::FromStr;
 use cell_types::restore::LoadSource;
 use cell_types::{CellName, KeyRange, ReplicaName, Timestamp};
 use clap::Args;
-use operator_adapter::{Checked, check_order};
+use operator_adapter::{CheckedOrder, check_order};
 use operator_plan::restore::{Order, Refusal, Source};
 use operator_plan::{Desired, Observed};
 
@@ -47,7 +47,7 @@ pub enum Origin {
 
 /// Flags that contradict each other.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Usage {
+pub enum UsageError {
     #[error("--from cannot be both `backup` and `nothing`")]
     BackupAndNothing,
     #[error("--from {0} is not a replica of a cell that is being restored")]
@@ -61,9 +61,9 @@ pub enum Usage {
 impl RestoreFlags {
     /// # Errors
     /// If the flags contradict each other or the cells.
-    pub fn order(&self, cells: &[CellName]) -> Result<Order, Usage> {
+    pub fn order(&self, cells: &[CellName]) -> Result<Order, UsageError> {
         let default = match (self.from.contains(&Origin::Backup), self.from.contains(&Origin::Nothing)) {
-            (true, true) => return Err(Usage::BackupAndNothing),
+            (true, true) => return Err(UsageError::BackupAndNothing),
             (false, true) => Source::Nothing,
             (_, false) => Source::Backup { at: self.at },
         };
@@ -71,14 +71,14 @@ impl RestoreFlags {
         for origin in &self.from {
             let Origin::Replica(replica) = origin else { continue };
             let cell = replica.cell().filter(|cell| cells.contains(cell));
-            let cell = cell.ok_or_else(|| Usage::OtherCell(replica.clone()))?;
+            let cell = cell.ok_or_else(|| UsageError::OtherCell(replica.clone()))?;
             let earlier = sources.insert(cell.clone(), Source::Replica(replica.clone()));
             if matches!(earlier, Some(Source::Replica(other)) if other != *replica) {
-                return Err(Usage::TwoReplicas(cell));
+                return Err(UsageError::TwoReplicas(cell));
             }
         }
         if self.at.is_some() && !sources.values().any(|source| matches!(source, Source::Backup { .. })) {
-            return Err(Usage::TimeWithoutBackup);
+            return Err(UsageError::TimeWithoutBackup);
         }
         Ok(self.order_of(sources))
     }
@@ -114,7 +114,7 @@ pub async fn check(
     desired: &Desired,
     observed: &Observed,
     order: &Order,
-) -> Result<Checked, Refusal> {
+) -> Result<CheckedOrder, Refusal> {
     let inspect = |replica: ReplicaName, source: LoadSource| async move {
         let client = cells.client(&replica).ok_or_else(|| format!("{replica} does not respond"))?;
         client.inspect(source).await.map_err(crate::reason)
@@ -130,14 +130,14 @@ fn time(text: &str) -> Result<Timestamp, String> {
 mod tests {
     use super::*;
 
-    fn sources(from: &[&str], at: Option<u64>) -> Result<Vec<Source>, Usage> {
+    fn sources(from: &[&str], at: Option<u64>) -> Result<Vec<Source>, UsageError> {
         let from = from.iter().map(|origin| origin.parse().unwrap()).collect();
         let flags = RestoreFlags { from, at: at.map(Timestamp::from_millis), ..RestoreFlags::default() };
         Ok(flags.order(&["c0", "c1"].map(|cell| cell.parse().unwrap()))?.cells.into_values().collect())
     }
 
     #[test]
-    fn a_replica_counts_for_its_cell_and_a_word_for_the_rest() {
+    fn a_replica_applies_to_its_cell_and_a_keyword_to_the_rest() {
         let replica = Source::Replica("c1-2".parse().unwrap());
         let backup = Source::Backup { at: Some(Timestamp::from_millis(7)) };
         assert_eq!(sources(&["c1-2"], Some(7)), Ok(vec![backup, replica.clone()]));
@@ -146,10 +146,10 @@ mod tests {
 
     #[test]
     fn contradictions_are_refused() {
-        assert_eq!(sources(&["backup", "nothing"], None), Err(Usage::BackupAndNothing));
-        assert_eq!(sources(&["c2-0"], None), Err(Usage::OtherCell("c2-0".parse().unwrap())));
-        assert_eq!(sources(&["c1-0", "c1-1"], None), Err(Usage::TwoReplicas("c1".parse().unwrap())));
-        assert_eq!(sources(&["nothing"], Some(7)), Err(Usage::TimeWithoutBackup));
+        assert_eq!(sources(&["backup", "nothing"], None), Err(UsageError::BackupAndNothing));
+        assert_eq!(sources(&["c2-0"], None), Err(UsageError::OtherCell("c2-0".parse().unwrap())));
+        assert_eq!(sources(&["c1-0", "c1-1"], None), Err(UsageError::TwoReplicas("c1".parse().unwrap())));
+        assert_eq!(sources(&["nothing"], Some(7)), Err(UsageError::TimeWithoutBackup));
         assert!("tape".parse::<Origin>().is_err());
     }
 }

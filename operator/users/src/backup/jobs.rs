@@ -12,12 +12,12 @@ use tokio::time::{Instant, sleep};
 
 use super::{Problems, leader_of, progress_line};
 use crate::Cells;
-use crate::homes::passes;
+use crate::homes::is_retryable;
 
 /// Longer than an election and a store's retries together.
 const STALLED_MAX: Duration = Duration::from_secs(60);
 
-const BETWEEN_POLLS: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -59,7 +59,7 @@ pub(super) async fn run(cells: &mut impl Cells, kind: Kind, chosen: &BTreeSet<Ce
             progress.draw(&format!("{line} ({} of {} cells done)", outcomes.len(), chosen.len()), &milestone)?;
         }
         if !open.is_empty() {
-            sleep(BETWEEN_POLLS).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
     progress.close()?;
@@ -75,10 +75,10 @@ impl Job {
         leader: Option<(&ReplicaName, &Status)>,
     ) -> Option<Vec<String>> {
         let Some((leader, status)) = leader else {
-            self.obstacle = format!("the cell has no leader; see `{}`", cells.says_more());
+            self.obstacle = format!("the cell has no leader; see `{}`", cells.status_command());
             return None;
         };
-        let request = self.request.as_ref().filter(|asked| asked.leader == *leader && asked.term == status.raft_term);
+        let request = self.request.as_ref().filter(|sent| sent.leader == *leader && sent.term == status.raft_term);
         if let Some(request) = request {
             return self.follow(kind, request.number, status);
         }
@@ -92,7 +92,7 @@ impl Job {
                 self.request = Some(Request { leader: leader.clone(), term: status.raft_term, number });
                 self.bytes_done = 0;
             }
-            Err(error) if passes(&error) => self.obstacle = error.to_string(),
+            Err(error) if is_retryable(&error) => self.obstacle = error.to_string(),
             Err(error) => return Some(vec![crate::reason(error)]),
         }
         None

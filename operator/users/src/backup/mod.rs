@@ -11,7 +11,7 @@ use cell_backup::{CellSummary, Summary};
 use cell_types::{CellName, Era, ReplicaName, Role, Timestamp};
 use clap::{Args, Subcommand, ValueEnum};
 use operator_show::amount::{bar, bytes, counted, percent, share};
-use operator_show::output::say;
+use operator_show::output::print_line;
 use operator_show::table::align;
 
 use crate::Cells;
@@ -70,12 +70,12 @@ pub async fn run(
     store: Option<&str>,
 ) -> anyhow::Result<()> {
     let Some(store) = store else { bail!("backups are off; set spec.backup.store to turn them on") };
-    ensure!(!expected.is_empty(), "no cell is bootstrapped yet; see `{}`", cells.says_more());
+    ensure!(!expected.is_empty(), "no cell is bootstrapped yet; see `{}`", cells.status_command());
     match command {
         BackupCommand::Now => {
             let failures = lines(&jobs::run(&mut cells, Kind::Base, expected).await?);
             ensure!(failures.is_empty(), "the backup failed:\n{}", failures.join("\n"));
-            say(format_args!("stored: a new base of {} in {store}", counted(expected.len(), "cell")))?;
+            print_line(format_args!("stored: a new base of {} in {store}", counted(expected.len(), "cell")))?;
             Ok(())
         }
         BackupCommand::List(args) => {
@@ -102,7 +102,7 @@ impl ListArgs {
     /// # Errors
     /// If standard output cannot be written.
     pub fn print(&self, summary: &Summary) -> anyhow::Result<()> {
-        say(match self.output {
+        print_line(match self.output {
             Output::Json => serde_json::to_string(summary)?,
             Output::Table => table(summary).join("\n"),
         })?;
@@ -116,7 +116,7 @@ impl ListArgs {
 /// With every problem, if there is any.
 pub fn report_verification(problems: &Problems) -> anyhow::Result<()> {
     for (cell, _) in problems.iter().filter(|(_, problems)| problems.is_empty()) {
-        say(format_args!("verified: the backup of {cell} can be restored"))?;
+        print_line(format_args!("verified: the backup of {cell} can be restored"))?;
     }
     let lines = lines(problems);
     ensure!(lines.is_empty(), "the verification failed:\n{}", lines.join("\n"));
