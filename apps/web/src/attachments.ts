@@ -1,5 +1,5 @@
 /** The files of messages: images inline, at their final size from the start, and all others as cards. */
-import type { ChatClient, Message } from "chatcells";
+import type { ChatClient, ClientMessage } from "chatcells";
 import { keyOf } from "./arrange.ts";
 import { type Attachment, attachmentsOf, fileSize, isImage } from "./body.ts";
 import { h, icon, spoken } from "./dom.ts";
@@ -42,7 +42,7 @@ export class Attachments {
   }
 
   /** Returns the same elements while a message's files stay the same. */
-  show(message: Message): ShownFiles | undefined {
+  show(message: ClientMessage): ShownFiles | undefined {
     const files = attachmentsOf(message.body);
     if (files.length === 0) return undefined;
     const key = JSON.stringify([keyOf(message), files]);

@@ -1,5 +1,5 @@
 /** What can be done with a whole conversation. */
-import type { Chat, ChatClient } from "chatcells";
+import type { ChatClient } from "chatcells";
 import { confirmed } from "./dialog.ts";
 import { openMenu, type Item } from "./menu.ts";
 import { attempt } from "./notice.ts";
@@ -45,7 +45,7 @@ function clearing(chat: ChatClient, place: string, upto: number): Item {
   return { label: "Clear history", danger: true, choose: () => void clear() };
 }
 
-function blocking(chat: Chat, user: string, blocked: boolean): Item {
+function blocking(chat: ChatClient, user: string, blocked: boolean): Item {
   const name = displayName(user);
   if (blocked) return { label: `Unblock ${name}`, choose: () => void attempt(chat.block(user, false)) };
   const block = async (): Promise<void> => {
@@ -55,7 +55,7 @@ function blocking(chat: Chat, user: string, blocked: boolean): Item {
   return { label: `Block ${name}`, danger: true, choose: () => void block() };
 }
 
-function openMuting(chat: Chat, place: string, opener: HTMLElement): void {
+function openMuting(chat: ChatClient, place: string, opener: HTMLElement): void {
   const until = (label: string, time: number): Item => ({ label, choose: () => void attempt(chat.mute(place, time)) });
   openMenu("No notifications", opener, [
     until("For 1 hour", Date.now() + 60 * MINUTE_MS),
@@ -64,7 +64,7 @@ function openMuting(chat: Chat, place: string, opener: HTMLElement): void {
   ]);
 }
 
-function openTimers(chat: Chat, place: string, opener: HTMLElement): void {
+function openTimers(chat: ChatClient, place: string, opener: HTMLElement): void {
   const now = chat.conversation(place)?.timer?.ms ?? 0;
   const item = (ms: number): Item => ({
     label: ms === 0 ? "Off" : `After ${duration(ms)}`,

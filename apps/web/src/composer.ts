@@ -1,6 +1,6 @@
 /** Where a message is written, answered or edited, and where its files are attached. */
 import { bodyFiles, bodyMentions } from "chatcells";
-import type { ChatClient, Message } from "chatcells";
+import type { ChatClient, ClientMessage } from "chatcells";
 import { makeBody, summaryOf, textOf } from "./body.ts";
 import { h, icon, iconButton } from "./dom.ts";
 import { draft, keepDraft } from "./drafts.ts";
@@ -11,7 +11,7 @@ import { attempt } from "./notice.ts";
 import { duration } from "./time.ts";
 import { type TrayHost, trayFor, type UploadTray } from "./upload-tray.ts";
 
-type Mode = { readonly kind: "reply" | "edit"; readonly message: Message };
+type Mode = { readonly kind: "reply" | "edit"; readonly message: ClientMessage };
 
 export interface ComposerOptions {
   /** The `cseq` of the message that everything written here answers. */
@@ -117,11 +117,11 @@ export class Composer implements TrayHost, DropTarget {
     this.#grow();
   }
 
-  reply(message: Message, name: string): void {
+  reply(message: ClientMessage, name: string): void {
     this.#begin({ kind: "reply", message }, `Reply to ${name}`);
   }
 
-  edit(message: Message): void {
+  edit(message: ClientMessage): void {
     this.#begin({ kind: "edit", message }, "Edit message");
     this.#text.value = textOf(message.body);
     this.#mentions.reset(bodyMentions(message.body));

@@ -1,5 +1,5 @@
 /** Groups: making one, and who belongs to it with which role. */
-import type { Chat, ChatClient, Member } from "chatcells";
+import type { ChatClient, Member } from "chatcells";
 import { confirmed, openDialog, retitle } from "./dialog.ts";
 import { h, icon } from "./dom.ts";
 import { openMenu, type Item } from "./menu.ts";
@@ -44,7 +44,7 @@ function inlineForm(label: string, field: HTMLInputElement, action: string, subm
   return element;
 }
 
-export function openNewGroup(chat: Chat): void {
+export function openNewGroup(chat: ChatClient): void {
   const name = nameField();
   const users = h("input", { type: "text", dir: "auto", autocomplete: "off", autocapitalize: "none", placeholder: "bob, carol" });
   const make = async (): Promise<void> => {
@@ -126,7 +126,7 @@ function afterLeaving(own: Member["role"] | undefined, members: number): string 
   return `You will stop receiving its messages.${role} Others can add you again.`;
 }
 
-function showMember({ user, role }: Member, chat: Chat, actions: Item[]): HTMLLIElement {
+function showMember({ user, role }: Member, chat: ChatClient, actions: Item[]): HTMLLIElement {
   const name = displayName(user);
   const more = h(
     "button",

@@ -1,6 +1,6 @@
 /** What can be done with a message. */
 import { hasReacted } from "chatcells";
-import type { Chat, ChatClient, ClientMessage as Message, ReportReason } from "chatcells";
+import type { ChatClient, ClientMessage as Message, ReportReason } from "chatcells";
 import { attachmentsOf, isImage, isReadable, textOf } from "./body.ts";
 import type { Composer } from "./composer.ts";
 import { confirmed } from "./dialog.ts";
@@ -74,13 +74,13 @@ function reporting(chat: ChatClient, place: string, cseq: number, opener: HTMLEl
   return { label: "Report", choose: () => openMenu("Report this message as", opener, reasons) };
 }
 
-async function remove(chat: Chat, place: string, cseq: number): Promise<void> {
+async function remove(chat: ChatClient, place: string, cseq: number): Promise<void> {
   if (await confirmed("Delete this message?", "It disappears for everybody in this chat.", "Delete")) {
     await attempt(chat.delete(place, cseq));
   }
 }
 
-async function hide(chat: Chat, place: string, cseq: number): Promise<void> {
+async function hide(chat: ChatClient, place: string, cseq: number): Promise<void> {
   if (await confirmed("Delete this message for you?", "It disappears from all your devices. Others still have it.", "Delete")) {
     await attempt(chat.hide(place, cseq));
   }

@@ -1,5 +1,5 @@
 /** Tells of new messages while nobody looks at the page: as a notification of the system, and in the page's title. */
-import type { Chat, ChatClient, ClientMessage as Message } from "chatcells";
+import type { ChatClient, ClientMessage as Message } from "chatcells";
 import { summaryOf } from "./body.ts";
 import type { Item } from "./menu.ts";
 import { attempt, notice } from "./notice.ts";
@@ -12,11 +12,11 @@ import { startPushes, stopPushes } from "./push.ts";
 const canNotify = "serviceWorker" in navigator && "Notification" in globalThis;
 
 /** The browser only knows whether notifications are allowed, not whether they are wanted. */
-function offKey(chat: Chat): string {
+function offKey(chat: ChatClient): string {
   return `notifications off ${chat.user}`;
 }
 
-function isOn(chat: Chat): boolean {
+function isOn(chat: ChatClient): boolean {
   if (!canNotify || Notification.permission !== "granted") return false;
   try {
     return localStorage.getItem(offKey(chat)) === null;
@@ -27,7 +27,7 @@ function isOn(chat: Chat): boolean {
 }
 
 /** What the menu offers. */
-export function notificationItems(chat: Chat): Item[] {
+export function notificationItems(chat: ChatClient): Item[] {
   if (!canNotify || Notification.permission === "denied") return [];
   return isOn(chat)
     ? [{ label: "Stop notifying me", choose: () => void switchOff(chat) }]
@@ -35,14 +35,14 @@ export function notificationItems(chat: Chat): Item[] {
 }
 
 /** To be called on a click: browsers ignore the question otherwise. */
-async function switchOn(chat: Chat): Promise<void> {
+async function switchOn(chat: ChatClient): Promise<void> {
   if ((await Notification.requestPermission()) !== "granted") return notice("The browser will not show notifications.");
   if (!isOn(chat)) localStorage.removeItem(offKey(chat));
   const isPushed = await startPushes(chat);
   notice(`You will be notified of new messages while this page is ${isPushed ? "closed or " : ""}in the background.`);
 }
 
-async function switchOff(chat: Chat): Promise<void> {
+async function switchOff(chat: ChatClient): Promise<void> {
   const stop = async (): Promise<void> => {
     localStorage.setItem(offKey(chat), "");
     await stopPushes(chat);
@@ -51,11 +51,11 @@ async function switchOff(chat: Chat): Promise<void> {
 }
 
 /** Each tab is a device of its own, and browsers renew subscriptions: so this one says again where it is to be reached. */
-export function renewPushes(chat: Chat): void {
+export function renewPushes(chat: ChatClient): void {
   if (isOn(chat)) void startPushes(chat);
 }
 
-export async function notify(chat: Chat, conv: string, message: Message): Promise<void> {
+export async function notify(chat: ChatClient, conv: string, message: Message): Promise<void> {
   if (document.visibilityState === "visible" || !isOn(chat)) return;
   const conversation = chat.conversation(conv);
   if (isMuted(conversation)) return;

@@ -1,11 +1,11 @@
 /** How people and groups are shown: by name, a sign for each, and whether they are there. */
-import type { Chat, ClientMessage, Conversation, Timer } from "chatcells";
+import type { ChatClient, ClientConversation, ClientMessage, Timer } from "chatcells";
 import { h, icon, spoken } from "./dom.ts";
 import { userOf } from "./place.ts";
 import { avatarUrl, displayName } from "./profiles.ts";
 import { duration, lastSeen } from "./time.ts";
 
-export function nameOf(place: string, conversation: Conversation | undefined, user: string | undefined): string {
+export function nameOf(place: string, conversation: ClientConversation | undefined, user: string | undefined): string {
   const other = userOf(place);
   if (other === undefined) return conversation?.name ?? "Group";
   return other === user ? `${displayName(other)} (you)` : displayName(other);
@@ -53,14 +53,14 @@ export function avatar(place: string): HTMLSpanElement {
 }
 
 /** A dot on the avatar of who is online. */
-export function presenceDot(chat: Chat, place: string): HTMLSpanElement | undefined {
+export function presenceDot(chat: ChatClient, place: string): HTMLSpanElement | undefined {
   const user = userOf(place);
   if (user === undefined || user === chat.user || !chat.presence(user)?.online) return undefined;
   return h("span", { class: "online", title: "Online" }, spoken("online"));
 }
 
 /** What stands below a conversation's name: who is typing, else whether the other one is there, or how many there are. */
-export function describe(chat: Chat, place: string): string {
+export function describe(chat: ChatClient, place: string): string {
   const typing = describeTyping(chat, place);
   if (typing !== undefined) return typing;
   const user = userOf(place);
@@ -76,7 +76,7 @@ export function describe(chat: Chat, place: string): string {
   return presence?.seen === undefined ? "" : lastSeen(presence.seen, Date.now());
 }
 
-export function isMuted(conversation: Conversation | undefined): boolean {
+export function isMuted(conversation: ClientConversation | undefined): boolean {
   return (conversation?.mutedUntil ?? 0) > Date.now();
 }
 
@@ -86,7 +86,7 @@ export function describeTimer({ ms, by }: Timer, user: string | undefined): stri
   return ms === 0 ? `${who} turned off disappearing messages` : `${who} set new messages to disappear after ${duration(ms)}`;
 }
 
-export function describeTyping(chat: Chat, place: string): string | undefined {
+export function describeTyping(chat: ChatClient, place: string): string | undefined {
   const users = chat.whoTypes(place);
   if (users.length === 0) return undefined;
   if (userOf(place) !== undefined) return "typing…";

@@ -1,5 +1,5 @@
 /** The bar of pinned messages above a conversation. It shows one at a time, the newest first, and jumps to it on a click. */
-import type { ChatClient, Connection, Message } from "chatcells";
+import type { ChatClient, ClientMessage, Connection } from "chatcells";
 import { indexOf } from "./arrange.ts";
 import { summaryOf } from "./body.ts";
 import { h, icon, iconButton } from "./dom.ts";
@@ -30,7 +30,7 @@ export class PinBar {
   readonly #next = iconButton("down", "Next pinned message", () => this.#showNext());
   readonly #unpin = iconButton("close", "Unpin this message", () => void attempt(this.#chat.pin(this.#place, this.#shown, false)));
   /** The pinned messages that are older than the loaded ones. `undefined`: requested, but not available. */
-  readonly #fetched = new Map<number, Message | undefined>();
+  readonly #fetched = new Map<number, ClientMessage | undefined>();
   /** The `cseq` that the user has stepped to. */
   #chosen: number | undefined;
   #shown = 0;
@@ -94,7 +94,7 @@ export class PinBar {
   }
 
   /** Fetches a message that is not loaded, and updates the bar when it arrives. */
-  #find(cseq: number): Message | undefined {
+  #find(cseq: number): ClientMessage | undefined {
     const messages = this.#chat.messages(this.#place);
     const loaded = messages[indexOf(messages, cseq)];
     if (loaded?.cseq === cseq) return loaded;

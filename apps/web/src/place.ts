@@ -3,10 +3,10 @@
  *
  * `#to=bob` is the direct conversation with bob, `#in=ID` a group, anything else the list alone.
  */
-import type { Conversation } from "chatcells";
+import type { ClientConversation } from "chatcells";
 
 /** Names a conversation in every call of the client; unlike `id` it stays when the server gives one. */
-export function placeOf(conversation: Conversation): string {
+export function placeOf(conversation: ClientConversation): string {
   return conversation.with === undefined ? conversation.id : directWith(conversation.with);
 }
 

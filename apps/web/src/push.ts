@@ -1,8 +1,8 @@
 /** Lets the cluster reach this browser while the page is closed; `worker.ts` shows what comes. */
-import type { Chat } from "chatcells";
+import type { ChatClient } from "chatcells";
 
 /** False: the cluster sends no pushes, or this browser takes none. */
-export async function startPushes(chat: Chat): Promise<boolean> {
+export async function startPushes(chat: ChatClient): Promise<boolean> {
   if (chat.pushKey === undefined || !("PushManager" in globalThis)) return false;
   const { pushManager } = await navigator.serviceWorker.ready;
   const options = { userVisibleOnly: true, applicationServerKey: chat.pushKey };
@@ -20,7 +20,7 @@ export async function startPushes(chat: Chat): Promise<boolean> {
 }
 
 /** The browser's subscription stays, as somebody else may use it here. */
-export async function stopPushes(chat: Chat): Promise<void> {
+export async function stopPushes(chat: ChatClient): Promise<void> {
   if (chat.pushKey === undefined) return;
   // A device ends only its own registration, and the tab that was opened last has this browser's: so this one takes it over first.
   const subscription = await (await navigator.serviceWorker?.getRegistration())?.pushManager?.getSubscription();

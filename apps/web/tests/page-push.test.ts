@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
-import type { Chat } from "chatcells";
+import type { ChatClient } from "chatcells";
 import { stopPushes } from "../src/push.ts";
 import { as, message, open, write } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
@@ -72,11 +72,11 @@ test("a tab that stops pushes first takes the browser's subscription over from a
   Object.defineProperty(globalThis, "navigator", { value: { serviceWorker: { getRegistration: async () => ({ pushManager }) } } });
   for (const refusal of [undefined, { code: 400 }]) {
     const asked: unknown[] = [];
-    const registerPush: Chat["registerPush"] = async (what) => {
+    const registerPush: ChatClient["registerPush"] = async (what) => {
       asked.push(what);
       if (what && refusal) throw refusal;
     };
-    await stopPushes({ pushKey: "key", registerPush } as Chat);
+    await stopPushes({ pushKey: "key", registerPush } as ChatClient);
     assert.deepEqual(asked, [subscription, undefined]);
   }
 });

@@ -8,7 +8,7 @@ import type { Entry } from "./outbox.ts";
 import type { Owner } from "./owner.ts";
 import { SignOut } from "./sign-out.ts";
 import type { State } from "./state.ts";
-import type { Audience, Body, Change, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, Message, SendDelay, SendOptions, SignOutOptions, SignOutReason, SignOutResult, StoredMessage, Update, WaitOptions } from "./types.ts";
+import type { Audience, Body, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, SendDelay, SendOptions, SignOutOptions, SignOutReason, SignOutResult, StoredMessage, Update, WaitOptions } from "./types.ts";
 import { timeoutOf, Waits } from "./waits.ts";
 
 /** What servers take. */
@@ -24,17 +24,6 @@ const NO_NOTICES: readonly GroupNotice[] = [];
 
 const ONLINE = "loadOlder loadConversations makeGroup addMembers removeMembers leave changeRole members setTimer edit delete react hide block mute setArchived showPresence registerPush pin pins loadMessage rename clear profiles report upload download search thread history registerDevice";
 
-/** The kinds that `subscribe` delivers. Its listeners may throw on any other. */
-const CHANGES: Record<Change["kind"], true> = {
-  connection: true,
-  conversations: true,
-  messages: true,
-  named: true,
-  incoming: true,
-  typing: true,
-  presence: true,
-};
-
 export interface Storage {
   readonly owner: Owner;
   /** Whether the outbox outlasts this client. */
@@ -49,8 +38,6 @@ export class Client implements ChatClient {
   readonly #state: State;
   readonly #driver: Driver;
   readonly #listeners = new Set<(update: Update) => void>();
-  /** The listener that stands for each subscriber: a function that subscribes twice is called once. */
-  readonly #subscribers = new WeakMap<(change: Change) => void, (update: Update) => void>();
   readonly #waits: Waits;
   readonly #signOut: SignOut;
   readonly #isPersistent: boolean;
@@ -138,7 +125,7 @@ export class Client implements ChatClient {
     await this.#waits.ready(timeoutOf(options));
   }
 
-  async send(conv: string, body: Body, options: SendOptions = {}): Promise<Message> {
+  async send(conv: string, body: Body, options: SendOptions = {}): Promise<ClientMessage> {
     const entry = this.#post(conv, jsonText(body), options);
     await this.#driver.durable();
     return this.#state.view.waiting(entry);
@@ -215,12 +202,6 @@ export class Client implements ChatClient {
 
   get visibleTo(): Audience {
     return (this.#state.archive.own.get("show") ?? "everybody") as Audience;
-  }
-
-  subscribe(subscriber: (change: Change) => void): () => void {
-    const listener = this.#subscribers.get(subscriber) ?? ((update: Update) => isChange(update) && subscriber(update));
-    this.#subscribers.set(subscriber, listener);
-    return this.listen(listener);
   }
 
   listen(listener: (update: Update) => void): () => void {
@@ -325,10 +306,6 @@ export class Client implements ChatClient {
   #id(conv: string): string {
     return this.#state.archive.resolve(conv);
   }
-}
-
-function isChange(update: Update): update is Change {
-  return update.kind in CHANGES;
 }
 
 /** A body as the server will see it. One past its limit would cost the connection. */

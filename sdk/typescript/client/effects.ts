@@ -1,5 +1,5 @@
 /** What a step leaves to be done by others: entries for the store, and changes that listeners are told of. */
-import type { Message, Update } from "./types.ts";
+import type { ClientMessage, Update } from "./types.ts";
 
 export class Effects {
   /** By key; `undefined` removes. Everything in here is written at once, so it is consistent at any time. */
@@ -19,7 +19,7 @@ export class Effects {
   /** The same change is told once for each step. */
   tell(change: Update): void {
     this.#outdated(change);
-    const { kind, to, conv = to, message, cseq } = change as { kind: string; to?: string; conv?: string; message?: Message; cseq?: number };
+    const { kind, to, conv = to, message, cseq } = change as { kind: string; to?: string; conv?: string; message?: ClientMessage; cseq?: number };
     this.#changes.set(`${kind} ${conv} ${message?.cseq ?? cseq}`, change);
   }
 

@@ -92,7 +92,7 @@ export interface Welcome {
   readonly now?: number;
   /** The key for push subscriptions of browsers. */
   readonly vapid?: string | null;
-  /** Absent from a 0.1.0 server. */
+  /** Absent from the substitute that the client makes for a poll that resumes. */
   readonly features?: readonly string[] | null;
   readonly limits?: { readonly inflight?: number };
 }
@@ -100,8 +100,8 @@ export interface Welcome {
 export interface ConversationPage {
   readonly convs: readonly WireConversation[];
   readonly next: string | null;
-  /** The total over all conversations that are not muted. Absent from a 0.1.0 server. */
-  readonly unread?: number | null;
+  /** The total over all conversations that are not muted. */
+  readonly unread: number;
 }
 
 export interface Snapshot extends ConversationPage {

@@ -6,7 +6,7 @@ import { Owner } from "./owner.ts";
 import { takeLeftovers, takeSlot } from "./slots.ts";
 import { State } from "./state.ts";
 import { endpoint, transport } from "./transport.ts";
-import type { ChatClient, ClientOptions, Open, Store } from "./types.ts";
+import type { ChatClient, ClientOptions, Store } from "./types.ts";
 
 export { bodyFiles, bodyMentions, bodyText } from "./bodies.ts";
 export { hasReacted } from "./reactions.ts";
@@ -48,13 +48,6 @@ export async function openClient(options: ClientOptions): Promise<ChatClient> {
     throw error;
   }
 }
-
-/**
- * Its type stays as it is, because programs assign their own `Chat` to a variable that was inferred from it.
- *
- * @deprecated Use {@link openClient}, which returns the same object with a type that includes the later features.
- */
-export const open: Open = openClient;
 
 async function browserStore(name: string): Promise<Store | undefined> {
   // Some private windows have the name and refuse the thing.

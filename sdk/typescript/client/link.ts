@@ -97,7 +97,7 @@ export class Link {
     this.#pinged = this.#clock.now();
   }
 
-  /** Asks the server to include a large group's messages in `head` events. If it refuses, as older servers do, the client fetches them. */
+  /** Asks the server to include a large group's messages in `head` events. If it refuses, as it does over HTTP, the client fetches them. */
   requestInline(): void {
     if (!this.wantsInline || this.room <= 0) return;
     this.wantsInline = false;

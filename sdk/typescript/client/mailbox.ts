@@ -83,7 +83,7 @@ export class Mailbox {
 
   /** Applies the unread total of a page. It adds nothing once all conversations are listed. */
   recounted({ unread }: ConversationPage): void {
-    this.total.reported(this.next === null ? undefined : (unread ?? undefined));
+    this.total.reported(this.next === null ? undefined : unread);
   }
 
   /** The page that was asked for with this cursor. */

@@ -1,10 +1,10 @@
 /** Reaction keys. Keyboards differ in whether they append the variation selector U+FE0F to an emoji, so comparisons ignore it. */
-import type { Message } from "./types.ts";
+import type { ClientMessage } from "./types.ts";
 
-type Reactions = Message["reactions"];
+type Reactions = ClientMessage["reactions"];
 
 /** Whether `user` has reacted to the message with `key`, in any spelling. */
-export function hasReacted({ reactions }: Pick<Message, "reactions">, user: string, key: string): boolean {
+export function hasReacted({ reactions }: Pick<ClientMessage, "reactions">, user: string, key: string): boolean {
   return Object.entries(reactions).some(([other, users]) => isSame(other, key) && users.includes(user));
 }
 

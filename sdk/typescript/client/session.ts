@@ -275,7 +275,7 @@ export class Session {
     this.#ep = frame.ep;
     this.pushKey = frame.vapid ?? this.pushKey;
     // A poll that resumes gets no `welcome` from the server, and the substitute has no features.
-    this.#setFeatures(frame.features ?? (frame.resumed ? this.features : []));
+    if (frame.features) this.#setFeatures(frame.features);
     this.#dialer.welcome(frame.rt);
     this.#link.welcome(frame);
     // No event reports that a message or a mute has expired in a conversation that is not listed here.

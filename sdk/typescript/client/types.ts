@@ -23,10 +23,10 @@ export type MessageState =
   | "delivered"
   /** The other user has read it; in a group, nobody says so by itself. */
   | "read"
-  /** Refused, or too old to be tried again: see {@link Message.error}. */
+  /** Refused, or too old to be tried again: see {@link ClientMessage.error}. */
   | "failed";
 
-export interface Message {
+export interface ClientMessage {
   /** Chosen by the sender; known before the server answered. Absent on messages older than 35 days. */
   readonly mid?: string;
   /** Place in the conversation, from 1 without gaps; absent until the server gave one. */
@@ -39,7 +39,7 @@ export interface Message {
   /** 0, and 1 more for each edit. */
   readonly rev: number;
   readonly deleted: boolean;
-  /** It ends by itself then, by this device's clock, and is not in {@link Chat.messages} any more: Unix milliseconds. */
+  /** It ends by itself then, by this device's clock, and is not in {@link ChatClient.messages} any more: Unix milliseconds. */
   readonly exp?: number;
   /** The message that this one answers. */
   readonly re?: number;
@@ -48,9 +48,11 @@ export interface Message {
   readonly state: MessageState;
   /** Why it failed, for people. */
   readonly error?: string;
+  /** The application's backend posted it. `from` can be any ID, and no client can edit it. */
+  readonly system?: true;
 }
 
-export interface Conversation {
+export interface ClientConversation {
   /** The server's id. A direct conversation that nobody has written to yet has `user:NAME`, which every call takes, too. */
   readonly id: string;
   readonly kind: "direct" | "group";
@@ -60,6 +62,8 @@ export interface Conversation {
   readonly name?: string | undefined;
   /** Of a group: how many belong to it. */
   readonly members?: number | undefined;
+  /** Any JSON that the application's backend attached to a group. */
+  readonly data?: unknown;
   /** The newest message's `cseq`. */
   readonly head: number;
   /** Read up to here by this user. */
@@ -76,19 +80,6 @@ export interface Conversation {
   /** This user has put it away. */
   readonly archived?: boolean | undefined;
   /** The newest message, those in the outbox included. */
-  readonly last?: Message;
-}
-
-/** A {@link Message} with the fields of later releases. */
-export interface ClientMessage extends Message {
-  /** The application's backend posted it. `from` can be any ID, and no client can edit it. */
-  readonly system?: true;
-}
-
-/** A {@link Conversation} with the fields of later releases. */
-export interface ClientConversation extends Conversation {
-  /** Any JSON that the application's backend attached to a group. */
-  readonly data?: unknown;
   readonly last?: ClientMessage;
 }
 
@@ -117,18 +108,11 @@ export type Connection =
   | { readonly state: "live" }
   /** `retryAt`: Unix milliseconds of the next attempt. */
   | { readonly state: "waiting"; readonly retryAt: number; readonly why: string }
-  /** For good: another tab took over, the token was refused, … A new {@link Chat} is needed. */
+  /** For good: another tab took over, the token was refused, … A new {@link ChatClient} is needed. */
   | { readonly state: "stopped"; readonly why: "replaced" | "token" | "closed" | "protocol" | "store"; readonly message: string };
 
-/**
- * What changed; look it up by the methods of {@link Chat}. This union never gains a variant.
- *
- * @deprecated Use {@link Update}, which also reports pins, renames and later features.
- */
-export type Change = BasicUpdate;
-
-/** The updates that {@link Chat.subscribe} delivers. Programs switch over them exhaustively, so new kinds belong in {@link Update}. */
-type BasicUpdate =
+/** What changed, as {@link ChatClient.listen} reports it. Later releases add kinds and fields: ignore those that you do not know. */
+export type Update =
   | { readonly kind: "connection" }
   /** The list of conversations, or one's fields. */
   | { readonly kind: "conversations" }
@@ -137,17 +121,11 @@ type BasicUpdate =
   /** A direct conversation got its id from the server: `from` (`user:NAME`) is `to` now. */
   | { readonly kind: "named"; readonly from: string; readonly to: string }
   /** A message came in that this user has not read, from somebody else: what a notification shows. Who sends has read what was before, also what a large group has not brought yet. */
-  | { readonly kind: "incoming"; readonly conv: string; readonly message: Message }
+  | { readonly kind: "incoming"; readonly conv: string; readonly message: ClientMessage }
   /** Who is typing in this conversation. */
   | { readonly kind: "typing"; readonly conv: string }
   /** Who is online. */
-  | { readonly kind: "presence" };
-
-/** What changed, as {@link ChatClient.listen} reports it. Later releases add kinds and fields: ignore those that you do not know. */
-export type Update =
-  | Exclude<BasicUpdate, { kind: "incoming" }>
-  /** An unread message from another user arrived: what a notification shows. */
-  | { readonly kind: "incoming"; readonly conv: string; readonly message: ClientMessage }
+  | { readonly kind: "presence" }
   /** {@link ChatClient.features} changed. */
   | { readonly kind: "features" }
   /** {@link ChatClient.pinned} changed for this conversation. */
@@ -160,7 +138,7 @@ export type Update =
   | { readonly kind: "role"; readonly conv: string }
   /** {@link ChatClient.sendDelay} changed for some conversations. */
   | { readonly kind: "delay" }
-  /** A message was edited, deleted, hidden or reacted to. It need not be in {@link Chat.messages}. Large groups do not report this. */
+  /** A message was edited, deleted, hidden or reacted to. It need not be in {@link ChatClient.messages}. Large groups do not report this. */
   | { readonly kind: "amended"; readonly conv: string; readonly cseq: number }
   /** Never delivered. It stands for the kinds of later releases, so that no `switch` can be exhaustive. */
   | { readonly kind: `future:${string}` };
@@ -173,9 +151,15 @@ export interface Member {
   readonly role: "owner" | "admin" | "member";
 }
 
-export interface Options {
-  /** Asked for when there is none yet, and when the one before has expired. */
-  readonly token: () => Promise<string>;
+/** The options of `openClient`. */
+export interface ClientOptions {
+  /**
+   * A token, or a function that the client calls whenever it needs a new one.
+   *
+   * With a string, the client stops when the server no longer accepts it. If the function throws or returns no token, the client reports
+   * the cause in {@link ChatClient.connection} and calls it again after a growing pause.
+   */
+  readonly token: string | TokenProvider;
   /**
    * The cluster's base URLs, such as `https://chat.example.org` or `https://example.org/chat/`, which are tried in turn. In a browser, the
    * default is the page's origin. A URL whose path has no final slash is the WebSocket endpoint itself.
@@ -187,31 +171,18 @@ export interface Options {
    * Where outbox, cursor and what was seen are kept. In a browser IndexedDB by default, else memory.
    *
    * Each open tab has a part of IndexedDB to itself and is a device of its own; what a closed tab left unsent goes out from the next tab that
-   * opens. A store of your own serves one {@link Chat} at a time.
+   * opens. A store of your own serves one {@link ChatClient} at a time.
    */
   readonly store?: Store;
   /** Distinguishes devices of one user, `[A-Za-z0-9._-]{1,64}`. Made and kept in the store by default, one for each open tab. */
   readonly device?: string;
-  /** What makes connections, where there is no global `WebSocket` (Node.js before 22). */
-  readonly webSocket?: typeof WebSocket;
+  /** A WebSocket class for runtimes without a global one, such as that of the `ws` package. */
+  readonly webSocket?: new (url: string, protocol: string) => WebSocketLike;
   /**
    * How to talk to the server. By default (`auto`) over a WebSocket and, where a proxy does not let it through, over a `stream` of events with
    * requests beside it; where a proxy holds that back, too, with a request for every few events (`poll`).
    */
   readonly transport?: "auto" | "websocket" | "stream" | "poll";
-}
-
-/** The options of `openClient`. They accept every {@link Options} value. */
-export interface ClientOptions extends Omit<Options, "token" | "webSocket"> {
-  /**
-   * A token, or a function that the client calls whenever it needs a new one.
-   *
-   * With a string, the client stops when the server no longer accepts it. If the function throws or returns no token, the client reports
-   * the cause in {@link Chat.connection} and calls it again after a growing pause.
-   */
-  readonly token: string | TokenProvider;
-  /** A WebSocket class for runtimes without a global one, such as that of the `ws` package. */
-  readonly webSocket?: new (url: string, protocol: string) => WebSocketLike;
   /** The name of the IndexedDB database, `chatcells` by default. Use a different one for each cluster that the same origin connects to. */
   readonly database?: string;
   /**
@@ -254,7 +225,7 @@ export interface SignOutResult {
 }
 
 /** A message that the server has stored. */
-export interface StoredMessage extends Message {
+export interface StoredMessage extends ClientMessage {
   /** The server's ID of the conversation. */
   readonly conv: string;
   readonly mid: string;
@@ -304,23 +275,25 @@ export interface Refusal extends Error {
  *
  * Reading is synchronous and works offline, from what was synced. Where `conv` is wanted, `user:NAME` names the direct conversation with that user.
  *
- * Programs may implement this interface, so it never gains a member. {@link ChatClient} has the later ones.
+ * A call that requires a feature fails at once with a {@link Refusal} if the cluster has not enabled that feature.
+ *
+ * Later releases add members, so do not implement this interface: for a test double, `Pick` the members that you use.
  */
-export interface Chat {
+export interface ChatClient {
   /** Known after the first welcome, or from the store. */
   readonly user: string | undefined;
   readonly connection: Connection;
   /** Those known here, newest activity first. */
-  conversations(): readonly Conversation[];
-  conversation(conv: string): Conversation | undefined;
+  conversations(): readonly ClientConversation[];
+  conversation(conv: string): ClientConversation | undefined;
   /** Without gaps, ascending: the newest ones that are here, then the outbox. May begin empty: {@link loadOlder} fetches the newest ones, too. */
-  messages(conv: string): readonly Message[];
+  messages(conv: string): readonly ClientMessage[];
   /** Fetches what comes before {@link messages}. False: it begins there. */
   loadOlder(conv: string): Promise<boolean>;
   /** Fetches more of {@link conversations}. False: these are all. */
   loadConversations(): Promise<boolean>;
   /** Puts a message into the outbox; resolves when it is durable there. What becomes of it shows in {@link messages}. */
-  send(conv: string, body: Body, options?: { readonly re?: number }): Promise<Message>;
+  send(conv: string, body: Body, options?: SendOptions): Promise<ClientMessage>;
   /** Drops a failed message, or sends it again under a new id. */
   discard(conv: string, mid: string): Promise<void>;
   retry(conv: string, mid: string): Promise<void>;
@@ -373,27 +346,13 @@ export interface Chat {
   showPresence(to: Audience): Promise<void>;
 
   /**
-   * Returns how to stop listening. Listeners are called after the change is in place.
-   *
-   * @deprecated Use {@link ChatClient.listen}, which also reports pins, renames and later features.
-   */
-  subscribe(listener: (change: Change) => void): () => void;
-  /**
    * Waits until no message is `sending`, and disconnects. The client is closed afterwards even if the promise rejects.
    *
    * With the default in-memory store, it waits up to 10 s, and rejects if a message is lost. With IndexedDB or a store of your own, it waits
-   * up to 2 s and logs a warning about the remaining messages, which stay in the store.
+   * up to 2 s and logs a warning about the remaining messages, which stay in the store. `timeoutMs` replaces either limit.
    */
-  close(): Promise<void>;
-}
+  close(options?: WaitOptions): Promise<void>;
 
-/**
- * The {@link Chat} that `openClient` returns. Later releases add members, so do not implement this interface: for a test double, `Pick` the
- * members that you use.
- *
- * A call that requires a feature fails at once with a {@link Refusal} if the cluster has not enabled that feature.
- */
-export interface ChatClient extends Chat {
   /** The features that the cluster reported at the start of the latest session. Stored, and empty until the first session. */
   readonly features: readonly Feature[];
   /** The client has stopped because the user is banned. {@link connection} has the server's explanation, with `why: "protocol"`. */
@@ -412,11 +371,6 @@ export interface ChatClient extends Chat {
    */
   signOut(options?: SignOutOptions): Promise<SignOutResult>;
 
-  conversations(): readonly ClientConversation[];
-  conversation(conv: string): ClientConversation | undefined;
-  messages(conv: string): readonly ClientMessage[];
-
-  send(conv: string, body: Body, options?: SendOptions): Promise<Message>;
   /** The failed messages of all conversations, including groups that the user has left. Each stays in the outbox until {@link discard}. */
   failed(): readonly (ClientMessage & { readonly conv: string; readonly mid: string })[];
 
@@ -452,14 +406,12 @@ export interface ChatClient extends Chat {
    * default), or if a message has failed that no earlier `flush` reported.
    */
   flush(options?: WaitOptions): Promise<void>;
-  /** As {@link Chat.close}, with a time limit of your choice. */
-  close(options?: WaitOptions): Promise<void>;
   /** Set while the server temporarily refuses messages to this conversation. They stay `sending`, and the client retries by itself. */
   sendDelay(conv: string): SendDelay | undefined;
 
   /**
-   * The unread messages of all conversations that are not muted, including those that {@link conversations} has not loaded (unless the
-   * server is 0.1.0). A `conversations` update reports each change, except that no update reports the end of a mute.
+   * The unread messages of all conversations that are not muted, including those that {@link conversations} has not loaded. A
+   * `conversations` update reports each change, except that no update reports the end of a mute.
    */
   readonly unread: number;
 
@@ -486,10 +438,3 @@ export interface ChatClient extends Chat {
   /** Calls `listener` after each update is in place, in order. Returns a function that unsubscribes. */
   listen(listener: (update: Update) => void): () => void;
 }
-
-/**
- * `client/index.ts` exports this as `open`.
- *
- * @deprecated Use `typeof openClient`.
- */
-export type Open = (options: Options) => Promise<Chat>;

@@ -44,7 +44,7 @@ function covers(list: readonly Placed[], first: number, last: number): boolean {
 
 /** The total over all conversations that are not muted: this device's own counts, plus the server's for those that are not listed here. */
 export class UnreadTotal {
-  /** The share of the conversations that are not listed. `undefined`: all are listed, or the server reports no total. */
+  /** The share of the conversations that are not listed. `undefined`: all are listed. */
   unlisted: number | undefined;
   #isStale = false;
   readonly #archive: Archive;

@@ -1,6 +1,6 @@
 /** React hooks for a {@link ChatClient}. Each re-renders its component only when the value that it returns has changed. */
 import { createContext, createElement, type ReactElement, type ReactNode, useCallback, useContext, useEffect, useMemo, useSyncExternalStore } from "react";
-import type { Body, ChatClient, ClientConversation, ClientMessage, Connection, Message, SendOptions, SignOutReason } from "../client/types.ts";
+import type { Body, ChatClient, ClientConversation, ClientMessage, Connection, SendOptions, SignOutReason } from "../client/types.ts";
 import { watch } from "./watches.ts";
 
 const Context = createContext<ChatClient | undefined>(undefined);
@@ -49,7 +49,7 @@ export function useUnread(): number {
 export interface Messages {
   /** Ascending, followed by the outbox. */
   readonly messages: readonly ClientMessage[];
-  send(body: Body, options?: SendOptions): Promise<Message>;
+  send(body: Body, options?: SendOptions): Promise<ClientMessage>;
   /** Fetches the previous page, and resolves to whether more exist. */
   loadOlder(): Promise<boolean>;
   /** Marks the messages up to this `cseq` as read. The hook never does that by itself, because it cannot know what the user sees. */

@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { open } from "../client/index.ts";
+import { openClient } from "../client/index.ts";
 import { address, name, skip, token } from "./cluster.ts";
 import { until } from "./until.ts";
 
 test("the bot says back what people say to it", { skip, timeout: 60_000 }, async (t) => {
   const [alice, echo] = [name("alice"), name("echo")];
   const url = `ws://${await address()}`;
-  const chat = await open({ urls: [url], token: () => token(alice) });
+  const chat = await openClient({ urls: [url], token: () => token(alice) });
   t.after(() => chat.close());
   const messages = () => chat.messages(`user:${echo}`);
   await chat.send(`user:${echo}`, "Nothing to answer");

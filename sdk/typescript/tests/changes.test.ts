@@ -1,13 +1,13 @@
 /** Changes keep their order, among each other and among messages: against a real server, whose refusals are made up. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { type Chat, open } from "../client/index.ts";
+import { type ChatClient, openClient } from "../client/index.ts";
 import { memoryStore } from "../client/memory.ts";
 import { address, name, skip, token } from "./cluster.ts";
 import { until } from "./until.ts";
 
 /** A client whose first command of this kind is refused for now, without reaching the server. */
-async function opened(t: TestContext, user: string, refused?: string): Promise<Chat> {
+async function opened(t: TestContext, user: string, refused?: string): Promise<ChatClient> {
   class Refusing extends WebSocket {
     override send(text: string): void {
       const lines = text.split("\n").filter((line) => {
@@ -22,7 +22,7 @@ async function opened(t: TestContext, user: string, refused?: string): Promise<C
     }
   }
   const urls = [`ws://${await address()}`];
-  const chat = await open({ token: () => token(user), urls, store: memoryStore(), transport: "websocket", webSocket: Refusing });
+  const chat = await openClient({ token: () => token(user), urls, store: memoryStore(), transport: "websocket", webSocket: Refusing });
   t.after(() => chat.close());
   await until(chat, "it is connected", () => chat.connection.state === "live");
   return chat;
@@ -33,7 +33,7 @@ test("who is removed gets nothing of what was written afterwards", { skip }, asy
   const [a, b] = await Promise.all([opened(t, alice, "remove"), opened(t, bob)]);
   const group = await a.makeGroup("team", [bob]);
   const got: unknown[] = [];
-  b.subscribe((change) => void (change.kind === "incoming" && got.push(change.message.body)));
+  b.listen((change) => void (change.kind === "incoming" && got.push(change.message.body)));
   await Promise.all([a.removeMembers(group, [bob]), a.send(group, "secret"), a.addMembers(group, [bob]), a.send(group, "welcome")]);
   await until(b, "bob is welcomed", () => b.messages(group).at(-1)?.body === "welcome");
   assert.ok(!got.includes("secret"), `${got}`);

@@ -39,7 +39,6 @@ function snapshot(bench: Bench, convs: object[], fields: object = {}): Frame[] {
 test("features come from the welcome, and survive a restart and a poll that resumes", () => {
   const bench = new Bench();
   bench.live();
-  assert.deepEqual(bench.state.session.features, [], "a 0.1.0 server reports none");
   bench.state.session.closed(1006);
   bench.hello();
   bench.say(welcome({ resumed: true, features: FEATURES }));
@@ -49,8 +48,8 @@ test("features come from the welcome, and survive a restart and a poll that resu
   later.hello();
   later.say(welcome({ resumed: true }));
   assert.deepEqual(later.state.session.features, FEATURES);
-  snapshot(later, []);
-  assert.deepEqual(later.state.session.features, []);
+  snapshot(later, [], { features: ["pins"] });
+  assert.deepEqual(later.state.session.features, ["pins"]);
 });
 
 test("malformed lists and incomplete events are protocol errors", () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { beforeEach, type Mock, mock, test, type TestContext } from "node:test";
 import { polls, stream } from "../client/http.ts";
 import { type Channel, type Connect, transport } from "../client/transport.ts";
-import type { Options } from "../client/types.ts";
+import type { ClientOptions } from "../client/types.ts";
 
 const URL = "wss://chat.example/v1/ws";
 const CLAIMS = Buffer.from(JSON.stringify({ sub: "zoë" })).toString("base64url");
@@ -255,7 +255,7 @@ class Socket {
   }
 }
 
-const AUTO = { webSocket: Socket as unknown as typeof WebSocket } as Options;
+const AUTO: ClientOptions = { token: "jwt", webSocket: Socket as unknown as typeof WebSocket };
 
 /** Two attempts that a proxy refuses. */
 async function refused(connect: Connect): Promise<void> {

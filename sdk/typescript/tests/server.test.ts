@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Chat, open, type Options } from "../client/index.ts";
+import { type ChatClient, type ClientOptions, openClient } from "../client/index.ts";
 import { memoryStore } from "../client/memory.ts";
 import { address, name, skip, token } from "./cluster.ts";
 import { until } from "./until.ts";
@@ -13,8 +13,8 @@ let server = "";
 before(async () => void (skip || (server = await address())));
 
 /** Closed when the test ends, however it does. */
-async function opened(t: TestContext, user: string, more: Partial<Options> = {}): Promise<Chat> {
-  const chat = await open({ token: () => token(user), urls: [`ws://${server}`], store: memoryStore(), ...more });
+async function opened(t: TestContext, user: string, more: Partial<ClientOptions> = {}): Promise<ChatClient> {
+  const chat = await openClient({ token: () => token(user), urls: [`ws://${server}`], store: memoryStore(), ...more });
   t.after(() => chat.close());
   return chat;
 }
@@ -44,7 +44,7 @@ test("cut connections lose, double and reorder nothing", { skip }, async (t) => 
   let cuts = 0;
   const cutter = setInterval(() => ways[cuts++ % 2]?.cut(), 150);
   t.after(() => clearInterval(cutter));
-  const write = async (chat: Chat, to: string) => {
+  const write = async (chat: ChatClient, to: string) => {
     for (let at = 0; at < MESSAGES; at++) {
       await chat.send(`user:${to}`, `${at}`);
       await sleep(15);

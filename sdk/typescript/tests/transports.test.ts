@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Chat, open, type Options } from "../client/index.ts";
+import { type ChatClient, type ClientOptions, openClient } from "../client/index.ts";
 import { memoryStore } from "../client/memory.ts";
 import { address, locate, name, skip, token } from "./cluster.ts";
 import { proxyTo } from "./proxy.ts";
@@ -13,14 +13,14 @@ let server = "";
 before(async () => void (skip || (server = await address())));
 
 /** Closed when the test ends, however it does. */
-async function opened(t: TestContext, user: string, more: Partial<Options> = {}): Promise<Chat> {
-  const chat = await open({ token: () => token(user), urls: [`http://${server}`], store: memoryStore(), ...more });
+async function opened(t: TestContext, user: string, more: Partial<ClientOptions> = {}): Promise<ChatClient> {
+  const chat = await openClient({ token: () => token(user), urls: [`http://${server}`], store: memoryStore(), ...more });
   t.after(() => chat.close());
   await until(chat, `${user} is connected`, () => chat.connection.state === "live");
   return chat;
 }
 
-async function write(chat: Chat, to: string, from = 0): Promise<void> {
+async function write(chat: ChatClient, to: string, from = 0): Promise<void> {
   for (let at = from; at < from + MESSAGES; at++) {
     await chat.send(`user:${to}`, `${at}`);
     await sleep(20);
@@ -28,7 +28,7 @@ async function write(chat: Chat, to: string, from = 0): Promise<void> {
 }
 
 /** Everything that both wrote is there once, in one order, which is each one's own. */
-async function assertComplete(chat: Chat, users: readonly [string, string], count = MESSAGES): Promise<void> {
+async function assertComplete(chat: ChatClient, users: readonly [string, string], count = MESSAGES): Promise<void> {
   const messages = () => chat.messages(`user:${users.find((user) => user !== chat.user)}`);
   await until(chat, "all are there", () => messages().filter((message) => message.cseq).length >= 2 * count);
   assert.deepEqual(messages().map((message) => message.cseq), Array.from({ length: 2 * count }, (_, at) => at + 1));
@@ -43,7 +43,7 @@ for (const transport of ["stream", "poll"] as const) {
     const { client, pid } = replicas.find((replica) => replica.name === leader)!;
     const [a, b] = await Promise.all([opened(t, users[0], { transport, urls: [`http://${client}`] }), opened(t, users[1])]);
     let breaks = 0;
-    a.subscribe(({ kind }) => void (kind === "connection" && a.connection.state === "waiting" && breaks++));
+    a.listen(({ kind }) => void (kind === "connection" && a.connection.state === "waiting" && breaks++));
     const writing = Promise.all([write(a, users[1]), write(b, users[0])]);
     await until(a, "they are talking", () => a.messages(`user:${users[1]}`).length > MESSAGES / 2);
     process.kill(pid, "SIGKILL");
@@ -95,7 +95,7 @@ test("somebody else's token does not go on with this user's chats by polls", { s
   const [alice, mallory] = [name("alice"), name("mallory")];
   const store = memoryStore();
   await (await opened(t, alice, { store })).close();
-  const chat = await open({ token: () => token(mallory), urls: [`http://${server}`], store, transport: "poll" });
+  const chat = await openClient({ token: () => token(mallory), urls: [`http://${server}`], store, transport: "poll" });
   t.after(() => chat.close());
   await until(chat, "it is refused", () => chat.connection.state === "stopped");
   assert.equal(chat.user, alice);

@@ -44,7 +44,7 @@ test("the server's count covers the messages that are not loaded, and events adj
   assert.equal(count(bench), 2);
 });
 
-test("a deleted message in a snapshot is not unread, even if a 0.1.0 server counts it", () => {
+test("a deleted message in a snapshot is not unread, even if the server's count includes it", () => {
   const last = [message(19, "bob", "a"), message(20, "bob", undefined, { deleted: true, rev: 1 })];
   assert.equal(count(connected({ convs: [{ ...DIRECT, read: 18, unread: 2, last }] })), 1);
 });
@@ -74,9 +74,4 @@ test("the total is fetched again after a change in an unlisted conversation, and
   assert.deepEqual([total(bench), bench.changes], [19, [{ kind: "conversations" }]]);
   respond(recounts(bench.resume())[0], 18);
   assert.equal(total(bench), 18);
-});
-
-test("no total is requested from a server that reports none", () => {
-  const bench = connected({ convs: [DIRECT], next: "more" });
-  assert.deepEqual([recounts(bench.resume()), total(bench)], [[], 17]);
 });

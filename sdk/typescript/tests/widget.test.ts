@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import type { Page, Route } from "playwright-core";
-import { open as openChat } from "../client/index.ts";
+import { openClient } from "../client/index.ts";
 import { assertAccessible, open } from "../../../apps/web/tests/browser.ts";
 import { address, name, site, skip, token } from "./cluster.ts";
 import { until } from "./until.ts";
@@ -48,7 +48,7 @@ test("one script brings a chat box to a page of another site", { skip }, async (
   const server = await address();
   const way = await wayTo(server);
   t.after(() => way.end());
-  const staff = await openChat({ token: () => token(support), urls: [`ws://${server}`], transport: "websocket" });
+  const staff = await openClient({ token: () => token(support), urls: [`ws://${server}`], transport: "websocket" });
   t.after(() => staff.close());
   const answer = shopOf(way.address, visitor, support, await widget());
   const shop = await open(t, "/", {

@@ -3,7 +3,7 @@
  *
  * It lives in a shadow tree, so neither its styles nor the page's reach the other. Texts go in as text, never as markup.
  */
-import type { ChatClient, Message } from "chatcells";
+import type { ChatClient, ClientMessage } from "chatcells";
 import { STYLE } from "./style.ts";
 
 /** So many messages are shown, and so many more with each click on "Earlier messages". */
@@ -37,7 +37,7 @@ export class Box {
   readonly #text = make("textarea", { rows: 1, placeholder: "Write a message", ariaLabel: "Message", dir: "auto" });
   readonly #box: HTMLElement;
   /** What was made of each message; one that changes is another object. */
-  readonly #rows = new WeakMap<Message, HTMLLIElement>();
+  readonly #rows = new WeakMap<ClientMessage, HTMLLIElement>();
   #shown = PAGE_LEN;
 
   constructor(chat: ChatClient, partner: string, title: string) {
@@ -122,7 +122,7 @@ export class Box {
     this.#scroller.scrollTop = this.#scroller.scrollHeight;
   }
 
-  #row(message: Message): HTMLLIElement {
+  #row(message: ClientMessage): HTMLLIElement {
     let row = this.#rows.get(message);
     if (row) return row;
     const { from, ts, state, error, mid } = message;
@@ -153,7 +153,7 @@ export class Box {
   }
 }
 
-function textOf({ body, deleted }: Message): string {
+function textOf({ body, deleted }: ClientMessage): string {
   if (deleted) return "Message deleted";
   return typeof body === "string" ? body : JSON.stringify(body);
 }
