@@ -1,12 +1,14 @@
 //! One replica's process: gateway, store and delivery in one, assembled over the seams.
 //!
 //! [`run`] is the entry point, and [`run_gateway`] that of a gateway without storage. The binary `cell` and the local cluster's
-//! hidden commands call them. [`assembly`] is what runs, here and on a simulated machine.
+//! hidden commands call them. [`process::assembly`] is what runs, here and on a simulated machine.
+//!
+//! The modules are grouped into five parts: [`common`], [`cluster`], [`chat`], [`durability`] and [`process`].
 //!
 //! # Layers
 //!
 //! A module imports only from layers with a lower number. To call upwards, it declares a trait that the higher module
-//! implements, as `home::Outlet` does. `e2e/house/tests/house/layers.rs` reads this list and enforces it outside tests.
+//! implements, as `home::ReplySink` does. `e2e/conventions/tests/conventions/layers.rs` reads this list and enforces it outside tests.
 //!
 //! 1. `compat`, `render`, `meters`, `log_limit`, `vital`, `budget`, `traces`, `cell_view`, `capacity`, `file_url`, `shares`: stored types as JSON, metrics, log rate limiting, tasks that must not exit, shares of memory and disk, spans, what a gateway needs from a cell, capacity measurements, signed URLs, and users' shares of pools.
 //! 2. `application`, `peers`, `health`: the application's rules and endpoints, connections between processes, and liveness and readiness.
@@ -24,57 +26,15 @@
 //! 14. `ops`, `users`, `offline`: the metrics port and logs, user data, and backups without a cluster.
 //! 15. `run`: the process.
 
-mod accounts;
-pub mod admin;
-pub mod application;
-pub mod assembly;
-mod backend;
-pub mod backup;
-mod budget;
-mod calls;
-mod capacity;
-mod capacity_monitor;
-mod cell_view;
-mod compat;
-mod cut_off;
-mod delivery;
-pub mod file_url;
-mod gateway_admin;
-pub mod gossip;
-mod grant;
-mod halt;
-pub mod health;
-pub mod home;
-mod log_limit;
-pub mod meters;
-pub mod mover;
-pub mod offline;
-pub mod ops;
-mod options;
-pub mod os;
-pub mod peers;
-pub mod pieces;
-pub mod pushes;
-pub mod ranges;
+pub mod chat;
+pub mod cluster;
+pub mod common;
+pub mod durability;
+pub mod process;
 #[cfg(test)]
 #[path = "../../../e2e/faults/fixtures/frames.rs"]
 mod released_frames;
-mod render;
-pub mod restore;
-mod rpc;
-mod run;
-mod shares;
-mod site;
-mod stop;
-mod subscriptions;
-mod token_key;
-mod tokens;
-mod traces;
-mod transfer;
-pub mod uplink;
-pub mod users;
-mod vital;
 
-pub use options::{GatewayOptions, LogFormat, Options};
-pub use os::peer_address::PeerAddress;
-pub use run::{check_push, run, run_gateway};
+pub use process::options::{GatewayOptions, LogFormat, Options};
+pub use process::os::peer_address::PeerAddress;
+pub use process::run::{check_push, run, run_gateway};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cell_server::os::drain::Drain;
+use cell_server::process::os::drain::Drain;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 
 /// The apply thread allocates rows and the checkpoint thread frees them, so with glibc's allocator the two contend.

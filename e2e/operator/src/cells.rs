@@ -12,7 +12,7 @@ use cell_types::{
     CellName, ClusterId, Epoch, Era, KeyRange, Level, Lifecycle, MoveStatus, NodeId, ReplicaCount, ReplicaName, Role,
     Space, UserId, VolumeId,
 };
-use operator_adapter::Call;
+use operator_admin_bridge::Call;
 use serde_json::{Value, json};
 
 use crate::api::{Api, text};

@@ -17,7 +17,7 @@ use cell_types::restore::{LoadSource, Loaded, RestoreStep};
 use cell_types::{ClusterId, Era, Incarnation, KeyRange, Level, PlacementKey, ReplicaName};
 use e2e_operator::{Api, Cells, controllers, text};
 use futures_util::stream;
-use operator_adapter::Call;
+use operator_admin_bridge::Call;
 use serde_json::{Value, json};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::sleep;

@@ -51,7 +51,7 @@ fn a_gateway_that_reaches_no_cell_becomes_unready_and_disconnects_its_clients() 
 fn gateways_wait_for_the_feature_level_and_log_it() {
     let mut plan = Plan { faults: Vec::new(), ..Plan::of(1).with_rollout() };
     plan.sizes.gateways = vec![GatewayPlan::default()];
-    let outcome = simulation::run(&plan, &TraceMode::Verbose { logs: "cell_server::grant=warn".into() });
+    let outcome = simulation::run(&plan, &TraceMode::Verbose { logs: "cell_server::cluster::grant=warn".into() });
     assert_eq!(outcome.findings, []);
     assert!(outcome.trace.iter().any(|line| line.contains("gateways need level 5")));
     assert!(outcome.gateway_sessions > 0);

@@ -17,7 +17,7 @@ fn busy() -> Sizes {
 fn run_clean(plan: &Plan) -> Outcome {
     let outcome = simulation::run(
         plan,
-        &TraceMode::Verbose { logs: "cell_server::mover=warn,cell_server::delivery=debug".into() },
+        &TraceMode::Verbose { logs: "cell_server::cluster::mover=warn,cell_server::cluster::delivery=debug".into() },
     );
     assert_eq!(outcome.findings, [], "{plan:?}");
     outcome

@@ -10,7 +10,7 @@ use std::time::Duration;
 use cell_backup::Location;
 use cell_types::{CellName, KeyRange, Origin, ReplicaCount, ReplicaName, UserId};
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use operator_show::duration;
+use operator_terminal::duration;
 
 use crate::command::keys::KeysArgs;
 use crate::listen;
@@ -201,7 +201,7 @@ pub(crate) struct RotateArgs {
 #[derive(Debug, Args)]
 pub(crate) struct CompactArgs {
     #[command(flatten)]
-    pub(crate) compact: operator_users::compact::CompactOptions,
+    pub(crate) compact: operator_commands::compact::CompactOptions,
     #[command(flatten)]
     pub(crate) data: DataArgs,
 }
@@ -209,7 +209,7 @@ pub(crate) struct CompactArgs {
 #[derive(Debug, Args)]
 pub(crate) struct UsersArgs {
     #[command(subcommand)]
-    pub(crate) command: operator_users::UsersCommand,
+    pub(crate) command: operator_commands::UsersCommand,
     /// Data directory of the local cluster
     #[arg(long, value_name = "DIR", default_value = "./.chatcells", global = true)]
     pub(crate) data: PathBuf,

@@ -1,6 +1,6 @@
 //! `chatctl`: runs a whole chat cluster on one machine, with commands to inspect it and to chat through it.
 
-// `println!` panics on a closed pipe, and `operator_show::output::print_line` does not.
+// `println!` panics on a closed pipe, and `operator_terminal::output::print_line` does not.
 #![warn(clippy::print_stdout)]
 
 mod chat;

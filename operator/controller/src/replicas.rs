@@ -11,7 +11,7 @@ use cell_types::restore::{LoadSource, Loaded};
 use cell_types::{KeyRange, ReplicaName, UserId};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
-use operator_adapter::{Call, has_opened_volume};
+use operator_admin_bridge::{Call, has_opened_volume};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -100,7 +100,7 @@ impl Replicas for OverNetwork {
         let erase = move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(async {
-                operator_users::repeat_erasure(Cluster::of(cluster)?, &user, erased_at, &ranges).await
+                operator_commands::repeat_erasure(Cluster::of(cluster)?, &user, erased_at, &ranges).await
             })
         };
         async move {
@@ -123,7 +123,7 @@ impl Cluster {
     }
 }
 
-impl operator_users::Cells for Cluster {
+impl operator_commands::Cells for Cluster {
     fn cluster(&self) -> String {
         self.0.values().next().map(|(address, _)| address.fence.identity.cluster.to_string()).unwrap_or_default()
     }

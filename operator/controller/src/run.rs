@@ -123,14 +123,14 @@ async fn run_election(
     loop {
         let mut held = tokio::select! {
             held = candidate.acquire() => held,
-            () = &mut  => return,
+            () = &mut shutdown => return,
         };
         let leadership = run_controller(options, client.clone(), meters.clone(), clock.clone(), &held);
         let is_shutdown = tokio::select! {
             // The lease is checked first, so that a deposed process takes no further step.
             biased;
             () = candidate.keep_renewing(&mut held) => false,
-            () = &mut  => true,
+            () = &mut shutdown => true,
             () = leadership => false,
         };
         meters.leads(None);

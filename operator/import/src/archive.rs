@@ -7,7 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-use operator_show::amount;
+use operator_terminal::amount;
 use zip::ZipArchive;
 
 use crate::Error;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use operator_show::amount::{bytes, counted};
-use operator_show::table::align;
+use operator_terminal::amount::{bytes, counted};
+use operator_terminal::table::align;
 use serde::{Serialize, Serializer};
 
 /// Unreadable records that the text lists. The JSON has all of them.

@@ -13,8 +13,8 @@ use std::time::Duration;
 use cell_types::{Timestamp, UserId};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::Method;
-use operator_show::amount::{bar, percent, share};
-use operator_show::progress::Progress;
+use operator_terminal::amount::{bar, percent, share};
+use operator_terminal::progress::Progress;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use cell_types::{CellName, KeyRange, ReplicaName, UserId};
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use operator_show::duration;
+use operator_terminal::duration;
 
 /// Manage a Chatcells cluster on Kubernetes.
 #[derive(Debug, Parser)]
@@ -78,7 +78,7 @@ pub(crate) enum Command {
   kubectl chat backup now -n chat
   kubectl chat backup list -o json -n chat"
     )]
-    Backup(operator_users::backup::BackupCommand),
+    Backup(operator_commands::backup::BackupCommand),
     /// Restore cells that have lost their data, while the other cells keep serving
     ///
     /// To restore a whole cluster, create a ChatCluster with `spec.restore` instead. The exit code is 1 if the restore is refused or
@@ -105,21 +105,21 @@ pub(crate) enum Command {
         after_help = "Examples:
   kubectl chat users export alice --out alice.jsonl -n chat"
     )]
-    Users(operator_users::UsersCommand),
+    Users(operator_commands::UsersCommand),
     /// Return the free space in the replicas' state files to their volumes, without downtime
     ///
     /// Replicas also compact by themselves after large deletions. The exit code is 1 if a replica was not compacted.
     #[command(after_help = "Examples:
   kubectl chat compact -n chat
   kubectl chat compact c0 -o json -n chat")]
-    Compact(operator_users::compact::CompactOptions),
+    Compact(operator_commands::compact::CompactOptions),
     /// Check the attachment store for orphaned and missing objects
     #[command(
         subcommand,
         after_help = "Examples:
   kubectl chat files check -n chat"
     )]
-    Files(operator_users::files::FilesCommand),
+    Files(operator_commands::files::FilesCommand),
     /// Create, list or revoke keys for the server API
     ///
     /// These commands need permission to get, create and update the Secret NAME-api-keys. Replicas load a change within two minutes.
@@ -129,7 +129,7 @@ pub(crate) enum Command {
   kubectl chat keys create backend --scopes read,write -n chat
   kubectl chat keys revoke backend -n chat"
     )]
-    Keys(operator_users::api_keys::KeysCommand),
+    Keys(operator_commands::api_keys::KeysCommand),
     /// Replace a key or a certificate without restarting a pod
     ///
     /// The previous token key or peer token stays valid for spec.keyRotation.overlapS. This command needs permission to read and
@@ -210,7 +210,7 @@ pub(crate) struct RestoreArgs {
     #[arg(long, required_unless_present = "dry_run")]
     pub(crate) accept_loss: bool,
     #[command(flatten)]
-    pub(crate) flags: operator_users::restore::RestoreFlags,
+    pub(crate) flags: operator_commands::restore::RestoreFlags,
 }
 
 #[derive(Debug, Args)]

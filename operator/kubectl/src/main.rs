@@ -1,6 +1,6 @@
 //! `kubectl chat`: manages a chat cluster on Kubernetes. All of its reads and changes go through the API server.
 
-// `println!` panics on a closed pipe, and `operator_show::output::print_line` does not.
+// `println!` panics on a closed pipe, and `operator_terminal::output::print_line` does not.
 #![warn(clippy::print_stdout)]
 
 mod cli;

@@ -12,7 +12,7 @@ use cell_types::{CellName, Incarnation, ReplicaName};
 use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use operator_users::Cells;
+use operator_commands::Cells;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::timeout;

@@ -2,7 +2,7 @@
 //! and synced.
 
 use cell_raft::seams::Volume;
-use cell_server::os::volume::FolderVolume;
+use cell_server::process::os::volume::FolderVolume;
 use e2e_faults::{ThinDisk, has_root};
 
 const LEN: usize = 64 << 10;

@@ -1,7 +1,7 @@
 //! Models moving a range between serving cells, while leaders change, messages are delayed, and moves are aborted.
 //!
 //! It follows `docs/concepts/sharding.md`: the core's commands that start and abort a move, offer a range, delete
-//! leftover rows and decommission a cell, and how the leaders in `cell/server/src/mover` handle the answers. One range
+//! leftover rows and decommission a cell, and how the leaders in `cell/server/src/cluster/mover` handle the answers. One range
 //! represents all.
 
 pub mod action;

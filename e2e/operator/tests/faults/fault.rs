@@ -13,7 +13,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use k8s_openapi::jiff::SignedDuration;
 use kube::Client;
-use operator_adapter::Call;
+use operator_admin_bridge::Call;
 use operator_controller::replicas::{Address, Replicas};
 use serde_json::Value;
 

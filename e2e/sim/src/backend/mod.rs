@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use cell_api::op::{EventsOp, Request};
 use cell_api::{Outcome, Problem, model};
-use cell_server::application::{Application, Hook, Subscription};
+use cell_server::common::application::{Application, Hook, Subscription};
 use cell_types::backend::{OnFailure, SubscriptionName};
 use cell_types::planted::Planted;
 use cell_types::{ConversationId, Cseq};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cell_api::model;
 use cell_api::op::{EventsOp, Request};
-use cell_server::application::{Endpoint, PostRequest, PostResponse};
+use cell_server::common::application::{Endpoint, PostRequest, PostResponse};
 use cell_types::{ConversationId, Eseq, MessageId};
 use futures_util::future::BoxFuture;
 use rand::RngExt;

@@ -79,7 +79,9 @@ impl Check for ReceiptsAreTrue {
                 self.note_stale_cursors(&client.user, now);
             }
             Observation::Welcome(_) => {
-                drop(self.hellos.get_mut(&client.user).map(|hellos| hellos.remove(&client.connection)))
+                if let Some(hellos) = self.hellos.get_mut(&client.user) {
+                    hellos.remove(&client.connection);
+                }
             }
             Observation::Hello { resume: None } => drop(self.snapshot_at.insert(client.user.clone(), now)),
             Observation::Snapshot(snapshot) => self.record_ack(&client.user, snapshot.at),

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
-use cell_server::assembly::{GatewayAssembly, GatewayMachine};
-use cell_server::health::Health;
-use cell_server::peers::LocalIdentity;
+use cell_server::cluster::peers::LocalIdentity;
+use cell_server::common::health::Health;
+use cell_server::process::assembly::{GatewayAssembly, GatewayMachine};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{CLUSTER, Cluster, PEER_TOKEN, TOKEN_KEY};

@@ -18,7 +18,7 @@ mod users;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_server::gossip::DescriptorSet;
+use cell_server::cluster::gossip::DescriptorSet;
 use cell_types::UserId;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;

@@ -16,7 +16,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
-use operator_adapter::{Call, has_opened_volume};
+use operator_admin_bridge::{Call, has_opened_volume};
 use operator_controller::cluster::{Context, Guarded, ObjectCache, reconcile};
 use operator_controller::replicas::{Address, Replicas};
 use rand::RngExt;

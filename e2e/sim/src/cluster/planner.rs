@@ -10,10 +10,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_admin::{Admin, Status};
-use cell_server::admin::ReplicaAdmin;
+use cell_server::process::admin::ReplicaAdmin;
 use cell_types::{CellName, ReplicaCount, ReplicaName};
 use futures_util::future::join_all;
-use operator_adapter::{Call, Observation, has_opened_volume, number_after};
+use operator_admin_bridge::{Call, Observation, has_opened_volume, number_after};
 use operator_plan::{Action, BootstrapRecord, Desired, Limits, Observed, Process, Tokens, Verb, plan};
 use rand::RngExt;
 use rand::rngs::SmallRng;

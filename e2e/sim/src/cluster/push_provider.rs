@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use cell_push::{Notification, Outcome};
-use cell_server::pushes;
+use cell_server::chat::pushes;
 use cell_types::{PushRegistration, Timestamp};
 use futures_util::future::BoxFuture;
 use rand::RngExt;

@@ -1,6 +1,6 @@
 //! Randomly splits, merges and moves ranges, and aborts moves, regardless of faults.
 
-use cell_server::ranges::{Error, Ranges};
+use cell_server::cluster::ranges::{Error, Ranges};
 use cell_types::{CellName, KeyRange, PlacementKey};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;

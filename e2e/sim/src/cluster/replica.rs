@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use cell_gateway::token::{JwtKey, JwtKeys, JwtRules};
 use cell_raft::Status;
-use cell_server::application::Application;
-use cell_server::assembly::{Assembly, CrossCellOptions, Limits, Machine};
-use cell_server::mover::MoveRate;
-use cell_server::peers::LocalIdentity;
+use cell_server::cluster::mover::MoveRate;
+use cell_server::cluster::peers::LocalIdentity;
+use cell_server::common::application::Application;
+use cell_server::process::assembly::{Assembly, CrossCellOptions, Limits, Machine};
 use cell_types::{Level, ReplicaName};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::timeout;
@@ -208,7 +208,7 @@ impl Replica {
     }
 
     /// The client for the push provider, if this run has one.
-    fn push_provider(&self, seed: Seed) -> Option<Arc<dyn cell_server::pushes::PushTransport>> {
+    fn push_provider(&self, seed: Seed) -> Option<Arc<dyn cell_server::chat::pushes::PushTransport>> {
         self.sizes.behaviors.pushes.then(|| PushProvider::new(seed.fork("carrier", 0), self.checks.clone()) as _)
     }
 

@@ -5,7 +5,7 @@
 use cell_admin::users::{ErasedPart, Remainder, SearchResults};
 use cell_admin::{Refusal, Users};
 use cell_core::State;
-use cell_server::users::ReplicaUsers;
+use cell_server::chat::users::ReplicaUsers;
 use cell_types::{ConversationId, Cseq, KeyRange, PlacementKey, UserId};
 use tokio::time::sleep;
 

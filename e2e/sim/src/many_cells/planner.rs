@@ -2,10 +2,10 @@
 
 use anyhow::{Context, bail};
 use cell_admin::{Admin, CellIdentity};
-use cell_server::admin::ReplicaAdmin;
+use cell_server::process::admin::ReplicaAdmin;
 use cell_types::ReplicaCount;
 use futures_util::future::try_join_all;
-use operator_adapter::{Call, Observation};
+use operator_admin_bridge::{Call, Observation};
 use operator_plan::manual_moves::{ManualMoves, RequestedMove};
 use operator_plan::{Action, Desired, Limits, Observed, Policy, Process, Tokens, Verb, plan};
 

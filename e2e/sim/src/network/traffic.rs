@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cell_server::peers::Purpose;
+use cell_server::cluster::peers::Purpose;
 use cell_types::Incarnation;
 
 /// Payload in both directions, handshakes included. Signed, because it may be a difference.

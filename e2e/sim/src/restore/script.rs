@@ -7,7 +7,7 @@ use std::time::Duration;
 use cell_backup::Key;
 use cell_backup::cells::piece::{self, Header};
 use cell_core::State;
-use cell_server::backup::{Destination, Settings};
+use cell_server::durability::backup::{Destination, Settings};
 use cell_types::{KeyRange, PlacementKey, UserId};
 use futures_util::future::join_all;
 use operator_plan::restore::{Order, Phase, Source};

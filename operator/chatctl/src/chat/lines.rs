@@ -4,7 +4,7 @@ use cell_client::{
     Body, Conversation, ConversationKind, Cseq, MemberChange, MemberRole, MemberView, Message, Reaction, Ttl, UserId,
     parse_body,
 };
-use operator_show::amount::counted;
+use operator_terminal::amount::counted;
 
 /// The delivery status of one of the user's own messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,7 +2,7 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use operator_show::terminal::{ERASE, width};
+use operator_terminal::terminal::{ERASE, width};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
 /// The chat's output. Dropping it restores the terminal's modes.

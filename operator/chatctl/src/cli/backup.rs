@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use cell_backup::Location;
 use cell_types::CellName;
 use clap::Args;
-use operator_users::backup::BackupCommand;
-use operator_users::restore::RestoreFlags;
+use operator_commands::backup::BackupCommand;
+use operator_commands::restore::RestoreFlags;
 
 use super::DataArgs;
 

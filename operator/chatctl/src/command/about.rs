@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::CommandFactory;
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 
 use crate::cli::{Cli, CompletionArgs};
 

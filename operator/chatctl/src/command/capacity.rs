@@ -8,9 +8,9 @@ use crds::quantity::thousandths;
 use operator_plan::capacity::estimate::{Count, Estimate, Servers, Workload, estimate};
 use operator_plan::capacity::{Resource, costs};
 use operator_plan::desired::CELLS_MAX;
-use operator_show::amount::bytes;
-use operator_show::output::print_sections;
-use operator_show::table::align;
+use operator_terminal::amount::bytes;
+use operator_terminal::output::print_sections;
+use operator_terminal::table::align;
 
 use crate::cli::{Output, replica_count};
 

@@ -12,7 +12,7 @@ pub(crate) fn run(CompactArgs { compact, data }: &CompactArgs) -> anyhow::Result
             print_not_running(data);
             return Ok(ExitCode::from(EXIT_NOT_RUNNING));
         };
-        operator_users::compact::run(compact, cells, &super::backup::existing_cells(&view.observed)).await?;
+        operator_commands::compact::run(compact, cells, &super::backup::existing_cells(&view.observed)).await?;
         Ok(ExitCode::SUCCESS)
     })
 }

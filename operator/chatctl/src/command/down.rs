@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::Instant;
 

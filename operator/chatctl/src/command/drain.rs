@@ -90,7 +90,7 @@ mod tests {
 
     use super::*;
     use crate::cli::DataArgs;
-    use crate::local::example::{cell, observed, status, under_way};
+    use crate::local::example::{cell, in_flight, observed, status};
 
     fn evaluated(name: &str, undo: bool, view: &View) -> State {
         evaluate(&DrainArgs { cell: cell(name), undo, no_wait: false, data: DataArgs { data: "".into() } }, view, &[])
@@ -131,7 +131,7 @@ mod tests {
         let mut view = View::example();
         view.observed = observed(&[("c0", &["0-10"]), ("c1", &[])]);
         status(&mut view.observed, "c0").serving = false;
-        status(&mut view.observed, "c0").moves = vec![under_way("0-10", "c1", MovePhase::Copying, 0)];
+        status(&mut view.observed, "c0").moves = vec![in_flight("0-10", "c1", MovePhase::Copying, 0)];
         assert!(
             matches!(evaluated("c1", true, &view), State::Done(message) if message.starts_with("c1 accepts ranges again"))
         );

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use operator_users::files::FilesCommand;
+use operator_commands::files::FilesCommand;
 
 use super::{EXIT_NOT_RUNNING, print_not_running};
 use crate::cli::DataArgs;
@@ -25,6 +25,6 @@ pub(crate) fn run(FilesArgs { command, data }: FilesArgs) -> anyhow::Result<Exit
             print_not_running(&DataArgs { data });
             return Ok(ExitCode::from(EXIT_NOT_RUNNING));
         };
-        operator_users::files::run(command, cells).await.map(|()| ExitCode::SUCCESS)
+        operator_commands::files::run(command, cells).await.map(|()| ExitCode::SUCCESS)
     })
 }

@@ -7,8 +7,8 @@ use cell_types::Timestamp;
 use cell_types::backend::Scope;
 use clap::Args;
 use operator_import::{Api, Export, Options, Report, dry_run, read_key, upload};
-use operator_show::output::print_line;
-use operator_show::progress::Progress;
+use operator_terminal::output::print_line;
+use operator_terminal::progress::Progress;
 
 use super::{EXIT_NOT_RUNNING, print_not_running, usage_error};
 use crate::cli::{DataArgs, Output};

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::Args;
-use operator_show::output::print_line;
-use operator_users::api_keys::{KeysCommand, revoke};
+use operator_commands::api_keys::{KeysCommand, revoke};
+use operator_terminal::output::print_line;
 
 use crate::cli::DataArgs;
 use crate::local::user_token::Error::NoCluster;

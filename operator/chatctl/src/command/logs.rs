@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use cell_types::ReplicaName;
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 
 use crate::cli::LogsArgs;
 use crate::local::cluster_file::ClusterFile;

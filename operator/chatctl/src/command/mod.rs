@@ -34,7 +34,7 @@ use std::net::SocketAddr;
 use std::process::ExitCode;
 
 use cell_types::ReplicaName;
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 
 use crate::cli::DataArgs;
 use crate::local::addresses::reachable;

@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use operator_plan::manual_moves::{RequestedMove, keeps_ranges, owners};
 use operator_plan::{Action, Desired, Observed, Policy, Verb};
-use operator_show::amount::{bar, percent};
-use operator_show::output::print_line;
+use operator_terminal::amount::{bar, percent};
+use operator_terminal::output::print_line;
 
 use super::waiting::{State, blocked_message, wait_ignoring};
 use super::{EXIT_NOT_RUNNING, print_accepted, request};
@@ -98,7 +98,7 @@ mod tests {
     use operator_plan::action::{Gate, Object};
 
     use super::*;
-    use crate::local::example::{cell, observed, range, status, under_way};
+    use crate::local::example::{cell, in_flight, observed, range, status};
 
     const ALL: &str = "0-10000000000000000";
 
@@ -118,7 +118,7 @@ mod tests {
         let mut moves = MoveList::default();
         moves.add(wanted.clone()).unwrap();
         let mut observation = observed(&[("c0", &[ALL]), ("c1", &[])]);
-        status(&mut observation, "c0").moves = vec![under_way(ALL, "c1", MovePhase::Copying, 420)];
+        status(&mut observation, "c0").moves = vec![in_flight(ALL, "c1", MovePhase::Copying, 420)];
         let State::InProgress { line, milestone } = evaluate(&wanted, &moves, &observation) else {
             panic!("it goes on")
         };
@@ -165,7 +165,7 @@ mod tests {
         let (wanted, mut moves) = (RequestedMove { range: range(ALL), to: cell("c0") }, MoveList::default());
         moves.add(wanted.clone()).unwrap();
         let mut observation = observed(&[("c0", &[ALL]), ("c1", &[])]);
-        status(&mut observation, "c0").moves = vec![under_way(ALL, "c1", MovePhase::Copying, 150)];
+        status(&mut observation, "c0").moves = vec![in_flight(ALL, "c1", MovePhase::Copying, 150)];
         let State::InProgress { line, .. } = evaluate(&wanted, &moves, &observation) else { panic!("it goes on") };
         assert!(line.contains("% abort the move of "), "{line}");
     }
@@ -176,7 +176,7 @@ mod tests {
         let mut moves = MoveList::default();
         moves.add(wanted.clone()).unwrap();
         let mut observation = observed(&[("c0", &[ALL]), ("c1", &[])]);
-        status(&mut observation, "c0").moves = vec![under_way(ALL, "c1", MovePhase::Copying, 0)];
+        status(&mut observation, "c0").moves = vec![in_flight(ALL, "c1", MovePhase::Copying, 0)];
         status(&mut observation, "c1").serving = false;
         let State::InProgress { line, .. } = evaluate(&wanted, &moves, &observation) else { panic!("it goes on") };
         assert!(line.contains("wait for c1: the target cell has no serving leader"), "{line}");

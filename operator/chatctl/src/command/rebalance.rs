@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use operator_plan::rebalance;
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 
 use super::{EXIT_NOT_RUNNING, print_accepted, request};
 use crate::cli::RebalanceArgs;

@@ -9,7 +9,7 @@ use operator_plan::action::Gate;
 use operator_plan::restore::{Order, Phase, Refusal};
 use operator_plan::view::{self, RestoreStatus};
 use operator_plan::{Action, Verb};
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use tokio::time::{Instant, sleep};
 
 use super::waiting::{State, wait_ignoring};
@@ -69,7 +69,7 @@ pub(super) async fn restore(
         };
         let check = async {
             let order = build_request(&view)?;
-            let checked = operator_users::restore::check(&cells, &view.desired, &view.observed, &order).await?;
+            let checked = operator_commands::restore::check(&cells, &view.desired, &view.observed, &order).await?;
             Ok::<_, Refusal>((order, checked))
         };
         if is_starting(&view) {

@@ -9,7 +9,7 @@ use anyhow::{Context, bail, ensure};
 use crds::chat_cluster::Spec;
 use operator_plan::restore::Report;
 use operator_plan::{Desired, RestoreFrom};
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 
 use super::up::{absolute, data_option};
 use crate::cli::RestoreArgs;

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use tokio::time::{Instant, sleep};
 
 use crate::cli::RotateArgs;

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use operator_plan::Action;
-use operator_show::amount::counted;
+use operator_terminal::amount::counted;
 
 use super::waiting::{State, converged, wait};
 use super::{EXIT_NOT_RUNNING, print_accepted, request};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use cell_client::{Builder, Sent, to_body};
 use cell_types::{Body, UserId};
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use tokio::time::timeout;
 
 use crate::cli::SendArgs;

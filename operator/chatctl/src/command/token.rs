@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 
 use crate::cli::TokenArgs;
 use crate::local::data_dir::DataDir;

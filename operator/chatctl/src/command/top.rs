@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use operator_plan::Observed;
 use operator_plan::manual_moves::{owned, unowned};
-use operator_show::amount::{bar, bytes, counted, percent, share, thousandths};
-use operator_show::screen::Screen;
-use operator_show::table::align;
-use operator_show::terminal::{KeyInput, width};
+use operator_terminal::amount::{bar, bytes, counted, percent, share, thousandths};
+use operator_terminal::screen::Screen;
+use operator_terminal::table::align;
+use operator_terminal::terminal::{KeyInput, width};
 use tokio::io::AsyncReadExt;
 
 use super::EXIT_NOT_RUNNING;

@@ -11,7 +11,7 @@ use crds::chat_cluster::{Limits, Push, Spec, Tokens};
 use crds::network::Gateway;
 use futures_util::future::OptionFuture;
 use operator_plan::key_set::KeySet;
-use operator_show::amount::counted;
+use operator_terminal::amount::counted;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::LocalSet;
 
@@ -29,7 +29,7 @@ use crate::local::{addresses, api, orphans, whole_cluster};
 
 pub(crate) fn run(args: UpArgs) -> anyhow::Result<ExitCode> {
     // `up` holds two file descriptors for each replica.
-    cell_server::os::process::raise_open_files().context("failed to raise the open file limit")?;
+    cell_server::process::os::process::raise_open_files().context("failed to raise the open file limit")?;
     let runtime = super::runtime()?;
     let result = LocalSet::new().block_on(&runtime, up(args));
     // A write of an error message may still be blocked on its reader.

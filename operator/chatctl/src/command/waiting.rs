@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::bail;
 use cell_types::CellName;
 use operator_plan::{Action, Object, Observed, ObservedCell, Verb, plan};
-use operator_show::amount::counted;
-use operator_show::output::print_line;
-use operator_show::progress::Progress;
+use operator_terminal::amount::counted;
+use operator_terminal::output::print_line;
+use operator_terminal::progress::Progress;
 use tokio::time::Instant;
 
 use super::EXIT_NOT_RUNNING;

@@ -7,7 +7,7 @@ use cell_admin::client::Error;
 use cell_admin::{CellIdentity, Client, Fence, OperatorTerm, Status, Token};
 use cell_types::{Incarnation, ReplicaName};
 use futures_util::future::join_all;
-use operator_adapter::has_opened_volume;
+use operator_admin_bridge::has_opened_volume;
 use tokio::time::timeout;
 
 use super::cluster_file::ClusterFile;

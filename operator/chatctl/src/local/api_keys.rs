@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use cell_types::backend::{KeySet, Scope};
-use operator_users::api_keys::{self, NewKey};
+use operator_commands::api_keys::{self, NewKey};
 
 use super::cluster_file::ClusterFile;
 use super::data_dir::DataDir;

@@ -5,7 +5,7 @@ use std::io;
 use crds::chat_cluster::Spec;
 use operator_plan::autoscale::{self, Decision, Outcome, State};
 use operator_plan::{Desired, Observed};
-use operator_show::amount::counted;
+use operator_terminal::amount::counted;
 use serde::Serialize;
 
 use super::execute::Executor;

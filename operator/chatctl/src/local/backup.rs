@@ -8,7 +8,7 @@ use anyhow::Context;
 use cell_admin::input;
 use cell_admin::keys::fingerprint;
 use cell_backup::Location;
-use cell_server::restore::Source;
+use cell_server::durability::restore::Source;
 use crds::backup::Platform;
 use crds::backup_settings::{self, Place, SETTINGS_FILE};
 use crds::chat_cluster::Spec;
@@ -35,7 +35,10 @@ pub(crate) fn open(desired: &Desired) -> Option<anyhow::Result<Source>> {
 
 pub(crate) fn open_store(store: &str, [endpoint, region, key_file]: [&Option<String>; 3]) -> anyhow::Result<Source> {
     let key_file = key_file.as_ref().with_context(|| format!("{store} needs a key file"))?;
-    cell_server::offline::open(&Location::new(store, endpoint.as_deref(), region.as_deref())?, Path::new(key_file))
+    cell_server::durability::offline::open(
+        &Location::new(store, endpoint.as_deref(), region.as_deref())?,
+        Path::new(key_file),
+    )
 }
 
 /// The fingerprints of the secrets that a backup does not contain.

@@ -1,7 +1,7 @@
 //! A cell's write-once bootstrap record, and the marker files for a committed bootstrap and for a decommissioned cell.
 
 use cell_types::CellName;
-use operator_adapter::StoredBootstrap;
+use operator_admin_bridge::StoredBootstrap;
 use operator_plan::BootstrapRecord;
 
 use super::data_dir::DataDir;

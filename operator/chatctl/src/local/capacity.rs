@@ -1,7 +1,7 @@
 //! Limits the number of cells on one machine, because each replica is a process with its own log, fsyncs and elections.
 
 use cell_types::ReplicaCount;
-use operator_show::amount::counted;
+use operator_terminal::amount::counted;
 
 /// An idle replica uses a hundredth of a core. At this density, elections still finish in time under load.
 const REPLICAS_PER_CORE_MAX: u32 = 24;

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::Context;
 use cell_admin::{Client, Status};
 use cell_types::ReplicaName;
-use operator_users::Cells;
+use operator_commands::Cells;
 
 use super::admin_clients::AdminClients;
 use super::cluster_file::ClusterFile;

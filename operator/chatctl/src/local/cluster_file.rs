@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 
 use cell_types::{CellName, ClusterId, Incarnation, ReplicaName};
 use crds::chat_cluster::Spec;
-use operator_adapter::number_after;
+use operator_admin_bridge::number_after;
 use operator_plan::restore::Restore;
 use operator_plan::{Desired, Recovery};
 use serde::{Deserialize, Serialize};

@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use cell_types::{Incarnation, ReplicaName};
-use operator_adapter::Call;
+use operator_admin_bridge::Call;
 use operator_plan::{BootstrapRecord, Desired, Process, Verb};
 
 use super::admin_clients::AdminClients;

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use cell_types::ReplicaName;
-use operator_show::table::align;
+use operator_terminal::table::align;
 use serde::Serialize;
 
 use super::cluster_file::Addresses;

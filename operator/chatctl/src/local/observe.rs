@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_admin::Status;
 use cell_types::{CellName, ReplicaName};
-use operator_adapter::Observation;
+use operator_admin_bridge::Observation;
 use operator_plan::{Observed, Process};
 
 use super::cluster_file::ClusterFile;

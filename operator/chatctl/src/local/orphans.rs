@@ -4,7 +4,7 @@
 use std::os::unix::ffi::OsStrExt;
 use std::time::Duration;
 
-use cell_server::os::volume::is_in_use;
+use cell_server::process::os::volume::is_in_use;
 use cell_types::ReplicaName;
 use rustix::process::{Pid, Signal, kill_process};
 

@@ -9,7 +9,7 @@ use cell_types::ReplicaName;
 use crds::ChatCluster;
 use crds::backup::Platform;
 use crds::chat_cluster::Spec;
-use operator_adapter::Observation;
+use operator_admin_bridge::Observation;
 
 use operator_plan::restore::{Origin, Restore, Source};
 use operator_plan::{Desired, Observed, Process, Verb, cells, plan};
@@ -112,7 +112,7 @@ pub(crate) fn prepare(
         capacity::check(desired.cells(), desired.replicas, capacity::cores())?;
     }
     let gateways = gateways::names(&desired)?;
-    options.log.as_deref().map(cell_server::ops::logs::parse).transpose().map_err(Error::Log)?;
+    options.log.as_deref().map(cell_server::process::ops::logs::parse).transpose().map_err(Error::Log)?;
     desired.push_file.as_deref().map(Path::new).map(cell_server::check_push).transpose().map_err(Error::Push)?;
     api::check_signing_files(&desired).map_err(Error::KeyFile)?;
     super::files::check_credentials(&desired).map_err(Error::KeyFile)?;

@@ -11,7 +11,7 @@ use cell_admin::rotation::OVERLAP_S_DEFAULT;
 use cell_types::{CellName, ReplicaName};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
-use operator_adapter::{Call, Observation};
+use operator_admin_bridge::{Call, Observation};
 use operator_plan::{Action, Object, Observed, Process, Verb, assess_every_cell, plan, rebalance};
 use tokio::time::{Instant, timeout};
 

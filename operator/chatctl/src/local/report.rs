@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cell_types::ReplicaName;
 use operator_plan::{Action, ConditionKind, Health, Verb};
-use operator_show::amount::counted;
+use operator_terminal::amount::counted;
 use tokio::time::Instant;
 
 use super::background_writer::BackgroundWriter;

@@ -35,7 +35,7 @@ impl Executor {
             let ranges = ranges.to_vec();
             spawn_local(async move {
                 let cells = LocalCells::open(&data)?.context("the cluster is shutting down")?;
-                operator_users::repeat_erasure(cells, &erased, erased_at, &ranges).await
+                operator_commands::repeat_erasure(cells, &erased, erased_at, &ranges).await
             })
         });
         if !task.is_finished() {

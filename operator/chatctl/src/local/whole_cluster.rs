@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use cell_backup::settings::Attachments;
-use cell_server::restore::{StoreContents, check_store};
+use cell_server::durability::restore::{StoreContents, check_store};
 use cell_types::restore::StoreUse;
 use crds::backup::Platform;
 use crds::backup_settings::{self, ClusterSettings};
@@ -130,7 +130,7 @@ pub(crate) async fn complete(dir: &DataDir, mut options: StartOptions) -> anyhow
 /// directory usable for a restore.
 async fn refuse_used_store(desired: &Desired) -> anyhow::Result<()> {
     let (Some(backup), Some(Ok(source))) = (&desired.backup, backup::open(desired)) else { return Ok(()) };
-    let StoreUse::Occupied(cluster) = cell_server::offline::store_use(&source).await else { return Ok(()) };
+    let StoreUse::Occupied(cluster) = cell_server::durability::offline::store_use(&source).await else { return Ok(()) };
     bail!(
         "{store} holds a backup of the cluster `{cluster}`, so this cluster does not start empty. To restore it, run `chatctl restore \
          --store {store} --key-file FILE` first, or add spec.restore with the same store. To start empty, name an empty store",

@@ -1,7 +1,7 @@
 //! Backups and the newest restore in the status table.
 
 use operator_plan::view;
-use operator_show::table::align;
+use operator_terminal::table::align;
 
 use crate::local::view::View;
 

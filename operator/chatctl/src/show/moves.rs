@@ -1,7 +1,7 @@
 //! Progress lines for range moves.
 
 use cell_types::{CellName, MovePhase, MoveStatus};
-use operator_show::amount::{bar, percent};
+use operator_terminal::amount::{bar, percent};
 
 use crate::local::view::View;
 
@@ -42,18 +42,18 @@ pub(crate) fn describe(from: &CellName, active: &MoveStatus) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::local::example::{cell, observed, status, under_way};
+    use crate::local::example::{cell, in_flight, observed, status};
 
     #[test]
     fn a_move_shows_its_progress_and_target() {
-        let copying = under_way("10-20", "c1", MovePhase::Copying, 400);
+        let copying = in_flight("10-20", "c1", MovePhase::Copying, 400);
         let expected = "[####......] 40 % c0 to c1: copying 0000000000000010-0000000000000020";
         assert_eq!(line(&cell("c0"), &copying), expected);
     }
 
     #[test]
     fn a_full_bar_explains_why_the_move_continues() {
-        let swept = under_way("10-20", "c1", MovePhase::Copying, 1_000);
+        let swept = in_flight("10-20", "c1", MovePhase::Copying, 1_000);
         assert!(describe(&cell("c0"), &swept).starts_with("c0 to c1: catching up "));
     }
 
@@ -61,7 +61,7 @@ mod tests {
     fn a_range_that_is_frozen_for_a_cell_that_is_down_is_called_an_outage() {
         let outage_line = |phase, serving| {
             let mut view = View { observed: observed(&[("c0", &["10-20"]), ("c1", &[])]), ..View::example() };
-            status(&mut view.observed, "c0").moves = vec![under_way("10-20", "c1", phase, 1_000)];
+            status(&mut view.observed, "c0").moves = vec![in_flight("10-20", "c1", phase, 1_000)];
             status(&mut view.observed, "c1").serving = serving;
             lines(&view).nth(1)
         };
@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn the_longest_line_fits_in_80_columns() {
-        let longest = under_way("10-10000000000000000", "c10", MovePhase::HandingOver, 1_000);
+        let longest = in_flight("10-10000000000000000", "c10", MovePhase::HandingOver, 1_000);
         assert!(line(&cell("c11"), &longest).len() < 80);
     }
 }

@@ -1,6 +1,14 @@
 //! The fourth step: writes to Kubernetes and calls to replicas. Each write names the state that it is based on, so one
 //! that arrives late is rejected.
 
+pub(super) mod admission;
+pub(super) mod erasures;
+pub(super) mod journal;
+pub(super) mod keys_secret;
+pub(super) mod orders;
+pub(super) mod pod_metadata;
+pub(super) mod quota;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use crds::ChatCellObject;
@@ -12,25 +20,25 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::{DeleteParams, DynamicObject, EvictParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::{ApiResource, GroupVersionKind, Status};
 use kube::{Api, ResourceExt};
-use operator_adapter::Call;
+use operator_admin_bridge::Call;
 use operator_plan::Verb;
 use serde_json::{Value, json};
 
-use super::admission::Refusal;
-use super::build::Plan;
-use super::changes::{Changes, ObjectChange, text};
-use super::claim_annotations::ClaimPatch;
-use super::context::Scope;
-use super::deletable::{Delete, Kind};
-use super::dereference::ClusterObjects;
-use super::growth::{Cause, Growth};
-use super::listing::Listed;
-use super::names::{CLUSTER_LABEL, MANAGER, RETAINED_LABEL};
-use super::objects::state_metadata;
-use super::observe::is_up_to_date;
-use super::survey::Addresses;
-use super::validate::{Paused, ValidatedSpec};
-use super::{erasures, events, journal, keys_secret};
+use crate::cluster::apply::admission::Refusal;
+use crate::cluster::build::Plan;
+use crate::cluster::build::changes::{Changes, ObjectChange, text};
+use crate::cluster::build::claim_annotations::ClaimPatch;
+use crate::cluster::build::deletable::{Delete, Kind};
+use crate::cluster::build::growth::{Cause, Growth};
+use crate::cluster::build::objects::state_metadata;
+use crate::cluster::build::observe::is_up_to_date;
+use crate::cluster::context::Scope;
+use crate::cluster::dereference::ClusterObjects;
+use crate::cluster::dereference::listing::Listed;
+use crate::cluster::dereference::survey::Addresses;
+use crate::cluster::names::{CLUSTER_LABEL, MANAGER, RETAINED_LABEL};
+use crate::cluster::update_status::events;
+use crate::cluster::validate::{Paused, ValidatedSpec};
 
 /// The number of concurrent writes. A thousand new cells would take minutes sequentially, and the API server has other
 /// clients to serve.
@@ -135,7 +143,7 @@ pub(crate) async fn apply(scope: Scope<'_>, plan: &Plan) -> kube::Result<Outcome
             match deleted {
                 Ok(()) => {}
                 Err(error) if is_budget_refusal(&error) => {
-                    drop(pending_eviction.get_or_insert_with(|| object.name.clone()))
+                    pending_eviction.get_or_insert_with(|| object.name.clone());
                 }
                 Err(error) => drop(refused.get_or_insert(error)),
             }
@@ -320,7 +328,7 @@ async fn delete(scope: Scope<'_>, Delete { kind, name, uid }: &Delete) -> kube::
         Kind::ChatCell => delete_one::<ChatCellObject>(scope, name, &params).await,
         Kind::NetworkPolicy => delete_one::<NetworkPolicy>(scope, name, &params).await,
         Kind::Ingress => delete_one::<Ingress>(scope, name, &params).await,
-        Kind::HttpRoute => delete_one::<super::HttpRoute>(scope, name, &params).await,
+        Kind::HttpRoute => delete_one::<crate::cluster::HttpRoute>(scope, name, &params).await,
         Kind::Budget => delete_one::<PodDisruptionBudget>(scope, name, &params).await,
     }
 }

@@ -1,28 +1,51 @@
 //! The third step: runs the planner and works out everything that follows from its actions. Pure.
 
+pub(super) mod autoscaling;
+pub(super) mod backup_settings;
+pub(super) mod changes;
+pub(super) mod claim_annotations;
+pub(super) mod deletable;
+pub(super) mod drift;
+pub(super) mod flags;
+pub(super) mod gateways;
+pub(super) mod growth;
+pub(super) mod hibernation;
+pub(super) mod key_rotation;
+pub(super) mod mutual_tls;
+pub(super) mod network;
+pub(super) mod network_policy;
+pub(super) mod objects;
+pub(super) mod observe;
+pub(super) mod pod;
+pub(super) mod range_moves;
+pub(super) mod rebalance;
+pub(super) mod routes;
+pub(super) mod sidecars;
+pub(super) mod steps;
+pub(super) mod upgrade;
+
 use std::collections::BTreeSet;
 
 use crds::range_move;
 use crds::status::Rebalance;
 use k8s_openapi::jiff::Timestamp;
 use kube::{Resource, ResourceExt};
-use operator_adapter::Call;
+use operator_admin_bridge::Call;
 use operator_plan::{Action, Observed, Policy, Verb};
 
-use super::changes::{Changes, KeysEdits};
-use super::cluster_state::ClusterState;
-use super::context::Scope;
-use super::dereference::ClusterObjects;
-use super::erasures::Erasure;
-use super::gateways::{self, Gateways};
-use super::hibernation::{self, State, Work};
-use super::key_rotation::{self, KeyRotation};
-use super::observe::{self, Timing};
-use super::orders::{self, Task};
-use super::survey::Statuses;
-use super::upgrade::{self, Progress};
-use super::validate::{Paused, Validated, ValidatedSpec};
-use super::{autoscaling, backup_settings, growth, mutual_tls, range_moves, rebalance, steps};
+use crate::cluster::apply::erasures::Erasure;
+use crate::cluster::apply::orders::{self, Task};
+use crate::cluster::build::changes::{Changes, KeysEdits};
+use crate::cluster::build::gateways::Gateways;
+use crate::cluster::build::hibernation::{State, Work};
+use crate::cluster::build::key_rotation::KeyRotation;
+use crate::cluster::build::observe::Timing;
+use crate::cluster::build::upgrade::Progress;
+use crate::cluster::context::Scope;
+use crate::cluster::dereference::ClusterObjects;
+use crate::cluster::dereference::cluster_state::ClusterState;
+use crate::cluster::dereference::survey::Statuses;
+use crate::cluster::validate::{Paused, Validated, ValidatedSpec};
 
 /// What one reconciliation does and reports, and what that was computed from.
 pub(crate) struct Plan {

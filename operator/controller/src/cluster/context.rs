@@ -8,15 +8,15 @@ use cell_types::ReplicaName;
 use futures_util::{FutureExt, StreamExt, stream};
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, Resource};
-use operator_adapter::Call;
+use operator_admin_bridge::Call;
 
-use super::cache::ObjectCache;
-use super::dereference::Guarded;
-use super::erasures::Erasures;
-use super::listing::Listed;
-use super::notes::Notes;
-use super::survey::Addresses;
-use super::update_status;
+use crate::cluster::apply::erasures::Erasures;
+use crate::cluster::dereference::Guarded;
+use crate::cluster::dereference::cache::ObjectCache;
+use crate::cluster::dereference::listing::Listed;
+use crate::cluster::dereference::survey::Addresses;
+use crate::cluster::update_status;
+use crate::cluster::update_status::notes::Notes;
 use crate::ops::Meters;
 use crate::replicas::{CONCURRENT_CALLS_MAX, Replicas};
 

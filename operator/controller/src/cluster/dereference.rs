@@ -1,5 +1,12 @@
 //! The first step: reads all Kubernetes objects of one cluster.
 
+pub(super) mod cache;
+pub(super) mod cluster_state;
+pub(super) mod key_secrets;
+pub(super) mod listing;
+pub(super) mod packed;
+pub(super) mod survey;
+
 use std::collections::{BTreeMap, HashSet};
 
 use crds::range_move::RangeMoveObject;
@@ -16,10 +23,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::try_join;
 
-use super::context::Scope;
-use super::listing::{list, list_if_installed, whole};
-use super::names::{Names, RETAINED_LABEL};
-use super::{backend, backup_settings, key_secrets, mutual_tls, range_moves, routes, stores};
+use crate::cluster::build::{backup_settings, mutual_tls, range_moves, routes};
+use crate::cluster::context::Scope;
+use crate::cluster::dereference::listing::{list, list_if_installed, whole};
+use crate::cluster::names::{Names, RETAINED_LABEL};
+use crate::cluster::validate::{backend, stores};
 
 /// A `ChatCluster` that may fail to parse, for example because this version does not know a field.
 pub type Guarded = DeserializeGuard<ChatClusterObject>;

@@ -10,61 +10,14 @@
 //! Most reconciliations find nothing to do. `check_cached` establishes that from the cached objects, without reading
 //! from the API server. Only objects that were just read lead to the apply step.
 
-mod admission;
 mod apply;
-mod autoscaling;
-mod availability;
-mod backend;
-mod backup_settings;
-mod backup_status;
 mod build;
-mod cache;
-mod changes;
-mod chat_cells;
-mod claim_annotations;
-mod cluster_state;
 mod context;
-mod deletable;
 mod dereference;
-mod disruptions;
-mod drift;
-mod erasures;
-mod events;
-mod flags;
-mod fragile;
-mod gateways;
-mod growth;
-mod hibernation;
-mod journal;
-mod key_rotation;
-mod key_secrets;
-mod keys_secret;
-mod listing;
-mod mutual_tls;
 mod names;
-mod network;
-mod network_policy;
-mod notes;
-mod objects;
-mod observe;
-mod orders;
-mod packed;
-mod pod;
-mod pod_metadata;
-mod pod_template;
-mod quota;
-mod range_moves;
-mod rebalance;
-mod routes;
-mod sidecars;
-mod status;
-mod steps;
-mod stores;
-mod survey;
 #[cfg(test)]
 mod tests;
 mod update_status;
-mod upgrade;
 mod validate;
 
 use std::sync::Arc;
@@ -75,18 +28,18 @@ use kube::runtime::controller::Action;
 use operator_plan::Verb;
 use tokio::time::Instant;
 
-pub use cache::{CACHE_TTL, ObjectCache};
+pub use apply::erasures::Erasures;
+pub(crate) use build::routes::{HttpRoute, is_unavailable};
 pub use context::Context;
 pub use dereference::Guarded;
-pub use erasures::Erasures;
-pub(crate) use listing::Listed;
+pub use dereference::cache::{CACHE_TTL, ObjectCache};
+pub(crate) use dereference::listing::Listed;
 pub use names::CLUSTER_LABEL;
-pub(crate) use routes::{HttpRoute, is_unavailable};
 
+use apply::orders::Performed;
 use build::Plan;
 use context::Scope;
 use dereference::ClusterObjects;
-use orders::Performed;
 use validate::{Halt, Paused};
 
 use crate::traces::{compute, step};
@@ -103,10 +56,10 @@ const REQUEUE_IDLE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("API server request failed: {}", status::error_message(.0))]
+    #[error("API server request failed: {}", update_status::status::error_message(.0))]
     Api(#[from] kube::Error),
     #[error(transparent)]
-    State(#[from] cluster_state::Damaged),
+    State(#[from] dereference::cluster_state::Damaged),
     #[error("the Secret {name} has no usable peer-token: {why}")]
     Keys { name: String, why: String },
     #[error("this operator process no longer holds the leader lease")]
@@ -156,7 +109,7 @@ async fn run_steps(scope: Scope<'_>, mut existing: ClusterObjects) -> Result<Dur
         Ok(validated) => validated,
         Err(halt) => return Box::pin(handle_halt(scope, &existing, halt)).await,
     };
-    let statuses = step("survey", Box::pin(survey::statuses(scope, &validated, &existing))).await;
+    let statuses = step("survey", Box::pin(dereference::survey::statuses(scope, &validated, &existing))).await;
     if !(scope.context.may_act)() {
         return Err(Error::Deposed);
     }
@@ -164,18 +117,18 @@ async fn run_steps(scope: Scope<'_>, mut existing: ClusterObjects) -> Result<Dur
         scope.claim_term(&statuses).await?;
         return Ok(Duration::ZERO);
     };
-    let addresses = survey::addresses(&validated, &existing, term);
+    let addresses = dereference::survey::addresses(&validated, &existing, term);
 
     let mut plan =
-        compute("build", || build::build(scope, validated, &existing, statuses, &erasures::succeeded(scope)));
+        compute("build", || build::build(scope, validated, &existing, statuses, &apply::erasures::succeeded(scope)));
 
-    let performed = step("orders", Box::pin(orders::perform(scope, &plan, &mut existing, &addresses))).await;
+    let performed = step("orders", Box::pin(apply::orders::perform(scope, &plan, &mut existing, &addresses))).await;
     let unreadable_store = match Box::pin(update_status::report_if_forbidden(scope, performed)).await? {
         Performed::Ordered => return Ok(Duration::ZERO),
         Performed::StoreUnreadable(why) => Some(why),
         Performed::Continue => None,
     };
-    let admission = step("admission", Box::pin(admission::check(scope, &mut plan, &existing))).await;
+    let admission = step("admission", Box::pin(apply::admission::check(scope, &mut plan, &existing))).await;
     let applied = step("apply", Box::pin(apply::apply(scope, &plan))).await;
     let mut outcome = Box::pin(update_status::report_if_forbidden(scope, applied)).await?;
     outcome.unreadable_store = unreadable_store;
@@ -184,7 +137,11 @@ async fn run_steps(scope: Scope<'_>, mut existing: ClusterObjects) -> Result<Dur
     // The status comes first because calls can be slow, but they are made even if it was not written.
     let written = step("update_status", Box::pin(update_status::of_cluster(scope, &plan, &existing, &outcome))).await;
     step("call_replicas", Box::pin(apply::call_replicas(scope, &plan, &existing, &outcome, &addresses))).await;
-    step("label_pods", Box::pin(pod_metadata::apply(scope, &pod_metadata::patches(scope, &plan, &existing)))).await;
+    step(
+        "label_pods",
+        Box::pin(apply::pod_metadata::apply(scope, &apply::pod_metadata::patches(scope, &plan, &existing))),
+    )
+    .await;
     written?;
     step("update_children", Box::pin(update_status::of_children(scope, &plan, &mut existing))).await?;
 
@@ -226,30 +183,30 @@ enum Cached {
 }
 
 async fn check_cached(scope: Scope<'_>, mut existing: ClusterObjects) -> Cached {
-    if key_secrets::have_changed(scope, &mut existing).await {
+    if dereference::key_secrets::have_changed(scope, &mut existing).await {
         return Cached::MustRead;
     }
     let Ok(validated) = validate::validate(scope, &existing) else { return Cached::MustRead };
-    let statuses = survey::statuses(scope, &validated, &existing).await;
+    let statuses = dereference::survey::statuses(scope, &validated, &existing).await;
     if !(scope.context.may_act)() || scope.term().is_none() {
         return Cached::MustRead;
     }
-    let plan = build::build(scope, validated, &existing, statuses, &erasures::succeeded(scope));
+    let plan = build::build(scope, validated, &existing, statuses, &apply::erasures::succeeded(scope));
     if plan.has_work() || !update_status::is_current(scope, &plan, &existing) {
         return Cached::MustRead;
     }
-    if !pod_metadata::patches(scope, &plan, &existing).is_empty()
-        || !admission::overdue(scope, &plan, &existing).is_empty()
+    if !apply::pod_metadata::patches(scope, &plan, &existing).is_empty()
+        || !apply::admission::overdue(scope, &plan, &existing).is_empty()
     {
         return Cached::MustRead;
     }
     if plan.spec.paused == Paused::No {
         scope.context.meters.count_actions(&plan.actions, |_| false);
-        journal::planned(scope, &plan.actions, |verb| matches!(verb, Verb::Wait { .. } | Verb::Blocked { .. }));
+        apply::journal::planned(scope, &plan.actions, |verb| matches!(verb, Verb::Wait { .. } | Verb::Blocked { .. }));
     }
     // A cell's load changes all the time, which is no reason to read everything. If this write fails, the full
     // reconciliation repeats it and reports the error.
-    if chat_cells::update_status(scope, &plan, &mut existing).await.is_err() {
+    if update_status::chat_cells::update_status(scope, &plan, &mut existing).await.is_err() {
         return Cached::MustRead;
     }
     let Ok(renewed) = update_status::renew_heartbeat(scope).await else { return Cached::MustRead };

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use cell_types::{CellName, ReplicaName};
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use operator_adapter::number_of;
+use operator_admin_bridge::number_of;
 
 /// The field manager of the fields that the operator sets.
 pub(crate) const MANAGER: &str = "chatcells-operator";

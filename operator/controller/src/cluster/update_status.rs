@@ -1,22 +1,32 @@
 //! The last step: writes the status of the `ChatCluster`, its `RangeMove`s and its `ChatCell`s. A status is written
 //! only over the version that was read, and only if it has changed or its heartbeat is due.
 
+pub(super) mod availability;
+pub(super) mod backup_status;
+pub(super) mod chat_cells;
+pub(super) mod disruptions;
+pub(super) mod events;
+pub(super) mod fragile;
+pub(super) mod notes;
+pub(super) mod status;
+
 use crds::status::{HEARTBEAT_PERIOD_S, Heartbeat, Reason, Status};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::api::{ApiResource, DynamicObject, Patch, PatchParams};
 use kube::{Api, Resource};
 use serde_json::{Value, json};
 
-use super::apply::Outcome;
-use super::availability::{self, Availability};
-use super::build::Plan;
-use super::context::Scope;
-use super::dereference::{ClusterObjects, Guarded};
-use super::disruptions::{self, Disruption};
-use super::names::Names;
-use super::objects::to_json;
-use super::status::{self, Finding, failing, is_forbidden, status};
-use super::{chat_cells, events, pod_metadata, range_moves};
+use crate::cluster::apply::Outcome;
+use crate::cluster::apply::pod_metadata;
+use crate::cluster::build::Plan;
+use crate::cluster::build::objects::to_json;
+use crate::cluster::build::range_moves;
+use crate::cluster::context::Scope;
+use crate::cluster::dereference::{ClusterObjects, Guarded};
+use crate::cluster::names::Names;
+use crate::cluster::update_status::availability::Availability;
+use crate::cluster::update_status::disruptions::Disruption;
+use crate::cluster::update_status::status::{Finding, failing, is_forbidden, status};
 
 /// Writes the `ChatCluster`'s status, and an event for each condition that has changed and each phase of a restore.
 pub(crate) async fn of_cluster(
@@ -30,7 +40,7 @@ pub(crate) async fn of_cluster(
     write(scope, &before, &after).await?;
     events::conditions_changed(scope, &before, &after, disruption).await;
     events::restore_changed(scope, &before, &after).await;
-    super::autoscaling::announce(scope, &plan.autoscaling).await;
+    crate::cluster::build::autoscaling::announce(scope, &plan.autoscaling).await;
     Ok(())
 }
 

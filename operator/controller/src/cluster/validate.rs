@@ -1,5 +1,9 @@
 //! The second step: checks that the cluster can be managed, and fills in every default. Pure.
 
+pub(super) mod backend;
+pub(super) mod pod_template;
+pub(super) mod stores;
+
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -16,13 +20,13 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use operator_plan::restore::Restore;
 use operator_plan::{Desired, Policy};
 
-use super::backend::{Backend, Obstacle};
-use super::cluster_state::ClusterState;
-use super::context::Scope;
-use super::dereference::{ClusterObjects, Guarded};
-use super::names::Names;
-use super::network::Network;
-use super::{chat_cells, stores};
+use crate::cluster::build::network::Network;
+use crate::cluster::context::Scope;
+use crate::cluster::dereference::cluster_state::ClusterState;
+use crate::cluster::dereference::{ClusterObjects, Guarded};
+use crate::cluster::names::Names;
+use crate::cluster::update_status::chat_cells;
+use crate::cluster::validate::backend::{Backend, Obstacle};
 
 /// Clients per second: a quarter of what one core can resume.
 const DRAIN_RATE: u32 = 2_000;
@@ -115,7 +119,7 @@ pub(crate) enum Halt {
     /// The same for a signing Secret, or for the certificate of the server API.
     BackendSecretUnusable(String),
     /// The cluster-state ConfigMap or the keys Secret cannot be used.
-    StateUnusable(Reason, Box<super::Error>),
+    StateUnusable(Reason, Box<crate::cluster::Error>),
 }
 
 /// Why a spec is invalid.
@@ -140,9 +144,9 @@ pub(crate) enum Error {
     #[error(transparent)]
     MalformedTemplate(#[from] crds::pod_template::Error),
     #[error(transparent)]
-    RefusedTemplate(#[from] super::pod_template::Error),
+    RefusedTemplate(#[from] crate::cluster::validate::pod_template::Error),
     #[error(transparent)]
-    ClaimAnnotation(#[from] super::claim_annotations::Error),
+    ClaimAnnotation(#[from] crate::cluster::build::claim_annotations::Error),
 }
 
 pub(crate) fn validate(scope: Scope<'_>, existing: &ClusterObjects) -> Result<Validated, Halt> {
@@ -167,16 +171,19 @@ pub(crate) fn validate(scope: Scope<'_>, existing: &ClusterObjects) -> Result<Va
         None => {}
     }
     let token = match &existing.keys {
-        Some(keys) => super::key_rotation::peer_token(keys),
+        Some(keys) => crate::cluster::build::key_rotation::peer_token(keys),
         None if cluster_state.bootstrap_records.is_empty() && cluster_state.bootstrapped.is_empty() => {
             return Err(Halt::KeysNeeded(Box::new(spec)));
         }
         None => Err("the Secret is missing, and the existing cells depend on it; restore it from a backup".to_owned()),
     };
     let token = token.map_err(|why| {
-        Halt::StateUnusable(Reason::KeysUnusable, Box::new(super::Error::Keys { name: spec.names.keys(), why }))
+        Halt::StateUnusable(
+            Reason::KeysUnusable,
+            Box::new(crate::cluster::Error::Keys { name: spec.names.keys(), why }),
+        )
     })?;
-    let tls = super::mutual_tls::client(existing.keys.as_ref());
+    let tls = crate::cluster::build::mutual_tls::client(existing.keys.as_ref());
     Ok(Validated { spec, cluster_state, token, tls })
 }
 
@@ -243,7 +250,7 @@ pub(crate) fn validate_spec(cluster: &Guarded, default_image: &str, now: Timesta
         storage_class: class,
         storage_size: size.map_or_else(|| STORAGE_SIZE.to_owned(), |size| size.to_string()),
         storage_size_max: size_max.map(|size| size.to_string()),
-        claim_annotations: super::claim_annotations::checked(of_claims.unwrap_or_default())?,
+        claim_annotations: crate::cluster::build::claim_annotations::checked(of_claims.unwrap_or_default())?,
         resources: resources.unwrap_or_default().try_into()?,
         gateway_resources: of_gateways.unwrap_or_default().try_into().map_err(Error::GatewayResources)?,
         user_ids: cluster.spec.user_ids.unwrap_or_default(),
@@ -278,6 +285,6 @@ pub(crate) fn validate_spec(cluster: &Guarded, default_image: &str, now: Timesta
         replace_after: replace_after_s.map_or(REPLACE_AFTER, |seconds| Duration::from_secs(seconds.get().into())),
         paused: if paused == Some(true) { Paused::Yes } else { Paused::No },
     };
-    super::pod_template::check(&spec)?;
+    crate::cluster::validate::pod_template::check(&spec)?;
     Ok(spec)
 }

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read};
 use std::net::{TcpListener, TcpStream};
 
-use operator_show::progress::Progress;
+use operator_terminal::progress::Progress;
 
 use super::*;
 use crate::{Api, upload};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 use cell_types::CellName;
-use operator_users::backup::{self, BackupCommand};
+use operator_commands::backup::{self, BackupCommand};
 
 use crate::cluster_handle::ClusterHandle;
 use crate::pods::Pods;

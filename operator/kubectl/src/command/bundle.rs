@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::api::events::v1::Event;
 use kube::api::{ListParams, LogParams};
 use kube::{Api, Client, ResourceExt};
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use serde_json::Value;
 use tokio::time::timeout;
 

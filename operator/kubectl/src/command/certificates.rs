@@ -7,7 +7,7 @@ use crds::ChatClusterObject;
 use crds::mutual_tls::{MutualTlsStatus, ROTATE_CA, ROTATE_CERTIFICATE, TlsMode};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use serde_json::json;
 
 use super::waiting::{State, wait_unless_stuck};

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use operator_users::compact::{self, CompactOptions};
+use operator_commands::compact::{self, CompactOptions};
 
 use crate::cluster_handle::ClusterHandle;
 use crate::pods::Pods;

@@ -6,7 +6,7 @@ use anyhow::Context;
 use crds::{ChatCellObject, ChatClusterObject};
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use serde_json::json;
 
 use super::status::NOT_OBSERVED;

@@ -2,12 +2,12 @@
 
 use std::process::ExitCode;
 
-use operator_users::files::FilesCommand;
+use operator_commands::files::FilesCommand;
 
 use crate::cluster_handle::ClusterHandle;
 use crate::pods::Pods;
 
 pub(crate) async fn run(handle: ClusterHandle, command: FilesCommand) -> anyhow::Result<ExitCode> {
-    operator_users::files::run(command, Pods::of(handle).await?).await?;
+    operator_commands::files::run(command, Pods::of(handle).await?).await?;
     Ok(ExitCode::SUCCESS)
 }

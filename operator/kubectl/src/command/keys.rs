@@ -9,8 +9,8 @@ use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use kube::api::{ObjectMeta, PostParams};
-use operator_show::output::print_line;
-use operator_users::api_keys::{self, KeysCommand};
+use operator_commands::api_keys::{self, KeysCommand};
+use operator_terminal::output::print_line;
 
 use crate::cluster_handle::{CLUSTER_LABEL, ClusterHandle};
 

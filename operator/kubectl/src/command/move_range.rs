@@ -6,7 +6,7 @@ use anyhow::Context;
 use crds::range_move::{Phase, RangeMoveObject, Spec, State};
 use kube::api::PostParams;
 use kube::{Resource, ResourceExt};
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 
 use super::waiting::{self, wait_unless_stuck};
 use crate::cli::MoveArgs;

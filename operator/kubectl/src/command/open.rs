@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, ListParams};
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use tokio::net::TcpListener;
 
 use crate::cli::OpenArgs;

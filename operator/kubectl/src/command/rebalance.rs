@@ -7,7 +7,7 @@ use crds::ChatClusterObject;
 use crds::status::{REBALANCE, REBALANCE_DRY_RUN, Rebalance};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use serde_json::json;
 
 use super::status::NOT_OBSERVED;

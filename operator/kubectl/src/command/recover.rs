@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use serde_json::json;
 
 use super::restore::{follow, pending, read, refuse_unless_reconciled, response, send};

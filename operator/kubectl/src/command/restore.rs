@@ -9,8 +9,8 @@ use crds::status::RestoreStatus;
 use crds::{ChatCellObject, ChatClusterObject};
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
+use operator_commands::restore::RestoreFlags;
 use operator_plan::restore::Order;
-use operator_users::restore::RestoreFlags;
 use serde_json::{Value, json};
 
 use super::waiting::{State, refuse_if_paused, wait, why_halted};

@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::PostParams;
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use rand::TryRng;
 use rand::rngs::SysRng;
 

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, ensure};
 use crds::autoscaling::SCALE_REFUSAL;
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use serde_json::json;
 
 use super::waiting::wait_until_scaled;

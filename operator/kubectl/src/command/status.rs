@@ -9,10 +9,10 @@ use crds::range_move::{Phase, RangeMoveObject};
 use crds::{ChatCellObject, ChatClusterObject};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
-use operator_show::amount::{self, bytes};
-use operator_show::output::print_sections;
-use operator_show::screen::Screen;
-use operator_show::table::align;
+use operator_terminal::amount::{self, bytes};
+use operator_terminal::output::print_sections;
+use operator_terminal::screen::Screen;
+use operator_terminal::table::align;
 
 use crate::cli::{Output, StatusArgs};
 use crate::cluster_handle::ClusterHandle;

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use cell_admin::user_token::Signer;
 use k8s_openapi::jiff::Timestamp;
-use operator_show::output::print_line;
+use operator_terminal::output::print_line;
 use serde_json::Value;
 
 use crate::cli::TokenArgs;

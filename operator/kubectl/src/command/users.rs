@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use operator_users::UsersCommand;
+use operator_commands::UsersCommand;
 
 use crate::cluster_handle::ClusterHandle;
 use crate::pods::Pods;
@@ -12,6 +12,6 @@ pub(crate) async fn run(
     connect: impl AsyncFnOnce() -> anyhow::Result<ClusterHandle>,
     command: UsersCommand,
 ) -> anyhow::Result<ExitCode> {
-    operator_users::run(command, async || Pods::of(connect().await?).await.map(Some)).await?;
+    operator_commands::run(command, async || Pods::of(connect().await?).await.map(Some)).await?;
     Ok(ExitCode::SUCCESS)
 }

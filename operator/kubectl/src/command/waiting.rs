@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::{bail, ensure};
 use crds::ChatClusterObject;
 use crds::status::Reason;
-use operator_show::output::print_line;
-use operator_show::progress::Progress;
+use operator_terminal::output::print_line;
+use operator_terminal::progress::Progress;
 use tokio::time::{Instant, sleep};
 
 use super::status::{condition, true_message, why_not_ready};

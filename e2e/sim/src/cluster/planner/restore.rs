@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cell_admin::Admin;
-use cell_server::backup::{Destination, Settings};
+use cell_server::durability::backup::{Destination, Settings};
 use cell_types::{CellName, Era, KeyRange, UserId};
-use operator_adapter::check_order;
+use operator_admin_bridge::check_order;
 use operator_plan::restore::{Order, Restore};
 use operator_plan::{Backup, Recovery, Verb};
 

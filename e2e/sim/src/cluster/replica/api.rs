@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cell_api::Outcome;
 use cell_api::op::Request;
-use cell_server::application::Application;
+use cell_server::common::application::Application;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 

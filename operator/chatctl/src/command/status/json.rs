@@ -7,7 +7,7 @@ use operator_plan::capacity::{self, Capacity, CellUsage};
 use operator_plan::manual_moves::{Ownership, RequestedMove};
 use operator_plan::view::{self, CellBackup, ClusterBackup, RestoreStatus};
 use operator_plan::{Condition, Levels, ObservedCell, levels};
-use operator_show::amount::WHOLE;
+use operator_terminal::amount::WHOLE;
 use serde::Serialize;
 
 use crate::local::api;
@@ -224,7 +224,7 @@ mod tests {
     use operator_plan::assess_every_cell;
 
     use super::*;
-    use crate::local::example::{observed, status, under_way};
+    use crate::local::example::{in_flight, observed, status};
 
     #[test]
     fn the_shape_is_the_one_that_tools_read() {
@@ -271,7 +271,7 @@ mod tests {
     #[test]
     fn a_move_reports_its_source_and_progress() {
         let mut view = View::example();
-        status(&mut view.observed, "c0").moves = vec![under_way("0-8000000000000000", "c1", MovePhase::Copying, 400)];
+        status(&mut view.observed, "c0").moves = vec![in_flight("0-8000000000000000", "c1", MovePhase::Copying, 400)];
         assert_eq!(
             serde_json::to_string(&Report::of(&view).moves).unwrap(),
             r#"[{"range":{"start":"0000000000000000","end":"8000000000000000"},"from":"c0","to":"c1","phase":"Copying","progress":0.4}]"#
@@ -286,7 +286,7 @@ mod tests {
         assert_eq!(phases(&view), ["Waiting"]);
         assert!(crate::show::moves::lines(&view).any(|line| line.contains("c0 to c1: waiting")));
         view.observed = observed(&[("c0", &[half, "8000000000000000-10000000000000000"])]);
-        status(&mut view.observed, "c0").moves = vec![under_way(half, "c1", MovePhase::Copying, 400)];
+        status(&mut view.observed, "c0").moves = vec![in_flight(half, "c1", MovePhase::Copying, 400)];
         assert_eq!(phases(&view), ["Copying"]);
         view.observed = observed(&[("c0", &["8000000000000000-10000000000000000"]), ("c1", &[half])]);
         assert_eq!(phases(&view), [""; 0]);
@@ -296,7 +296,7 @@ mod tests {
     fn ranges_and_moves_are_listed_through_an_election() {
         let mut view = View::example();
         let follower = status(&mut view.observed, "c0");
-        follower.moves = vec![under_way("0-10000000000000000", "c1", MovePhase::Copying, 0)];
+        follower.moves = vec![in_flight("0-10000000000000000", "c1", MovePhase::Copying, 0)];
         follower.role = Role::Follower;
         view.health = assess_every_cell(&view.desired, &view.observed);
         let Report { cells, moves, .. } = Report::of(&view);

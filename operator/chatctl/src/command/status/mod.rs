@@ -6,8 +6,8 @@ mod table;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use operator_show::output::print_sections;
-use operator_show::screen::Screen;
+use operator_terminal::output::print_sections;
+use operator_terminal::screen::Screen;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::EXIT_NOT_RUNNING;

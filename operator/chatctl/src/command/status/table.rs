@@ -1,8 +1,8 @@
 //! The status as human-readable tables.
 
 use cell_types::{KeyRange, ReplicaName};
-use operator_show::amount::{self, bytes, thousandths};
-use operator_show::table::align;
+use operator_terminal::amount::{self, bytes, thousandths};
+use operator_terminal::table::align;
 
 use crate::local::api;
 use crate::local::view::View;

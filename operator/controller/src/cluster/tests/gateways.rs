@@ -3,9 +3,9 @@
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::network::tests::validated;
-use crate::cluster::objects::{CellSet, of_cell, of_cluster, to_json};
-use crate::cluster::pod::{gateway_template, template};
+use crate::cluster::build::network::tests::validated;
+use crate::cluster::build::objects::{CellSet, of_cell, of_cluster, to_json};
+use crate::cluster::build::pod::{gateway_template, template};
 use crate::cluster::validate::validate_spec;
 
 fn set() -> CellSet {

@@ -10,10 +10,10 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::changes::state_config_map;
-use crate::cluster::cluster_state::ClusterState;
-use crate::cluster::flags::replica_flags;
-use crate::cluster::objects::{CellSet, chat_cell, of_cell, of_cluster, to_json};
+use crate::cluster::build::changes::state_config_map;
+use crate::cluster::build::flags::replica_flags;
+use crate::cluster::build::objects::{CellSet, chat_cell, of_cell, of_cluster, to_json};
+use crate::cluster::dereference::cluster_state::ClusterState;
 use crate::cluster::validate::{ValidatedSpec, validate_spec};
 
 const MINIMAL: &str = include_str!("minimal.json");

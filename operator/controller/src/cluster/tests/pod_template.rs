@@ -4,9 +4,9 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::cluster::claim_annotations::{of_template, patches};
-use crate::cluster::objects::{CellSet, to_json};
-use crate::cluster::pod;
+use crate::cluster::build::claim_annotations::{of_template, patches};
+use crate::cluster::build::objects::{CellSet, to_json};
+use crate::cluster::build::pod;
 use crate::cluster::validate::{Error, ValidatedSpec, validate_spec};
 
 fn validated(spec: &Value) -> Result<ValidatedSpec, Error> {

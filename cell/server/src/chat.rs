@@ -1,0 +1,9 @@
+//! What a leader does for users and for the application's backend.
+
+pub(crate) mod accounts;
+pub(crate) mod backend;
+pub mod home;
+pub mod pushes;
+pub(crate) mod subscriptions;
+pub(crate) mod transfer;
+pub mod users;

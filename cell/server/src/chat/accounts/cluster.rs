@@ -1,0 +1,130 @@
+//! Makes the calls of an export or an erasure over the connections between replicas.
+
+use std::sync::Arc;
+
+use cell_admin::users::{BackupNote, ErasedConversation, ErasedPart, Leaders, Page, Undelivered, UserDetails};
+use cell_api::Failure;
+use cell_api::op::{Request, UserOp, UserStep};
+use cell_protocol::ErrorCode;
+use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
+use futures_util::future::try_join_all;
+use serde::de::DeserializeOwned;
+
+use crate::cluster::rpc::Router;
+
+pub(super) struct Cluster(pub(super) Arc<Router>);
+
+impl Cluster {
+    async fn call_step<T: DeserializeOwned>(&self, user: &UserId, step: UserStep) -> Result<T, Failure> {
+        let op = UserOp::Step(step);
+        self.0.call(op.placement(user), Request::User(user.clone(), op)).await?.parse()
+    }
+}
+
+impl Leaders for Cluster {
+    type Error = Failure;
+
+    fn malformed(what: &'static str, error: serde_json::Error) -> Failure {
+        Failure::of(ErrorCode::Unavailable, format!("{what} from another replica is malformed: {error}"))
+    }
+
+    async fn revoke_tokens(&mut self, user: &UserId) -> Result<BackupNote, Failure> {
+        self.call_step(user, UserStep::Revoke).await
+    }
+
+    async fn describe_user(&mut self, user: &UserId, after: Option<ConversationId>) -> Result<UserDetails, Failure> {
+        self.call_step(user, UserStep::Describe { after }).await
+    }
+
+    async fn list_undelivered(&mut self, user: &UserId, from: PlacementKey) -> Result<Undelivered, Failure> {
+        self.call_step(user, UserStep::Undelivered { from }).await
+    }
+
+    async fn list_messages(&mut self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Failure> {
+        self.call_step(user, UserStep::Messages { of, after }).await
+    }
+
+    async fn list_members(&mut self, user: &UserId, of: ConversationId, after: Option<u64>) -> Result<Page, Failure> {
+        self.call_step(user, UserStep::Members { of, after }).await
+    }
+
+    async fn erase_conversations(
+        &mut self,
+        user: &UserId,
+        parts: &[(ConversationId, Cseq)],
+    ) -> Result<Vec<ErasedPart>, Failure> {
+        let steps: Vec<_> =
+            parts.iter().map(|&(of, after)| self.call_step(user, UserStep::EraseConversation { of, after })).collect();
+        try_join_all(steps).await
+    }
+
+    async fn erase_user(&mut self, user: &UserId, of: &[ErasedConversation]) -> Result<BackupNote, Failure> {
+        if of.is_empty() {
+            return self.call_step(user, UserStep::EraseUser).await;
+        }
+        let forget = |&ErasedConversation { conversation, incarnation, eseq, cseq }| {
+            self.call_step::<BackupNote>(user, UserStep::Forget { conversation, incarnation, eseq, cseq })
+        };
+        try_join_all(of.iter().map(forget).collect::<Vec<_>>()).await.map(|_| BackupNote::Stored)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_admin::users::{Counterpart, Remainder, UserConversation};
+    use cell_types::{Audience, Eseq, Timestamp};
+
+    use super::*;
+
+    /// An existing line of `golden.txt` never changes.
+    #[test]
+    fn steps_and_their_responses_match_their_golden_vectors() {
+        let (alice, bob): (UserId, UserId) = ("alice".parse().unwrap(), "bob".parse().unwrap());
+        let conversation = ConversationId::direct(&alice, &bob);
+        let (of, incarnation, eseq, cseq, at) =
+            (conversation, 1, Eseq::new(2), Cseq::new(3), Timestamp::from_millis(4));
+        let steps = [
+            UserStep::Revoke,
+            UserStep::Describe { after: Some(of) },
+            UserStep::Undelivered { from: PlacementKey::new(5) },
+            UserStep::Messages { of, after: Some(6) },
+            UserStep::Members { of, after: None },
+            UserStep::EraseConversation { of, after: cseq },
+            UserStep::Forget { conversation, incarnation, eseq, cseq },
+            UserStep::EraseUser,
+        ];
+        let ops = steps.map(UserOp::Step).into_iter().chain([UserOp::Profiles { others: vec![bob.clone()] }]);
+        let hex = |op| data_encoding::HEXLOWER.encode(&postcard::to_stdvec(&op).unwrap());
+        let mut lines: Vec<_> = ops.map(hex).collect();
+
+        let with = Counterpart::User(bob);
+        let known = UserConversation {
+            conversation,
+            with,
+            head: cseq,
+            read: cseq,
+            blocked: true,
+            mute_until: at,
+            archived: true,
+        };
+        let person = UserDetails {
+            devices: vec![("phone".parse().unwrap(), at)],
+            shown_to: Audience::Contacts,
+            profile: Some("{}".into()),
+            banned_until: Some(Timestamp::MAX),
+            conversations: vec![known],
+            next: Some(of),
+        };
+        let rest = Remainder::Nothing(ErasedConversation { conversation, incarnation, eseq, cseq });
+        let responses = [
+            serde_json::to_string(&person),
+            serde_json::to_string(&Undelivered { conversations: vec![of], next: Some(PlacementKey::new(5)) }),
+            serde_json::to_string(&Page { frame: "{}".into(), next: Some(6) }),
+            serde_json::to_string(&ErasedPart { messages: 7, reactions: 8, rest }),
+            serde_json::to_string(&[BackupNote::Stored, BackupNote::Missing("why".into())]),
+        ];
+        lines.extend(responses.map(Result::unwrap));
+        let expected: Vec<_> = include_str!("golden.txt").lines().collect();
+        assert!(lines == expected, "peer frames changed:\n{}", lines.join("\n"));
+    }
+}

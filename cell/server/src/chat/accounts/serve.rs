@@ -1,0 +1,138 @@
+//! Executes a request about one user at the responsible leader.
+
+use cell_admin::users::{BackupNote, ErasedConversation};
+use cell_api::model::{self, ErasureState};
+use cell_api::op::{UserOp, UserStep};
+use cell_api::{Failure, Json, Outcome};
+use cell_core::record::{Account, AccountChange};
+use cell_core::stored::ProfileFields;
+use cell_core::{Command, State};
+use cell_gateway::home::parse_cursor;
+use cell_protocol::ErrorCode;
+use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
+use cell_raft::Unavailable;
+use cell_types::{Timestamp, UserId};
+
+use super::Accounts;
+use super::data::{Error, render_profile};
+use crate::chat::home::backend::refusal;
+use crate::common::render;
+
+impl Accounts {
+    pub(crate) async fn serve(&self, user: UserId, op: UserOp) -> Outcome {
+        match op {
+            UserOp::SetProfile { name, avatar, data } => {
+                self.home.check_space()?;
+                self.change(&user, AccountChange::SetProfile(ProfileFields { name, avatar, data })).await?;
+                self.profile(user).await
+            }
+            UserOp::Profile => self.profile(user).await,
+            UserOp::Profiles { others } => self.profiles(user, others).await,
+            UserOp::Conversations { cursor, limit } => self.conversations(&user, cursor, limit).await,
+            UserOp::Unread => {
+                Ok(Json::of(&model::Unread { unread: self.home.read_confirmed(|state| state.unread_of(&user)).await? }))
+            }
+            UserOp::IssueToken { ttl_ms } => self.issue_token(&user, ttl_ms).await,
+            UserOp::Revoke { device } => {
+                Ok(Json::of(&model::Revocation { valid_from: self.data.revoke_tokens(user, device).await? }))
+            }
+            UserOp::Ban { until } => self.ban(&user, until.unwrap_or(Timestamp::MAX)).await,
+            UserOp::Unban => self.ban(&user, Timestamp::default()).await,
+            UserOp::Erase => {
+                self.change(&user, AccountChange::RequestErasure).await?;
+                Ok(Json::of(&model::Erasure { state: ErasureState::Running }))
+            }
+            UserOp::Erasure => self.erasure(&user).await,
+            UserOp::Search(search) => self.home.search_user_for_backend(&user, search).await,
+            UserOp::Step(step) => Ok(self.step(user, step).await?),
+            UserOp::Record(op) => self.serve_record(&user, op).await,
+        }
+    }
+
+    pub(super) async fn change(&self, user: &UserId, change: AccountChange) -> Result<(), Failure> {
+        self.home.commit(Command::Account(Account { user: user.clone(), change })).await.map(drop)
+    }
+
+    async fn ban(&self, user: &UserId, until: Timestamp) -> Outcome {
+        self.change(user, AccountChange::Ban { until }).await.map(|()| Json::EMPTY)
+    }
+
+    async fn profile(&self, user: UserId) -> Outcome {
+        let stored = self.home.read_confirmed(|state| state.profile(&user)).await?;
+        Ok(Json::of(&render_profile(user, stored)))
+    }
+
+    async fn profiles(&self, first: UserId, others: Vec<UserId>) -> Outcome {
+        let read = |state: &State| {
+            let mut profiles = match state.profile(&first)? {
+                Ok(stored) => vec![render_profile(first, stored)],
+                Err(rejection) => return Ok(Err(rejection)),
+            };
+            for user in others {
+                // The caller asks another cell for a user who is not served here.
+                profiles.extend(state.profile(&user)?.ok().map(|stored| render_profile(user, stored)));
+            }
+            Ok(Ok(profiles))
+        };
+        Ok(Json::of(&self.home.read_confirmed(read).await?))
+    }
+
+    async fn conversations(&self, user: &UserId, cursor: Option<String>, limit: u32) -> Outcome {
+        let invalid = || Failure::of(ErrorCode::BadRequest, "`cursor` must be the `next` of an earlier page");
+        let after = parse_cursor(cursor.as_deref()).map_err(|_| invalid())?.map(cell_types::Useq::new);
+        let read = |state: &State| state.conversations(user, after, limit as usize, SERVER_FRAME_LEN_MAX);
+        let page = self.home.read_confirmed(read).await?;
+        let convs = page.conversations.into_iter().map(render::conversation).collect();
+        Ok(Json::of(&model::UserConversations { convs, next: page.next.map(|next| next.to_string()) }))
+    }
+
+    async fn erasure(&self, user: &UserId) -> Outcome {
+        let state = match self.home.read_confirmed(|state| state.erasure(user)).await? {
+            cell_core::ErasureState::NotRequested => ErasureState::None,
+            cell_core::ErasureState::Running { .. } => ErasureState::Running,
+            cell_core::ErasureState::Done => ErasureState::Done,
+        };
+        Ok(Json::of(&model::Erasure { state }))
+    }
+
+    async fn step(&self, user: UserId, step: UserStep) -> Result<Json, Error> {
+        let data = &self.data;
+        Ok(match step {
+            UserStep::Revoke => note_outcome(data.revoke_tokens(user, None).await)?,
+            UserStep::Describe { after } => Json::of(&data.describe_user(user, after).await?),
+            UserStep::Undelivered { from } => Json::of(&data.list_undelivered(user, from).await?),
+            UserStep::Messages { of, after } => Json::of(&data.list_messages(user, of, after).await?),
+            UserStep::Members { of, after } => Json::of(&data.list_members(user, of, after).await?),
+            UserStep::EraseConversation { of, after } => {
+                Json::of(&data.erase_conversation(user, of, after, None).await?)
+            }
+            UserStep::Forget { conversation, incarnation, eseq, cseq } => note_outcome(
+                data.erase_user(user, vec![ErasedConversation { conversation, incarnation, eseq, cseq }], None).await,
+            )?,
+            UserStep::EraseUser => note_outcome(data.erase_user(user, Vec::new(), None).await)?,
+        })
+    }
+}
+
+/// An erasure continues when a backup note cannot be stored, and handles the missing note at its end.
+fn note_outcome<T>(outcome: Result<T, Error>) -> Result<Json, Error> {
+    match outcome {
+        Ok(_) => Ok(Json::of(&BackupNote::Stored)),
+        Err(error @ Error::NoteMissing(_)) => Ok(Json::of(&BackupNote::Missing(error.to_string()))),
+        Err(error) => Err(error),
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Rejected(rejection) => refusal(rejection),
+            Error::Home(failure) => Self { elsewhere: false, ..failure },
+            Error::Unavailable(Unavailable::Overloaded) => Self::of(ErrorCode::SlowDown, error.to_string()),
+            Error::Unavailable(_) | Error::Stopped => Self::elsewhere(error.to_string()),
+            Error::NoteMissing(_) | Error::Unexpected(_) => {
+                Self::of(ErrorCode::Unavailable, format!("{error}; repeat the request"))
+            }
+        }
+    }
+}

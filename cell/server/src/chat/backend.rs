@@ -1,0 +1,67 @@
+//! Connects the server API to the cluster: where each request goes, and which service executes it there.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cell_api::op::Request;
+use cell_api::{Backend, Failure, Outcome};
+use cell_types::UserId;
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+
+use crate::chat::accounts::Accounts;
+use crate::chat::home::Home;
+use crate::chat::subscriptions::Subscriptions;
+use crate::cluster::rpc::{Host, Router};
+
+pub(crate) struct Services {
+    pub(crate) router: Arc<Router>,
+    pub(crate) home: Arc<Home>,
+    pub(crate) accounts: Arc<Accounts>,
+    pub(crate) subscriptions: Arc<Subscriptions>,
+}
+
+impl Services {
+    pub(crate) fn start(self) -> Arc<Self> {
+        let services = Arc::new(self);
+        let host: Arc<dyn Host> = services.clone();
+        services.router.attach(Arc::downgrade(&host));
+        services
+    }
+}
+
+impl Backend for Services {
+    fn call(&self, request: Request) -> BoxFuture<'_, Outcome> {
+        match request {
+            Request::Conversation(id, _) | Request::File(id, _) => Box::pin(self.router.call(id.home(), request)),
+            Request::Import(ref import) | Request::ImportFiles(ref import, _) => {
+                Box::pin(self.router.call(import.conversation.home(), request))
+            }
+            Request::User(user, op) => Box::pin(self.accounts.call(user, op)),
+            Request::Events(op) => Box::pin(self.subscriptions.call(op)),
+            Request::Tail(ref tail) => Box::pin(self.router.call(tail.conversation.home(), request)),
+        }
+    }
+
+    fn export(&self, user: UserId) -> BoxStream<'static, Result<Bytes, Failure>> {
+        self.accounts.export(user)
+    }
+}
+
+impl Host for Services {
+    fn serve(&self, request: Request) -> BoxFuture<'_, Outcome> {
+        // Event requests are exempt, because a leader uses some of them to activate its subscriptions.
+        if self.home.awaits_settings() && !matches!(request, Request::Events(_)) {
+            return Box::pin(async { Err(cell_api::Failure::elsewhere(crate::chat::home::settings::AWAITED)) });
+        }
+        match request {
+            Request::Conversation(id, op) => Box::pin(self.home.serve_conversation(id, op)),
+            Request::Import(import) => Box::pin(self.home.serve_import(import, Vec::new())),
+            Request::ImportFiles(import, files) => Box::pin(self.home.serve_import(import, files)),
+            Request::File(id, op) => Box::pin(self.home.serve_file(id, op)),
+            Request::User(user, op) => Box::pin(self.accounts.serve(user, op)),
+            Request::Events(op) => Box::pin(self.subscriptions.serve(op)),
+            Request::Tail(tail) => Box::pin(self.home.serve_tail(tail)),
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Step 4 for commands that only read. They wait until a quorum has confirmed that this replica leads.
+
+use std::sync::Arc;
+
+use cell_backup::files::FileKey;
+use cell_core::{Admission, State};
+use cell_gateway::home::{HomeError, parse_cursor};
+use cell_protocol::limits::{
+    CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX, page_len,
+};
+use cell_protocol::{Answer, Command, ErrorCode};
+use cell_raft::Unavailable;
+use cell_raft::runtime::spawn;
+use cell_types::{DeviceId, Timestamp, Useq, UserId};
+
+use super::propose::misrouted;
+use super::{Caller, PAGE_BYTES_MAX, Respond, STOPPED};
+use crate::chat::home::convert;
+use crate::chat::home::refusal::{banned, elsewhere, rejected, revoked, unavailable};
+use crate::chat::home::reply_sink::wait_for_capacity;
+use crate::chat::home::search::SearchRequest;
+use crate::chat::home::service::Home;
+
+/// The outer error means that this replica is broken.
+type Queried = Result<Result<Answer, HomeError>, cell_core::Error>;
+type Query = Box<dyn FnOnce(&State) -> Queried + Send>;
+
+impl Home {
+    pub(super) fn query(self: &Arc<Self>, caller: Caller, command: Command, respond: Respond) {
+        match command {
+            Command::Profiles { users } => self.read_profiles(caller, users, respond),
+            Command::Search { conversation, filter, cursor, limit } => {
+                self.search(caller, SearchRequest { conversation, filter, cursor, limit }, respond)
+            }
+            Command::Download { conversation: Ok(conversation), file } => {
+                self.link_for_client(caller, FileKey { conversation, file }, respond)
+            }
+            command => match self.query_of(caller.user.clone(), command) {
+                Ok(query) => self.read(caller, respond, query),
+                Err(refusal) => respond(Err(refusal)),
+            },
+        }
+    }
+
+    /// The commands that need only this cell's state.
+    fn query_of(&self, user: UserId, command: Command) -> Result<Query, HomeError> {
+        Ok(match command {
+            Command::History { conversation, page, limit } => {
+                let (id, page) = (conversation?, convert::history_page(page));
+                let limit = page_len(limit, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX) as usize;
+                Box::new(move |state| {
+                    let history = state.history(&user, id, page, limit, PAGE_BYTES_MAX)?;
+                    Ok(history.map(|history| convert::history(id, page, history)).map_err(rejected))
+                })
+            }
+            Command::Conversations { cursor, limit } => {
+                let (after, scheduler) = (parse_cursor(cursor.as_deref())?.map(Useq::new), self.scheduler.clone());
+                let limit = page_len(limit, CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX) as usize;
+                Box::new(move |state| {
+                    let page = scheduler.timed(&user, || state.conversations(&user, after, limit, PAGE_BYTES_MAX))?;
+                    Ok(page.map(convert::conversation_list).map_err(rejected))
+                })
+            }
+            Command::Members { conversation, cursor } => {
+                let (id, after) = (conversation?, parse_cursor(cursor.as_deref())?);
+                Box::new(move |state| {
+                    Ok(state.members(&user, id, after)?.map(|page| convert::members(id, page)).map_err(rejected))
+                })
+            }
+            Command::Receipts { conversation, cseq, cursor } => {
+                let (id, after) = (conversation?, parse_cursor(cursor.as_deref())?);
+                Box::new(move |state| {
+                    Ok(state
+                        .receipts(&user, id, cseq, after)?
+                        .map(|page| convert::receipts(id, page))
+                        .map_err(rejected))
+                })
+            }
+            Command::Pins { conversation } => {
+                let conversation = conversation?;
+                Box::new(move |state| {
+                    Ok(state
+                        .pins(&user, conversation)?
+                        .map(|pins| Answer::Pins { conversation, pins })
+                        .map_err(rejected))
+                })
+            }
+            other => return Err(misrouted(&other)),
+        })
+    }
+
+    pub(super) fn check_admission(
+        self: &Arc<Self>,
+        caller: Caller,
+        device: DeviceId,
+        issued_at: Timestamp,
+        respond: Respond,
+    ) {
+        let (user, now) = (caller.user.clone(), self.replica.time());
+        let query = move |state: &State| {
+            Ok(match state.admission(&user, &device, issued_at, now)? {
+                Ok(Admission::Admitted) => Ok(Answer::Done),
+                Ok(Admission::Revoked | Admission::Erasing) => Err(revoked()),
+                Ok(Admission::Banned) => Err(banned()),
+                Err(rejection) => Err(rejected(rejection)),
+            })
+        };
+        self.read(caller, respond, Box::new(query));
+    }
+
+    pub(in crate::chat::home) fn read(self: &Arc<Self>, caller: Caller, respond: Respond, query: Query) {
+        let home = self.clone();
+        spawn(async move {
+            if let Err(error) = home.confirm().await {
+                return respond(Err(unavailable(&error)));
+            }
+            // Reads are confirmed in batches, and a few dozen full pages are more than a link holds.
+            if !wait_for_capacity(&*caller.sink).await {
+                return respond(Err(unavailable(&Unavailable::Overloaded)));
+            }
+            respond(home.replica.query(query).unwrap_or_else(|| Err(elsewhere(STOPPED))));
+        });
+    }
+
+    fn read_profiles(self: &Arc<Self>, caller: Caller, users: Vec<UserId>, respond: Respond) {
+        let home = self.clone();
+        spawn(async move {
+            let profiles = home.with_keepalive(&caller, home.profiles(&users)).await;
+            respond(profiles.map(convert::profiles).map_err(|failure| HomeError {
+                retry_ms: failure.retry_ms,
+                ..HomeError::new(ErrorCode::Unavailable, failure.detail)
+            }));
+        });
+    }
+}

@@ -1,0 +1,194 @@
+//! One call of the before-send hook: the JSON of the request, and the check of the response.
+
+use bytes::Bytes;
+use cell_api::model::raw;
+use cell_core::record::{AmendKind, Screened};
+use cell_protocol::limits::BODY_LEN_MAX;
+use cell_protocol::{InvalidJson, check_json};
+use cell_types::{Body, ConversationId, ConversationKind, Cseq, FileId, MessageId, UserId};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::value::RawValue;
+use sha2::{Digest, Sha256};
+use tokio::time::timeout;
+
+use crate::common::application::{Hook, PostRequest, PostResponse};
+
+/// The largest body, with room for indentation and other fields.
+const RESPONSE_LEN_MAX: usize = 2 * BODY_LEN_MAX;
+
+const REASON_CHARS_MAX: usize = 256;
+const REASON_DEFAULT: &str = "the application rejected this command";
+
+/// A hash of the request, so repeats of a command have the same `webhook-id`.
+pub(super) type Id = u128;
+
+pub(super) struct Call {
+    pub(super) id: Id,
+    json: Bytes,
+    has_body: bool,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Allow,
+    Replace(Body),
+    /// With the text for the client.
+    Reject(String),
+}
+
+/// Its text goes into the log, so it quotes nothing from the response.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Error {
+    #[error("failed to post the request: {0}")]
+    Post(String),
+    #[error("there was no response within `timeoutMs`")]
+    TimedOut,
+    #[error("the status is {0} instead of 200")]
+    Status(u16),
+    #[error("the response is not a JSON object of at most {RESPONSE_LEN_MAX} bytes with a valid `action` and `reason`")]
+    Malformed,
+    #[error("`replace` has no `body`")]
+    NoBody,
+    #[error("`mk` and `add` cannot be replaced")]
+    NotReplaceable,
+    #[error("`body` {0}")]
+    Body(InvalidJson),
+}
+
+#[derive(Default, Serialize)]
+struct Request<'a> {
+    r#type: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    conv: Option<ConversationId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kind: Option<ConversationKind>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    users: Option<&'a [UserId]>,
+    from: &'a str,
+    mid: Option<MessageId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cseq: Option<Cseq>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    re: Option<Cseq>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    files: Option<&'a [FileId]>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    body: Option<Box<RawValue>>,
+}
+
+#[derive(Deserialize)]
+struct Response<'a> {
+    action: String,
+    #[serde(borrow, default, deserialize_with = "present")]
+    body: Option<&'a RawValue>,
+    reason: Option<String>,
+}
+
+/// Keeps `null`, which is a body like any other.
+fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de RawValue>, D::Error> {
+    Deserialize::deserialize(deserializer).map(Some)
+}
+
+impl Call {
+    /// `users` are the members of a direct conversation.
+    pub(super) fn new(command: &Screened, users: Option<&[UserId]>) -> Self {
+        let request = request(command, users);
+        let json = serde_json::to_vec(&request).expect("a request is plain data");
+        let id = Id::from_be_bytes(*Sha256::digest(&json).first_chunk().expect("a SHA-256 hash has 32 bytes"));
+        Self { id, json: json.into(), has_body: request.body.is_some() }
+    }
+
+    pub(super) async fn post(&self, hook: &Hook) -> Result<Action, Error> {
+        let post = PostRequest {
+            id: format!("hook_{:032x}", self.id),
+            content_type: "application/json",
+            body: self.json.clone(),
+            timeout: hook.timeout,
+            response_len_max: RESPONSE_LEN_MAX,
+        };
+        let reply = timeout(hook.timeout, hook.endpoint.post(post)).await.map_err(|_| Error::TimedOut)?;
+        self.read(&reply.map_err(Error::Post)?)
+    }
+
+    fn read(&self, reply: &PostResponse) -> Result<Action, Error> {
+        if reply.status != 200 {
+            return Err(Error::Status(reply.status));
+        }
+        // The derived reader would also accept an array of the fields' values.
+        let is_object = reply.body.trim_ascii_start().starts_with(b"{");
+        let response = serde_json::from_slice(&reply.body).ok().filter(|_| is_object);
+        let Response { action, body, reason } = response.ok_or(Error::Malformed)?;
+        match action.as_str() {
+            "allow" => Ok(Action::Allow),
+            "replace" if !self.has_body => Err(Error::NotReplaceable),
+            "replace" => check_json(body.ok_or(Error::NoBody)?, BODY_LEN_MAX).map(Action::Replace).map_err(Error::Body),
+            "reject" => {
+                Ok(Action::Reject(reason.as_deref().unwrap_or(REASON_DEFAULT).chars().take(REASON_CHARS_MAX).collect()))
+            }
+            _ => Err(Error::Malformed),
+        }
+    }
+}
+
+fn request<'a>(command: &'a Screened, users: Option<&'a [UserId]>) -> Request<'a> {
+    let id = command.conversation();
+    let message = Request { conv: Some(id), kind: Some(id.kind()), users, ..Request::default() };
+    match command {
+        Screened::Send(send) | Screened::SendFiles(send, _) => {
+            let files = if let Screened::SendFiles(_, files) = command { Some(&files[..]) } else { None };
+            let (from, mid, body) = (send.sender.as_str(), Some(send.mid), Some(raw(&send.body)));
+            Request { r#type: "send", from, mid, re: send.re, files, body, ..message }
+        }
+        Screened::Edit(edit) => {
+            let AmendKind::Edit { mid, body } = &edit.change else { unreachable!("only edits are screened") };
+            let (from, mid, body) = (edit.by.as_str(), Some(*mid), Some(raw(body)));
+            Request { r#type: "edit", from, mid, cseq: Some(edit.cseq), body, ..message }
+        }
+        Screened::MakeGroup(make, _) => {
+            let (from, mid, users) = (make.creator.as_str(), Some(make.mid), Some(&make.users[..]));
+            Request { r#type: "mk", from, mid, name: Some(&make.name), users, ..Request::default() }
+        }
+        Screened::Add(add, _) => {
+            let (from, users) = (add.by.as_str(), Some(&add.users[..]));
+            Request { r#type: "add", conv: Some(id), from, mid: add.mid, users, ..Request::default() }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(has_body: bool, status: u16, response: &str) -> Result<Action, Error> {
+        let reply = PostResponse { status, retry_after: None, body: response.to_owned().into() };
+        Call { id: 0, json: Bytes::new(), has_body }.read(&reply)
+    }
+
+    #[test]
+    fn a_replacement_is_kept_as_written_except_for_line_breaks() {
+        let replaced = |json: &'static str| Ok(Action::Replace(Body::from_checked(json.into())));
+        assert_eq!(read(true, 200, "{\"action\":\"replace\",\"body\":[1.0,\n 2]}"), replaced("[1.0, 2]"));
+        assert_eq!(read(true, 200, r#"{"action":"replace","body":null}"#), replaced("null"));
+    }
+
+    #[test]
+    fn a_reason_is_optional_and_cut_to_256_characters() {
+        let long = format!(r#"{{"action":"reject","reason":"{}"}}"#, "ü".repeat(300));
+        assert_eq!(read(false, 200, &long), Ok(Action::Reject("ü".repeat(256))));
+        assert_eq!(read(true, 200, r#"{"action":"reject"}"#), Ok(Action::Reject(REASON_DEFAULT.into())));
+    }
+
+    #[test]
+    fn every_other_response_is_a_failure() {
+        assert_eq!(read(true, 201, r#"{"action":"allow"}"#), Err(Error::Status(201)));
+        for malformed in ["", "{}", r#"["allow",1,null]"#, r#"{"action":"Allow"}"#, r#"{"action":"allow""#] {
+            assert_eq!(read(true, 200, malformed), Err(Error::Malformed), "{malformed}");
+        }
+        assert_eq!(read(true, 200, r#"{"action":"replace"}"#), Err(Error::NoBody));
+        assert_eq!(read(false, 200, r#"{"action":"replace","body":1}"#), Err(Error::NotReplaceable));
+        let large = format!(r#"{{"action":"replace","body":"{}"}}"#, "x".repeat(BODY_LEN_MAX));
+        assert!(matches!(read(true, 200, &large), Err(Error::Body(_))));
+    }
+}

@@ -1,0 +1,91 @@
+//! One scan of a conversation at its leader. It runs outside the state's lock and off the reactor, and is charged to
+//! its requester.
+
+use std::sync::Arc;
+
+use cell_api::op::SearchStep;
+use cell_api::{Failure, Json, Outcome};
+use cell_core::scan::{Matcher, PageLimits, Scan, ScanResult, Span};
+use cell_core::{Error, State};
+use cell_protocol::SearchFilter;
+use cell_raft::runtime::run_blocking;
+use cell_types::{ConversationId, Cseq, UserId};
+
+use crate::chat::home::backend::{failure, refusal};
+use crate::chat::home::pipeline::STOPPED;
+use crate::chat::home::pipeline::cost::READ;
+use crate::chat::home::refusal::unavailable;
+use crate::chat::home::service::Home;
+
+/// The work limit of one request, in short messages: some tens of milliseconds.
+pub(super) const WORK_MAX: u32 = 32_768;
+
+/// Where a scan begins without a cursor.
+pub(super) const NEWEST: Cseq = Cseq::new(u64::MAX);
+
+pub(super) struct Query {
+    /// `None` for the backend.
+    pub(super) reader: Option<UserId>,
+    pub(super) filter: SearchFilter,
+    pub(super) newest: Cseq,
+    pub(super) room: PageLimits,
+    pub(super) work: u32,
+}
+
+impl Home {
+    /// Executes another leader's request.
+    pub(in crate::chat::home) async fn search_step(&self, id: ConversationId, step: SearchStep) -> Outcome {
+        match step {
+            SearchStep::Messages { user, filter, newest, count, bytes, work } => {
+                let (room, work) = (PageLimits { count, bytes }, work.min(WORK_MAX));
+                Ok(Json::pack(&self.find(id, Query { reader: Some(user), filter, newest, room, work }).await?))
+            }
+            // This step is not scheduled: each cell queries a message once, so the work is proportional to that of the
+            // sends.
+            SearchStep::Mentions { after, since } => {
+                let span = Span { newest: NEWEST, after, work: WORK_MAX };
+                Ok(Json::pack(&self.scan(None, id, span, move |scan| scan.mentions(since)).await?))
+            }
+        }
+    }
+
+    pub(super) async fn find(&self, id: ConversationId, query: Query) -> Result<ScanResult, Failure> {
+        let Query { reader, filter, newest, room, work } = query;
+        // The backend has a share for each conversation, as if that were a user.
+        let payer = reader.clone().unwrap_or_else(|| id.to_string().parse().expect("an ID is short and printable"));
+        let turn = self.scheduler.turn(&payer, READ).await.map_err(failure)?;
+        // A reply is newer than the message that it answers.
+        let span = Span { newest, after: filter.re.unwrap_or(Cseq::ZERO), work };
+        let matcher = Matcher::of_terms(filter.terms()).replying_to(filter.re);
+        let (matcher, scheduler) = (matcher.sent_by(filter.from).mentioning(filter.mentions), self.scheduler.clone());
+        let find = move |scan: Scan| scheduler.timed(&payer, || scan.find(&matcher, room));
+        let matches = self.scan(reader.as_ref(), id, span, find).await?;
+        turn.end(matches.bytes as usize);
+        Ok(matches)
+    }
+
+    async fn scan<T: Send + 'static>(
+        &self,
+        reader: Option<&UserId>,
+        id: ConversationId,
+        span: Span,
+        work: impl Fn(Scan) -> Result<T, Error> + Send + Sync + 'static,
+    ) -> Result<T, Failure> {
+        self.confirm().await.map_err(|error| failure(unavailable(&error)))?;
+        let permit = self.scheduler.scan_permit().await;
+        let (stopped, work) = (|| Failure::elsewhere(STOPPED), Arc::new(work));
+        let scan = self.replica.query(|state| state.scan(reader, id, span)).ok_or_else(stopped)?.map_err(refusal)?;
+        let shared = work.clone();
+        // The thread keeps the permit, because it continues if the caller is cancelled.
+        let (outcome, _permit) = run_blocking(move || (shared(scan), permit)).await;
+        outcome.or_else(|error| {
+            // The file may have been replaced meanwhile. If it is damaged, the same error under the lock stops the replica.
+            tracing::warn!(%error, "a search failed to read the state file, and is repeated");
+            let again = |state: &State| match state.scan(reader, id, span)? {
+                Ok(scan) => work(scan).map(Ok),
+                Err(rejection) => Ok(Err(rejection)),
+            };
+            self.replica.query(again).ok_or_else(stopped)?.map_err(refusal)
+        })
+    }
+}

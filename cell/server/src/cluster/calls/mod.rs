@@ -1,0 +1,189 @@
+//! Commands that one cell's leader sends to another's: range moves, and deliveries to the other cell's mailboxes.
+//!
+//! They are the core's own commands, so that both sides interpret them identically. A cell accepts only the commands
+//! that another cell is allowed to issue.
+
+mod admit;
+mod channel;
+mod client;
+mod multiplexer;
+mod serve;
+
+use bytes::Bytes;
+use cell_core::record::DeliveryAck;
+use cell_core::transfer::CopyProgress;
+use cell_core::{Command, Reply};
+use cell_types::{Claim, Level, ReplicaName, UserId};
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::peers::take_optional;
+
+pub(crate) use admit::{CopyAdmission, records_all};
+pub(crate) use client::{CallError, Caller, CellClient, ClientPool};
+pub(crate) use serve::{Host, serve};
+
+/// The result of one command from another cell.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum CommandResult {
+    Copied(CopyProgress),
+    Installed,
+    Refused,
+    Taken(Vec<DeliveryAck>),
+    /// The code and the message of a `Rejection`.
+    Rejected(String, String),
+    Acknowledged,
+    Blockers(Vec<UserId>),
+}
+
+/// One frame to another cell.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Call {
+    pub(crate) commands: Vec<Command>,
+    /// The call is part of a cutover, so users are waiting for it.
+    pub(crate) is_urgent: bool,
+}
+
+impl Call {
+    /// The sending cell's level follows the call.
+    fn encode(&self, level: Level) -> Bytes {
+        postcard::to_extend(&(self, level), Command::buffer_for(&self.commands))
+            .expect("commands are plain data")
+            .into()
+    }
+
+    /// On a shared connection, the call's number follows the level.
+    fn numbered(frame: &[u8], number: u64) -> Bytes {
+        let number = postcard::to_stdvec(&Some(number)).expect("a number is plain data");
+        [frame, &number].concat().into()
+    }
+
+    fn decode(frame: &[u8]) -> postcard::Result<(Self, Level, Option<u64>)> {
+        let (call, rest) = postcard::take_from_bytes(frame)?;
+        let (level, rest) = take_optional(rest)?;
+        Ok((call, level, take_optional(rest)?.0))
+    }
+
+    /// Whether it offers, copies or installs a range. Its rows may use anything that the sender's level has.
+    fn carries_range(&self) -> bool {
+        let carries = |command: &Command| {
+            matches!(command, Command::OfferRange(_) | Command::StageRows(_) | Command::InstallRange(_))
+        };
+        self.commands.iter().any(carries)
+    }
+}
+
+/// The response to one frame of commands.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Response {
+    Results(Vec<CommandResult>),
+    /// Nothing was executed. The caller should try this leader, if it is known.
+    NotLeader(Option<ReplicaName>),
+    /// The commands may or may not have been executed.
+    Unknown,
+}
+
+/// Fields that follow a response, where older versions ignore them. Older versions omit the last fields, or all.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+struct Trailer {
+    /// The owners of keys that were sent to the wrong cell.
+    owners: Vec<Claim>,
+    /// In response to rows of a range: no user of this cell is receiving messages, so the rows delay no one.
+    is_idle: bool,
+    /// In response to rows of a range: they were refused, because the volume is nearly full.
+    lacks_space: bool,
+    /// The call's number, if it had one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    number: Option<u64>,
+}
+
+impl Response {
+    fn encode(&self, trailer: &Trailer) -> Bytes {
+        postcard::to_stdvec(&(self, trailer)).expect("answers are plain data").into()
+    }
+
+    fn decode(frame: &[u8]) -> postcard::Result<(Self, Trailer)> {
+        let (response, rest) = postcard::take_from_bytes(frame)?;
+        let (owners, rest) = take_optional(rest)?;
+        let (is_idle, rest) = take_optional(rest)?;
+        let (lacks_space, rest) = take_optional(rest)?;
+        let (number, _) = take_optional(rest)?;
+        Ok((response, Trailer { owners, is_idle, lacks_space, number }))
+    }
+}
+
+impl CommandResult {
+    /// `None` for replies to commands that no other cell may issue.
+    fn of(reply: Reply) -> Option<Self> {
+        Some(match reply {
+            Reply::Copied(progress) => Self::Copied(progress),
+            Reply::Installed => Self::Installed,
+            Reply::Refused => Self::Refused,
+            Reply::Delivered(receipts) => Self::Taken(receipts),
+            Reply::Blockers(users) => Self::Blockers(users),
+            Reply::Acknowledged { .. } => Self::Acknowledged,
+            Reply::Rejected(rejection) => Self::Rejected(rejection.code().to_owned(), rejection.to_string()),
+            _ => return None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cell_types::{Epoch, KeyRange};
+
+    use super::*;
+
+    #[test]
+    fn calls_and_responses_have_their_golden_bytes() {
+        let call = Call { commands: Vec::new(), is_urgent: true };
+        assert_eq!(
+            (&*call.encode(Level::OLDEST), Call::decode(&[0, 1, 6]).unwrap().1),
+            (&[0, 1, 6][..], Level::OLDEST)
+        );
+        let results = vec![
+            CommandResult::Copied(CopyProgress { next: 7, after: vec![8], is_swept: true, as_of: 9 }),
+            CommandResult::Installed,
+            CommandResult::Refused,
+            CommandResult::Taken(vec![DeliveryAck::Upto(9), DeliveryAck::NotOwner]),
+            CommandResult::Rejected("a".into(), "b".into()),
+            CommandResult::Acknowledged,
+        ];
+        let trailer = Trailer { is_idle: true, ..Trailer::default() };
+        let bytes = [0, 6, 0, 7, 1, 8, 1, 9, 1, 2, 3, 2, 0, 9, 1, 4, 1, b'a', 1, b'b', 5, 0, 1, 0];
+        assert_eq!(*Response::Results(results).encode(&trailer), bytes);
+        assert_eq!(*Response::NotLeader(None).encode(&trailer), [1, 0, 0, 1, 0]);
+        assert_eq!(*Response::Unknown.encode(&trailer), [2, 0, 1, 0]);
+        assert_eq!(*Call::numbered(&call.encode(Level::OLDEST), 9), [0, 1, 6, 1, 9]);
+        assert_eq!(*Response::Unknown.encode(&Trailer { number: Some(9), ..trailer }), [2, 0, 1, 0, 1, 9]);
+    }
+
+    #[test]
+    fn newer_and_older_versions_are_compatible() {
+        let response = || Response::Results(vec![CommandResult::Taken(vec![DeliveryAck::NotOwner])]);
+        let owners = vec![Claim { range: KeyRange::ALL, cell: "c1".parse().unwrap(), epoch: Epoch::new(2) }];
+        let all = Trailer { owners: owners.clone(), is_idle: true, lacks_space: true, number: Some(7) };
+        let (newer, older) = (response().encode(&all), postcard::to_stdvec(&(response(), &owners)).unwrap());
+        let oldest = postcard::to_stdvec(&response()).unwrap();
+        assert_eq!(Response::decode(&newer), Ok((response(), all)));
+        assert_eq!(
+            Response::decode(&older),
+            Ok((response(), Trailer { owners: owners.clone(), ..Trailer::default() }))
+        );
+        assert_eq!(Response::decode(&oldest), Ok((response(), Trailer::default())));
+        assert_eq!(postcard::from_bytes(&newer), Ok((response(), owners)));
+        assert_eq!(postcard::from_bytes(&newer), Ok(response()));
+    }
+
+    #[test]
+    fn the_frames_of_the_last_release_are_understood() {
+        use crate::released_frames::assert_all;
+        assert_all("commands > data", |frame| {
+            let (call, level, number) = Call::decode(frame).unwrap();
+            let encoded = call.encode(level);
+            number.map_or(encoded.clone(), |number| Call::numbered(&encoded, number)) == frame
+        });
+        assert_all("commands < data", |frame| {
+            Response::decode(frame).is_ok_and(|(response, trailer)| response.encode(&trailer) == frame)
+        });
+    }
+}

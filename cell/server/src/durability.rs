@@ -1,0 +1,6 @@
+//! Backups and restores.
+
+pub mod backup;
+pub mod offline;
+pub mod pieces;
+pub mod restore;

@@ -1,0 +1,24 @@
+//! `users revoke`: revokes all tokens that were issued to a user so far.
+
+use anyhow::bail;
+use operator_terminal::output::print_line;
+
+use crate::cli::RevokeArgs;
+use crate::homes::{Cells, Homes};
+use crate::note::NoteOutcome;
+
+pub(super) async fn revoke(mut homes: Homes<impl Cells>, args: &RevokeArgs) -> anyhow::Result<()> {
+    let (user, device) = (&args.user, args.device.as_ref());
+    let before =
+        match homes.call(user.placement(), async |home| NoteOutcome::of(home.revoke_tokens(user, device).await)).await?
+        {
+            NoteOutcome::Stored(before) => before,
+            NoteOutcome::NotStored(why) => bail!("{why}"),
+        };
+    let subject = device.map_or_else(|| user.to_string(), |device| format!("{user} on {device}"));
+    let seconds = before.since(crate::now()).as_millis().div_ceil(1_000);
+    print_line(format_args!(
+        "revoked: all tokens issued so far to {subject}; tokens issued {seconds} s from now or later are accepted"
+    ))?;
+    Ok(())
+}
