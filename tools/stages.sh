@@ -4,10 +4,11 @@
 
 # One build serves all default stages (ADR 0021). It always covers the whole workspace: a part of it would enable other
 # features of the dependencies, and compile them again.
-readonly BUILD=(--locked --workspace --profile gate --target host-tuple --config tools/test-profile.toml)
+BUILD=(--locked --workspace --profile gate --target host-tuple --config tools/test-profile.toml)
 TEST_FLAGS=()
-if [ -n "${LONG:-}" ]; then TEST_FLAGS=(--include-ignored); fi
-readonly TEST_FLAGS
+# The models import no product code, so no change of the product can fail them.
+if [ -n "${LONG:-}" ]; then TEST_FLAGS=(--include-ignored); else BUILD+=(--exclude e2e-model); fi
+readonly BUILD TEST_FLAGS
 is_built=false
 
 # Cargo compares modification times, and binaries contain the paths of their sources. Every checkout is therefore tested in
@@ -173,15 +174,14 @@ stage_kube() {
 # The previous release, 0.2.0.
 readonly OLD_RELEASE=9579bded
 
-# Builds the binaries of the previous release once. It needs its own target directory: Cargo would take its crates for the current ones.
+# Builds the binaries of the previous release once. Its crates have another version than ours, so the two builds share only dependencies.
 build_old_release() {
     [ ! -d "$OLD_BINARIES" ] || return 0
     mkdir -p "$OLD_CHECKOUT" "$OLD_BINARIES.partial"
     git -C "$CHECKOUT" archive "$OLD_RELEASE" | tar --extract --directory "$OLD_CHECKOUT"
-    cargo build "${BUILD[@]}" --manifest-path "$OLD_CHECKOUT/Cargo.toml" --target-dir "$OLD_CHECKOUT/target" \
-        --bin chatctl --bin cell --bin operator
-    cp "$OLD_CHECKOUT"/target/*/gate/{chatctl,cell,operator} "$OLD_BINARIES.partial"
-    rm -r "$OLD_CHECKOUT/target"
+    # With any test selected, the dependencies get the same features as in our own build.
+    cargo build "${BUILD[@]}" --manifest-path "$OLD_CHECKOUT/Cargo.toml" --bin chatctl --bin cell --bin operator --test house
+    cp "$BINARIES"/{chatctl,cell,operator} "$OLD_BINARIES.partial"
     mv "$OLD_BINARIES.partial" "$OLD_BINARIES"
 }
 
@@ -192,6 +192,7 @@ stage_upgrade() {
     fi
     export OLD_CHECKOUT=$CHATCELLS_CACHE/$OLD_RELEASE/source OLD_BINARIES=$CHATCELLS_CACHE/$OLD_RELEASE/binaries
     step "upgrade: build the previous release" build_old_release
+    is_built=false
     build
     step "upgrade: processes" cargo_test --test upgrade -- --test-threads=2
     SCENARIOS=from_previous_release step_with "upgrade: Kubernetes" need_test_nodes kube_scenarios

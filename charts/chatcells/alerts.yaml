@@ -191,13 +191,6 @@
   labels: { severity: critical }
   annotations:
     summary: "Over 5% of the calls to the before-send hook of cluster {{ $labels.chatcells_dev_cluster }} fail, so messages are refused or pass unchecked"
-- alert: ChatcellsBackendInactive
-  # An upgrade takes a rolling update and ten more minutes.
-  expr: max by (cluster_namespace, cluster) (chatcells_operator_cluster_condition{condition="BackendActive"}) == 0
-  for: 30m
-  labels: { severity: warning }
-  annotations:
-    summary: "ChatCluster {{ $labels.cluster_namespace }}/{{ $labels.cluster }} does not apply its server API, permission, subscription or hook settings. Check its BackendActive condition"
 - alert: ChatcellsBackupLags
   # The longest backup interval is 300 s.
   expr: max by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_backup_lag_seconds) > 310

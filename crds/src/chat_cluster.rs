@@ -108,7 +108,7 @@ pub struct Spec {
     pub updates: Option<Policy>,
     /// Finalization of upgrades. After a rolling update to a new version, the cluster keeps its feature level: new
     /// features are unavailable, and you can return to the previous image. Finalization raises the level and cannot be
-    /// undone. Remove this field before you roll the operator back to 0.1.0, which rejects it.
+    /// undone.
     pub upgrade: Option<Upgrade>,
     /// Maintenance windows, in UTC. Rolling updates and automatic rebalancing run only inside them; failure recovery
     /// and scaling run at any time. Default: no restriction.
@@ -191,7 +191,7 @@ pub struct Spec {
     pub network_policy: Option<crate::network_policy::NetworkPolicy>,
     pub replica_lookup: Option<crate::network::ReplicaLookup>,
     /// Mutual TLS between the replicas, and from the operator and `kubectl chat`. Kubernetes only. Default: on for new
-    /// clusters, as soon as their image supports it.
+    /// clusters.
     pub mutual_tls: Option<crate::mutual_tls::MutualTls>,
     /// The ServiceAccount of the replicas' pods, which is named `<cluster>-replicas`. Kubernetes only.
     pub service_account: Option<crate::pods::ServiceAccount>,

@@ -18,7 +18,7 @@ use crate::resources::Resources;
 pub struct Gateway {
     /// Number of gateways, from 0 to 1000: processes that hold client connections and have no vote and no volume. On
     /// Kubernetes they are the Deployment `<cluster>-gateway`. The operator scales it only when this field changes, so a
-    /// HorizontalPodAutoscaler can scale it too. Requires feature level 5. Default: 0, and the replicas hold the
+    /// HorizontalPodAutoscaler can scale it too. Default: 0, and the replicas hold the
     /// connections.
     #[cfg_attr(feature = "kube", schemars(with = "Option<i32>", range(min = 0, max = 1000)))]
     pub replicas: Option<u32>,

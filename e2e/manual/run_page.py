@@ -17,11 +17,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 # They compile the project or start a Kubernetes. Without --build, the caller has already done so.
-BUILDS = ("cargo install", "./release", 'eval "$(e2e/kube/sandbox', "e2e/kube/sandbox")
+BUILDS = ("cargo install", "cargo run", "./release", 'eval "$(e2e/kube/sandbox', "e2e/kube/sandbox")
 # Would recurse.
 NEVER = ("./test",)
 # Commands that run until Ctrl-C, each with a pattern for the line that says it is ready.
-SERVERS = {"chatctl up": "ready$", "kubectl chat open": "^http"}
+SERVERS = {"chatctl up": "ready$", "cargo run --release -- up": "ready$", "kubectl chat open": "^http"}
 # Commands that run until Ctrl-D. A reader looks at their output first.
 INTERACTIVE = ("chatctl chat",)
 TIMEOUT_S, BUILD_TIMEOUT_S = 300, 3600
@@ -31,6 +31,7 @@ set -euo pipefail
 trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT
 serve() {
     local output=$1 pattern=$2 deadline=$((SECONDS + 60))
+    if [ "$3" = cargo ]; then deadline=$((SECONDS + 3000)); fi
     : >"$output"
     "${@:3}" >>"$output" 2>&1 &
     until grep -qE "$pattern" "$output"; do

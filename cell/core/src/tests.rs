@@ -10,6 +10,7 @@ mod golden_restore;
 pub(crate) mod import;
 mod large_groups;
 mod moderation;
+mod post;
 mod properties;
 mod subscriptions;
 pub(crate) mod test_cell;

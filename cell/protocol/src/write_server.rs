@@ -321,7 +321,7 @@ fn write_error(error: &ErrorFrame, out: &mut Vec<u8>) {
         object.number("id", u64::from(id));
     }
     object.number("code", u64::from(error.code.code()));
-    object.text("name", &error.name);
+    object.plain("name", error.code.name());
     object.flag("temp", error.code.is_temporary());
     if let Some(retry_ms) = error.retry_ms {
         object.number("retry_ms", retry_ms);

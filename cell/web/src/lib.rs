@@ -1,4 +1,4 @@
-//! The chat page that a cell serves. Its TypeScript source is beside this folder. `build.mjs` bundles the scripts into
+//! The chat page that a cell serves. Its TypeScript source is in `apps/web`, whose `build.mjs` bundles the scripts into
 //! `embedded/`, which is checked in so that building a cell does not need Node.js.
 
 /// A file of the page.

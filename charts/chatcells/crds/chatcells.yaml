@@ -895,11 +895,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values for `Inserted` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -932,11 +932,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values for `Inserted` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -998,11 +998,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values for `Inserted` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -1035,11 +1035,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values for `Inserted` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -1137,11 +1137,11 @@ spec:
                                           description: Key of the label.
                                           type: string
                                         operator:
-                                          description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                          description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                           pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                           type: string
                                         values:
-                                          description: Values for `In` and `NotIn`.
+                                          description: Values for `Inserted` and `NotIn`.
                                           items:
                                             type: string
                                           maxItems: 256
@@ -1174,11 +1174,11 @@ spec:
                                           description: Key of the label.
                                           type: string
                                         operator:
-                                          description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                          description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                           pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                           type: string
                                         values:
-                                          description: Values for `In` and `NotIn`.
+                                          description: Values for `Inserted` and `NotIn`.
                                           items:
                                             type: string
                                           maxItems: 256
@@ -1248,11 +1248,11 @@ spec:
                                           description: Key of the label.
                                           type: string
                                         operator:
-                                          description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                          description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                           pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                           type: string
                                         values:
-                                          description: Values for `In` and `NotIn`.
+                                          description: Values for `Inserted` and `NotIn`.
                                           items:
                                             type: string
                                           maxItems: 256
@@ -1285,11 +1285,11 @@ spec:
                                           description: Key of the label.
                                           type: string
                                         operator:
-                                          description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                          description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                           pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                           type: string
                                         values:
-                                          description: Values for `In` and `NotIn`.
+                                          description: Values for `Inserted` and `NotIn`.
                                           items:
                                             type: string
                                           maxItems: 256
@@ -1379,11 +1379,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values for `Inserted` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -1416,11 +1416,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `In` and `NotIn`.
+                                    description: Values for `Inserted` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256

@@ -15,7 +15,7 @@ fn pinned(cseq: u64) -> Notice {
 async fn features_waits_for_the_first_connection() {
     let fake = Fake::start(1, NO_FAULTS).await;
     let (client, _updates) = connect(&fake).await;
-    assert_eq!(client.features().await.unwrap(), cell_protocol::features(cell_types::Level::OLDEST));
+    assert_eq!(client.features().await.unwrap(), ["clear", "pins", "rename"]);
 }
 
 #[tokio::test]

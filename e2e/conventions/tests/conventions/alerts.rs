@@ -273,12 +273,6 @@ fn cases() -> Vec<Case> {
             summary: "Over 5% of the calls to the before-send hook of cluster demo fail, so messages are refused or pass unchecked",
         },
         Case {
-            alert: "ChatcellsBackendInactive",
-            series: vec![(condition("BackendActive"), "0x200")],
-            labels: merged(&object_labels, warning.clone()),
-            summary: "ChatCluster chat/demo does not apply its server API, permission, subscription or hook settings. Check its BackendActive condition",
-        },
-        Case {
             alert: "ChatcellsBackupLags",
             series: vec![(cell("chatcells_backup_lag_seconds", ""), "0+15x200")],
             labels: merged(&cell_labels, critical.clone()),

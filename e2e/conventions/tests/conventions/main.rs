@@ -9,6 +9,7 @@ mod documents;
 mod files;
 mod generated;
 mod layers;
+mod levels;
 mod manifests;
 mod packages;
 mod references;

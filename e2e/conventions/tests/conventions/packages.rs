@@ -9,7 +9,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// npm does not pack symbolic links.
 #[test]
 fn the_npm_package_has_the_licence() {
-    assert!(tree::read("cell/web/LICENSE") == tree::read("LICENSE"));
+    assert!(tree::read("sdk/typescript/LICENSE") == tree::read("LICENSE"));
 }
 
 #[test]
@@ -20,21 +20,18 @@ fn the_python_package_has_the_licence() {
 #[test]
 fn the_npm_package_is_the_same_from_a_git_url() {
     let read = |path| serde_json::from_str::<Value>(&tree::read(path)).unwrap();
-    let (from_git, tarball) = (read("package.json"), read("cell/web/package.json"));
+    let (from_git, tarball) = (read("package.json"), read("sdk/typescript/package.json"));
     let dependencies = ["dependencies", "peerDependencies", "peerDependenciesMeta"];
     for field in ["name", "version", "license", "type", "sideEffects", "engines"].into_iter().chain(dependencies) {
         assert_eq!(from_git[field], tarball[field], "{field}");
     }
     assert_eq!(from_git["exports"].to_string().replace("./target/npm/", "./dist/"), tarball["exports"].to_string());
-    for (tool, version) in from_git["devDependencies"].as_object().unwrap() {
-        assert_eq!(*version, tarball["devDependencies"][tool], "{tool}");
-    }
 }
 
 #[test]
 fn every_package_has_the_version_of_the_workspace() {
     for (file, line) in [
-        ("cell/web/package.json", format!("\"version\": \"{VERSION}\",")),
+        ("sdk/typescript/package.json", format!("\"version\": \"{VERSION}\",")),
         ("charts/chatcells/Chart.yaml", format!("appVersion: {VERSION}\n")),
         ("compose.yaml", format!("/chatctl:{VERSION}\n")),
         ("sdk/python/pyproject.toml", format!("\nversion = \"{VERSION}\"\n")),

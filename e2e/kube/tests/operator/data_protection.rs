@@ -104,7 +104,7 @@ pub(crate) async fn when_the_namespace_is_deleted(cluster: &Cluster) -> anyhow::
     until("the operator has deleted a PVC", HEAL_LIMIT, async || Ok(uids(cluster, "pvc", "demo").await?.len() == 1))
         .await?;
     wait_settled(cluster).await?;
-    let (kept, messages) = (uids(cluster, "pvc,secret,configmap", "demo").await?, export(cluster).await?);
+    let (kept, messages) = (uids(cluster, "pvc,secret,configmap", "demo").await?, export(cluster, "doomed").await?);
 
     // Simulates an API server that has not discovered the CRD yet.
     cluster.kubectl("delete validatingadmissionpolicybinding chatcells-doomed-deletion-of-namespaces").await?;
@@ -121,17 +121,17 @@ pub(crate) async fn when_the_namespace_is_deleted(cluster: &Cluster) -> anyhow::
     move_to_a_new_namespace(cluster).await?;
     let restore = cluster.get("chatcluster demo").await?["status"]["restore"].take();
     ensure!(restore["phase"] == "Done", "volumes under new PVCs have not begun a new era: {restore}");
-    let after = export(cluster).await?;
+    let after = export(cluster, "doomed").await?;
     ensure!(after == messages, "the user had {messages}, and now has {after}");
     patch_spec(cluster, r#"{"deletionProtection":false}"#).await?;
     crate::deletion::remove_team(cluster).await
 }
 
 /// The number of messages in the export of one of the load's users.
-async fn export(cluster: &Cluster) -> anyhow::Result<String> {
+pub(crate) async fn export(cluster: &Cluster, load: &str) -> anyhow::Result<String> {
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("export").display().to_string();
-    let printed = cluster.kubectl(&format!("chat users export doomed-0a --out {file}")).await?;
+    let printed = cluster.kubectl(&format!("chat users export {load}-0a --out {file}")).await?;
     let count = printed.split_once(" messages").and_then(|(before, _)| before.rsplit(' ').next());
     let count = count.filter(|count| *count != "0").with_context(|| format!("the user has no messages: {printed}"))?;
     Ok(format!("{count} messages"))

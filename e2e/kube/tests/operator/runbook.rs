@@ -7,6 +7,7 @@ use e2e_kube::{Cluster, Load, report, until};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
+use crate::data_protection::export;
 use crate::refusals::{chat_cluster, refusal};
 use crate::scaling::wait_cells;
 use crate::{HEAL_LIMIT, leader, patch_spec, patch_spec_of, wait_settled};
@@ -122,7 +123,8 @@ pub(crate) async fn kubernetes_refuses(cluster: &Cluster) -> anyhow::Result<()> 
 
 /// Two of three PVCs are deleted. Their volumes were retained, and are bound again.
 pub(crate) async fn most_pvcs_are_deleted(cluster: &Cluster) -> anyhow::Result<()> {
-    let load = Load::start(cluster, "volumes").await?;
+    Load::start(cluster, "volumes").await?.finish().await?;
+    let messages = export(cluster, "volumes").await?;
     let mut volumes = Vec::new();
     for victim in VICTIMS {
         let claim = cluster.get(&format!("pvc data-{victim}")).await?;
@@ -165,7 +167,9 @@ pub(crate) async fn most_pvcs_are_deleted(cluster: &Cluster) -> anyhow::Result<(
     .await?;
     cluster.kubectl("uncordon n1 n2 n3").await?;
     wait_settled(cluster).await?;
-    load.finish().await?;
+    // The new PVCs count as copies, so the cell is in a new era, with every message.
+    ensure!(export(cluster, "volumes").await? == messages);
+    Load::start(cluster, "reattached").await?.finish().await?;
     Ok(())
 }
 

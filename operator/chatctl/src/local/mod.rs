@@ -17,7 +17,7 @@ pub(crate) mod cluster_file;
 pub(crate) mod control;
 pub(crate) mod data_dir;
 #[cfg(test)]
-#[path = "../../../plan/tests/support/example.rs"]
+#[path = "../../../plan/tests/plan/support/example.rs"]
 pub(crate) mod example;
 pub(crate) mod execute;
 pub(crate) mod file;

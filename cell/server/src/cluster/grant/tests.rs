@@ -88,7 +88,7 @@ async fn a_gateway_names_the_level_that_it_waits_for() {
     let (grants, _, response) = start(Err(Denial::Level(Level::new(4))));
     sleep(SECOND).await;
     let why = grants.why_none_within(SECOND).unwrap();
-    assert!(why.contains("c0-0: its cell is at feature level 4, and gateways need level 5"), "{why}");
+    assert!(why.contains("c0-0: its cell is at feature level 4, and gateways need level 6"), "{why}");
     assert!(grants.is_joining() && grants.contact().borrow().why_lost().is_none());
 
     response.send_modify(|response| *response = Ok(grant()));
@@ -120,7 +120,7 @@ async fn a_fenced_replica_is_not_followed() {
 #[test]
 fn grants_have_their_golden_bytes() {
     let bytes = |response: Response| postcard::to_stdvec(&response).unwrap();
-    let golden = [&[0, 0xa8, 0x46, 5, 1, 7][..], &[3; 32], &[4; 32], b"\x01\x02\x01\x02c1\x06"].concat();
+    let golden = [&[0, 0xa8, 0x46, 6, 1, 7][..], &[3; 32], &[4; 32], b"\x01\x02\x01\x02c1\x06"].concat();
     assert_eq!(bytes(Ok(grant())), golden);
     let denials = [Denial::Level(Level::new(4)), Denial::NoQuorum, Denial::NoKey, Denial::Retired];
     assert_eq!(denials.map(|denial| bytes(Err(denial))), [&[1, 0, 4][..], &[1, 1], &[1, 2], &[1, 3]]);

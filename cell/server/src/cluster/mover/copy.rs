@@ -1,5 +1,7 @@
 //! Copies a range while it is being served: first a checkpoint, and then the changes since, until few are left.
 
+mod checkpoint;
+
 use std::iter::Peekable;
 use std::pin::pin;
 use std::time::Duration;
@@ -14,6 +16,7 @@ use cell_types::sim_limits::catch_up_period;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
+use self::checkpoint::{fresh_reader, read};
 use super::context::MoverContext;
 use super::messages::{CHUNKS_MAX, MESSAGE_BYTES, Parts, messages};
 use super::rate::CHUNK_BYTES;
@@ -440,47 +443,6 @@ fn chunks_of(step_bytes: u64) -> usize {
 
 fn rows_per_read(busy: Duration) -> usize {
     (ROWS_PER_READ as u128 * (1 + busy.as_millis())).min(ROWS_PER_READ_MAX as u128) as usize
-}
-
-/// A reader of a checkpoint that includes the entry at `index`.
-async fn fresh_reader(context: &MoverContext, index: u64) -> Result<RangeReader, Stop> {
-    let replica = &context.caller.replica;
-    loop {
-        let reader = replica.read(|state| state.range_reader()).ok_or(Stop::Ended)?;
-        if reader.index() >= index {
-            return Ok(reader);
-        }
-        if !replica.checkpoint().await {
-            return Err(Stop::Ended);
-        }
-    }
-}
-
-/// Reads the next rows of the initial copy after `progress`.
-async fn read(
-    context: &MoverContext,
-    outgoing: &Outgoing,
-    progress: CopyProgress,
-    step_bytes: u64,
-) -> Result<Batch, Stop> {
-    let reader = fresh_reader(context, progress.as_of).await?;
-    let (range, bytes_max) = (outgoing.range, step_bytes.min(CHUNK_BYTES as u64) as usize);
-    let read = run_blocking(move || {
-        let (mut after, mut chunks) = (progress.after, Vec::new());
-        for _ in 0..chunks_of(step_bytes) {
-            let (rows, is_last) = reader.rows(range, &after, bytes_max)?;
-            after = rows.last().map_or(after, |(key, _)| key.to_vec());
-            chunks.push(rows);
-            if is_last {
-                return Ok((chunks, true));
-            }
-            if chunks.iter().flatten().map(weigh).sum::<usize>() >= MESSAGE_BYTES {
-                break;
-            }
-        }
-        Ok((chunks, false))
-    });
-    read.await.map_err(unreadable)
 }
 
 /// Frees the digest in the background: it holds many recently changed rows, and freeing them may outlast a cutover. It

@@ -364,7 +364,7 @@ mod tests {
         }
     }
 
-    /// From c0-0 to c0-1, for the Raft log, as release 0.1.0 sends it.
+    /// From c0-0 to c0-1, for the Raft log, without the levels.
     const FIRST_GREETING: &[u8] = b"\x0d\x06secret\x05local\x04c0-0\x04c0-1\x01\x01\x00\x01";
 
     async fn greeted_with(frame: Vec<u8>) -> (Result<(Peer, Purpose), Error>, Bytes) {
@@ -375,15 +375,15 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn levels_only_follow_the_handshake_of_the_first_release() {
-        let (received, response) = greeted_with(FIRST_GREETING.to_vec()).await;
+    async fn the_levels_and_the_trailer_follow_the_greeting_and_its_answer() {
+        let (received, response) = greeted_with([FIRST_GREETING, &[1, 6]].concat()).await;
         assert_eq!(received.unwrap().1, Purpose::Raft(Channel::Log));
         // The levels, and a trailer: incarnation 1, no fence, not rolled back.
         let appended: &[u8] = &[6, u8::try_from(Level::NEWEST.get()).unwrap(), 1, 1, 0, 0];
         assert_eq!(response, [&[0], appended].concat());
 
         let (mut here, mut there) = pair();
-        there.outgoing.send(Bytes::from_static(&[0])).await.unwrap();
+        there.outgoing.send(Bytes::from_static(&[0, 1, 6])).await.unwrap();
         let to = (&"c0-1".parse().unwrap(), Some(Incarnation::new(1)));
         let own = identity("c0-0");
         own.introduce(&fencing(&own), &mut here, to, Purpose::Raft(Channel::Log)).await.unwrap();
@@ -395,6 +395,8 @@ mod tests {
         assert!(greeted_with([FIRST_GREETING, &[2, 9]].concat()).await.0.is_ok());
         let refused = greeted_with([FIRST_GREETING, &[8, 9]].concat()).await.0;
         assert!(matches!(refused, Err(Error::NoCommonLevel { .. })), "{refused:?}");
+        let too_old = greeted_with(FIRST_GREETING.to_vec()).await.0.unwrap_err().to_string();
+        assert!(too_old.ends_with("through release 0.2.0"), "{too_old}");
     }
 
     #[tokio::test]

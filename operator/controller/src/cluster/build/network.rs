@@ -171,6 +171,7 @@ pub(in crate::cluster) mod tests {
     use k8s_openapi::jiff::Timestamp;
     use serde_json::json;
 
+    use super::*;
     use crate::cluster::validate::validate_spec;
 
     pub(crate) fn validated(spec: &Value) -> ValidatedSpec {
