@@ -42,8 +42,8 @@ pub fn write_server(frame: &ServerFrame, out: &mut Vec<u8>) {
         ServerFrame::GoAway { after_ms, url, why } => {
             let mut object = ObjectWriter::frame(out, "goaway");
             object.number("after_ms", *after_ms);
-            object.optional("url", &url);
-            object.optional("why", &why);
+            object.optional("url", url);
+            object.optional("why", why);
             object.end();
         }
         ServerFrame::Unknown => ObjectWriter::frame(out, UNKNOWN).end(),

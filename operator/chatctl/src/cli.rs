@@ -391,7 +391,7 @@ pub(crate) struct RecoverArgs {
     /// Replica to recover from; optional if only one is left
     #[arg(long, value_name = "REPLICA")]
     pub(crate) from: Option<ReplicaName>,
-    /// Let ranges of which no copy is left start empty, as `restore --allow-empty` does
+    /// Let this range start empty if no copy of it is left; repeatable
     #[arg(long, value_name = "RANGE")]
     pub(crate) empty: Vec<KeyRange>,
     /// Restore this other cell, which has lost all volumes, from nothing

@@ -142,7 +142,7 @@ async fn a_search_skips_empty_pages_and_a_thread_collects_all_pages() {
 async fn text_mentions_and_files_are_read_from_a_body_of_any_shape() {
     let fake = Fake::start(1, NO_FAULTS).await;
     fake.send_from_bob("plain");
-    let mut message = Message::from(fake.state().messages[0].clone());
+    let mut message = fake.state().messages[0].clone();
     let mut read = |body: serde_json::Value| {
         message.body = Some(to_body(&body).unwrap());
         (message.text(), message.mentions().len(), message.files().into_iter().map(|file| file.id).collect::<Vec<_>>())

@@ -39,10 +39,7 @@ impl State {
         let (mut conversations, mut scanned, mut next) = (Vec::new(), 0, Some(Entity::conversation(from)));
         while let Some(entity) = next {
             if scanned >= SCANNED_MAX {
-                return Ok(Ok(ConversationScan {
-                    conversations: conversations,
-                    next: Some(entity.conversation_at_most()),
-                }));
+                return Ok(Ok(ConversationScan { conversations, next: Some(entity.conversation_at_most()) }));
             }
             scanned += 1;
             if let Some(id) = entity.as_conversation()
@@ -59,10 +56,7 @@ impl State {
             next = next_entity(&self.tables, entity, range)?;
         }
         let end_key = u64::try_from(range.end()).ok().map(PlacementKey::new);
-        Ok(Ok(ConversationScan {
-            conversations: conversations,
-            next: end_key.map(|key| Entity::before(key).conversation_at_most()),
-        }))
+        Ok(Ok(ConversationScan { conversations, next: end_key.map(|key| Entity::before(key).conversation_at_most()) }))
     }
 
     /// After an erasure, the conversation is omitted until it has a new message.

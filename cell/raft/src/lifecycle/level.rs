@@ -57,7 +57,7 @@ impl Inner {
         };
         let membership = running.metrics().membership_config;
         // The handshake admits no program that lacks the oldest level, so a member that is down does not delay that one.
-        if level > Level::OLDEST
+        if level != Level::OLDEST
             && let Some((_, member)) = membership.nodes().find(|(id, _)| !supports(NodeId::new(**id)))
         {
             return Err(RaiseLevelError::Unsupported { replica: member.replica.clone(), level });

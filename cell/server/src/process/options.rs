@@ -112,7 +112,7 @@ pub struct CommonOptions {
     #[arg(long)]
     pub metrics: SocketAddr,
     /// File with the shared token that authenticates peer connections and admin API calls. It is reloaded every
-    /// second, together with the files for mutual TLS in the same directory. See docs/operations/security.md.
+    /// second, together with the files for mutual TLS in the same directory. See docs/operations/key-rotation.md.
     #[arg(long)]
     pub peer_token: PathBuf,
     #[command(flatten)]

@@ -19,21 +19,21 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Pairs of users chat; every promise about messages is checked on every device.
+    /// Pairs of users chat; checks every delivery guarantee on every device.
     Chat(ChatArguments),
-    /// People edit, delete, answer, react, hide, let messages end and block; checks what each device and history shows.
+    /// Users edit, delete, reply, react, hide, set timers and block; checks what each device and history shows.
     Amend(AmendArguments),
-    /// Chat while somebody kills servers; says how long nobody was answered after each kill.
+    /// Chat while servers are killed; reports the time without acks after each kill.
     Failover(FailoverArguments),
     /// Fill a store with messages, fast.
     Fill(FillArguments),
-    /// Write to a large group; says how long it takes until the last member knows.
+    /// Write to a large group; reports the latency to the last member.
     Group(GroupArguments),
-    /// Open sessions that say nothing; says what one costs.
+    /// Open idle sessions; reports the cost of one.
     Idle(IdleArguments),
-    /// Users come and go once a minute, watched by others; says what it costs to tell them
+    /// Users connect and disconnect once a minute; reports the cost of the presence updates
     Presence(PresenceArguments),
-    /// Devices come back: connect, hello, replay, live.
+    /// Devices reconnect: connect, hello, replay, live.
     Resume(ResumeArguments),
     /// Read random pages of what `fill` wrote.
     History(HistoryArguments),
@@ -67,13 +67,13 @@ pub(super) struct Common {
     /// Names the users [default: a name that was not used before]
     #[arg(long, value_name = "NAME")]
     run: Option<String>,
-    /// Of jitter, schedules and random choices
+    /// Seed for jitter, schedules and random choices
     #[arg(long, default_value_t = 1)]
     pub(super) seed: u64,
     /// Print the result as JSON
     #[arg(long)]
     pub(super) json: bool,
-    /// Seconds to wait for an answer before the connection is given up
+    /// Seconds to wait for an answer before the connection is abandoned
     #[arg(long, value_name = "SECONDS", default_value_t = 5.0, value_parser = above_zero)]
     answer_limit: f64,
 }
@@ -144,7 +144,7 @@ pub(super) struct ChatArguments {
     /// The first of these seconds do not count for the figures
     #[arg(long, value_name = "SECONDS", default_value_t = 1.0)]
     pub(super) warmup: f64,
-    /// Break all connections at once when messages were sent for so long; says how long it took until all were back
+    /// Break all connections at once when messages were sent for so long; reports the time until all have reconnected
     #[arg(long, value_name = "SECONDS", value_parser = above_zero)]
     pub(super) break_at: Option<f64>,
     /// Only users of this range of keys (START-END in hexadecimal), while others move

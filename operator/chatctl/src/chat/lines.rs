@@ -156,12 +156,12 @@ mod tests {
 
     #[test]
     fn a_message_cannot_inject_escape_sequences() {
-        assert_eq!(message_line(&message(&"\x1b[2Jgone\r\nnew").into()), "bob:  [2Jgone  new");
+        assert_eq!(message_line(&message(&"\x1b[2Jgone\r\nnew")), "bob:  [2Jgone  new");
     }
 
     #[test]
     fn a_system_message_has_no_sender() {
-        let mut system = Message::from(message(&"Order shipped"));
+        let mut system = message(&"Order shipped");
         system.system = true;
         assert_eq!(message_line(&system), "— Order shipped —");
     }
@@ -175,16 +175,12 @@ mod tests {
 
     #[test]
     fn non_text_bodies_are_shown_as_json_and_deleted_ones_as_deleted() {
-        assert_eq!(message_line(&message(&[1, 2]).into()), "bob: [1,2]");
+        assert_eq!(message_line(&message(&[1, 2])), "bob: [1,2]");
         assert_eq!(
-            message_line(
-                &message(&0)
-                    .with(|it| {
-                        it.body = None;
-                        it.deleted = true;
-                    })
-                    .into()
-            ),
+            message_line(&message(&0).with(|it| {
+                it.body = None;
+                it.deleted = true;
+            })),
             "bob: (deleted)"
         );
     }

@@ -32,7 +32,7 @@ pub enum BackupCommand {
   chatctl backup list
   kubectl chat -n chat backup list -o json")]
     List(ListArgs),
-    /// Load the newest backup into a scratch file and check it; exits with 1 and names what is damaged
+    /// Check the newest backup, and with --store also replay it; exits with 1 and names what is damaged
     #[command(after_help = "Examples:
   chatctl backup verify
   kubectl chat -n chat backup verify --cell c1")]

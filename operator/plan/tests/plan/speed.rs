@@ -1,7 +1,7 @@
 //! A plan for a thousand cells is fast, because no rule examines every pair of cells.
 
 #[path = "../../examples/speed.rs"]
-mod speed;
+mod example;
 
 use std::time::Duration;
 
@@ -13,15 +13,15 @@ const TIME_MAX: Duration = Duration::from_secs(20);
 
 #[test]
 fn a_thousand_cells_with_ten_thousand_ranges_are_planned_quickly() {
-    let (desired, observed) = speed::large_cluster(speed::CELLS);
-    let taken = speed::time(|| assert!(operator_plan::plan(&desired, &observed).len() > 100));
+    let (desired, observed) = example::large_cluster(example::CELLS);
+    let taken = example::time(|| assert!(operator_plan::plan(&desired, &observed).len() > 100));
     assert!(taken < TIME_MAX, "{taken:?}");
 }
 
 #[test]
 fn thousands_of_decommissioned_cells_are_cleaned_up_quickly() {
-    let (desired, mut observed) = speed::large_cluster(5_000);
-    let (_, more) = speed::large_cluster(10_000);
+    let (desired, mut observed) = example::large_cluster(5_000);
+    let (_, more) = example::large_cluster(10_000);
     for (name, mut state) in more.cells {
         state.decommission_confirmed = true;
         state.slots.values_mut().for_each(|slot| slot.status = None);
@@ -29,6 +29,6 @@ fn thousands_of_decommissioned_cells_are_cleaned_up_quickly() {
     }
     let is_released = |action: &Action| matches!(action.verb, Verb::ReleaseVolume { .. });
     let cleared = || operator_plan::plan(&desired, &observed).into_iter().filter(is_released).count();
-    let taken = speed::time(|| assert_eq!(cleared(), 15_000));
+    let taken = example::time(|| assert_eq!(cleared(), 15_000));
     assert!(taken < TIME_MAX, "{taken:?}");
 }

@@ -164,7 +164,6 @@ impl Rig {
     }
 
     /// Emits all events without taking them.
-
     fn emit_all(&mut self) -> Vec<Update> {
         std::iter::from_fn(|| self.session.next_update()).collect()
     }

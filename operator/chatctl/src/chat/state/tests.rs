@@ -9,7 +9,7 @@ use super::*;
 impl ChatState {
     /// Only the client can construct most updates, so the tests convert events.
     fn event(&mut self, event: Update) -> Vec<Effect> {
-        self.on_update(event.into())
+        self.on_update(event)
     }
 }
 
@@ -198,7 +198,7 @@ fn a_strangers_group_takes_neither_the_number_nor_the_name_of_another() {
     assert_eq!(chat.selected(), Some(team()));
 
     let mut chat = ChatState::new(user("alice"), None);
-    let (conversations, next) = (vec![strange(2, "team").into()], Some("more".to_owned()));
+    let (conversations, next) = (vec![strange(2, "team")], Some("more".to_owned()));
     let snapshot = (conversations, next);
     chat.event(reset_to(WhyFresh::New, snapshot));
     assert_eq!(chat.on_line("/group team"), [Effect::FindGroup { name: "team".into() }]);
@@ -231,11 +231,11 @@ fn team() -> ConversationId {
 }
 
 fn view(group: ConversationId, name: &str, head: u64) -> Conversation {
-    Conversation::from(Conversation::new(group).with(|it| {
+    Conversation::new(group).with(|it| {
         it.name = Some(name.into());
         it.members = Some(3);
         it.head = Cseq::new(head);
-    }))
+    })
 }
 
 fn in_team(from: &str, cseq: u64, text: &str) -> Update {
@@ -265,7 +265,7 @@ fn an_unacknowledged_message_delays_only_its_own_conversation() {
 fn a_group_missing_from_a_complete_snapshot_releases_its_name() {
     let mut chat = alice_in_team();
     let other = view(ConversationId::group(&user("bob"), MessageId::from_u128(2)), "team", 0);
-    let (id, conversations) = (other.id, vec![other.into()]);
+    let (id, conversations) = (other.id, vec![other]);
     let snapshot = (conversations, None);
     chat.event(reset_to(WhyFresh::Trimmed, snapshot));
     assert_eq!(chat.find_group("team"), Ok(id));
@@ -357,10 +357,10 @@ fn leaving_is_reported_once_and_clears_the_selection() {
 #[test]
 fn a_new_member_is_notified_and_sees_the_unread_count() {
     let mut chat = ChatState::new(user("dave"), None);
-    let invited = Update::Conversation(view(team(), "team", 0).into());
+    let invited = Update::Conversation(view(team(), "team", 0));
     assert_eq!(printed(chat.event(invited.clone())), ["you are in [team]: /group team"]);
     assert!(chat.event(invited).is_empty());
-    let snapshot = (vec![view(team(), "team", 2).into()], None);
+    let snapshot = (vec![view(team(), "team", 2)], None);
     let reset = reset_to(WhyFresh::New, snapshot);
     assert_eq!(printed(chat.event(reset)), ["2 unread in [team]: /group team"]);
 }
@@ -381,7 +381,7 @@ fn user_settings_are_requested_and_shown_once_applied() {
 #[test]
 fn unread_messages_missing_from_a_snapshot_of_the_selected_group_are_counted() {
     let mut chat = alice_in_team();
-    let conversations = vec![view(team(), "team", 2).into()];
+    let conversations = vec![view(team(), "team", 2)];
     let snapshot = (conversations, None);
     let reset = reset_to(WhyFresh::Trimmed, snapshot);
     assert_eq!(printed(chat.event(reset)), ["2 unread in [team]: /group team"]);

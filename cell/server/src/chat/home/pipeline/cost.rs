@@ -14,20 +14,20 @@ const COPIES_PER_UNIT: usize = 3;
 /// Stored bytes that cost as much as one short message.
 const BYTES_PER_UNIT: usize = 1 << 10;
 
-/// Of a read, before the size of its answer is known.
+/// The cost of a read, before the size of its answer is known.
 pub(in crate::chat::home) const READ: Cost = Cost { work: 8, bytes: 0 };
 
 /// Profiles that cost as much to read as one short message costs to store.
 const PROFILES_PER_UNIT: u64 = 4;
 
-/// Of any event of a large group. Its members are notified in the background, which has a pace of its own.
+/// The copies charged for any event of a large group. Its members are notified in the background, at a separate rate.
 const LARGE_GROUP_COPIES: usize = 12;
 
 /// A new member gets several rows, and may be a new user.
 const NEW_MEMBER_COPIES: usize = 6;
 
 impl Home {
-    /// `None` for commands that are answered from memory, and for a search, each step of which takes a turn of its own.
+    /// `None` for commands that are answered from memory, and for a search, whose steps are scheduled individually.
     pub(super) fn cost_of(&self, user: &UserId, command: &HomeCommand) -> Option<Cost> {
         let command = match command {
             HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. } => return None,
@@ -70,7 +70,7 @@ impl Home {
     }
 }
 
-/// Whether a cell with a full disk refuses it. Reading, deleting and leaving stay possible.
+/// Whether a cell with a full disk refuses the command. Reading, deleting and leaving stay possible.
 pub(super) fn adds_data(command: &Command) -> bool {
     matches!(
         command,
@@ -89,13 +89,13 @@ pub(super) fn adds_data(command: &Command) -> bool {
     )
 }
 
-/// An event with a body of `len` bytes, in its conversation and in the mailboxes.
+/// The cost of an event with a body of `len` bytes, in its conversation and in the mailboxes.
 fn event(mailboxes: Option<usize>, len: usize) -> Cost {
     let (entries, bodies) = mailboxes.map_or((LARGE_GROUP_COPIES, 1), |mailboxes| (mailboxes + 1, mailboxes + 1));
     Cost { work: (entries.div_ceil(COPIES_PER_UNIT) + bodies * len / BYTES_PER_UNIT) as u64, bytes: len }
 }
 
-/// Users who join or leave, each of which is an event for so many mailboxes.
+/// The cost of users who join or leave. Each of them is an event for `mailboxes` mailboxes.
 fn members(users: &[UserId], mailboxes: usize) -> Cost {
     let work = (users.len().max(1) * (NEW_MEMBER_COPIES + mailboxes)).div_ceil(COPIES_PER_UNIT);
     Cost { work: work as u64, bytes: users.iter().map(|user| user.as_str().len()).sum() }
