@@ -1,6 +1,6 @@
 # One static binary in an otherwise empty image. Build with --target cell, operator or chatctl.
 # Keep it equal to what ./release builds without Docker. Debug symbols are stripped: they are three quarters of a binary.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-trixie AS build
 WORKDIR /src
 COPY . .
 RUN cargo build --release --locked --target host-tuple \

@@ -31,7 +31,9 @@ lint() {
 workflows=(.github/workflows/*.yml)
 lint shellcheck ${#shell[@]} shellcheck --external-sources "${shell[@]}"
 lint biome ${#script[@]} biome lint --error-on-warnings "${script[@]}"
-lint ruff ${#python[@]} ruff check --no-cache --select E,F,W,B,I,UP --line-length 140 "${python[@]}"
+lint ruff ${#python[@]} ruff check --no-cache --target-version py315 --select E,F,W,B,I,UP --line-length 140 "${python[@]}"
 need_python || { echo "$missing" >&2 && exit 1; }
-lint mypy ${#python_source[@]} mypy --strict --python-executable "$PYTHON" --cache-dir "$CHATCELLS_CACHE/mypy" "${python_source[@]}"
+# conda-forge's mypy runs on an older Python, whose parser does not know the newer syntax.
+lint mypy ${#python_source[@]} mypy --strict --native-parser --python-version 3.15 \
+    --python-executable "$PYTHON" --cache-dir "$CHATCELLS_CACHE/mypy" "${python_source[@]}"
 lint actionlint ${#workflows[@]} actionlint "${workflows[@]}"

@@ -12,7 +12,7 @@ missing=""
 declare -rA CONDA_VERSIONS=(
     [actionlint]=1.7.12 [biome]=2.4.10 [cargo-deny]=0.19.0 [coredns]=1.8.4 [docker-compose]=5.5.1 [etcd]=3.4.16 [jq]=1.8.2
     [kubernetes-client]=1.34.3 [kubernetes-helm]=4.2.0 [kubernetes-kind]=0.31.0 [kubernetes-node]=1.34.3
-    [kubernetes-server]=1.34.3 [mdbook]=0.5.2 [mypy]=1.20.0 [ruff]=0.15.9 [seaweedfs]=4.18 [shellcheck]=0.11.0 [syft]=1.44.0
+    [kubernetes-server]=1.34.3 [mdbook]=0.5.2 [mypy]=2.3.0 [ruff]=0.16.9 [seaweedfs]=4.18 [shellcheck]=0.11.0 [syft]=1.44.0
     [go-nocgo]=1.26.3 [traefik]=3.7.1
 )
 
@@ -77,19 +77,20 @@ need_nginx() {
 need_root() { [ "$(id -u)" -eq 0 ] || fail_with "$1 needs root"; }
 
 need_rust() {
-    command -v cargo >/dev/null || fail_with "install Rust 1.95 or later (https://rustup.rs)" || return
+    command -v cargo >/dev/null || fail_with "install Rust 1.100 or later (https://rustup.rs)" || return
     from_debian cc=gcc /usr/include/stdio.h=libc6-dev strip=binutils
 }
 
-need_node() { command -v npm >/dev/null || fail_with "install Node.js 20 or later (https://nodejs.org)"; }
+need_node() { command -v npm >/dev/null || fail_with "install Node.js 26 or later (https://nodejs.org)"; }
 
 # from_pypi NAME REQUIREMENTS: installs the pinned packages once, into the virtual environment $CHATCELLS_CACHE/programs/NAME.
 from_pypi() {
     local prefix=$CHATCELLS_CACHE/programs/$1 requirements=$2
     if cmp -s "$requirements" "$prefix/complete" && [ -x "$prefix/bin/python" ]; then return; fi
+    python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' || fail_with "install Python 3.15 or later (https://www.python.org)" || return
     python3 -c 'import ensurepip' 2>/dev/null || from_debian /usr/share/doc/python3-venv=python3-venv || return
     { python3 -m venv --clear "$prefix" && "$prefix/bin/python" -m pip install --quiet --disable-pip-version-check --requirement "$requirements"; } >&2 ||
-        fail_with "failed to install $requirements, which needs Python 3.11 or later" || return
+        fail_with "failed to install $requirements" || return
     cp "$requirements" "$prefix/complete"
 }
 

@@ -43,7 +43,7 @@ check_npm_package() {
     cmp node_modules/chatcells/LICENSE "$CHECKOUT/LICENSE"
     [ -f "node_modules/chatcells/$(jq -r '.exports["."].types' node_modules/chatcells/package.json)" ] || fail "the package has no types"
     code_block README.md js | sed "s/127.0.0.1:8080/$address/" >hello.mjs
-    expect "stored as message" node --experimental-websocket hello.mjs "$(chatctl token alice)"
+    expect "stored as message" node hello.mjs "$(chatctl token alice)"
     [ -f "node_modules/chatcells/$(jq -r '.exports["./server"].types' node_modules/chatcells/package.json)" ] || fail "the SDK has no types"
     code_block docs/guides/backend-sdks.md js >backend.mjs
     check_sdk_example node backend.mjs

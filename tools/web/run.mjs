@@ -67,8 +67,7 @@ try {
     CHATCELLS_GOLDEN: join(root, "cell/protocol/golden"),
     CHATCELLS_DATA: cluster?.data ?? "",
     CHATCELLS_SITE: cluster?.site ?? "",
-    // Node 20 has a WebSocket, and hides it.
-    NODE_OPTIONS: `--enable-source-maps ${process.versions.node.startsWith("20.") ? "--experimental-websocket" : ""}`,
+    NODE_OPTIONS: "--enable-source-maps",
   });
   const { passed, failed, skipped } = await runTests(outdir);
   const isGood = passed > 0 && !failed && !stopping.signal.aborted;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # All checks of the chat page and of the client library, from any folder. Ends with the number of tests.
-# CHATCTL is the path of that binary; Node.js 20 or later, `chromium` and `openssl` must be there.
+# CHATCTL is the path of that binary; Node.js 26 or later, `chromium` and `openssl` must be there.
 set -euo pipefail
 
 if [ ! -x "${CHATCTL:-}" ]; then

@@ -1,13 +1,16 @@
 name: Set up
-description: Installs Rust, Node.js and micromamba, and restores the build cache of ./test.
+description: Installs Rust, Node.js, Python and micromamba, and restores the build cache of ./test.
 runs:
   using: composite
   steps:
-    - run: rustup toolchain install 1.95.0 --profile minimal --component rustfmt,clippy && rustup default 1.95.0
+    - run: rustup toolchain install 1.100.1 --profile minimal --component rustfmt,clippy && rustup default 1.100.1
       shell: bash
     - uses: actions/setup-node@v4
       with:
-        node-version: 20
+        node-version: 26
+    - uses: actions/setup-python@v6
+      with:
+        python-version-file: .python-version
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none

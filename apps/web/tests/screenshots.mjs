@@ -1,14 +1,11 @@
 // Makes the pictures of the documentation from a real cluster: `CHATCTL=… node apps/web/tests/screenshots.mjs`
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { build } from "esbuild";
 import { chromium } from "playwright-core";
 import { startCluster } from "../../../sdk/typescript/tests/local-cluster.mjs";
+import { photo } from "./photo.ts";
 
 const images = join(import.meta.dirname, "../../../docs/images");
-// Node.js 20 does not load TypeScript.
-const painter = await build({ entryPoints: [join(import.meta.dirname, "photo.ts")], format: "esm", write: false });
-const { photo } = await import(`data:text/javascript,${encodeURIComponent(painter.outputFiles[0].text)}`);
 const cluster = await startCluster(process.env.CHATCTL, "{ cells: 1, replicas: 1 }");
 const executablePath = execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim();
 const browser = await chromium.launch({ executablePath, args: ["--no-sandbox"] });

@@ -10,8 +10,8 @@ use tokio::time::{Instant, sleep};
 
 use super::process::{POLL_INTERVAL, Process, WAIT_MAX};
 
-/// The newest 2.15 release that Go 1.26 builds.
-const VERSION: &str = "2.15.3";
+/// The newest 2.15 release that Go 1.27 builds.
+const VERSION: &str = "2.15.4";
 
 const SERVERS: usize = 3;
 
@@ -26,13 +26,13 @@ pub fn install() -> anyhow::Result<PathBuf> {
         eprintln!("go install {module}");
         let status =
             Command::new("go").args(["install", &module]).env("GOBIN", &folder).env("CGO_ENABLED", "0").status();
-        let status = status.context("failed to run `go`: install Go 1.26 or later, or pass --nats-server")?;
+        let status = status.context("failed to run `go`: install Go 1.27 or later, or pass --nats-server")?;
         ensure!(status.success(), "`go install {module}` failed ({status})");
     }
     Ok(program)
 }
 
-/// For example `NATS 2.15.3`.
+/// For example `NATS 2.15.4`.
 pub(super) fn name(program: &Path) -> anyhow::Result<String> {
     let output = Command::new(program).arg("--version").output();
     let output = output.with_context(|| format!("failed to run {}", program.display()))?;

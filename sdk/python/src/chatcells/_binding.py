@@ -7,27 +7,24 @@ import functools
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
 from dataclasses import dataclass
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, overload
+from typing import Any, Concatenate, overload
 
 from ._call import Call
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 
 @dataclass(frozen=True)
-class Item(Generic[T]):
+class Item[T]:
     value: T
 
 
-Flow = Generator[Call[Any] | Item[T], Any, None]
+type Flow[T] = Generator[Call[Any] | Item[T], Any]
 
 
 class Blocking(ABC):
     @abstractmethod
     def _send(self, call: Call[Any]) -> Any: ...
 
-    def _iterate(self, steps: Flow[T]) -> Iterator[T]:
+    def _iterate[T](self, steps: Flow[T]) -> Iterator[T]:
         response = None
         while (step := _advance(steps, response)) is not None:
             if isinstance(step, Item):
@@ -39,7 +36,7 @@ class Awaiting(ABC):
     @abstractmethod
     async def _send(self, call: Call[Any]) -> Any: ...
 
-    async def _iterate(self, steps: Flow[T]) -> AsyncIterator[T]:
+    async def _iterate[T](self, steps: Flow[T]) -> AsyncIterator[T]:
         response = None
         while (step := _advance(steps, response)) is not None:
             if isinstance(step, Item):
@@ -47,7 +44,7 @@ class Awaiting(ABC):
             response = await self._send(step) if isinstance(step, Call) else None
 
 
-def _advance(steps: Flow[T], response: Any) -> Call[Any] | Item[T] | None:
+def _advance[T](steps: Flow[T], response: Any) -> Call[Any] | Item[T] | None:
     try:
         return steps.send(response)
     except StopIteration:
@@ -59,7 +56,7 @@ def _bind(define: Callable[..., Any], client: Blocking | Awaiting, run: Callable
     return functools.wraps(method)(lambda *args, **kwargs: run(method(*args, **kwargs)))
 
 
-class route(Generic[P, T]):
+class route[**P, T]:
     def __init__(self, define: Callable[Concatenate[Any, P], Call[T]]) -> None:
         self._define = define
 
@@ -73,7 +70,7 @@ class route(Generic[P, T]):
         return self._define if client is None else _bind(self._define, client, client._send)
 
 
-class flow(Generic[P, T]):
+class flow[**P, T]:
     def __init__(self, define: Callable[Concatenate[Any, P], Flow[T]]) -> None:
         self._define = define
 

@@ -9,15 +9,13 @@ import uuid
 from collections.abc import AsyncIterable, Iterable, Mapping
 from dataclasses import dataclass, field
 from email.utils import parsedate_to_datetime
-from typing import Any, Generic, TypeVar
+from typing import Any
 from urllib.parse import quote
 
 import httpx
 
 from . import errors
 from .errors import ApiError, ChatcellsError, NotFound, TransportError
-
-T = TypeVar("T")
 
 BACKOFF_FIRST_S = 0.25
 BACKOFF_MAX_S = 8.0
@@ -38,7 +36,7 @@ ERRORS: dict[int, type[ApiError]] = {
 
 
 @dataclass(frozen=True)
-class Call(Generic[T]):
+class Call[T]:
     """A request whose response is a `T`."""
 
     method: str

@@ -20,7 +20,7 @@ from .errors import ChatcellsError
 TIMEOUT_S = 20.0
 RETRIES = 5
 
-CaFile = str | os.PathLike[str] | None
+type CaFile = str | os.PathLike[str] | None
 
 
 class Client(Routes, Blocking):

@@ -13,8 +13,8 @@ from .errors import TransportError
 
 CHUNK_LEN = 256 << 10
 
-Content = bytes | IO[bytes] | Iterable[bytes]
-AsyncContent = Content | AsyncIterable[bytes]
+type Content = bytes | IO[bytes] | Iterable[bytes]
+type AsyncContent = Content | AsyncIterable[bytes]
 
 
 class Source:
