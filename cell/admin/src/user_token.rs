@@ -63,7 +63,7 @@ impl Signer {
         let (iss, aud) = (self.issuer.as_deref(), self.audience.as_deref());
         let user = BTreeMap::from([("sub", user.as_str()), (user_claim, user.as_str())]);
         let claims = Claims { user, iat: now, exp: now + ttl.as_secs(), iss, aud };
-        let key = EncodingKey::from_secret(self.key.as_bytes());
+        let key = EncodingKey::from_secret(self.key.as_bytes())?;
         Ok(jsonwebtoken::encode(&Header::new(Algorithm::HS256), &claims, &key)?)
     }
 }
@@ -85,7 +85,7 @@ mod tests {
         rules.validate_exp = false;
         rules.set_audience(&["chat"]);
         let claims: serde_json::Value =
-            jsonwebtoken::decode(&token, &DecodingKey::from_secret(b"6b6579"), &rules).unwrap().claims;
+            jsonwebtoken::decode(&token, &DecodingKey::from_secret(b"6b6579").unwrap(), &rules).unwrap().claims;
         assert_eq!(claims, serde_json::json!({"sub": "alice", "iat": 1_000_000, "exp": 1_000_060, "aud": "chat"}));
     }
 

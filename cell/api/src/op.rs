@@ -92,7 +92,7 @@ impl Json {
 
     /// A response in postcard instead of JSON, which only another replica may get.
     pub fn pack(value: &impl Serialize) -> Self {
-        Self(postcard::to_stdvec(value).expect("responses are plain data").into())
+        Self(postcard::to_vec(value).expect("responses are plain data").into())
     }
 
     /// The reverse of [`Self::pack`].

@@ -107,7 +107,7 @@ impl Note {
 }
 
 fn seal(value: &impl Serialize, key: &Key, name: String, salt: Salt) -> Result<Bytes, Error> {
-    match postcard::to_stdvec(value) {
+    match postcard::to_vec(value) {
         Ok(content) => key.seal(&name, &content, salt),
         Err(error) => Err(Error::Seal { name, why: error.to_string() }),
     }

@@ -255,11 +255,11 @@ impl Input {
                 self.number(13).number(*to as u64);
             }
             MailboxKind::WithData { .. } | MailboxKind::GroupDeleted { .. } => {
-                self.number(15).bytes(&postcard::to_stdvec(&entry.kind).expect("writing to memory cannot fail"));
+                self.number(15).bytes(&postcard::to_vec(&entry.kind).expect("writing to memory cannot fail"));
             }
             // Its stored form never changes.
             MailboxKind::Notice(notice) => {
-                self.number(14).bytes(&postcard::to_stdvec(notice).expect("writing to memory cannot fail"));
+                self.number(14).bytes(&postcard::to_vec(notice).expect("writing to memory cannot fail"));
             }
         }
     }

@@ -71,7 +71,8 @@ impl Batch {
     pub fn encode(&self) -> Bytes {
         let mut start = Command::buffer_for(&self.commands);
         start.push(RECORD_FORMAT);
-        postcard::to_extend(self, start).expect("writing to memory cannot fail").into()
+        postcard::to_extend(self, &mut start).expect("writing to memory cannot fail");
+        start.into()
     }
 
     /// Reads what [`Self::encode`] wrote, by this program or an older one. The log has verified the entry's checksum, so

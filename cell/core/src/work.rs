@@ -141,7 +141,7 @@ mod tests {
         let mut cell = TestCell::new();
         let users = (0..256).map(|number| user(&format!("{number:0128}"))).collect();
         let remove = ChangeMembers { users, ..members("alice", cell.group_of(2), MemberChange::Remove, &[]) };
-        let len = postcard::to_stdvec(&remove).unwrap().len() as u64;
+        let len = postcard::to_vec(&remove).unwrap().len() as u64;
         assert!(work(&mut cell, remove.into()).1 >= len);
     }
 

@@ -17,14 +17,14 @@ const SECRET: &[u8] = b"test";
 
 pub(crate) fn jwt(sub: &str, expires: Timestamp) -> String {
     let claims = json!({"sub": sub, "exp": expires.as_millis() / 1000});
-    jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(SECRET)).unwrap()
+    jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(SECRET).unwrap()).unwrap()
 }
 
 /// A valid JWT with an `iat` claim.
 pub(crate) fn dated_jwt(sub: &str, issued_at: Timestamp) -> String {
     let expires = START.plus(Duration::from_millis(TOKEN_LIFE_MS));
     let claims = json!({"sub": sub, "exp": expires.as_millis() / 1000, "iat": issued_at.as_millis() / 1000});
-    jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(SECRET)).unwrap()
+    jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(SECRET).unwrap()).unwrap()
 }
 
 pub(crate) fn valid_jwt(sub: &str) -> String {
@@ -47,7 +47,11 @@ pub(crate) fn install_key(keyring: &Keyring) {
 }
 
 pub(crate) fn verifier(keyring: Keyring) -> Verifier {
-    Verifier::new(JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(SECRET)), None, None), keyring, GRACE_DEFAULT)
+    Verifier::new(
+        JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(SECRET).unwrap()), None, None),
+        keyring,
+        GRACE_DEFAULT,
+    )
 }
 
 pub(crate) fn hello(token: &str, resume: Option<(&str, u64)>) -> String {

@@ -34,7 +34,7 @@ impl Proxies {
             url
         };
         let matcher = Matcher::builder().https(proxy("HTTPS_PROXY")).http(proxy("HTTP_PROXY"));
-        Self(matcher.no(expand_wildcards(&variable("NO_PROXY"))).build())
+        Self(matcher.no(expand_wildcards(&variable("NO_PROXY"))).build_lossy())
     }
 
     /// Loopback is never proxied: the proxy would connect to its own machine.
@@ -45,7 +45,7 @@ impl Proxies {
 
 impl Default for Proxies {
     fn default() -> Self {
-        Self(Matcher::builder().build())
+        Self(Matcher::builder().build_lossy())
     }
 }
 

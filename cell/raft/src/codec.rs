@@ -89,7 +89,7 @@ pub(crate) fn decode_entry(bytes: &Bytes) -> io::Result<Entry> {
 }
 
 pub(crate) fn encode_membership(membership: &Membership) -> Bytes {
-    postcard::to_stdvec(membership).map(Bytes::from).expect("a membership is plain data")
+    postcard::to_vec(membership).map(Bytes::from).expect("a membership is plain data")
 }
 
 pub(crate) fn decode_membership(bytes: &[u8]) -> io::Result<Membership> {
@@ -114,7 +114,7 @@ pub(crate) fn is_damage(error: &io::Error) -> bool {
 
 /// Encodes a small metadata row of the volume, with a checksum.
 pub(crate) fn encode_row<T: serde::Serialize>(value: &T) -> Vec<u8> {
-    let mut row = postcard::to_stdvec(value).expect("rows are plain data");
+    let mut row = postcard::to_vec(value).expect("rows are plain data");
     let checksum = xxh3_64(&row);
     row.extend_from_slice(&checksum.to_le_bytes());
     row

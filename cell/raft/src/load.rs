@@ -28,7 +28,7 @@ use crate::volume::{Store, core_error, guarded, open_database, remove_if_exists,
 
 /// The first object of a base.
 pub fn encode_header(header: &SnapshotHeader) -> Vec<u8> {
-    postcard::to_stdvec(header).expect("a header is plain data")
+    postcard::to_vec(header).expect("a header is plain data")
 }
 
 /// A state file that is being filled. Every method blocks. After an error, only [`Self::discard`] may be called.

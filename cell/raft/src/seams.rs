@@ -10,7 +10,6 @@ use std::{fmt, io};
 use bytes::Bytes;
 use cell_types::{ReplicaName, Space, Timestamp};
 use futures_util::future::BoxFuture;
-use redb::StorageBackend;
 use tokio::sync::mpsc;
 
 /// Largest frame of a connection between processes, in bytes: a batch of log entries or a snapshot chunk.
@@ -56,14 +55,34 @@ pub trait Wire: Send + Sync + 'static {
     fn learn(&self, _of: &ReplicaName, _address: &str) {}
 }
 
+/// A file of a [`Volume`]. Its changes are durable only after [`Self::sync_data`].
+#[expect(clippy::len_without_is_empty, reason = "a file's length, as in `std::fs::Metadata`")]
+pub trait OpenFile: std::fmt::Debug + Send + Sync + 'static {
+    fn len(&self) -> io::Result<u64>;
+
+    /// Fills all of `out`.
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()>;
+
+    fn set_len(&self, len: u64) -> io::Result<()>;
+
+    fn sync_data(&self) -> io::Result<()>;
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()>;
+
+    /// Called once when a database on this file is closed.
+    fn close(&self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 /// A replica's volume: a flat set of named files.
 pub trait Volume: Send + Sync + 'static {
     /// Opens a file, created empty if it is missing.
-    fn open(&self, name: &str) -> io::Result<Box<dyn StorageBackend>>;
+    fn open(&self, name: &str) -> io::Result<Box<dyn OpenFile>>;
 
     /// The same for the file of log entries, which is synced after every write and rarely read. Its writes should end at multiples of
     /// [`LOG_BLOCK_LEN`].
-    fn open_log(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+    fn open_log(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {
         self.open(name)
     }
 

@@ -70,7 +70,7 @@ mod tests {
     #[test]
     fn a_body_is_serialized_as_bytes_in_binary_and_text_formats() {
         let body = Body::copy_checked(b"12");
-        assert_eq!(postcard::to_stdvec(&body).unwrap(), b"\x0212");
+        assert_eq!(postcard::to_vec(&body).unwrap(), b"\x0212");
         assert_eq!(postcard::from_bytes::<Body>(b"\x0212").unwrap(), body);
         assert_eq!(serde_json::to_string(&body).unwrap(), "[49,50]");
         for json in ["[49,50]", r#""12""#] {

@@ -238,7 +238,7 @@ mod tests {
     fn text_and_bytes_round_trip_and_garbage_is_refused() {
         let id = ConversationId::direct(&user("alice"), &user("bob"));
         assert_eq!(id.to_string().parse(), Ok(id));
-        assert_eq!(postcard::from_bytes::<ConversationId>(&postcard::to_stdvec(&id).unwrap()).unwrap(), id);
+        assert_eq!(postcard::from_bytes::<ConversationId>(&postcard::to_vec(&id).unwrap()).unwrap(), id);
         for text in ["", "x", &"=".repeat(34), &"A".repeat(34), &"A".repeat(64)] {
             assert!(text.parse::<ConversationId>().is_err(), "{text}");
         }

@@ -158,7 +158,7 @@ mod tests {
 
     #[test]
     fn deserialization_refuses_invalid_ranges() {
-        let read = |ends: (u64, u128)| postcard::from_bytes(&postcard::to_allocvec(&ends).unwrap()).ok();
+        let read = |ends: (u64, u128)| postcard::from_bytes(&postcard::to_vec(&ends).unwrap()).ok();
         assert_eq!(read((0, KEY_SPACE_END)), Some(KeyRange::ALL));
         assert_eq!([(0, 0), (7, 5), (0, KEY_SPACE_END + 1)].map(read), [None; 3]);
     }

@@ -143,7 +143,7 @@ mod tests {
     tagged!(New { id; 1 flag, 2 text });
 
     fn bytes(value: &impl Tagged) -> Vec<u8> {
-        postcard::to_stdvec(&Written(value)).unwrap()
+        postcard::to_vec(&Written(value)).unwrap()
     }
 
     fn parse<T: Tagged>(bytes: &[u8]) -> Option<T> {

@@ -122,7 +122,7 @@ impl ReceivedRequest {
     pub fn verify(&self, secret: &str) -> anyhow::Result<()> {
         let key = STANDARD.decode(secret.strip_prefix("whsec_").context("a secret begins with whsec_")?)?;
         let signed = format!("{}.{}.{}", self.header("webhook-id"), self.header("webhook-timestamp"), self.text);
-        let mac = jsonwebtoken::crypto::sign(signed.as_bytes(), &EncodingKey::from_secret(&key), Algorithm::HS256)?;
+        let mac = jsonwebtoken::crypto::sign(signed.as_bytes(), &EncodingKey::from_secret(&key)?, Algorithm::HS256)?;
         let expected = format!("v1,{}", STANDARD.encode(URL_SAFE_NO_PAD.decode(mac)?));
         let signatures = self.header("webhook-signature");
         anyhow::ensure!(

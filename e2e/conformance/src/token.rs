@@ -30,7 +30,7 @@ pub fn claims(user: &str) -> Value {
 
 /// An HMAC token with these claims.
 pub fn sign(algorithm: Algorithm, key: &str, claims: &Value) -> anyhow::Result<String> {
-    let key = EncodingKey::from_secret(key.as_bytes());
+    let key = EncodingKey::from_secret(key.as_bytes()).expect("the key is not empty");
     jsonwebtoken::encode(&Header::new(algorithm), claims, &key).context("failed to sign")
 }
 

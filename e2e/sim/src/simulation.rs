@@ -395,5 +395,10 @@ pub(crate) async fn until(condition: impl Fn() -> bool) {
 /// A JWT that stays valid for the whole run.
 pub(crate) fn token(user: &UserId) -> String {
     let claims = serde_json::json!({ "sub": user.as_str(), "exp": EPOCH_MS / 1_000 + 1_000_000 });
-    jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(TOKEN_KEY)).expect("claims are JSON")
+    jsonwebtoken::encode(
+        &Header::default(),
+        &claims,
+        &EncodingKey::from_secret(TOKEN_KEY).expect("the key is not empty"),
+    )
+    .expect("claims are JSON")
 }

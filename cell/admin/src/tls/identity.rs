@@ -135,7 +135,7 @@ impl fmt::Debug for Identity {
 pub fn validity(pem: &[u8]) -> Result<RangeInclusive<u64>, Error> {
     let first = certificates(pem).map_err(Error::Certificate)?.swap_remove(0);
     let first = Certificate::from_der(&first).map_err(|error| Error::Certificate(error.to_string()))?;
-    let validity = first.tbs_certificate.validity;
+    let validity = first.tbs_certificate().validity().to_owned();
     Ok(validity.not_before.to_unix_duration().as_secs()..=validity.not_after.to_unix_duration().as_secs())
 }
 
@@ -151,7 +151,7 @@ fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
 
 /// A wildcard does not count, because it would also name the neighboring clusters.
 fn check_name(leaf: &CertificateDer<'_>, name: &DnsName<'_>) -> Result<(), Error> {
-    let names = Certificate::from_der(leaf).and_then(|leaf| leaf.tbs_certificate.get::<SubjectAltName>());
+    let names = Certificate::from_der(leaf).and_then(|leaf| leaf.tbs_certificate().get_extension::<SubjectAltName>());
     let names = names.map_err(|error| Error::Certificate(error.to_string()))?;
     let is_ours = |candidate: &GeneralName| matches!(candidate, GeneralName::DnsName(dns) if dns.as_str().eq_ignore_ascii_case(name.as_ref()));
     if names.is_some_and(|(_, names)| names.0.iter().any(is_ours)) { Ok(()) } else { Err(other_name(name)) }

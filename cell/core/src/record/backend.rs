@@ -114,8 +114,7 @@ impl ConversationCommand {
 
     /// Its size in the log.
     pub(super) fn bytes(&self) -> usize {
-        let size = postcard::ser_flavors::Size::default();
-        postcard::serialize_with_flavor(self, size).expect("counting bytes cannot fail")
+        postcard::serialized_size(self).expect("counting bytes cannot fail")
     }
 
     /// The most events that it creates, or the equivalent amount of work.

@@ -98,7 +98,7 @@ impl Command {
             }
             Self::LimitBacklog(_) => Profile { level: Level::EXACT_COUNTS, ..SMALL },
             Self::Restore(_, step) => {
-                let bytes = postcard::to_stdvec(step).expect("writing to memory cannot fail").len();
+                let bytes = postcard::to_vec(step).expect("writing to memory cannot fail").len();
                 Profile { bytes, level: Level::ERAS, ..SMALL }
             }
             Self::WalkRestored(_) => Profile { effort: 32 * GROUP_EFFORT, level: Level::ERAS, ..SMALL },

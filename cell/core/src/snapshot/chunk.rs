@@ -28,7 +28,7 @@ impl Chunk {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("writing to memory cannot fail")
+        postcard::to_vec(self).expect("writing to memory cannot fail")
     }
 
     /// Reads what [`Self::encode`] wrote, and checks the digest.

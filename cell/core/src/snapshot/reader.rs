@@ -50,7 +50,7 @@ impl SnapshotReader {
         {
             at.index += 1;
         }
-        let named = postcard::to_stdvec(&(applied, digest)).expect("writing to memory cannot fail");
+        let named = postcard::to_vec(&(applied, digest)).expect("writing to memory cannot fail");
         let header = SnapshotHeader {
             id: xxh3_64(&named),
             format: disk.format(),

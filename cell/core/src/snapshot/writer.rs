@@ -115,7 +115,7 @@ impl SnapshotWriter {
 }
 
 fn encode(progress: &Progress) -> Vec<u8> {
-    postcard::to_stdvec(progress).expect("writing to memory cannot fail")
+    postcard::to_vec(progress).expect("writing to memory cannot fail")
 }
 
 #[cfg(test)]

@@ -134,7 +134,7 @@ fn checksum(key: &[u8], body: &[u8]) -> [u8; CHECKSUM_LEN] {
 
 /// Appends a value's postcard form.
 pub(crate) fn write_postcard<T: Serialize>(value: &T, out: &mut Vec<u8>) {
-    postcard::serialize_with_flavor(value, Appender(out)).expect("writing to memory cannot fail");
+    postcard::to_extend(value, out).expect("writing to memory cannot fail");
 }
 
 /// Reads a value that takes up all the bytes.
@@ -147,27 +147,6 @@ pub(crate) fn read_postcard<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Option<T
 
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
-}
-
-/// Postcard into a buffer that is used again.
-struct Appender<'a>(&'a mut Vec<u8>);
-
-impl postcard::ser_flavors::Flavor for Appender<'_> {
-    type Output = ();
-
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.0.push(byte);
-        Ok(())
-    }
-
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
-
-    fn finalize(self) -> postcard::Result<()> {
-        Ok(())
-    }
 }
 
 /// Implements [`Row`] by postcard for types that derive serde's traits; `items` names the field that [`Row::items`] counts.

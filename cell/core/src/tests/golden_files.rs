@@ -67,7 +67,7 @@ fn stored_formats_of_attachments_match_their_golden_vectors() {
         row(DiscardedKey(id, file), &Discarded),
         index(&Uploading(user("alice").key(), id)),
         index(&DiscardedKey(id, file)),
-        format!("media types: {}", hex(&postcard::to_stdvec(&types).unwrap())),
+        format!("media types: {}", hex(&postcard::to_vec(&types).unwrap())),
         hash_of_send(),
     ];
     let expected: Vec<_> = include_str!("golden_files.txt").lines().collect();

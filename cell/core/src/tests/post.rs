@@ -47,7 +47,7 @@ fn a_post_is_answered_and_stored_like_the_command_of_level_6() {
 fn the_optional_fields_of_a_post_follow_its_message_with_their_tags() {
     let plain = Post::new(TestCell::new().message("alice", "bob", "hello"));
     let full = Post { author: Author::System, verdict: Verdict::Refuse, must_exist: true, ..plain.clone() };
-    let message = hex(&postcard::to_stdvec(&plain.message).unwrap());
+    let message = hex(&postcard::to_vec(&plain.message).unwrap());
 
     for (post, fields) in [(plain, "00"), (full, "01020302040100")] {
         let batch = Batch { stamp: Default::default(), commands: vec![post.into_command(Level::TAGGED_RECORDS)] };

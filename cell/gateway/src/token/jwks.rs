@@ -61,14 +61,10 @@ impl fmt::Debug for JwtKey {
 }
 
 impl JwtKey {
-    /// HS256 with a secret that the identity provider shares.
-    pub fn shared_secret(secret: &[u8]) -> Self {
-        Self {
-            id: None,
-            algorithms: vec![Algorithm::HS256],
-            key: DecodingKey::from_secret(secret),
-            tag: KeyTag::of(secret),
-        }
+    /// HS256 with a secret that the identity provider shares. An empty secret is no key.
+    pub fn shared_secret(secret: &[u8]) -> Option<Self> {
+        let key = DecodingKey::from_secret(secret).ok()?;
+        Some(Self { id: None, algorithms: vec![Algorithm::HS256], key, tag: KeyTag::of(secret) })
     }
 
     pub(super) fn may_have_signed(&self, key_id: Option<&str>) -> bool {
@@ -228,7 +224,7 @@ impl JwtKeys {
     /// Accepts exactly these shared secrets. A higher `generation` invalidates the resume tokens issued so far, because
     /// the holder of a leaked key could obtain one for any user.
     pub fn replace_shared<'a>(&self, secrets: impl IntoIterator<Item = &'a str>, generation: u64) {
-        let keys = secrets.into_iter().map(|secret| JwtKey::shared_secret(secret.as_bytes())).collect();
+        let keys = secrets.into_iter().filter_map(|secret| JwtKey::shared_secret(secret.as_bytes())).collect();
         self.set(keys, Timestamp::MAX, generation);
     }
 

@@ -131,11 +131,11 @@ mod tests {
     }
 
     fn signed(algorithm: Algorithm, secret: &[u8], claims: &Value) -> String {
-        jsonwebtoken::encode(&Header::new(algorithm), claims, &EncodingKey::from_secret(secret)).unwrap()
+        jsonwebtoken::encode(&Header::new(algorithm), claims, &EncodingKey::from_secret(secret).unwrap()).unwrap()
     }
 
     fn shared() -> JwtKeys {
-        JwtKeys::fixed(JwtKey::shared_secret(SECRET))
+        JwtKeys::fixed(JwtKey::shared_secret(SECRET).unwrap())
     }
 
     fn rules() -> JwtRules {
@@ -257,7 +257,7 @@ mod tests {
     #[test]
     fn a_header_that_calls_something_critical_is_refused() {
         let header = Header { crit: Some(vec!["b64".into()]), ..Header::new(Algorithm::HS256) };
-        let token = jsonwebtoken::encode(&header, &alice(), &EncodingKey::from_secret(SECRET)).unwrap();
+        let token = jsonwebtoken::encode(&header, &alice(), &EncodingKey::from_secret(SECRET).unwrap()).unwrap();
         assert!(is_refused(&rules().verify(&token, at(1), GRACE)));
     }
 

@@ -147,7 +147,7 @@ mod tests {
             let public = ed25519_dalek::SigningKey::from_bytes(&[1; 32]).verifying_key().to_bytes();
             let (keyring, until) = (Keyring::new(), Timestamp::from_millis(u64::MAX));
             keyring.replace([VerifyingKey { id: 1, public, until }], Some(SigningKey { id: 1, secret: [1; 32] }));
-            let keys = JwtKeys::fixed(JwtKey::shared_secret(secret.as_bytes()));
+            let keys = JwtKeys::fixed(JwtKey::shared_secret(secret.as_bytes()).unwrap());
             let verifier = Verifier::new(JwtRules::new(keys.clone(), None, None), keyring, GRACE_DEFAULT);
             Self { keys, verifier, device: "phone".parse().unwrap() }
         }
@@ -172,7 +172,8 @@ mod tests {
 
     fn jwt(secret: &str) -> String {
         let claims = serde_json::json!({"sub": "alice", "exp": 5_000});
-        jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(secret.as_bytes())).unwrap()
+        jsonwebtoken::encode(&Header::default(), &claims, &EncodingKey::from_secret(secret.as_bytes()).unwrap())
+            .unwrap()
     }
 
     #[test]

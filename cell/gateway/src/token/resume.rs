@@ -185,7 +185,7 @@ mod tests {
     #[test]
     fn a_token_expires_with_the_key_behind_it_but_not_for_lack_of_a_key_set() {
         let (keyring, keys, phone) = (keyring(1), JwtKeys::published(), device("phone"));
-        let key = |secret: &str| super::super::JwtKey::shared_secret(secret.as_bytes());
+        let key = |secret: &str| super::super::JwtKey::shared_secret(secret.as_bytes()).unwrap();
         let bearer = Bearer { key: Some(key("old").tag), ..alice() };
         let (named, unnamed) = (issue(grant(&bearer, &phone), &keyring).unwrap(), token(&keyring));
         let verdict = |token: &str, now| verify(token, &phone, now, &keyring, &keys);

@@ -3,7 +3,7 @@
 //! It is implemented here because the only maintained library, `ece`, links OpenSSL.
 
 use p256::ecdh::diffie_hellman;
-use p256::elliptic_curve::sec1::ToEncodedPoint;
+use p256::elliptic_curve::sec1::ToSec1Point;
 use p256::{PublicKey, SecretKey};
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::hkdf::{HKDF_SHA256, KeyType, Prk, Salt};
@@ -68,7 +68,7 @@ pub(super) fn encrypt(plain: Vec<u8>, to: &Subscription, ephemeral: &Ephemeral) 
 }
 
 fn point(key: &PublicKey) -> Vec<u8> {
-    key.to_encoded_point(false).as_bytes().to_vec()
+    key.to_sec1_point(false).as_bytes().to_vec()
 }
 
 fn expand<const N: usize>(keys: &Prk, info: &[&[u8]]) -> [u8; N] {

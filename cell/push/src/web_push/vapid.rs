@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::HeaderValue;
 use p256::SecretKey;
-use p256::elliptic_curve::sec1::ToEncodedPoint;
+use p256::elliptic_curve::sec1::ToSec1Point;
 use serde_json::json;
 
 use crate::jwt::JwtKey;
@@ -35,7 +35,7 @@ struct Token {
 
 impl Vapid {
     pub(super) fn new(key: &SecretKey, subject: String) -> Self {
-        let public_key = URL_SAFE_NO_PAD.encode(key.public_key().to_encoded_point(false));
+        let public_key = URL_SAFE_NO_PAD.encode(key.public_key().to_sec1_point(false));
         Self { key: JwtKey::elliptic(key), public_key, subject, by_origin: Mutex::default() }
     }
 

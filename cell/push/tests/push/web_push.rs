@@ -6,7 +6,7 @@ use cell_outbound::Proxies;
 use cell_push::Provider::WebPush;
 use cell_push::{Address, AddressError, Notification, Outcome, Text};
 use jsonwebtoken::Algorithm;
-use p256::elliptic_curve::sec1::ToEncodedPoint;
+use p256::elliptic_curve::sec1::ToSec1Point;
 use p256::{PublicKey, SecretKey, ecdh};
 use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::hmac;
@@ -60,7 +60,7 @@ impl Browser {
 
         let sender_key = PublicKey::from_sec1_bytes(sender).unwrap();
         let shared = ecdh::diffie_hellman(self.key.to_nonzero_scalar(), sender_key.as_affine());
-        let ours = self.key.public_key().to_encoded_point(false);
+        let ours = self.key.public_key().to_sec1_point(false);
         let both = hmac_sha256(&AUTH, &[shared.raw_secret_bytes()]);
         let secret = hmac_sha256(&both, &[b"WebPush: info\0", ours.as_bytes(), sender, &[1]]);
         let record_keys = hmac_sha256(salt, &[&secret]);
@@ -78,7 +78,7 @@ impl Browser {
 }
 
 pub(crate) fn subscription(endpoint: &str, key: &SecretKey) -> String {
-    let key = URL_SAFE_NO_PAD.encode(key.public_key().to_encoded_point(false));
+    let key = URL_SAFE_NO_PAD.encode(key.public_key().to_sec1_point(false));
     let keys = json!({"p256dh": key, "auth": URL_SAFE_NO_PAD.encode(AUTH)});
     json!({"endpoint": endpoint, "expirationTime": null, "keys": keys}).to_string()
 }

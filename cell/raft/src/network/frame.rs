@@ -70,7 +70,7 @@ impl Frame {
 }
 
 pub(super) fn encode<T: Serialize>(value: &T) -> Bytes {
-    postcard::to_stdvec(value).map(Bytes::from).expect("messages are plain data")
+    postcard::to_vec(value).map(Bytes::from).expect("messages are plain data")
 }
 
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {

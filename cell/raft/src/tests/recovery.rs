@@ -1,5 +1,6 @@
 //! Beginning a new era from a staged backup, from one replica's log, or from nothing.
 
+use crate::seams::OpenFile;
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -7,7 +8,6 @@ use bytes::Bytes;
 use cell_core::{Command, State};
 use cell_types::restore::{Loaded, RestoreStep};
 use cell_types::{Epoch, Era, Incarnation, KeyRange, Timestamp, VolumeId};
-use redb::StorageBackend;
 
 use super::{Fixture, MemoryVolume, Random, run};
 use crate::codec::encode_entry;
@@ -275,7 +275,7 @@ fn a_start_from_the_own_log_that_was_interrupted_is_repeated() {
 struct Failing(MemoryVolume, AtomicUsize);
 
 impl Volume for Failing {
-    fn open(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {
         self.0.open(name)
     }
 
@@ -288,7 +288,7 @@ impl Volume for Failing {
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let left = self.1.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
+        let left = self.1.try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1));
         left.map_err(|_| io::Error::other("power lost")).and_then(|_| self.0.rename(from, to))
     }
 

@@ -1,11 +1,11 @@
 //! A volume in memory that survives its process, and fails on demand.
 
+use crate::seams::OpenFile;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use cell_types::Space;
-use redb::StorageBackend;
 
 use crate::seams::Volume;
 use crate::volume::{LOG_FILE, Store, open_database};
@@ -110,7 +110,7 @@ impl MemoryVolume {
 }
 
 impl Volume for MemoryVolume {
-    fn open(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {
         let mut disk = self.disk();
         let power = disk.power;
         let file = disk.files.entry(name.to_owned()).or_default().clone();
@@ -185,7 +185,7 @@ fn span(offset: u64, len: usize) -> std::ops::Range<usize> {
     start..start + len
 }
 
-impl StorageBackend for Handle {
+impl OpenFile for Handle {
     fn len(&self) -> io::Result<u64> {
         self.check(false)?;
         Ok(self.file.lock().unwrap().len() as u64)

@@ -1,7 +1,8 @@
 //! Opening redb files so that damage is an error, never a panic, and creation is atomic.
 
+use crate::seams::OpenFile;
 use std::io;
-use std::ops::Bound;
+
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use redb::{BackendError, Builder, Database, StorageBackend};
@@ -52,7 +53,7 @@ pub(super) fn open_checking_up_to(
     guarded(|| open_backend(backend, cache_bytes, len <= checked_len_max))
 }
 
-fn open_backend(backend: Box<dyn StorageBackend>, cache_bytes: usize, check: bool) -> io::Result<Database> {
+fn open_backend(backend: Box<dyn OpenFile>, cache_bytes: usize, check: bool) -> io::Result<Database> {
     builder(cache_bytes).set_check_integrity_on_open(check).create_with_backend(Backend(backend)).map_err(|error| {
         match error {
             // The file is not a redb database.
@@ -63,57 +64,33 @@ fn open_backend(backend: Box<dyn StorageBackend>, cache_bytes: usize, check: boo
     })
 }
 
-/// A wrapper, because redb needs a concrete backend type.
+/// A file as redb's backend. It takes no locks, because the volume's lock excludes other processes.
 #[derive(Debug)]
-struct Backend(Box<dyn StorageBackend>);
+struct Backend(Box<dyn OpenFile>);
 
 impl StorageBackend for Backend {
-    fn len(&self) -> io::Result<u64> {
-        self.0.len()
+    fn len(&self) -> Result<u64, BackendError> {
+        Ok(self.0.len()?)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.0.read(offset, out)
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        Ok(self.0.read(offset, out)?)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.0.set_len(len)?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+    fn sync_data(&self) -> Result<(), BackendError> {
+        Ok(self.0.sync_data()?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.0.write(offset, data)
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        Ok(self.0.write(offset, data)?)
     }
 
-    fn close(&self) -> io::Result<()> {
-        self.0.close()
-    }
-
-    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.0.try_lock_range(start, end)
-    }
-
-    fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.0.try_lock_shared_range(start, end)
-    }
-
-    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.lock_range(start, end)
-    }
-
-    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.lock_shared_range(start, end)
-    }
-
-    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
-        self.0.unlock_range(start, end)
-    }
-
-    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
-        self.0.query_lock_range(start, end)
+    fn close(&self) -> Result<(), BackendError> {
+        Ok(self.0.close()?)
     }
 }
 

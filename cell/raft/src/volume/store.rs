@@ -3,6 +3,7 @@
 //!
 //! Every method blocks, and every write is durable when it returns.
 
+use redb::ReadableTable;
 use std::io;
 use std::ops::Range;
 

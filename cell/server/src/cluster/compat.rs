@@ -7,6 +7,7 @@ mod from_home;
 mod to_home;
 mod views;
 
+use super::peers::DecodeError;
 use cell_types::Level;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -24,15 +25,15 @@ pub(crate) trait Encoded: Serialize + DeserializeOwned {
     /// Appends the message to a frame for a peer that supports up to this level.
     fn append(self, frame: Vec<u8>, peer: Level) -> Vec<u8> {
         let written = if peer >= Level::TAGGED_RECORDS {
-            postcard::to_extend(&self, frame)
+            postcard::serialize_with_flavor(&self, frame)
         } else {
-            postcard::to_extend(&self.downgrade(), frame)
+            postcard::serialize_with_flavor(&self.downgrade(), frame)
         };
         written.expect("messages between processes are plain data")
     }
 
     /// Reads the first message of a frame from such a peer, and returns the rest.
-    fn take(frame: &[u8], peer: Level) -> postcard::Result<(Self, &[u8])> {
+    fn take(frame: &[u8], peer: Level) -> Result<(Self, &[u8]), DecodeError> {
         if peer >= Level::TAGGED_RECORDS {
             return postcard::take_from_bytes(frame);
         }

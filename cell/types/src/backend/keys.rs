@@ -44,7 +44,7 @@ pub struct ApiKey {
 impl ApiKey {
     /// SHA-256 in hexadecimal. A key has 256 random bits, so it needs neither a salt nor a slow hash.
     pub fn hash(key: &[u8]) -> String {
-        format!("{:x}", Sha256::digest(key))
+        data_encoding::HEXLOWER.encode(&Sha256::digest(key))
     }
 }
 

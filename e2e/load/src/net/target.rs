@@ -95,7 +95,7 @@ impl Target {
             exp: u64,
         }
         let claims = Claims { sub: user, exp: unix_ms() / 1000 + TOKEN_TTL_S };
-        let key = EncodingKey::from_secret(self.key.as_bytes());
+        let key = EncodingKey::from_secret(self.key.as_bytes()).expect("the key is not empty");
         jsonwebtoken::encode(&Header::default(), &claims, &key).expect("two plain claims can be signed with HS256")
     }
 }

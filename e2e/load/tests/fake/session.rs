@@ -216,7 +216,7 @@ fn check_token(token: &str) -> Option<UserId> {
     if let Some(user) = token.strip_prefix("rt:") {
         return user.parse().ok();
     }
-    let key = DecodingKey::from_secret(KEY.as_bytes());
+    let key = DecodingKey::from_secret(KEY.as_bytes()).unwrap();
     let claims = jsonwebtoken::decode::<Claims>(token, &key, &Validation::default()).ok()?.claims;
     claims.sub.parse().ok()
 }

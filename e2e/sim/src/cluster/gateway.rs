@@ -74,7 +74,8 @@ impl Gateway {
         };
         let cluster = CLUSTER.parse().expect("a cluster's name");
         let local_identity = LocalIdentity::of_gateway(cluster, &self.host.to_string(), PEER_TOKEN.into());
-        let rules = JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(TOKEN_KEY)), None, None);
+        let rules =
+            JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(TOKEN_KEY).expect("the key is not empty")), None, None);
         let seeds = (0..self.sizes.replicas).map(|number| Slot { cell: 0, number }.name()).collect();
         let user_rate = self.sizes.rates.and_then(|rates| rates.user);
         let limits = cell_gateway::Options { user_rate, ..cell_gateway::Options::default() };

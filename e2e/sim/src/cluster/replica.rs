@@ -189,7 +189,8 @@ impl Replica {
             stores: self.stores(),
             application,
         };
-        let rules = JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(TOKEN_KEY)), None, None);
+        let rules =
+            JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(TOKEN_KEY).expect("the key is not empty")), None, None);
         // By default, each cell has the previous cell as its seed, and discovers the others from it.
         let before =
             self.slot.cell.checked_sub(1).map(|cell| (0..self.sizes.replicas).map(move |number| Slot { cell, number }));

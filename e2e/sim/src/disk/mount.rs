@@ -1,11 +1,11 @@
 //! One process's view of its disk: the volume and its open files, valid until the process exits or the power fails.
 
+use cell_raft::seams::OpenFile;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use cell_raft::seams::Volume;
 use rand::RngExt;
-use redb::StorageBackend;
 
 use super::file::File;
 use super::{Disk, Power, State, lock, power_lost};
@@ -44,7 +44,7 @@ impl Mount {
 }
 
 impl Volume for Mount {
-    fn open(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {
         let mut state = self.state()?;
         if !state.files.contains_key(name) {
             state.files.insert(name.to_owned(), Arc::default());
@@ -87,7 +87,7 @@ impl State {
     }
 }
 
-impl StorageBackend for Handle {
+impl OpenFile for Handle {
     fn len(&self) -> io::Result<u64> {
         let _alive = self.mount.state()?;
         Ok(lock(&self.file).bytes().len() as u64)

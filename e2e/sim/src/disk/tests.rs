@@ -1,11 +1,11 @@
 //! Tests what a simulated disk keeps and may lose, through the seam that a cell uses.
 
+use cell_raft::seams::OpenFile;
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
 use cell_raft::seams::Volume;
-use redb::StorageBackend;
 
 use super::Disk;
 
@@ -13,7 +13,7 @@ use super::Disk;
 const SEEDS: u64 = 300;
 
 /// Creates a disk with a synced file `a` of two sectors filled with 1, and opens that file.
-fn with_file(seed: u64) -> (Disk, Arc<dyn Volume>, Box<dyn StorageBackend>) {
+fn with_file(seed: u64) -> (Disk, Arc<dyn Volume>, Box<dyn OpenFile>) {
     let disk = Disk::new(seed);
     let volume = disk.mount();
     volume.open("new").unwrap();

@@ -137,7 +137,8 @@ async fn assemble(own: Slot, machine: Machine) -> Result<Assembly, cell_raft::Er
     let options = cell_raft::Options::new((cluster(), cell.clone(), INCARNATION), replica.clone(), vec![own.name()]);
     let local_identity =
         LocalIdentity { cluster: cluster(), cell, incarnation: INCARNATION, replica, token: "secret".into() };
-    let rules = JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(TOKEN_KEY)), None, None);
+    let rules =
+        JwtRules::new(JwtKeys::fixed(JwtKey::shared_secret(TOKEN_KEY).expect("the key is not empty")), None, None);
     let seeds = (0..SEEDS.min(own.cell)).map(|cell| slot(cell).name()).collect();
     let neighbours = CrossCellOptions { seeds, move_rate: MoveRate::Adaptive };
     Box::pin(Assembly::start(options, Limits::default(), local_identity, rules, neighbours, machine)).await

@@ -1,10 +1,10 @@
 //! A planted bug: a volume that creates a database directly under its final name.
 
+use cell_raft::seams::OpenFile;
 use std::io;
 use std::sync::Arc;
 
 use cell_raft::seams::Volume;
-use redb::StorageBackend;
 
 /// Strips the prefix of a temporary name, so that the rename that completes a creation does nothing.
 pub(super) struct InPlace(pub(super) Arc<dyn Volume>);
@@ -14,7 +14,7 @@ fn final_name(name: &str) -> &str {
 }
 
 impl Volume for InPlace {
-    fn open(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {
         self.0.open(final_name(name))
     }
 

@@ -88,7 +88,7 @@ fn conversation_of(tables: &Tables, import: &Import) -> Result<Option<Arc<Conver
 
 /// Covers every field of the message in the request. Later edits and reactions do not change it.
 fn hash(message: &ImportedMessage, files: &[FileId]) -> BodyHash {
-    let mut bytes = postcard::to_stdvec(message).expect("writing to memory cannot fail");
+    let mut bytes = postcard::to_vec(message).expect("writing to memory cannot fail");
     bytes.extend(files.iter().flat_map(|file| file.to_bytes()));
     crate::store::key::take(&Sha256::digest(bytes)[..16])
 }

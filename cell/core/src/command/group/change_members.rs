@@ -170,7 +170,7 @@ impl RequestHash {
     fn of(change: &ChangeMembers) -> Self {
         let whole = (change.conversation, change.mid, &change.by, change.change, &change.users);
         // An absent role adds no bytes, because groups store hashes that were computed without the role field.
-        let whole = change.role.map_or_else(|| postcard::to_stdvec(&whole), |role| postcard::to_stdvec(&(whole, role)));
+        let whole = change.role.map_or_else(|| postcard::to_vec(&whole), |role| postcard::to_vec(&(whole, role)));
         Self(Sha256::new_with_prefix(whole.expect("writing to memory cannot fail")))
     }
 

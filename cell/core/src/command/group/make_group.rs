@@ -114,7 +114,7 @@ fn creation_hash(new: &CreateGroup) -> u64 {
 }
 
 fn hash(arguments: &impl Serialize) -> u64 {
-    xxh3_64(&postcard::to_stdvec(arguments).expect("writing to memory cannot fail"))
+    xxh3_64(&postcard::to_vec(arguments).expect("writing to memory cannot fail"))
 }
 
 #[cfg(test)]

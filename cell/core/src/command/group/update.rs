@@ -41,7 +41,7 @@ pub(super) struct Request {
 
 impl Request {
     pub(super) fn of(mid: MessageId, command: &impl Serialize) -> Self {
-        let bytes = postcard::to_stdvec(command).expect("writing to memory cannot fail");
+        let bytes = postcard::to_vec(command).expect("writing to memory cannot fail");
         Self { mid, hash: RequestRecord::done(xxh3_64(&bytes)) }
     }
 

@@ -100,7 +100,7 @@ fn the_weight_of_a_delayed_delivery_includes_its_later_reactions() {
         two.home(conversation.home()).apply(Amend { by: user(near), conversation, cseq: Cseq::new(1), change });
     }
     let command = Command::from(pending_batch(&two.home(conversation.home()).state).1);
-    let (weight, bytes) = (command.weight(), postcard::to_stdvec(&command).unwrap().len() as u64);
+    let (weight, bytes) = (command.weight(), postcard::to_vec(&command).unwrap().len() as u64);
     assert!(bytes > 2_000 && weight > bytes / 2, "{bytes} bytes weigh {weight}: many make an entry that no peer takes");
 }
 

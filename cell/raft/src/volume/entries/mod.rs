@@ -9,6 +9,7 @@ mod frame;
 #[cfg(test)]
 mod tests;
 
+use crate::seams::OpenFile;
 use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
@@ -16,7 +17,7 @@ use std::sync::{Mutex, MutexGuard};
 
 use bytes::Bytes;
 use cell_types::planted::{Planted, is_planted};
-use redb::{Database, StorageBackend};
+use redb::Database;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::store::{put_rows, read};
@@ -32,7 +33,7 @@ pub(super) const EXTENTS: &str = "extents";
 /// An open, checked `log.entries`.
 #[derive(Debug)]
 pub(super) struct Entries {
-    file: Box<dyn StorageBackend>,
+    file: Box<dyn OpenFile>,
     /// The increment by which the file grows. New space is zero-filled immediately, so that later syncs need no
     /// metadata update.
     growth: u64,
@@ -245,7 +246,7 @@ impl LiveEntries {
     }
 
     /// Loads the next extent, and returns the index and the offset after it.
-    fn load(&mut self, file: &dyn StorageBackend, extent: &Extent) -> io::Result<(u64, u64)> {
+    fn load(&mut self, file: &dyn OpenFile, extent: &Extent) -> io::Result<(u64, u64)> {
         let bytes = read_span(file, &extent.span)?;
         let (spans, offset) = frame::scan(extent, &bytes)?;
         let (end, start) = (extent.first + spans.len() as u64, extent.span.start);
@@ -290,7 +291,7 @@ fn fit_one_frame(entries: &[Bytes], len_max: u64) -> usize {
     entries.iter().take_while(fits).count().max(1)
 }
 
-fn read_span(file: &dyn StorageBackend, span: &Range<u64>) -> io::Result<Bytes> {
+fn read_span(file: &dyn OpenFile, span: &Range<u64>) -> io::Result<Bytes> {
     let mut bytes = vec![0; (span.end - span.start) as usize];
     file.read(span.start, &mut bytes)?;
     Ok(bytes.into())

@@ -94,7 +94,7 @@ mod tests {
             UserStep::EraseUser,
         ];
         let ops = steps.map(UserOp::Step).into_iter().chain([UserOp::Profiles { others: vec![bob.clone()] }]);
-        let hex = |op| data_encoding::HEXLOWER.encode(&postcard::to_stdvec(&op).unwrap());
+        let hex = |op| data_encoding::HEXLOWER.encode(&postcard::to_vec(&op).unwrap());
         let mut lines: Vec<_> = ops.map(hex).collect();
 
         let with = Counterpart::User(bob);

@@ -25,7 +25,7 @@ enum Token {
 
 pub(super) fn encode(name: &SubscriptionName, positions: Vec<EventPosition>) -> String {
     let token = Token::First(SubscriptionKey::of(name), positions);
-    let mut bytes = postcard::to_stdvec(&token).expect("writing to memory cannot fail");
+    let mut bytes = postcard::to_vec(&token).expect("writing to memory cannot fail");
     let checksum = Sha256::digest(&bytes);
     bytes.extend_from_slice(&checksum[..CHECKSUM_LEN]);
     URL_SAFE_NO_PAD.encode(bytes)

@@ -9,6 +9,7 @@ mod client;
 mod multiplexer;
 mod serve;
 
+use super::peers::DecodeError;
 use bytes::Bytes;
 use cell_core::record::DeliveryAck;
 use cell_core::transfer::CopyProgress;
@@ -46,18 +47,18 @@ pub(crate) struct Call {
 impl Call {
     /// The sending cell's level follows the call.
     fn encode(&self, level: Level) -> Bytes {
-        postcard::to_extend(&(self, level), Command::buffer_for(&self.commands))
+        postcard::serialize_with_flavor(&(self, level), Command::buffer_for(&self.commands))
             .expect("commands are plain data")
             .into()
     }
 
     /// On a shared connection, the call's number follows the level.
     fn numbered(frame: &[u8], number: u64) -> Bytes {
-        let number = postcard::to_stdvec(&Some(number)).expect("a number is plain data");
+        let number = postcard::to_vec(&Some(number)).expect("a number is plain data");
         [frame, &number].concat().into()
     }
 
-    fn decode(frame: &[u8]) -> postcard::Result<(Self, Level, Option<u64>)> {
+    fn decode(frame: &[u8]) -> Result<(Self, Level, Option<u64>), DecodeError> {
         let (call, rest) = postcard::take_from_bytes(frame)?;
         let (level, rest) = take_optional(rest)?;
         Ok((call, level, take_optional(rest)?.0))
@@ -98,10 +99,10 @@ struct Trailer {
 
 impl Response {
     fn encode(&self, trailer: &Trailer) -> Bytes {
-        postcard::to_stdvec(&(self, trailer)).expect("answers are plain data").into()
+        postcard::to_vec(&(self, trailer)).expect("answers are plain data").into()
     }
 
-    fn decode(frame: &[u8]) -> postcard::Result<(Self, Trailer)> {
+    fn decode(frame: &[u8]) -> Result<(Self, Trailer), DecodeError> {
         let (response, rest) = postcard::take_from_bytes(frame)?;
         let (owners, rest) = take_optional(rest)?;
         let (is_idle, rest) = take_optional(rest)?;
@@ -162,8 +163,8 @@ mod tests {
         let response = || Response::Results(vec![CommandResult::Taken(vec![DeliveryAck::NotOwner])]);
         let owners = vec![Claim { range: KeyRange::ALL, cell: "c1".parse().unwrap(), epoch: Epoch::new(2) }];
         let all = Trailer { owners: owners.clone(), is_idle: true, lacks_space: true, number: Some(7) };
-        let (newer, older) = (response().encode(&all), postcard::to_stdvec(&(response(), &owners)).unwrap());
-        let oldest = postcard::to_stdvec(&response()).unwrap();
+        let (newer, older) = (response().encode(&all), postcard::to_vec(&(response(), &owners)).unwrap());
+        let oldest = postcard::to_vec(&response()).unwrap();
         assert_eq!(Response::decode(&newer), Ok((response(), all)));
         assert_eq!(
             Response::decode(&older),

@@ -223,7 +223,7 @@ mod tests {
             acked: Useq::new(5_000),
         };
         let commands = vec![Command::Acknowledge(Acknowledge { devices: vec![ack("alice"), ack("bob")] })];
-        let request = postcard::to_stdvec(&Call { commands, is_urgent: false }).unwrap();
+        let request = postcard::to_vec(&Call { commands, is_urgent: false }).unwrap();
         assert_eq!(unsettled(&request, &[Ok(Reply::Acknowledged { again: vec![1] })]), Some(vec![ack("bob")]));
     }
 
@@ -244,7 +244,7 @@ mod tests {
         };
         let take = ApplyDeliveries { contents: Vec::new(), records: users.iter().map(record).collect() };
         let request =
-            postcard::to_stdvec(&Call { commands: vec![Command::ApplyDeliveries(take)], is_urgent: false }).unwrap();
+            postcard::to_vec(&Call { commands: vec![Command::ApplyDeliveries(take)], is_urgent: false }).unwrap();
         let named = |receipts| owners(&descriptors, &request, &Response::Results(vec![CommandResult::Taken(receipts)]));
 
         assert_eq!(named(vec![DeliveryAck::Upto(1), DeliveryAck::NotOwner, DeliveryAck::NotOwner]), [claim(&users[1])]);

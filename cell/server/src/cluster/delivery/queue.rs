@@ -202,7 +202,7 @@ mod tests {
     use super::*;
 
     fn key(name: &str) -> BacklogKey {
-        postcard::from_bytes(&postcard::to_stdvec(name.as_bytes()).unwrap()).unwrap()
+        postcard::from_bytes(&postcard::to_vec(name.as_bytes()).unwrap()).unwrap()
     }
 
     #[test]

@@ -130,7 +130,7 @@ mod tests {
             is_retired: false,
         };
         let descriptors = vec![descriptor; 1_000];
-        let len = |descriptors: &[Descriptor]| postcard::to_stdvec(descriptors).unwrap().len();
+        let len = |descriptors: &[Descriptor]| postcard::to_vec(descriptors).unwrap().len();
         assert!(
             len(&descriptors) > PEER_FRAME_LEN_MAX && batches(&descriptors).all(|batch| len(batch) < BATCH_BYTES_MAX)
         );

@@ -76,7 +76,7 @@ pub(super) struct Frame<T, Trailer = ()> {
 }
 
 pub(super) async fn send<T: Serialize>(connection: &Connection, message: &T) -> io::Result<()> {
-    let frame = Bytes::from(postcard::to_stdvec(message).map_err(io::Error::other)?);
+    let frame = Bytes::from(postcard::to_vec(message).map_err(io::Error::other)?);
     connection.outgoing.send(frame).await.map_err(|_| io::ErrorKind::BrokenPipe.into())
 }
 
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     fn bytes(message: &impl Serialize) -> Vec<u8> {
-        postcard::to_stdvec(message).unwrap()
+        postcard::to_vec(message).unwrap()
     }
 
     #[test]

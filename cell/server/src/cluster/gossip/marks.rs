@@ -102,6 +102,6 @@ mod tests {
 
     #[test]
     fn a_mark_has_its_golden_bytes() {
-        assert_eq!(postcard::to_stdvec(&mark(9)).unwrap(), [1, 9, 2, 3]);
+        assert_eq!(postcard::to_vec(&mark(9)).unwrap(), [1, 9, 2, 3]);
     }
 }

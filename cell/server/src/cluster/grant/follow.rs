@@ -43,7 +43,7 @@ enum Error {
     #[error("it did not answer within {RESPONSE_TIMEOUT:?}")]
     TimedOut,
     #[error("its answer is malformed: {0}")]
-    Malformed(postcard::Error),
+    Malformed(crate::cluster::peers::DecodeError),
     #[error(transparent)]
     Denied(Denial),
     #[error("its cell is at feature level {0}, and this gateway supports only {newest}; upgrade it", newest = Level::NEWEST)]

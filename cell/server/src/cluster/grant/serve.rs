@@ -20,7 +20,7 @@ pub(crate) async fn serve(replica: Replica, Connection { outgoing, mut incoming 
     let mut sent_fences = BTreeMap::new();
     let mut respond_next = async || {
         incoming.recv().await?;
-        let frame = postcard::to_stdvec(&respond(&replica, &mut sent_fences)).expect("a grant holds only plain data");
+        let frame = postcard::to_vec(&respond(&replica, &mut sent_fences)).expect("a grant holds only plain data");
         outgoing.send(frame.into()).await.ok()
     };
     while timeout(IDLE_TIMEOUT, respond_next()).await == Ok(Some(())) {}

@@ -64,7 +64,7 @@ fn start(first: Response) -> (Arc<Grants>, Arc<Mesh>, watch::Sender<Response>) {
         while let Some(mut caller) = accepted.recv().await {
             assert!(caller.purpose == Purpose::Grant && caller.from.replica.is_gateway());
             while caller.connection.incoming.recv().await.is_some() {
-                let frame = postcard::to_stdvec(&*script.borrow()).unwrap();
+                let frame = postcard::to_vec(&*script.borrow()).unwrap();
                 caller.connection.outgoing.send(frame.into()).await.unwrap();
             }
         }
@@ -119,12 +119,12 @@ async fn a_fenced_replica_is_not_followed() {
 
 #[test]
 fn grants_have_their_golden_bytes() {
-    let bytes = |response: Response| postcard::to_stdvec(&response).unwrap();
+    let bytes = |response: Response| postcard::to_vec(&response).unwrap();
     let golden = [&[0, 0xa8, 0x46, 6, 1, 7][..], &[3; 32], &[4; 32], b"\x01\x02\x01\x02c1\x06"].concat();
     assert_eq!(bytes(Ok(grant())), golden);
     let denials = [Denial::Level(Level::new(4)), Denial::NoQuorum, Denial::NoKey, Denial::Retired];
     assert_eq!(denials.map(|denial| bytes(Err(denial))), [&[1, 0, 4][..], &[1, 1], &[1, 2], &[1, 3]]);
-    assert_eq!(postcard::to_stdvec(&Purpose::Grant).unwrap(), [6]);
+    assert_eq!(postcard::to_vec(&Purpose::Grant).unwrap(), [6]);
 }
 
 #[test]

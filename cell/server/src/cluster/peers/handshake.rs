@@ -27,7 +27,7 @@ pub enum Error {
     #[error("the peer handshake timed out")]
     TimedOut,
     #[error("the peer sent a malformed handshake")]
-    Malformed(#[source] postcard::Error),
+    Malformed(#[source] super::DecodeError),
     #[error("the peer refused the connection: {0}")]
     Refused(Refusal),
     #[error("refused the peer's connection: {0}")]
@@ -247,7 +247,7 @@ impl LocalIdentity {
 }
 
 async fn send<T: Serialize>(connection: &Connection, message: &T, trailer: Option<Trailer>) -> Result<(), Error> {
-    let frame = postcard::to_stdvec(&(message, Levels::OURS, trailer)).expect("handshakes hold only plain data");
+    let frame = postcard::to_vec(&(message, Levels::OURS, trailer)).expect("handshakes hold only plain data");
     connection.outgoing.send(Bytes::from(frame)).await.map_err(|_| Error::Closed)
 }
 

@@ -41,7 +41,7 @@ struct Response {
 }
 
 fn encode(frame: &impl Serialize) -> Bytes {
-    postcard::to_stdvec(frame).expect("frames are plain data").into()
+    postcard::to_vec(frame).expect("frames are plain data").into()
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The pieces that this replica holds for other cells: files named `piece.*` on its volume. Only their owners delete them.
 //! Everything here blocks, except the daily check.
 
+use cell_raft::seams::OpenFile;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -13,7 +14,6 @@ use cell_backup::store::{Cause, OBJECT_LEN_MAX};
 use cell_raft::runtime::run_blocking;
 use cell_raft::seams::Volume;
 use cell_types::Space;
-use redb::StorageBackend;
 use tokio::time::sleep;
 
 /// A whole object with a header and padding.
@@ -156,7 +156,7 @@ impl LocalPieces {
     }
 
     /// The caller holds the lock.
-    fn open(&self, object: &str) -> Result<Box<dyn StorageBackend>, Cause> {
+    fn open(&self, object: &str) -> Result<Box<dyn OpenFile>, Cause> {
         let name = name_of(object)?;
         if self.volume.exists(&name).map_err(failed)? {
             self.volume.open(&name).map_err(failed)
@@ -189,7 +189,7 @@ impl LocalPieces {
     }
 }
 
-fn read(file: &dyn StorageBackend, len_max: usize) -> io::Result<Vec<u8>> {
+fn read(file: &dyn OpenFile, len_max: usize) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; file.len()?.min(len_max as u64) as usize];
     file.read(0, &mut bytes)?;
     Ok(bytes)
@@ -217,7 +217,7 @@ mod tests {
     struct Filled(FolderVolume, u64);
 
     impl Volume for Filled {
-        fn open(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+        fn open(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {
             self.0.open(name)
         }
 

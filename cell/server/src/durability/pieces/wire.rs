@@ -76,7 +76,7 @@ pub(super) async fn exchange(
 }
 
 pub(super) async fn send(connection: &Connection, message: &impl Serialize, mut body: Bytes) -> io::Result<()> {
-    let mut frame = Bytes::from(postcard::to_stdvec(&(message, body.len())).map_err(io::Error::other)?);
+    let mut frame = Bytes::from(postcard::to_vec(&(message, body.len())).map_err(io::Error::other)?);
     while !frame.is_empty() {
         timeout(FRAME_WITHIN, connection.outgoing.send(frame)).await?.map_err(|_| io::ErrorKind::BrokenPipe)?;
         frame = body.split_to(body.len().min(BODY_FRAME_LEN));
@@ -136,7 +136,7 @@ mod tests {
     async fn a_body_that_is_too_long_or_does_not_arrive_is_an_error() {
         for (len, kind) in [(PIECE_LEN_MAX + 1, io::ErrorKind::Other), (1, io::ErrorKind::TimedOut)] {
             let mut connection = echo();
-            connection.outgoing.send(postcard::to_stdvec(&(Request::Ping, len)).unwrap().into()).await.unwrap();
+            connection.outgoing.send(postcard::to_vec(&(Request::Ping, len)).unwrap().into()).await.unwrap();
             assert_eq!(receive::<Request>(&mut connection, FRAME_WITHIN).await.unwrap_err().kind(), kind);
         }
     }
@@ -152,10 +152,10 @@ mod tests {
             Request::Delete { object: name() },
             Request::Stored,
         ];
-        assert_eq!(postcard::to_stdvec(&requests).unwrap(), b"\0\x01\x01a\x02\x01a\x03\x01a\0\x04\x01a\x05");
+        assert_eq!(postcard::to_vec(&requests).unwrap(), b"\0\x01\x01a\x02\x01a\x03\x01a\0\x04\x01a\x05");
         let listed = Response::Listed { pieces: Vec::new(), next: Some(name()) };
         let responses = [Response::Done, listed, Response::Stored(Vec::new()), Response::Failed(Cause::NotFound)];
-        assert_eq!(postcard::to_stdvec(&responses).unwrap(), b"\0\x01\0\x01\x01a\x02\0\x03\0");
+        assert_eq!(postcard::to_vec(&responses).unwrap(), b"\0\x01\0\x01\x01a\x02\0\x03\0");
     }
 
     #[test]

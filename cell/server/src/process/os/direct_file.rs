@@ -3,6 +3,7 @@
 //! In the page cache, a new part of the log costs a page allocation per 4 KiB, and every sync has to find and write back the dirty pages.
 //! Where the file system has no direct I/O, the same calls go through the cache.
 
+use cell_raft::seams::OpenFile;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -10,7 +11,6 @@ use std::os::unix::fs::FileExt;
 use std::sync::{Mutex, MutexGuard};
 
 use cell_raft::seams::LOG_BLOCK_LEN as BLOCK_LEN;
-use redb::StorageBackend;
 use rustix::io::{Errno, pread, retry_on_intr};
 
 use super::file::sync;
@@ -72,7 +72,7 @@ impl DirectFile {
     }
 }
 
-impl StorageBackend for DirectFile {
+impl OpenFile for DirectFile {
     fn len(&self) -> io::Result<u64> {
         Ok(self.file.metadata()?.len())
     }

@@ -8,6 +8,7 @@
 //! Unsynced data is lost if the process is killed, as it is on power loss, and a full disk is reported by the sync, not
 //! the write.
 
+use cell_raft::seams::OpenFile;
 use std::fs::File;
 use std::io::{self, IoSlice};
 use std::os::unix::fs::FileExt;
@@ -15,7 +16,6 @@ use std::sync::{Mutex, MutexGuard};
 
 use bytes::Bytes;
 use cell_raft::throttle::pause_point;
-use redb::StorageBackend;
 use rustix::io::{pwritev, retry_on_intr};
 
 use super::write_buffer::{WriteBuffer, span};
@@ -93,7 +93,7 @@ pub(super) fn sync(file: &File) -> io::Result<()> {
     })
 }
 
-impl StorageBackend for VolumeFile {
+impl OpenFile for VolumeFile {
     fn len(&self) -> io::Result<u64> {
         Ok(self.file.metadata()?.len())
     }

@@ -58,7 +58,7 @@ impl Validity {
         let read = read.inspect_err(
             |error| tracing::warn!(%error, "failed to parse the TLS certificate; its validity metrics are unavailable"),
         );
-        let validity = read.ok()?.tbs_certificate.validity;
+        let validity = read.ok()?.tbs_certificate().validity().to_owned();
         let [start, end] = [validity.not_before, validity.not_after].map(|time| time.to_unix_duration().as_secs());
         Some(Self { start, end })
     }

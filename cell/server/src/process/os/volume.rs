@@ -1,5 +1,6 @@
 //! A replica's volume: a folder of the file system.
 
+use cell_raft::seams::OpenFile;
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -8,7 +9,6 @@ use std::path::{Path, PathBuf};
 use cell_backup::files::space;
 use cell_raft::seams::{FileIdentity, Volume};
 use cell_types::Space;
-use redb::StorageBackend;
 
 use super::direct_file::DirectFile;
 use super::file::VolumeFile;
@@ -73,11 +73,11 @@ pub fn is_in_use(folder: &Path) -> bool {
 }
 
 impl Volume for FolderVolume {
-    fn open(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+    fn open(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {
         Ok(Box::new(VolumeFile::new(self.file(name)?)))
     }
 
-    fn open_log(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+    fn open_log(&self, name: &str) -> io::Result<Box<dyn OpenFile>> {
         Ok(Box::new(DirectFile::new(self.file(name)?)))
     }
 

@@ -48,7 +48,7 @@ pub(crate) fn pack(cluster_state: &mut ClusterState) -> Option<(ClusterId, Vec<u
             }),
         }
     }
-    Some((cluster, postcard::to_stdvec(&all).expect("numbers and bytes can be written")))
+    Some((cluster, postcard::to_vec(&all).expect("numbers and bytes can be written")))
 }
 
 /// Restores the cells that [`pack`] has removed. The error is a readable message.

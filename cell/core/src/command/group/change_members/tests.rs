@@ -243,7 +243,7 @@ fn the_largest_row_of_a_group_fits_an_entry() {
         .is_ok()
     };
     assert_eq!([add(&back[1..]), add(&back)], [true, false]);
-    assert!(postcard::to_stdvec(&group).unwrap().len() < 4_500_000);
+    assert!(postcard::to_vec(&group).unwrap().len() < 4_500_000);
 }
 
 #[test]

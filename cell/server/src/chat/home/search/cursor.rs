@@ -65,7 +65,7 @@ fn checksum(scope: &Scope<'_>, position: &[u8]) -> [u8; 8] {
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("a cursor is plain data")
+    postcard::to_vec(value).expect("a cursor is plain data")
 }
 
 #[cfg(test)]
