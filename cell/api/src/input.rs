@@ -11,7 +11,7 @@ use cell_protocol::limits::{
     BODY_LEN_MAX, CONVERSATION_ID_LEN_MAX, CURSOR_LEN_MAX, FILES_PER_MESSAGE_MAX, HISTORY_LIMIT_DEFAULT,
     HISTORY_LIMIT_MAX,
 };
-use cell_protocol::{ErrorCode, check_json};
+use cell_protocol::{ErrorCode, Failure, check_json};
 use cell_types::{Body, ConversationId, Cseq, FileId, MessageId, UserId};
 use http::request::Parts;
 use percent_encoding::percent_decode_str;
@@ -21,7 +21,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use uuid::Uuid;
 
-use crate::{Failure, Random};
+use crate::Random;
 
 /// Bytes of the `data` of a group or a profile.
 const DATA_LEN_MAX: usize = 4096;
@@ -113,7 +113,7 @@ impl Input<'_> {
     /// Parses the body as a JSON object, regardless of `Content-Type`. An empty body is `{}`.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> Result<T, Failure> {
         let malformed =
-            |why: &dyn Display| Failure::of(ErrorCode::BadRequest, format!("invalid request: {}", truncate(why)));
+            |why: &dyn Display| Failure::new(ErrorCode::BadRequest, format!("invalid request: {}", truncate(why)));
         let text = str::from_utf8(&self.body).map_err(|error| malformed(&error))?;
         let mut parser = serde_json::Deserializer::from_str(if text.is_empty() { "{}" } else { text });
         let Object(value) = serde_path_to_error::deserialize(&mut parser).map_err(|error| {
@@ -148,11 +148,11 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
 }
 
 pub(crate) fn invalid(field: &str, why: impl Display) -> Failure {
-    Failure::of(ErrorCode::BadRequest, format!("`{field}` {why}"))
+    Failure::new(ErrorCode::BadRequest, format!("`{field}` {why}"))
 }
 
 pub(crate) fn too_large(field: &str, why: impl Display) -> Failure {
-    Failure::of(ErrorCode::TooLarge, format!("`{field}` {why}"))
+    Failure::new(ErrorCode::TooLarge, format!("`{field}` {why}"))
 }
 
 fn parse<T: FromStr<Err: Display>>(field: &str, text: &str) -> Result<T, Failure> {
@@ -165,7 +165,7 @@ pub(crate) fn conversation(field: &str, text: &str) -> Result<ConversationId, Fa
     if !is_opaque || !(1..=CONVERSATION_ID_LEN_MAX).contains(&text.len()) {
         return Err(invalid(field, "must be 1 to 64 bytes of A-Z a-z 0-9 _ -"));
     }
-    text.parse().map_err(|_| Failure::of(ErrorCode::NotFound, format!("`{field}` names no conversation")))
+    text.parse().map_err(|_| Failure::new(ErrorCode::NotFound, format!("`{field}` names no conversation")))
 }
 
 /// Too many items are 413, and too few 400.
@@ -210,7 +210,7 @@ pub(crate) fn files(field: &str, texts: Option<Vec<String>>) -> Result<Vec<FileI
 }
 
 fn opaque(field: &str, json: &RawValue, len_max: usize) -> Result<Body, Failure> {
-    check_json(json, len_max).map_err(|invalid| Failure::of(invalid.code, format!("`{field}` {}", invalid.why)))
+    check_json(json, len_max).map_err(|invalid| Failure::new(invalid.code, format!("`{field}` {}", invalid.why)))
 }
 
 fn number(field: &str, text: &str) -> Result<u64, Failure> {

@@ -5,13 +5,11 @@ use std::num::NonZeroU32;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::backend::{ApiKey, KeySet, Scope};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use tokio::time::Instant;
-
-use crate::{Failure, Problem};
 
 /// A key that was idle may use this much time's worth of its rate in one burst.
 const BURST: Duration = Duration::from_secs(10);
@@ -41,11 +39,11 @@ impl Keys {
     pub(crate) fn authenticate(&self, headers: &HeaderMap) -> Result<Arc<Key>, Failure> {
         let header = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
         let Some((_, secret)) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")) else {
-            return Err(Failure::of(ErrorCode::Token, "the header `Authorization: Bearer KEY` is required"));
+            return Err(Failure::new(ErrorCode::Token, "the header `Authorization: Bearer KEY` is required"));
         };
         let hash = ApiKey::hash(secret.trim().as_bytes());
         let key = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&hash).cloned();
-        key.ok_or_else(|| Failure::of(ErrorCode::Token, "the API key is unknown or revoked"))
+        key.ok_or_else(|| Failure::new(ErrorCode::Token, "the API key is unknown or revoked"))
     }
 }
 
@@ -58,7 +56,7 @@ impl Key {
         if self.stored.scopes.contains(&scope) {
             return Ok(());
         }
-        Err(Failure::new(Problem::Scope, format!("the key lacks the scope `{}`", scope.name())))
+        Err(Failure::new(ErrorCode::Scope, format!("the key lacks the scope `{}`", scope.name())))
     }
 
     /// Counts one request against `rate` requests per second. A refused request does not count.
@@ -68,7 +66,7 @@ impl Key {
         let next = refilled_at.map_or(now, |at| at.max(now)) + Duration::from_secs(1) / rate.get();
         let excess = next.saturating_duration_since(now + BURST);
         if !excess.is_zero() {
-            let failure = Failure::of(ErrorCode::SlowDown, format!("the key exceeds {rate} requests per second"));
+            let failure = Failure::new(ErrorCode::SlowDown, format!("the key exceeds {rate} requests per second"));
             return Err(Failure { retry_ms: excess.as_millis().try_into().ok(), ..failure });
         }
         *refilled_at = Some(next);

@@ -23,7 +23,7 @@ pub use import::{Import, ImportedMessage};
 pub use search::{Search, SearchStep};
 pub use user::{RecordOp, UserOp, UserStep};
 
-use crate::Failure;
+use cell_protocol::Failure;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Request {
@@ -102,5 +102,5 @@ impl Json {
 }
 
 fn unreadable(error: impl std::fmt::Display) -> Failure {
-    Failure::of(ErrorCode::Unavailable, format!("failed to read the response of another replica: {error}"))
+    Failure::new(ErrorCode::Unavailable, format!("failed to read the response of another replica: {error}"))
 }

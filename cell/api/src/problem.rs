@@ -1,14 +1,14 @@
 //! Turns a [`Failure`] into an RFC 9457 problem document.
 
 use axum::response::{IntoResponse, Response};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::Cseq;
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::{Failure, Json, Problem};
+use crate::Json;
 
 pub(crate) const MEDIA_TYPE: &str = "application/problem+json";
 
@@ -32,27 +32,26 @@ pub(crate) struct ProblemDocument {
     head: Option<Cseq>,
 }
 
-impl IntoResponse for Failure {
+/// A failure as an HTTP response.
+pub struct Problem(pub Failure);
+
+impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let (status, name, temp) = match self.problem {
-            Problem::Protocol(code) => (code.code(), code.name(), code.is_temporary()),
-            Problem::Scope => (403, "scope", false),
-            Problem::Method => (405, "method", false),
-            Problem::Conflict => (409, "conflict", false),
-        };
+        let Self(Failure { code: error, message, retry_ms, head, .. }) = self;
+        let (status, name, temp) = (error.code(), error.name(), error.is_temporary());
         let code = StatusCode::from_u16(status).expect("error codes are HTTP statuses");
         let document = ProblemDocument {
             r#type: format!("https://chatcells.dev/problems/{name}"),
             title: code.canonical_reason().unwrap_or(name),
             status,
-            detail: self.detail,
+            detail: message,
             name,
             temp,
-            head: self.head,
+            head,
         };
-        let seconds = self.retry_ms.unwrap_or(0).div_ceil(1000).max(1);
+        let seconds = retry_ms.unwrap_or(0).div_ceil(1000).max(1);
         let retry = temp.then_some([(RETRY_AFTER, seconds)]);
-        let challenge = (self.problem == Problem::Protocol(ErrorCode::Token)).then_some([(WWW_AUTHENTICATE, "Bearer")]);
+        let challenge = (error == ErrorCode::Token).then_some([(WWW_AUTHENTICATE, "Bearer")]);
         (code, [(CONTENT_TYPE, MEDIA_TYPE)], retry, challenge, Json::of(&document).0).into_response()
     }
 }

@@ -23,9 +23,9 @@ use utoipa::openapi::path::Operation;
 
 use self::Kind::{Administrative, Traffic};
 pub use self::users::check_profile;
-use crate::Failure;
 use crate::input::Input;
 use crate::op::{ConversationOp, Request};
+use cell_protocol::Failure;
 
 pub(crate) struct Route {
     pub(crate) method: Method,

@@ -9,7 +9,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use http::header::{ALLOW, CACHE_CONTROL, CONNECTION, CONTENT_TYPE};
 use http::request::Parts as Head;
 use http::{HeaderValue, StatusCode};
@@ -21,7 +21,7 @@ use crate::input::Input;
 use crate::model::Pulled;
 use crate::op::{EventsOp, Request};
 use crate::routes::{self, Action, Route};
-use crate::{Backend, Failure, Json, Keys, Outcome, Problem, openapi, transfer};
+use crate::{Backend, Json, Keys, Outcome, Problem, openapi, transfer};
 
 /// The limit per replica. Each request may hold 256 KiB, and its response 1 MiB.
 const CONCURRENT_MAX: usize = 1024;
@@ -115,12 +115,12 @@ impl Api {
         record.note_path(&input);
         let permit = match self.admit(route, head, record) {
             Ok(permit) => permit,
-            Err(failure) => return refuse(failure.into_response(), body).await,
+            Err(failure) => return refuse(Problem(failure).into_response(), body).await,
         };
         // A route without a key holds no permit, so its body must not occupy memory.
         let keep = |data: &[u8]| input.body.extend_from_slice(if permit.is_some() { data } else { &[] });
         if let Err(failure) = transfer::receive(body, keep).await {
-            return closing(failure.into_response());
+            return closing(Problem(failure).into_response());
         }
         let action = (route.parse)(&input);
         drop(input);
@@ -130,6 +130,7 @@ impl Api {
             Ok(Action::Describe) => Ok(json(route.status, openapi())),
             Err(failure) => Err(failure),
         }
+        .map_err(Problem)
         .into_response()
     }
 
@@ -146,7 +147,7 @@ impl Api {
         }
         key.authorize(scope)?;
         let busy =
-            |_| Failure::of(ErrorCode::SlowDown, format!("the replica has {CONCURRENT_MAX} concurrent requests"));
+            |_| Failure::new(ErrorCode::SlowDown, format!("the replica has {CONCURRENT_MAX} concurrent requests"));
         let permit = self.permits.clone().try_acquire_owned().map_err(busy)?;
         self.rate.map_or(Ok(()), |rate| key.spend(rate))?;
         Ok(Some(permit))
@@ -158,7 +159,7 @@ impl Api {
             _ => Duration::ZERO,
         };
         let timed_out =
-            |_| Err(Failure::of(ErrorCode::Unavailable, "the cluster did not answer; the outcome is unknown"));
+            |_| Err(Failure::new(ErrorCode::Unavailable, "the cluster did not answer; the outcome is unknown"));
         let mut is_stopping = self.is_stopping.subscribe();
         tokio::select! {
             biased;
@@ -176,11 +177,11 @@ fn json(status: StatusCode, body: impl Into<Body>) -> Response {
 
 fn no_route(routes: &[Route]) -> Response {
     if routes.is_empty() {
-        return Failure::of(ErrorCode::NotFound, "no such route; see GET /v1/openapi.json").into_response();
+        return Problem(Failure::new(ErrorCode::NotFound, "no such route; see GET /v1/openapi.json")).into_response();
     }
     let allowed = routes.iter().map(|route| route.method.as_str()).collect::<Vec<_>>().join(", ");
-    let failure = Failure::new(Problem::Method, format!("this path allows only {allowed}"));
-    ([(ALLOW, allowed)], failure).into_response()
+    let failure = Failure::new(ErrorCode::Method, format!("this path allows only {allowed}"));
+    ([(ALLOW, allowed)], Problem(failure)).into_response()
 }
 
 /// Discards the body first, so that the caller can send its next request on the same connection.

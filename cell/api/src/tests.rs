@@ -12,6 +12,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use bytes::Bytes;
+use cell_protocol::Failure;
 use cell_types::backend::{ApiKey, KeySet, Scope};
 use cell_types::{ConversationId, Timestamp, UserId};
 use futures_util::StreamExt;
@@ -23,7 +24,7 @@ use serde_json::Value;
 use tower::ServiceExt;
 
 use crate::op::Request;
-use crate::{Api, Backend, Failure, Json, Keys, Outcome, Parts, Served};
+use crate::{Api, Backend, Json, Keys, Outcome, Parts, Served};
 
 #[derive(Default)]
 struct Recorder {

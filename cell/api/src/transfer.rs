@@ -5,14 +5,12 @@ use std::time::Duration;
 use axum::body::{Body, HttpBody};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt, TryStreamExt};
 use http::header::CONTENT_TYPE;
 use http_body_util::BodyExt;
 use tokio::time::timeout;
-
-use crate::Failure;
 
 const REQUEST_LEN_MAX: usize = 262_144;
 
@@ -23,8 +21,8 @@ pub(crate) const NDJSON: &str = "application/x-ndjson";
 
 /// Passes the whole body to `consume`. After an error, the connection cannot carry another request.
 pub(crate) async fn receive(mut body: Body, mut consume: impl FnMut(&[u8])) -> Result<(), Failure> {
-    let too_large = || Failure::of(ErrorCode::TooLarge, format!("the request has more than {REQUEST_LEN_MAX} bytes"));
-    let broken = |why| Failure::of(ErrorCode::BadRequest, format!("failed to read the request body: {why}"));
+    let too_large = || Failure::new(ErrorCode::TooLarge, format!("the request has more than {REQUEST_LEN_MAX} bytes"));
+    let broken = |why| Failure::new(ErrorCode::BadRequest, format!("failed to read the request body: {why}"));
     if body.size_hint().lower() > REQUEST_LEN_MAX as u64 {
         return Err(too_large());
     }
@@ -55,7 +53,7 @@ pub(crate) async fn export(
         let _held = &guard;
         let marker = chunk.as_ref().err().map(|failure| {
             tracing::warn!(error = %failure, "an export failed after its response had begun");
-            Ok(Bytes::from(format!("INCOMPLETE EXPORT: {}\n", failure.detail.escape_debug())))
+            Ok(Bytes::from(format!("INCOMPLETE EXPORT: {}\n", failure.message.escape_debug())))
         });
         // The server discards what it has buffered when it sees the error, and flushes when the stream is pending.
         let item = async {

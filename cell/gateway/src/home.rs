@@ -4,7 +4,7 @@ pub mod as_json;
 
 use std::fmt;
 
-use cell_protocol::{Answer, Command, ErrorCode, Event, Order, PresenceView, Snapshot, WhyFresh};
+use cell_protocol::{Answer, Command, ErrorCode, Event, Failure, Order, PresenceView, Snapshot, WhyFresh};
 use cell_types::{
     CellName, ConversationId, Cursor, DeviceId, HistoryEpoch, MessageId, PlacementKey, PushRegistration, Timestamp,
     Useq, UserId,
@@ -156,9 +156,9 @@ impl HomeCommand {
 }
 
 /// Reads a cursor of `convs`, `members` or `receipts`: the position at which the last page ended, as a decimal number.
-pub fn parse_cursor(cursor: Option<&str>) -> Result<Option<u64>, HomeError> {
+pub fn parse_cursor(cursor: Option<&str>) -> Result<Option<u64>, Failure> {
     let parse = |text: &str| text.parse().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
-    let invalid = || HomeError::new(ErrorCode::BadRequest, "invalid cursor: use one returned by the server");
+    let invalid = || Failure::new(ErrorCode::BadRequest, "invalid cursor: use one returned by the server");
     cursor.map(|text| parse(text).ok_or_else(invalid)).transpose()
 }
 
@@ -174,7 +174,7 @@ pub enum FromHome {
     Response {
         session: SessionId,
         request: RequestId,
-        result: Result<Answer, HomeError>,
+        result: Result<Answer, Failure>,
     },
     /// A later `hello` of the same device: close 4105.
     Replaced {
@@ -273,34 +273,6 @@ pub struct Opened {
     pub head: Useq,
     /// `None`: the cursor is honoured.
     pub fresh: Option<(WhyFresh, Snapshot)>,
-}
-
-/// Why a command failed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HomeError {
-    pub code: ErrorCode,
-    pub retry_ms: Option<u64>,
-    pub message: String,
-    /// The home refused without any effect, because it is not the leader or the owner. The command should be retried at
-    /// the current home, within its deadline.
-    pub is_misrouted: bool,
-}
-
-impl HomeError {
-    pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
-        Self { code, retry_ms: None, message: message.into(), is_misrouted: false }
-    }
-
-    #[must_use]
-    pub fn retry_after(self, millis: u64) -> Self {
-        Self { retry_ms: Some(millis), ..self }
-    }
-}
-
-impl From<cell_protocol::NoSuchConversation> for HomeError {
-    fn from(_: cell_protocol::NoSuchConversation) -> Self {
-        Self::new(ErrorCode::NotFound, "no such conversation")
-    }
 }
 
 /// The cell that is down. `None` for keys whose owner is unknown or does not serve them.

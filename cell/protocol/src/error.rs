@@ -1,7 +1,8 @@
 //! Errors as clients see them.
 
-use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
 
 /// The error names that this version knows, each with its code. Later releases add names.
 #[non_exhaustive]
@@ -23,10 +24,16 @@ pub enum ErrorCode {
     Banned,
     /// The before-send hook rejected the message.
     Rejected,
+    /// Only in the server API: the key lacks a scope.
+    Scope,
+    /// Only in the server API: the path does not allow the method.
+    Method,
+    /// Only in the server API: the request contradicts what is stored.
+    Conflict,
 }
 
 impl ErrorCode {
-    /// Every code, for tests and metrics.
+    /// Every code of the client protocol.
     pub const ALL: [Self; 14] = [
         Self::BadRequest,
         Self::UnknownCommand,
@@ -49,9 +56,10 @@ impl ErrorCode {
         match self {
             Self::BadRequest | Self::UnknownCommand => 400,
             Self::Token => 401,
-            Self::Denied | Self::Blocked | Self::Banned | Self::Rejected => 403,
+            Self::Denied | Self::Blocked | Self::Banned | Self::Rejected | Self::Scope => 403,
             Self::NotFound => 404,
-            Self::MidReuse => 409,
+            Self::Method => 405,
+            Self::MidReuse | Self::Conflict => 409,
             Self::Trimmed => 410,
             Self::TooLarge => 413,
             Self::SlowDown => 429,
@@ -75,6 +83,9 @@ impl ErrorCode {
             Self::OutOfOrder => "out_of_order",
             Self::Banned => "banned",
             Self::Rejected => "rejected",
+            Self::Scope => "scope",
+            Self::Method => "method",
+            Self::Conflict => "conflict",
         }
     }
 
@@ -88,6 +99,12 @@ impl ErrorCode {
     pub fn nearest(code: u16, is_temporary: bool) -> Self {
         let same = |known: &Self| known.code() == code && known.is_temporary() == is_temporary;
         Self::ALL.into_iter().find(same).unwrap_or(if is_temporary { Self::Unavailable } else { Self::BadRequest })
+    }
+
+    /// The nearest code of the client protocol.
+    #[must_use]
+    pub const fn for_clients(self) -> Self {
+        if matches!(self, Self::Scope | Self::Method | Self::Conflict) { Self::Denied } else { self }
     }
 
     /// Whether the same request may succeed later.

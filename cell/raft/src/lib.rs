@@ -12,6 +12,7 @@ mod lifecycle;
 pub mod load;
 mod log;
 mod machine;
+pub mod multiplexer;
 mod network;
 pub mod options;
 mod pace;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use cell_outbound::{Client, Limits};
 use cell_types::Backoff;
-use http::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
@@ -188,7 +188,7 @@ fn is_temporary(status: StatusCode) -> bool {
 }
 
 fn retry_after(response: &Response<Bytes>) -> Option<Duration> {
-    response.headers().get(RETRY_AFTER)?.to_str().ok()?.parse().ok().map(Duration::from_secs)
+    cell_outbound::retry_after(response.headers(), std::time::UNIX_EPOCH.elapsed().unwrap_or_default())
 }
 
 fn problem(response: &Response<Bytes>) -> Option<Problem> {

@@ -1,5 +1,6 @@
 //! Routes for direct conversations, groups, members and restrictions.
 
+use cell_protocol::Failure;
 use cell_protocol::limits::{GROUP_NAME_CHARS_MAX, GROUP_USERS_MAX};
 use cell_types::{ConversationId, GroupHistory, MemberChange, MemberRole, UserId};
 use serde::{Deserialize, Deserializer};
@@ -7,7 +8,6 @@ use utoipa::ToSchema;
 
 use super::parameters::{Cursor, Idempotent, Limit};
 use super::{Action, Parsed, on_conversation};
-use crate::Failure;
 use crate::input::{self, Input, invalid};
 use crate::model::{self, Raw, schema};
 use crate::op::{ConversationOp, NewGroup, Request};

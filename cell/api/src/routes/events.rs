@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::Eseq;
 use cell_types::backend::SubscriptionName;
 use serde::Deserialize;
@@ -10,7 +10,6 @@ use utoipa::ToSchema;
 
 use super::parameters::{Limit, Since};
 use super::{Action, Parsed};
-use crate::Failure;
 use crate::input::{self, Input};
 use crate::model::{self, schema};
 use crate::op::{EventsOp, Request};
@@ -82,5 +81,5 @@ fn call(op: EventsOp) -> Action {
 }
 
 fn subscription(input: &Input<'_>) -> Result<SubscriptionName, Failure> {
-    input.path("name").map_err(|failure| Failure::of(ErrorCode::NotFound, format!("no such subscription: {failure}")))
+    input.path("name").map_err(|failure| Failure::new(ErrorCode::NotFound, format!("no such subscription: {failure}")))
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use cell_protocol::Failure;
 use cell_types::{ConversationId, Cseq, FileId, Reaction, Timestamp, UserId};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::{Action, Parsed};
-use crate::Failure;
 use crate::input::{self, Input, Object, invalid};
 use crate::model::{self, Raw, schema};
 use crate::op::{Import, ImportedMessage, Request};

@@ -1,12 +1,12 @@
 //! Routes for messages, reactions, pins and read receipts.
 
+use cell_protocol::Failure;
 use cell_types::{ConversationId, Cseq, Eseq, UserId};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::parameters::{Idempotent, Limit, Position, Since};
 use super::{Action, Parsed, on_conversation};
-use crate::Failure;
 use crate::input::{self, Input, Object, invalid};
 use crate::model::{self, Raw, schema};
 use crate::op::{ConversationOp, FileOp, HistoryPage, NewMessage, Request};

@@ -1,13 +1,13 @@
 //! Routes that search messages.
 
-use cell_protocol::{SearchFilter, SearchScope};
+use cell_protocol::{Failure, SearchFilter, SearchScope};
 use cell_types::Cseq;
 
 use super::parameters::{Cursor, Filters, Limit, Thread};
 use super::{Action, Parsed, on_conversation};
 use crate::input::Input;
+use crate::model;
 use crate::op::{ConversationOp, Request, Search, UserOp};
-use crate::{Failure, model};
 
 /// Search a conversation
 ///
@@ -36,6 +36,6 @@ fn search(input: &Input<'_>, scope: SearchScope) -> Result<Search, Failure> {
         mentions: input.query_text("mentions")?,
         re: input.query_number("re")?.map(Cseq::new),
     };
-    filter.check(scope).map_err(|invalid| Failure::of(invalid.code(), invalid.to_string()))?;
+    filter.check(scope).map_err(|invalid| Failure::new(invalid.code(), invalid.to_string()))?;
     Ok(Search { filter, cursor: input.cursor()?, limit: input.limit()? })
 }

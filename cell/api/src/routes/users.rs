@@ -2,13 +2,13 @@
 
 use std::ops::RangeInclusive;
 
+use cell_protocol::Failure;
 use cell_types::{DeviceId, Timestamp};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::parameters::{Cursor, Limit};
 use super::{Action, Parsed};
-use crate::Failure;
 use crate::input::{self, Input, invalid, too_large};
 use crate::model::{self, Raw, schema};
 use crate::op::{Request, UserOp};

@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::time::{Instant, advance, sleep};
 
 use super::*;
-use crate::{Problem, routes};
+use crate::routes;
 
 const UNREAD: &str = "GET /v1/users/a/unread";
 
@@ -80,12 +80,12 @@ async fn an_unknown_path_is_404_and_an_unknown_method_405() {
 #[tokio::test]
 async fn a_failure_becomes_a_problem_document() {
     let failing = |failure| TestApi::with(Recorder { failure: Some(failure), ..Recorder::default() }, 0);
-    let conflict = Failure { head: Some(Cseq::new(7)), ..Failure::new(Problem::Conflict, "why") };
+    let conflict = Failure { head: Some(Cseq::new(7)), ..Failure::new(ErrorCode::Conflict, "why") };
     let expected = json!({"type": "https://chatcells.dev/problems/conflict", "title": "Conflict", "status": 409,
         "detail": "why", "name": "conflict", "temp": false, "head": 7});
     assert_eq!(failing(conflict).call(UNREAD, "").await.json, expected);
     for (retry_ms, seconds) in [(None, "1"), (Some(2001), "3")] {
-        let reply = failing(Failure { retry_ms, ..Failure::of(ErrorCode::Unavailable, "why") }).call(UNREAD, "").await;
+        let reply = failing(Failure { retry_ms, ..Failure::new(ErrorCode::Unavailable, "why") }).call(UNREAD, "").await;
         assert_eq!((reply.problem(), &reply.json["temp"]), ((503, "unavailable"), &json!(true)));
         assert_eq!(reply.headers["retry-after"], seconds);
     }
@@ -146,7 +146,7 @@ async fn a_body_is_limited_in_size_and_time_however_it_is_sent() {
 async fn an_export_fails_with_a_status_or_holds_its_permit_until_it_ends() {
     const EXPORT: &str = "GET /v1/users/a/export";
     let exporting = |export| TestApi::with(Recorder { export, ..Recorder::default() }, 0);
-    assert_eq!(exporting(vec![Err(Failure::elsewhere("down"))]).call(EXPORT, "").await.problem(), (503, "unavailable"));
+    assert_eq!(exporting(vec![Err(Failure::misrouted("down"))]).call(EXPORT, "").await.problem(), (503, "unavailable"));
 
     let api = exporting(vec![Ok("{}\n".into()), Ok("[]\n".into())]);
     let response = api.router.clone().oneshot(request("all", EXPORT).body(Body::empty()).unwrap()).await.unwrap();

@@ -71,8 +71,8 @@ impl Session {
             let (page, limit) = (Page::Since(since), Some(HISTORY_LIMIT_MAX));
             let command = Command::History { conversation: Ok(conversation), page, limit };
             frames.push(ClientFrame { ack: None, message: ClientMessage::Command { id, command } });
-            // Release 0.1.0 announces no features, and does not know `inline`.
-            if !link.has_requested_inline && link.capacity() > 0 && !self.features.is_empty() {
+
+            if !link.has_requested_inline && link.capacity() > 0 {
                 link.has_requested_inline = true;
                 let id = link.register(PendingCommand::Inline, now.elapsed);
                 frames

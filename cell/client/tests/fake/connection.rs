@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 
 use cell_client::{ErrorCode, ErrorFrame, Timestamp, Useq, WhyFresh};
-use cell_protocol::Snapshot;
 use cell_protocol::{
-    Answer, ClientMessage, Command, Limits, ServerFrame, Welcome, limits, parse_client, split_lines, write_server,
+    Answer, ClientMessage, Command, Limits, ServerFrame, Snapshot, Welcome, limits, parse_client, split_lines,
+    write_server,
 };
 use futures_util::{SinkExt, StreamExt};
 use rand::RngExt;
@@ -33,7 +33,6 @@ struct Connection {
 
 pub(super) async fn serve(fake: Fake, stream: TcpStream) {
     let mut changed = fake.changed.subscribe();
-    #[expect(clippy::result_large_err, reason = "the signature that the library asks for")]
     let subprotocol = |_: &Request, mut response: Response| -> Result<Response, ErrorResponse> {
         response.headers_mut().insert("Sec-WebSocket-Protocol", limits::SUBPROTOCOL.parse().unwrap());
         Ok(response)

@@ -1,7 +1,7 @@
 //! Handles commands: answers some in the gateway, and forwards the rest to their homes.
 
 use cell_protocol::limits::INFLIGHT_MAX;
-use cell_protocol::{Answer, Command, ErrorCode, ErrorFrame, Operation, ServerFrame};
+use cell_protocol::{Answer, Command, ErrorCode, ErrorFrame, Failure, Operation, ServerFrame};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{DeviceId, Level};
 
@@ -10,7 +10,7 @@ use super::pending::NewCommand;
 use super::transport::Transport;
 use super::{Session, Turn};
 use crate::counters::CommandKind;
-use crate::home::{HomeCommand, HomeError, RequestId, ToHome, TraceId};
+use crate::home::{HomeCommand, RequestId, ToHome, TraceId};
 
 impl Session {
     pub(super) fn command(&mut self, turn: &mut Turn<'_>, id: u32, command: Command) {
@@ -56,7 +56,7 @@ impl Session {
             turn.counters().command(kind, None);
             return self.send_frame(turn, ServerFrame::Answer { id, answer: Answer::Done });
         }
-        let routed = command.decided_by(peer.user()).map_err(HomeError::from);
+        let routed = command.decided_by(peer.user()).map_err(Failure::from);
         match routed.and_then(|conversation| Ok((conversation, for_home(command, &peer.device)?))) {
             Err(error) => self.refuse(turn, id, kind, error.code, None, error.message),
             Ok((conversation, command)) => {
@@ -97,7 +97,8 @@ impl Session {
         });
     }
 
-    pub(super) fn on_response(&mut self, turn: &mut Turn<'_>, request: RequestId, result: Result<Answer, HomeError>) {
+    pub(super) fn on_response(&mut self, turn: &mut Turn<'_>, request: RequestId, result: Result<Answer, Failure>) {
+        let result = result.map_err(|failure| Failure { code: failure.code.for_clients(), ..failure });
         let Some(request) = self.pending.request_for(request) else { return };
         if result.as_ref().is_err_and(|error| error.is_misrouted) {
             return self.pending.retry_misrouted(request, turn.ms());
@@ -137,7 +138,7 @@ impl Session {
         let id = done.id;
         match result {
             Ok(answer) => self.send_frame(turn, ServerFrame::Answer { id, answer: done.for_client(answer) }),
-            Err(HomeError { code, retry_ms, message, .. }) => {
+            Err(Failure { code, retry_ms, message, .. }) => {
                 self.send_frame(turn, ServerFrame::Error(ErrorFrame::new(Some(id), code, retry_ms, message)));
             }
         }
@@ -193,12 +194,12 @@ impl Session {
 }
 
 /// The command as a home takes it, or the error that answers it.
-fn for_home(command: Command, device: &DeviceId) -> Result<HomeCommand, HomeError> {
+fn for_home(command: Command, device: &DeviceId) -> Result<HomeCommand, Failure> {
     let register = |registration| Ok(HomeCommand::RegisterPush { device: device.clone(), registration });
     match command {
         Command::RegisterPush(registration) => register(Some(registration)),
         Command::UnregisterPush => register(None),
-        Command::Inline => Err(HomeError::new(ErrorCode::BadRequest, "`inline` needs a WebSocket")),
+        Command::Inline => Err(Failure::new(ErrorCode::BadRequest, "`inline` needs a WebSocket")),
         Command::Conversations { ref cursor, .. }
         | Command::Members { ref cursor, .. }
         | Command::Receipts { ref cursor, .. } => {

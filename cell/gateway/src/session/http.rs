@@ -1,7 +1,7 @@
 //! Sessions of clients without a WebSocket. They begin with an HTTP request instead of a `hello` frame.
 
 use cell_protocol::limits::POLL_WAIT_MS_MAX;
-use cell_protocol::{Answer, ErrorCode, Hello, Poll, PostedCommand, Resume};
+use cell_protocol::{Answer, ErrorCode, Failure, Hello, Poll, PostedCommand, Resume};
 use cell_types::{DeviceId, HistoryEpoch};
 
 use super::limits::{COMMAND_TIMEOUT_MS, UNAVAILABLE_RETRY_MS};
@@ -9,7 +9,7 @@ use super::pending::NewCommand;
 use super::transport::{HttpExchange, Transport};
 use super::{Phase, Session, Turn};
 use crate::counters::CommandKind;
-use crate::home::{HomeCommand, HomeError, SessionId};
+use crate::home::{HomeCommand, SessionId};
 use crate::token::Verdict;
 
 /// What an HTTP request asks for.
@@ -101,11 +101,11 @@ impl Session {
         self.dispatch(turn);
     }
 
-    pub(super) fn on_admission(&mut self, turn: &mut Turn<'_>, result: Result<Answer, HomeError>) {
+    pub(super) fn on_admission(&mut self, turn: &mut Turn<'_>, result: Result<Answer, Failure>) {
         match result {
             Ok(_) => self.execute_held(turn),
-            Err(HomeError { code: ErrorCode::Token, .. }) => self.revoked(turn),
-            Err(HomeError { code: ErrorCode::Denied, .. }) => self.banned(turn),
+            Err(Failure { code: ErrorCode::Token, .. }) => self.revoked(turn),
+            Err(Failure { code: ErrorCode::Denied, .. }) => self.banned(turn),
             Err(_) => self.unavailable(turn),
         }
     }

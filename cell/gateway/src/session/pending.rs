@@ -9,11 +9,10 @@
 //! after that one. Other changes cannot name a predecessor, so they wait for the answers to earlier commands, and later
 //! ones wait for theirs (ADR 0027).
 
-use cell_protocol::{Command, Page};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use cell_protocol::{Answer, ErrorCode, Order};
+use cell_protocol::{Answer, Command, ErrorCode, Failure, Order, Page};
 use cell_types::{ConversationId, MessageId, PlacementKey, Timestamp, UserId};
 
 use super::limits::{
@@ -22,7 +21,7 @@ use super::limits::{
 };
 use super::unroutable::Unroutable;
 use crate::counters::CommandKind;
-use crate::home::{HomeCommand, HomeError, Outage, RequestId};
+use crate::home::{HomeCommand, Outage, RequestId};
 use crate::traces::CommandSpan;
 
 /// Set in the ID of a request that checks membership for a `set`, as opposed to the `set` itself.
@@ -382,7 +381,7 @@ impl PendingCommands {
     pub(super) fn recheck_membership(
         &mut self,
         request: RequestId,
-        result: &Result<Answer, HomeError>,
+        result: &Result<Answer, Failure>,
         now_ms: u64,
     ) -> bool {
         let pending = self.position(request).map(|at| &mut self.commands[at]);
@@ -393,7 +392,7 @@ impl PendingCommands {
         };
         let (is_in_doubt, pause_ms) = match result {
             Ok(Answer::Page { .. }) => (false, HOME_RETRY_MS),
-            Err(HomeError { code: ErrorCode::NotFound, .. }) if !pending.is_in_doubt => (true, 0),
+            Err(Failure { code: ErrorCode::NotFound, .. }) if !pending.is_in_doubt => (true, 0),
             _ => return false,
         };
         pending.is_in_doubt = is_in_doubt;

@@ -131,12 +131,11 @@ impl Decoder {
 
 fn unmask(masked: &[u8], mask: [u8; 4]) -> Vec<u8> {
     let mut payload = masked.to_vec();
-    let mut words = payload.chunks_exact_mut(4);
-    for word in &mut words {
-        let value = u32::from_ne_bytes([word[0], word[1], word[2], word[3]]) ^ u32::from_ne_bytes(mask);
-        word.copy_from_slice(&value.to_ne_bytes());
+    let (words, rest) = payload.as_chunks_mut::<4>();
+    for word in words {
+        *word = (u32::from_ne_bytes(*word) ^ u32::from_ne_bytes(mask)).to_ne_bytes();
     }
-    for (byte, mask) in words.into_remainder().iter_mut().zip(mask) {
+    for (byte, mask) in rest.iter_mut().zip(mask) {
         *byte ^= mask;
     }
     payload

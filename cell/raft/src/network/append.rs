@@ -40,7 +40,7 @@ where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin,
 {
     pub(super) fn open(mux: Arc<Multiplexer>, to: u64, machine: Machine, input: S) -> Result<Self, Error> {
-        let (session, responses) = mux.open_session()?;
+        let (session, responses) = mux.open_stream(APPENDS_IN_FLIGHT_MAX + 1)?;
         let (input, in_flight, bytes_in_flight) = (Some(input), VecDeque::new(), 0);
         let deadline = Instant::now() + APPEND_PROGRESS_TIMEOUT;
         let bytes_in_flight_max = 0;
@@ -101,7 +101,10 @@ where
         self.bytes_in_flight += body.len();
         self.in_flight.push_back(body.len());
         let frame = Frame::Append { session: self.session, to: self.to, body };
-        timeout_at(self.deadline, self.mux.send(frame)).await.map_err(|_| Error::TimedOut)?
+        timeout_at(self.deadline, self.mux.send(frame.encode()))
+            .await
+            .map_err(|_| Error::TimedOut)?
+            .map_err(Error::from)
     }
 
     fn handle_response(

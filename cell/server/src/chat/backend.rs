@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cell_api::op::Request;
-use cell_api::{Backend, Failure, Outcome};
+use cell_api::{Backend, Outcome};
+use cell_protocol::Failure;
 use cell_types::UserId;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
@@ -52,7 +53,7 @@ impl Host for Services {
     fn serve(&self, request: Request) -> BoxFuture<'_, Outcome> {
         // Event requests are exempt, because a leader uses some of them to activate its subscriptions.
         if self.home.awaits_settings() && !matches!(request, Request::Events(_)) {
-            return Box::pin(async { Err(cell_api::Failure::elsewhere(crate::chat::home::settings::AWAITED)) });
+            return Box::pin(async { Err(cell_protocol::Failure::misrouted(crate::chat::home::settings::AWAITED)) });
         }
         match request {
             Request::Conversation(id, op) => Box::pin(self.home.serve_conversation(id, op)),

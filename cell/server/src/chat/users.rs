@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use cell_admin::files::{CheckedFiles, Orphans};
 use cell_admin::users::{DeadPush, ErasedConversation, ErasedPart, Page, SearchResults, Undelivered, UserDetails};
-use cell_admin::{CellIdentity, Refusal, Users};
+use cell_admin::{Refusal, Users};
 use cell_core::Rejection;
-use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
+use cell_types::{CellIdentity, ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
 
 use crate::chat::accounts::data::{Error, UserData};
 use crate::chat::home::Home;

@@ -3,9 +3,9 @@
 //! Both derive the trace from the [`TraceId`] that every command carries, so the frames between replicas need no extra
 //! field.
 
-use cell_gateway::home::{HomeCommand, HomeError, TraceId};
+use cell_gateway::home::{HomeCommand, TraceId};
 use cell_gateway::traces::{CommandSpan, Tracer};
-use cell_protocol::{Answer, ErrorCode, Operation};
+use cell_protocol::{Answer, ErrorCode, Failure, Operation};
 use cell_traces::{ExportGuard, Parent, Service, Span};
 use cell_types::{CellName, ClusterId, ReplicaName};
 
@@ -70,8 +70,8 @@ pub(crate) fn execution_span(home: Option<Parent>, command: &HomeCommand) -> Opt
 /// Wraps `answer` so that it ends the span first.
 pub(crate) fn end_on_answer(
     span: Option<Span>,
-    answer: impl FnOnce(Result<Answer, HomeError>),
-) -> impl FnOnce(Result<Answer, HomeError>) {
+    answer: impl FnOnce(Result<Answer, Failure>),
+) -> impl FnOnce(Result<Answer, Failure>) {
     move |result| {
         end(span, result.as_ref().err().map(|error| error.code));
         answer(result);

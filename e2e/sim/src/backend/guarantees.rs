@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use cell_api::model;
 use cell_api::op::{ConversationOp, EventsOp, Request};
-use cell_api::{Failure, Problem, model};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::{ConversationId, Cseq, Eseq, UserId};
 use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
@@ -200,9 +200,9 @@ fn contradicts(one: &Accepted, other: &Accepted) -> bool {
 }
 
 fn is_missing(failure: &Failure) -> bool {
-    failure.problem == Problem::Protocol(ErrorCode::NotFound)
+    failure.code == ErrorCode::NotFound
 }
 
 fn describe(failure: Failure) -> String {
-    format!("a request failed: {:?}: {}", failure.problem, failure.detail)
+    format!("a request failed: {:?}: {}", failure.code, failure.message)
 }

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_api::op::{EventsOp, Request};
-use cell_api::{Outcome, Problem, model};
+use cell_api::{Outcome, model};
 use cell_server::common::application::{Application, Hook, Subscription};
 use cell_types::backend::{OnFailure, SubscriptionName};
 use cell_types::planted::Planted;
@@ -124,7 +124,7 @@ impl Backend {
         loop {
             let replica = self.cluster.random_replica(&mut self.lock().random);
             match replica.call_api(request.clone()).await {
-                Some(Err(failure)) if matches!(failure.problem, Problem::Protocol(code) if code.is_temporary()) => {}
+                Some(Err(failure)) if failure.code.is_temporary() => {}
                 Some(outcome) => return outcome,
                 None => {}
             }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_api::Problem;
 use cell_api::op::{ConversationOp, Import, ImportedMessage, NewGroup, NewMessage, Request};
 use cell_protocol::ErrorCode;
 use cell_types::{Body, ConversationId, Cseq, GroupHistory, MemberChange, MessageId, Timestamp, UserId};
@@ -33,8 +32,7 @@ impl Backend {
                 Ok(_) if creates => self.lock().created.push(id),
                 Ok(_) => {}
                 // The operation is drawn without regard to what exists.
-                Err(failure)
-                    if matches!(failure.problem, Problem::Conflict | Problem::Protocol(ErrorCode::NotFound)) => {}
+                Err(failure) if matches!(failure.code, ErrorCode::Conflict | ErrorCode::NotFound) => {}
                 Err(failure) => return self.checks.report("the API serves", format!("{op:?} failed: {failure:?}")),
             }
             self.pause(300).await;

@@ -123,11 +123,8 @@ fn events_for<'a>(user: &UserId, group: &Group, events: &[GroupEvent<'a>]) -> Ve
     let mut is_member = group.creator == *user || group.users.contains(user);
     let mut theirs = Vec::new();
     for event in events {
-        let own_change = if let GroupEvent::Member(member, change, _) = event {
-            Some(change).filter(|_| *member == user)
-        } else {
-            None
-        };
+        let own_change =
+            if let GroupEvent::Member(member, change, _) = event { (*member == user).then_some(change) } else { None };
         if own_change == Some(&MemberChange::Add) {
             theirs.push(GroupEvent::Introduced);
             is_member = true;

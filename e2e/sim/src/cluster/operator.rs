@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use cell_admin::client::Error;
-use cell_admin::{Admin, OperatorTerm, Refusal, Status, StoredCluster};
-use cell_types::UserId;
+use cell_admin::{Admin, Refusal, StoredCluster};
 use cell_types::restore::{LoadSource, Loaded};
+use cell_types::{OperatorTerm, ReplicaStatus, UserId};
 use e2e_operator::api::{error_response, is_settled};
 use e2e_operator::request::BoxError;
 use e2e_operator::{Api, ApiResponse, Call as ReplicaCall, request, text, watch};
@@ -16,7 +16,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use k8s_openapi::jiff::Timestamp;
 use kube::Client;
-use operator_admin_bridge::{Call, has_opened_volume};
+use operator_admin_bridge::Call;
 use operator_controller::cluster::{Context, Guarded, ObjectCache, reconcile};
 use operator_controller::replicas::{Address, Replicas};
 use rand::RngExt;
@@ -285,12 +285,12 @@ impl Pods {
 }
 
 impl Replicas for Pods {
-    fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<Status>> {
+    fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<ReplicaStatus>> {
         async move {
             let machine = self.machine(at)?;
             let status = call_admin(machine, STATUS_WITHIN, |replica| async move { replica.status().await }).await?;
             let term = self.operator.inner().terms.get(&machine.slot).copied().unwrap_or_default();
-            has_opened_volume(&status).then_some(Status { operator_term: OperatorTerm::new(term), ..status })
+            status.has_opened_volume().then_some(ReplicaStatus { operator_term: OperatorTerm::new(term), ..status })
         }
         .boxed()
     }

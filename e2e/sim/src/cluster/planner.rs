@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_admin::{Admin, Status};
+use cell_admin::Admin;
 use cell_server::process::admin::ReplicaAdmin;
-use cell_types::{CellName, ReplicaCount, ReplicaName};
+use cell_types::{CellName, ReplicaCount, ReplicaName, ReplicaStatus};
 use futures_util::future::join_all;
-use operator_admin_bridge::{Call, Observation, has_opened_volume, number_after};
+use operator_admin_bridge::{Call, Observation, number_after};
 use operator_plan::{Action, BootstrapRecord, Desired, Limits, Observed, Process, Tokens, Verb, plan};
 use rand::RngExt;
 use rand::rngs::SmallRng;
@@ -144,10 +144,10 @@ impl Cluster {
         let machines: Vec<_> = slots.keys().filter_map(|slot| self.machine(*slot)).collect();
         let statuses = join_all(machines.iter().map(|machine| async {
             let status = call_admin(machine, STATUS_WITHIN, |replica| async move { replica.status().await }).await?;
-            (has_opened_volume(&status) && machine.is_current() && !planner.drops_response())
+            (status.has_opened_volume() && machine.is_current() && !planner.drops_response())
                 .then(|| (machine.slot, status))
         }));
-        let statuses: BTreeMap<Slot, Status> = statuses.await.into_iter().flatten().collect();
+        let statuses: BTreeMap<Slot, ReplicaStatus> = statuses.await.into_iter().flatten().collect();
         let serving: Vec<_> = statuses.iter().filter(|(_, status)| status.serving).map(|(slot, _)| *slot).collect();
         self.network.balance(serving);
         let process = |machine: &Replica| match slots[&machine.slot] {

@@ -1,9 +1,9 @@
 //! Runs the real planner over the status of every replica, and performs its calls.
 
 use anyhow::{Context, bail};
-use cell_admin::{Admin, CellIdentity};
+use cell_admin::Admin;
 use cell_server::process::admin::ReplicaAdmin;
-use cell_types::ReplicaCount;
+use cell_types::{CellIdentity, ReplicaCount};
 use futures_util::future::try_join_all;
 use operator_admin_bridge::{Call, Observation};
 use operator_plan::manual_moves::{ManualMoves, RequestedMove};

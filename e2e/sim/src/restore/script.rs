@@ -144,7 +144,7 @@ impl Fixture<'_> {
             };
             tokio::select! {
                 biased;
-                () = self.cluster.wait_for_step(step, Some(1).filter(|_| step == Step::RowsStaged)) => self.note(loss_at(step)),
+                () = self.cluster.wait_for_step(step, (step == Step::RowsStaged).then_some(1)) => self.note(loss_at(step)),
                 () = moving => {}
             }
             if after_us > 0 {

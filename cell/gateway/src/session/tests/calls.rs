@@ -172,7 +172,7 @@ fn events_that_a_long_answer_leaves_no_room_for_come_with_the_next_poll() {
     fixture.home(resumed(1, 300));
     fixture.home(events(1..=300));
     let message = "x".repeat(SERVER_FRAME_LEN_MAX - 5_000);
-    let result = Err(HomeError { code: ErrorCode::Denied, retry_ms: None, message, is_misrouted: false });
+    let result = Err(Failure::new(ErrorCode::Denied, message));
     fixture.home(FromHome::Response { session: ID, request: RequestId(1), result });
     assert!(fixture.outputs.reply.as_ref().unwrap().body.len() <= SERVER_FRAME_LEN_MAX);
     let (_, frames) = fixture.reply().unwrap();

@@ -19,13 +19,13 @@ mod watching;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_protocol::{Answer, CloseCode, ErrorCode, Event, EventKind, Snapshot, WhyFresh};
+use cell_protocol::{Answer, CloseCode, ErrorCode, Event, EventKind, Failure, Snapshot, WhyFresh};
 use cell_types::{ConversationId, Cseq, HistoryEpoch, PlacementKey, Timestamp, Useq, UserId};
 use serde_json::{Value, json};
 
 use super::*;
 use crate::counters::Counters;
-use crate::home::{HomeCommand, HomeError, Open, OpenFrom, Opened, RequestId, SubscriptionKind};
+use crate::home::{HomeCommand, Open, OpenFrom, Opened, RequestId, SubscriptionKind};
 use crate::test_support::{START, TOKEN_LIFE_MS, dated_jwt, hello, jwt, keyring, send, valid_jwt, verifier};
 use crate::token::{GRACE_DEFAULT, Keyring};
 
@@ -222,6 +222,6 @@ fn done(request: u64) -> FromHome {
 }
 
 fn failed(request: u64, code: ErrorCode, is_misrouted: bool) -> FromHome {
-    let error = HomeError { code, retry_ms: Some(40), message: "because".into(), is_misrouted };
+    let error = Failure { code, retry_ms: Some(40), message: "because".into(), head: None, is_misrouted };
     FromHome::Response { session: ID, request: RequestId(request), result: Err(error) }
 }

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use cell_admin::users::{BackupNote, ErasedConversation, ErasedPart, Leaders, Page, Undelivered, UserDetails};
-use cell_api::Failure;
 use cell_api::op::{Request, UserOp, UserStep};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::{ConversationId, Cseq, PlacementKey, UserId};
 use futures_util::future::try_join_all;
 use serde::de::DeserializeOwned;
@@ -25,7 +24,7 @@ impl Leaders for Cluster {
     type Error = Failure;
 
     fn malformed(what: &'static str, error: serde_json::Error) -> Failure {
-        Failure::of(ErrorCode::Unavailable, format!("{what} from another replica is malformed: {error}"))
+        Failure::new(ErrorCode::Unavailable, format!("{what} from another replica is malformed: {error}"))
     }
 
     async fn revoke_tokens(&mut self, user: &UserId) -> Result<BackupNote, Failure> {

@@ -9,20 +9,18 @@ use cell_admin::users::{
 };
 use cell_api::model;
 use cell_backup::{Note, NoteKind};
-use cell_core::record::ErasureCommand;
-use cell_core::record::{EraseConversation, EraseUser, ErasedUpto, ForgetConversation, ReplayPushes, RevokeTokens};
+use cell_core::record::{
+    EraseConversation, EraseUser, ErasedUpto, ErasureCommand, ForgetConversation, ReplayPushes, RevokeTokens,
+};
 use cell_core::stored::{Message, Profile, ProfileFields};
 use cell_core::view::OwnSettings;
 use cell_core::{Attachment, Command, Erased, Rejection, Reply, SentMessages, State};
-
 use cell_gateway::token::CLOCK_SKEW_MAX;
 use cell_raft::{Replica, Unavailable};
-use cell_types::Level;
-use cell_types::{ConversationId, Cseq, DeviceId, FileInfo, PlacementKey, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, DeviceId, FileInfo, Level, PlacementKey, Timestamp, UserId};
 use serde_json::{Value, json};
 
-use crate::chat::home::Home;
-use crate::chat::home::convert;
+use crate::chat::home::{Home, convert};
 use crate::durability::backup::{Backups, Refused};
 
 /// Messages per page, the same as for clients.
@@ -43,7 +41,7 @@ pub(crate) enum Error {
     #[error("the change took effect, but a restore could undo it, because its note is not in the backup store ({0})")]
     NoteMissing(Refused),
     #[error("the user's home cell did not answer: {0}")]
-    Home(cell_api::Failure),
+    Home(cell_protocol::Failure),
     #[error("unexpected reply from the cell: {0:?}")]
     Unexpected(Box<Reply>),
 }

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_admin::users::{Erased, Erasure, ErasureOutcome};
-use cell_api::Failure;
 use cell_core::record::{Account, AccountChange};
 use cell_core::{Command, ErasureState, Reply};
+use cell_protocol::Failure;
 use cell_raft::runtime::spawn;
 use cell_raft::{Replica, Unavailable};
 use cell_types::UserId;

@@ -4,8 +4,7 @@ use std::future::ready;
 
 use bytes::Bytes;
 use cell_admin::users::{Export, Output};
-use cell_api::Failure;
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::UserId;
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
@@ -42,6 +41,6 @@ struct Chunks(mpsc::Sender<Result<Bytes, Failure>>);
 impl Output<Failure> for Chunks {
     async fn write(&mut self, lines: Vec<u8>) -> Result<(), Failure> {
         let sent = self.0.send(Ok(lines.into())).await;
-        sent.map_err(|_| Failure::of(ErrorCode::Unavailable, "the reader of the export went away"))
+        sent.map_err(|_| Failure::new(ErrorCode::Unavailable, "the reader of the export went away"))
     }
 }

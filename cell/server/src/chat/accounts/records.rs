@@ -1,9 +1,9 @@
 //! Records that an account's home cell keeps for the whole cluster: revocations, erasures, and the owners of push
 //! addresses.
 
-use cell_api::Failure;
 use cell_api::op::{Json, Outcome, RecordOp};
 use cell_core::record::AccountChange;
+use cell_protocol::Failure;
 use cell_types::UserId;
 
 use super::Accounts;

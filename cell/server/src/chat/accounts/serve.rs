@@ -3,13 +3,13 @@
 use cell_admin::users::{BackupNote, ErasedConversation};
 use cell_api::model::{self, ErasureState};
 use cell_api::op::{UserOp, UserStep};
-use cell_api::{Failure, Json, Outcome};
+use cell_api::{Json, Outcome};
 use cell_core::record::{Account, AccountChange};
 use cell_core::stored::ProfileFields;
 use cell_core::{Command, State};
 use cell_gateway::home::parse_cursor;
-use cell_protocol::ErrorCode;
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
+use cell_protocol::{ErrorCode, Failure};
 use cell_raft::Unavailable;
 use cell_types::{Timestamp, UserId};
 
@@ -78,7 +78,7 @@ impl Accounts {
     }
 
     async fn conversations(&self, user: &UserId, cursor: Option<String>, limit: u32) -> Outcome {
-        let invalid = || Failure::of(ErrorCode::BadRequest, "`cursor` must be the `next` of an earlier page");
+        let invalid = || Failure::new(ErrorCode::BadRequest, "`cursor` must be the `next` of an earlier page");
         let after = parse_cursor(cursor.as_deref()).map_err(|_| invalid())?.map(cell_types::Useq::new);
         let read = |state: &State| state.conversations(user, after, limit as usize, SERVER_FRAME_LEN_MAX);
         let page = self.home.read_confirmed(read).await?;
@@ -127,11 +127,11 @@ impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         match error {
             Error::Rejected(rejection) => refusal(rejection),
-            Error::Home(failure) => Self { elsewhere: false, ..failure },
-            Error::Unavailable(Unavailable::Overloaded) => Self::of(ErrorCode::SlowDown, error.to_string()),
-            Error::Unavailable(_) | Error::Stopped => Self::elsewhere(error.to_string()),
+            Error::Home(failure) => Self { is_misrouted: false, ..failure },
+            Error::Unavailable(Unavailable::Overloaded) => Self::new(ErrorCode::SlowDown, error.to_string()),
+            Error::Unavailable(_) | Error::Stopped => Self::misrouted(error.to_string()),
             Error::NoteMissing(_) | Error::Unexpected(_) => {
-                Self::of(ErrorCode::Unavailable, format!("{error}; repeat the request"))
+                Self::new(ErrorCode::Unavailable, format!("{error}; repeat the request"))
             }
         }
     }

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use cell_admin::user_token::{self, TTL_MAX, TTL_MIN};
-use cell_api::{Failure, Json, Outcome, Problem, model};
+use cell_api::{Json, Outcome, model};
 use cell_gateway::token::CLOCK_SKEW_MAX;
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::{Timestamp, UserId};
 use tokio::time::sleep;
 
@@ -18,11 +18,11 @@ impl Accounts {
     pub(super) async fn issue_token(&self, user: &UserId, ttl_ms: u64) -> Outcome {
         let ttl = Duration::from_millis(ttl_ms);
         if !(TTL_MIN..=TTL_MAX).contains(&ttl) {
-            return Err(Failure::of(ErrorCode::BadRequest, format!("`ttl_ms`: {}", user_token::Error::Ttl)));
+            return Err(Failure::new(ErrorCode::BadRequest, format!("`ttl_ms`: {}", user_token::Error::Ttl)));
         }
         let Some(signer) = &self.token_signer else {
             let detail = "this cluster uses an external identity provider, so only that can issue tokens";
-            return Err(Failure::new(Problem::Conflict, detail));
+            return Err(Failure::new(ErrorCode::Conflict, detail));
         };
         let valid_from = self.home.read_confirmed(|state| state.tokens_valid_from(user)).await?;
         let Dates { wait, issued_at_s, expires_at_s } = dates(self.replica.time(), valid_from, ttl);
@@ -31,7 +31,7 @@ impl Accounts {
         }
         let tok = signer
             .sign(user, issued_at_s, Duration::from_secs(expires_at_s - issued_at_s))
-            .map_err(|error| Failure::of(ErrorCode::Unavailable, error.to_string()))?;
+            .map_err(|error| Failure::new(ErrorCode::Unavailable, error.to_string()))?;
         Ok(Json::of(&model::Token { tok, exp: Timestamp::from_millis(expires_at_s * 1_000) }))
     }
 }

@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_api::Failure;
 use cell_api::model::Profile;
 use cell_api::op::{Request, UserOp};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::UserId;
 use futures_util::future::try_join_all;
 use tokio::time::timeout;
@@ -20,7 +19,7 @@ impl Home {
     /// In the order of `users`.
     pub(super) async fn profiles(&self, users: &[UserId]) -> Result<Vec<Profile>, Failure> {
         let by_user = timeout(PROFILES_WITHIN, self.collect_profiles(users)).await.map_err(|_| {
-            Failure::of(ErrorCode::Unavailable, "the home cell of one of these users is unavailable; retry later")
+            Failure::new(ErrorCode::Unavailable, "the home cell of one of these users is unavailable; retry later")
         })??;
         Ok(users.iter().map(|user| by_user[user].clone()).collect())
     }

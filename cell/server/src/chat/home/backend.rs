@@ -3,9 +3,8 @@
 mod conversation;
 mod import;
 
-use cell_api::{Failure, Problem};
 use cell_core::{Command, Rejection, Reply, State};
-use cell_gateway::home::HomeError;
+use cell_protocol::{ErrorCode, Failure};
 
 use super::refusal::{disk_full, rejected, unavailable};
 use super::service::Home;
@@ -16,8 +15,8 @@ impl Home {
         &self,
         query: impl FnOnce(&State) -> Result<Result<T, Rejection>, cell_core::Error>,
     ) -> Result<T, Failure> {
-        self.confirm().await.map_err(|error| failure(unavailable(&error)))?;
-        self.replica.query(query).ok_or_else(|| Failure::elsewhere("this replica has stopped"))?.map_err(refusal)
+        self.confirm().await.map_err(|error| unavailable(&error))?;
+        self.replica.query(query).ok_or_else(|| Failure::misrouted("this replica has stopped"))?.map_err(refusal)
     }
 
     /// Returns once the command is durable and applied. The reply is never [`Reply::Rejected`].
@@ -28,24 +27,19 @@ impl Home {
         match outcome {
             Ok(Reply::Rejected(rejection)) => Err(refusal(rejection)),
             Ok(reply) => Ok(reply),
-            Err(error) => Err(failure(unavailable(&error))),
+            Err(error) => Err(unavailable(&error)),
         }
     }
 
     /// Refuses a command that adds data while the volumes are nearly full.
     pub(crate) fn check_space(&self) -> Result<(), Failure> {
-        if self.replica.is_full() && self.is_leader() { Err(failure(disk_full())) } else { Ok(()) }
+        if self.replica.is_full() && self.is_leader() { Err(disk_full()) } else { Ok(()) }
     }
-}
-
-pub(crate) fn failure(error: HomeError) -> Failure {
-    let HomeError { code, retry_ms, message, is_misrouted: elsewhere } = error;
-    Failure { retry_ms, elsewhere, ..Failure::of(code, message) }
 }
 
 pub(crate) fn refusal(rejection: Rejection) -> Failure {
     match rejection {
-        Rejection::Conflict(_) => Failure::new(Problem::Conflict, rejection.to_string()),
-        other => failure(rejected(other)),
+        Rejection::Conflict(_) => Failure::new(ErrorCode::Conflict, rejection.to_string()),
+        other => rejected(other),
     }
 }

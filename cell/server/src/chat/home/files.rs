@@ -8,17 +8,14 @@ pub(crate) mod trash;
 use std::sync::Arc;
 
 use cell_api::op::{FileOp, Json};
-use cell_api::{Failure, Outcome, model};
+use cell_api::{Outcome, model};
 use cell_backup::files::{FileKey, Object};
 use cell_core::record::{FileCommand, Recipient, Requester, ReserveFile};
 use cell_core::{Rejection, Reply, State};
-use cell_gateway::home::HomeError;
-use cell_protocol::{Answer, ErrorCode};
-use cell_types::{ConversationId, FileId, FileInfo, FileName, MessageId, Timestamp, UserId};
-use cell_types::{Level, PlacementKey};
+use cell_protocol::{Answer, ErrorCode, Failure};
+use cell_types::{ConversationId, FileId, FileInfo, FileName, Level, MessageId, PlacementKey, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
-use super::backend::failure;
 use super::pacing::Pacing;
 use super::refusal::{rejected, unavailable};
 use super::service::Home;
@@ -45,7 +42,7 @@ impl Home {
         self: &Arc<Self>,
         uploader: UserId,
         Upload { request, to, name, size }: Upload,
-        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+        answer: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
         let cost = Pacing::cost_of_file(uploader.key(), size);
         let admitted = self.store_for(size).and_then(|files| {
@@ -113,7 +110,7 @@ impl Home {
     }
 
     pub(crate) async fn serve_file(&self, id: ConversationId, op: FileOp) -> Outcome {
-        let (files, now) = (self.store().map_err(failure)?, self.replica.time());
+        let (files, now) = (self.store()?, self.replica.time());
         match op {
             FileOp::Reserve { request, from, to_user, name, size } => {
                 let to = to_user.map_or(Recipient::Conversation(id), Recipient::User);
@@ -161,9 +158,9 @@ impl Home {
     }
 
     /// Fails with status 400 unless attachments are configured.
-    pub(super) fn store(&self) -> Result<&Files, HomeError> {
+    pub(super) fn store(&self) -> Result<&Files, Failure> {
         let files = self.application.files.as_ref();
-        files.ok_or_else(|| HomeError::new(ErrorCode::BadRequest, "attachments are not configured on this cluster"))
+        files.ok_or_else(|| Failure::new(ErrorCode::BadRequest, "attachments are not configured on this cluster"))
     }
 
     /// Older versions cannot read a URL that names a user.
@@ -171,10 +168,10 @@ impl Home {
         (self.replica.level() >= Level::TRANSFER_SHARES).then(|| user.placement())
     }
 
-    fn store_for(&self, size: u64) -> Result<&Files, HomeError> {
+    fn store_for(&self, size: u64) -> Result<&Files, Failure> {
         let files = self.store()?;
         if size > files.size_max {
-            return Err(HomeError::new(
+            return Err(Failure::new(
                 ErrorCode::TooLarge,
                 format!("size is {size}, but files.sizeMax is {} bytes", files.size_max),
             ));
@@ -183,7 +180,7 @@ impl Home {
     }
 
     async fn reserve_for_backend(&self, reserve: ReserveFile) -> Outcome {
-        let files = self.store_for(reserve.size).map_err(failure)?;
+        let files = self.store_for(reserve.size)?;
         self.check_space()?;
         let (conv, file, share) = (reserve.conversation(), reserve.file(), self.share_of(&reserve.uploader));
         self.commit(FileCommand::Reserve(reserve).into()).await?;

@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use cell_core::record::{ChangeMembers, MakeGroup, Moderated, Screened, Verdict};
 use cell_core::{ACCEPTED_FOR_MS, Command};
-use cell_gateway::home::HomeError;
-use cell_protocol::{Answer, ErrorCode};
+use cell_protocol::{Answer, ErrorCode, Failure};
 use cell_raft::runtime::spawn;
 use cell_types::{ConversationId, ConversationKind, MemberChange, UserId};
 use tokio::time::{Instant, sleep};
 
 use super::pacing::GrowthGuard;
-use super::refusal::{OVERLOADED_RETRY_MS, blocks_unknown, elsewhere};
+use super::refusal::{OVERLOADED_RETRY_MS, blocks_unknown};
 use super::service::Home;
 
 impl Home {
@@ -20,7 +19,7 @@ impl Home {
         self: &Arc<Self>,
         make: MakeGroup,
         verdict: Verdict,
-        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+        answer: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
         if verdict == Verdict::Refuse {
             return self.write(moderated(Screened::MakeGroup(make, Vec::new()), verdict), answer);
@@ -52,7 +51,7 @@ impl Home {
         self: &Arc<Self>,
         first: ChangeMembers,
         verdict: Verdict,
-        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+        answer: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
         let (id, params) = (first.conversation, ChangeParams::new(verdict));
         let answer = holding(self.may_grow(&first.by, id).then(|| self.pacing.mark_growing(id)), answer);
@@ -67,8 +66,8 @@ impl Home {
     }
 
     /// The users in `among` who block `user`.
-    pub(super) async fn blockers(&self, user: &UserId, among: &[UserId]) -> Result<Vec<UserId>, HomeError> {
-        let not_leader = || elsewhere("the cell is electing a leader");
+    pub(super) async fn blockers(&self, user: &UserId, among: &[UserId]) -> Result<Vec<UserId>, Failure> {
+        let not_leader = || Failure::misrouted("the cell is electing a leader");
         if !self.is_leader() {
             return Err(not_leader());
         }
@@ -93,7 +92,7 @@ impl Home {
         self: &Arc<Self>,
         change: ChangeMembers,
         params: ChangeParams,
-        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+        answer: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
         let home = self.clone();
         let ChangeParams { excluded, verdict, until } = params.clone();
@@ -111,7 +110,7 @@ impl Home {
             },
             // The change has begun, and its client may have disconnected. A repeat would have to get every part through
             // the queue again.
-            Err(HomeError { code: ErrorCode::SlowDown, .. }) if change.part > 0 && Instant::now() < until => {
+            Err(Failure { code: ErrorCode::SlowDown, .. }) if change.part > 0 && Instant::now() < until => {
                 spawn(async move {
                     sleep(Duration::from_millis(OVERLOADED_RETRY_MS)).await;
                     home.change_part(change, params, answer);

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 use cell_core::INLINE_MEMBERS_MAX;
 use cell_gateway::Rates;
-use cell_gateway::home::HomeError;
+use cell_protocol::Failure;
 use cell_types::{ConversationId, Timestamp, UserKey};
 use tokio::time::Instant;
 
@@ -116,7 +116,7 @@ impl Pacing {
     ///
     /// # Errors
     /// When a limit does not allow the cost yet. Nothing is charged then.
-    pub(super) fn take(&self, cost: Cost, now: Timestamp) -> Result<(), HomeError> {
+    pub(super) fn take(&self, cost: Cost, now: Timestamp) -> Result<(), Failure> {
         let now_ms = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
         cost.conversation.map_or(Ok(()), |conversation| self.take_message(conversation))?;
         let undo = |copies| self.refund(Cost { copies, bytes: 0, ..cost });
@@ -141,7 +141,7 @@ impl Pacing {
     }
 
     /// Counts a message of the backend, to which only the conversation's rate applies.
-    pub(super) fn take_message(&self, conversation: ConversationId) -> Result<(), HomeError> {
+    pub(super) fn take_message(&self, conversation: ConversationId) -> Result<(), Failure> {
         let now_ms = u64::try_from(self.since.elapsed().as_millis()).unwrap_or(u64::MAX);
         let taken = self.messages.as_ref().map_or(Ok(()), |rates| rates.take(conversation, now_ms));
         taken.map_err(|wait_ms| too_fast(wait_ms, "message rate limit exceeded for this conversation; retry later"))
@@ -183,7 +183,7 @@ mod tests {
         pacing.cost(writer.key(), Some(ConversationId::direct(&writer, &other)), len, mailboxes)
     }
 
-    fn take(pacing: &Pacing, writer: &str, len: usize, mailboxes: usize) -> Result<(), HomeError> {
+    fn take(pacing: &Pacing, writer: &str, len: usize, mailboxes: usize) -> Result<(), Failure> {
         pacing.take(cost(pacing, writer, len, mailboxes), Timestamp::default())
     }
 

@@ -20,9 +20,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_gateway::home::{FromHome, HomeCommand, HomeError, RequestId, SessionId, TraceId};
-use cell_protocol::Answer;
+use cell_gateway::home::{FromHome, HomeCommand, RequestId, SessionId, TraceId};
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
+use cell_protocol::{Answer, Failure};
 use cell_raft::runtime::spawn;
 use cell_traces::{Parent, Span};
 use cell_types::{Timestamp, UserId};
@@ -41,7 +41,7 @@ const WORKING_AFTER: Duration = Duration::from_secs(1);
 pub(super) const STOPPED: &str = "this replica has stopped";
 
 /// Called once, with the result of a command.
-pub(super) type Respond = Box<dyn FnOnce(Result<Answer, HomeError>) + Send>;
+pub(super) type Respond = Box<dyn FnOnce(Result<Answer, Failure>) + Send>;
 
 /// The session that sent a command.
 #[derive(Clone)]

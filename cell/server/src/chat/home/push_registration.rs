@@ -6,11 +6,9 @@
 
 use std::sync::Arc;
 
-use cell_api::Failure;
 use cell_api::op::RecordOp;
 use cell_core::record::{Account, AccountChange, Command, RegisterPush};
-use cell_gateway::home::HomeError;
-use cell_protocol::{Answer, ErrorCode};
+use cell_protocol::{Answer, ErrorCode, Failure};
 use cell_raft::runtime::spawn;
 use cell_types::{DeviceId, Level, PushRegistration, UserId};
 
@@ -23,7 +21,7 @@ impl Home {
         self: &Arc<Self>,
         caller: super::pipeline::Caller,
         register: RegisterPush,
-        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+        answer: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
         if let Some(Err(why)) = register.registration.as_ref().map(|new| self.check_push(new)) {
             return answer(Err(why));
@@ -32,7 +30,7 @@ impl Home {
         let (sender, written) = tokio::sync::oneshot::channel();
         self.write(Command::RegisterPush(register), move |result| drop(sender.send(result)));
         spawn(async move {
-            let mut result = written.await.unwrap_or_else(|_| Err(super::refusal::elsewhere(super::pipeline::STOPPED)));
+            let mut result = written.await.unwrap_or_else(|_| Err(Failure::misrouted(super::pipeline::STOPPED)));
             if let Some(registration) =
                 registration.filter(|_| result.is_ok() && home.replica.level() >= Level::ACCOUNT_RECORDS)
                 && let Err(failure) =
@@ -40,12 +38,7 @@ impl Home {
             {
                 let message =
                     format!("failed to take the push address from its previous owner; retry later: {failure}");
-                result = Err(HomeError {
-                    code: ErrorCode::Unavailable,
-                    retry_ms: Some(RETRY_MS),
-                    message,
-                    is_misrouted: false,
-                });
+                result = Err(Failure::new(ErrorCode::Unavailable, message).retry_after(RETRY_MS));
             }
             // Pushes that wait for a retry with the old token, or for the end of the old quiet hours, can be sent now.
             if let Some(pushes) = home.pushes() {
@@ -64,16 +57,11 @@ impl Home {
         Ok(())
     }
 
-    fn check_push(&self, registration: &PushRegistration) -> Result<(), HomeError> {
+    fn check_push(&self, registration: &PushRegistration) -> Result<(), Failure> {
         let checked = match self.pushes() {
             Some(pushes) => pushes.check(registration),
             None => Err("push notifications are not configured on this cluster".to_owned()),
         };
-        checked.map_err(|message| HomeError {
-            code: ErrorCode::BadRequest,
-            retry_ms: None,
-            message,
-            is_misrouted: false,
-        })
+        checked.map_err(|message| Failure::new(ErrorCode::BadRequest, message))
     }
 }

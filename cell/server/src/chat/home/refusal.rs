@@ -1,8 +1,7 @@
 //! The errors that a session receives when a home does not execute a command.
 
 use cell_core::Rejection;
-use cell_gateway::home::HomeError;
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_raft::Unavailable;
 
 /// A client whose message was out of order sends its predecessor first, which is already in flight.
@@ -25,50 +24,39 @@ const DISK_FULL_RETRY_MS: u64 = 5_000;
 
 /// Every command is idempotent (sends and membership changes by their `mid`, read receipts by their maximum), so an
 /// unknown outcome is retried.
-pub(super) fn unavailable(error: &Unavailable) -> HomeError {
+pub(super) fn unavailable(error: &Unavailable) -> Failure {
     match error {
-        Unavailable::Overloaded => HomeError {
-            code: ErrorCode::SlowDown,
-            retry_ms: Some(OVERLOADED_RETRY_MS),
-            message: "the cell is overloaded; retry later".into(),
-            is_misrouted: false,
-        },
-        Unavailable::NotLeader { .. } | Unavailable::Unknown => elsewhere("the cell is electing a leader"),
+        Unavailable::Overloaded => too_fast(OVERLOADED_RETRY_MS, "the cell is overloaded; retry later"),
+        Unavailable::NotLeader { .. } | Unavailable::Unknown => Failure::misrouted("the cell is electing a leader"),
     }
 }
 
-/// This replica cannot serve the request, but another one can.
-pub(super) fn elsewhere(message: &str) -> HomeError {
-    HomeError { code: ErrorCode::Unavailable, retry_ms: None, message: message.into(), is_misrouted: true }
+pub(super) fn disk_full() -> Failure {
+    let message = "the cell's disk is nearly full, so it accepts no new messages; retry later";
+    Failure::new(ErrorCode::Unavailable, message).retry_after(DISK_FULL_RETRY_MS)
 }
 
-pub(super) fn disk_full() -> HomeError {
-    let message = "the cell's disk is nearly full, so it accepts no new messages; retry later".into();
-    HomeError { code: ErrorCode::Unavailable, retry_ms: Some(DISK_FULL_RETRY_MS), message, is_misrouted: false }
+pub(super) fn blocks_unknown() -> Failure {
+    let message = "a cell that must check these users is not responding, so they cannot be added yet; retry later";
+    Failure::new(ErrorCode::Unavailable, message).retry_after(BACKLOG_RETRY_MS)
 }
 
-pub(super) fn blocks_unknown() -> HomeError {
-    let message =
-        "a cell that must check these users is not responding, so they cannot be added yet; retry later".into();
-    HomeError { code: ErrorCode::Unavailable, retry_ms: Some(BACKLOG_RETRY_MS), message, is_misrouted: false }
-}
-
-pub(super) fn too_fast(retry_ms: u64, why: &str) -> HomeError {
-    HomeError { code: ErrorCode::SlowDown, retry_ms: Some(retry_ms), message: why.to_owned(), is_misrouted: false }
+pub(super) fn too_fast(retry_ms: u64, why: &str) -> Failure {
+    Failure::new(ErrorCode::SlowDown, why).retry_after(retry_ms)
 }
 
 /// The presented token has been revoked.
-pub(super) fn revoked() -> HomeError {
-    HomeError { code: ErrorCode::Token, retry_ms: None, message: "the token was revoked".into(), is_misrouted: false }
+pub(super) fn revoked() -> Failure {
+    Failure::new(ErrorCode::Token, "the token was revoked")
 }
 
-pub(super) fn banned() -> HomeError {
-    HomeError::new(ErrorCode::Banned, "this user is banned")
+pub(super) fn banned() -> Failure {
+    Failure::new(ErrorCode::Banned, "this user is banned")
 }
 
 /// The replicated state rejected the command.
-pub(super) fn rejected(rejection: Rejection) -> HomeError {
-    let (code, retry_ms, elsewhere) = match rejection {
+pub(super) fn rejected(rejection: Rejection) -> Failure {
+    let (code, retry_ms, is_misrouted) = match rejection {
         // `Vetoed`: the leader treated the command as a repeat, which it has ceased to be. Its next attempt is screened
         // again.
         Rejection::NotOwner | Rejection::Vetoed => (ErrorCode::Unavailable, None, true),
@@ -87,7 +75,7 @@ pub(super) fn rejected(rejection: Rejection) -> HomeError {
         // The remaining rejections concern commands of planners and other cells, which clients may not issue.
         _ => (ErrorCode::Denied, None, false),
     };
-    HomeError { code, retry_ms, message: rejection.to_string(), is_misrouted: elsewhere }
+    Failure { retry_ms, is_misrouted, ..Failure::new(code, rejection.to_string()) }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_gateway::home::HomeError;
+use cell_protocol::Failure;
 use cell_types::UserId;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, timeout};
@@ -22,7 +22,7 @@ const QUERY_TIME_PER_UNIT: Duration = Duration::from_micros(20);
 /// Scans that run at once, each on a thread. However many users search, a replica's other work keeps most of its cores.
 const SCANS_MAX: usize = 2;
 
-type Job = Box<dyn FnOnce(Result<Turn, HomeError>) + Send>;
+type Job = Box<dyn FnOnce(Result<Turn, Failure>) + Send>;
 
 /// A process has one scheduler.
 pub(super) struct Scheduler {
@@ -51,7 +51,7 @@ impl Scheduler {
         self: &Arc<Self>,
         user: &UserId,
         cost: Cost,
-        job: impl FnOnce(Result<Turn, HomeError>) + Send + 'static,
+        job: impl FnOnce(Result<Turn, Failure>) + Send + 'static,
     ) {
         let (mut queue, now) = (self.lock(), Instant::now());
         if queue.try_start(user, cost.work, now) {
@@ -67,7 +67,7 @@ impl Scheduler {
     }
 
     /// Waits for a turn.
-    pub(super) async fn turn(self: &Arc<Self>, user: &UserId, cost: Cost) -> Result<Turn, HomeError> {
+    pub(super) async fn turn(self: &Arc<Self>, user: &UserId, cost: Cost) -> Result<Turn, Failure> {
         let (sender, turn) = oneshot::channel();
         // If the caller has stopped waiting, the turn ends here.
         self.run(user, cost, move |turn| drop(sender.send(turn)));
@@ -129,6 +129,6 @@ impl Drop for Turn {
     }
 }
 
-fn refusal() -> HomeError {
+fn refusal() -> Failure {
     too_fast(OVERLOADED_RETRY_MS, "this user's commands exceed a fair share of the cell; retry later")
 }

@@ -11,13 +11,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_api::op::{ConversationOp, Request, Search, SearchStep};
-use cell_api::{Failure, Json, Outcome, Problem, model};
+use cell_api::{Json, Outcome, model};
 use cell_core::Rejection;
 use cell_core::scan::{PageLimits, ScanResult};
 use cell_core::stored::Message;
-use cell_gateway::home::HomeError;
 use cell_protocol::limits::{HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX};
-use cell_protocol::{Answer, ConversationRef, ErrorCode, SearchFilter};
+use cell_protocol::{Answer, ConversationRef, ErrorCode, Failure, SearchFilter};
 use cell_raft::Unavailable;
 use cell_raft::runtime::spawn;
 use cell_types::{ConversationId, UserId};
@@ -25,7 +24,6 @@ use tokio::time::{Instant, timeout_at};
 
 use self::cursor::Position;
 use self::scan::{NEWEST, Query, WORK_MAX};
-use super::backend::failure;
 use super::pipeline::cost::READ;
 use super::refusal::{rejected, unavailable};
 use super::reply_sink::wait_for_capacity;
@@ -63,7 +61,7 @@ impl Home {
         self: &Arc<Self>,
         caller: super::pipeline::Caller,
         SearchRequest { conversation, filter, cursor, limit }: SearchRequest,
-        answer: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+        answer: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
         let Ok(conversation) = conversation.transpose() else {
             return answer(Err(rejected(Rejection::NoSuchConversation)));
@@ -82,7 +80,7 @@ impl Home {
             if !wait_for_capacity(&*caller.sink).await {
                 return answer(Err(unavailable(&Unavailable::Overloaded)));
             }
-            answer(page.map(Page::into_answer).map_err(for_client));
+            answer(page.map(Page::into_answer));
         });
     }
 
@@ -124,7 +122,7 @@ impl Home {
             let matches: ScanResult = match with_deadline(began, self.router.call(conversation.home(), request)).await {
                 Ok(response) => response.unpack()?,
                 // The user's list lags behind a removal.
-                Err(failure) if failure.problem == Problem::Protocol(ErrorCode::NotFound) => continue,
+                Err(failure) if failure.code == ErrorCode::NotFound => continue,
                 Err(failure) if done == 0 => return Err(failure),
                 // The next request begins here, and reports the failure if it persists.
                 Err(_) => return Ok(page.continued_at(user, position)),
@@ -142,7 +140,7 @@ impl Home {
     /// The conversations to search, in order. There are more than one request covers, unless the user's list ends
     /// first.
     async fn positions(&self, user: &UserId, from: Option<Position>) -> Result<Vec<Position>, Failure> {
-        let _turn = self.scheduler.turn(user, READ).await.map_err(failure)?;
+        let _turn = self.scheduler.turn(user, READ).await?;
         let after = from.map(|from| from.list_position);
         let listed = self.read_confirmed(|state| state.conversation_ids(user, after, CONVERSATIONS_MAX + 1)).await?;
         let listed = listed.into_iter().map(|(list_position, conversation)| Position {
@@ -172,10 +170,5 @@ impl Page {
 
 async fn with_deadline<T>(began: Instant, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     let late = "the home cell of a conversation did not finish its search in time; retry with the same cursor";
-    timeout_at(began + RESPONSE_TIMEOUT, work).await.unwrap_or_else(|_| Err(Failure::of(ErrorCode::Unavailable, late)))
-}
-
-fn for_client(Failure { problem, detail, retry_ms, elsewhere, .. }: Failure) -> HomeError {
-    let code = if let Problem::Protocol(code) = problem { code } else { ErrorCode::Unavailable };
-    HomeError { code, retry_ms, message: detail, is_misrouted: elsewhere }
+    timeout_at(began + RESPONSE_TIMEOUT, work).await.unwrap_or_else(|_| Err(Failure::new(ErrorCode::Unavailable, late)))
 }

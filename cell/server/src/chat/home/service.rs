@@ -9,9 +9,9 @@ use std::time::Duration;
 use cell_core::Effect;
 use cell_core::stored::OwnedRange;
 use cell_core::view::MailboxPage;
-use cell_gateway::home::{FromHome, HomeError, SessionId, SubscriptionKind, ToHome};
+use cell_gateway::home::{FromHome, SessionId, SubscriptionKind, ToHome};
 use cell_gateway::session::limits::HEARTBEAT_MS;
-use cell_protocol::{Answer, ErrorCode, Event};
+use cell_protocol::{Answer, ErrorCode, Event, Failure};
 use cell_raft::{EffectSink, Replica, Unavailable};
 use cell_types::{ConversationId, DeviceId, KeyRange, RangeLoad, Useq, UserId, UserKey};
 use tokio::sync::{Semaphore, watch};
@@ -26,7 +26,7 @@ use super::pacing::Pacing;
 use super::pipeline::Caller;
 use super::pipeline::screen::Moderation;
 use super::presence::{Connected, Moment, Presence};
-use super::refusal::{elsewhere, unavailable};
+use super::refusal::unavailable;
 use super::reply_sink::{LinkId, ReplySink};
 use super::scheduler::Scheduler;
 use super::table::{SessionKey, Table};
@@ -337,7 +337,7 @@ impl Home {
         user: &UserId,
         device: &DeviceId,
         update: DeviceUpdate,
-    ) -> Result<Answer, HomeError> {
+    ) -> Result<Answer, Failure> {
         let key = user.key();
         let is_here = self.is_leader() && self.replica.read(|state| state.owns(key.placement)) == Some(true);
         let mut inner = self.lock();
@@ -350,7 +350,7 @@ impl Home {
             // that do not wait for the answer.
             update.acked.inspect(|upto| acks.record(user, device, *upto));
             if !is_here {
-                return Err(elsewhere(NOT_AT_HOME));
+                return Err(Failure::misrouted(NOT_AT_HOME));
             }
             let is_buffered = updates.insert(key, device, update, Instant::now());
             return if is_buffered { Ok(Answer::Done) } else { Err(unavailable(&Unavailable::Overloaded)) };
@@ -359,10 +359,10 @@ impl Home {
             if !connection.was_sent(upto) {
                 // The next home may have sent it.
                 if !is_here {
-                    return Err(elsewhere(NOT_AT_HOME));
+                    return Err(Failure::misrouted(NOT_AT_HOME));
                 }
                 let message = format!("event {upto} was not sent to this device");
-                return Err(HomeError { code: ErrorCode::BadRequest, retry_ms: None, message, is_misrouted: false });
+                return Err(Failure::new(ErrorCode::BadRequest, message));
             }
             acks.record(user, device, upto);
         }

@@ -7,11 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use cell_api::Failure;
 use cell_api::op::{ConversationOp, Request, SearchStep};
 use cell_core::scan::{Mention, Mentions, ScanResult};
 use cell_core::view::{MutedGroup, PushItem};
-use cell_protocol::{ErrorCode, SearchFilter};
+use cell_protocol::{ErrorCode, Failure, SearchFilter};
 use cell_raft::Replica;
 use cell_types::{ConversationId, UserId, UserKey};
 use serde::de::DeserializeOwned;
@@ -115,7 +114,7 @@ impl MentionFinder {
         let request = Request::Conversation(id, ConversationOp::SearchAs(step));
         match timeout(LOOKUP_WITHIN, async { self.router.call(id.home(), request).await?.unpack() }).await {
             Ok(Ok(response)) => Ok(response),
-            Ok(Err(Failure { problem: cell_api::Problem::Protocol(ErrorCode::NotFound), .. })) => Ok(T::default()),
+            Ok(Err(Failure { code: ErrorCode::NotFound, .. })) => Ok(T::default()),
             failed => {
                 let error = failed.ok().and_then(Result::err);
                 tracing::debug!(conv = %id, ?error, "failed to look for mentions in a muted group; retrying later");

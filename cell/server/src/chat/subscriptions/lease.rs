@@ -5,9 +5,10 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use cell_api::model::Pulled;
-use cell_api::{Failure, Json, Outcome};
+use cell_api::{Json, Outcome};
 use cell_core::record::{EventPosition, Subscribed, SubscriptionCommand, SubscriptionKey};
 use cell_core::{Command, Reply, State};
+use cell_protocol::Failure;
 use cell_types::backend::SubscriptionName;
 use cell_types::{ConversationId, Eseq};
 use tokio::task::yield_now;
@@ -87,7 +88,7 @@ impl Subscriptions {
         let first = positions.first().copied();
         let others = self.commit_positions(name, positions).await?;
         if first.is_some() && others.first() == first.as_ref() {
-            return Err(Failure::elsewhere("this cell does not own that conversation"));
+            return Err(Failure::misrouted("this cell does not own that conversation"));
         }
         Ok(Json::of(&token::encode(name, others)))
     }
@@ -101,7 +102,7 @@ impl Subscriptions {
         let key = SubscriptionKey::of(name);
         let command = Command::Subscription(SubscriptionCommand::Acknowledge(key, positions.clone()));
         let Reply::Acknowledged { again } = self.home.commit(command).await? else {
-            return Err(Failure::elsewhere("the acknowledgement was not applied"));
+            return Err(Failure::misrouted("the acknowledgement was not applied"));
         };
         self.tracked(key, |tracked| positions.iter().for_each(|position| tracked.leases.release(position)));
         Ok(again.into_iter().map(|index| positions[index]).collect())

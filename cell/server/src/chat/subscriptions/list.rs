@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cell_api::Failure;
 use cell_api::op::CellEventsOp;
 use cell_core::record::{EventTypes, Subscribed, SubscriptionCommand, SubscriptionKey};
 use cell_core::{Command, State};
+use cell_protocol::Failure;
 use cell_types::{ConversationId, Level};
 use futures_util::future::try_join_all;
 use tokio::task::yield_now;

@@ -27,9 +27,10 @@ use std::time::Duration;
 
 use cell_api::model::EventPage;
 use cell_api::op::{CellEventsOp, EventsOp, Request};
-use cell_api::{Failure, Json, Outcome};
+use cell_api::{Json, Outcome};
 use cell_core::record::{Subscribed, SubscriptionKey};
 use cell_core::{BatchLimits, State};
+use cell_protocol::Failure;
 use cell_raft::seams::Entropy;
 use cell_raft::{Replica, Role};
 use cell_types::backend::SubscriptionName;
@@ -146,7 +147,7 @@ impl Subscriptions {
             }
             EventsOp::Cell(CellEventsOp::Acknowledge { name, ack }) => self.acknowledge(&name, &ack).await,
             EventsOp::List | EventsOp::Pull { .. } | EventsOp::Ack { .. } => {
-                Err(Failure::elsewhere("this request is not executed by one cell"))
+                Err(Failure::misrouted("this request is not executed by one cell"))
             }
         }
     }
@@ -164,7 +165,7 @@ impl Subscriptions {
     }
 
     fn query<T>(&self, query: impl FnOnce(&State) -> Result<T, cell_core::Error>) -> Result<T, Failure> {
-        self.replica.query(query).ok_or_else(|| Failure::elsewhere("this replica has stopped"))
+        self.replica.query(query).ok_or_else(|| Failure::misrouted("this replica has stopped"))
     }
 
     fn tracked<T>(&self, subscription: SubscriptionKey, action: impl FnOnce(&mut Tracked) -> T) -> T {
@@ -183,7 +184,7 @@ impl Subscriptions {
         cells.extend(self.descriptors.cells());
         cells.extend(self.replica.read(|state| Some(state.identity()?.cell.clone())).flatten());
         if cells.is_empty() {
-            return Err(Failure::elsewhere("this replica has not joined its cell yet"));
+            return Err(Failure::misrouted("this replica has not joined its cell yet"));
         }
         Ok(cells.into_iter().collect())
     }

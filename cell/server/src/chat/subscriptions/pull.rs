@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use cell_api::model::{Pulled, Raw};
 use cell_api::op::CellEventsOp;
-use cell_api::{Failure, Json, Outcome, Problem};
+use cell_api::{Json, Outcome};
 use cell_core::record::EventPosition;
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::CellName;
 use cell_types::backend::SubscriptionName;
 use futures_util::StreamExt;
@@ -59,16 +59,16 @@ impl Subscriptions {
             by_owner.entry(self.descriptors.owner(position.conversation.home())).or_default().push(position);
         }
         let routed = try_join_all(by_owner.into_values().map(|positions| self.route_positions(name, positions)));
-        let late = |_| Failure::of(ErrorCode::Unavailable, "a cell did not take the acknowledgement in time; retry");
+        let late = |_| Failure::new(ErrorCode::Unavailable, "a cell did not take the acknowledgement in time; retry");
         timeout(RESPONSE_TIMEOUT, routed).await.map_err(late)??;
         Ok(Json::EMPTY)
     }
 
     fn check_pulled(&self, name: &SubscriptionName) -> Result<(), Failure> {
         match self.configured.iter().find(|subscription| subscription.name == *name) {
-            None => Err(Failure::of(ErrorCode::NotFound, format!("no subscription named {name} is configured"))),
+            None => Err(Failure::new(ErrorCode::NotFound, format!("no subscription named {name} is configured"))),
             Some(subscription) if subscription.endpoint.is_some() => {
-                Err(Failure::new(Problem::Conflict, format!("subscription {name} has a url, so it cannot be pulled")))
+                Err(Failure::new(ErrorCode::Conflict, format!("subscription {name} has a url, so it cannot be pulled")))
             }
             Some(_) => Ok(()),
         }
@@ -84,7 +84,7 @@ impl Subscriptions {
             }
             let call = self.call_cell(&cell, CellEventsOp::Lease { name: name.clone(), limit: remaining, lease_ms });
             let response = timeout_at(deadline.min(Instant::now() + LEASE_WITHIN), call).await;
-            match response.unwrap_or_else(|_| Err(Failure::elsewhere("timed out"))).and_then(|json| json.parse()) {
+            match response.unwrap_or_else(|_| Err(Failure::misrouted("timed out"))).and_then(|json| json.parse()) {
                 Ok(Pulled { events, ack: Some(ack) }) => {
                     remaining = remaining.saturating_sub(u32::try_from(events.len()).unwrap_or(u32::MAX));
                     collected.events.extend(events);
@@ -105,7 +105,7 @@ impl Subscriptions {
         };
         let mut responses: FuturesUnordered<_> = self.cells()?.into_iter().map(peek).collect();
         let (mut with_events, mut has_response) = (Vec::new(), false);
-        let mut failure = Failure::elsewhere("no cell responded");
+        let mut failure = Failure::misrouted("no cell responded");
         let mut deadline = Instant::now() + RESPONSE_TIMEOUT;
         while let Ok(Some(response)) = timeout_at(deadline, responses.next()).await {
             match response {

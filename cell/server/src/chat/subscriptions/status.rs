@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use cell_api::model::{self, SubscriptionStatus};
 use cell_api::op::CellEventsOp;
-use cell_api::{Failure, Json, Outcome};
+use cell_api::{Json, Outcome};
 use cell_core::record::SubscriptionKey;
+use cell_protocol::Failure;
 use cell_types::backend::SubscriptionName;
 use cell_types::{ConversationId, Timestamp};
 use futures_util::future::try_join_all;

@@ -5,9 +5,8 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use cell_api::Failure;
 use cell_core::record::{EventPosition, SubscriptionKey};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::backend::SubscriptionName;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -42,7 +41,7 @@ pub(super) fn decode(name: &SubscriptionName, text: &str) -> Result<Vec<EventPos
         is_valid.then_some(positions)
     };
     read().ok_or_else(|| {
-        Failure::of(
+        Failure::new(
             ErrorCode::BadRequest,
             format!("`ack` must be the unchanged `ack` of a pull of subscription {name}"),
         )

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use cell_api::Failure;
 use cell_core::record::{SubscriptionCommand, SubscriptionKey};
 use cell_core::{BatchLimits, Command, EventRun};
+use cell_protocol::Failure;
 use cell_types::ConversationId;
 use cell_types::backend::SubscriptionName;
 use cell_types::planted::{Planted, is_planted};

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
-use cell_api::Failure;
+use cell_api::Problem;
 use cell_gateway::Rewound;
 use cell_gateway::transfers::{self, Admission, Stream, TransferContext};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use futures_util::future::BoxFuture;
 use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
@@ -65,13 +65,13 @@ async fn respond(
     let origin = request.headers().get(ORIGIN).cloned();
     let response = match handover.admission {
         Admission::ForeignOrigin => {
-            return Ok(Failure::of(ErrorCode::Denied, "this origin is not allowed").into_response());
+            return Ok(Problem(Failure::new(ErrorCode::Denied, "this origin is not allowed")).into_response());
         }
         // This succeeds for any URL, because a page can read the error of its request, but not that of a preflight.
         _ if request.method() == Method::OPTIONS => preflight(&request),
         Admission::SlowDown { retry_ms } => {
-            let failure = Failure::of(ErrorCode::SlowDown, "too many requests from this address");
-            Failure { retry_ms: Some(retry_ms), ..failure }.into_response()
+            let failure = Failure::new(ErrorCode::SlowDown, "too many requests from this address");
+            Problem(failure.retry_after(retry_ms)).into_response()
         }
         Admission::Admitted => transfers.serve(request.map(Body::new), handover.prefix_len).await,
     };

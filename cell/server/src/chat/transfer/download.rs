@@ -6,10 +6,9 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use cell_api::Failure;
 use cell_api::op::FileOp;
 use cell_backup::files::{Chunks, FileKey, Object, Presigned};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_raft::runtime::spawn;
 use data_encoding::HEXLOWER;
 use futures_util::{StreamExt, stream};
@@ -42,7 +41,7 @@ impl Transfers {
     ) -> Result<Response, Failure> {
         let slot = self.slot(by).await?;
         let info = self.call_leader(key, FileOp::Inspect(key.file)).await?;
-        let content = info.content.ok_or_else(|| Failure::of(ErrorCode::NotFound, "the file is not uploaded"))?;
+        let content = info.content.ok_or_else(|| Failure::new(ErrorCode::NotFound, "the file is not uploaded"))?;
         let (object, content_type) = (Object { key, upload: content.upload }, content.media_type.as_str());
         let disposition = headers::disposition(content.media_type, &info.name);
         // The store's URL would be valid only for GET.
@@ -74,7 +73,7 @@ impl Transfers {
         let opened = timeout(STORE_TIMEOUT, self.files.store.get(object, range)).await;
         let chunks = opened.map_err(|_| self.store_timed_out())?.map_err(|error| {
             // A restore brings back the rows of files that were deleted since.
-            let missing = || Failure::of(ErrorCode::NotFound, "the file's bytes are not in the store");
+            let missing = || Failure::new(ErrorCode::NotFound, "the file's bytes are not in the store");
             if error.is_not_found() { missing() } else { self.store_failed(&error) }
         })?;
         let (sender, mut queued) = mpsc::channel(1);

@@ -22,13 +22,12 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
+use cell_api::Peer;
 use cell_api::op::{self, FileOp};
-use cell_api::{Failure, Peer};
 use cell_backup::files::FileKey;
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_raft::seams::Entropy;
-use cell_types::FileInfo;
-use cell_types::PlacementKey;
+use cell_types::{FileInfo, PlacementKey};
 use http::header::CONNECTION;
 use http::{HeaderValue, Method, Request};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -103,7 +102,8 @@ impl Transfers {
     /// Serves a request whose path has `prefix_len` bytes before the signed URL.
     pub(crate) async fn serve(self: Arc<Self>, request: Request<Body>, prefix_len: usize) -> Response {
         let direction = if request.method() == Method::PUT { Direction::Upload } else { Direction::Download };
-        let mut response = self.clone().try_serve(request, prefix_len, direction).await.into_response();
+        let mut response =
+            self.clone().try_serve(request, prefix_len, direction).await.map_err(cell_api::Problem).into_response();
         // The rest of the body may be unread.
         if direction == Direction::Upload && !response.status().is_success() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -122,7 +122,7 @@ impl Transfers {
         let url = head.uri.path_and_query().and_then(|url| url.as_str().get(prefix_len..)).unwrap_or_default();
         let method = if head.method == Method::HEAD { Method::GET } else { head.method.clone() };
         let key = self.files.urls.verify(&method, url, self.view.time());
-        let (key, by) = key.map_err(|error| Failure::of(ErrorCode::Denied, error.to_string()))?;
+        let (key, by) = key.map_err(|error| Failure::new(ErrorCode::Denied, error.to_string()))?;
         // The API port evicts connections that have not authenticated.
         if let Some(peer) = head.extensions.get::<Peer>() {
             peer.authenticate();
@@ -148,7 +148,7 @@ impl Transfers {
             }
         };
         let busy = |_| {
-            Failure::of(
+            Failure::new(
                 ErrorCode::SlowDown,
                 format!("this user's share of {TRANSFERS_MAX} concurrent transfers is in use"),
             )
@@ -162,7 +162,7 @@ impl Transfers {
         if let Some(suppressed) = self.store_failures.admit() {
             tracing::warn!(%error, suppressed, "a request to the file store failed");
         }
-        Failure::of(ErrorCode::Unavailable, "the file store is unavailable; repeat the request")
+        Failure::new(ErrorCode::Unavailable, "the file store is unavailable; repeat the request")
     }
 
     fn store_timed_out(&self) -> Failure {

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream, HttpBody};
 use bytes::Bytes;
-use cell_api::Failure;
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::{FileContent, MediaType};
 use futures_util::StreamExt;
 use ring::digest::{Context, SHA256};
@@ -41,7 +40,7 @@ impl Receiver {
 
     /// `None` after exactly `size` bytes.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
-        let refuse = |detail| Failure::of(ErrorCode::BadRequest, detail);
+        let refuse = |detail| Failure::new(ErrorCode::BadRequest, detail);
         let next = timeout_at(self.pace.deadline(self.received), self.body.next()).await;
         let next = next.map_err(|_| refuse(format!("the upload was too slow after {} bytes", self.received)))?;
         let next = next.transpose().map_err(|error| refuse(format!("failed to read the request body: {error}")))?;
@@ -67,7 +66,7 @@ impl Receiver {
 }
 
 fn wrong_length(size: u64, actual: &str) -> Failure {
-    Failure::of(ErrorCode::BadRequest, format!("the file was reserved with {size} bytes, but the body has {actual}"))
+    Failure::new(ErrorCode::BadRequest, format!("the file was reserved with {size} bytes, but the body has {actual}"))
 }
 
 /// Only formats that cannot contain scripts are recognized, by their signatures.
@@ -100,8 +99,8 @@ mod tests {
     }
 
     async fn receive(body: Body, size: u64) -> Result<FileContent, String> {
-        let mut receiver = Receiver::new(body, size).map_err(|failure| failure.detail)?;
-        while receiver.next().await.map_err(|failure| failure.detail)?.is_some() {}
+        let mut receiver = Receiver::new(body, size).map_err(|failure| failure.message)?;
+        while receiver.next().await.map_err(|failure| failure.message)?.is_some() {}
         Ok(receiver.finish(1))
     }
 

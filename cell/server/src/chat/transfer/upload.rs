@@ -6,12 +6,10 @@ use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use cell_api::op::FileOp;
-use cell_api::{Failure, Problem};
 use cell_backup::files::{FileKey, Object};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_raft::runtime::spawn;
-use cell_types::FileContent;
-use cell_types::PlacementKey;
+use cell_types::{FileContent, PlacementKey};
 use data_encoding::HEXLOWER;
 use futures_util::{StreamExt, stream};
 use serde_json::json;
@@ -38,7 +36,7 @@ impl Transfers {
     ) -> Result<Response, Failure> {
         // The server drops this future when the client disconnects, but a partial object must still be deleted.
         let uploading = spawn(async move { self.run_upload(key, by, body).await });
-        uploading.await.map_err(|error| Failure::of(ErrorCode::Unavailable, format!("the upload failed: {error}")))?
+        uploading.await.map_err(|error| Failure::new(ErrorCode::Unavailable, format!("the upload failed: {error}")))?
     }
 
     async fn run_upload(&self, key: FileKey, by: PlacementKey, body: Body) -> Result<Response, Failure> {
@@ -64,7 +62,8 @@ impl Transfers {
         let file =
             PlacementKey::new(u64::from_be_bytes(*key.file.to_bytes().first_chunk().expect("a file ID has 16 bytes")));
         let attempt = self.uploads.take(file, 1, ATTEMPTS_MAX);
-        let attempt = attempt.ok_or_else(|| Failure::of(ErrorCode::SlowDown, "this file is being uploaded already"))?;
+        let attempt =
+            attempt.ok_or_else(|| Failure::new(ErrorCode::SlowDown, "this file is being uploaded already"))?;
         let bytes = self.disk.take(by, size, self.free_bytes()).ok_or_else(disk_full)?;
         Ok((attempt, bytes))
     }
@@ -87,7 +86,7 @@ impl Transfers {
         let has_lost = match &recorded {
             Ok(info) => info.content.is_some_and(|first| first.upload != object.upload),
             // After any other failure, the row may name this object.
-            Err(failure) => matches!(failure.problem, Problem::Conflict | Problem::Protocol(ErrorCode::NotFound)),
+            Err(failure) => matches!(failure.code, ErrorCode::Conflict | ErrorCode::NotFound),
         };
         if has_lost {
             self.discard(object).await;
@@ -132,7 +131,7 @@ impl Transfers {
 }
 
 fn disk_full() -> Failure {
-    Failure::of(ErrorCode::Unavailable, "the disk has no room for more files of this user; retry later")
+    Failure::new(ErrorCode::Unavailable, "the disk has no room for more files of this user; retry later")
 }
 
 /// A repeated upload stores nothing.
@@ -141,5 +140,5 @@ async fn compare(mut receiver: Receiver, first: FileContent) -> Result<FileConte
     if receiver.finish(first.upload).sha256 == first.sha256 {
         return Ok(first);
     }
-    Err(Failure::new(Problem::Conflict, "the file was already uploaded with other bytes"))
+    Err(Failure::new(ErrorCode::Conflict, "the file was already uploaded with other bytes"))
 }

@@ -2,19 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
 
 use cell_core::Command;
 use cell_raft::Replica;
 use cell_types::CellName;
+use tokio::time::timeout;
 
 use super::channel::LeaderChannel;
-use super::multiplexer::Sharing;
 use super::{Call, CommandResult, Response, Trailer};
 use crate::cluster::gossip::DescriptorSet;
 use crate::cluster::peers::Mesh;
 
 /// The most replicas that one call tries in search of the leader.
 const HOPS_MAX: usize = 4;
+/// Longer than any election and commit. The caller retries after a timeout, because every command is idempotent.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A long frame gets more time. Otherwise a frame that cannot arrive in time would be resent forever at the same length.
+const BYTES_PER_MS_MIN: u64 = 50;
 
 /// Calls cells, this one included.
 #[derive(Clone)]
@@ -52,7 +57,7 @@ impl ClientPool {
     pub(crate) fn client(&self, caller: &Caller, cell: CellName) -> CellClient {
         let mut channels = self.0.lock().expect("no panic happens under this lock");
         let known = channels.entry(cell.clone()).or_default();
-        let channel = known.upgrade().unwrap_or_else(|| LeaderChannel::new(cell.clone(), Sharing::Shared));
+        let channel = known.upgrade().unwrap_or_default();
         *known = Arc::downgrade(&channel);
         CellClient { channel, ..caller.client(cell) }
     }
@@ -67,13 +72,7 @@ impl Caller {
     /// A client with a dedicated connection, as for a range move: deliveries do not wait behind the copy, and the
     /// cutover does not wait behind deliveries.
     pub(crate) fn client(&self, cell: CellName) -> CellClient {
-        CellClient {
-            caller: self.clone(),
-            channel: LeaderChannel::new(cell.clone(), Sharing::Exclusive),
-            cell,
-            is_idle: false,
-            lacks_space: false,
-        }
+        CellClient { caller: self.clone(), channel: Arc::default(), cell, is_idle: false, lacks_space: false }
     }
 }
 
@@ -97,14 +96,24 @@ impl CellClient {
             return self.call_local(call.commands).await;
         }
         let (frame, channel) = (call.encode(self.caller.replica.level()), self.channel.clone());
-        let Caller { descriptors, mesh, .. } = &self.caller;
+        let descriptors = &self.caller.descriptors;
         for _ in 0..HOPS_MAX {
-            let Some(open) = channel.connect(descriptors, mesh).await? else { continue };
+            let candidate = channel.candidate(&self.caller, &self.cell)?;
+            let is_connected = tokio::select! {
+                biased;
+                is_connected = candidate.link.connect() => is_connected,
+                () = descriptors.replaced(&candidate.presumed) => false,
+            };
+            if !is_connected {
+                channel.miss(descriptors, &candidate, None);
+                continue;
+            }
+            let calling =
+                timeout(time_limit(frame.len()), candidate.link.call(|number| Call::numbered(&frame, number)));
             let received = tokio::select! {
                 biased;
-                () = mesh.fencing().severed(&open.peer) => None,
-                received = open.multiplexer.call(&frame) => received,
-                () = descriptors.replaced(&open.presumed) => None,
+                received = calling => received.ok().flatten(),
+                () = descriptors.replaced(&candidate.presumed) => None,
             };
             let (response, trailer) = received.unzip();
             let Trailer { owners, is_idle, lacks_space, number: _ } = trailer.unwrap_or_default();
@@ -114,10 +123,10 @@ impl CellClient {
             }
             match response {
                 Some(Response::Results(results)) => return Ok(results),
-                Some(Response::NotLeader(leader)) => channel.redirect(&open, leader),
+                Some(Response::NotLeader(leader)) => channel.miss(descriptors, &candidate, leader),
                 Some(Response::Unknown) => return Err(CallError::Unknown),
                 None => {
-                    channel.abandon(descriptors, &open);
+                    channel.miss(descriptors, &candidate, None);
                     return Err(CallError::Unknown);
                 }
             }
@@ -139,5 +148,19 @@ impl CellClient {
     async fn call_local(&self, commands: Vec<Command>) -> Result<Vec<CommandResult>, CallError> {
         let replies = self.caller.replica.propose_many(commands).await;
         replies.into_iter().map(|reply| reply.ok().and_then(CommandResult::of).ok_or(CallError::Unknown)).collect()
+    }
+}
+
+fn time_limit(frame_len: usize) -> Duration {
+    RESPONSE_TIMEOUT.max(Duration::from_millis(frame_len as u64 / BYTES_PER_MS_MIN))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_frame_has_the_time_to_cross_a_slow_link() {
+        assert_eq!([100, 1_000_000].map(time_limit), [RESPONSE_TIMEOUT, Duration::from_secs(20)]);
     }
 }

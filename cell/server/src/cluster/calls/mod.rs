@@ -6,10 +6,9 @@
 mod admit;
 mod channel;
 mod client;
-mod multiplexer;
+
 mod serve;
 
-use super::peers::DecodeError;
 use bytes::Bytes;
 use cell_core::record::DeliveryAck;
 use cell_core::transfer::CopyProgress;
@@ -17,7 +16,8 @@ use cell_core::{Command, Reply};
 use cell_types::{Claim, Level, ReplicaName, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::peers::take_optional;
+use crate::cluster::peers::{DecodeError, Purpose, take_optional};
+use crate::cluster::rpc::Numbered;
 
 pub(crate) use admit::{CopyAdmission, records_all};
 pub(crate) use client::{CallError, Caller, CellClient, ClientPool};
@@ -52,7 +52,7 @@ impl Call {
             .into()
     }
 
-    /// On a shared connection, the call's number follows the level.
+    /// The call's number follows the level. Release 0.2.0 omits it on a dedicated connection.
     fn numbered(frame: &[u8], number: u64) -> Bytes {
         let number = postcard::to_vec(&Some(number)).expect("a number is plain data");
         [frame, &number].concat().into()
@@ -109,6 +109,15 @@ impl Response {
         let (lacks_space, rest) = take_optional(rest)?;
         let (number, _) = take_optional(rest)?;
         Ok((response, Trailer { owners, is_idle, lacks_space, number }))
+    }
+}
+
+impl Numbered for (Response, Trailer) {
+    const PURPOSE: Purpose = Purpose::Commands;
+
+    /// No call has the number 0.
+    fn decode(frame: Bytes) -> Result<(u64, Self), DecodeError> {
+        Response::decode(&frame).map(|(response, trailer)| (trailer.number.unwrap_or(0), (response, trailer)))
     }
 }
 

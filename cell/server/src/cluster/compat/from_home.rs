@@ -1,9 +1,9 @@
 //! What a home of level 6 sends to a gateway.
 
-use cell_gateway::home::{FromHome, HomeError, Opened, RequestId, SessionId};
+use cell_gateway::home::{FromHome, Opened, RequestId, SessionId};
 use cell_protocol::{
-    Answer, ErrorCode, Event, EventKind, MemberView, PageMore, PresenceView, ProfileView, ReceiptView, Snapshot,
-    WhyFresh,
+    Answer, ErrorCode, Event, EventKind, Failure, MemberView, PageMore, PresenceView, ProfileView, ReceiptView,
+    Snapshot, WhyFresh,
 };
 use cell_types::{
     Audience, Body, ConversationId as Id, Cseq, Eseq, FileId, FileName, HistoryEpoch, MemberChange, MemberRole, Notice,
@@ -17,7 +17,7 @@ use super::{SAME, frozen};
 frozen!(FromHome6 for FromHome {
     Opened(Opened6),
     Events(SessionId, Vec<(Useq, u64, Event6)>),
-    Answered(SessionId, RequestId, Result<Answer6, HomeError>),
+    Answered(SessionId, RequestId, Result<Answer6, Failure6>),
     Replaced { session: SessionId },
     Trimmed { session: SessionId },
     Presence { session: SessionId, view: PresenceView },
@@ -87,6 +87,9 @@ pub(crate) struct Opened6 {
     head: Useq,
     fresh: Option<(WhyFresh, Snapshot6)>,
 }
+
+/// The code, `retry_ms`, the message, and whether the command was misrouted.
+type Failure6 = (ErrorCode, Option<u64>, String, bool);
 
 type Snapshot6 = (Useq, Vec<Conversation6>, Option<String>, Audience);
 
@@ -244,17 +247,16 @@ fn upgrade_answer(old: Answer6) -> Answer {
     })
 }
 
-fn downgrade_error(error: HomeError) -> HomeError {
-    if !NAMED_IN_MESSAGE.contains(&error.code) {
-        return error;
+fn downgrade_error(Failure { code, message, retry_ms, is_misrouted, .. }: Failure) -> Failure6 {
+    if NAMED_IN_MESSAGE.contains(&code) {
+        return (ErrorCode::Denied, retry_ms, format!("[{}] {message}", code.name()), is_misrouted);
     }
-    HomeError { code: ErrorCode::Denied, message: format!("[{}] {}", error.code.name(), error.message), ..error }
+    (code.for_clients(), retry_ms, message, is_misrouted)
 }
 
-fn upgrade_error(error: HomeError) -> HomeError {
-    let named = |code: ErrorCode| Some((code, error.message.strip_prefix(&format!("[{}] ", code.name()))?.to_owned()));
-    match NAMED_IN_MESSAGE.into_iter().find_map(named).filter(|_| error.code == ErrorCode::Denied) {
-        Some((code, message)) => HomeError { code, message, ..error },
-        None => error,
-    }
+fn upgrade_error((code, retry_ms, message, is_misrouted): Failure6) -> Failure {
+    let named = |code: ErrorCode| Some((code, message.strip_prefix(&format!("[{}] ", code.name()))?));
+    let named = NAMED_IN_MESSAGE.into_iter().find_map(named).filter(|_| code == ErrorCode::Denied);
+    let (code, message) = named.unwrap_or((code, &message));
+    Failure { retry_ms, is_misrouted, ..Failure::new(code, message) }
 }

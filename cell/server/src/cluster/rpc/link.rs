@@ -1,113 +1,74 @@
-//! One connection to another replica, shared by any number of concurrent calls.
+//! One connection to a replica, shared by any number of concurrent calls.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cell_api::op::Request;
-use cell_raft::runtime::spawn;
-use cell_raft::seams::{Connection, PEER_FRAMES_QUEUED_MAX};
-use cell_types::{Incarnation, PlacementKey, ReplicaName};
-use tokio::sync::{mpsc, oneshot};
-use tokio::time::timeout;
+use cell_raft::multiplexer::Multiplexer;
+use cell_types::{Incarnation, ReplicaName};
+use futures_util::FutureExt;
+use tokio::sync::OnceCell;
 
-use super::{Call, Response, encode};
-use crate::cluster::peers::{Mesh, Purpose};
+use crate::cluster::peers::{DecodeError, Mesh, Peer, Purpose};
 
 /// A connection closes after this long without a response. With hundreds of cells, most connections are seldom needed.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
-pub(super) struct Link {
-    frames: mpsc::Sender<Bytes>,
-    waiting: Arc<Mutex<PendingCalls>>,
+/// The response of a protocol between replicas.
+pub(crate) trait Numbered: Sized + Send + 'static {
+    const PURPOSE: Purpose;
+
+    /// Also returns the number of its call.
+    fn decode(frame: Bytes) -> Result<(u64, Self), DecodeError>;
 }
 
-#[derive(Default)]
-struct PendingCalls {
-    next_id: u64,
-    calls: BTreeMap<u64, oneshot::Sender<Response>>,
+/// It dials at most once. All callers share that attempt and its failure, so that none waits for the dials of the others.
+pub(crate) struct Link<R> {
+    mesh: Arc<Mesh>,
+    to: (ReplicaName, Incarnation),
+    dialed: OnceCell<Option<(Multiplexer<R>, Peer)>>,
 }
 
-/// Forgets a call whose caller has stopped waiting.
-struct CallGuard<'a>(&'a Mutex<PendingCalls>, u64);
-
-impl Drop for CallGuard<'_> {
-    fn drop(&mut self) {
-        lock(self.0).calls.remove(&self.1);
-    }
-}
-
-impl Link {
-    /// Dials in the background. Calls wait for the connection.
-    pub(super) fn open(mesh: Arc<Mesh>, to: ReplicaName, incarnation: Incarnation) -> Self {
-        let (frames, mut queued) = mpsc::channel(PEER_FRAMES_QUEUED_MAX);
-        let waiting = Arc::<Mutex<PendingCalls>>::default();
-        let link = Self { frames, waiting: waiting.clone() };
-        spawn(async move {
-            match mesh.dial_peer(&to, Some(incarnation), Purpose::Api).await {
-                Ok((connection, peer)) => {
-                    mesh.fencing().clone().until_severed(peer, pump(connection, &mut queued, &waiting)).await;
-                }
-                Err(error) => tracing::debug!(%error, %to, "failed to reach a replica for the server API"),
-            }
-            // In this order: a call that is registered after the clearing fails to queue its frame.
-            queued.close();
-            lock(&waiting).calls.clear();
-        });
-        link
+impl<R: Numbered> Link<R> {
+    pub(crate) fn new(mesh: Arc<Mesh>, to: (ReplicaName, Incarnation)) -> Self {
+        Self { mesh, to, dialed: OnceCell::new() }
     }
 
-    pub(super) fn is_closed(&self) -> bool {
-        self.frames.is_closed()
+    /// Returns whether the replica was reached.
+    pub(crate) async fn connect(&self) -> bool {
+        self.connection().await.is_some()
     }
 
-    /// `None` if the connection failed, in which case the outcome is unknown.
-    pub(super) async fn call(&self, key: Option<PlacementKey>, request: Request) -> Option<Response> {
-        let (sender, response) = oneshot::channel();
-        let id = {
-            let mut waiting = lock(&self.waiting);
-            let id = waiting.next_id;
-            waiting.next_id += 1;
-            waiting.calls.insert(id, sender);
-            id
-        };
-        let _pending = CallGuard(&self.waiting, id);
-        self.frames.send(encode(&Call { id, key, request })).await.ok()?;
-        response.await.ok()
-    }
-}
-
-async fn pump(connection: Connection, queued: &mut mpsc::Receiver<Bytes>, waiting: &Mutex<PendingCalls>) {
-    let Connection { outgoing, mut incoming } = connection;
-    let send = async {
-        while let Some(frame) = queued.recv().await
-            && outgoing.send(frame).await.is_ok()
-        {}
-    };
-    let receive = async {
-        loop {
-            let frame = match timeout(IDLE_MAX, incoming.recv()).await {
-                Ok(Some(frame)) => frame,
-                Err(_) if !lock(waiting).calls.is_empty() => continue,
-                Ok(None) | Err(_) => return,
-            };
-            let response: Response = match postcard::from_bytes(&frame) {
-                Ok(response) => response,
-                Err(error) => return tracing::error!(%error, "failed to decode a server API response of a replica"),
-            };
-            let caller = lock(waiting).calls.remove(&response.id);
-            // A caller that has timed out needs no response.
-            drop(caller.map(|caller| caller.send(response)));
+    /// Sends the frame that `encode` makes for the call's number. `None` if the connection failed, which leaves the outcome unknown.
+    pub(crate) async fn call(&self, encode: impl FnOnce(u64) -> Bytes) -> Option<R> {
+        let (multiplexer, peer) = self.connection().await?;
+        tokio::select! {
+            biased;
+            () = self.mesh.fencing().severed(peer) => None,
+            response = multiplexer.call(encode) => response.ok(),
         }
-    };
-    tokio::select! {
-        biased;
-        () = receive => {}
-        () = send => {}
     }
-}
 
-fn lock(waiting: &Mutex<PendingCalls>) -> MutexGuard<'_, PendingCalls> {
-    waiting.lock().expect("no panic happens under this lock")
+    pub(crate) fn is_closed(&self) -> bool {
+        let is_closed = |(multiplexer, peer): &(Multiplexer<R>, Peer)| {
+            multiplexer.is_closed() || self.mesh.fencing().severed(peer).now_or_never().is_some()
+        };
+        self.dialed.get().is_some_and(|dialed| dialed.as_ref().is_none_or(is_closed))
+    }
+
+    /// See [`Multiplexer::has_abandoned`].
+    pub(crate) fn has_abandoned(&self) -> bool {
+        self.dialed.get().and_then(Option::as_ref).is_some_and(|(multiplexer, _)| multiplexer.has_abandoned())
+    }
+
+    async fn connection(&self) -> Option<&(Multiplexer<R>, Peer)> {
+        let (to, incarnation) = &self.to;
+        let dial = async {
+            let dialed = Box::pin(self.mesh.dial_peer(to, Some(*incarnation), R::PURPOSE)).await;
+            let (connection, peer) =
+                dialed.inspect_err(|error| tracing::debug!(%error, %to, "failed to reach a replica")).ok()?;
+            Some((Multiplexer::start(connection, R::decode, Some(IDLE_MAX)), peer))
+        };
+        self.dialed.get_or_init(|| dial).await.as_ref()
+    }
 }

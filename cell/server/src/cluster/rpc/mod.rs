@@ -1,10 +1,11 @@
-//! Carries requests of the server API from any replica to the leader that is responsible for them.
+//! Calls to a cell's leader. Every such call uses a [`Link`] to a replica, which a [`LeaderSearch`] picks.
 //!
-//! [`Router`] finds the leader and retries a request through failovers and range moves. `link` keeps one multiplexed
-//! connection to each replica that it calls, and `serve` is the other end.
+//! [`Router`] carries requests of the server API, and retries them through failovers and range moves; `serve` is its other end.
+//! [`super::calls`] carries the commands of other cells.
 
 mod link;
 mod router;
+mod search;
 mod serve;
 
 use bytes::Bytes;
@@ -14,11 +15,15 @@ use cell_types::{Claim, PlacementKey, ReplicaName};
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use link::{Link, Numbered};
 pub(crate) use router::Router;
+pub(crate) use search::LeaderSearch;
+
+use super::peers::{DecodeError, Purpose};
 
 /// Executes requests on this replica.
 pub(crate) trait Host: Send + Sync + 'static {
-    /// Fails with [`cell_api::Failure::elsewhere`] if the request needs the leader or the owner, and this replica is not that.
+    /// Fails with [`cell_protocol::Failure::misrouted`] if the request needs the leader or the owner, and this replica is not that.
     fn serve(&self, request: Request) -> BoxFuture<'_, Outcome>;
 }
 
@@ -40,14 +45,23 @@ struct Response {
     owners: Vec<Claim>,
 }
 
+impl Numbered for Response {
+    const PURPOSE: Purpose = Purpose::Api;
+
+    fn decode(frame: Bytes) -> Result<(u64, Self), DecodeError> {
+        postcard::from_bytes(&frame).map(|response: Self| (response.id, response))
+    }
+}
+
 fn encode(frame: &impl Serialize) -> Bytes {
     postcard::to_vec(frame).expect("frames are plain data").into()
 }
 
 #[cfg(test)]
 mod tests {
+    use cell_api::Json;
     use cell_api::op::UserOp;
-    use cell_api::{Failure, Json};
+    use cell_protocol::Failure;
 
     use super::*;
 
@@ -57,7 +71,7 @@ mod tests {
         assert_eq!(*encode(&Call { id: 7, key: None, request }), [7, 0, 2, 1, b'a', 1]);
         let response = |outcome| Response { id: 7, outcome, leader: None, owners: Vec::new() };
         assert_eq!(*encode(&response(Ok(Json::EMPTY))), [7, 0, 2, b'{', b'}', 0, 0]);
-        assert_eq!(*encode(&response(Err(Failure::elsewhere("x")))), [7, 1, 0, 10, 1, b'x', 0, 0, 1, 0, 0]);
+        assert_eq!(*encode(&response(Err(Failure::misrouted("x")))), [7, 1, 0, 10, 1, b'x', 0, 0, 1, 0, 0]);
     }
 
     #[test]

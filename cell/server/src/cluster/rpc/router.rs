@@ -4,18 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
 use std::time::Duration;
 
-use cell_api::op::Request;
-use cell_api::op::{RecordOp, UserOp};
-use cell_api::{Failure, Outcome};
-use cell_protocol::ErrorCode;
+use cell_api::Outcome;
+use cell_api::op::{RecordOp, Request, UserOp};
+use cell_protocol::{ErrorCode, Failure};
 use cell_raft::Replica;
-use cell_types::Backoff;
-use cell_types::UserId;
-use cell_types::{CellName, Incarnation, Level, PlacementKey, ReplicaName};
+use cell_types::{Backoff, CellName, Incarnation, Level, PlacementKey, ReplicaName, UserId};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use super::Host;
-use super::link::Link;
+use super::{Call, Host, LeaderSearch, Link, Response, encode};
 use crate::cluster::gossip::DescriptorSet;
 use crate::cluster::peers::Mesh;
 use crate::common::cell_view::CellView;
@@ -39,16 +35,10 @@ pub(crate) struct Router {
     pub(super) descriptors: Arc<DescriptorSet>,
     mesh: Arc<Mesh>,
     host: OnceLock<Weak<dyn Host>>,
-    links: Mutex<BTreeMap<(ReplicaName, Incarnation), Arc<Link>>>,
+    links: Mutex<Links>,
 }
 
-/// One request's search for a leader.
-#[derive(Default)]
-struct Search {
-    /// How many replicas failed without naming a leader.
-    misses: usize,
-    hint: Option<ReplicaName>,
-}
+type Links = BTreeMap<(ReplicaName, Incarnation), Arc<Link<Response>>>;
 
 impl Router {
     pub(crate) fn new(replica: Replica, descriptors: Arc<DescriptorSet>, mesh: Arc<Mesh>) -> Arc<Self> {
@@ -103,17 +93,17 @@ impl Router {
     pub(crate) async fn call_sibling(&self, replica: &ReplicaName, request: Request) -> Outcome {
         self.check_level(request.level())?;
         let to = (replica.clone(), self.mesh.identity().incarnation);
-        self.call_replica(to, None, request, &mut Search::default()).await
+        self.call_replica(to, None, request, &mut LeaderSearch::default()).await
     }
 
     pub(super) async fn serve_here(&self, request: Request) -> Outcome {
         if let Some(why) = self.mesh.fencing().why_halted() {
-            return Err(Failure::elsewhere(why));
+            return Err(Failure::misrouted(why));
         }
         // A replica that has just restarted does not know its level yet.
-        self.check_level(request.level()).map_err(|failure| Failure { elsewhere: true, ..failure })?;
+        self.check_level(request.level()).map_err(|failure| Failure { is_misrouted: true, ..failure })?;
         let host = self.host.get().and_then(Weak::upgrade);
-        host.ok_or_else(|| Failure::elsewhere("this replica is starting or stopping"))?.serve(request).await
+        host.ok_or_else(|| Failure::misrouted("this replica is starting or stopping"))?.serve(request).await
     }
 
     /// Below this level, other replicas may not know the connection's purpose, or the request.
@@ -124,7 +114,7 @@ impl Router {
         let detail = format!(
             "this request needs feature level {needed}; wait until this replica has joined its cell and the upgrade is finalized"
         );
-        Err(Failure::of(ErrorCode::Unavailable, detail))
+        Err(Failure::new(ErrorCode::Unavailable, detail))
     }
 
     async fn retry(
@@ -140,10 +130,10 @@ impl Router {
         self.check_level(request.level())?;
         let mut last = String::from("no response");
         let attempts = async {
-            let (mut search, mut pause) = (Search::default(), RETRY.first);
+            let (mut search, mut pause) = (LeaderSearch::default(), RETRY.first);
             loop {
                 match self.attempt(cell(), key, request.clone(), &mut search).await {
-                    Err(failure) if failure.elsewhere => last = failure.detail,
+                    Err(failure) if failure.is_misrouted => last = failure.message,
                     outcome => return outcome,
                 }
                 sleep(pause).await;
@@ -152,7 +142,7 @@ impl Router {
         };
         timeout_at(began + RESPONSE_TIMEOUT, attempts).await.unwrap_or_else(|_| {
             let detail = format!("the responsible cell is unavailable ({last}); the outcome is unknown, so retry");
-            Err(Failure::of(ErrorCode::Unavailable, detail))
+            Err(Failure::new(ErrorCode::Unavailable, detail))
         })
     }
 
@@ -161,33 +151,30 @@ impl Router {
         cell: Option<CellName>,
         key: Option<PlacementKey>,
         request: Request,
-        search: &mut Search,
+        search: &mut LeaderSearch,
     ) -> Outcome {
-        let cell = cell.ok_or_else(|| Failure::elsewhere("the owner of this data is unknown"))?;
-        let to = self.candidate(&cell, search).ok_or_else(|| Failure::elsewhere(format!("cell {cell} is unknown")))?;
+        let cell = cell.ok_or_else(|| Failure::misrouted("the owner of this data is unknown"))?;
+        let to = self.candidate(&cell, search).ok_or_else(|| Failure::misrouted(format!("cell {cell} is unknown")))?;
         let presumed = self.descriptors.presume_leader(&cell, &to.0);
         tokio::select! {
             biased;
             outcome = self.call_replica(to, key, request, search) => outcome,
             () = self.descriptors.replaced(&presumed) => {
-                *search = Search::default();
-                Err(Failure::elsewhere(format!("cell {cell} changed its leader")))
+                *search = LeaderSearch::default();
+                Err(Failure::misrouted(format!("cell {cell} changed its leader")))
             }
         }
     }
 
     /// The replica that is most likely the leader.
-    fn candidate(&self, cell: &CellName, search: &mut Search) -> Option<(ReplicaName, Incarnation)> {
+    fn candidate(&self, cell: &CellName, search: &mut LeaderSearch) -> Option<(ReplicaName, Incarnation)> {
         let own = self.mesh.identity();
-        let hint = search.hint.take().filter(|hint| hint.cell().as_ref() == Some(cell));
         if *cell == own.cell
-            && search.misses.is_multiple_of(2)
-            && let Some(leader) = hint.clone().or_else(|| self.own_leader())
+            && let Some(leader) = search.own_candidate(cell, self.own_leader())
         {
             return Some((leader, own.incarnation));
         }
-        let (next, incarnation) = self.descriptors.replica(cell, search.misses)?;
-        Some((hint.unwrap_or(next), incarnation))
+        search.candidate(&self.descriptors, cell)
     }
 
     async fn call_replica(
@@ -195,14 +182,14 @@ impl Router {
         to: (ReplicaName, Incarnation),
         key: Option<PlacementKey>,
         request: Request,
-        search: &mut Search,
+        search: &mut LeaderSearch,
     ) -> Outcome {
         let name = to.0.clone();
         let calling = async {
             if name == self.mesh.identity().replica {
                 return Some((self.serve_here(request).await, None));
             }
-            let response = self.link(to).call(key, request).await?;
+            let response = self.link(to).call(|id| encode(&Call { id, key, request })).await?;
             if !response.owners.is_empty() {
                 self.descriptors.merge_claims(&response.owners);
             }
@@ -210,24 +197,23 @@ impl Router {
         };
         let result = timeout(ATTEMPT_MAX, calling).await.ok().flatten();
         let (outcome, leader) =
-            result.unwrap_or_else(|| (Err(Failure::elsewhere(format!("{name} did not respond"))), None));
-        search.misses += usize::from(leader.is_none());
-        search.hint = leader;
+            result.unwrap_or_else(|| (Err(Failure::misrouted(format!("{name} did not respond"))), None));
+        search.miss(leader);
         outcome
     }
 
-    fn link(&self, to: (ReplicaName, Incarnation)) -> Arc<Link> {
+    fn link(&self, to: (ReplicaName, Incarnation)) -> Arc<Link<Response>> {
         let mut links = self.links();
         if let Some(link) = links.get(&to).filter(|link| !link.is_closed()) {
             return link.clone();
         }
         links.retain(|_, link| !link.is_closed());
-        let link = Arc::new(Link::open(self.mesh.clone(), to.0.clone(), to.1));
+        let link = Arc::new(Link::new(self.mesh.clone(), to.clone()));
         links.insert(to, link.clone());
         link
     }
 
-    fn links(&self) -> MutexGuard<'_, BTreeMap<(ReplicaName, Incarnation), Arc<Link>>> {
+    fn links(&self) -> MutexGuard<'_, Links> {
         self.links.lock().expect("no panic happens under this lock")
     }
 }

@@ -26,7 +26,7 @@ impl Router {
             spawn(async move {
                 let outcome = router.serve_here(request).await;
                 let mut response = Response { id, outcome, leader: None, owners: Vec::new() };
-                if response.outcome.as_ref().is_err_and(|failure| failure.elsewhere) {
+                if response.outcome.as_ref().is_err_and(|failure| failure.is_misrouted) {
                     response.leader = router.own_leader();
                     response.owners = router.descriptors.claims_of(key.into_iter());
                 }

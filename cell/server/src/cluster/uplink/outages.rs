@@ -67,17 +67,17 @@ impl OutageDetector {
 
 #[cfg(test)]
 mod tests {
-    use cell_gateway::home::{HomeError, RequestId, SessionId};
+    use cell_gateway::home::{RequestId, SessionId};
     use cell_protocol::ErrorCode;
+    use cell_protocol::Failure;
     use tokio::time::advance;
 
     use super::*;
 
     const KEY: PlacementKey = PlacementKey::new(7);
 
-    fn refusal(elsewhere: bool) -> FromHome {
-        let error =
-            HomeError { code: ErrorCode::Unavailable, retry_ms: None, message: String::new(), is_misrouted: elsewhere };
+    fn refusal(is_misrouted: bool) -> FromHome {
+        let error = Failure { is_misrouted, ..Failure::new(ErrorCode::Unavailable, "") };
         FromHome::Response { session: SessionId(1), request: RequestId(1), result: Err(error) }
     }
 

@@ -7,7 +7,8 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use cell_api::model::Profile;
 use cell_api::op::{Request, UserOp};
-use cell_api::{Backend, Failure, check_profile};
+use cell_api::{Backend, check_profile};
+use cell_protocol::Failure;
 use cell_raft::runtime::spawn;
 use cell_types::{Body, UserId};
 use serde::Deserialize;
@@ -53,7 +54,7 @@ impl ProfileEditor {
         let change: Change = serde_json::from_slice(body)
             .map_err(|_| Refusal::new(400, "expected {\"user\":\"NAME\"} with an optional name and avatar"))?;
         check_profile(change.name.as_deref(), change.avatar.as_deref())
-            .map_err(|failure| Refusal::new(400, failure.detail))?;
+            .map_err(|failure| Refusal::new(400, failure.message))?;
         let backend = self.backend.get().and_then(Weak::upgrade);
         let backend = backend.ok_or_else(|| Refusal::new(404, "this process does not store profiles"))?;
         let slot = self.slots.clone().try_acquire_owned();

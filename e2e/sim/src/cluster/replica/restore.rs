@@ -1,8 +1,7 @@
 //! What a machine needs for backups and restores: its stores, and the incarnation that its process is started with.
 
-use cell_admin::CellIdentity;
 use cell_server::durability::backup::{self, Stores};
-use cell_types::Incarnation;
+use cell_types::{CellIdentity, Incarnation};
 use operator_plan::Recovery;
 
 use super::Replica;

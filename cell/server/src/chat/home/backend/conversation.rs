@@ -5,14 +5,13 @@ mod groups;
 use std::sync::Arc;
 
 use cell_api::op::{ConversationOp, HistoryPage, Json, NewMessage};
-use cell_api::{Failure, Outcome, model};
+use cell_api::{Outcome, model};
 use cell_core::record::{AmendKind, Author, BackendCommand, MarkRead, Post, Recipient, SendMessage};
 use cell_core::view::{self, Description};
 use cell_core::{Command, Reply};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::{ConversationId, Cseq, FileId, Ttl, UserId};
 
-use super::failure;
 use crate::chat::home::pipeline::PAGE_BYTES_MAX;
 use crate::chat::home::service::Home;
 use crate::common::render;
@@ -82,7 +81,7 @@ impl Home {
         let send = SendMessage { sender: from, to, mid, body, after: None, re };
         let author = if system { Author::System } else { Author::Backend };
         let post = Post { author, files, ..Post::new(send) };
-        self.pacing.take_message(id).map_err(failure)?;
+        self.pacing.take_message(id)?;
         let reply = self.commit(post.into_command(self.replica.level())).await;
         if !matches!(reply, Ok(Reply::Sent { again: false, .. })) {
             self.pacing.refund_message(id);
@@ -91,7 +90,7 @@ impl Home {
             Reply::Sent { conversation, cseq, ts, again } => {
                 Ok(Json::of(&model::Sent { conv: conversation, cseq, ts, mid, dup: again }))
             }
-            other => Err(Failure::of(ErrorCode::Unavailable, format!("the cell answered a send with {other:?}"))),
+            other => Err(Failure::new(ErrorCode::Unavailable, format!("the cell answered a send with {other:?}"))),
         }
     }
 

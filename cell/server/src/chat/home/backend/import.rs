@@ -1,16 +1,15 @@
 //! `POST /v1/imports` at the conversation's leader.
 
-use cell_api::op::{self, Json};
-use cell_api::{Failure, Outcome, Problem, model};
-use cell_core::record::{FileCommand, Import, ImportOutcome, ImportedMessage, Violation};
-use cell_core::{Command, Reply};
-use cell_protocol::ErrorCode;
-use cell_types::{Cseq, FileId};
-use cell_types::{Level, Timestamp, UserId};
-use futures_util::{StreamExt, TryStreamExt, stream};
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::failure;
+use cell_api::op::{self, Json};
+use cell_api::{Outcome, model};
+use cell_core::record::{FileCommand, Import, ImportOutcome, ImportedMessage, Violation};
+use cell_core::{Command, Reply};
+use cell_protocol::{ErrorCode, Failure};
+use cell_types::{Cseq, FileId, Level, Timestamp, UserId};
+use futures_util::{StreamExt, TryStreamExt, stream};
+
 use crate::chat::home::service::Home;
 
 const QUERIES_AT_ONCE: usize = 64;
@@ -19,17 +18,17 @@ impl Home {
     /// `files` has a list for each message, or is empty.
     pub(crate) async fn serve_import(&self, import: op::Import, mut files: Vec<Vec<FileId>>) -> Outcome {
         if !files.is_empty() {
-            self.store().map_err(failure)?;
+            self.store()?;
         }
         let op::Import { conversation: conv, users, after, messages } = import;
         let Some(first) = messages.first() else {
-            return Err(Failure::of(ErrorCode::BadRequest, "msgs must have at least one message"));
+            return Err(Failure::new(ErrorCode::BadRequest, "msgs must have at least one message"));
         };
         self.check_space()?;
         let erased_before = self.erased_before(&messages).await?;
         // A batch counts as one message for `conversationRate`, because the members receive one event for it.
         let cost = self.pacing.cost(first.from.key(), Some(conv), 0, 0);
-        self.pacing.take(cost, self.replica.time()).map_err(failure)?;
+        self.pacing.take(cost, self.replica.time())?;
         let mut messages: Vec<_> = messages.into_iter().map(record).collect();
         let erased = strip_erased(&erased_before, &mut messages, &mut files);
         let import = Import { conversation: conv, users, after, messages };
@@ -55,7 +54,7 @@ impl Home {
             ImportOutcome::Invalid { index, violation } => {
                 let is_size = violation == Violation::TooManyReactions;
                 let code = if is_size { ErrorCode::TooLarge } else { ErrorCode::BadRequest };
-                Err(Failure::of(code, format!("msgs[{index}].{violation}")))
+                Err(Failure::new(code, format!("msgs[{index}].{violation}")))
             }
         }
     }
@@ -101,5 +100,5 @@ fn record(message: op::ImportedMessage) -> ImportedMessage {
 }
 
 fn conflict(head: Cseq, detail: impl Into<String>) -> Failure {
-    Failure { head: Some(head), ..Failure::new(Problem::Conflict, detail) }
+    Failure { head: Some(head), ..Failure::new(ErrorCode::Conflict, detail) }
 }

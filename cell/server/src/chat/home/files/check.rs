@@ -7,15 +7,14 @@
 use std::collections::BTreeMap;
 
 use cell_admin::files::{CheckedFiles, Orphans, StoredFile};
-use cell_api::Failure;
 use cell_api::op::{FileOp, Request};
 use cell_backup::files::{FileKey, FileStore, ListedFile, Object, Trash};
+use cell_protocol::Failure;
 use cell_types::{ConversationId, FileId, FileInfo};
 use futures_util::future::try_join_all;
 use serde::de::DeserializeOwned;
 
 use super::FilePage;
-use crate::chat::home::backend::failure;
 use crate::chat::home::service::Home;
 use crate::cluster::rpc::Router;
 use crate::common::application::Files;
@@ -46,7 +45,7 @@ pub(crate) enum Error {
 
 impl Home {
     pub(crate) async fn check_file_store(&self, cursor: Option<&str>, orphans: Orphans) -> Result<CheckedFiles, Error> {
-        let files = self.store().map_err(failure)?;
+        let files = self.store()?;
         let store = &*files.store;
         if orphans == Orphans::Adopt {
             return self.adopt(files).await.map(|()| CheckedFiles::default());

@@ -3,27 +3,27 @@
 use std::sync::atomic::Ordering;
 
 use cell_core::Rejection;
-use cell_gateway::home::{HomeCommand, HomeError};
-use cell_protocol::Command;
+use cell_gateway::home::HomeCommand;
+use cell_protocol::{Command, Failure};
 use cell_types::PlacementKey;
 
 use super::Job;
-use crate::chat::home::refusal::{elsewhere, rejected, revoked};
+use crate::chat::home::refusal::{rejected, revoked};
 use crate::chat::home::service::Home;
 use crate::chat::home::settings::AWAITED;
 
 impl Home {
-    pub(super) fn admit(&self, Job { caller, command, .. }: &Job) -> Result<(), HomeError> {
+    pub(super) fn admit(&self, Job { caller, command, .. }: &Job) -> Result<(), Failure> {
         if caller.issued_at.is_some_and(|issued_at| self.is_fenced(&caller.user, issued_at)) {
             return Err(revoked());
         }
         if matches!(command, HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. }) {
             // These are answered from memory, and a gateway considers a cell that answers to be up.
             let is_cut_off = self.replica.status().borrow().is_cut_off;
-            return if is_cut_off { Err(elsewhere("the cell has no quorum")) } else { Ok(()) };
+            return if is_cut_off { Err(Failure::misrouted("the cell has no quorum")) } else { Ok(()) };
         }
         if self.awaits_settings() {
-            return Err(elsewhere(AWAITED));
+            return Err(Failure::misrouted(AWAITED));
         }
         if matches!(command.client(), Some(Command::Send { files, .. }) if !files.is_empty()) {
             self.store()?;

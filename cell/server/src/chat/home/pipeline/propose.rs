@@ -8,8 +8,8 @@ use cell_core::record::{
 };
 use cell_core::view::HistoryPage;
 use cell_core::{Command as Write, INLINE_MEMBERS_MAX, Reply, State};
-use cell_gateway::home::{HomeCommand, HomeError};
-use cell_protocol::{Answer, Command, ErrorCode, Order, Target};
+use cell_gateway::home::HomeCommand;
+use cell_protocol::{Answer, Command, ErrorCode, Failure, Order, Target};
 use cell_raft::Unavailable;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Body, ConversationKind, MemberChange, UserId};
@@ -18,7 +18,7 @@ use super::cost::adds_data;
 use super::{Caller, PAGE_BYTES_MAX, Respond, STOPPED};
 use crate::chat::home::files::Upload;
 use crate::chat::home::pacing::Cost;
-use crate::chat::home::refusal::{disk_full, elsewhere, rejected, unavailable};
+use crate::chat::home::refusal::{disk_full, rejected, unavailable};
 use crate::chat::home::service::Home;
 use crate::chat::home::update_buffer::DeviceUpdate;
 
@@ -38,7 +38,7 @@ impl Home {
         match command {
             HomeCommand::Client(command) if command.order() == Order::Query => self.query(caller, command, respond),
             HomeCommand::Client(command) if adds_data(&command) && self.replica.is_full() => {
-                respond(Err(if self.is_leader() { disk_full() } else { elsewhere(STOPPED) }));
+                respond(Err(if self.is_leader() { disk_full() } else { Failure::misrouted(STOPPED) }));
             }
             HomeCommand::Client(command) => match change(&caller, command) {
                 Ok(change) => self.submit(caller.user, change, verdict, respond),
@@ -106,7 +106,7 @@ impl Home {
     pub(in crate::chat::home) fn write(
         &self,
         command: Write,
-        respond: impl FnOnce(Result<Answer, HomeError>) + Send + 'static,
+        respond: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
         let commit = self.meters.start_commit();
         self.replica.submit(command, move |outcome| {
@@ -166,7 +166,7 @@ impl Home {
 }
 
 /// Has an arm for every operation, so that a new one cannot be forgotten.
-pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, HomeError> {
+pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, Failure> {
     let by = caller.user.clone();
     // A change without a `mid` is identified by its request.
     let members = |conversation, mid: Option<_>, change, users, role| {
@@ -240,14 +240,11 @@ pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, HomeEr
 }
 
 /// Gateways never send these.
-pub(super) fn misrouted(command: &Command) -> HomeError {
-    HomeError::new(
-        ErrorCode::BadRequest,
-        format!("a home cell cannot execute `{}` this way", command.operation().name()),
-    )
+pub(super) fn misrouted(command: &Command) -> Failure {
+    Failure::new(ErrorCode::BadRequest, format!("a home cell cannot execute `{}` this way", command.operation().name()))
 }
 
-fn recipient(to: Target) -> Result<Recipient, HomeError> {
+fn recipient(to: Target) -> Result<Recipient, Failure> {
     Ok(match to {
         Target::User(user) => Recipient::User(user),
         Target::Conversation(id) => Recipient::Conversation(id?),
@@ -263,7 +260,7 @@ fn stored<'a>(body: &'a Body, verdict: &'a Verdict) -> Option<&'a Body> {
     }
 }
 
-fn written(outcome: Result<Reply, Unavailable>) -> Result<Answer, HomeError> {
+fn written(outcome: Result<Reply, Unavailable>) -> Result<Answer, Failure> {
     match outcome {
         Ok(Reply::Sent { conversation, cseq, ts, again }) => Ok(Answer::Sent { conversation, cseq, ts, again }),
         Ok(Reply::Amended { revision }) => Ok(Answer::Amended { rev: revision }),

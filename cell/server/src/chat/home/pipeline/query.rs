@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use cell_backup::files::FileKey;
 use cell_core::{Admission, State};
-use cell_gateway::home::{HomeError, parse_cursor};
+use cell_gateway::home::parse_cursor;
 use cell_protocol::limits::{
     CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX, page_len,
 };
-use cell_protocol::{Answer, Command, ErrorCode};
+use cell_protocol::{Answer, Command, ErrorCode, Failure};
 use cell_raft::Unavailable;
 use cell_raft::runtime::spawn;
 use cell_types::{DeviceId, Timestamp, Useq, UserId};
@@ -16,13 +16,13 @@ use cell_types::{DeviceId, Timestamp, Useq, UserId};
 use super::propose::misrouted;
 use super::{Caller, PAGE_BYTES_MAX, Respond, STOPPED};
 use crate::chat::home::convert;
-use crate::chat::home::refusal::{banned, elsewhere, rejected, revoked, unavailable};
+use crate::chat::home::refusal::{banned, rejected, revoked, unavailable};
 use crate::chat::home::reply_sink::wait_for_capacity;
 use crate::chat::home::search::SearchRequest;
 use crate::chat::home::service::Home;
 
 /// The outer error means that this replica is broken.
-type Queried = Result<Result<Answer, HomeError>, cell_core::Error>;
+type Queried = Result<Result<Answer, Failure>, cell_core::Error>;
 type Query = Box<dyn FnOnce(&State) -> Queried + Send>;
 
 impl Home {
@@ -43,7 +43,7 @@ impl Home {
     }
 
     /// The commands that need only this cell's state.
-    fn query_of(&self, user: UserId, command: Command) -> Result<Query, HomeError> {
+    fn query_of(&self, user: UserId, command: Command) -> Result<Query, Failure> {
         Ok(match command {
             Command::History { conversation, page, limit } => {
                 let (id, page) = (conversation?, convert::history_page(page));
@@ -118,7 +118,7 @@ impl Home {
             if !wait_for_capacity(&*caller.sink).await {
                 return respond(Err(unavailable(&Unavailable::Overloaded)));
             }
-            respond(home.replica.query(query).unwrap_or_else(|| Err(elsewhere(STOPPED))));
+            respond(home.replica.query(query).unwrap_or_else(|| Err(Failure::misrouted(STOPPED))));
         });
     }
 
@@ -126,9 +126,9 @@ impl Home {
         let home = self.clone();
         spawn(async move {
             let profiles = home.with_keepalive(&caller, home.profiles(&users)).await;
-            respond(profiles.map(convert::profiles).map_err(|failure| HomeError {
+            respond(profiles.map(convert::profiles).map_err(|failure| Failure {
                 retry_ms: failure.retry_ms,
-                ..HomeError::new(ErrorCode::Unavailable, failure.detail)
+                ..Failure::new(ErrorCode::Unavailable, failure.message)
             }));
         });
     }

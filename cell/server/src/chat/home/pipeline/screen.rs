@@ -18,10 +18,9 @@ use std::time::Duration;
 
 use cell_core::Rejection;
 use cell_core::record::{Screened, Screening, Verdict};
-use cell_gateway::home::{HomeCommand, HomeError};
+use cell_gateway::home::HomeCommand;
 use cell_gateway::session::limits::COMMAND_TIMEOUT_MS;
-use cell_protocol::{Command, ErrorCode, Target};
-
+use cell_protocol::{Command, ErrorCode, Failure, Target};
 use cell_types::backend::{OnFailure, Permissions};
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, MemberChange, UserId};
@@ -33,7 +32,7 @@ use self::lanes::{Lanes, Ticket};
 use self::verdicts::Verdicts;
 use super::propose::{Change, change};
 use super::{Job, STOPPED};
-use crate::chat::home::refusal::{OVERLOADED_RETRY_MS, elsewhere, rejected, too_fast, unavailable};
+use crate::chat::home::refusal::{OVERLOADED_RETRY_MS, rejected, too_fast, unavailable};
 use crate::chat::home::service::Home;
 use crate::common::application::Hook;
 use crate::common::log_limit::LogLimiter;
@@ -101,7 +100,7 @@ pub(super) struct Held {
 }
 
 impl Home {
-    pub(super) fn screen(&self, job: &Job) -> Result<Gate, HomeError> {
+    pub(super) fn screen(&self, job: &Job) -> Result<Gate, Failure> {
         let (permissions, has_hook) = (self.application.permissions, self.application.hook.is_some());
         if !has_hook && permissions == Permissions::default() {
             return Ok(Gate::Open(Verdict::Allow));
@@ -110,7 +109,7 @@ impl Home {
         let screened = screened(job).filter(|it| has_hook || forbids(permissions, it).is_some());
         let names_user = matches!(command, HomeCommand::Client(Command::Send { to: Target::User(_), .. }));
         if (screened.is_some() || (names_user && !permissions.start_direct)) && !self.is_leader() {
-            return Err(elsewhere(NOT_LEADING));
+            return Err(Failure::misrouted(NOT_LEADING));
         }
         let Some(screened) = screened else {
             return match command.decided_by(user).filter(|_| !command.is_query()) {
@@ -127,9 +126,9 @@ impl Home {
         }
     }
 
-    fn screening(&self, command: &Screened) -> Result<Screening, HomeError> {
+    fn screening(&self, command: &Screened) -> Result<Screening, Failure> {
         let screening = self.replica.query(|state| state.screen(command, self.application.permissions.start_direct));
-        screening.ok_or_else(|| elsewhere(STOPPED))
+        screening.ok_or_else(|| Failure::misrouted(STOPPED))
     }
 
     /// Puts a command into its lane.
@@ -138,7 +137,7 @@ impl Home {
         user: &UserId,
         conversation: ConversationId,
         check: Option<(Screened, Screening)>,
-    ) -> Result<Gate, HomeError> {
+    ) -> Result<Gate, Failure> {
         let Moderation { waiting, shares, lanes, .. } = &self.moderation;
         let share = shares.take(user.placement(), 1, waiting.available_permits() as u64);
         let Some(permit) = share.zip(waiting.clone().try_acquire_owned().ok()) else {
@@ -163,7 +162,9 @@ impl Home {
         drop(waiting);
         match cleared {
             // Another leader may have refused a repeat of it since.
-            _ if self.replica.status().borrow().term_led() != term => (job.respond)(Err(elsewhere(NOT_LEADING))),
+            _ if self.replica.status().borrow().term_led() != term => {
+                (job.respond)(Err(Failure::misrouted(NOT_LEADING)))
+            }
             Ok(Ok(cleared)) => self.schedule_cleared(job, cleared, &mut ticket).await,
             Ok(Err(refusal)) => (job.respond)(Err(refusal)),
             Err(_) => (job.respond)(Err(temporary("the command timed out behind earlier ones; retry later"))),
@@ -172,7 +173,7 @@ impl Home {
     }
 
     /// Returns when the command is next in its lane.
-    async fn clear(&self, ticket: &mut Ticket, check: Option<(Screened, Screening)>) -> Result<Cleared, HomeError> {
+    async fn clear(&self, ticket: &mut Ticket, check: Option<(Screened, Screening)>) -> Result<Cleared, Failure> {
         let Some((command, screening)) = check else {
             ticket.turn().await;
             return Ok(Cleared::UNCHECKED);
@@ -198,7 +199,7 @@ impl Home {
     }
 
     /// The verdict of the permissions and the hook on a command that the state permits.
-    async fn evaluate(&self, command: &Screened, users: Option<&[UserId]>) -> Result<Cleared, HomeError> {
+    async fn evaluate(&self, command: &Screened, users: Option<&[UserId]>) -> Result<Cleared, Failure> {
         if let Some(why) = forbids(self.application.permissions, command) {
             return Err(rejected(Rejection::Denied(why)));
         }
@@ -211,7 +212,7 @@ impl Home {
         Ok(Cleared { verdict, call: Some(call.id) })
     }
 
-    async fn call_hook(&self, hook: &Hook, call: &Call) -> Result<Verdict, HomeError> {
+    async fn call_hook(&self, hook: &Hook, call: &Call) -> Result<Verdict, Failure> {
         let began = Instant::now();
         let (outcome, verdict) = match call.post(hook).await {
             Ok(Action::Allow) => (HookOutcome::Allow, Ok(Verdict::Allow)),
@@ -219,7 +220,7 @@ impl Home {
             Ok(Action::Reject(_)) if is_planted(Planted::RejectedMessageStored) => {
                 (HookOutcome::Reject, Ok(Verdict::Allow))
             }
-            Ok(Action::Reject(reason)) => (HookOutcome::Reject, Err(HomeError::new(ErrorCode::Rejected, reason))),
+            Ok(Action::Reject(reason)) => (HookOutcome::Reject, Err(Failure::new(ErrorCode::Rejected, reason))),
             Err(error) => {
                 if let Some(left_out) = self.moderation.failures.admit() {
                     tracing::warn!(%error, on_failure = ?hook.on_failure, left_out, "the before-send hook failed");
@@ -245,8 +246,8 @@ impl Home {
         if is_send {
             ticket.pass();
         }
-        let result = answered.await.unwrap_or_else(|_| Err(elsewhere(STOPPED)));
-        if let (Some(call), Err(HomeError { code: ErrorCode::OutOfOrder, .. })) = (call, &result) {
+        let result = answered.await.unwrap_or_else(|_| Err(Failure::misrouted(STOPPED)));
+        if let (Some(call), Err(Failure { code: ErrorCode::OutOfOrder, .. })) = (call, &result) {
             self.moderation.verdicts.insert(call, verdict);
         }
         respond(result);
@@ -273,6 +274,6 @@ fn forbids(permissions: Permissions, command: &Screened) -> Option<&'static str>
     }
 }
 
-fn temporary(message: &str) -> HomeError {
-    HomeError::new(ErrorCode::Unavailable, message).retry_after(FAILURE_RETRY_MS)
+fn temporary(message: &str) -> Failure {
+    Failure::new(ErrorCode::Unavailable, message).retry_after(FAILURE_RETRY_MS)
 }

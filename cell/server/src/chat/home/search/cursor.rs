@@ -5,8 +5,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use cell_api::Failure;
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::{ConversationId, Cseq, Useq, UserId};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -57,7 +56,7 @@ fn read<T: DeserializeOwned>(scope: &Scope<'_>, text: &str) -> Result<T, Failure
         postcard::from_bytes(position).ok()
     });
     let why = "`cursor` must be the `next` of an earlier page of this search";
-    position.ok_or_else(|| Failure::of(ErrorCode::BadRequest, why))
+    position.ok_or_else(|| Failure::new(ErrorCode::BadRequest, why))
 }
 
 fn checksum(scope: &Scope<'_>, position: &[u8]) -> [u8; 8] {

@@ -4,14 +4,14 @@
 use std::sync::Arc;
 
 use cell_api::op::SearchStep;
-use cell_api::{Failure, Json, Outcome};
+use cell_api::{Json, Outcome};
 use cell_core::scan::{Matcher, PageLimits, Scan, ScanResult, Span};
 use cell_core::{Error, State};
-use cell_protocol::SearchFilter;
+use cell_protocol::{Failure, SearchFilter};
 use cell_raft::runtime::run_blocking;
 use cell_types::{ConversationId, Cseq, UserId};
 
-use crate::chat::home::backend::{failure, refusal};
+use crate::chat::home::backend::refusal;
 use crate::chat::home::pipeline::STOPPED;
 use crate::chat::home::pipeline::cost::READ;
 use crate::chat::home::refusal::unavailable;
@@ -53,7 +53,7 @@ impl Home {
         let Query { reader, filter, newest, room, work } = query;
         // The backend has a share for each conversation, as if that were a user.
         let payer = reader.clone().unwrap_or_else(|| id.to_string().parse().expect("an ID is short and printable"));
-        let turn = self.scheduler.turn(&payer, READ).await.map_err(failure)?;
+        let turn = self.scheduler.turn(&payer, READ).await?;
         // A reply is newer than the message that it answers.
         let span = Span { newest, after: filter.re.unwrap_or(Cseq::ZERO), work };
         let matcher = Matcher::of_terms(filter.terms()).replying_to(filter.re);
@@ -71,9 +71,9 @@ impl Home {
         span: Span,
         work: impl Fn(Scan) -> Result<T, Error> + Send + Sync + 'static,
     ) -> Result<T, Failure> {
-        self.confirm().await.map_err(|error| failure(unavailable(&error)))?;
+        self.confirm().await.map_err(|error| unavailable(&error))?;
         let permit = self.scheduler.scan_permit().await;
-        let (stopped, work) = (|| Failure::elsewhere(STOPPED), Arc::new(work));
+        let (stopped, work) = (|| Failure::misrouted(STOPPED), Arc::new(work));
         let scan = self.replica.query(|state| state.scan(reader, id, span)).ok_or_else(stopped)?.map_err(refusal)?;
         let shared = work.clone();
         // The thread keeps the permit, because it continues if the caller is cancelled.

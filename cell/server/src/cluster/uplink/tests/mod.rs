@@ -2,8 +2,8 @@
 
 use std::fmt::Debug;
 
-use cell_gateway::home::{FromHome, HomeError, RequestId, SessionId, ToHome};
-use cell_protocol::{ErrorCode, ServerFrame, parse_server};
+use cell_gateway::home::{FromHome, RequestId, SessionId, ToHome};
+use cell_protocol::{ErrorCode, Failure, ServerFrame, parse_server};
 use cell_types::Level;
 
 use super::downstream::Downstream;
@@ -36,7 +36,7 @@ fn every_event_and_answer_of_the_protocol_crosses_both_kinds_of_link() {
         }
     });
     let errors =
-        ErrorCode::ALL.map(|code| FromHome::Response { session, request, result: Err(HomeError::new(code, "why")) });
+        ErrorCode::ALL.map(|code| FromHome::Response { session, request, result: Err(Failure::new(code, "why")) });
 
     for message in examples.chain(errors).map(Downstream::Session) {
         for peer in [Level::OLDEST, Level::NEWEST] {
@@ -53,7 +53,7 @@ fn a_ban_reaches_level_6_as_a_denial_with_its_name_in_the_message() {
     let answered = |code, text| FromHome::Response {
         session: SessionId(1),
         request: RequestId(2),
-        result: Err(HomeError::new(code, text)),
+        result: Err(Failure::new(code, text)),
     };
     let bytes = |message| Downstream::Session(message).append(Vec::new(), Level::OLDEST);
 

@@ -4,13 +4,12 @@
 use std::sync::Arc;
 
 use cell_api::op::{Json, NewGroup};
-use cell_api::{Failure, Outcome, model};
+use cell_api::{Outcome, model};
 use cell_core::Command;
 use cell_core::record::{BackendCommand, ChangeMembers, CreateGroup, DataChange, UpdateGroup};
-use cell_protocol::ErrorCode;
+use cell_protocol::{ErrorCode, Failure};
 use cell_types::{Body, ConversationId, ConversationKind, MemberChange, MemberRole, MessageId, UserId};
 
-use crate::chat::home::backend::failure;
 use crate::chat::home::service::Home;
 
 impl Home {
@@ -64,7 +63,7 @@ impl Home {
 
     async fn blockers_of_owner(&self, owner: Option<&UserId>, among: &[UserId]) -> Result<Vec<UserId>, Failure> {
         match owner {
-            Some(owner) => self.blockers(owner, among).await.map_err(failure),
+            Some(owner) => self.blockers(owner, among).await,
             None => Ok(Vec::new()),
         }
     }
@@ -103,5 +102,5 @@ fn is_null(data: &Body) -> bool {
 }
 
 fn invalid(detail: &str) -> Failure {
-    Failure::of(ErrorCode::BadRequest, detail)
+    Failure::new(ErrorCode::BadRequest, detail)
 }
