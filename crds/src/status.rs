@@ -107,7 +107,7 @@ reasons! {
     KeysOverlap,
     KeysRotating,
     KeysNotReloaded,
-    KeysNotReloadable,
+
     TokenSecretUnusable,
     RouteUnavailable,
     PodRefused,

@@ -3,11 +3,11 @@
 use std::error::Error as _;
 use std::time::Duration;
 
-use cell_types::{KeyRange, Level, PlacementKey, ReplicaName};
+use cell_types::{KeyRange, Level, PlacementKey, ReplicaName, ReplicaStatus};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response};
 
-use crate::model::{Bootstrap, Fence, MoveRange, SetVoters, Status, TransferLeadership};
+use crate::model::{Bootstrap, Fence, MoveRange, SetVoters, TransferLeadership};
 use crate::tls::{Connector, Mode, Tls};
 use crate::wire::admin_client::AdminClient;
 use crate::wire::users_client::UsersClient;
@@ -107,12 +107,12 @@ impl Client {
         Ok(Self { channel, token: token.clone(), fence })
     }
 
-    pub async fn status(&self) -> Result<Status, Error> {
+    pub async fn status(&self) -> Result<ReplicaStatus, Error> {
         self.status_with_pvc(None).await
     }
 
     /// Like [`Self::status`], and also reports the UID of the replica's PVC to the replica.
-    pub async fn status_with_pvc(&self, pvc: Option<String>) -> Result<Status, Error> {
+    pub async fn status_with_pvc(&self, pvc: Option<String>) -> Result<ReplicaStatus, Error> {
         let message = wire::StatusRequest { fence: Some((&self.fence).into()), pvc };
         let response = call!(self.admin.status(message), STATUS_TIMEOUT).await?;
         response.try_into().map_err(|error: field::Error| Error::Malformed(error.to_string()))
@@ -179,8 +179,8 @@ impl Client {
         UsersClient::new(self.channel.clone())
     }
 
-    /// Sends a message with each value of the token until the replica accepts one. A replica of release 0.1.0 knows
-    /// only the value that it was started with. The timeout is sent with the request, so that the replica enforces it
+    /// Sends a message with each value of the token until the replica accepts one. During a rotation, it may not have
+    /// loaded the newest one yet. The timeout is sent with the request, so that the replica enforces it
     /// too.
     pub(crate) async fn call<M: Clone, A, F>(
         &self,

@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cell_types::{Incarnation, KeyRange, Level, Lifecycle, NodeId, ReplicaCount, Role, Space};
+use cell_types::{
+    CellIdentity, Incarnation, KeyRange, Level, Lifecycle, NodeId, OperatorTerm, ReplicaCount, ReplicaStatus, Role,
+    Space,
+};
 
 use crate::field::{Error, parse};
-use crate::model::{Bootstrap, CellIdentity, Fence, OperatorTerm, SetVoters, Status, TransferLeadership};
+use crate::model::{Bootstrap, Fence, SetVoters, TransferLeadership};
 use crate::{ranges, wire};
 
 fn count(field: &'static str, count: u32) -> Result<ReplicaCount, Error> {
@@ -37,8 +40,8 @@ impl TryFrom<Option<wire::Fence>> for Fence {
     }
 }
 
-impl From<Status> for wire::StatusResponse {
-    fn from(status: Status) -> Self {
+impl From<ReplicaStatus> for wire::StatusResponse {
+    fn from(status: ReplicaStatus) -> Self {
         Self {
             cluster: status.identity.cluster.to_string(),
             cell: status.identity.cell.to_string(),
@@ -56,8 +59,8 @@ impl From<Status> for wire::StatusResponse {
             moves: status.moves.iter().map(Into::into).collect(),
             arrived: status.arrived.iter().map(Into::into).collect(),
             receives: status.incoming.into_iter().map(Into::into).collect(),
-            took_too_long: status.cutover_timed_out.into_iter().map(Into::into).collect(),
-            outranked: status.outranked.iter().map(Into::into).collect(),
+            took_too_long: status.cutover_timeouts.into_iter().map(Into::into).collect(),
+            outranked: status.superseding_claims.iter().map(Into::into).collect(),
             retired: status.decommissioned,
             voters: status.voters.iter().map(ToString::to_string).collect(),
             voters_wanted: status.desired_voters.map(ReplicaCount::get),
@@ -84,7 +87,7 @@ impl From<Status> for wire::StatusResponse {
     }
 }
 
-impl TryFrom<wire::StatusResponse> for Status {
+impl TryFrom<wire::StatusResponse> for ReplicaStatus {
     type Error = Error;
 
     fn try_from(status: wire::StatusResponse) -> Result<Self, Error> {
@@ -107,8 +110,8 @@ impl TryFrom<wire::StatusResponse> for Status {
             moves: status.moves.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             arrived: status.arrived.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             incoming: parse_ranges(status.receives)?,
-            cutover_timed_out: parse_ranges(status.took_too_long)?,
-            outranked: status.outranked.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
+            cutover_timeouts: parse_ranges(status.took_too_long)?,
+            superseding_claims: status.outranked.into_iter().map(TryInto::try_into).collect::<Result<_, _>>()?,
             decommissioned: status.retired,
             voters: status.voters.iter().map(|slot| parse("voters", slot)).collect::<Result<BTreeSet<_>, _>>()?,
             desired_voters: status.voters_wanted.map(|wanted| count("voters_wanted", wanted)).transpose()?,
@@ -193,7 +196,7 @@ impl TryFrom<wire::Role> for Role {
     }
 }
 
-/// Release 0.1.0 does not send the field, so it reads as 0.
+/// An absent field reads as 0. The planner then names the release to upgrade through.
 fn level(number: u32) -> Level {
     Level::new(number).max(Level::default())
 }

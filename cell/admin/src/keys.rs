@@ -1,8 +1,6 @@
-//! The files beside the peer token that configure mutual TLS, and what a replica reports about its key files.
+//! The files beside the peer token that configure mutual TLS, and the wire form of what a replica reports about its key files.
 
-use std::collections::BTreeMap;
-
-use sha2::{Digest, Sha256};
+use cell_types::LoadedKeys;
 
 use crate::wire;
 
@@ -24,31 +22,6 @@ pub const TLS_CA: &str = "peer-ca.crt";
 /// A replica loads these together, or keeps the previous ones.
 pub const TLS_FILES: [&str; 5] = [TLS_MODE, TLS_NAME, TLS_CERTIFICATE, TLS_KEY, TLS_CA];
 
-/// What a replica has loaded from its key files.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct LoadedKeys {
-    /// The [`fingerprint`] of each of the [`TLS_FILES`] that exists, by file name.
-    pub files: BTreeMap<String, String>,
-    /// See [`crate::rotation::Rotation::fingerprint`].
-    pub peer_token: Option<String>,
-    /// The same for the token key. `None` if user tokens are verified with a key set.
-    pub token_key: Option<String>,
-    /// Why present files cannot be used. The fingerprints are then those of the last good ones.
-    pub errors: Vec<String>,
-}
-
-impl LoadedKeys {
-    /// Whether the replica has loaded exactly this content of a file. None stands for a file that does not exist.
-    pub fn has(&self, file: &str, content: Option<&[u8]>) -> bool {
-        self.files.get(file) == content.map(fingerprint).as_ref()
-    }
-}
-
-/// The first 16 hexadecimal digits of the content's SHA-256 hash.
-pub fn fingerprint(content: &[u8]) -> String {
-    data_encoding::HEXLOWER.encode(&Sha256::digest(content)[..8])
-}
-
 impl From<LoadedKeys> for wire::LoadedKeys {
     fn from(LoadedKeys { files, peer_token, token_key, errors }: LoadedKeys) -> Self {
         let files = files.into_iter().map(|(name, fingerprint)| wire::LoadedFile { name, fingerprint }).collect();
@@ -65,6 +38,8 @@ impl From<wire::LoadedKeys> for LoadedKeys {
 
 #[cfg(test)]
 mod tests {
+    use cell_types::status::fingerprint;
+
     use super::*;
 
     #[test]

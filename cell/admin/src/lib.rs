@@ -22,11 +22,9 @@ pub mod user_token;
 pub mod users;
 mod wire;
 
-pub use backup::{Durability, StoredCluster};
+pub use backup::StoredCluster;
 pub use client::Client;
-pub use model::{
-    Bootstrap, CellIdentity, Fence, MoveRange, OperatorTerm, OwnedRange, SetVoters, Status, TransferLeadership,
-};
+pub use model::{Bootstrap, Fence, MoveRange, SetVoters, TransferLeadership};
 pub use refusal::Refusal;
 pub use service::{Admin, service};
 pub use token::{SharedToken, Token};

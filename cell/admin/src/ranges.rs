@@ -1,9 +1,9 @@
 //! Converts ranges, their loads and their moves between wire types and domain types.
 
-use cell_types::{Claim, CompletedMove, Epoch, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad};
+use cell_types::{Claim, CompletedMove, Epoch, KeyRange, MovePhase, MoveStatus, OwnedRange, PlacementKey, RangeLoad};
 
 use crate::field::{self, Error};
-use crate::model::{MoveRange, OwnedRange};
+use crate::model::MoveRange;
 use crate::wire;
 
 fn range_of(start: u64, last: u64) -> Result<KeyRange, Error> {
@@ -24,9 +24,9 @@ impl From<KeyRange> for wire::Range {
 }
 
 impl From<&OwnedRange> for wire::OwnedRange {
-    fn from(owned: &OwnedRange) -> Self {
-        let wire::Range { start, last } = owned.range.into();
-        Self { start, last, epoch: owned.epoch.get() }
+    fn from((range, epoch): &OwnedRange) -> Self {
+        let wire::Range { start, last } = (*range).into();
+        Self { start, last, epoch: epoch.get() }
     }
 }
 
@@ -34,7 +34,7 @@ impl TryFrom<wire::OwnedRange> for OwnedRange {
     type Error = Error;
 
     fn try_from(owned: wire::OwnedRange) -> Result<Self, Error> {
-        Ok(Self { range: range_of(owned.start, owned.last)?, epoch: Epoch::new(owned.epoch) })
+        Ok((range_of(owned.start, owned.last)?, Epoch::new(owned.epoch)))
     }
 }
 
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn the_whole_key_space_survives_the_wire() {
-        let all = OwnedRange { range: KeyRange::ALL, epoch: Epoch::new(1) };
+        let all = (KeyRange::ALL, Epoch::new(1));
         assert_eq!(OwnedRange::try_from(wire::OwnedRange::from(&all)), Ok(all));
         assert_eq!(parse(Some(KeyRange::ALL.into())), Ok(KeyRange::ALL));
     }

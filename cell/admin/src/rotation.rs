@@ -69,9 +69,6 @@ pub struct Rotation {
     /// When the last step was taken.
     #[serde(default)]
     changed_at: u64,
-    /// A process that read the key file once, at a time in this span, does not have the desired value.
-    #[serde(default)]
-    stale: (u64, u64),
     /// Replaced values get no overlap. Cleared when all replicas have dropped them.
     #[serde(default)]
     is_urgent: bool,
@@ -195,11 +192,6 @@ impl Rotation {
         self.previous.iter().map(|previous| self.expiry(previous, overlap_s)).max()
     }
 
-    /// Whether a process that read the key file only once, at this time, has another value than the desired one.
-    pub fn is_stale_since(&self, read_at: u64) -> bool {
-        (self.stale.0..self.stale.1).contains(&read_at)
-    }
-
     /// Takes the next step, if the replicas are ready for it and it is due.
     pub fn advance(&mut self, loaded: Loaded, overlap_s: u32, now: u64) {
         let has_waited = self.is_urgent || now >= self.changed_at.saturating_add(SILENCE_S_MAX);
@@ -237,9 +229,9 @@ impl Rotation {
 
     /// Leaves only the desired value, in one step, and ends all sessions. For a token key that has leaked.
     pub fn revoke(&mut self, now: u64) {
-        let (stale, revoked_at) = (self.stale, now.max(self.revoked_at.saturating_add(1)));
+        let revoked_at = now.max(self.revoked_at.saturating_add(1));
         self.complete();
-        (self.stale, self.revoked_at, self.changed_at) = (stale, revoked_at, now);
+        (self.revoked_at, self.changed_at) = (revoked_at, now);
         self.expedite();
     }
 
@@ -259,7 +251,6 @@ impl Rotation {
         }
         let is_undone = desired == self.current;
         self.next = (!is_undone).then(|| desired.to_owned());
-        self.stale = (if is_undone { self.stale.1 } else { 0 }, now);
         self.changed_at = now;
         Ok(())
     }
@@ -383,7 +374,6 @@ mod tests {
         assert_eq!(values(&edited(&pending(), "newer", T + 1)), ["old", "newer", "new"]);
         let undone = edited(&pending(), "old", T + 10);
         assert_eq!((values(&undone), undone.is_pending()), (vec!["old", "new"], false));
-        assert_eq!([T - 1, T, T + 10].map(|at| undone.is_stale_since(at)), [false, true, false]);
         let back = edited(&advanced(pending(), Loaded::All, T), "old", T + 10);
         assert_eq!((values(&back), back.desired()), (vec!["new", "old"], "old"));
     }
@@ -411,7 +401,7 @@ mod tests {
     fn each_revocation_counts_also_if_the_clock_is_behind() {
         let mut rotation = pending();
         rotation.revoke(T);
-        assert_eq!((values(&rotation), rotation.revoked_at(), rotation.is_stale_since(T - 1)), (vec!["new"], T, true));
+        assert_eq!((values(&rotation), rotation.revoked_at()), (vec!["new"], T));
         rotation.revoke(T - 50);
         assert_eq!(rotation.revoked_at(), T + 1);
     }

@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use cell_types::compaction::Compaction;
 use cell_types::restore::{LoadSource, Loaded, RestoreStep};
-use cell_types::{Era, KeyRange, Level, PlacementKey};
+use cell_types::{CellIdentity, Era, KeyRange, Level, OperatorTerm, PlacementKey, ReplicaStatus};
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status as Rpc};
 
 use crate::backup::{StoredCluster, requests};
-use crate::model::{Bootstrap, CellIdentity, Fence, MoveRange, OperatorTerm, SetVoters, Status, TransferLeadership};
+use crate::model::{Bootstrap, Fence, MoveRange, SetVoters, TransferLeadership};
 use crate::wire::admin_server::{Admin as WireAdmin, AdminServer};
 use crate::{Refusal, SharedToken, field, ranges, wire};
 
@@ -22,7 +22,7 @@ pub trait Admin: Send + Sync + 'static {
     fn identity(&self) -> CellIdentity;
 
     /// Responds from memory, in any state of the replica.
-    fn status(&self) -> impl Future<Output = Status> + Send;
+    fn status(&self) -> impl Future<Output = ReplicaStatus> + Send;
 
     fn bootstrap(&self, request: Bootstrap) -> impl Future<Output = Result<(), Refusal>> + Send;
 

@@ -12,13 +12,13 @@ mod model;
 
 use std::future::Future;
 
-use cell_types::{ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
+use cell_types::{CellIdentity, ConversationId, Cseq, DeviceId, PlacementKey, Timestamp, UserId};
 use tonic::service::interceptor::InterceptedService;
 use tonic::{Request, Response, Status as Rpc};
 
 use crate::field::{Error, parse};
 use crate::files::{CheckedFiles, Orphans};
-use crate::model::{CellIdentity, Fence};
+use crate::model::Fence;
 use crate::service::{TokenCheck, check_identity, malformed};
 use crate::wire::users_server::{Users as WireUsers, UsersServer};
 use crate::{Refusal, SharedToken, wire};

@@ -4,13 +4,11 @@ mod restore;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cell_admin::{
-    Bootstrap, CellIdentity, Durability, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status,
-};
+use cell_admin::{Bootstrap, MoveRange, Refusal, SetVoters};
 use cell_types::restore::{CellRestore, Load, StoreUse};
 use cell_types::{
-    CellName, ClusterId, Epoch, Era, KeyRange, Level, Lifecycle, MoveStatus, NodeId, ReplicaCount, ReplicaName, Role,
-    Space, UserId, VolumeId,
+    CellIdentity, CellName, ClusterId, Durability, Epoch, Era, KeyRange, Level, Lifecycle, MoveStatus, NodeId,
+    OperatorTerm, ReplicaCount, ReplicaName, ReplicaStatus, Role, Space, UserId, VolumeId,
 };
 use operator_admin_bridge::Call;
 use serde_json::{Value, json};
@@ -255,7 +253,7 @@ impl Cells {
     }
 
     /// A replica's status, or `None` if it is not running.
-    pub fn status(&self, api: &Api, replica: &ReplicaName) -> Option<Status> {
+    pub fn status(&self, api: &Api, replica: &ReplicaName) -> Option<ReplicaStatus> {
         if replica.is_gateway() {
             return self.gateway_status(api, replica);
         }
@@ -269,10 +267,10 @@ impl Cells {
             (false, true) => Lifecycle::Bootstrapping,
             (false, false) => Lifecycle::Empty,
         };
-        let ranges = cell.ranges.iter().map(|(range, epoch)| OwnedRange { range: *range, epoch: *epoch });
+        let ranges = cell.ranges.iter().map(|(range, epoch)| (*range, *epoch));
         let incarnation = started_as(api, &self.cluster, replica);
         let index = if self.behind.contains(replica) { 1 } else { 10_000 };
-        Some(Status {
+        Some(ReplicaStatus {
             identity: CellIdentity { cluster: self.cluster.clone(), cell: name, incarnation },
             replica: replica.clone(),
             volume: volume_id(&uid),
@@ -287,8 +285,8 @@ impl Cells {
             loads: self.messages_per_s.filter(|_| leads).map(|rate| cell.range_loads(rate)).unwrap_or_default(),
             moves: cell.moves.clone(),
             arrived: Vec::new(),
-            cutover_timed_out: Vec::new(),
-            outranked: Vec::new(),
+            cutover_timeouts: Vec::new(),
+            superseding_claims: Vec::new(),
             measuring: false,
             incoming: Vec::new(),
             decommissioned: is_voter && cell.is_decommissioned,
@@ -317,10 +315,10 @@ impl Cells {
     }
 
     /// A gateway serves while a replica does. The fields that the operator does not read are that replica's.
-    fn gateway_status(&self, api: &Api, gateway: &ReplicaName) -> Option<Status> {
+    fn gateway_status(&self, api: &Api, gateway: &ReplicaName) -> Option<ReplicaStatus> {
         let leader = self.cells.values().find_map(|cell| cell.leader.as_ref())?;
         let level_supported = level_supported(api, &self.cluster, gateway)?;
-        Some(Status { replica: gateway.clone(), level_supported, ..self.status(api, leader)? })
+        Some(ReplicaStatus { replica: gateway.clone(), level_supported, ..self.status(api, leader)? })
     }
 
     /// Executes an admin call on a replica.
@@ -415,7 +413,7 @@ impl Cells {
                 request.initial_members.keys().map(|replica| (replica.clone(), uid(request, replica))).collect();
             cell.wanted = request.voters.get();
             cell.level = request.level;
-            cell.ranges = request.ranges.iter().map(|owned| (owned.range, owned.epoch)).collect();
+            cell.ranges = request.ranges.iter().copied().collect();
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Translates the planner's verbs into admin calls to replicas.
 
-use cell_admin::{Admin, Bootstrap, Client, MoveRange, OwnedRange, Refusal, SetVoters, TransferLeadership, client};
+use cell_admin::{Admin, Bootstrap, Client, MoveRange, Refusal, SetVoters, TransferLeadership, client};
 use cell_types::restore::{LoadSource, RestoreStep};
 use cell_types::{Era, KeyRange, Level, PlacementKey, ReplicaName};
 use operator_plan::{BootstrapRecord, Verb};
@@ -101,7 +101,7 @@ fn bootstrap_request(record: &BootstrapRecord, level: Level) -> Bootstrap {
     Bootstrap {
         initial_members: record.initial_members.clone(),
         voters: record.voters,
-        ranges: record.ranges.iter().map(|(range, epoch)| OwnedRange { range: *range, epoch: *epoch }).collect(),
+        ranges: record.ranges.clone(),
         level,
     }
 }

@@ -2,16 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cell_admin::Status;
-use cell_types::restore::LogEnd;
-use cell_types::{CellName, Incarnation, ReplicaName, Role, Space, VolumeId};
+use cell_types::{CellName, Incarnation, ReplicaName, ReplicaStatus, Role};
 use operator_plan::restore::Restore;
-use operator_plan::{BootstrapRecord, Durability, Observed, ObservedCell, Process, Recovery, ReplicaStatus, Slot};
+use operator_plan::{BootstrapRecord, Observed, ObservedCell, Process, Recovery, Slot};
 
 use crate::number_after;
-
-/// The ID that a replica reports until it has opened its volume.
-const NO_VOLUME: VolumeId = VolumeId::new(0);
 
 /// A follower that lacks more entries of its leader's last checkpoint is far behind. It is not 0, because the two
 /// respond at different times.
@@ -45,7 +40,7 @@ pub struct Observation {
     /// Slots whose volume has been unreachable for so long that it may be abandoned.
     pub lost: BTreeSet<ReplicaName>,
     /// The statuses of the replicas that responded.
-    pub statuses: BTreeMap<ReplicaName, Status>,
+    pub statuses: BTreeMap<ReplicaName, ReplicaStatus>,
     /// The stored bootstrap record of each cell.
     pub bootstrap_records: BTreeMap<CellName, BootstrapRecord>,
     /// Cells whose bootstrap is known to be committed.
@@ -85,7 +80,10 @@ impl From<Observation> for Observed {
                     .get(replica)
                     .is_some_and(|started_with| *started_with < incarnation),
                 lost: observation.lost.contains(replica),
-                status: observation.statuses.remove(replica).map(to_planner_status),
+                status: observation
+                    .statuses
+                    .remove(replica)
+                    .map(|status| ReplicaStatus { serving: status.serving && !status.catching_up, ..status }),
             };
             cells.entry(cell).or_default().slots.insert(replica.clone(), slot);
         }
@@ -108,55 +106,15 @@ impl From<Observation> for Observed {
     }
 }
 
-/// Whether a replica has opened its volume. Until then its status is meaningless.
-pub fn has_opened_volume(status: &Status) -> bool {
-    status.volume != NO_VOLUME
-}
-
 /// A follower that was cut off for long and waits for a snapshot does not know that it is behind, and its vote commits
 /// nothing.
-fn flag_lagging_followers(statuses: &mut BTreeMap<ReplicaName, Status>) {
+fn flag_lagging_followers(statuses: &mut BTreeMap<ReplicaName, ReplicaStatus>) {
     let leaders = statuses.values().filter(|status| status.role == Role::Leader);
     let durable: BTreeMap<_, _> = leaders.map(|leader| (leader.replica.clone(), leader.durable_index)).collect();
     for status in statuses.values_mut() {
         let leader_index = status.leader.as_ref().and_then(|leader| durable.get(leader));
         status.catching_up |=
             leader_index.is_some_and(|index| index.saturating_sub(status.log_index) > BEHIND_ENTRIES_MAX);
-    }
-}
-
-fn to_planner_status(status: Status) -> ReplicaStatus {
-    let cell_admin::Durability { restore, load, backup, rolled_back, log_term, copied, store_use, foreign_files } =
-        status.durability;
-    let log_end = LogEnd { term: log_term, index: status.log_index };
-    ReplicaStatus {
-        volume: status.volume,
-        node: status.node,
-        lifecycle: status.lifecycle,
-        role: status.role,
-        raft_term: status.raft_term,
-        level: status.level,
-        level_supported: status.level_supported,
-        voters: status.voters,
-        desired_voters: status.desired_voters,
-        ranges: status.ranges.into_iter().map(|owned| (owned.range, owned.epoch)).collect(),
-        loads: status.loads,
-        measuring: status.measuring,
-        moves: status.moves,
-        arrived: status.arrived,
-        cutover_timeouts: status.cutover_timed_out,
-        superseding_claims: status.outranked,
-        incoming: status.incoming,
-        decommissioned: status.decommissioned,
-        serving: status.serving && !status.catching_up,
-        lacks_token_keys: status.lacks_token_keys,
-        damaged: status.damaged,
-        lacks_room: status.space.is_some_and(Space::is_nearly_full),
-        space: status.space,
-        connections: status.connections,
-        capacity: status.capacity,
-        messages: status.messages,
-        durability: Durability { restore, load, backup, rolled_back, log_end, copied, store_use, foreign_files },
     }
 }
 
@@ -199,7 +157,7 @@ mod tests {
         let (first, second) = (Incarnation::new(1), Incarnation::new(2));
         let recovery = Recovery {
             incarnation: second,
-            from: VolumeId::new(7),
+            from: cell_types::VolumeId::new(7),
             leader: Some(old.clone()),
             claims: Vec::new(),
             without: Vec::new(),

@@ -50,9 +50,10 @@ pub async fn check_order<F: Future<Output = Result<Loaded, String>>>(
 mod tests {
     use std::task::{Context, Poll, Waker};
 
+    use cell_types::ReplicaStatus;
     use cell_types::{Epoch, Era, KeyRange, Level, Lifecycle, Role, VolumeId};
     use operator_plan::restore::Source;
-    use operator_plan::{Backup, Durability, ObservedCell, ReplicaStatus, Slot};
+    use operator_plan::{Backup, ObservedCell, Slot};
 
     use super::*;
 
@@ -60,32 +61,19 @@ mod tests {
     fn check(backup: Option<Backup>, inspected: &Result<Loaded, String>) -> Result<CheckedOrder, Refusal> {
         let status = ReplicaStatus {
             volume: VolumeId::new(1),
-            node: None,
             lifecycle: Lifecycle::Empty,
             role: Role::Down,
-            raft_term: 0,
             level: Level::OLDEST,
             level_supported: Level::NEWEST,
             voters: [].into(),
-            desired_voters: None,
-            ranges: Vec::new(),
-            loads: Vec::new(),
-            measuring: false,
-            moves: Vec::new(),
-            arrived: Vec::new(),
-            cutover_timeouts: Vec::new(),
-            superseding_claims: Vec::new(),
-            incoming: Vec::new(),
-            decommissioned: false,
-            serving: false,
-            lacks_token_keys: false,
-            damaged: false,
-            lacks_room: false,
-            space: None,
-            connections: 0,
-            capacity: cell_types::CapacityReport::default(),
-            messages: Vec::new(),
-            durability: Durability::default(),
+            ..ReplicaStatus::new(
+                cell_types::CellIdentity {
+                    cluster: "chat".parse().unwrap(),
+                    cell: "c0".parse().unwrap(),
+                    incarnation: cell_types::Incarnation::FIRST,
+                },
+                "c0-0".parse().unwrap(),
+            )
         };
         let slots = [("c0-0".parse().unwrap(), Slot { status: Some(status), ..Slot::default() })].into();
         let state = ObservedCell { bootstrap_confirmed: true, slots, ..ObservedCell::default() };

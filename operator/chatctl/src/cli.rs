@@ -5,12 +5,13 @@ mod backup;
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use cell_backup::Location;
-use cell_types::{CellName, KeyRange, Origin, ReplicaCount, ReplicaName, UserId};
-use clap::{Args, Parser, Subcommand, ValueEnum};
-use operator_terminal::duration;
+use cell_types::{Origin, ReplicaCount, UserId};
+use clap::{Args, Parser, Subcommand};
+use operator_commands::args::{DrainArgs, MoveArgs, RebalanceArgs, RecoverArgs, RotateFlags, ScaleArgs, TokenArgs};
+pub(crate) use operator_commands::status::Output;
+use operator_commands::status::StatusArgs;
 
 use crate::command::keys::KeysArgs;
 use crate::listen;
@@ -52,7 +53,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:
   chatctl status
   chatctl status -o json")]
-    Status(StatusArgs),
+    Status(Local<StatusArgs>),
     /// Estimate the cells, gateways and disk that a workload needs
     ///
     /// It calculates from benchmark results, and needs no cluster.
@@ -63,7 +64,7 @@ pub(crate) enum Command {
     /// Print a sign-in token (JWT) for a user
     #[command(after_help = "Examples:
   chatctl token alice --ttl 15m")]
-    Token(TokenArgs),
+    Token(Local<TokenArgs>),
     /// Chat interactively in the terminal
     #[command(after_help = "Examples:
   chatctl chat alice --to bob")]
@@ -81,21 +82,21 @@ pub(crate) enum Command {
     /// Change the number of cells without downtime
     #[command(after_help = "Examples:
   chatctl scale 3")]
-    Scale(ScaleArgs),
+    Scale(Local<ScaleArgs>),
     /// Move a range of users to another cell without downtime
     #[command(after_help = "Examples:
   chatctl move 0-4000000000000000 --to c1")]
-    Move(MoveArgs),
+    Move(Local<MoveArgs>),
     /// Rebalance the load between cells once
     #[command(after_help = "Examples:
   chatctl rebalance --dry-run
   chatctl rebalance")]
-    Rebalance(RebalanceArgs),
+    Rebalance(Local<RebalanceArgs>),
     /// Move all users off a cell and keep it empty
     #[command(after_help = "Examples:
   chatctl drain c1
   chatctl drain c1 --undo")]
-    Drain(DrainArgs),
+    Drain(Local<DrainArgs>),
     /// Write, list or verify backups
     #[command(after_help = "Examples:
   chatctl backup now
@@ -114,7 +115,7 @@ pub(crate) enum Command {
     /// Restore a cell from its surviving replica; the older form of `restore --from`
     #[command(after_help = "Examples:
   chatctl recover c1 --accept-loss")]
-    Recover(RecoverArgs),
+    Recover(Local<RecoverArgs>),
     /// Show the live load of each cell; press q to quit
     #[command(after_help = "Examples:
   chatctl top")]
@@ -129,7 +130,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:
   chatctl compact
   chatctl compact c0 -o json")]
-    Compact(CompactArgs),
+    Compact(Local<operator_commands::compact::CompactOptions>),
     /// Check the attachment store for orphaned and missing objects
     #[command(after_help = "Examples:
   chatctl files check")]
@@ -155,7 +156,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:
   chatctl rotate token-key
   chatctl rotate peer-token --now")]
-    Rotate(RotateArgs),
+    Rotate(Local<RotateArgs>),
     /// Print the version
     #[command(after_help = "Examples:
   chatctl version")]
@@ -173,6 +174,15 @@ pub(crate) enum Command {
     Gateway(Box<cell_server::GatewayOptions>),
 }
 
+/// The arguments of a command that `kubectl chat` has too, and the cluster.
+#[derive(Debug, Args)]
+pub(crate) struct Local<A: Args> {
+    #[command(flatten)]
+    pub(crate) args: A,
+    #[command(flatten)]
+    pub(crate) data: DataArgs,
+}
+
 /// Which local cluster.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct DataArgs {
@@ -185,25 +195,8 @@ pub(crate) struct DataArgs {
 pub(crate) struct RotateArgs {
     /// What to replace
     pub(crate) key: Key,
-    /// After a leak: also revoke all previous values at once. For the token key, every client must get a new token
-    #[arg(long)]
-    pub(crate) now: bool,
-    /// Like --now, but keep the latest value instead of generating one
-    #[arg(long, conflicts_with = "now")]
-    pub(crate) revoke_previous: bool,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
     #[command(flatten)]
-    pub(crate) data: DataArgs,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct CompactArgs {
-    #[command(flatten)]
-    pub(crate) compact: operator_commands::compact::CompactOptions,
-    #[command(flatten)]
-    pub(crate) data: DataArgs,
+    pub(crate) flags: RotateFlags,
 }
 
 #[derive(Debug, Args)]
@@ -269,35 +262,6 @@ pub(crate) struct UpArgs {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct StatusArgs {
-    /// Output format
-    #[arg(short = 'o', long = "output", value_enum, default_value_t = Output::Table)]
-    pub(crate) output: Output,
-    /// Refresh every second
-    #[arg(long)]
-    pub(crate) watch: bool,
-    #[command(flatten)]
-    pub(crate) data: DataArgs,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Output {
-    Table,
-    Json,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct TokenArgs {
-    /// User id
-    pub(crate) user: UserId,
-    /// Lifetime of the token, from 1s to 366d: for example 30s, 15m, 1h or 7d
-    #[arg(long, default_value = "1h", value_parser = duration::parse)]
-    pub(crate) ttl: Duration,
-    #[command(flatten)]
-    pub(crate) data: DataArgs,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct ChatArgs {
     /// User id to sign in as
     pub(crate) user: UserId,
@@ -340,82 +304,6 @@ pub(crate) struct LogsArgs {
 pub(crate) struct CompletionArgs {
     /// Shell to generate the script for
     pub(crate) shell: clap_complete::Shell,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct ScaleArgs {
-    /// Desired number of cells
-    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) cells: u32,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
-    #[command(flatten)]
-    pub(crate) data: DataArgs,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct MoveArgs {
-    /// Hash range in hexadecimal, as `status` prints it; the end is exclusive
-    #[arg(value_name = "START-END")]
-    pub(crate) range: KeyRange,
-    /// Destination cell
-    #[arg(long, value_name = "CELL")]
-    pub(crate) to: CellName,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
-    #[command(flatten)]
-    pub(crate) data: DataArgs,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct RebalanceArgs {
-    /// Print the planned moves and their reasons without running them
-    #[arg(long)]
-    pub(crate) dry_run: bool,
-    /// Cancel the running rebalance; a move in progress still completes
-    #[arg(long, conflicts_with = "dry_run")]
-    pub(crate) cancel: bool,
-    #[command(flatten)]
-    pub(crate) data: DataArgs,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct RecoverArgs {
-    /// The cell that has lost its quorum
-    pub(crate) cell: CellName,
-    /// Confirm that acknowledged messages may be lost, and that all devices resynchronize from a snapshot
-    #[arg(long, required = true)]
-    pub(crate) accept_loss: bool,
-    /// Replica to recover from; optional if only one is left
-    #[arg(long, value_name = "REPLICA")]
-    pub(crate) from: Option<ReplicaName>,
-    /// Let this range start empty if no copy of it is left; repeatable
-    #[arg(long, value_name = "RANGE")]
-    pub(crate) empty: Vec<KeyRange>,
-    /// Restore this other cell, which has lost all volumes, from nothing
-    #[arg(long, value_name = "CELL")]
-    pub(crate) without: Vec<CellName>,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
-    #[command(flatten)]
-    pub(crate) data: DataArgs,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct DrainArgs {
-    /// The cell to drain
-    pub(crate) cell: CellName,
-    /// Let the cell receive ranges again
-    #[arg(long)]
-    pub(crate) undo: bool,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
-    #[command(flatten)]
-    pub(crate) data: DataArgs,
 }
 
 pub(crate) fn replica_count(text: &str) -> Result<ReplicaCount, String> {

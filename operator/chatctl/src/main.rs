@@ -15,7 +15,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use cli::{Cli, Command};
+use cli::{Cli, Command, Local};
 
 /// The same allocator as in the `cell` binary, because replicas run in this binary too.
 #[global_allocator]
@@ -44,22 +44,22 @@ fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Gateway(options) => cell_server::run_gateway(*options).map(|()| ExitCode::SUCCESS),
         Command::Up(args) => command::up::run(args),
         Command::Down(args) => command::down::run(&args),
-        Command::Status(args) => command::status::run(&args),
+        Command::Status(Local { args, data }) => command::status::run(&args, &data),
         Command::Capacity(args) => command::capacity::run(&args),
-        Command::Token(args) => command::token::run(&args),
+        Command::Token(Local { args, data }) => command::token::run(&args, &data),
         Command::Chat(args) => command::chat::run(args),
         Command::Send(args) => command::send::run(args),
         Command::Logs(args) => command::logs::run(&args),
-        Command::Scale(args) => command::scale::run(&args),
-        Command::Move(args) => command::move_range::run(&args),
-        Command::Rebalance(args) => command::rebalance::run(&args),
+        Command::Scale(Local { args, data }) => command::scale::run(&args, &data),
+        Command::Move(Local { args, data }) => command::move_range::run(&args, &data),
+        Command::Rebalance(Local { args, data }) => command::rebalance::run(&args, &data),
         Command::Backup(args) => command::backup::run(args),
         Command::Restore(args) => command::restore::run(&args),
-        Command::Recover(args) => command::recover::run(&args),
-        Command::Drain(args) => command::drain::run(&args),
+        Command::Recover(Local { args, data }) => command::recover::run(&args, &data),
+        Command::Drain(Local { args, data }) => command::drain::run(&args, &data),
         Command::Keys(args) => command::keys::run(args),
-        Command::Rotate(args) => command::rotate::run(&args),
-        Command::Compact(args) => command::compact::run(&args),
+        Command::Rotate(Local { args, data }) => command::rotate::run(&args, &data),
+        Command::Compact(Local { args, data }) => command::compact::run(&args, &data),
         Command::Top(args) => command::top::run(&args),
         Command::Users(command) => command::users::run(command),
         Command::Files(args) => command::files::run(args),

@@ -5,10 +5,10 @@ use std::io::Write;
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use cell_admin::{Client, Status};
+use cell_admin::Client;
 use cell_types::compaction::{Compaction, Outcome, Phase};
-use cell_types::{CellName, ReplicaName, Role};
-use clap::{Args, ValueEnum};
+use cell_types::{CellName, ReplicaName, ReplicaStatus, Role};
+use clap::Args;
 use operator_terminal::amount::{bar, bytes, counted, percent, share};
 use operator_terminal::output::print_line;
 use operator_terminal::progress::Progress;
@@ -17,6 +17,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::Cells;
 use crate::homes::is_retryable;
+use crate::status::Output;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -31,12 +32,6 @@ pub struct CompactOptions {
     /// Output format
     #[arg(short = 'o', long = "output", value_enum, default_value_t = Output::Table)]
     output: Output,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Output {
-    Table,
-    Json,
 }
 
 /// The result for one replica, or for a cell in which no replica responds.
@@ -101,7 +96,7 @@ async fn compact_cells(
 }
 
 /// The leader comes last, so that a problem shows on a follower first.
-fn replicas_of(cell: &CellName, statuses: &BTreeMap<ReplicaName, Status>) -> Vec<ReplicaName> {
+fn replicas_of(cell: &CellName, statuses: &BTreeMap<ReplicaName, ReplicaStatus>) -> Vec<ReplicaName> {
     let mut members: Vec<_> = statuses.iter().filter(|(_, status)| status.identity.cell == *cell).collect();
     members.retain(|(_, status)| matches!(status.role, Role::Leader | Role::Follower));
     members.sort_by_key(|(_, status)| status.role == Role::Leader);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::bail;
 use cell_admin::client::Error;
-use cell_admin::{Client, Refusal, Status};
-use cell_types::{CellName, Epoch, PlacementKey, ReplicaName, Role};
+use cell_admin::{Client, Refusal};
+use cell_types::{CellName, Epoch, PlacementKey, ReplicaName, ReplicaStatus, Role};
 use tokio::time::{Instant, sleep};
 
 /// Longer than an election, and than the cutover of a range.
@@ -21,7 +21,7 @@ pub trait Cells {
 
     /// The statuses of the replicas that respond in time. Each call discovers the replicas again, because they can
     /// change.
-    fn statuses(&mut self) -> impl Future<Output = anyhow::Result<BTreeMap<ReplicaName, Status>>>;
+    fn statuses(&mut self) -> impl Future<Output = anyhow::Result<BTreeMap<ReplicaName, ReplicaStatus>>>;
 
     /// The client for a replica that has responded.
     fn client(&self, replica: &ReplicaName) -> Option<&Client>;
@@ -38,7 +38,7 @@ pub(crate) struct Unavailable(String);
 /// The cells, and their latest statuses, which list the ranges that they own.
 pub(crate) struct Homes<C> {
     pub(crate) cells: C,
-    statuses: BTreeMap<ReplicaName, Status>,
+    statuses: BTreeMap<ReplicaName, ReplicaStatus>,
     /// Set if the calls repeat an erasure that finished at this time.
     pub(crate) erased_at: Option<cell_types::Timestamp>,
 }
@@ -116,8 +116,9 @@ impl<C: Cells> Homes<C> {
     }
 
     fn owner_of(&self, key: PlacementKey) -> Option<(Epoch, &ReplicaName)> {
-        let owns =
-            |status: &Status| status.ranges.iter().filter(|owned| owned.range.contains(key)).map(|o| o.epoch).max();
+        let owns = |status: &ReplicaStatus| {
+            status.ranges.iter().filter(|(range, _)| range.contains(key)).map(|(_, epoch)| *epoch).max()
+        };
         let leaders = self.statuses.iter().filter(|(_, status)| status.role == Role::Leader);
         let owners =
             leaders.filter_map(|(replica, status)| Some((owns(status)?, status.raft_term, status.node, replica)));

@@ -1,10 +1,12 @@
-//! The commands that call the replicas themselves: `users`, `backup`, `files`, and the checks of `restore`. They are the same for a local cluster
-//! and for one on Kubernetes, which differ in how their cells are reached.
+//! What `chatctl` and `kubectl chat` share. The commands that call the replicas themselves are here whole: `users`, `backup`, `files`,
+//! `compact` and the checks of `restore`. For the others, this crate has the arguments and the waiting, and each program submits the
+//! request to its own planner.
 
 // `println!` panics on a closed pipe, and `operator_terminal::output::print_line` does not.
 #![warn(clippy::print_stdout)]
 
 pub mod api_keys;
+pub mod args;
 pub mod backup;
 mod cli;
 pub mod compact;
@@ -20,6 +22,8 @@ mod pushes;
 pub mod restore;
 mod revoke;
 mod search;
+pub mod status;
+pub mod waiting;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

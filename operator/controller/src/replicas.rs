@@ -6,12 +6,12 @@ use std::time::Duration;
 use anyhow::Context;
 use cell_admin::client::Error;
 use cell_admin::tls::Tls;
-use cell_admin::{Client, Fence, Status, StoredCluster, Token};
+use cell_admin::{Client, Fence, StoredCluster, Token};
 use cell_types::restore::{LoadSource, Loaded};
-use cell_types::{KeyRange, ReplicaName, UserId};
+use cell_types::{KeyRange, ReplicaName, ReplicaStatus, UserId};
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
-use operator_admin_bridge::{Call, has_opened_volume};
+use operator_admin_bridge::Call;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -42,7 +42,7 @@ pub struct Address {
 /// Calls to replicas.
 pub trait Replicas: Send + Sync {
     /// None if the replica does not respond in time, or a different one responds.
-    fn status<'a>(&'a self, address: &'a Address) -> BoxFuture<'a, Option<Status>>;
+    fn status<'a>(&'a self, address: &'a Address) -> BoxFuture<'a, Option<ReplicaStatus>>;
 
     /// Every call is idempotent.
     fn call<'a>(&'a self, address: &'a Address, call: &'a Call) -> BoxFuture<'a, Result<(), Error>>;
@@ -67,12 +67,12 @@ pub trait Replicas: Send + Sync {
 pub struct OverNetwork;
 
 impl Replicas for OverNetwork {
-    fn status<'a>(&'a self, address: &'a Address) -> BoxFuture<'a, Option<Status>> {
+    fn status<'a>(&'a self, address: &'a Address) -> BoxFuture<'a, Option<ReplicaStatus>> {
         async move {
             let client = client(address).ok()?;
             let status = timeout(STATUS_TIMEOUT, client.status_with_pvc(address.pvc.clone())).await.ok()?.ok()?;
             // Another pod may have been given this address meanwhile.
-            (status.replica == address.replica && (address.replica.is_gateway() || has_opened_volume(&status)))
+            (status.replica == address.replica && (address.replica.is_gateway() || status.has_opened_volume()))
                 .then_some(status)
         }
         .boxed()
@@ -128,9 +128,9 @@ impl operator_commands::Cells for Cluster {
         self.0.values().next().map(|(address, _)| address.fence.identity.cluster.to_string()).unwrap_or_default()
     }
 
-    async fn statuses(&mut self) -> anyhow::Result<BTreeMap<ReplicaName, Status>> {
+    async fn statuses(&mut self) -> anyhow::Result<BTreeMap<ReplicaName, ReplicaStatus>> {
         let requests = self.0.values().map(|(address, _)| OverNetwork.status(address));
-        let responses: Vec<Option<Status>> =
+        let responses: Vec<Option<ReplicaStatus>> =
             stream::iter(requests).buffer_unordered(CONCURRENT_CALLS_MAX).collect().await;
         Ok(responses.into_iter().flatten().map(|status| (status.replica.clone(), status)).collect())
     }

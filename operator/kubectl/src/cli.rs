@@ -1,11 +1,11 @@
 //! The command-line arguments. Each command is implemented in its own file under `command/`.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
-use cell_types::{CellName, KeyRange, ReplicaName, UserId};
+use cell_types::CellName;
 use clap::{Args, Parser, Subcommand, ValueEnum};
-use operator_terminal::duration;
+use operator_commands::args::{DrainArgs, MoveArgs, RebalanceArgs, RecoverArgs, RotateFlags, ScaleArgs, TokenArgs};
+use operator_commands::status::StatusArgs;
 
 /// Manage a Chatcells cluster on Kubernetes.
 #[derive(Debug, Parser)]
@@ -94,11 +94,23 @@ pub(crate) enum Command {
     /// Move a range of users to another cell without downtime
     #[command(after_help = "Examples:
   kubectl chat move 0-4000000000000000 --to c1 -n chat")]
-    Move(MoveArgs),
+    Move {
+        #[command(flatten)]
+        args: MoveArgs,
+        /// Create the RangeMove on hold; it starts when its spec.state is set to Go
+        #[arg(long)]
+        hold: bool,
+    },
     /// Rebalance the load between cells once, even with `balance: manual`
     #[command(after_help = "Examples:
   kubectl chat rebalance --dry-run -n chat")]
-    Rebalance(RebalanceArgs),
+    Rebalance {
+        #[command(flatten)]
+        args: RebalanceArgs,
+        /// Return once the request is accepted
+        #[arg(long)]
+        no_wait: bool,
+    },
     /// Locate, export or erase a user's data, or revoke their tokens
     #[command(
         subcommand,
@@ -146,59 +158,12 @@ pub(crate) enum Command {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct StatusArgs {
-    /// Refresh every second
-    #[arg(long, short)]
-    pub(crate) watch: bool,
-    /// Output format
-    #[arg(long, short, value_enum, default_value_t = Output::Table)]
-    pub(crate) output: Output,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Output {
-    Table,
-    Json,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct TokenArgs {
-    /// User id
-    pub(crate) user: UserId,
-    /// Lifetime of the token, from 1s to 366d: for example 30s, 15m, 1h or 7d
-    #[arg(long, default_value = "1h", value_parser = duration::parse)]
-    pub(crate) ttl: Duration,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct OpenArgs {
     #[command(flatten)]
     pub(crate) token: TokenArgs,
     /// Local port to listen on [default: any free port]
     #[arg(long)]
     pub(crate) port: Option<u16>,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct ScaleArgs {
-    /// Desired number of cells
-    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) cells: u32,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct DrainArgs {
-    /// The cell to drain, for example c1
-    pub(crate) cell: CellName,
-    /// Let the cell receive ranges again
-    #[arg(long)]
-    pub(crate) undo: bool,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
 }
 
 #[derive(Debug, Args)]
@@ -214,67 +179,11 @@ pub(crate) struct RestoreArgs {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct RecoverArgs {
-    /// The cell that has lost its quorum, for example c1
-    pub(crate) cell: CellName,
-    /// Confirm that acknowledged messages may be lost, and that all devices resynchronize from a snapshot
-    #[arg(long, required = true)]
-    pub(crate) accept_loss: bool,
-    /// Replica to recover from, for example c1-2; optional if only one is left
-    #[arg(long, value_name = "REPLICA")]
-    pub(crate) from: Option<ReplicaName>,
-    /// Re-create this range without history because no replica has it; the error lists the ranges that need this
-    #[arg(long, value_name = "RANGE")]
-    pub(crate) empty: Vec<KeyRange>,
-    /// Restore this other cell, which has lost all volumes, without its data
-    #[arg(long, value_name = "CELL")]
-    pub(crate) without: Vec<CellName>,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct MoveArgs {
-    /// Hash range as START-END in hexadecimal; the end is exclusive, and the whole space is 0-10000000000000000
-    pub(crate) range: KeyRange,
-    /// Destination cell
-    #[arg(long)]
-    pub(crate) to: CellName,
-    /// Create the RangeMove on hold; it starts when its spec.state is set to Go
-    #[arg(long)]
-    pub(crate) hold: bool,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct RebalanceArgs {
-    /// Print the planned moves without running them
-    #[arg(long)]
-    pub(crate) dry_run: bool,
-    /// Cancel the running rebalance; a move in progress still completes
-    #[arg(long, conflicts_with = "dry_run")]
-    pub(crate) cancel: bool,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct RotateArgs {
     /// What to replace
     pub(crate) target: RotateTarget,
-    /// After a leak: also revoke all previous values at once. For the token key, every client must get a new token
-    #[arg(long)]
-    pub(crate) now: bool,
-    /// Like --now, but keep the latest value instead of generating one
-    #[arg(long, conflicts_with = "now")]
-    pub(crate) revoke_previous: bool,
-    /// Return once the request is accepted
-    #[arg(long)]
-    pub(crate) no_wait: bool,
+    #[command(flatten)]
+    pub(crate) flags: RotateFlags,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

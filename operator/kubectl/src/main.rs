@@ -14,8 +14,9 @@ use std::process::ExitCode;
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser};
+use operator_commands::status::{Output, StatusArgs};
 
-use cli::{Cli, Command, Output, StatusArgs};
+use cli::{Cli, Command};
 use cluster_handle::{ClusterHandle, NoCluster};
 
 /// The exit code of `backup` and `restore` if there is no `ChatCluster`. The older commands exit with 1.
@@ -55,8 +56,10 @@ async fn run(cluster: &cli::ClusterArgs, command: Command) -> anyhow::Result<Exi
         },
         Command::Recover(args) => command::recover::run(&connect().await?, &args).await,
         Command::Drain(args) => command::drain::run(&connect().await?, &args).await,
-        Command::Move(args) => command::move_range::run(&connect().await?, &args).await,
-        Command::Rebalance(args) => command::rebalance::run(&connect().await?, &args).await,
+        Command::Move { args, hold } => {
+            command::move_range::run(&connect().await?, &args, hold.then_some(crds::range_move::State::Hold)).await
+        }
+        Command::Rebalance { args, no_wait } => command::rebalance::run(&connect().await?, &args, no_wait).await,
         Command::Keys(command) => command::keys::run(&connect().await?, command).await,
         Command::Rotate(args) => command::rotate::run(&connect().await?, &args).await,
         Command::Users(command) => command::users::run(connect, command).await,

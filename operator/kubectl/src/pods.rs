@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 use cell_admin::tls::Tls;
-use cell_admin::{CellIdentity, Client, Fence, OperatorTerm, Status, Token};
-use cell_types::{CellName, Incarnation, ReplicaName};
+use cell_admin::{Client, Fence, Token};
+use cell_types::{CellIdentity, CellName, Incarnation, OperatorTerm, ReplicaName, ReplicaStatus};
 use futures_util::future::join_all;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
@@ -108,7 +108,7 @@ impl Cells for Pods {
         format!("{}/{}", self.handle.namespace, self.handle.name)
     }
 
-    async fn statuses(&mut self) -> anyhow::Result<BTreeMap<ReplicaName, Status>> {
+    async fn statuses(&mut self) -> anyhow::Result<BTreeMap<ReplicaName, ReplicaStatus>> {
         self.credentials = Credentials::read(&self.handle).await?;
         let incarnations = self.incarnations().await?;
         let pods = self.handle.api::<Pod>().list(&self.handle.selector()).await.context("failed to list the pods")?;

@@ -4,12 +4,10 @@
 use std::time::Duration;
 
 use cell_types::{
-    CellName, Epoch, KeyRange, Level, Lifecycle, NodeId, PlacementKey, RangeLoad, ReplicaCount, ReplicaName, Role,
-    VolumeId,
+    CellName, Epoch, KeyRange, Level, Lifecycle, NodeId, PlacementKey, RangeLoad, ReplicaCount, ReplicaName,
+    ReplicaStatus, Role, VolumeId,
 };
-use operator_plan::{
-    BootstrapRecord, Desired, Limits, Observed, ObservedCell, Process, ReplicaStatus, Slot, Tokens, assess, plan,
-};
+use operator_plan::{BootstrapRecord, Desired, Limits, Observed, ObservedCell, Process, Slot, Tokens, assess, plan};
 
 pub(crate) const CELLS: u32 = 1_000;
 const RANGES_PER_CELL: u32 = 10;
@@ -67,22 +65,15 @@ fn cell(name: &CellName, number: u32, count: u32) -> ObservedCell {
             desired_voters: Some(ReplicaCount::Three),
             ranges: ranges(number, count).map(|range| (range, Epoch::new(1))).collect(),
             loads: ranges(number, count).filter(|_| leads).map(|range| load(range, number)).collect(),
-            moves: Vec::new(),
-            arrived: Vec::new(),
-            cutover_timeouts: Vec::new(),
-            superseding_claims: Vec::new(),
-            lacks_token_keys: false,
-            durability: Default::default(),
-            damaged: false,
-            lacks_room: false,
-            space: None,
-            connections: 0,
-            capacity: Default::default(),
-            measuring: false,
-            incoming: Vec::new(),
-            decommissioned: false,
             serving: leads,
-            messages: Vec::new(),
+            ..ReplicaStatus::new(
+                cell_types::CellIdentity {
+                    cluster: "chat".parse().expect("a name"),
+                    cell: "c0".parse().expect("a name"),
+                    incarnation: cell_types::Incarnation::FIRST,
+                },
+                "c0-0".parse().expect("a name"),
+            )
         };
         (
             replica.clone(),

@@ -1,12 +1,12 @@
 //! Bootstraps a cell exactly once. Existing volumes are inspected first, initial members are recorded before they are
 //! called, and a recorded cell is never bootstrapped again.
 
-use cell_types::{Epoch, Incarnation, KeyRange, Level, Lifecycle, ReplicaName};
+use cell_types::{Epoch, Incarnation, KeyRange, Level, Lifecycle, ReplicaName, ReplicaStatus};
 
 use crate::action::Gate;
 use crate::cell::Cell;
 use crate::cells::number;
-use crate::{Action, BootstrapRecord, Levels, Object, ReplicaStatus, Restart, Verb, level};
+use crate::{Action, BootstrapRecord, Levels, Object, Restart, Verb, level};
 
 /// The first cell, `c0`, starts with the whole key space. Every later cell starts with no ranges.
 const FIRST: u32 = 0;

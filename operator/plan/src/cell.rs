@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use cell_types::{CellName, Lifecycle, ReplicaCount, ReplicaName};
+use cell_types::{CellName, Lifecycle, ReplicaCount, ReplicaName, ReplicaStatus};
 
-use crate::{Desired, ObservedCell, Process, ReplicaStatus, Slot};
+use crate::{Desired, ObservedCell, Process, Slot};
 
 /// A slot that was not observed.
 const NO_SLOT: Slot = Slot {

@@ -1,12 +1,12 @@
 //! Decommissions a cell by an entry in its own log, once it is empty. Only then are its volumes released.
 
-use cell_types::{Lifecycle, MovePhase, MoveStatus, ReplicaName};
+use cell_types::{Lifecycle, MovePhase, MoveStatus, ReplicaName, ReplicaStatus};
 
 use crate::action::Gate;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::load_map::{CellLoad, LoadMap};
-use crate::{Action, Object, Process, ReplicaStatus, Restart, Slot, Verb};
+use crate::{Action, Object, Process, Restart, Slot, Verb};
 
 /// Decommissions the surplus cells that own, send and receive no ranges.
 pub(crate) fn decommission(load_map: &LoadMap<'_>) -> Vec<Action> {

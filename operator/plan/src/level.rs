@@ -51,7 +51,7 @@ pub(crate) fn activate(cells: &Cells<'_>, desired: &Desired, observed: &Observed
 pub(crate) fn too_old(observed: &Observed) -> Option<Action> {
     let mut statuses =
         observed.cells.values().filter(|state| !state.is_decommissioned()).flat_map(ObservedCell::statuses);
-    let is_unfinalized = |status: &crate::ReplicaStatus| {
+    let is_unfinalized = |status: &cell_types::ReplicaStatus| {
         status.serving && status.level < Level::OLDEST && status.level_supported == Level::OLDEST
     };
     let (replica, status) =

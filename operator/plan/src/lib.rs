@@ -47,14 +47,15 @@ pub use backup::{Backup, RestoreFrom};
 pub use desired::{Desired, Error, Limits, Policy, Retention, Tokens};
 pub use health::{Condition, ConditionKind, Health, assess, assess_every_cell};
 pub use level::{Levels, levels};
-pub use observed::{BootstrapRecord, Durability, Observed, ObservedCell, OwnedRange, Process, ReplicaStatus, Slot};
+pub use observed::{BootstrapRecord, Observed, ObservedCell, Process, Slot};
 pub use recovery::Recovery;
 pub use settings::{Environment, ReplicaFiles};
 
 use std::cell::LazyCell;
 
-use cell::{Cell, Purpose};
 use cell_types::CellName;
+
+use cell::{Cell, Purpose};
 use cells::Cells;
 use load_map::LoadMap;
 

@@ -3,13 +3,13 @@
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use cell_types::{CellName, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad, ReplicaName};
+use cell_types::{CellName, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad, ReplicaName, ReplicaStatus};
 
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
 use crate::pieces::{Piece, share_bytes};
 use crate::weight::Weight;
-use crate::{ReplicaStatus, backup, ownership, space};
+use crate::{backup, ownership, space};
 
 /// One in this many cells may send a range at a time. A move costs disk and network at both ends, and most of a cluster
 /// should serve undisturbed.

@@ -6,14 +6,12 @@ use std::collections::BTreeSet;
 use cell_types::moves::RANGES_MAX;
 use cell_types::{
     CellName, Claim, CompletedMove, Directory, Epoch, KeyRange, MovePhase, MoveStatus, PlacementKey, RangeLoad,
-    ReplicaName,
+    ReplicaName, ReplicaStatus,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::busy_cells::BusyCells;
-use crate::{
-    Action, Desired, Object, Observed, ObservedCell, ReplicaStatus, Verb, cells, moves, ownership, range_text, space,
-};
+use crate::{Action, Desired, Object, Observed, ObservedCell, Verb, cells, moves, ownership, range_text, space};
 
 /// Full progress.
 const PERMILLE: u32 = 1000;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cell_types::restore::{BackupStatus, CellRestore, CopiedVolume, Load, LogEnd, StoreUse};
+use cell_types::restore::BackupStatus;
+use cell_types::status::{OwnedRange, ReplicaStatus};
 use cell_types::{
-    CapacityReport, CellName, Claim, ClusterId, CompletedMove, Epoch, Incarnation, KeyRange, Level, Lifecycle,
-    MovePhase, MoveStatus, NodeId, RangeLoad, ReplicaCount, ReplicaName, Role, Space, VolumeId,
+    CellName, ClusterId, Incarnation, Lifecycle, MovePhase, MoveStatus, ReplicaCount, ReplicaName, Role, VolumeId,
 };
 
 use crate::Recovery;
@@ -148,8 +148,9 @@ impl ObservedCell {
                 voters.iter().filter(|voter| self.slots.get(*voter).is_some_and(|slot| slot.volume_deleting)).collect();
             deleting.first().copied().filter(|_| deleting.len() > voters.len() / 2)
         });
-        let full =
-            || self.statuses().find(|(_, status)| status.lacks_room).map(|(replica, _)| VolumeObstacle::Full(replica));
+        let full = || {
+            self.statuses().find(|(_, status)| status.lacks_room()).map(|(replica, _)| VolumeObstacle::Full(replica))
+        };
         deleted.map(VolumeObstacle::Deleted).or_else(full)
     }
 
@@ -231,12 +232,9 @@ pub struct Slot {
     pub of_earlier_incarnation: bool,
     /// The volume has been unreachable for so long that it may be abandoned.
     pub lost: bool,
-    /// None if the replica does not respond.
+    /// None if the replica does not respond. A replica that is catching up does not count as `serving` here.
     pub status: Option<ReplicaStatus>,
 }
-
-/// A range, and the epoch at which a cell owns it.
-pub type OwnedRange = (KeyRange, Epoch);
 
 /// The state of a slot's process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -247,86 +245,4 @@ pub enum Process {
     /// The process has exited by itself, and is restarted after a delay.
     BackingOff,
     Running,
-}
-
-/// A replica's report on itself and its cell.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicaStatus {
-    pub volume: VolumeId,
-    /// None if this volume has never been a member of the cell.
-    pub node: Option<NodeId>,
-    pub lifecycle: Lifecycle,
-    pub role: Role,
-    pub raft_term: u64,
-    /// The feature level of its cell, as far as it has applied the log.
-    pub level: Level,
-    /// The highest feature level that its program supports.
-    pub level_supported: Level,
-    pub voters: BTreeSet<ReplicaName>,
-    /// The bootstrap commits this value, so a replica that reports it knows that its cell is bootstrapped.
-    pub desired_voters: Option<ReplicaCount>,
-    pub ranges: Vec<OwnedRange>,
-    /// From the leader: the load of each of its cell's ranges.
-    pub loads: Vec<RangeLoad>,
-    /// From the leader: it was elected only recently, so the messages and sessions in `loads` may be far too low or too
-    /// high.
-    pub measuring: bool,
-    /// The cell's outgoing moves. Only the leader knows their progress.
-    pub moves: Vec<MoveStatus>,
-    /// From the leader: outgoing moves that have completed recently.
-    pub arrived: Vec<CompletedMove>,
-    /// From the leader: ranges whose cutover has timed out recently.
-    pub cutover_timeouts: Vec<KeyRange>,
-    /// From the leader: known claims of other cells on its ranges, at a later epoch.
-    pub superseding_claims: Vec<Claim>,
-    /// Ranges that other cells are sending here.
-    pub incoming: Vec<KeyRange>,
-    /// The cell is decommissioned: it owns nothing and never will again.
-    pub decommissioned: bool,
-    /// The replica accepts clients, and has caught up with its cell since it started.
-    pub serving: bool,
-    /// The replica has none of the identity provider's keys, so it admits only clients that resume.
-    pub lacks_token_keys: bool,
-    /// The scrub has detected damage in the replica's state. The replica stays only because its cell cannot spare it
-    /// yet.
-    pub damaged: bool,
-    /// Its volume is nearly full.
-    pub lacks_room: bool,
-    /// How full its volume is, if it knows.
-    pub space: Option<Space>,
-    /// Clients that are connected to this process, whatever their home cell is.
-    pub connections: u32,
-    pub capacity: CapacityReport,
-    pub messages: Vec<String>,
-    pub durability: Durability,
-}
-
-/// What a replica reports about backups and restores.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Durability {
-    pub restore: Option<CellRestore>,
-    pub load: Option<Load>,
-    /// From the leader, while backups are on.
-    pub backup: Option<BackupStatus>,
-    /// Why its cell counts as restored from old volumes.
-    pub rolled_back: Option<String>,
-    pub log_end: LogEnd,
-    /// From a replica that does not vote, because its volume is a copy or belongs to another cluster.
-    pub copied: Option<CopiedVolume>,
-    /// From an empty replica, once it has read the folder or bucket of the backup.
-    pub store_use: Option<StoreUse>,
-    /// From the leader: why the cluster may not delete attachments from their store.
-    pub foreign_files: Option<String>,
-}
-
-impl ReplicaStatus {
-    /// Whether the replica has applied the bootstrap entry, which is therefore committed.
-    pub(crate) fn has_applied_bootstrap(&self) -> bool {
-        self.desired_voters.is_some()
-    }
-
-    /// Whether the volume holds state of the cell, unlike an empty volume that is only discovering its peers.
-    pub(crate) fn has_cell_state(&self) -> bool {
-        self.node.is_some() || matches!(self.lifecycle, Lifecycle::Running | Lifecycle::Bootstrapping)
-    }
 }

@@ -61,7 +61,7 @@ pub(crate) fn condition(cells: &Cells<'_>) -> Condition {
     let condition = |holds, reason, message| Condition { kind: ConditionKind::StorageLow, holds, reason, message };
     let live = cells.all.iter().filter(|cell| cell.purpose != Purpose::Obsolete);
     let full: Vec<_> =
-        live.filter_map(|cell| Some((cell, cell.statuses().find(|(_, status)| status.lacks_room)?.0))).collect();
+        live.filter_map(|cell| Some((cell, cell.statuses().find(|(_, status)| status.lacks_room())?.0))).collect();
     let Some(first) = full.first() else {
         return condition(false, "EnoughSpace", "all volumes have enough free space".to_owned());
     };

@@ -30,7 +30,7 @@ pub(crate) fn spare_bytes(cell: &ObservedCell) -> Option<u64> {
 
 /// The bytes that a cell must lose for its nearly full volumes to regain their headroom. None if it has no such volume.
 pub(crate) fn excess_bytes(cell: &ObservedCell) -> Option<u64> {
-    let spaces = cell.statuses().filter(|(_, status)| status.lacks_room).filter_map(|(_, status)| status.space);
+    let spaces = cell.statuses().filter(|(_, status)| status.lacks_room()).filter_map(|(_, status)| status.space);
     spaces.map(|space| space.used_bytes.saturating_sub(used_bytes_max(space))).max()
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn blocked(obstacle: VolumeObstacle<'_>, consequence: &str) -> Action
 pub(crate) fn abort_reason(target: &ObservedCell) -> Option<String> {
     match target.volume_obstacle()? {
         VolumeObstacle::Deleted(replica) => Some(format!("the volume of {replica} is being deleted")),
-        VolumeObstacle::Full(_) if target.leader().is_none_or(|(_, leader)| leader.lacks_room) => None,
+        VolumeObstacle::Full(_) if target.leader().is_none_or(|(_, leader)| leader.lacks_room()) => None,
         VolumeObstacle::Full(follower) => {
             Some(format!("the volume of {follower} is nearly full, and the copy would fill it"))
         }

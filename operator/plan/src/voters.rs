@@ -7,11 +7,11 @@
 
 use std::collections::BTreeSet;
 
-use cell_types::{Lifecycle, ReplicaCount, ReplicaName};
+use cell_types::{Lifecycle, ReplicaCount, ReplicaName, ReplicaStatus};
 
 use crate::action::Gate;
 use crate::cell::Cell;
-use crate::{Action, Object, ReplicaStatus, Restart, Verb};
+use crate::{Action, Object, Restart, Verb};
 
 pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
     if !cell.is_bootstrapped() {

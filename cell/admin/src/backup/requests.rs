@@ -3,13 +3,13 @@
 use std::str::FromStr;
 
 use cell_types::restore::{LoadSource, Loaded, RestoreStep, Revocation};
-use cell_types::{Epoch, Era, KeyRange, Timestamp};
+use cell_types::{Epoch, Era, KeyRange, OwnedRange, Timestamp};
 
 use super::StoredCluster;
 use crate::convert::parse_ranges;
 use crate::field::{Error, parse};
 use crate::wire::restore_step_request::Step;
-use crate::{OwnedRange, ranges, wire};
+use crate::{ranges, wire};
 
 pub(crate) fn step(step: Option<Step>) -> Result<RestoreStep, Error> {
     Ok(match step.ok_or(Error::Missing("step"))? {
@@ -145,11 +145,11 @@ fn revocations(all: Vec<wire::Revocation>) -> Result<Vec<Revocation>, Error> {
 }
 
 pub(super) fn wire_copies(copies: &[(KeyRange, Epoch)]) -> Vec<wire::OwnedRange> {
-    copies.iter().map(|&(range, epoch)| (&OwnedRange { range, epoch }).into()).collect()
+    copies.iter().map(Into::into).collect()
 }
 
 pub(super) fn copies(copies: Vec<wire::OwnedRange>) -> Result<Vec<(KeyRange, Epoch)>, Error> {
-    copies.into_iter().map(|copy| OwnedRange::try_from(copy).map(|copy| (copy.range, copy.epoch))).collect()
+    copies.into_iter().map(OwnedRange::try_from).collect()
 }
 
 pub(super) fn texts<'a, T: ToString + 'a>(all: impl IntoIterator<Item = &'a T>) -> Vec<String> {

@@ -4,9 +4,8 @@ use cell_types::restore::{
     BackupProblem, BackupProgress, BackupStatus, CellRestore, CopiedVolume, Load, LoadState, RestoreStage, StoreUse,
     Verification,
 };
-use cell_types::{Era, Timestamp};
+use cell_types::{Durability, Era, Timestamp};
 
-use super::Durability;
 use super::requests::{copies, parse_all, texts, wire_copies};
 use crate::field::Error;
 use crate::wire::load_progress::State;

@@ -188,19 +188,16 @@ pub struct StatusResponse {
     /// From the leader: what it has heard of other cells that own some of its ranges by a later epoch.
     #[prost(message, repeated, tag = "35")]
     pub outranked: ::prost::alloc::vec::Vec<Claim>,
-    /// The cell's feature level, as this replica has applied it. Release 0.1.0 sends 0, which means 1.
+    /// The cell's feature level, as this replica has applied it.
     #[prost(uint32, tag = "36")]
     pub level: u32,
     /// The highest feature level that this program supports; likewise.
     #[prost(uint32, tag = "37")]
     pub level_supported: u32,
-    /// Release 0.1.0 does not send it.
     #[prost(message, optional, tag = "38")]
     pub durability: ::core::option::Option<Durability>,
-    /// Release 0.1.0 does not send it.
     #[prost(message, optional, tag = "39")]
     pub keys: ::core::option::Option<LoadedKeys>,
-    /// Release 0.1.0 does not send it.
     #[prost(message, optional, tag = "40")]
     pub capacity: ::core::option::Option<CapacityReport>,
 }

@@ -5,8 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use cell_admin::client::Error;
 use cell_admin::{
-    Admin, Bootstrap, CellIdentity, Client, Durability, Fence, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters,
-    Status, StoredCluster, Token, TransferLeadership,
+    Admin, Bootstrap, Client, Fence, MoveRange, Refusal, SetVoters, StoredCluster, Token, TransferLeadership,
 };
 use cell_types::compaction::Compaction;
 use cell_types::restore::{
@@ -14,8 +13,8 @@ use cell_types::restore::{
     RestoreStage, RestoreStep, Revocation, StoreUse, Verification,
 };
 use cell_types::{
-    CompletedMove, Epoch, Era, Incarnation, KeyRange, Level, Lifecycle, MovePhase, MoveStatus, NodeId, PlacementKey,
-    RangeLoad, ReplicaCount, Role, Timestamp, VolumeId,
+    CellIdentity, CompletedMove, Durability, Epoch, Era, Incarnation, KeyRange, Level, Lifecycle, MovePhase,
+    MoveStatus, NodeId, OperatorTerm, PlacementKey, RangeLoad, ReplicaCount, ReplicaStatus, Role, Timestamp, VolumeId,
 };
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
@@ -34,7 +33,7 @@ impl Admin for Recorder {
         identity("local", "c0", 1)
     }
 
-    async fn status(&self) -> Status {
+    async fn status(&self) -> ReplicaStatus {
         status()
     }
 
@@ -129,8 +128,8 @@ fn identity(cluster: &str, cell: &str, incarnation: u64) -> CellIdentity {
     }
 }
 
-fn status() -> Status {
-    Status {
+fn status() -> ReplicaStatus {
+    ReplicaStatus {
         identity: identity("local", "c0", 1),
         replica: "c0-0".parse().unwrap(),
         volume: VolumeId::new(7),
@@ -139,14 +138,14 @@ fn status() -> Status {
         role: Role::Follower,
         leader: Some("c0-1".parse().unwrap()),
         raft_term: 4,
-        ranges: vec![OwnedRange { range: KeyRange::ALL, epoch: Epoch::new(1) }],
+        ranges: vec![(KeyRange::ALL, Epoch::new(1))],
         loads: vec![load(KeyRange::ALL, Some(PlacementKey::new(u64::MAX))), load("10-20".parse().unwrap(), None)],
         moves: [MovePhase::Copying, MovePhase::HandingOver, MovePhase::CleaningUp, MovePhase::TakingBack]
             .map(|phase| MoveStatus { range: KeyRange::ALL, to: "c1".parse().unwrap(), phase, permille: 400 })
             .to_vec(),
         arrived: vec![CompletedMove { range: KeyRange::ALL, epoch: Epoch::new(7), bytes: 1 << 40, pause_ms: 12 }],
-        cutover_timed_out: vec!["20-30".parse().unwrap()],
-        outranked: vec!["20-28=c7@3".parse().unwrap()],
+        cutover_timeouts: vec!["20-30".parse().unwrap()],
+        superseding_claims: vec!["20-28=c7@3".parse().unwrap()],
         incoming: vec!["10-20".parse().unwrap()],
         decommissioned: true,
         voters: BTreeSet::from(["c0-0".parse().unwrap(), "c0-1".parse().unwrap()]),
@@ -161,7 +160,7 @@ fn status() -> Status {
         level: Level::new(2),
         level_supported: Level::new(3),
         durability: durability(),
-        keys: Some(cell_admin::keys::LoadedKeys {
+        keys: Some(cell_types::LoadedKeys {
             files: [("peer-ca.crt".into(), "01".into())].into(),
             peer_token: Some("02".into()),
             token_key: Some("03".into()),
@@ -238,7 +237,7 @@ fn bootstrap() -> Bootstrap {
         level: Level::new(2),
         initial_members: BTreeMap::from([("c0-0".parse().unwrap(), VolumeId::new(7))]),
         voters: ReplicaCount::One,
-        ranges: vec![OwnedRange { range: KeyRange::ALL, epoch: Epoch::new(1) }],
+        ranges: vec![(KeyRange::ALL, Epoch::new(1))],
     }
 }
 

@@ -8,8 +8,11 @@ use cell_admin::users::{
     Counterpart, DeadPush, ErasedConversation, ErasedPart, Page, Remainder, SearchResults, Undelivered,
     UserConversation, UserDetails,
 };
-use cell_admin::{CellIdentity, Client, Fence, OperatorTerm, Refusal, Users};
-use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, Incarnation, PlacementKey, Timestamp, UserId};
+use cell_admin::{Client, Fence, Refusal, Users};
+use cell_types::{
+    Audience, CellIdentity, ConversationId, Cseq, DeviceId, Eseq, Incarnation, OperatorTerm, PlacementKey, Timestamp,
+    UserId,
+};
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 

@@ -44,7 +44,9 @@ impl Bucket {
     /// Removes one entry. False if it was not there.
     pub(crate) fn remove(&mut self, item: BucketEntry) -> bool {
         let bytes = item.to_bytes();
-        let Some(index) = self.0.chunks_exact(ENTRY_LEN).position(|entry| entry == bytes) else { return false };
+        let Some(index) = self.0.as_chunks::<ENTRY_LEN>().0.iter().position(|entry| *entry == bytes) else {
+            return false;
+        };
         self.0.drain(index * ENTRY_LEN..(index + 1) * ENTRY_LEN);
         true
     }
@@ -52,7 +54,7 @@ impl Bucket {
     /// Removes and returns the entries that belong in another bucket.
     pub(crate) fn split_off(&mut self, belongs_elsewhere: impl Fn(u32) -> bool) -> Self {
         let (mut kept, mut moved) = (Vec::with_capacity(self.0.len()), Vec::new());
-        for entry in self.0.chunks_exact(ENTRY_LEN) {
+        for entry in self.0.as_chunks::<ENTRY_LEN>().0 {
             let to = if belongs_elsewhere(BucketEntry::read(entry).fingerprint) { &mut moved } else { &mut kept };
             to.extend_from_slice(entry);
         }

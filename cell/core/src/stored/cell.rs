@@ -1,8 +1,7 @@
 //! A cell's own replicated metadata, as it is stored.
 
 use cell_types::{
-    BootCount, CellName, ClusterId, Epoch, HistoryEpoch, Incarnation, KeyRange, Level, NodeId, ReplicaName, Timestamp,
-    VolumeId,
+    BootCount, CellName, ClusterId, HistoryEpoch, Incarnation, Level, NodeId, ReplicaName, Timestamp, VolumeId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -76,7 +75,7 @@ pub struct Registered {
 }
 
 /// A range this cell owns.
-pub type OwnedRange = (KeyRange, Epoch);
+pub use cell_types::OwnedRange;
 
 /// An Ed25519 key that signs resume tokens. It is replicated inside the cell, and shared with gateways without storage.
 /// Other cells get only the public key.

@@ -3,6 +3,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use cell_admin::{Admin, Bootstrap, MoveRange, Refusal, SetVoters, StoredCluster, TransferLeadership};
+use cell_core::stored::Setting;
+use cell_core::{Command, Rejection, Reply};
+use cell_gateway::token::JwtKeys;
+use cell_raft::{BootstrapRecord, Provenance, RaiseLevelError, Replica, Unavailable};
+use cell_types::compaction::Compaction;
+use cell_types::restore::{CopiedVolume, LoadSource, Loaded, RestoreStep};
+use cell_types::{
+    CellIdentity, Claim, Durability, Era, KeyRange, Level, Lifecycle, OperatorTerm, PlacementKey, RangeLoad,
+    ReplicaCount, ReplicaName, ReplicaStatus, Role, VolumeId,
+};
+
 use crate::chat::home::Home;
 use crate::cluster::gossip::DescriptorSet;
 use crate::cluster::mover::Progress;
@@ -15,19 +27,6 @@ use crate::process::assembly::Assembly;
 use crate::process::capacity_monitor::CapacityMonitor;
 use crate::process::os::key_files::KeyFiles;
 use crate::process::os::process;
-use cell_admin::{
-    Admin, Bootstrap, CellIdentity, Durability, MoveRange, OperatorTerm, OwnedRange, Refusal, SetVoters, Status,
-    StoredCluster, TransferLeadership,
-};
-use cell_core::stored::Setting;
-use cell_core::{Command, Rejection, Reply};
-use cell_gateway::token::JwtKeys;
-use cell_raft::{BootstrapRecord, Provenance, RaiseLevelError, Replica, Unavailable};
-use cell_types::compaction::Compaction;
-use cell_types::restore::{CopiedVolume, LoadSource, Loaded, RestoreStep};
-use cell_types::{
-    Claim, Era, KeyRange, Level, Lifecycle, PlacementKey, RangeLoad, ReplicaCount, ReplicaName, Role, VolumeId,
-};
 
 const NO_TOKEN_KEYS: &str = "clients cannot sign in: no identity provider keys are loaded; see the replica's log";
 
@@ -119,7 +118,7 @@ impl Admin for ReplicaAdmin {
         self.identity.clone()
     }
 
-    async fn status(&self) -> Status {
+    async fn status(&self) -> ReplicaStatus {
         let status = self.replica.status().borrow().clone();
         // Reads ranges and transfers together. Between two reads, a range that is being installed could be missing from
         // both.
@@ -133,7 +132,7 @@ impl Admin for ReplicaAdmin {
         let halted = self.fencing.why_halted();
         let keys = self.key_files.as_ref().map(KeyFiles::loaded);
         let durability = self.durability(&status);
-        Status {
+        ReplicaStatus {
             identity: self.identity.clone(),
             replica: self.replica_name.clone(),
             volume: status.volume.unwrap_or(VolumeId::new(0)),
@@ -146,11 +145,11 @@ impl Admin for ReplicaAdmin {
             measuring: is_leader && self.home.is_measuring(),
             moves: self.moves.of(&transfers),
             arrived: if is_leader { self.moves.arrived() } else { Vec::new() },
-            cutover_timed_out: if is_leader { self.moves.took_too_long() } else { Vec::new() },
-            outranked: if contested.is_some() { self.superseding_claims(&ranges) } else { Vec::new() },
+            cutover_timeouts: if is_leader { self.moves.took_too_long() } else { Vec::new() },
+            superseding_claims: if contested.is_some() { self.superseding_claims(&ranges) } else { Vec::new() },
             incoming: transfers.incoming.iter().map(|incoming| incoming.range).collect(),
             decommissioned: transfers.is_decommissioned,
-            ranges: ranges.into_iter().map(|(range, epoch)| OwnedRange { range, epoch }).collect(),
+            ranges,
             voters: status.voters.into_iter().collect::<BTreeSet<_>>(),
             desired_voters: voters_wanted,
             log_index: status.last_log,
@@ -193,7 +192,7 @@ impl Admin for ReplicaAdmin {
             incarnation: self.identity.incarnation,
             initial_members: request.initial_members.into_iter().collect(),
             voters: request.voters.get(),
-            ranges: request.ranges.into_iter().map(|OwnedRange { range, epoch }| (range, epoch)).collect(),
+            ranges: request.ranges,
         };
         self.replica.bootstrap(record, request.level).await.map_err(|error| Refusal::Conflict(error.to_string()))
     }

@@ -1,15 +1,11 @@
 //! The admin API of a gateway without storage. It reports its status as a replica does, so that a planner polls both alike.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use cell_admin::{
-    Admin, Bootstrap, CellIdentity, Durability, MoveRange, OperatorTerm, Refusal, SetVoters, Status, StoredCluster,
-    TransferLeadership,
-};
+use cell_admin::{Admin, Bootstrap, MoveRange, Refusal, SetVoters, StoredCluster, TransferLeadership};
 use cell_types::compaction::Compaction;
 use cell_types::restore::{LoadSource, Loaded, RestoreStep};
-use cell_types::{CapacityReport, Era, KeyRange, Level, Lifecycle, PlacementKey, ReplicaName, Role, VolumeId};
+use cell_types::{CellIdentity, Era, KeyRange, Level, PlacementKey, ReplicaName, ReplicaStatus};
 
 use crate::common::cell_view::CellView;
 use crate::common::health::Health;
@@ -40,13 +36,11 @@ impl Admin for GatewayAdmin {
         self.identity.clone()
     }
 
-    async fn status(&self) -> Status {
+    async fn status(&self) -> ReplicaStatus {
         let (why_not_ready, keys) = (self.assembly.ready().err(), self.key_files.loaded());
         let lacks_token_keys = self.assembly.token_keys.is_empty();
         let keyless = lacks_token_keys.then(|| NO_TOKEN_KEYS.to_owned());
-        Status {
-            identity: self.identity.clone(),
-            replica: self.name.clone(),
+        ReplicaStatus {
             serving: why_not_ready.is_none(),
             lacks_token_keys,
             level: self.assembly.grants.level(),
@@ -55,34 +49,7 @@ impl Admin for GatewayAdmin {
             keys: Some(keys),
             connections: u32::try_from(self.assembly.gateway.counters().connections).unwrap_or(u32::MAX),
             process: process::id(),
-            operator_term: OperatorTerm::default(),
-            // The rest describes a replica.
-            volume: VolumeId::new(0),
-            node: None,
-            lifecycle: Lifecycle::Empty,
-            role: Role::Down,
-            leader: None,
-            raft_term: 0,
-            ranges: Vec::new(),
-            loads: Vec::new(),
-            measuring: false,
-            moves: Vec::new(),
-            arrived: Vec::new(),
-            cutover_timed_out: Vec::new(),
-            outranked: Vec::new(),
-            incoming: Vec::new(),
-            decommissioned: false,
-            voters: BTreeSet::new(),
-            desired_voters: None,
-            log_index: 0,
-            committed_index: 0,
-            applied_index: 0,
-            durable_index: 0,
-            space: None,
-            catching_up: false,
-            damaged: false,
-            capacity: CapacityReport::default(),
-            durability: Durability::default(),
+            ..ReplicaStatus::new(self.identity.clone(), self.name.clone())
         }
     }
 

@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use cell_admin::{CellIdentity, SharedToken, input};
+use cell_admin::{SharedToken, input};
 use cell_backup::ClusterSettings;
 use cell_backup::settings::SETTINGS_FILE;
 use cell_push::{Pusher, Settings, SettingsError};
 use cell_raft::runtime::spawn;
 use cell_raft::seams::Volume;
-use cell_types::{CellName, ReplicaName};
+use cell_types::{CellIdentity, CellName, ReplicaName};
 use tonic::service::Routes;
 
 use self::common::{Common, Running};

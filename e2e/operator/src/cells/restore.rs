@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use cell_admin::{Durability, Refusal, StoredCluster};
+use cell_admin::{Refusal, StoredCluster};
 use cell_types::restore::{BackupStatus, CellRestore, Load, LoadSource, LoadState, Loaded, RestoreStage, RestoreStep};
-use cell_types::{CellName, ClusterId, Era, Incarnation, Level, ReplicaName, Timestamp};
+use cell_types::{CellName, ClusterId, Durability, Era, Incarnation, Level, ReplicaName, Timestamp};
 
 use super::{Cell, Cells, pod, volume, volume_id};
 use crate::api::{Api, text};

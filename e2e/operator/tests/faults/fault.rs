@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use cell_admin::StoredCluster;
 use cell_admin::client::Error;
-use cell_admin::{Status, StoredCluster};
-use cell_types::UserId;
 use cell_types::restore::{LoadSource, Loaded};
+use cell_types::{ReplicaStatus, UserId};
 use e2e_operator::api::error_response;
 use e2e_operator::request::BoxError;
 use e2e_operator::{Api, ApiResponse, Call as ReplicaCall, Cells, controllers, request, text};
@@ -204,10 +204,13 @@ impl ServerState {
 }
 
 impl Replicas for Server {
-    fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<Status>> {
+    fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<ReplicaStatus>> {
         async move {
             let status = self.reach(at, |cells, api| cells.status(api, &at.replica)).flatten()?;
-            Some(Status { keys: self.state().kubernetes.mounts.loaded(&format!("demo-{}", at.replica)), ..status })
+            Some(ReplicaStatus {
+                keys: self.state().kubernetes.mounts.loaded(&format!("demo-{}", at.replica)),
+                ..status
+            })
         }
         .boxed()
     }

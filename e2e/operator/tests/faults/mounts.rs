@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use cell_admin::keys::{LoadedKeys, TLS_CA, TLS_CERTIFICATE, TLS_FILES, TLS_MODE, fingerprint};
+use cell_admin::keys::{TLS_CA, TLS_CERTIFICATE, TLS_FILES, TLS_MODE};
 use cell_admin::tls::{Mode, Tls, validity};
-use cell_types::Timestamp;
+use cell_types::status::fingerprint;
+use cell_types::{LoadedKeys, Timestamp};
 use e2e_operator::cells::PREVIOUS_IMAGE;
 use e2e_operator::{Api, text};
 use serde_json::Value;

@@ -2,11 +2,13 @@
 
 use std::process::ExitCode;
 
+use operator_commands::compact::CompactOptions;
+
 use super::{EXIT_NOT_RUNNING, print_not_running};
-use crate::cli::CompactArgs;
+use crate::cli::DataArgs;
 use crate::local::cells::LocalCells;
 
-pub(crate) fn run(CompactArgs { compact, data }: &CompactArgs) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(compact: &CompactOptions, data: &DataArgs) -> anyhow::Result<ExitCode> {
     super::runtime()?.block_on(async {
         let Some((view, cells)) = super::observe(data).await?.zip(LocalCells::open(&data.data)?) else {
             print_not_running(data);

@@ -3,22 +3,23 @@
 use std::process::ExitCode;
 
 use cell_types::{CellName, MovePhase};
+use operator_commands::args::DrainArgs;
 use operator_plan::{Action, Verb};
 
 use super::waiting::{State, converged, summarize, wait_ignoring};
 use super::{EXIT_NOT_RUNNING, print_accepted, request};
-use crate::cli::DrainArgs;
+use crate::cli::DataArgs;
 use crate::local::control::Request;
 use crate::local::view::View;
 
-pub(crate) fn run(args: &DrainArgs) -> anyhow::Result<ExitCode> {
-    super::runtime()?.block_on(drain(args))
+pub(crate) fn run(args: &DrainArgs, data: &DataArgs) -> anyhow::Result<ExitCode> {
+    super::runtime()?.block_on(drain(args, data))
 }
 
-async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
+async fn drain(args: &DrainArgs, data: &DataArgs) -> anyhow::Result<ExitCode> {
     let cell = args.cell.clone();
     let request = if args.undo { Request::Undrain { cell } } else { Request::Drain { cell } };
-    if request::submit(&args.data, &request, "").await?.is_none() {
+    if request::submit(data, &request, "").await?.is_none() {
         return Ok(ExitCode::from(EXIT_NOT_RUNNING));
     }
     if args.no_wait {
@@ -26,7 +27,7 @@ async fn drain(args: &DrainArgs) -> anyhow::Result<ExitCode> {
     }
     // Undoing a drain does not depend on any other cell.
     let is_unrelated_block = |view: &View, action: &Action| args.undo || is_unrelated_block(action, &args.cell, view);
-    wait_ignoring(&args.data, is_unrelated_block, |view, actions| evaluate(args, view, actions)).await
+    wait_ignoring(data, is_unrelated_block, |view, actions| evaluate(args, view, actions)).await
 }
 
 /// Whether the action is a block at another cell that does not stop this drain: the cell is empty, or is moving ranges
@@ -89,11 +90,10 @@ mod tests {
     use operator_plan::action::Gate;
 
     use super::*;
-    use crate::cli::DataArgs;
     use crate::local::example::{cell, in_flight, observed, status};
 
     fn evaluated(name: &str, undo: bool, view: &View) -> State {
-        evaluate(&DrainArgs { cell: cell(name), undo, no_wait: false, data: DataArgs { data: "".into() } }, view, &[])
+        evaluate(&DrainArgs { cell: cell(name), undo, no_wait: false }, view, &[])
     }
 
     #[test]
@@ -119,7 +119,7 @@ mod tests {
             let (object, clears) = (Object::Cell(cell("c2")), String::new());
             let blocked =
                 Action { verb: Verb::Blocked { gate: Gate::QuorumLost, object, remedy: clears }, why: String::new() };
-            let args = DrainArgs { cell: cell("c1"), undo: false, no_wait: false, data: DataArgs { data: "".into() } };
+            let args = DrainArgs { cell: cell("c1"), undo: false, no_wait: false };
             (is_unrelated_block(&blocked, &args.cell, &view), evaluate(&args, &view, &[blocked]))
         };
         assert!(matches!(outcome("c0"), (true, State::Done(message)) if message.contains("The cluster is unhealthy")));

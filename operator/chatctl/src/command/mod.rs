@@ -34,7 +34,6 @@ use std::net::SocketAddr;
 use std::process::ExitCode;
 
 use cell_types::ReplicaName;
-use operator_terminal::output::print_line;
 
 use crate::cli::DataArgs;
 use crate::local::addresses::reachable;
@@ -82,8 +81,7 @@ fn usage_error(why: impl std::fmt::Display) -> ExitCode {
 
 /// Reports that a request was accepted, for a command that does not wait.
 fn print_accepted() -> anyhow::Result<ExitCode> {
-    print_line("accepted; follow the progress with `chatctl status --watch`")?;
-    Ok(ExitCode::SUCCESS)
+    waiting::WAITER.accepted("accepted")
 }
 
 /// WebSocket addresses, in the order of the slots.

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use operator_commands::args::MoveArgs;
 use operator_plan::manual_moves::{RequestedMove, keeps_ranges, owners};
 use operator_plan::{Action, Desired, Observed, Policy, Verb};
 use operator_terminal::amount::{bar, percent};
@@ -9,22 +10,22 @@ use operator_terminal::output::print_line;
 
 use super::waiting::{State, blocked_message, wait_ignoring};
 use super::{EXIT_NOT_RUNNING, print_accepted, request};
-use crate::cli::MoveArgs;
+use crate::cli::DataArgs;
 use crate::local::control::Request;
 use crate::local::move_list::MoveList;
 use crate::local::view::View;
 use crate::show::moves;
 
-pub(crate) fn run(args: &MoveArgs) -> anyhow::Result<ExitCode> {
-    super::runtime()?.block_on(move_range(args))
+pub(crate) fn run(args: &MoveArgs, data: &DataArgs) -> anyhow::Result<ExitCode> {
+    super::runtime()?.block_on(move_range(args, data))
 }
 
-async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
+async fn move_range(args: &MoveArgs, data: &DataArgs) -> anyhow::Result<ExitCode> {
     let wanted = RequestedMove { range: args.range, to: args.to.clone() };
     let request = Request::Move { range: args.range, to: args.to.clone() };
     // Observes before submitting the request, because a small range moves within moments.
-    let before = super::observe(&args.data).await?;
-    if request::submit(&args.data, &request, "").await?.is_none() {
+    let before = super::observe(data).await?;
+    if request::submit(data, &request, "").await?.is_none() {
         return Ok(ExitCode::from(EXIT_NOT_RUNNING));
     }
     for cell in before.iter().flat_map(|view| wanted.refilled(&view.desired, &view.observed)) {
@@ -49,7 +50,7 @@ async fn move_range(args: &MoveArgs) -> anyhow::Result<ExitCode> {
     let before = before.filter(|view| owners(&view.observed, wanted.range).is_some());
     let is_unrelated_block =
         |now: &View, action: &Action| is_unrelated_block(action, &wanted, &before.as_ref().unwrap_or(now).observed);
-    wait_ignoring(&args.data, is_unrelated_block, |view, _| evaluate(view)).await
+    wait_ignoring(data, is_unrelated_block, |view, _| evaluate(view)).await
 }
 
 /// Whether the action is a block at a cell that is neither a source nor the target of the move.

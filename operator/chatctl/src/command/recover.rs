@@ -2,15 +2,15 @@
 
 use std::process::ExitCode;
 
+use operator_commands::args::RecoverArgs;
 use operator_plan::recovery::Order;
 use operator_plan::restore::order_of_recover;
 
 use super::restore::{WaitFor, restore};
-use crate::cli::RecoverArgs;
+use crate::cli::DataArgs;
 
-pub(crate) fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(args: &RecoverArgs, data: &DataArgs) -> anyhow::Result<ExitCode> {
     let order = Order { from: args.from.clone(), empty: args.empty.clone(), without: args.without.clone() };
     let wait_for = if args.no_wait { WaitFor::Accepted } else { WaitFor::Done };
-    super::runtime()?
-        .block_on(restore(&args.data, wait_for, |view| order_of_recover(&view.observed, &args.cell, &order)))
+    super::runtime()?.block_on(restore(data, wait_for, |view| order_of_recover(&view.observed, &args.cell, &order)))
 }

@@ -2,22 +2,23 @@
 
 use std::process::ExitCode;
 
+use operator_commands::args::ScaleArgs;
 use operator_plan::Action;
 use operator_terminal::amount::counted;
 
 use super::waiting::{State, converged, wait};
 use super::{EXIT_NOT_RUNNING, print_accepted, request};
-use crate::cli::ScaleArgs;
+use crate::cli::DataArgs;
 use crate::local::control::Request;
 use crate::local::view::View;
 
-pub(crate) fn run(args: &ScaleArgs) -> anyhow::Result<ExitCode> {
-    super::runtime()?.block_on(scale(args))
+pub(crate) fn run(args: &ScaleArgs, data: &DataArgs) -> anyhow::Result<ExitCode> {
+    super::runtime()?.block_on(scale(args, data))
 }
 
-async fn scale(args: &ScaleArgs) -> anyhow::Result<ExitCode> {
+async fn scale(args: &ScaleArgs, data: &DataArgs) -> anyhow::Result<ExitCode> {
     let hint = format!("; run `chatctl up --cells {}` to start the cluster with that many cells", args.cells);
-    if request::submit(&args.data, &Request::Scale { cells: args.cells }, &hint).await?.is_none() {
+    if request::submit(data, &Request::Scale { cells: args.cells }, &hint).await?.is_none() {
         return Ok(ExitCode::from(EXIT_NOT_RUNNING));
     }
     if args.no_wait {
@@ -27,5 +28,5 @@ async fn scale(args: &ScaleArgs) -> anyhow::Result<ExitCode> {
         cells if cells == args.cells => converged(view, actions),
         cells => State::Failed(format!("another request scaled the cluster to {}", counted(cells, "cell"))),
     };
-    wait(&args.data, evaluate).await
+    wait(data, evaluate).await
 }

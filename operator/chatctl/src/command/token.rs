@@ -2,14 +2,15 @@
 
 use std::process::ExitCode;
 
+use operator_commands::args::TokenArgs;
 use operator_terminal::output::print_line;
 
-use crate::cli::TokenArgs;
+use crate::cli::DataArgs;
 use crate::local::data_dir::DataDir;
 use crate::local::user_token;
 
-pub(crate) fn run(args: &TokenArgs) -> anyhow::Result<ExitCode> {
-    let dir = DataDir::open(&args.data.data)?.ok_or(user_token::Error::NoCluster)?;
+pub(crate) fn run(args: &TokenArgs, data: &DataArgs) -> anyhow::Result<ExitCode> {
+    let dir = DataDir::open(&data.data)?.ok_or(user_token::Error::NoCluster)?;
     print_line(user_token::issue(&dir, &args.user, args.ttl)?)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -3,47 +3,23 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::bail;
 use cell_types::CellName;
+pub(super) use operator_commands::waiting::State;
+use operator_commands::waiting::{Poll, Waiter};
 use operator_plan::{Action, Object, Observed, ObservedCell, Verb, plan};
 use operator_terminal::amount::counted;
-use operator_terminal::output::print_line;
-use operator_terminal::progress::Progress;
-use tokio::time::Instant;
 
 use super::EXIT_NOT_RUNNING;
 use crate::cli::DataArgs;
 use crate::local::view::View;
 use crate::show::moves;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(300);
+/// Replicas are not observed atomically, so one poll between two steps can show no remaining work.
+pub(super) const WAITER: Waiter = Waiter { program: "chatctl", confirmations: 2, blocked_max: Duration::from_secs(10) };
 
-/// A long wait backs off to this interval, because each poll connects to every replica and competes with messages for
-/// CPU.
-const POLL_INTERVAL_MAX: Duration = Duration::from_secs(1);
-
-/// Consecutive polls that must report a final state. Replicas are not observed atomically, so one poll between two
-/// steps can show no remaining work.
-const CONFIRMATIONS: u32 = 2;
-
-/// How long a block must last to count. Some clear by themselves, for example after an election.
-const BLOCKED_MAX: Duration = Duration::from_secs(10);
-
-/// The shell's conventional exit code for Ctrl-C.
-const EXIT_INTERRUPTED: u8 = 130;
-
-/// The state of the awaited operation.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum State {
-    Done(String),
-    InProgress {
-        line: String,
-        /// If the output cannot be redrawn, the line is printed again whenever this value changes.
-        milestone: String,
-    },
-    /// The operation cannot complete any more.
-    Failed(String),
-}
+#[derive(Debug, thiserror::Error)]
+#[error("the cluster was stopped; the next `chatctl up` resumes the operation")]
+struct Stopped;
 
 /// Waits until `evaluate` reports a final state. Meanwhile it prints the planner's actions, and those that `up` failed
 /// to perform.
@@ -57,64 +33,25 @@ pub(super) async fn wait_ignoring(
     is_ignored: impl Fn(&View, &Action) -> bool,
     evaluate: impl Fn(&View, &[Action]) -> State,
 ) -> anyhow::Result<ExitCode> {
-    let mut progress = Progress::to_stdout();
-    let result = tokio::select! {
-        result = follow(data, is_ignored, evaluate, &mut progress) => result,
-        interrupted = tokio::signal::ctrl_c() => {
-            interrupted?;
-            progress.close()?;
-            print_line("stopped waiting; the operation continues, follow it with `chatctl status --watch`")?;
-            return Ok(ExitCode::from(EXIT_INTERRUPTED));
-        }
-    };
-    progress.close()?;
-    let Some(done) = result? else {
-        eprintln!("chatctl: the cluster was stopped; the next `chatctl up` resumes the operation");
-        return Ok(ExitCode::from(EXIT_NOT_RUNNING));
-    };
-    print_line(done)?;
-    Ok(ExitCode::SUCCESS)
-}
-
-/// Polls until the operation is done. Returns `None` if the cluster was stopped.
-async fn follow(
-    data: &DataArgs,
-    is_ignored: impl Fn(&View, &Action) -> bool,
-    evaluate: impl Fn(&View, &[Action]) -> State,
-    progress: &mut Progress<std::io::Stdout>,
-) -> anyhow::Result<Option<String>> {
-    let (mut confirmations, mut blocked_since, began) = (0, None, Instant::now());
-    loop {
-        let Some(view) = super::observe(data).await? else { return Ok(None) };
+    let poll = async || {
+        let view = super::observe(data).await?.ok_or(Stopped)?;
         let actions = plan(&view.desired, &view.observed);
-        for failed in &view.failed {
-            progress.print_once(failed, failed)?;
-        }
         let performed = view.cluster.moves.merge_into(actions.clone(), &view.desired, &view.observed);
-        for action in performed.iter().filter(|action| is_step(&action.verb)) {
-            progress.print_once(&action.verb.to_string(), &action.to_string())?;
-        }
+        let performed = performed
+            .iter()
+            .filter(|action| is_step(&action.verb))
+            .map(|action| (action.verb.to_string(), action.to_string()));
+        let steps = view.failed.iter().map(|failed| (failed.clone(), failed.clone())).chain(performed).collect();
         let blocked =
             actions.iter().find(|action| matches!(action.verb, Verb::Blocked { .. }) && !is_ignored(&view, action));
-        match blocked {
-            None => blocked_since = None,
-            Some(action) => {
-                let since: Instant = *blocked_since.get_or_insert_with(Instant::now);
-                if since.elapsed() > BLOCKED_MAX {
-                    bail!("{}", blocked_message(action));
-                }
-            }
+        Ok(Poll { state: prefer_block(evaluate(&view, &actions), blocked), steps, block: blocked.map(blocked_message) })
+    };
+    match WAITER.wait(poll).await {
+        Err(error) if error.is::<Stopped>() => {
+            eprintln!("chatctl: {error}");
+            Ok(ExitCode::from(EXIT_NOT_RUNNING))
         }
-        let state = prefer_block(evaluate(&view, &actions), blocked);
-        confirmations = if matches!(state, State::InProgress { .. }) { 0 } else { confirmations + 1 };
-        match state {
-            State::InProgress { line, milestone } => progress.draw(&line, &milestone)?,
-            State::Done(done) if confirmations >= CONFIRMATIONS => return Ok(Some(done)),
-            State::Failed(why) if confirmations >= CONFIRMATIONS => bail!("{why}"),
-            State::Done(_) | State::Failed(_) => {}
-        }
-        let pause_max = if confirmations == 0 { POLL_INTERVAL_MAX } else { POLL_INTERVAL };
-        tokio::time::sleep((began.elapsed() / 10).clamp(POLL_INTERVAL, pause_max)).await;
+        ended => ended,
     }
 }
 

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cell_admin::client::Error;
-use cell_admin::{CellIdentity, Client, Fence, OperatorTerm, Status, Token};
-use cell_types::{Incarnation, ReplicaName};
+use cell_admin::{Client, Fence, Token};
+use cell_types::{CellIdentity, Incarnation, OperatorTerm, ReplicaName, ReplicaStatus};
 use futures_util::future::join_all;
-use operator_admin_bridge::has_opened_volume;
 use tokio::time::timeout;
 
 use super::cluster_file::ClusterFile;
@@ -53,9 +52,12 @@ impl AdminClients {
     }
 
     /// The statuses of the selected replicas that respond in time.
-    pub(crate) async fn statuses(&self, selected: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, Status> {
+    pub(crate) async fn statuses(
+        &self,
+        selected: impl Fn(&ReplicaName) -> bool,
+    ) -> BTreeMap<ReplicaName, ReplicaStatus> {
         let mut statuses = self.poll(|name| !name.is_gateway() && selected(name)).await;
-        statuses.retain(|_, status| has_opened_volume(status));
+        statuses.retain(|_, status| status.has_opened_volume());
         statuses
     }
 
@@ -63,11 +65,11 @@ impl AdminClients {
     pub(crate) async fn gateway_statuses(
         &self,
         selected: impl Fn(&ReplicaName) -> bool,
-    ) -> BTreeMap<ReplicaName, Status> {
+    ) -> BTreeMap<ReplicaName, ReplicaStatus> {
         self.poll(|name| name.is_gateway() && selected(name)).await
     }
 
-    async fn poll(&self, selected: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, Status> {
+    async fn poll(&self, selected: impl Fn(&ReplicaName) -> bool) -> BTreeMap<ReplicaName, ReplicaStatus> {
         let selected = self.clients.iter().filter(|(replica, _)| selected(replica));
         let responses = join_all(selected.map(|(replica, (_, client))| async move {
             let status = timeout(STATUS_TIMEOUT, client.status()).await.ok()?.ok()?;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use cell_admin::input;
-use cell_admin::keys::fingerprint;
 use cell_backup::Location;
 use cell_server::durability::restore::Source;
+use cell_types::status::fingerprint;
 use crds::backup::Platform;
 use crds::backup_settings::{self, Place, SETTINGS_FILE};
 use crds::chat_cluster::Spec;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Context;
-use cell_admin::{Client, Status};
-use cell_types::ReplicaName;
+use cell_admin::Client;
+use cell_types::{ReplicaName, ReplicaStatus};
 use operator_commands::Cells;
 
 use super::admin_clients::AdminClients;
@@ -39,7 +39,7 @@ impl Cells for LocalCells {
         self.cluster.cluster.to_string()
     }
 
-    async fn statuses(&mut self) -> anyhow::Result<BTreeMap<ReplicaName, Status>> {
+    async fn statuses(&mut self) -> anyhow::Result<BTreeMap<ReplicaName, ReplicaStatus>> {
         self.cluster = ClusterFile::read(&self.dir)?.context("cluster.json is missing from the data directory")?;
         self.admin_clients.sync(&self.cluster)?;
         Ok(self.admin_clients.statuses(|_| true).await)

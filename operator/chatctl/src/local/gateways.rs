@@ -5,8 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use cell_admin::Status;
-use cell_types::{CellName, ReplicaName};
+use cell_types::{CellName, ReplicaName, ReplicaStatus};
 use operator_plan::{Action, Desired, Process, Verb};
 
 use super::execute::Executor;
@@ -29,7 +28,7 @@ pub(crate) fn names(desired: &Desired) -> Result<Vec<ReplicaName>, TooMany> {
 
 /// The state of the gateways in one step of `up`.
 pub(crate) struct Supervised {
-    pub(crate) statuses: BTreeMap<ReplicaName, Status>,
+    pub(crate) statuses: BTreeMap<ReplicaName, ReplicaStatus>,
     pub(crate) running: usize,
     pub(crate) are_ready: bool,
     /// Why gateways could not be started.

@@ -6,9 +6,10 @@ use std::fs::{File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use cell_admin::Token;
 use cell_admin::input::{self, SETTINGS_LEN_MAX};
 use cell_admin::rotation::{self, Loaded, Rotation, state_path};
-use cell_admin::{Status, Token};
+use cell_types::ReplicaStatus;
 
 use super::data_dir::DataDir;
 use super::{clock, file, secrets};
@@ -65,7 +66,7 @@ impl Key {
     pub(crate) fn advance(
         self,
         dir: &DataDir,
-        statuses: &[&Status],
+        statuses: &[&ReplicaStatus],
         running: usize,
         overlap_s: u32,
     ) -> Result<Option<String>, Error> {
@@ -131,7 +132,7 @@ impl Key {
         Ok(file::replace(&state_path(&self.path(dir)), rotation.to_json().as_bytes())?)
     }
 
-    fn loaded_by(self, status: &Status) -> Option<&str> {
+    fn loaded_by(self, status: &ReplicaStatus) -> Option<&str> {
         let loaded = status.keys.as_ref()?;
         match self {
             Self::TokenKey => loaded.token_key.as_deref(),

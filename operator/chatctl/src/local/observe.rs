@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cell_admin::Status;
-use cell_types::{CellName, ReplicaName};
+use cell_types::{CellName, ReplicaName, ReplicaStatus};
 use operator_admin_bridge::Observation;
 use operator_plan::{Observed, Process};
 
@@ -25,7 +24,7 @@ pub(crate) fn collect(
     dir: &DataDir,
     next_cell: u32,
     processes: &BTreeMap<ReplicaName, Process>,
-    statuses: &BTreeMap<ReplicaName, Status>,
+    statuses: &BTreeMap<ReplicaName, ReplicaStatus>,
 ) -> Result<Observation, Error> {
     let volumes: BTreeSet<ReplicaName> = dir.volumes()?.into_iter().collect();
     let mut records = BTreeMap::new();

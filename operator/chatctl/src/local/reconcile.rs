@@ -6,12 +6,12 @@ use std::io;
 use std::pin::pin;
 use std::time::Duration;
 
-use cell_admin::Status;
 use cell_admin::rotation::OVERLAP_S_DEFAULT;
-use cell_types::{CellName, ReplicaName};
+use cell_types::{CellName, ReplicaName, ReplicaStatus};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 use operator_admin_bridge::{Call, Observation};
+use operator_plan::manual_moves::{RequestedMove, keeps_ranges};
 use operator_plan::{Action, Object, Observed, Process, Verb, assess_every_cell, plan, rebalance};
 use tokio::time::{Instant, timeout};
 
@@ -25,7 +25,6 @@ use super::logs::{self, LogTail};
 use super::report::Report;
 use super::run_file::RunFile;
 use super::{autoscaling, clock, file, gateways, observe, requests};
-use operator_plan::manual_moves::{RequestedMove, keeps_ranges};
 
 /// The interval while actions are performed or awaited.
 const BUSY_INTERVAL: Duration = Duration::from_millis(200);
@@ -121,7 +120,7 @@ impl Reconciler {
         let running = processes.values().filter(|process| **process == Process::Running).count();
         let gateways = gateways::supervise(&mut self.executor, report).await;
         self.announcement.awaits_gateways = !gateways.are_ready;
-        let all_statuses: Vec<&Status> = statuses.values().chain(gateways.statuses.values()).collect();
+        let all_statuses: Vec<&ReplicaStatus> = statuses.values().chain(gateways.statuses.values()).collect();
         self.rotate_keys(&all_statuses, running + gateways.running, report);
         let Executor { dir, cluster, started_incarnations: started_as, .. } = &self.executor;
         let observation = observe::collect(dir, cluster.next_cell(), &processes, &statuses)?;
@@ -147,7 +146,7 @@ impl Reconciler {
         &mut self,
         processes: &BTreeMap<ReplicaName, Process>,
         report: &mut Report<W>,
-    ) -> io::Result<BTreeMap<ReplicaName, Status>> {
+    ) -> io::Result<BTreeMap<ReplicaName, ReplicaStatus>> {
         let executor = &mut self.executor;
         let is_running = |replica: &ReplicaName| processes.get(replica) == Some(&Process::Running);
         // Checks both before and after the poll, because a starting replica has no files yet.
@@ -163,7 +162,7 @@ impl Reconciler {
     }
 
     /// An unusable key file does not stop the cluster: the replicas keep the values that they have.
-    fn rotate_keys<W: io::Write>(&mut self, statuses: &[&Status], running: usize, report: &mut Report<W>) {
+    fn rotate_keys<W: io::Write>(&mut self, statuses: &[&ReplicaStatus], running: usize, report: &mut Report<W>) {
         let Executor { dir, desired, cluster, admin_clients, .. } = &mut self.executor;
         let overlap_s = desired.key_overlap_s.unwrap_or(OVERLAP_S_DEFAULT);
         let mut rotate = |key: Key| -> anyhow::Result<()> {

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cell_types::{CellName, MoveStatus, ReplicaName, Role};
+use cell_types::{CellName, MoveStatus, ReplicaName, ReplicaStatus, Role};
 use operator_plan::manual_moves::{Ownership, RequestedMove, owned_by, unowned};
-use operator_plan::{Desired, Health, Observed, Process, ReplicaStatus, assess_every_cell};
+use operator_plan::{Desired, Health, Observed, Process, assess_every_cell};
 
 use super::admin_clients::AdminClients;
 use super::cluster_file::ClusterFile;
@@ -19,9 +19,9 @@ pub(crate) struct View {
     pub(crate) desired: Desired,
     pub(crate) health: Health,
     pub(crate) observed: Observed,
-    pub(crate) statuses: BTreeMap<ReplicaName, cell_admin::Status>,
+    pub(crate) statuses: BTreeMap<ReplicaName, cell_types::ReplicaStatus>,
     /// The statuses of the gateways that responded.
-    pub(crate) gateways: BTreeMap<ReplicaName, cell_admin::Status>,
+    pub(crate) gateways: BTreeMap<ReplicaName, cell_types::ReplicaStatus>,
     /// The PIDs of the replicas and gateways.
     pub(crate) pids: BTreeMap<ReplicaName, u32>,
     /// The actions that failed in the last reconcile pass of `up`.

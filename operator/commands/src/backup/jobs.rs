@@ -4,9 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_admin::Status;
 use cell_types::restore::BackupProgress;
-use cell_types::{CellName, ReplicaName};
+use cell_types::{CellName, ReplicaName, ReplicaStatus};
 use operator_terminal::progress::Progress;
 use tokio::time::{Instant, sleep};
 
@@ -72,7 +71,7 @@ impl Job {
         &mut self,
         cells: &impl Cells,
         kind: Kind,
-        leader: Option<(&ReplicaName, &Status)>,
+        leader: Option<(&ReplicaName, &ReplicaStatus)>,
     ) -> Option<Vec<String>> {
         let Some((leader, status)) = leader else {
             self.obstacle = format!("the cell has no leader; see `{}`", cells.status_command());
@@ -98,7 +97,7 @@ impl Job {
         None
     }
 
-    fn follow(&mut self, kind: Kind, number: u64, status: &Status) -> Option<Vec<String>> {
+    fn follow(&mut self, kind: Kind, number: u64, status: &ReplicaStatus) -> Option<Vec<String>> {
         let backup = status.durability.backup.as_ref()?;
         if let Some(progress) = backup.progress.filter(|progress| progress.bytes_done > self.bytes_done) {
             (self.bytes_done, self.progressed_at) = (progress.bytes_done, Instant::now());
@@ -118,6 +117,6 @@ impl Job {
     }
 }
 
-fn progress_of(status: &Status) -> Option<BackupProgress> {
+fn progress_of(status: &ReplicaStatus) -> Option<BackupProgress> {
     status.durability.backup.as_ref()?.progress
 }

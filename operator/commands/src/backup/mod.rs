@@ -5,16 +5,16 @@ mod jobs;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{bail, ensure};
-use cell_admin::Status;
 use cell_backup::summary::rfc3339;
 use cell_backup::{CellSummary, Summary};
-use cell_types::{CellName, Era, ReplicaName, Role, Timestamp};
-use clap::{Args, Subcommand, ValueEnum};
+use cell_types::{CellName, Era, ReplicaName, ReplicaStatus, Role, Timestamp};
+use clap::{Args, Subcommand};
 use operator_terminal::amount::{bar, bytes, counted, percent, share};
 use operator_terminal::output::print_line;
 use operator_terminal::table::align;
 
 use crate::Cells;
+use crate::status::Output;
 use jobs::Kind;
 
 /// For each cell, what is wrong with its backup: one line for each bad object or piece.
@@ -44,12 +44,6 @@ pub struct ListArgs {
     /// Output format
     #[arg(short = 'o', long = "output", value_enum, default_value_t = Output::Table)]
     output: Output,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Output {
-    Table,
-    Json,
 }
 
 #[derive(Debug, Args)]
@@ -136,14 +130,14 @@ fn lines(problems: &Problems) -> Vec<String> {
 
 fn leader_of<'a>(
     cell: &CellName,
-    statuses: &'a BTreeMap<ReplicaName, Status>,
-) -> Option<(&'a ReplicaName, &'a Status)> {
+    statuses: &'a BTreeMap<ReplicaName, ReplicaStatus>,
+) -> Option<(&'a ReplicaName, &'a ReplicaStatus)> {
     let leaders = statuses.iter().filter(|(_, status)| status.identity.cell == *cell && status.role == Role::Leader);
     leaders.max_by_key(|(_, status)| (status.identity.incarnation, status.raft_term))
 }
 
 /// The times of a cell without a leader are unknown.
-fn summarize(cell: &CellName, statuses: &BTreeMap<ReplicaName, Status>) -> CellSummary {
+fn summarize(cell: &CellName, statuses: &BTreeMap<ReplicaName, ReplicaStatus>) -> CellSummary {
     let leader = leader_of(cell, statuses).map(|(_, status)| status);
     let backup = leader.and_then(|status| status.durability.backup.clone()).unwrap_or_default();
     CellSummary {

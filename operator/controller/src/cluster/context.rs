@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use cell_admin::{OperatorTerm, Status, client};
-use cell_types::ReplicaName;
+use cell_admin::client;
+use cell_types::{OperatorTerm, ReplicaName, ReplicaStatus};
 use futures_util::{FutureExt, StreamExt, stream};
 use k8s_openapi::jiff::Timestamp;
 use kube::{Api, Client, Resource};
@@ -93,7 +93,7 @@ impl<'a> Scope<'a> {
     }
 
     /// Records a term above all that were ever used on this cluster, before anything is changed in it.
-    pub(crate) async fn claim_term(self, statuses: &BTreeMap<ReplicaName, Status>) -> kube::Result<()> {
+    pub(crate) async fn claim_term(self, statuses: &BTreeMap<ReplicaName, ReplicaStatus>) -> kube::Result<()> {
         let before = self.status();
         let reported =
             statuses.values().map(|status| i64::try_from(status.operator_term.get()).unwrap_or(i64::MAX - 1));

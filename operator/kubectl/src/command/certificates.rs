@@ -52,7 +52,7 @@ pub(crate) async fn rotate(handle: &ClusterHandle, target: Target, no_wait: bool
         } else if cluster.annotations().get(annotation) != Some(&request) {
             State::Failed("the request was replaced by another one".to_owned())
         } else {
-            State::InProgress(progress(cluster))
+            State::in_progress(progress(cluster))
         })
     })
     .await

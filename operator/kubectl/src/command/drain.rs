@@ -6,12 +6,12 @@ use anyhow::Context;
 use crds::{ChatCellObject, ChatClusterObject};
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
+use operator_commands::args::DrainArgs;
 use operator_terminal::output::print_line;
 use serde_json::json;
 
 use super::status::NOT_OBSERVED;
 use super::waiting::{State, refuse_if_paused, wait_unless_stuck};
-use crate::cli::DrainArgs;
 use crate::cluster_handle::ClusterHandle;
 
 pub(crate) async fn run(handle: &ClusterHandle, args: &DrainArgs) -> anyhow::Result<ExitCode> {
@@ -30,8 +30,7 @@ pub(crate) async fn run(handle: &ClusterHandle, args: &DrainArgs) -> anyhow::Res
         return Ok(ExitCode::SUCCESS);
     }
     if args.no_wait {
-        print_line(format_args!("draining {name}; follow the progress with `kubectl chat status --watch`"))?;
-        return Ok(ExitCode::SUCCESS);
+        return super::waiting::WAITER.accepted(&format!("draining {name}"));
     }
     wait_unless_stuck(handle, async |cluster| {
         // This also applies to a cell that owns nothing yet, because a range may be moving to it.
@@ -52,13 +51,13 @@ fn evaluate(cell: &ChatCellObject, is_named: bool) -> State {
     match status.ranges {
         // A range may have been sent to the cell since that status. An older operator reports no observed generation.
         _ if status.observed_generation.is_some() && status.observed_generation < cell.metadata.generation => {
-            State::InProgress(NOT_OBSERVED.to_owned())
+            State::in_progress(NOT_OBSERVED.to_owned())
         }
-        0 if status.arriving > 0 => State::InProgress(format!("a range is still moving to {name}")),
+        0 if status.arriving > 0 => State::in_progress(format!("a range is still moving to {name}")),
         // A cell without a leader does not report its ranges.
         0 if status.leader.is_some() => State::Done(format!("{name} is offline and drained")),
-        0 => State::InProgress(format!("{name} has no leader")),
-        ranges => State::InProgress(format!("ranges left on {name}: {ranges}")),
+        0 => State::in_progress(format!("{name} has no leader")),
+        ranges => State::in_progress(format!("ranges left on {name}: {ranges}")),
     }
 }
 
@@ -74,9 +73,9 @@ mod tests {
         };
         assert!(matches!(evaluate(&c1(true, Some("c1-0"), 0), false), State::Done(_)));
         let status = json!({ "replicas": "3/3", "leader": "c1-0", "ranges": 0, "arriving": 1 });
-        assert!(matches!(evaluate(&cell("c1", &json!(true), &status), false), State::InProgress(_)));
-        assert_eq!(evaluate(&c1(true, None, 0), false), State::InProgress("c1 has no leader".into()));
-        assert!(matches!(evaluate(&c1(false, Some("c1-0"), 2), true), State::InProgress(_)));
+        assert!(matches!(evaluate(&cell("c1", &json!(true), &status), false), State::InProgress { .. }));
+        assert_eq!(evaluate(&c1(true, None, 0), false), State::in_progress("c1 has no leader".into()));
+        assert!(matches!(evaluate(&c1(false, Some("c1-0"), 2), true), State::InProgress { .. }));
         assert!(matches!(evaluate(&c1(false, Some("c1-0"), 2), false), State::Failed(_)));
     }
 
@@ -85,7 +84,7 @@ mod tests {
         let status = json!({ "replicas": "3/3", "leader": "c1-0", "ranges": 0, "observedGeneration": 1 });
         let mut c1 = cell("c1", &json!(true), &status);
         c1.metadata.generation = Some(2);
-        assert_eq!(evaluate(&c1, false), State::InProgress(NOT_OBSERVED.into()));
+        assert_eq!(evaluate(&c1, false), State::in_progress(NOT_OBSERVED.into()));
         c1.status.as_mut().unwrap().observed_generation = Some(2);
         assert!(matches!(evaluate(&c1, false), State::Done(_)));
     }

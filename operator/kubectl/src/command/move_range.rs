@@ -6,14 +6,13 @@ use anyhow::Context;
 use crds::range_move::{Phase, RangeMoveObject, Spec, State};
 use kube::api::PostParams;
 use kube::{Resource, ResourceExt};
+use operator_commands::args::MoveArgs;
 use operator_terminal::output::print_line;
 
 use super::waiting::{self, wait_unless_stuck};
-use crate::cli::MoveArgs;
 use crate::cluster_handle::ClusterHandle;
 
-pub(crate) async fn run(handle: &ClusterHandle, args: &MoveArgs) -> anyhow::Result<ExitCode> {
-    let state = args.hold.then_some(State::Hold);
+pub(crate) async fn run(handle: &ClusterHandle, args: &MoveArgs, state: Option<State>) -> anyhow::Result<ExitCode> {
     let spec = Spec { cluster: handle.name.clone(), range: args.range.to_string(), to: args.to.to_string(), state };
     let mut range_move = RangeMoveObject::new("", spec);
     (range_move.metadata.name, range_move.metadata.generate_name) = (None, Some(format!("{}-", handle.name)));
@@ -22,7 +21,7 @@ pub(crate) async fn run(handle: &ClusterHandle, args: &MoveArgs) -> anyhow::Resu
     let api = handle.api::<RangeMoveObject>();
     let name =
         api.create(&PostParams::default(), &range_move).await.context("failed to create the RangeMove")?.name_any();
-    if args.no_wait || args.hold {
+    if args.no_wait || state.is_some() {
         print_line(format_args!(
             "rangemove/{name} created; its status shows the progress. Set spec.state to Go, Hold (pause) or Back (roll back)"
         ))?;
@@ -37,7 +36,7 @@ pub(crate) async fn run(handle: &ClusterHandle, args: &MoveArgs) -> anyhow::Resu
                 waiting::State::Failed(format!("{}; rangemove/{name} resumes once this is resolved", status.message))
             }
             Phase::Moving | Phase::Held => {
-                waiting::State::InProgress(format!("{} {}", status.progress, status.message))
+                waiting::State::in_progress(format!("{} {}", status.progress, status.message))
             }
         })
     })

@@ -7,15 +7,15 @@ use crds::ChatClusterObject;
 use crds::status::{REBALANCE, REBALANCE_DRY_RUN, Rebalance};
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
+use operator_commands::args::RebalanceArgs;
 use operator_terminal::output::print_line;
 use serde_json::json;
 
 use super::status::NOT_OBSERVED;
 use super::waiting::{State, wait_unless_blocked, wait_unless_stuck};
-use crate::cli::RebalanceArgs;
 use crate::cluster_handle::ClusterHandle;
 
-pub(crate) async fn run(handle: &ClusterHandle, args: &RebalanceArgs) -> anyhow::Result<ExitCode> {
+pub(crate) async fn run(handle: &ClusterHandle, args: &RebalanceArgs, no_wait: bool) -> anyhow::Result<ExitCode> {
     if args.cancel {
         annotate(handle, None).await.context("failed to cancel the rebalance")?;
         print_line(
@@ -41,17 +41,17 @@ pub(crate) async fn run(handle: &ClusterHandle, args: &RebalanceArgs) -> anyhow:
             None if cluster.annotations().get(REBALANCE) != Some(&request) => {
                 State::Failed("the rebalance request was replaced or cancelled".to_owned())
             }
-            None => State::InProgress(NOT_OBSERVED.to_owned()),
+            None => State::in_progress(NOT_OBSERVED.to_owned()),
             Some(Rebalance { steps, .. }) if steps.is_empty() => {
                 State::Done("nothing to do: no move would improve the balance".to_owned())
             }
             Some(Rebalance { steps, .. }) if args.dry_run => State::Done(steps.join("\n")),
             Some(Rebalance { done: true, .. }) => State::Done("the load is balanced".to_owned()),
-            Some(Rebalance { steps, .. }) if args.no_wait => State::Done(format!(
+            Some(Rebalance { steps, .. }) if no_wait => State::Done(format!(
                 "{}\nrebalancing; follow the progress with `kubectl chat status --watch`",
                 steps.join("\n")
             )),
-            Some(Rebalance { steps, .. }) => State::InProgress(steps.join("; ")),
+            Some(Rebalance { steps, .. }) => State::in_progress(steps.join("; ")),
         })
     };
     if args.dry_run { wait_unless_blocked(handle, poll).await } else { wait_unless_stuck(handle, poll).await }

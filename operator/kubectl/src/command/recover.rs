@@ -2,12 +2,11 @@
 
 use std::process::ExitCode;
 
-use operator_terminal::output::print_line;
+use operator_commands::args::RecoverArgs;
 use serde_json::json;
 
 use super::restore::{follow, pending, read, refuse_unless_reconciled, response, send};
 use super::waiting::{State, wait};
-use crate::cli::RecoverArgs;
 use crate::cluster_handle::ClusterHandle;
 
 pub(crate) async fn run(handle: &ClusterHandle, args: &RecoverArgs) -> anyhow::Result<ExitCode> {
@@ -23,8 +22,7 @@ pub(crate) async fn run(handle: &ClusterHandle, args: &RecoverArgs) -> anyhow::R
     });
     let sent = send(handle, &cell, json!({ "recovery": recovery, "restore": null })).await?;
     if args.no_wait {
-        print_line("recovery requested; follow the progress with `kubectl chat status --watch`")?;
-        return Ok(ExitCode::SUCCESS);
+        return super::waiting::WAITER.accepted("recovery requested");
     }
     let name = &args.cell;
     let recovered = |leader: &str| {
@@ -42,7 +40,7 @@ pub(crate) async fn run(handle: &ClusterHandle, args: &RecoverArgs) -> anyhow::R
             });
         }
         Ok(match leader {
-            // The operator of release 0.1.0 writes no response.
+            // A later request has replaced the response.
             Some(leader) => recovered(leader),
             None if !is_recovered && cell.spec.recovery.is_none() => {
                 let why = status.not_recovered.as_deref().unwrap_or("the recovery request was withdrawn");

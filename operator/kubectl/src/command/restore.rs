@@ -67,14 +67,14 @@ pub(super) async fn pending(handle: &ClusterHandle, sent: &ChatCellObject) -> an
         send(handle, sent, json!({ "restore": null, "recovery": null })).await?;
         return Err(why.context("request withdrawn; if the restore has started, it resumes with the operator"));
     }
-    Ok(State::InProgress("waiting for the operator to check the request".to_owned()))
+    Ok(State::in_progress("waiting for the operator to check the request".to_owned()))
 }
 
 /// The state of the restore of this era.
 pub(super) async fn follow(handle: &ClusterHandle, era: i64) -> anyhow::Result<State> {
     let cluster = handle.cluster().await?;
     let state = state(cluster.status.as_ref().and_then(|status| status.restore.as_ref()), era);
-    if matches!(state, State::InProgress(_)) {
+    if matches!(state, State::InProgress { .. }) {
         refuse_unless_reconciled(&cluster).context("the restore has started, and resumes with the operator")?;
     }
     Ok(state)
@@ -82,13 +82,13 @@ pub(super) async fn follow(handle: &ClusterHandle, era: i64) -> anyhow::Result<S
 
 fn state(restore: Option<&RestoreStatus>, era: i64) -> State {
     let Some(restore) = restore.filter(|restore| restore.era >= era) else {
-        return State::InProgress("the request is accepted".to_owned());
+        return State::in_progress("the request is accepted".to_owned());
     };
     match restore.phase.as_str() {
         _ if restore.era > era => State::Failed("a later restore has replaced this one".to_owned()),
         "Failed" => State::Failed(format!("the restore failed: {}", restore.message)),
         "Done" => State::Done(summary(restore)),
-        phase => State::InProgress(format!("{phase}: {}", restore.message)),
+        phase => State::in_progress(format!("{phase}: {}", restore.message)),
     }
 }
 
@@ -120,8 +120,8 @@ mod tests {
 
     #[test]
     fn only_the_end_of_its_own_restore_ends_the_command() {
-        assert!(matches!(state_in(6, "Done"), State::InProgress(_)));
-        assert_eq!(state_in(7, "Loading"), State::InProgress("Loading: why".into()));
+        assert!(matches!(state_in(6, "Done"), State::InProgress { .. }));
+        assert_eq!(state_in(7, "Loading"), State::in_progress("Loading: why".into()));
         assert_eq!(state_in(7, "Done"), State::Done("c1 is restored to noon".into()));
         assert_eq!(state_in(7, "Failed"), State::Failed("the restore failed: why".into()));
         assert!(matches!(state_in(8, "Done"), State::Failed(_)));

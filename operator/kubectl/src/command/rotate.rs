@@ -12,6 +12,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::PostParams;
+use operator_commands::args::RotateFlags;
 use operator_terminal::output::print_line;
 use rand::TryRng;
 use rand::rngs::SysRng;
@@ -28,24 +29,24 @@ const CONDITION: &str = "KeysInSync";
 /// The operator writes the Secret too, a few times per rotation.
 const ATTEMPTS_MAX: u32 = 5;
 
-pub(crate) async fn run(handle: &ClusterHandle, args: &RotateArgs) -> anyhow::Result<ExitCode> {
-    let target = match args.target {
+pub(crate) async fn run(
+    handle: &ClusterHandle,
+    RotateArgs { target, flags: args }: &RotateArgs,
+) -> anyhow::Result<ExitCode> {
+    let target = match target {
         RotateTarget::TokenKey => return rotate_key(handle, TOKEN_KEY, args).await,
         RotateTarget::PeerToken => return rotate_key(handle, PEER_TOKEN, args).await,
         RotateTarget::Ca => Target::Ca,
         RotateTarget::Certificate => Target::Certificate,
     };
-    ensure!(!args.now && !args.revoke_previous, "--now and --revoke-previous apply only to token-key and peer-token");
+    ensure!(!args.revokes(), "--now and --revoke-previous apply only to token-key and peer-token");
     certificates::rotate(handle, target, args.no_wait).await
 }
 
-async fn rotate_key(handle: &ClusterHandle, entry: &str, args: &RotateArgs) -> anyhow::Result<ExitCode> {
+async fn rotate_key(handle: &ClusterHandle, entry: &str, args: &RotateFlags) -> anyhow::Result<ExitCode> {
     let cluster = handle.cluster().await?;
-    let unsupported = condition(&cluster, CONDITION).filter(|keys| keys.reason == Reason::KeysNotReloadable.as_str());
-    if let Some(unsupported) = unsupported {
-        bail!("{}", unsupported.message);
-    }
-    let is_urgent = args.now || args.revoke_previous;
+
+    let is_urgent = args.revokes();
     // Replicas act on a revoked token key without the operator.
     if !(is_urgent && entry == TOKEN_KEY) {
         refuse_if_paused(&cluster)?;
@@ -79,7 +80,7 @@ async fn rotate_key(handle: &ClusterHandle, entry: &str, args: &RotateArgs) -> a
 }
 
 /// The key of `spec.tokens.keySecret`, which the operator may not have copied yet.
-async fn external_key(handle: &ClusterHandle, args: &RotateArgs) -> anyhow::Result<Option<String>> {
+async fn external_key(handle: &ClusterHandle, args: &RotateFlags) -> anyhow::Result<Option<String>> {
     let cluster = handle.raw_cluster().await?;
     let spec = &cluster.data["spec"];
     if let Some(field) = super::token::key_set_field(spec) {
@@ -131,13 +132,13 @@ fn progress(cluster: &ChatClusterObject, entry: &str, rotation: &Rotation) -> an
     let keys = condition(cluster, CONDITION).map(|keys| (Reason::parse(&keys.reason), keys.message.clone()));
     let state = match keys {
         Some((Some(Reason::KeysNotReloaded), why)) => State::Failed(why),
-        Some((Some(Reason::KeysRotating), what)) => State::InProgress(what),
-        _ if !rotation.is_settled() => State::InProgress("waiting for the operator".to_owned()),
+        Some((Some(Reason::KeysRotating), what)) => State::in_progress(what),
+        _ if !rotation.is_settled() => State::in_progress("waiting for the operator".to_owned()),
         Some((Some(Reason::KeysOverlap), overlap)) if rotation.accepted().count() > 1 => State::Done(overlap),
         _ if rotation.accepted().count() > 1 => State::Done(format!("the new {entry} is in use")),
         _ => State::Done(format!("replicas accept only the latest {entry}")),
     };
-    if matches!(state, State::InProgress(_)) {
+    if matches!(state, State::InProgress { .. }) {
         refuse_if_paused(cluster).context("the Secret was updated, but its delivery cannot be confirmed")?;
     }
     Ok(state)

@@ -4,11 +4,10 @@ use std::process::ExitCode;
 
 use anyhow::{Context, ensure};
 use crds::autoscaling::SCALE_REFUSAL;
-use operator_terminal::output::print_line;
+use operator_commands::args::ScaleArgs;
 use serde_json::json;
 
 use super::waiting::wait_until_scaled;
-use crate::cli::ScaleArgs;
 use crate::cluster_handle::ClusterHandle;
 
 pub(crate) async fn run(handle: &ClusterHandle, args: &ScaleArgs) -> anyhow::Result<ExitCode> {
@@ -16,8 +15,7 @@ pub(crate) async fn run(handle: &ClusterHandle, args: &ScaleArgs) -> anyhow::Res
     ensure!(handle.raw_cluster().await?.data["spec"]["autoscaling"].is_null(), SCALE_REFUSAL);
     handle.patch_cluster(json!({ "spec": { "cells": args.cells } })).await.context("failed to update spec.cells")?;
     if args.no_wait {
-        print_line("scaling requested; follow the progress with `kubectl chat status --watch`")?;
-        return Ok(ExitCode::SUCCESS);
+        return super::waiting::WAITER.accepted("scaling requested");
     }
     wait_until_scaled(handle, args.cells).await
 }

@@ -3,25 +3,18 @@
 mod stale;
 
 use std::process::ExitCode;
-use std::time::Duration;
 
 use crds::range_move::{Phase, RangeMoveObject};
 use crds::{ChatCellObject, ChatClusterObject};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
+use operator_commands::status::{self, Output, Report, StatusArgs};
 use operator_terminal::amount::{self, bytes};
-use operator_terminal::output::print_sections;
-use operator_terminal::screen::Screen;
 use operator_terminal::table::align;
 
-use crate::cli::{Output, StatusArgs};
 use crate::cluster_handle::ClusterHandle;
 
-const EXIT_NOT_READY: u8 = 3;
-
 pub(super) const NOT_OBSERVED: &str = "the operator has not observed the latest change yet";
-
-const PERIOD: Duration = Duration::from_secs(1);
 
 /// Conditions, each with the label of its line.
 const SHOWN_IF_TRUE: [(&str, &str); 6] = [
@@ -36,26 +29,22 @@ const SHOWN_IF_TRUE: [(&str, &str); 6] = [
 const HEADERS: [&str; 7] = ["CELL", "REPLICAS", "LEADER", "RANGES", "MESSAGES/S", "SIZE", "SESSIONS"];
 
 pub(crate) async fn run(handle: &ClusterHandle, args: &StatusArgs) -> anyhow::Result<ExitCode> {
-    let mut screen = Screen::default();
-    loop {
-        let cluster = handle.cluster().await?;
-        let stale = stale::reason(handle, &cluster).await;
-        let is_open = if args.output == Output::Json {
-            print_sections(&[vec![json(&cluster, stale.as_deref())?.to_string()]])?
-        } else {
-            let mut sections = sections(&cluster, &handle.cells().await?, &handle.moves().await?);
-            if let Some(why) = &stale {
-                let last = format!("last reported, and possibly outdated: {}", verdict(&cluster));
-                sections[0].splice(..1, [format!("cluster {}: status is stale: {why}", cluster.name_any()), last]);
-            }
-            if args.watch { screen.draw(&sections)? } else { print_sections(&sections)? }
-        };
-        if !args.watch || !is_open {
-            let is_ready = stale.is_none() && why_not_ready(&cluster).is_none();
-            return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::from(EXIT_NOT_READY) });
-        }
-        tokio::time::sleep(PERIOD).await;
+    status::run(args, async || report(handle, args.output).await).await
+}
+
+async fn report(handle: &ClusterHandle, output: Output) -> anyhow::Result<Report> {
+    let cluster = handle.cluster().await?;
+    let stale = stale::reason(handle, &cluster).await;
+    let is_ready = stale.is_none() && why_not_ready(&cluster).is_none();
+    if output == Output::Json {
+        return Ok(Report::new(vec![vec![json(&cluster, stale.as_deref())?.to_string()]], is_ready));
     }
+    let mut sections = sections(&cluster, &handle.cells().await?, &handle.moves().await?);
+    if let Some(why) = &stale {
+        let last = format!("last reported, and possibly outdated: {}", verdict(&cluster));
+        sections[0].splice(..1, [format!("cluster {}: status is stale: {why}", cluster.name_any()), last]);
+    }
+    Ok(Report::new(sections.into(), is_ready))
 }
 
 /// The fields of the `ChatCluster`'s status, with the verdict.

@@ -5,10 +5,10 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use cell_admin::user_token::Signer;
 use k8s_openapi::jiff::Timestamp;
+use operator_commands::args::TokenArgs;
 use operator_terminal::output::print_line;
 use serde_json::Value;
 
-use crate::cli::TokenArgs;
 use crate::cluster_handle::ClusterHandle;
 use crate::keys;
 

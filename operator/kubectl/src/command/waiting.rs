@@ -1,48 +1,24 @@
 //! Waits until the operator has carried out a request, and shows its status messages as progress.
 
-use std::cell::Cell;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 use crds::ChatClusterObject;
 use crds::status::Reason;
-use operator_terminal::output::print_line;
-use operator_terminal::progress::Progress;
-use tokio::time::{Instant, sleep};
+pub(super) use operator_commands::waiting::State;
+use operator_commands::waiting::{Poll, Waiter};
 
 use super::status::{condition, true_message, why_not_ready};
 use crate::cluster_handle::ClusterHandle;
 
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The operator's status is consistent, but it follows the cluster with a delay.
+pub(super) const WAITER: Waiter =
+    Waiter { program: "kubectl chat", confirmations: 1, blocked_max: Duration::from_secs(15) };
 
-/// How long a block must last to count. Some clear by themselves, for example after an election.
-const BLOCKED_MAX: Duration = Duration::from_secs(15);
-
-/// The state of the awaited operation.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum State {
-    Done(String),
-    /// Describes what is being waited for.
-    InProgress(String),
-    /// The operation cannot complete any more.
-    Failed(String),
-}
-
-/// Polls every second until a final state. Ctrl-C stops the waiting, but not the operation.
+/// Waits for an operation that no block of the cluster stops.
 pub(super) async fn wait(poll: impl AsyncFn() -> anyhow::Result<State>) -> anyhow::Result<ExitCode> {
-    let mut progress = Progress::to_stdout();
-    let done = loop {
-        match poll().await? {
-            State::Done(done) => break done,
-            State::Failed(why) => bail!("{why}"),
-            State::InProgress(what) => progress.draw(&what, &what)?,
-        }
-        sleep(POLL_INTERVAL).await;
-    };
-    progress.close()?;
-    print_line(done)?;
-    Ok(ExitCode::SUCCESS)
+    WAITER.wait(async || poll().await.map(Poll::from)).await
 }
 
 /// Like [`wait`], for an operation that makes no progress while the cluster is paused or blocked.
@@ -52,7 +28,7 @@ pub(super) async fn wait_unless_stuck(
 ) -> anyhow::Result<ExitCode> {
     wait_unless_blocked(handle, async |cluster| {
         let state = poll(cluster).await?;
-        if matches!(state, State::InProgress(_)) {
+        if matches!(state, State::InProgress { .. }) {
             refuse_if_paused(cluster)?;
         }
         Ok(state)
@@ -65,21 +41,17 @@ pub(super) async fn wait_unless_blocked(
     handle: &ClusterHandle,
     poll: impl AsyncFn(&ChatClusterObject) -> anyhow::Result<State>,
 ) -> anyhow::Result<ExitCode> {
-    let unblocked_at = Cell::new(Instant::now());
-    wait(async || {
+    let poll = async || {
         let cluster = handle.cluster().await?;
-        let state = poll(&cluster).await?;
-        if !matches!(state, State::InProgress(_)) {
-            return Ok(state);
-        }
-        let Some(blocked) = why_stuck(&cluster) else {
-            unblocked_at.set(Instant::now());
-            return Ok(state);
-        };
-        let why = format!("manual action required: {blocked}");
-        Ok(if unblocked_at.get().elapsed() < BLOCKED_MAX { State::InProgress(why) } else { State::Failed(why) })
-    })
-    .await
+        Ok(match (poll(&cluster).await?, why_stuck(&cluster)) {
+            (State::InProgress { .. }, Some(blocked)) => {
+                let why = format!("manual action required: {blocked}");
+                Poll { block: Some(why.clone()), ..State::in_progress(why).into() }
+            }
+            (state, _) => state.into(),
+        })
+    };
+    WAITER.wait(poll).await
 }
 
 /// The block that stops the operation, if any. Most blocks affect one cell or replica, while the others continue their
@@ -134,7 +106,7 @@ fn scaled(cluster: &ChatClusterObject, cells: u32) -> State {
 
 fn converged(cluster: &ChatClusterObject) -> State {
     if let Some(what) = true_message(cluster, "Progressing") {
-        return State::InProgress(what.to_owned());
+        return State::in_progress(what.to_owned());
     }
     // A spec whose volume size cannot be reached never counts as observed.
     let cells = cluster.status.as_ref().and_then(|status| u32::try_from(status.cells?).ok());
@@ -142,7 +114,7 @@ fn converged(cluster: &ChatClusterObject) -> State {
     match why_not_ready(cluster) {
         None => State::Done(true_message(cluster, "Ready").unwrap_or_default().to_owned()),
         Some(why) if lacks_only_size => State::Done(format!("the cluster has the desired number of cells, but {why}")),
-        Some(why) => State::InProgress(why.to_owned()),
+        Some(why) => State::in_progress(why.to_owned()),
     }
 }
 
@@ -173,7 +145,7 @@ mod tests {
     fn volumes_that_cannot_grow_neither_end_a_scaling_nor_keep_it_from_being_done() {
         let mut tight = cluster(&[("Ready", "False", "no room"), ("Blocked", "True", "no room")]);
         (tight.spec.cells, tight.status.as_mut().unwrap().cells) = (Some(2), Some(2));
-        assert_eq!((why_stuck(&tight), converged(&tight)), (Some("no room"), State::InProgress("no room".into())));
+        assert_eq!((why_stuck(&tight), converged(&tight)), (Some("no room"), State::in_progress("no room".into())));
         tight
             .status
             .as_mut()
@@ -184,6 +156,6 @@ mod tests {
         let done = State::Done("the cluster has the desired number of cells, but no room".into());
         assert_eq!((why_stuck(&tight), converged(&tight)), (None, done));
         tight.spec.cells = Some(3);
-        assert_eq!(converged(&tight), State::InProgress("no room".into()));
+        assert_eq!(converged(&tight), State::in_progress("no room".into()));
     }
 }

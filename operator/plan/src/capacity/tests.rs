@@ -2,11 +2,11 @@
 
 use cell_types::{
     Busiest, CapacityReport, ConversationId, Epoch, HotSpot, KeyRange, Level, Lifecycle, PlacementKey, RangeLoad,
-    ReplicaCount, ReplicaName, Role, Space, VolumeId,
+    ReplicaCount, ReplicaName, ReplicaStatus, Role, Space, VolumeId,
 };
 
 use super::*;
-use crate::{Durability, ObservedCell, ReplicaStatus, Slot};
+use crate::{ObservedCell, Slot};
 
 const GB: u64 = 1_000_000_000;
 
@@ -38,17 +38,7 @@ fn replica(voters: &[ReplicaName], role: Role) -> ReplicaStatus {
         desired_voters: Some(ReplicaCount::Three),
         ranges: Vec::new(),
         loads: vec![load],
-        measuring: false,
-        moves: Vec::new(),
-        arrived: Vec::new(),
-        cutover_timeouts: Vec::new(),
-        superseding_claims: Vec::new(),
-        incoming: Vec::new(),
-        decommissioned: false,
         serving: true,
-        lacks_token_keys: false,
-        damaged: false,
-        lacks_room: false,
         space: None,
         connections: 0,
         capacity: CapacityReport {
@@ -57,8 +47,14 @@ fn replica(voters: &[ReplicaName], role: Role) -> ReplicaStatus {
             session_memory_bytes: NonZeroU64::new(100 * GB),
             ..CapacityReport::default()
         },
-        messages: Vec::new(),
-        durability: Durability::default(),
+        ..ReplicaStatus::new(
+            cell_types::CellIdentity {
+                cluster: "chat".parse().unwrap(),
+                cell: "c0".parse().unwrap(),
+                incarnation: cell_types::Incarnation::FIRST,
+            },
+            voters[0].clone(),
+        )
     }
 }
 

@@ -2,11 +2,11 @@
 
 use std::num::{NonZeroU32, NonZeroU64};
 
-use cell_types::{Busiest, CellName, HotSpot, RangeLoad, Space};
+use cell_types::{Busiest, CellName, HotSpot, RangeLoad, ReplicaStatus, Space};
 use serde::Serialize;
 
 use super::{Resource, costs};
-use crate::{Desired, ObservedCell, ReplicaStatus};
+use crate::{Desired, ObservedCell};
 
 /// A replica's files take at most this many bytes for each byte of data. Whatever else is on its volume are other files.
 const FILE_OVERHEAD_MAX: f64 = 3.0;

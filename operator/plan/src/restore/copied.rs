@@ -3,14 +3,14 @@
 //! A copy may lack acknowledged writes. In the same era, their sequence numbers would be used again, and devices would skip the new
 //! messages. Copies never vote, so such a cell has no leader until it is restored from the replica with the longest log.
 
-use cell_types::ReplicaName;
 use cell_types::restore::CopiedVolume;
+use cell_types::{ReplicaName, ReplicaStatus};
 
 use super::{Order, Source, begin, list};
 use crate::action::Gate;
 use crate::cell::Cell;
 use crate::cells::Cells;
-use crate::{Action, Backup, Object, Observed, ReplicaStatus, Verb, backup};
+use crate::{Action, Backup, Object, Observed, Verb, backup};
 
 /// One order for all such cells, once every other cell has a leader.
 pub(crate) fn new_era(cells: &Cells<'_>, observed: &Observed) -> Option<Action> {
@@ -59,7 +59,7 @@ fn judge<'a>(cell: &Cell<'a>) -> Option<Result<(&'a ReplicaName, &'a CopiedVolum
     let name = &cell.name;
     let is_own = |status| copy(status).is_none_or(|copied| !copied.is_foreign);
     let own: Vec<_> = cell.statuses().filter(|(_, status)| status.node.is_some() && is_own(status)).collect();
-    let best = own.iter().max_by_key(|(_, status)| (status.durability.log_end, copy(status).is_none()));
+    let best = own.iter().max_by_key(|(_, status)| (status.log_end(), copy(status).is_none()));
     let voters = best.and_then(|(_, status)| status.desired_voters).unwrap_or(cell.desired.replicas).get() as usize;
     if 2 * own.iter().filter(|(_, status)| copy(status).is_none()).count() > voters {
         return None;
@@ -83,7 +83,7 @@ fn judge<'a>(cell: &Cell<'a>) -> Option<Result<(&'a ReplicaName, &'a CopiedVolum
         return Some(Err(quorum_lost(cell, why)));
     };
     Some(match &copied.backup_end {
-        Ok(end) if *end <= status.durability.log_end.index => Ok((best, copied)),
+        Ok(end) if *end <= status.log_index => Ok((best, copied)),
         Ok(_) => {
             Err(backup::choose_source(name, format!("the volumes of {name} are copies that are older than its backup")))
         }

@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use cell_types::restore::Loaded;
-use cell_types::{CellName, Claim, Directory, Epoch, KeyRange, MovePhase};
+use cell_types::{CellName, Claim, Directory, Epoch, KeyRange, MovePhase, OwnedRange, ReplicaStatus};
 
 use super::{Restore, Source};
-use crate::{Observed, OwnedRange, ReplicaStatus, ownership};
+use crate::{Observed, ownership};
 
 /// The ranges and copies that a cell holds if it is not being restored.
 pub(super) struct Holdings<'a> {

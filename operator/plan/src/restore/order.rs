@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use cell_types::restore::{LoadSource, Loaded};
-use cell_types::{CellName, Era, KeyRange, Level, Lifecycle, MovePhase, ReplicaName, Timestamp};
+use cell_types::{CellName, Era, KeyRange, Level, Lifecycle, MovePhase, ReplicaName, ReplicaStatus, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{Origin, Phase, Refusal, Restore, list};
-use crate::{Observed, ObservedCell, ReplicaStatus, ownership, range_text, recovery};
+use crate::{Observed, ObservedCell, ownership, range_text, recovery};
 
 /// Which cells to restore, and from what.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,9 +198,7 @@ fn loader<'a>(name: &CellName, state: &'a ObservedCell, source: &'a Source) -> R
 fn survivors(state: &ObservedCell) -> impl Iterator<Item = &ReplicaName> {
     state
         .statuses()
-        .filter(|(_, status)| {
-            status.node.is_some() && (status.has_applied_bootstrap() || status.durability.log_end.index > 0)
-        })
+        .filter(|(_, status)| status.node.is_some() && (status.has_applied_bootstrap() || status.log_index > 0))
         .map(|(replica, _)| replica)
 }
 

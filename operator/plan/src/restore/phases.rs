@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 
 use cell_types::planted::{Planted, is_planted};
 use cell_types::restore::{LoadState, Loaded, RestoreStage, RestoreStep};
-use cell_types::{CellName, Era, KeyRange, Level, MovePhase, ReplicaName};
+use cell_types::{CellName, Era, KeyRange, Level, MovePhase, ReplicaName, ReplicaStatus};
 
 use super::copies::{self, Holdings};
 use super::{Phase, Restore, list};
 use crate::action::Gate;
 use crate::cells::UNOBSERVED;
-use crate::{Action, Object, Observed, ObservedCell, Recovery, ReplicaStatus, Verb, moves, ownership};
+use crate::{Action, Object, Observed, ObservedCell, Recovery, Verb, moves, ownership};
 
 /// An erasure mostly waits for the cells, so several run at once.
 const ERASURES_AT_ONCE: usize = 32;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use cell_types::restore::{LoadState, Loaded};
-use cell_types::{CellName, Epoch, KeyRange, MovePhase, Timestamp};
+use cell_types::{CellName, Epoch, KeyRange, MovePhase, ReplicaStatus, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::copies::{self, Holdings};
 use super::{Order, Phase, Restore, list, phases};
-use crate::{Observed, ReplicaStatus, backup, range_text, view};
+use crate::{Observed, backup, range_text, view};
 
 /// What an order would do. It prints as the output of `--dry-run`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

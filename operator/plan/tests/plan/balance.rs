@@ -1,10 +1,11 @@
 //! Rebalancing with skewed users, inaccurate measurements and fluctuating loads.
 
+use cell_types::{Epoch, KeyRange, PlacementKey, RangeLoad, ReplicaStatus};
+use operator_plan::{Action, ConditionKind, Policy, Verb, plan, rebalance};
+
 use crate::support::cluster::{Cluster, Noise, name, spec};
 use crate::support::example;
 use crate::support::users::{Rng, Users};
-use cell_types::{Epoch, KeyRange, PlacementKey, RangeLoad};
-use operator_plan::{Action, ConditionKind, Policy, ReplicaStatus, Verb, plan, rebalance};
 
 /// One user in a hundred writes a hundred times as much as the others.
 fn a_few_heavy_users(seed: u64, messages_per_s: f64) -> Users {

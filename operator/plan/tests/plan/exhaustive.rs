@@ -7,9 +7,10 @@
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 
+use cell_types::{Lifecycle, ReplicaName, ReplicaStatus, VolumeId};
+use operator_plan::{BootstrapRecord, ObservedCell, Process, Slot, Verb};
+
 use crate::support::{CellFixture, count, replica};
-use cell_types::{Lifecycle, ReplicaName, VolumeId};
-use operator_plan::{BootstrapRecord, ObservedCell, Process, ReplicaStatus, Slot, Verb};
 
 /// The cell's size, and the total number of faults to inject.
 #[derive(Clone, Copy)]

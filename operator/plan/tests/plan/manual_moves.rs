@@ -1,10 +1,11 @@
 //! Requested moves, and how they combine with the planner's own.
 
-use crate::support::cluster::spec;
-use crate::support::example::{cell, in_flight, observed, range, status};
 use cell_types::{CellName, CompletedMove, Epoch, MovePhase, PlacementKey, ReplicaName};
 use operator_plan::manual_moves::{self, ManualMoves, RequestedMove, arrivals, has_owners, have_two_owners, owners};
 use operator_plan::{Action, Observed, Verb};
+
+use crate::support::cluster::spec;
+use crate::support::example::{cell, in_flight, observed, range, status};
 
 const LOW: &str = "0-8000000000000000";
 const HIGH: &str = "8000000000000000-10000000000000000";
@@ -308,7 +309,7 @@ fn a_requested_move_that_unbalances_the_load_continues_even_when_held() {
     assert!(held.must_wait(&[requested(LOW, "c2")]));
     elsewhere.hold(&requested(LOW, "c2"), &state);
     // This very copy fills the volume. If it were aborted, it would start again.
-    status(&mut state, "c1").lacks_room = true;
+    status(&mut state, "c1").space = Some(crate::support::FULL);
     filling.add(&[requested(LOW, "c1")], &state);
     assert_eq!([unrequested, added, held, elsewhere, filling].map(keeps), [true, false, false, true, false]);
     let health = operator_plan::assess(&spec(2, 1), &state);

@@ -1,9 +1,10 @@
 //! Ranges leave a cell whose volume is nearly full, as far as they fit elsewhere, and do not come back.
 
-use crate::support::cluster::{Cluster, name};
-use crate::support::users::Users;
 use cell_types::Space;
 use operator_plan::{Condition, ConditionKind, Policy};
+
+use crate::support::cluster::{Cluster, name};
+use crate::support::users::Users;
 
 const GB: u64 = 1_000_000_000;
 
@@ -32,7 +33,7 @@ fn storage(cluster: &mut Cluster) -> Condition {
 #[track_caller]
 fn settle(cluster: &mut Cluster) {
     let full = |cluster: &mut Cluster| -> Vec<bool> {
-        cluster.observed().cells.values().map(|cell| cell.statuses().any(|(_, status)| status.lacks_room)).collect()
+        cluster.observed().cells.values().map(|cell| cell.statuses().any(|(_, status)| status.lacks_room())).collect()
     };
     for _ in 0..400 {
         let before = full(cluster);

@@ -1,12 +1,13 @@
 //! A restore from its order to `Done`.
 
-use crate::support::example::{cell, range};
-use crate::support::restoring::{NOW_S, Restoring, copies, from_backup};
 use cell_types::restore::{CopiedVolume, LoadState, Loaded, Revocation, StoreUse};
 use cell_types::{Era, Level, Lifecycle, MovePhase, Timestamp, UserId};
 use operator_plan::manual_moves::RequestedMove;
 use operator_plan::restore::{self, Order, Phase, Refusal, Report, Restore, Source};
 use operator_plan::{ConditionKind, RestoreFrom, Verb, assess, recovery, view};
+
+use crate::support::example::{cell, range};
+use crate::support::restoring::{NOW_S, Restoring, copies, from_backup};
 
 const A: &str = "0000000000000000-4000000000000000";
 const B: &str = "4000000000000000-8000000000000000";
@@ -310,7 +311,7 @@ fn a_serving_cell_is_fenced_before_its_state_is_loaded() {
 fn make_copy(cluster: &mut Restoring, name: &str, is_foreign: bool, backup_end: Result<u64, String>) {
     let status = cluster.status(name);
     (status.role, status.lifecycle, status.serving) = (cell_types::Role::Follower, Lifecycle::Joining, false);
-    status.durability.log_end.index = 50;
+    status.log_index = 50;
     status.durability.copied = Some(CopiedVolume { is_foreign, now: Timestamp::from_millis(NOW_S * 1000), backup_end });
 }
 

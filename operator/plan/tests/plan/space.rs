@@ -1,16 +1,17 @@
 //! No range moves to a cell with a nearly full volume, and the plan reports what waits for it.
 
+use cell_types::{Lifecycle, MovePhase, ReplicaStatus};
+use operator_plan::manual_moves::{ManualMoves, RequestedMove};
+use operator_plan::{Action, Observed, Process, Slot, Verb, plan, rebalance};
+
 use crate::support::cluster::spec;
 use crate::support::example::{cell, in_flight, observed, range, status};
-use cell_types::{Lifecycle, MovePhase};
-use operator_plan::manual_moves::{ManualMoves, RequestedMove};
-use operator_plan::{Action, Observed, Process, ReplicaStatus, Slot, Verb, plan, rebalance};
 
 const LOW: &str = "0-8000000000000000";
 const HIGH: &str = "8000000000000000-10000000000000000";
 
 fn with_full(mut state: Observed, name: &str) -> Observed {
-    status(&mut state, name).lacks_room = true;
+    status(&mut state, name).space = Some(crate::support::FULL);
     state
 }
 
@@ -46,11 +47,12 @@ fn a_requested_move_that_waits_for_room_does_not_block_a_drain() {
 
 #[test]
 fn a_copy_that_fills_a_follower_is_aborted_and_one_that_fills_a_leader_waits() {
+    let space = |is_full: bool| is_full.then_some(crate::support::FULL);
     let is_aborted = |leader_lacks_room, lacks_room| {
         let mut state = observed(&[("c0", &[LOW, HIGH]), ("c1", &[])]);
         status(&mut state, "c0").moves = vec![in_flight(HIGH, "c1", MovePhase::Copying, 100)];
-        status(&mut state, "c1").lacks_room = leader_lacks_room;
-        let follower = ReplicaStatus { lacks_room, ..crate::support::status(1, Lifecycle::Running) };
+        status(&mut state, "c1").space = space(leader_lacks_room);
+        let follower = ReplicaStatus { space: space(lacks_room), ..crate::support::status(1, Lifecycle::Running) };
         let slot = Slot { volume_exists: true, process: Process::Running, status: Some(follower), ..Slot::default() };
         state.cells.get_mut(&cell("c1")).unwrap().slots.insert("c1-1".parse().unwrap(), slot);
         let mut manual = ManualMoves::default();

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use cell_admin::{CellIdentity, Refusal, Users};
+use cell_admin::{Refusal, Users};
 use cell_backup::{Catalog, Chain, Fault, Key, MemoryStore, NOTES_PREFIX, Store, Target};
 use cell_core::Command;
 use cell_core::record::{Recipient, SendMessage};
@@ -12,7 +12,7 @@ use cell_gateway::token::{JwtKeys, JwtRules};
 use cell_raft::seams::{Clock, Connection, Wire};
 use cell_raft::{BootstrapRecord, Options};
 use cell_types::restore::{BackupProblem, BackupStatus};
-use cell_types::{Body, Epoch, Incarnation, KeyRange, Level, MessageId, ReplicaName, Timestamp};
+use cell_types::{Body, CellIdentity, Epoch, Incarnation, KeyRange, Level, MessageId, ReplicaName, Timestamp};
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 

@@ -11,11 +11,10 @@ use std::{fmt, fs, io};
 
 use anyhow::Context;
 use cell_admin::input;
-use cell_admin::keys::LoadedKeys;
 use cell_admin::rotation::{self, Follower, Rotation};
 use cell_raft::runtime::run_blocking;
 use cell_raft::seams::Clock;
-use cell_types::Timestamp;
+use cell_types::{LoadedKeys, Timestamp};
 use tokio::time::sleep;
 
 use super::clock::SystemClock;

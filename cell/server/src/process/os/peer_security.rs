@@ -9,11 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use cell_admin::keys::{LoadedKeys, TLS_FILES, fingerprint};
+use cell_admin::keys::TLS_FILES;
 use cell_admin::rotation::Rotation;
 use cell_admin::tls::{Mode, Stream, Tls};
 use cell_admin::{SharedToken, Token};
-use cell_types::Timestamp;
+use cell_types::status::fingerprint;
+use cell_types::{LoadedKeys, Timestamp};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;

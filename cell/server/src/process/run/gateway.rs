@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use cell_admin::CellIdentity;
+use cell_types::CellIdentity;
 use tonic::service::Routes;
 
 use super::common::{Common, Running};

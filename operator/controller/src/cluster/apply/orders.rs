@@ -98,7 +98,7 @@ fn task_of_cell(
     let response = object.status.as_ref().and_then(|status| status.request.as_ref());
     let has_response = response.is_some_and(|response| Some(response.generation) == object.metadata.generation);
     if cluster_state.was_requested_by(&object.metadata) {
-        // The plugin of release 0.1.0 reports a failure if `spec.recovery` goes before the cell is recovered.
+        // `kubectl chat recover` may report a failure if `spec.recovery` goes before the cell is recovered.
         let runs =
             cluster_state.restore.as_ref().is_some_and(|restore| !matches!(restore.phase, Phase::Done | Phase::Failed));
         let stays = spec.restore.is_none() && runs;

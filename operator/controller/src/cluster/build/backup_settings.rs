@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_admin::keys::fingerprint;
+use cell_types::status::fingerprint;
 use crds::backend::{API_KEYS_ENTRY, api_keys_secret};
 use crds::backup_settings::{self, ClusterSettings, Dependency, Place, SETTINGS_FILE};
 use crds::chat_cluster::{ChatClusterObject, Spec};

@@ -6,8 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use cell_admin::Status;
-use cell_types::{CellName, ReplicaName, Space};
+use cell_types::{CellName, ReplicaName, ReplicaStatus, Space};
 use crds::quantity::thousandths;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 
@@ -50,7 +49,7 @@ pub(crate) fn growths(
     names: &Names,
     pods: &Pods,
     existing: &ClusterObjects,
-    statuses: &BTreeMap<ReplicaName, Status>,
+    statuses: &BTreeMap<ReplicaName, ReplicaStatus>,
 ) -> Vec<Growth> {
     let desired = bytes(&pods.storage_size).unwrap_or_default();
     let size_max = pods.storage_size_max.as_deref().and_then(bytes).unwrap_or(desired.saturating_mul(TIMES_MAX));

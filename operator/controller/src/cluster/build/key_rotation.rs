@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use cell_admin::Token;
-use cell_admin::keys::LoadedKeys;
 use cell_admin::rotation::{Loaded, OVERLAP_S_DEFAULT, Rotation, SUFFIX};
+use cell_types::LoadedKeys;
 use crds::status::Reason;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{Pod, Secret};
@@ -14,7 +14,6 @@ use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
 use operator_plan::key_set::KeySet;
 
-use crate::cluster::build::pod::CONTAINER;
 use crate::cluster::dereference::ClusterObjects;
 use crate::cluster::dereference::survey::Statuses;
 use crate::cluster::update_status::status::Finding;
@@ -46,21 +45,14 @@ enum State {
     Unusable,
     NotReloaded,
     Rotating,
-    CannotReload,
     Overlap,
 }
 
 /// What one pod has loaded.
 struct Replica<'a> {
     name: String,
-    key_report: KeyReport<'a>,
-}
-
-enum KeyReport<'a> {
-    Unresponsive,
-    Reloads(&'a LoadedKeys),
-    /// Release 0.1.0 reads the keys once. It has them from some time between the creation of its pod and its start.
-    ReadOnce([u64; 2]),
+    /// `None` if it does not respond.
+    loaded: Option<&'a LoadedKeys>,
 }
 
 #[derive(Clone, Copy)]
@@ -88,13 +80,8 @@ pub(crate) fn plan(
 ) -> KeyRotation {
     let Some(keys) = &existing.keys else { return KeyRotation::default() };
     let replica = |pod: &Pod| {
-        let key_report = match statuses.get(&spec.names.process(pod)?) {
-            None => KeyReport::Unresponsive,
-            Some(status) => {
-                status.keys.as_ref().map_or_else(|| KeyReport::ReadOnce(start_times(pod)), KeyReport::Reloads)
-            }
-        };
-        Some(Replica { name: pod.name_any(), key_report })
+        let loaded = statuses.get(&spec.names.process(pod)?).and_then(|status| status.keys.as_ref());
+        Some(Replica { name: pod.name_any(), loaded })
     };
     let replicas: Vec<_> = existing.pods.iter().filter_map(replica).collect();
     let overlap_s = spec.desired.key_overlap_s.unwrap_or(OVERLAP_S_DEFAULT);
@@ -110,10 +97,7 @@ pub(crate) fn plan(
         unused.rotate(TOKEN_KEY, None, &Inputs { replicas: &[], is_new: true, ..inputs });
         plan.entries.extend(unused.entries);
     }
-    if replicas.iter().any(|replica| matches!(replica.key_report, KeyReport::ReadOnce(_))) {
-        let message = "this image reads the keys only at startup: upgrade it before you rotate a key";
-        plan.states.push((State::CannotReload, message.to_owned()));
-    }
+
     plan
 }
 
@@ -138,7 +122,7 @@ impl KeyRotation {
             State::Unusable => (Reason::KeysUnusable, &[("Ready", false), ("Degraded", true)]),
             State::NotReloaded => (Reason::KeysNotReloaded, &[("Ready", false), ("Degraded", true)]),
             State::Rotating => (Reason::KeysRotating, &[("Ready", false)]),
-            State::CannotReload => (Reason::KeysNotReloadable, &[]),
+
             State::Overlap => (Reason::KeysOverlap, &[]),
         };
         for &(kind, holds) in affected {
@@ -167,16 +151,15 @@ impl KeyRotation {
             rotation.complete();
         }
         let fingerprint = rotation.fingerprint();
-        let behind = replicas.iter().filter(|replica| replica.is_behind(entry, &rotation, &fingerprint));
+        let behind = replicas.iter().filter(|replica| replica.is_behind(entry, &fingerprint));
         let behind: Vec<_> = behind.collect();
-        let loaded =
-            match replicas.iter().filter(|replica| matches!(replica.key_report, KeyReport::Unresponsive)).count() {
-                _ if !behind.is_empty() => Loaded::NotAll,
-                0 => Loaded::All,
-                // The operator may be the one that is cut off.
-                unresponsive if unresponsive == replicas.len() => Loaded::NotAll,
-                _ => Loaded::AllResponsive,
-            };
+        let loaded = match replicas.iter().filter(|replica| replica.loaded.is_none()).count() {
+            _ if !behind.is_empty() => Loaded::NotAll,
+            0 => Loaded::All,
+            // The operator may be the one that is cut off.
+            unresponsive if unresponsive == replicas.len() => Loaded::NotAll,
+            _ => Loaded::AllResponsive,
+        };
         let state = unfinished(entry, &rotation, &behind, now);
         if !self.is_paused {
             rotation.advance(loaded, overlap_s, now);
@@ -195,34 +178,18 @@ impl KeyRotation {
 }
 
 impl Replica<'_> {
-    fn is_behind(&self, entry: &str, rotation: &Rotation, fingerprint: &str) -> bool {
-        match &self.key_report {
-            KeyReport::Unresponsive => false,
-            KeyReport::ReadOnce(times) => times.iter().any(|time| rotation.is_stale_since(*time)),
-            // A replica that still uses a key set reports no token key.
-            KeyReport::Reloads(loaded) => {
-                let loaded = if entry == PEER_TOKEN { &loaded.peer_token } else { &loaded.token_key };
-                loaded.as_ref().is_some_and(|loaded| loaded != fingerprint)
-            }
-        }
+    /// A replica that still uses a key set reports no token key.
+    fn is_behind(&self, entry: &str, fingerprint: &str) -> bool {
+        let loaded = self.loaded.map(|loaded| if entry == PEER_TOKEN { &loaded.peer_token } else { &loaded.token_key });
+        loaded.and_then(Option::as_ref).is_some_and(|loaded| loaded != fingerprint)
     }
 }
 
 /// None if all replicas use the desired value, and accept the same ones.
 fn unfinished(entry: &str, rotation: &Rotation, behind: &[&Replica<'_>], now: u64) -> Option<(State, String)> {
-    let old: Vec<_> =
-        behind.iter().copied().filter(|replica| matches!(replica.key_report, KeyReport::ReadOnce(_))).collect();
-    if !old.is_empty() {
-        let message = format!(
-            "the {entry} was changed, but the image of {} reads it only at startup: upgrade the image, delete these \
-             pods together, or put the previous value back",
-            names(&old)
-        );
-        return Some((State::NotReloaded, message));
-    }
     if let Some(first) = behind.first().filter(|_| now > rotation.changed_at().saturating_add(DELIVERY_S_MAX)) {
-        let cause = match &first.key_report {
-            KeyReport::Reloads(loaded) if !loaded.errors.is_empty() => loaded.errors.join("; "),
+        let cause = match first.loaded {
+            Some(loaded) if !loaded.errors.is_empty() => loaded.errors.join("; "),
             _ => "check the kubelet's access to the Secret, or delete the pod".to_owned(),
         };
         return Some((State::NotReloaded, format!("{} did not load the current {entry}: {cause}", names(behind))));
@@ -244,14 +211,6 @@ fn names(replicas: &[&Replica<'_>]) -> String {
         0 => named,
         more => format!("{named} and {more} more"),
     }
-}
-
-fn start_times(pod: &Pod) -> [u64; 2] {
-    let mut containers = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
-    let cell = containers.find(|container| container.name == CONTAINER);
-    let started = cell.and_then(|cell| cell.state.as_ref()?.running.as_ref()?.started_at.as_ref());
-    let created = pod.metadata.creation_timestamp.as_ref();
-    [created, started.or(created)].map(|time| time.map_or(0, |time| time.0.as_second().unsigned_abs()))
 }
 
 fn read(keys: &Secret, entry: &str, desired: &str, now: u64) -> Result<Rotation, String> {
@@ -296,7 +255,7 @@ mod tests {
         fn settled(entry: &'static str) -> Self {
             let mut fixture = Self { entry, keys: Secret::default(), source: None, is_new: false };
             fixture.edit(OLD);
-            assert_eq!(fixture.reconcile(vec![KeyReport::ReadOnce([T - 100; 2])], T - 50).reason, Reason::KeysLoaded);
+            assert_eq!(fixture.reconcile(vec![Some(&LoadedKeys::default())], T - 50).reason, Reason::KeysLoaded);
             fixture
         }
 
@@ -314,9 +273,9 @@ mod tests {
             LoadedKeys { peer_token: fingerprint.clone(), token_key: fingerprint, ..LoadedKeys::default() }
         }
 
-        fn reconcile(&mut self, key_reports: Vec<KeyReport<'_>>, now: u64) -> Report {
-            let replica = |(index, key_report)| Replica { name: format!("demo-c0-{index}"), key_report };
-            let replicas: Vec<_> = key_reports.into_iter().enumerate().map(replica).collect();
+        fn reconcile(&mut self, reports: Vec<Option<&LoadedKeys>>, now: u64) -> Report {
+            let replica = |(index, loaded)| Replica { name: format!("demo-c0-{index}"), loaded };
+            let replicas: Vec<_> = reports.into_iter().enumerate().map(replica).collect();
             let mut plan = KeyRotation::default();
             let inputs = Inputs { keys: &self.keys, replicas: &replicas, overlap_s: 600, is_new: self.is_new, now };
             plan.rotate(self.entry, self.source.as_ref(), &inputs);
@@ -330,7 +289,7 @@ mod tests {
 
         fn deliver_and_reconcile(&mut self, now: u64) -> Report {
             let loaded = self.delivered();
-            self.reconcile(vec![KeyReport::Reloads(&loaded)], now)
+            self.reconcile(vec![Some(&loaded)], now)
         }
     }
 
@@ -340,7 +299,7 @@ mod tests {
         let before = fixture.delivered();
         fixture.edit(NEW);
         let after = fixture.delivered();
-        let split = || vec![KeyReport::Reloads(&after), KeyReport::Reloads(&before)];
+        let split = || vec![Some(&after), Some(&before)];
         let report = fixture.reconcile(split(), T);
         assert_eq!(report.message, "the peer-token is being rotated: waiting for demo-c0-1");
         assert_eq!((report.is_ready, report.is_degraded, fixture.stored().current()), (false, false, OLD));
@@ -358,36 +317,14 @@ mod tests {
     }
 
     #[test]
-    fn replicas_that_cannot_reload_are_named_and_stay_reachable_until_they_are_replaced() {
-        let mut fixture = Fixture::settled(PEER_TOKEN);
-        fixture.edit(NEW);
-        for now in [T, T + 1_000_000] {
-            let report = fixture.reconcile(vec![KeyReport::ReadOnce([T - 100; 2])], now);
-            assert!(report.is_degraded && report.message.contains("demo-c0-0 reads it only at startup"));
-            assert_eq!(fixture.stored().accepted().collect::<Vec<_>>(), [OLD, NEW]);
-        }
-        fixture.reconcile(vec![KeyReport::ReadOnce([T + 5; 2])], T + 10);
-        assert_eq!(fixture.reconcile(vec![KeyReport::ReadOnce([T + 5; 2])], T + 11).reason, Reason::KeysOverlap);
-    }
-
-    #[test]
-    fn restoring_the_previous_value_satisfies_replicas_that_cannot_reload() {
-        let mut fixture = Fixture::settled(TOKEN_KEY);
-        for (value, now, is_ready) in [(NEW, T, false), (OLD, T + 10, true)] {
-            fixture.edit(value);
-            assert_eq!(fixture.reconcile(vec![KeyReport::ReadOnce([T - 100; 2])], now).is_ready, is_ready);
-        }
-    }
-
-    #[test]
     fn one_unresponsive_replica_delays_a_step_and_all_of_them_block_it() {
         let mut fixture = Fixture::settled(PEER_TOKEN);
         fixture.edit(NEW);
         let loaded = fixture.delivered();
-        fixture.reconcile(vec![KeyReport::Reloads(&loaded), KeyReport::Unresponsive], T);
-        fixture.reconcile(vec![KeyReport::Unresponsive, KeyReport::Unresponsive], T + 1000);
+        fixture.reconcile(vec![Some(&loaded), None], T);
+        fixture.reconcile(vec![None, None], T + 1000);
         assert_eq!(fixture.stored().current(), OLD);
-        fixture.reconcile(vec![KeyReport::Reloads(&loaded), KeyReport::Unresponsive], T + 1000);
+        fixture.reconcile(vec![Some(&loaded), None], T + 1000);
         assert_eq!(fixture.stored().current(), NEW);
     }
 

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cell_admin::Status;
-use cell_types::{CellName, Incarnation, ReplicaName};
+use cell_types::{CellName, Incarnation, ReplicaName, ReplicaStatus};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -35,7 +34,7 @@ pub(crate) fn observe(
     names: &Names,
     existing: &ClusterObjects,
     cluster_state: &ClusterState,
-    statuses: BTreeMap<ReplicaName, Status>,
+    statuses: BTreeMap<ReplicaName, ReplicaStatus>,
     timing: Timing,
 ) -> Observed {
     let mut observation = Observation {

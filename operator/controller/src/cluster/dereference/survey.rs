@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cell_admin::{CellIdentity, Fence, OperatorTerm, Status};
-use cell_types::{CellName, Incarnation, ReplicaName};
+use cell_admin::Fence;
+use cell_types::{CellIdentity, CellName, Incarnation, OperatorTerm, ReplicaName, ReplicaStatus};
 use crds::network::ReplicaLookup;
 use futures_util::{FutureExt, StreamExt, stream};
 use k8s_openapi::api::core::v1::Pod;
@@ -18,7 +18,7 @@ use crate::replicas::{Address, CONCURRENT_CALLS_MAX};
 pub(crate) type Addresses = BTreeMap<ReplicaName, Address>;
 
 /// The status of every replica and gateway that responded, by [`Names::process`](crate::cluster::names::Names::process).
-pub(crate) type Statuses = BTreeMap<ReplicaName, Status>;
+pub(crate) type Statuses = BTreeMap<ReplicaName, ReplicaStatus>;
 
 /// Calls to these addresses carry `term`.
 pub(crate) fn addresses(validated: &Validated, existing: &ClusterObjects, term: OperatorTerm) -> Addresses {

@@ -4,12 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{
-    CellName, Epoch, KeyRange, Level, Lifecycle, MovePhase, MoveStatus, NodeId, PlacementKey, ReplicaName, Role, Space,
-    VolumeId,
+    CellName, Epoch, KeyRange, Level, Lifecycle, MovePhase, MoveStatus, NodeId, PlacementKey, ReplicaName,
+    ReplicaStatus, Role, Space, VolumeId,
 };
 use operator_plan::{
-    Action, BootstrapRecord, Desired, Health, Limits, Observed, ObservedCell, Process, ReplicaStatus, Slot, Tokens,
-    Verb, assess, plan,
+    Action, BootstrapRecord, Desired, Health, Limits, Observed, ObservedCell, Process, Slot, Tokens, Verb, assess, plan,
 };
 
 use super::count;
@@ -207,7 +206,6 @@ impl Cluster {
             apply_past_loads(&mut status.loads, past_loads, &owned);
             let bytes: u64 = status.loads.iter().map(|load| load.bytes).sum();
             status.space = cell.disk.map(|disk| Space { used_bytes: disk.used_bytes + bytes, ..disk });
-            status.lacks_room = status.space.is_some_and(Space::is_nearly_full);
             let incoming = cells.values().flat_map(|from| &from.moves).filter(|moving| moving.is_received_by(name));
             status.incoming = incoming.map(|moving| moving.range).collect();
             observed.cells.insert(name.clone(), cell.observed(&status));

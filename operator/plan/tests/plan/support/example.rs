@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use cell_types::{
-    CellName, Epoch, KeyRange, Level, Lifecycle, MovePhase, MoveStatus, NodeId, ReplicaCount, ReplicaName, Role,
-    VolumeId,
+    CellName, Epoch, KeyRange, Level, Lifecycle, MovePhase, MoveStatus, NodeId, ReplicaCount, ReplicaName,
+    ReplicaStatus, Role, VolumeId,
 };
-use operator_plan::{Observed, ObservedCell, Process, ReplicaStatus, Slot};
+use operator_plan::{Observed, ObservedCell, Process, Slot};
 
 pub(crate) fn range(text: &str) -> KeyRange {
     text.parse().unwrap()
@@ -29,23 +29,8 @@ pub(crate) fn leader(replica: &ReplicaName, ranges: &[&str]) -> ReplicaStatus {
         voters: [replica.clone()].into(),
         desired_voters: Some(ReplicaCount::One),
         ranges: ranges.iter().map(|text| (range(text), Epoch::new(1))).collect(),
-        loads: Vec::new(),
-        moves: Vec::new(),
-        arrived: Vec::new(),
-        cutover_timeouts: Vec::new(),
-        superseding_claims: Vec::new(),
-        lacks_token_keys: false,
-        durability: Default::default(),
-        damaged: false,
-        lacks_room: false,
-        space: None,
-        connections: 0,
-        capacity: Default::default(),
-        measuring: false,
-        incoming: Vec::new(),
-        decommissioned: false,
         serving: true,
-        messages: Vec::new(),
+        ..blank()
     }
 }
 
@@ -75,4 +60,16 @@ pub(crate) fn status<'a>(observed: &'a mut Observed, name: &str) -> &'a mut Repl
 
 pub(crate) fn in_flight(text: &str, to: &str, phase: MovePhase, permille: u32) -> MoveStatus {
     MoveStatus { range: range(text), to: cell(to), phase, permille }
+}
+
+/// The planner reads neither the identity nor the name in a status.
+pub(crate) fn blank() -> ReplicaStatus {
+    ReplicaStatus::new(
+        cell_types::CellIdentity {
+            cluster: "chat".parse().unwrap(),
+            cell: "c0".parse().unwrap(),
+            incarnation: cell_types::Incarnation::FIRST,
+        },
+        "c0-0".parse().unwrap(),
+    )
 }

@@ -5,10 +5,10 @@ pub(crate) mod example;
 pub(crate) mod restoring;
 pub(crate) mod users;
 
-use cell_types::{Epoch, Incarnation, KeyRange, Level, Lifecycle, NodeId, ReplicaCount, ReplicaName, Role, VolumeId};
-use operator_plan::{
-    Action, BootstrapRecord, Desired, Limits, Observed, ObservedCell, Process, ReplicaStatus, Slot, Tokens, plan,
+use cell_types::{
+    Epoch, Incarnation, KeyRange, Level, Lifecycle, NodeId, ReplicaCount, ReplicaName, ReplicaStatus, Role, VolumeId,
 };
+use operator_plan::{Action, BootstrapRecord, Desired, Limits, Observed, ObservedCell, Process, Slot, Tokens, plan};
 
 pub(crate) fn count(replicas: u32) -> ReplicaCount {
     replicas.try_into().unwrap()
@@ -47,26 +47,7 @@ pub(crate) fn status(ordinal: u32, lifecycle: Lifecycle) -> ReplicaStatus {
         raft_term: 1,
         level: Level::NEWEST,
         level_supported: Level::NEWEST,
-        voters: Default::default(),
-        desired_voters: None,
-        ranges: Vec::new(),
-        loads: Vec::new(),
-        moves: Vec::new(),
-        arrived: Vec::new(),
-        cutover_timeouts: Vec::new(),
-        superseding_claims: Vec::new(),
-        lacks_token_keys: false,
-        durability: Default::default(),
-        damaged: false,
-        lacks_room: false,
-        space: None,
-        connections: 0,
-        capacity: Default::default(),
-        measuring: false,
-        incoming: Vec::new(),
-        decommissioned: false,
-        serving: false,
-        messages: Vec::new(),
+        ..crate::support::example::blank()
     }
 }
 
@@ -173,3 +154,5 @@ impl CellFixture {
         plan(&desired(replicas), &self.observed())
     }
 }
+
+pub(crate) const FULL: cell_types::Space = cell_types::Space { used_bytes: 100 << 30, size_bytes: 100 << 30 };

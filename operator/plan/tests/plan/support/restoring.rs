@@ -4,9 +4,11 @@
 use std::collections::BTreeMap;
 
 use cell_types::restore::{CellRestore, Load, LoadState, Loaded, RestoreStage, RestoreStep, Revocation};
-use cell_types::{CellName, Epoch, Era, KeyRange, Lifecycle, MovePhase, ReplicaName, Timestamp, UserId, VolumeId};
+use cell_types::{
+    CellName, Epoch, Era, KeyRange, Lifecycle, MovePhase, ReplicaName, ReplicaStatus, Timestamp, UserId, VolumeId,
+};
 use operator_plan::restore::{self, Order, Phase, Refusal, Restore, Source};
-use operator_plan::{Action, Backup, Desired, Observed, Process, ReplicaStatus, Slot, Verb, plan};
+use operator_plan::{Action, Backup, Desired, Observed, Process, Slot, Verb, plan};
 
 use super::cluster::spec;
 use super::example::{self, cell, in_flight, range};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use cell_admin::keys::fingerprint;
 use cell_admin::tls::validity;
+use cell_types::status::fingerprint;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use rcgen::{

@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 use cell_api::op::Request;
-use cell_api::{Api, Backend, Failure, Json, Keys, Outcome, Parts};
+use cell_api::{Api, Backend, Json, Keys, Outcome, Parts};
+use cell_protocol::Failure;
 use cell_types::backend::{ApiKey, KeySet, Scope};
 use cell_types::{Timestamp, UserId};
 use futures_util::StreamExt;
@@ -24,7 +25,7 @@ impl Backend for Immediate {
     }
 
     fn export(&self, _: UserId) -> BoxStream<'static, Result<Bytes, Failure>> {
-        stream::iter([Ok(Bytes::from("{}\n")), Err(Failure::elsewhere("a cell is down"))]).boxed()
+        stream::iter([Ok(Bytes::from("{}\n")), Err(Failure::misrouted("a cell is down"))]).boxed()
     }
 }
 
