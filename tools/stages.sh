@@ -66,24 +66,25 @@ stage_check() {
     step "check: chatctl alone" cargo check --locked --quiet --package chatctl
 }
 
-# Some tests mount file systems and create network namespaces. Without root they return early.
+# Tests whose names end in _as_root mount file systems and create network namespaces. Adds to the caller's `options`.
 need_privileged_tests() {
     if ! { need_root "mounting disks and creating networks" && from_debian ip=iproute2 nft=nftables mkfs.ext4=e2fsprogs; }; then
         skip "$1: tests with small disks and network faults" "$missing"
+        options+=(--skip _as_root)
     fi
 }
 
 stage_unit() {
     build
-    need_privileged_tests unit
     local crates=() crate targets options=()
+    need_privileged_tests unit
     for crate in cell/* crds operator/* e2e/*; do
         [[ $crate =~ ^e2e/(conformance|faults|fuzz|kube|manual|operator|sim)$ ]] || crates+=("$crate")
     done
     mapfile -t targets < <(test_targets "${crates[@]}")
     if ! from_debian promtool=prometheus; then
         skip "unit: alert rules" "$missing"
-        options=(--skip alerts::)
+        options+=(--skip alerts::)
     fi
     if [ -n "${LONG:-}" ] && ! from_conda seaweedfs; then
         skip "unit: S3" "$missing"
@@ -116,8 +117,8 @@ stage_sim() { finish_background "sim (beyond the other stages)"; }
 
 stage_processes() {
     build
-    need_privileged_tests processes
     local options=()
+    need_privileged_tests processes
     if ! need_nginx; then
         skip "processes: behind nginx" "$missing"
         options+=(--skip behind_proxies::nginx)
@@ -130,7 +131,8 @@ stage_processes() {
         skip "processes: S3" "$missing"
         options+=(--skip seaweedfs)
     fi
-    step "processes: protocol" cargo_test --test protocol -- --nocapture
+    step "processes: protocol" cargo_test --test protocol -- --nocapture "${options[@]}"
+    step "processes: chatctl" cargo_test --test cli --
     step "processes: faults" cargo_test --test real_processes -- --test-threads=3 "${options[@]}"
     step "processes: reference pages" cargo_test --test manual --
     step_with "processes: schemathesis" "from_debian python3=python3 /usr/share/doc/python3-venv=python3-venv curl=curl jq=jq" \

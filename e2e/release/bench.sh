@@ -4,7 +4,7 @@
 # shellcheck source=e2e/release/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-(cd "$CHECKOUT" && cargo build --release --locked --package chatctl --package e2e-load)
+(cd "$CHECKOUT" && cargo build --release --locked --package chatctl --package e2e-bench)
 PATH=${CARGO_TARGET_DIR:-$CHECKOUT/target}/release:$PATH
 start_cluster
 load chat --data .chatcells --pairs 100 --inflight 8 --seconds 10

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use bytes::Bytes;
-use e2e_faults::{LocalCluster, Options, await_condition};
+use e2e_kit::{LocalCluster, Options, await_condition};
 use http::HeaderMap;
 use http_body_util::{BodyExt, Full};
 use hyper_util::client::legacy::Client;
@@ -125,6 +125,17 @@ struct Replica {
 }
 
 impl Api {
+    /// The messages of each page.
+    pub async fn pages(&self, path: &str) -> anyhow::Result<Vec<Vec<Value>>> {
+        let (mut pages, mut cursor) = (Vec::new(), String::new());
+        loop {
+            let page = self.get(&format!("{path}{cursor}")).await?.ok()?;
+            pages.push(page["msgs"].as_array().context("a page has messages")?.clone());
+            let Some(next) = page["next"].as_str() else { return Ok(pages) };
+            cursor = format!("&cursor={next}");
+        }
+    }
+
     /// A client for the first replica of a running cluster.
     pub async fn of(cluster: &LocalCluster, key: &str) -> anyhow::Result<Self> {
         let status: Value = serde_json::from_str(&chatctl(cluster, &["status", "-o", "json"]).await?)?;

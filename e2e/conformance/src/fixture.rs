@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context;
-use e2e_faults::LocalCluster;
+use e2e_kit::LocalCluster;
+use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::{Client, Session, TransportKind, token};
-use jsonwebtoken::Algorithm;
 
 /// Where clients connect.
 #[derive(Debug, Clone)]
@@ -32,8 +32,7 @@ pub struct Gateway {
 impl Fixture {
     pub async fn of(cluster: &mut LocalCluster) -> anyhow::Result<Self> {
         let status = cluster.status().await?;
-        let gateway =
-            |replica: &e2e_faults::Replica| Gateway { replica: replica.name.clone(), address: replica.client };
+        let gateway = |replica: &e2e_kit::Replica| Gateway { replica: replica.name.clone(), address: replica.client };
         let key =
             std::fs::read_to_string(cluster.data().join("token.key")).context("failed to read the tokens' key")?;
         Ok(Self {

@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use e2e_faults::await_condition;
+use e2e_kit::await_condition;
 use http::{HeaderMap, StatusCode, Uri};
 use jsonwebtoken::{Algorithm, EncodingKey};
 use serde_json::Value;

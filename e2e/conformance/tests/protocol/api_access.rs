@@ -8,7 +8,7 @@ use e2e_conformance::api::{chatctl, create_key};
 use e2e_conformance::session::to_user;
 use e2e_conformance::tls::Certificate;
 use e2e_conformance::{Api, ApiCluster};
-use e2e_faults::{Options, StandaloneReplica, await_condition, metrics};
+use e2e_kit::{Options, StandaloneReplica, await_condition, metrics};
 use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Context;
 use e2e_conformance::session::{mid, to_conversation};
 use e2e_conformance::{Api, ApiCluster};
-use e2e_faults::{Options, await_condition};
+use e2e_kit::{Options, await_condition};
 use serde_json::{Value, json};
 
 const SOON: Duration = Duration::from_secs(15);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use e2e_conformance::receiver::SECRET;
 use e2e_conformance::{Api, ApiCluster, Receiver, Reply};
-use e2e_faults::{Options, await_condition, metrics};
+use e2e_kit::{Options, await_condition, metrics};
 use serde_json::{Value, json};
 
 const SOON: Duration = Duration::from_secs(30);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Context;
 use e2e_conformance::session::{Session, mid, to_conversation, to_user};
 use e2e_conformance::{Api, ApiCluster, Fixture, Receiver};
-use e2e_faults::{Options, await_condition};
+use e2e_kit::{Options, await_condition};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -36,17 +36,6 @@ async fn searches_and_mentions_hold_over_two_cells() -> anyhow::Result<()> {
     cluster.finish().await
 }
 
-/// The messages of each page.
-pub(crate) async fn pages(api: &Api, path: &str) -> anyhow::Result<Vec<Vec<Value>>> {
-    let (mut pages, mut cursor) = (Vec::new(), String::new());
-    loop {
-        let page = api.get(&format!("{path}{cursor}")).await?.ok()?;
-        pages.push(page["msgs"].as_array().context("a page has messages")?.clone());
-        let Some(next) = page["next"].as_str() else { return Ok(pages) };
-        cursor = format!("&cursor={next}");
-    }
-}
-
 async fn the_backend_finds_what_a_user_has_hidden(api: &Api, fixture: &Fixture) -> anyhow::Result<()> {
     let mut gil = fixture.open("gil", "phone", 0).await?;
     let group = create_group(&mut gil, &[]).await?;
@@ -57,9 +46,9 @@ async fn the_backend_finds_what_a_user_has_hidden(api: &Api, fixture: &Fixture) 
     gil.wait_event(|event| event["cseq"] == 2).await?;
 
     let (within, q) = (format!("/v1/conversations/{group}/search"), "q=GR%C3%96&limit=1");
-    assert_eq!(field(&pages(&api.at(1), &format!("{within}?{q}")).await?.concat(), "cseq"), json!([2, 1]));
-    assert_eq!(field(&pages(api, &format!("{within}?re=1")).await?.concat(), "cseq"), json!([2]));
-    let seen = pages(api, &format!("/v1/users/gil/search?{q}")).await?.concat();
+    assert_eq!(field(&api.at(1).pages(&format!("{within}?{q}")).await?.concat(), "cseq"), json!([2, 1]));
+    assert_eq!(field(&api.pages(&format!("{within}?re=1")).await?.concat(), "cseq"), json!([2]));
+    let seen = api.pages(&format!("/v1/users/gil/search?{q}")).await?.concat();
     assert_eq!(field(&seen, "system"), json!([true]));
     assert_eq!(searching::search(&mut gil, json!({"q": "GRÖ"})).await?, seen);
 
@@ -83,11 +72,11 @@ async fn a_search_continues_beyond_the_limits_of_one_request(api: &Api) -> anyho
     }
     let within = format!("/v1/conversations/{}/search?limit=100", conv.as_str().context("an ID")?);
     let lens = |pages: Vec<Vec<Value>>| pages.iter().map(Vec::len).collect::<Vec<_>>();
-    assert_eq!(lens(pages(api, &format!("{within}&q=needle")).await?), [0, 1], "the work is limited");
-    assert_eq!(lens(pages(api, &format!("{within}&q=hay")).await?), [8, 8, 8, 8, 8, 8, 8, 8, 6], "so are the bytes");
+    assert_eq!(lens(api.pages(&format!("{within}&q=needle")).await?), [0, 1], "the work is limited");
+    assert_eq!(lens(api.pages(&format!("{within}&q=hay")).await?), [8, 8, 8, 8, 8, 8, 8, 8, 6], "so are the bytes");
 
     await_condition("the user's list is complete", Duration::from_secs(30), async || {
-        let found = pages(api, "/v1/users/hal/search?q=needle&limit=100").await.map_err(|error| error.to_string())?;
+        let found = api.pages("/v1/users/hal/search?q=needle&limit=100").await.map_err(|error| error.to_string())?;
         let lens = lens(found);
         if lens.iter().sum::<usize>() == 71 && lens.iter().all(|len| *len <= 64) {
             Ok(())

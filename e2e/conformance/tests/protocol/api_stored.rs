@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::Context;
 use e2e_conformance::Api;
-use e2e_faults::{LocalCluster, Options, Poller};
+use e2e_kit::{LocalCluster, Options, Poller};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Context;
 use e2e_conformance::api::chatctl;
 use e2e_conformance::{Api, ApiCluster, Client, Fixture, Receiver, Session, TransportKind};
-use e2e_faults::{Options, await_condition};
+use e2e_kit::{Options, await_condition};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

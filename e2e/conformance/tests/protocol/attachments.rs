@@ -8,7 +8,7 @@ use anyhow::Context;
 use e2e_conformance::api::{Response, chatctl};
 use e2e_conformance::session::{mid, to_conversation, to_user};
 use e2e_conformance::{ApiCluster, Receiver, Reply, Session};
-use e2e_faults::{Options, await_condition};
+use e2e_kit::{Options, await_condition};
 use serde_json::{Value, json};
 
 use crate::groups::about;

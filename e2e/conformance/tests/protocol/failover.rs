@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use e2e_conformance::Fixture;
 use e2e_conformance::session::{Session, mid, to_user, useqs};
-use e2e_faults::{HEAL_LIMIT, LocalCluster};
+use e2e_kit::{HEAL_LIMIT, LocalCluster};
 use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};

@@ -2,7 +2,7 @@
 //! by those that kill processes.
 
 mod api_access;
-mod api_benchmark;
+
 mod api_conversations;
 mod api_events;
 mod api_import;
@@ -31,7 +31,7 @@ mod presence;
 mod pushes;
 mod rate_limits;
 mod receipts;
-mod search_benchmark;
+
 mod searching;
 mod sending;
 mod tls_and_keys;
@@ -42,7 +42,7 @@ use std::time::Duration;
 
 use e2e_conformance::checks::run_alone;
 use e2e_conformance::{Checks, Fixture, TransportKind};
-use e2e_faults::{LocalCluster, Options};
+use e2e_kit::{LocalCluster, Options};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_protocol_holds() -> anyhow::Result<()> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use e2e_conformance::session::{mid, to_conversation, to_user};
 use e2e_conformance::{Fixture, Session};
-use e2e_faults::{LocalCluster, Options, SmallDisk, await_condition, has_root};
+use e2e_kit::{LocalCluster, Options, SmallDisk, await_condition};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -30,10 +30,7 @@ async fn flood(session: &mut Session, group: &str, count_max: usize) -> anyhow::
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cell_that_one_user_fills_refuses_messages_and_serves_everything_else() -> anyhow::Result<()> {
-    if !has_root("a small disk") {
-        return Ok(());
-    }
+async fn a_cell_that_one_user_fills_refuses_messages_and_serves_everything_else_as_root() -> anyhow::Result<()> {
     let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
     let disks = ["c0-0", "c0-1", "c0-2"].iter().map(|name| SmallDisk::mount(&data.path().join(name), 192));
     let disks = disks.collect::<anyhow::Result<Vec<_>>>()?;

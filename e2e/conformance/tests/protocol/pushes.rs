@@ -15,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use axum::{Json, Router};
 use e2e_conformance::{Fixture, Session};
-use e2e_faults::{LocalCluster, Options, await_condition};
+use e2e_kit::{LocalCluster, Options, await_condition};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::time::{Instant, sleep};

@@ -4,7 +4,7 @@ use e2e_conformance::Client;
 use e2e_conformance::client::LIMIT;
 use e2e_conformance::session::{mid, to_user};
 use e2e_conformance::token::{ISSUER, SigningKey};
-use e2e_faults::{StandaloneReplica, await_condition};
+use e2e_kit::{StandaloneReplica, await_condition};
 use serde_json::{Value, json};
 
 #[tokio::test(flavor = "multi_thread")]

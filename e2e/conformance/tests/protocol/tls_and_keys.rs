@@ -8,7 +8,7 @@ use std::time::Duration;
 use e2e_conformance::Client;
 use e2e_conformance::tls::Certificate;
 use e2e_conformance::token::{ISSUER, SigningKey};
-use e2e_faults::{StandaloneReplica, await_condition, metrics};
+use e2e_kit::{StandaloneReplica, await_condition, metrics};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use e2e_conformance::session::{mid, to_conversation};
 use e2e_conformance::{Fixture, Session, token};
-use e2e_faults::chatctl::Chatctl;
-use e2e_faults::{LocalCluster, Options, await_condition};
+use e2e_kit::chatctl::Chatctl;
+use e2e_kit::{LocalCluster, Options, await_condition};
 use jsonwebtoken::Algorithm;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use e2e_faults::{LocalCluster, Options};
+use e2e_kit::{LocalCluster, Options};
 use e2e_load::chat::{Config, Load, Run, Senders};
 use e2e_load::net::Target;
 use tokio::time::{Instant, sleep};

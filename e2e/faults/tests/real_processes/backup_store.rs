@@ -3,9 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use e2e_faults::{BackupStore, Expectation, Ledger, LocalCluster, expect_exit, folder};
-
-use crate::lost_cell::four_cells_with_pieces;
+use e2e_kit::{BackupStore, Expectation, Ledger, LocalCluster, expect_exit, folder};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn chat_continues_while_the_store_is_unreachable_and_the_backup_recovers_unaided() -> anyhow::Result<()> {
@@ -82,7 +80,7 @@ async fn a_wrong_key_a_missing_object_and_a_flipped_byte_are_reported() -> anyho
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn a_damaged_piece_is_reported_and_its_chain_is_replaced() -> anyhow::Result<()> {
-    let mut cluster = four_cells_with_pieces().await?;
+    let mut cluster = LocalCluster::with_pieces().await?;
     cluster.run("backup now").await?;
     let is_of_c1 =
         |path: &PathBuf| path.to_string_lossy().contains("piece.c1+") && path.to_string_lossy().ends_with("+done");
@@ -91,8 +89,8 @@ async fn a_damaged_piece_is_reported_and_its_chain_is_replaced() -> anyhow::Resu
 
     let refused = cluster.refusal("backup verify --cell c1").await?;
     assert!(refused.contains("c0-1") && refused.contains("done"), "{refused}");
-    let is_replaced = |status: &e2e_faults::Status| (!piece.exists() && status.is_true("BackedUp")).then_some(());
-    cluster.wait_for("the chain is replaced", e2e_faults::HEAL_LIMIT, is_replaced).await?;
+    let is_replaced = |status: &e2e_kit::Status| (!piece.exists() && status.is_true("BackedUp")).then_some(());
+    cluster.wait_for("the chain is replaced", e2e_kit::HEAL_LIMIT, is_replaced).await?;
     cluster.run("backup verify").await?;
     cluster.finish().await
 }

@@ -10,7 +10,7 @@ use std::{env, fs};
 use anyhow::{Context, ensure};
 use cell_protocol::{Answer, Command as ChatCommand, Target as To};
 use cell_types::{Body, MessageId};
-use e2e_faults::{LocalCluster, Options, await_condition};
+use e2e_kit::{LocalCluster, Options, await_condition};
 use e2e_load::net::session::SessionOptions;
 use e2e_load::net::{Buffers, Session, Target};
 use serde_json::json;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::Context;
-use e2e_faults::chatctl::Chatctl;
-use e2e_faults::{LocalCluster, Options, await_condition};
+use e2e_kit::chatctl::Chatctl;
+use e2e_kit::{LocalCluster, Options, await_condition};
 use e2e_load::chat::{Config, Load, Run, Senders};
 use serde_json::Value;
 

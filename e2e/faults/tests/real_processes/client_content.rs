@@ -3,7 +3,7 @@
 use anyhow::Context;
 use cell_client::{Message, Search, Update, Updates, UserId};
 use cell_types::Level;
-use e2e_faults::{HEAL_LIMIT, LocalCluster};
+use e2e_kit::{HEAL_LIMIT, LocalCluster};
 use serde_json::json;
 use tokio::time::timeout;
 

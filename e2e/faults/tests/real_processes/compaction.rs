@@ -4,7 +4,7 @@ use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
 
 use anyhow::Context;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, metrics};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, Options, metrics};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 

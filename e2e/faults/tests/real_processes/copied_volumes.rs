@@ -1,6 +1,6 @@
 //! Volumes are replaced by earlier copies, as a snapshot tool does, and there is no backup with newer data.
 
-use e2e_faults::{Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, folder};
+use e2e_kit::{Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, folder};
 
 use crate::lost_cluster::wait_done;
 
@@ -19,7 +19,7 @@ async fn a_copy_does_not_vote_with_a_replica_that_missed_the_same_messages() -> 
     leader.stop().await?;
     cluster.restore("c0-1", copy.path()).await?;
     behind.kill().await?;
-    let is_noticed = |status: &e2e_faults::Status| status.conditions.iter().any(|it| it.message.contains("copied"));
+    let is_noticed = |status: &e2e_kit::Status| status.conditions.iter().any(|it| it.message.contains("copied"));
     cluster.wait_for("the copy is noticed", HEAL_LIMIT, |status| is_noticed(status).then_some(())).await?;
     // Ten election timeouts, in which the copy and the replica that is behind could elect one of them.
     tokio::time::sleep(std::time::Duration::from_secs(5)).await;

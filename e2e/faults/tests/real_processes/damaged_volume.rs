@@ -1,7 +1,7 @@
 //! A replica with corrupt files reports them, quarantines them and is rebuilt. It never serves their data.
 
-use e2e_faults::folder::{Store, flip_bytes, truncate};
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
+use e2e_kit::folder::{Store, flip_bytes, truncate};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]

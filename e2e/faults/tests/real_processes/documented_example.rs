@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::Context;
 use cell_client::{Client, Cseq, Update, Updates, UserId};
-use e2e_faults::chatctl::Chatctl;
-use e2e_faults::status::Replica;
-use e2e_faults::{LocalCluster, Options};
+use e2e_kit::chatctl::Chatctl;
+use e2e_kit::status::Replica;
+use e2e_kit::{LocalCluster, Options};
 use tokio::process::Command;
 use tokio::time::timeout;
 

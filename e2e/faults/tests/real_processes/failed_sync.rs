@@ -3,18 +3,15 @@
 
 use cell_raft::seams::Volume;
 use cell_server::process::os::volume::FolderVolume;
-use e2e_faults::{ThinDisk, has_root};
+use e2e_kit::ThinDisk;
 
 const LEN: usize = 64 << 10;
 const LOG: &str = "log.entries";
 
 #[tokio::test]
-async fn after_a_failed_sync_the_next_start_reads_only_what_is_on_the_disk() -> anyhow::Result<()> {
-    if has_root("a thin disk") {
-        fail_a_sync("state.redb").await?;
-        fail_a_sync(LOG).await?;
-    }
-    Ok(())
+async fn after_a_failed_sync_the_next_start_reads_only_what_is_on_the_disk_as_root() -> anyhow::Result<()> {
+    fail_a_sync("state.redb").await?;
+    fail_a_sync(LOG).await
 }
 
 async fn fail_a_sync(name: &str) -> anyhow::Result<()> {

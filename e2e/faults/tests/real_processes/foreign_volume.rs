@@ -1,6 +1,6 @@
 //! A replica's volume is replaced by a volume of another cluster.
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, folder};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, folder};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]

@@ -1,10 +1,9 @@
 //! The disk of a follower and then of the leader is full, and the cell continues with the other replicas. Also covers
 //! disks without space for logs or for a range.
 
-use e2e_faults::{BackupStore, Ledger};
 use std::time::Duration;
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, SmallDisk, has_root};
+use e2e_kit::{BackupStore, Chat, HEAL_LIMIT, Ledger, LocalCluster, Options, SmallDisk};
 
 /// Room for the stores of a short chat, small enough to be filled in a moment.
 const DISK_MIB: u32 = 192;
@@ -14,10 +13,7 @@ const FAILOVER_MAX: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_cell_tolerates_a_full_disk_and_the_replica_rejoins_when_space_is_freed() -> anyhow::Result<()> {
-    if !has_root("a small disk") {
-        return Ok(());
-    }
+async fn a_cell_tolerates_a_full_disk_and_the_replica_rejoins_when_space_is_freed_as_root() -> anyhow::Result<()> {
     let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
     let names = ["c0-0", "c0-1", "c0-2"];
     let disks = names.iter().map(|name| SmallDisk::mount(&data.path().join(name), DISK_MIB));
@@ -50,10 +46,7 @@ async fn a_cell_tolerates_a_full_disk_and_the_replica_rejoins_when_space_is_free
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cell_serves_without_room_for_its_log() -> anyhow::Result<()> {
-    if !has_root("a small disk") {
-        return Ok(());
-    }
+async fn a_cell_serves_without_room_for_its_log_as_root() -> anyhow::Result<()> {
     let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
     let logs = SmallDisk::mount(&data.path().join("logs"), 1)?;
     logs.fill()?;
@@ -66,10 +59,7 @@ async fn a_cell_serves_without_room_for_its_log() -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_range_moves_to_a_disk_that_is_nearly_full_until_there_is_room() -> anyhow::Result<()> {
-    if !has_root("a small disk") {
-        return Ok(());
-    }
+async fn no_range_moves_to_a_disk_that_is_nearly_full_until_there_is_room_as_root() -> anyhow::Result<()> {
     let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
     let disk = SmallDisk::mount(data.path(), DISK_MIB)?;
     let options = Options { replicas: 1, data: Some(data.path().to_owned()), ..Options::default() };
@@ -85,10 +75,7 @@ async fn no_range_moves_to_a_disk_that_is_nearly_full_until_there_is_room() -> a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_is_verified_without_room_for_a_second_copy() -> anyhow::Result<()> {
-    if !has_root("a small disk") {
-        return Ok(());
-    }
+async fn a_backup_is_verified_without_room_for_a_second_copy_as_root() -> anyhow::Result<()> {
     let (data, store) = (tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?, BackupStore::in_folder()?);
     let disk = SmallDisk::mount(&data.path().join("c0-0"), DISK_MIB)?;
     let (url, key_file) = (format!("file://{}", store.folder().display()), store.key_file().display().to_string());

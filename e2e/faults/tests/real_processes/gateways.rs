@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, Poller, Status, metrics};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, Options, Poller, Status, metrics};
 use e2e_load::net::Target;
 use rustix::process::Signal;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use e2e_faults::chatctl::Chatctl;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, metrics};
+use e2e_kit::chatctl::Chatctl;
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, metrics};
 use tokio::process::Command;
 use tokio::time::{Instant, timeout};
 

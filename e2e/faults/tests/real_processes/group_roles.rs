@@ -1,7 +1,7 @@
 //! The Rust client against a real cell: roles in a group, and leaving it.
 
 use cell_client::{Error, ErrorCode, GroupHistory, MemberRole, UserId};
-use e2e_faults::{LocalCluster, Options};
+use e2e_kit::{LocalCluster, Options};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn role_changes_and_leaving_a_group_are_idempotent() -> anyhow::Result<()> {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use e2e_faults::{Chat, Link, LocalCluster, Options, await_condition, has_root, metrics};
+use e2e_kit::{Chat, Link, LocalCluster, Options, await_condition, metrics};
 use e2e_load::net::session::SessionOptions;
 use e2e_load::net::{Buffers, Session, Target, Url};
 
@@ -20,10 +20,7 @@ const GAP_MAX: Duration = Duration::from_millis(1_000);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn half_open_sessions_are_closed_and_others_are_unaffected() -> anyhow::Result<()> {
-    if !has_root("a network namespace") {
-        return Ok(());
-    }
+async fn half_open_sessions_are_closed_and_others_are_unaffected_as_root() -> anyhow::Result<()> {
     let mut link = Link::create()?;
     let options = Options { listen: link.near().into(), ..Options::default() };
     let mut cluster = LocalCluster::start(options).await?;

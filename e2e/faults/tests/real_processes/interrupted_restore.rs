@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use e2e_faults::{BackupStore, Chat, Expectation, HEAL_LIMIT, Ledger, LocalCluster, Status};
+use e2e_kit::{BackupStore, Chat, Expectation, HEAL_LIMIT, Ledger, LocalCluster, Status};
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 

@@ -1,6 +1,6 @@
 //! SIGKILL of all three replicas at once, and of their `up` process.
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster};
 use rustix::process::Signal;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, Options};
 
 /// The next leader serves within 1.3 s; the rest is for a machine that also runs the chat.
 const FAILOVER_MAX: Duration = Duration::from_secs(3);

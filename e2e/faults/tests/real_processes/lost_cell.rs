@@ -2,17 +2,17 @@
 
 use anyhow::Context;
 use cell_types::{ConversationId, GroupHistory, UserId};
-use e2e_faults::ledger::{BODY_PREFIX, Message, history};
-use e2e_faults::status::Status;
-use e2e_faults::wait::await_condition;
-use e2e_faults::{BackupStore, Chat, Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Pid, Poller, folder};
+use e2e_kit::ledger::{BODY_PREFIX, Message, history};
+use e2e_kit::status::Status;
+use e2e_kit::wait::await_condition;
+use e2e_kit::{BackupStore, Chat, Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Pid, Poller, folder};
 use serde_json::{Value, json};
 
 use crate::down_cell::{remote_partner, users};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cell_that_is_removed_under_load_is_restored_from_pieces_on_the_others() -> anyhow::Result<()> {
-    let mut cluster = four_cells_with_pieces().await?;
+    let mut cluster = LocalCluster::with_pieces().await?;
     let (target, status, mut ledger) = (cluster.target().await?, cluster.status().await?, Ledger::default());
     let (healthy, lost) = (status.cell("c0")?, status.cell("c2")?);
     let mut chat = Chat::start_within(target.clone(), healthy.first_range()?).await?;
@@ -64,7 +64,7 @@ async fn a_cell_that_is_removed_under_load_is_restored_from_pieces_on_the_others
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn a_cell_survives_the_loss_of_one_further_volume_in_each_other_cell() -> anyhow::Result<()> {
-    let mut cluster = four_cells_with_pieces().await?;
+    let mut cluster = LocalCluster::with_pieces().await?;
     let (target, mut ledger) = (cluster.target().await?, Ledger::default());
     ledger.round(&target).await?;
     cluster.wait_stored(&ledger).await?;
@@ -203,14 +203,6 @@ pub(crate) fn expectation_after(before: &Status, lost: &[&str]) -> impl Fn(&Mess
 /// A first message to this user.
 pub(crate) fn send(to: &str) -> Value {
     json!({"t": "send", "to": {"user": to}, "mid": "00000000-0000-7000-8000-000000000001", "body": "hello"})
-}
-
-pub(crate) async fn four_cells_with_pieces() -> anyhow::Result<LocalCluster> {
-    let arguments = ["--backup", "cells"].map(String::from).to_vec();
-    let mut cluster =
-        LocalCluster::of_cells(4, Options { arguments, is_balance_manual: true, ..Options::default() }).await?;
-    cluster.wait_code("6+3").await?;
-    Ok(cluster)
 }
 
 /// The first frame for a device that has everything up to an earlier `welcome`. A poll that resumes has no `welcome`.

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use anyhow::Context;
 use cell_types::ConversationId;
-use e2e_faults::ledger::history;
-use e2e_faults::{BackupStore, Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, expect_exit};
+use e2e_kit::ledger::history;
+use e2e_kit::{BackupStore, Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, expect_exit};
 use serde_json::Value;
 
 use crate::lost_cell::send;

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use anyhow::Context;
 use cell_types::{ConversationId, PlacementKey, UserId};
-use e2e_faults::status::Status;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, folder, metrics};
+use e2e_kit::status::Status;
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, folder, metrics};
 use tokio::time::timeout;
 
 use crate::documented_example::{say_hello, say_hello_through};

@@ -1,6 +1,6 @@
 //! The folder of a follower or of the leader is lost. The replica is rebuilt automatically, with all data.
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]

@@ -3,7 +3,6 @@
 
 mod attachments;
 mod autoscaled;
-mod backup_benchmark;
 mod backup_store;
 mod behind_proxies;
 mod capacity;
@@ -27,7 +26,6 @@ mod lost_cell;
 mod lost_cluster;
 mod lost_quorum;
 mod lost_volume;
-mod many_connections;
 mod message_changes;
 mod moved_groups;
 mod mutual_tls;
@@ -40,6 +38,5 @@ mod rolled_back_cell;
 mod rolled_back_volume;
 mod scaled;
 mod stopped_leader;
-mod tls_benchmark;
 mod traces;
 mod unread_log;

@@ -2,7 +2,7 @@
 
 use std::process;
 
-use e2e_faults::{HEAL_LIMIT, LocalCluster};
+use e2e_kit::{HEAL_LIMIT, LocalCluster};
 use e2e_load::modes::amend::{self, Config};
 
 const PAIRS: u32 = 12;

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use e2e_faults::{LocalCluster, Options};
+use e2e_kit::{LocalCluster, Options};
 use e2e_load::modes::group;
 
 /// Group sizes, including the sender. Members of the small group receive the messages, and members of the large group

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster};
 use e2e_load::measure::ProcessSample;
 use e2e_load::net::Transport;
 

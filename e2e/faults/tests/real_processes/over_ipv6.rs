@@ -3,10 +3,10 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::Path;
 
-use cell_admin::{CellIdentity, Client, Fence, OperatorTerm};
-use cell_types::Incarnation;
-use e2e_faults::chatctl::Chatctl;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, metrics};
+use cell_admin::{Client, Fence};
+use cell_types::{CellIdentity, Incarnation, OperatorTerm};
+use e2e_kit::chatctl::Chatctl;
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition, metrics};
 use e2e_load::net::Target;
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cell_protocol::CloseCode;
-use e2e_faults::notes::assert_not_stale;
-use e2e_faults::{Chat, Notes, PartitionableCell, has_root};
+use e2e_kit::notes::assert_not_stale;
+use e2e_kit::{Chat, Notes, PartitionableCell};
 
 /// The next leader serves within 1.3 s; the rest is for a machine that also runs the chat.
 const FAILOVER_MAX: Duration = Duration::from_secs(3);
@@ -21,10 +21,7 @@ const DISCONNECT_LIMIT: Duration = Duration::from_secs(40);
 const MISSED: u64 = 20;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_cut_off_serves_nothing_stale_and_its_clients_miss_nothing() -> anyhow::Result<()> {
-    if !has_root("a network of namespaces") {
-        return Ok(());
-    }
+async fn a_leader_that_is_cut_off_serves_nothing_stale_and_its_clients_miss_nothing_as_root() -> anyhow::Result<()> {
     let mut cell = PartitionableCell::start().await?;
     let target = cell.target()?;
     let mut chat = Chat::start_on(target.clone(), &cell.pids()).await?;
@@ -58,10 +55,7 @@ async fn a_leader_that_is_cut_off_serves_nothing_stale_and_its_clients_miss_noth
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_replica_that_stays_cut_off_sends_its_clients_to_the_others() -> anyhow::Result<()> {
-    if !has_root("a network of namespaces") {
-        return Ok(());
-    }
+async fn a_replica_that_stays_cut_off_sends_its_clients_to_the_others_as_root() -> anyhow::Result<()> {
     let mut cell = PartitionableCell::start().await?;
     let target = cell.target()?;
     let old = cell.leader(ELECTION_LIMIT, None).await?;
@@ -90,10 +84,7 @@ async fn a_replica_that_stays_cut_off_sends_its_clients_to_the_others() -> anyho
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_follower_that_receives_nothing_from_the_leader_does_not_depose_it() -> anyhow::Result<()> {
-    if !has_root("a network of namespaces") {
-        return Ok(());
-    }
+async fn a_follower_that_receives_nothing_from_the_leader_does_not_depose_it_as_root() -> anyhow::Result<()> {
     let mut cell = PartitionableCell::start().await?;
     let mut chat = Chat::start_on(cell.target()?, &cell.pids()).await?;
     let leader = cell.leader(ELECTION_LIMIT, None).await?;

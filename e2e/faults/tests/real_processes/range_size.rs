@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use e2e_faults::{Chat, LocalCluster, Options, await_condition};
+use e2e_kit::{Chat, LocalCluster, Options, await_condition};
 
 /// With 80 users, this stores about 8 MB.
 const MESSAGES_PER_USER: u32 = 100;

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 use cell_types::{Level, PlacementKey};
-use e2e_faults::{Chatctl, Ledger, LocalCluster, Options, Poller, expect_exit};
+use e2e_kit::{Chatctl, Ledger, LocalCluster, Options, Poller, expect_exit};
 use e2e_load::net::Target;
 use serde::Deserialize;
 use serde_json::{Value, json};

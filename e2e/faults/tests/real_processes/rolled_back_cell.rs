@@ -1,7 +1,7 @@
 //! All volumes of a cell are replaced by earlier copies. The cell stops if the store or another cell has seen newer
 //! data.
 
-use e2e_faults::{BackupStore, Expectation, Ledger, LocalCluster, Options};
+use e2e_kit::{BackupStore, Expectation, Ledger, LocalCluster, Options};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cell_that_is_behind_its_backup_stops_until_it_is_restored() -> anyhow::Result<()> {
@@ -46,7 +46,7 @@ async fn a_cell_that_is_behind_its_own_deliveries_stops_until_it_is_restored_fro
     cluster.run("restore c1 --accept-loss --from c1-0").await?;
 
     let rolled_back = status.cell("c1")?;
-    let expectation = |sent: &e2e_faults::ledger::Message| match rolled_back.owns(sent.home) && sent.ts > copied_at {
+    let expectation = |sent: &e2e_kit::ledger::Message| match rolled_back.owns(sent.home) && sent.ts > copied_at {
         true => Expectation::Lost,
         false => Expectation::Kept,
     };

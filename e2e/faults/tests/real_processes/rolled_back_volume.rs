@@ -1,6 +1,6 @@
 //! A replica's folder is restored from an earlier copy, so it has lost its later votes and acks.
 
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cell_types::PlacementKey;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Move, Options, await_condition};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, Move, Options, await_condition};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use e2e_faults::notes::assert_not_stale;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Notes};
+use e2e_kit::notes::assert_not_stale;
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, Notes};
 use tokio::time::{Instant, sleep_until};
 
 /// Much longer than every lease and election timeout.

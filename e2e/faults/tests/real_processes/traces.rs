@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use cell_types::UserId;
-use e2e_faults::collector::Collector;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition};
+use e2e_kit::collector::Collector;
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, Options, await_condition};
 use tokio::net::TcpListener;
 
 /// Starts a cluster whose `spec.tracing` samples every command.

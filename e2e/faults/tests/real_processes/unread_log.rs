@@ -1,6 +1,6 @@
 //! The reader of a replica's log stalls, as a container runtime with a full disk does.
 
-use e2e_faults::{HEAL_LIMIT, StandaloneReplica, await_condition, metrics};
+use e2e_kit::{HEAL_LIMIT, StandaloneReplica, await_condition, metrics};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_whose_log_is_not_read_continues_and_counts_dropped_lines() -> anyhow::Result<()> {

@@ -2,10 +2,9 @@
 
 use cell_admin::client::Error;
 use cell_admin::tls::Mode;
-use e2e_faults::{Chat, HEAL_LIMIT, MixedCluster, Release};
-
-use crate::certificates::{Authority, Edit, NAME};
-use crate::delivery::deliver;
+use e2e_kit::certificates::{Authority, Edit, NAME};
+use e2e_kit::key_delivery::deliver;
+use e2e_kit::{Chat, HEAL_LIMIT, MixedCluster, Release};
 
 const NEW: [&str; 2] = ["c0-0", "c1-0"];
 const OLD: [&str; 4] = ["c0-1", "c0-2", "c1-1", "c1-2"];

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use cell_types::Level;
-use e2e_faults::{Chat, HEAL_LIMIT, LocalCluster, Options, Release};
+use e2e_kit::{Chat, HEAL_LIMIT, LocalCluster, Options, Release};
 use serde_json::{Value, json};
 
 use crate::Conversation;
@@ -48,7 +48,13 @@ async fn up(folder: &Path, release: Release, spec: Value) -> anyhow::Result<Loca
     });
     std::fs::write(&file, manifest.to_string())?;
     let arguments = vec!["-f".to_owned(), file.display().to_string()];
-    LocalCluster::start(Options { release, arguments, data: Some(folder.join("data")), ..Options::default() }).await
+    LocalCluster::start(Options {
+        chatctl: Some(release.chatctl()?),
+        arguments,
+        data: Some(folder.join("data")),
+        ..Options::default()
+    })
+    .await
 }
 
 /// Runs the checker's load for some seconds, and checks the history that the earlier starts wrote.

@@ -1,14 +1,10 @@
 //! Upgrades from the previous release and rollbacks to it, with the real binaries of both. `./test upgrade` sets `OLD_BINARIES`.
 
-#[path = "../real_processes/mutual_tls/certificates.rs"]
-mod certificates;
-#[path = "../real_processes/mutual_tls/delivery.rs"]
-mod delivery;
 mod keys;
 mod local;
 mod rolling;
 
-use e2e_faults::Poller;
+use e2e_kit::Poller;
 use e2e_load::net::Target;
 use serde_json::{Value, json};
 

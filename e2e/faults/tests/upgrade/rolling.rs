@@ -1,10 +1,10 @@
 //! A rolling upgrade of two cells under load, a rollback, a second upgrade and its finalization.
 
 use anyhow::Context;
+use cell_admin::Refusal;
 use cell_admin::client::Error;
-use cell_admin::{Refusal, Status};
-use cell_types::Level;
-use e2e_faults::{Chat, HEAL_LIMIT, MixedCluster, Release, await_condition};
+use cell_types::{Level, ReplicaStatus};
+use e2e_kit::{Chat, HEAL_LIMIT, MixedCluster, Release, await_condition};
 
 use crate::Conversation;
 
@@ -113,7 +113,7 @@ impl Rollout {
     }
 
     /// Starts the stopped replica that reported `before`, and returns its status after some load.
-    async fn restart(&mut self, before: &Status, release: Release) -> anyhow::Result<Status> {
+    async fn restart(&mut self, before: &ReplicaStatus, release: Release) -> anyhow::Result<ReplicaStatus> {
         let replica = before.replica.as_str();
         self.cluster.spawn(replica, release)?;
         self.cluster.wait_healthy(replica).await?;
@@ -131,7 +131,7 @@ impl Rollout {
 
     async fn move_a_range_and_back(&mut self) -> anyhow::Result<()> {
         let status = self.cluster.leader("c0").await?.status().await?;
-        let range = status.ranges.first().context("c0 owns no range")?.range;
+        let range = status.ranges.first().context("c0 owns no range")?.0;
         for (from, to) in [("c0", "c1"), ("c1", "c0")] {
             self.cluster.move_range(range, from, to).await?;
             self.serve().await?;

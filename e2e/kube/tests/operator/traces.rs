@@ -1,7 +1,7 @@
 //! A release with a platform team's values, which exports traces.
 
 use anyhow::{Context, ensure};
-use e2e_faults::collector::Collector;
+use e2e_kit::collector::Collector;
 use e2e_kube::{Cluster, Load, is_kind, report, until};
 use serde_json::json;
 use tokio::net::UnixListener;

@@ -1,6 +1,5 @@
 //! Starts workers, lets them begin together, and merges their reports.
 
-use std::path::Path;
 use std::process::Stdio;
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -56,11 +55,7 @@ pub enum PoolEvent {
 impl WorkerPool {
     /// Starts one worker for each task and waits until all are ready.
     pub async fn start(tasks: Vec<Task>) -> Result<Self, Error> {
-        Self::start_with(&std::env::current_exe().map_err(Error::Spawn)?, tasks).await
-    }
-
-    /// Like [`Self::start`], for a caller that is not the `load` binary. `program` is the path of that binary.
-    pub async fn start_with(program: &Path, tasks: Vec<Task>) -> Result<Self, Error> {
+        let program = &std::env::current_exe().map_err(Error::Spawn)?;
         let (sender, lines) = mpsc::channel(LINES_MAX);
         let mut readers = JoinSet::new();
         let mut workers = Vec::new();

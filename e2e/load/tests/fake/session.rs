@@ -44,7 +44,6 @@ pub(crate) async fn serve(stream: TcpStream, shared: Arc<Shared>) {
 /// Returns `None` to break the connection.
 async fn run_session(stream: TcpStream, shared: Arc<Shared>) -> Option<()> {
     stream.set_nodelay(true).ok()?;
-    #[expect(clippy::result_large_err, reason = "the callback's type is the library's")]
     let subprotocol = |_: &Request, mut response: Response| -> Result<Response, ErrorResponse> {
         response.headers_mut().insert("sec-websocket-protocol", HeaderValue::from_static(SUBPROTOCOL));
         Ok(response)

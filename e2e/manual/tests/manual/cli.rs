@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use e2e_faults::chatctl::Chatctl;
+use e2e_kit::chatctl::Chatctl;
 
 const INTRODUCTION: &str = "# Command-line reference
 

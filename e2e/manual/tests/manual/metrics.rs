@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use e2e_conformance::receiver::{Receiver, SECRET};
 use e2e_conformance::tls::Certificate;
-use e2e_faults::{StandaloneReplica, await_condition, metrics};
+use e2e_kit::{StandaloneReplica, await_condition, metrics};
 use serde_json::json;
 
 use crate::table_cell;

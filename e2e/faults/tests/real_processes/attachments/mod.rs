@@ -1,16 +1,13 @@
 //! Uploads and downloads through signed URLs, as `curl` makes them, with a folder and with a real S3 server.
 
-mod benchmark;
 mod disaster;
 mod erasure;
-mod rig;
 
-use e2e_faults::{BackupStore, HEAL_LIMIT, Options, Poller, await_condition, metrics};
+use e2e_kit::file_cluster::{ACCESS_KEY, FileCluster, curl, noise, put};
+use e2e_kit::{BackupStore, HEAL_LIMIT, Options, Poller, await_condition, metrics};
 use serde_json::json;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
-
-use self::rig::{ACCESS_KEY, Rig, curl, noise, put};
 
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\nthe rest is not checked";
 const CHUNKED: &[&str] = &["-H", "Transfer-Encoding: chunked"];
@@ -21,62 +18,62 @@ const LARGE: usize = 3_000_001;
 #[tokio::test(flavor = "multi_thread")]
 async fn files_are_transferred_through_a_folder() -> anyhow::Result<()> {
     let spec = json!({"origins": ["https://app.example"], "http": {"pathPrefix": "/chat"}});
-    let mut rig = Rig::start(spec, None, Options::default()).await?;
-    any_store_keeps_the_contract(&rig).await?;
-    a_url_permits_nothing_else(&rig).await?;
-    cors_follows_the_origins(&rig).await?;
+    let mut site = FileCluster::start(spec, None, Options::default()).await?;
+    any_store_keeps_the_contract(&site).await?;
+    a_url_permits_nothing_else(&site).await?;
+    cors_follows_the_origins(&site).await?;
 
-    let welcome = Poller::new(&rig.cluster.target().await?, "alice")?.welcome().await?;
+    let welcome = Poller::new(&site.cluster.target().await?, "alice")?.welcome().await?;
     assert!(welcome["features"].as_array().is_some_and(|features| features.contains(&"files".into())), "{welcome}");
-    let gateway = rig.cluster.status().await?.gateways.remove(0).metrics;
+    let gateway = site.cluster.status().await?.gateways.remove(0).metrics;
     assert!(metrics::value(&gateway, "chatcells_file_downloaded_bytes_total").await? >= LARGE as u64);
     assert_eq!(metrics::value(&gateway, "chatcells_file_store_errors_total").await?, 0);
 
-    let url = rig.download_url(&rig.upload("a.png", PNG).await?).await?;
-    assert_eq!(curl(&format!("{}/chat{url}", rig.client), &[]).await?.expect(200)?.body, PNG);
-    let leader = rig.cluster.leader().await?;
-    rig.cluster.pid(&leader.name).await?.kill().await?;
-    assert_eq!(curl(&format!("{}{url}", rig.gateway), &[]).await?.expect(200)?.body, PNG);
-    rig.cluster.finish().await
+    let url = site.download_url(&site.upload("a.png", PNG).await?).await?;
+    assert_eq!(curl(&format!("{}/chat{url}", site.client), &[]).await?.expect(200)?.body, PNG);
+    let leader = site.cluster.leader().await?;
+    site.cluster.pid(&leader.name).await?.kill().await?;
+    assert_eq!(curl(&format!("{}{url}", site.gateway), &[]).await?.expect(200)?.body, PNG);
+    site.cluster.finish().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn files_are_transferred_through_seaweedfs() -> anyhow::Result<()> {
     let (server, options) = (BackupStore::in_bucket().await?, || Options { replicas: 1, ..Options::default() });
-    let rig = Rig::start(json!({}), Some(&server), options()).await?;
-    any_store_keeps_the_contract(&rig).await?;
-    credentials_are_reloaded(&rig).await?;
-    assert!(!rig.cluster.data().join("files").exists());
-    rig.cluster.finish().await?;
+    let site = FileCluster::start(json!({}), Some(&server), options()).await?;
+    any_store_keeps_the_contract(&site).await?;
+    credentials_are_reloaded(&site).await?;
+    assert!(!site.cluster.data().join("files").exists());
+    site.cluster.finish().await?;
 
-    let rig = Rig::start(json!({"files": {"s3": {"redirect": true}}}), Some(&server), options()).await?;
-    downloads_are_redirected(&rig, server.endpoint().unwrap_or_default()).await?;
-    rig.cluster.finish().await
+    let site = FileCluster::start(json!({"files": {"s3": {"redirect": true}}}), Some(&server), options()).await?;
+    downloads_are_redirected(&site, server.endpoint().unwrap_or_default()).await?;
+    site.cluster.finish().await
 }
 
-async fn any_store_keeps_the_contract(rig: &Rig) -> anyhow::Result<()> {
-    every_port_takes_and_serves_files(rig).await?;
-    only_images_are_shown_inline(rig).await?;
-    one_range_is_served(rig).await?;
-    a_failed_upload_leaves_nothing_and_can_be_repeated(rig).await?;
-    the_first_upload_wins(rig).await?;
-    the_store_is_listed_in_pages(rig).await?;
-    deleting_the_message_invalidates_its_urls_and_removes_the_bytes(rig).await
+async fn any_store_keeps_the_contract(site: &FileCluster) -> anyhow::Result<()> {
+    every_port_takes_and_serves_files(site).await?;
+    only_images_are_shown_inline(site).await?;
+    one_range_is_served(site).await?;
+    a_failed_upload_leaves_nothing_and_can_be_repeated(site).await?;
+    the_first_upload_wins(site).await?;
+    the_store_is_listed_in_pages(site).await?;
+    deleting_the_message_invalidates_its_urls_and_removes_the_bytes(site).await
 }
 
-async fn every_port_takes_and_serves_files(rig: &Rig) -> anyhow::Result<()> {
-    let ports = [&rig.api, &rig.client, &rig.gateway];
+async fn every_port_takes_and_serves_files(site: &FileCluster) -> anyhow::Result<()> {
+    let ports = [&site.api, &site.client, &site.gateway];
     for (seed, (to, arguments)) in (0..).zip(ports.into_iter().flat_map(|port| [(port, &[][..]), (port, CHUNKED)])) {
-        let (bytes, file) = (noise(LARGE, seed), rig.reserve("large.bin", LARGE).await?);
+        let (bytes, file) = (noise(LARGE, seed), site.reserve("large.bin", LARGE).await?);
         put(&format!("{to}{}", file.upload_url), &bytes, arguments).await?.expect(200)?;
-        let url = rig.download_url(&file).await?;
+        let url = site.download_url(&file).await?;
         for from in ports {
             assert!(curl(&format!("{from}{url}"), &[]).await?.expect(200)?.body == bytes, "from {to} to {from}");
         }
     }
-    let file = rig.reserve("abc", 3).await?;
-    let response = put(&format!("{}{}", rig.api, file.upload_url), b"abc", &["-H", "Content-Type: image/png"]).await?;
+    let file = site.reserve("abc", 3).await?;
+    let response = put(&format!("{}{}", site.api, file.upload_url), b"abc", &["-H", "Content-Type: image/png"]).await?;
     let sha256 = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
     assert_eq!(
         response.json()?,
@@ -85,7 +82,7 @@ async fn every_port_takes_and_serves_files(rig: &Rig) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn only_images_are_shown_inline(rig: &Rig) -> anyhow::Result<()> {
+async fn only_images_are_shown_inline(site: &FileCluster) -> anyhow::Result<()> {
     for (name, bytes, media_type, disposition) in [
         ("a.html", PNG, "image/png", "inline; filename=\"a.html\"; filename*=UTF-8''a.html"),
         (
@@ -95,8 +92,8 @@ async fn only_images_are_shown_inline(rig: &Rig) -> anyhow::Result<()> {
             "attachment; filename=\"___.png\"; filename*=UTF-8''%22%3B%C3%BC.png",
         ),
     ] {
-        let url = rig.download_url(&rig.upload(name, bytes).await?).await?;
-        for (port, arguments) in [(&rig.api, &[][..]), (&rig.client, &[]), (&rig.client, &["--head"])] {
+        let url = site.download_url(&site.upload(name, bytes).await?).await?;
+        for (port, arguments) in [(&site.api, &[][..]), (&site.client, &[]), (&site.client, &["--head"])] {
             let reply = curl(&format!("{port}{url}"), arguments).await?.expect(200)?;
             for (header, expected) in [
                 ("content-type", media_type),
@@ -113,9 +110,9 @@ async fn only_images_are_shown_inline(rig: &Rig) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn one_range_is_served(rig: &Rig) -> anyhow::Result<()> {
+async fn one_range_is_served(site: &FileCluster) -> anyhow::Result<()> {
     let bytes = noise(600_000, 7);
-    let url = format!("{}{}", rig.client, rig.download_url(&rig.upload("ranges", &bytes).await?).await?);
+    let url = format!("{}{}", site.client, site.download_url(&site.upload("ranges", &bytes).await?).await?);
     for (requested, range) in
         [("0-0", 0..1), ("5-599998", 5..599_999), ("300000-", 300_000..600_000), ("-3", 599_997..600_000)]
     {
@@ -127,25 +124,25 @@ async fn one_range_is_served(rig: &Rig) -> anyhow::Result<()> {
     curl(&url, &["--range", "0-0", "-H", "If-Range: \"other\""]).await?.expect(200).map(drop)
 }
 
-async fn a_failed_upload_leaves_nothing_and_can_be_repeated(rig: &Rig) -> anyhow::Result<()> {
-    let file = rig.reserve("retried", LARGE).await?;
-    let url = format!("{}{}", rig.gateway, file.upload_url);
+async fn a_failed_upload_leaves_nothing_and_can_be_repeated(site: &FileCluster) -> anyhow::Result<()> {
+    let file = site.reserve("retried", LARGE).await?;
+    let url = format!("{}{}", site.gateway, file.upload_url);
     for len in [LARGE - 1, LARGE + 1] {
         let sized = put(&url, &noise(len, 1), &["--expect100-timeout", "60"]).await?.expect(400)?;
         assert_eq!(sized.sent_bytes, 0, "the length is refused before `100 Continue`");
         put(&url, &noise(len, 1), CHUNKED).await?.expect(400)?;
     }
-    let mut abandoned = TcpStream::connect(rig.gateway.trim_start_matches("http://")).await?;
+    let mut abandoned = TcpStream::connect(site.gateway.trim_start_matches("http://")).await?;
     let head = format!("PUT {} HTTP/1.1\r\nHost: x\r\nContent-Length: {LARGE}\r\n\r\n", file.upload_url);
     abandoned.write_all(&[head.as_bytes(), &noise(LARGE / 2, 1)].concat()).await?;
     drop(abandoned);
     put(&url, &noise(LARGE, 2), &[]).await?.expect(200)?;
-    rig.await_objects(&file, 1).await
+    site.await_objects(&file, 1).await
 }
 
-async fn the_first_upload_wins(rig: &Rig) -> anyhow::Result<()> {
-    let (file, one, other) = (rig.reserve("raced", LARGE).await?, noise(LARGE, 1), noise(LARGE, 2));
-    let [here, there] = [&rig.client, &rig.gateway].map(|port| format!("{port}{}", file.upload_url));
+async fn the_first_upload_wins(site: &FileCluster) -> anyhow::Result<()> {
+    let (file, one, other) = (site.reserve("raced", LARGE).await?, noise(LARGE, 1), noise(LARGE, 2));
+    let [here, there] = [&site.client, &site.gateway].map(|port| format!("{port}{}", file.upload_url));
     // At this rate, both have begun before either ends.
     let slowly = ["--limit-rate", "3M"];
     let (first, second) = tokio::try_join!(put(&here, &one, &slowly), put(&there, &other, &slowly))?;
@@ -154,40 +151,40 @@ async fn the_first_upload_wins(rig: &Rig) -> anyhow::Result<()> {
     assert_eq!(lost.expect(409)?.json()?["name"], "conflict");
     assert_eq!(put(&here, &winner, &[]).await?.expect(200)?.json()?, won.expect(200)?.json()?);
     put(&here, &loser, &[]).await?.expect(409)?;
-    assert!(curl(&format!("{}{}", rig.api, rig.download_url(&file).await?), &[]).await?.body == winner);
-    rig.await_objects(&file, 1).await
+    assert!(curl(&format!("{}{}", site.api, site.download_url(&file).await?), &[]).await?.body == winner);
+    site.await_objects(&file, 1).await
 }
 
-async fn the_store_is_listed_in_pages(rig: &Rig) -> anyhow::Result<()> {
-    let all = rig.store.list(None, 1_000).await?;
+async fn the_store_is_listed_in_pages(site: &FileCluster) -> anyhow::Result<()> {
+    let all = site.store.list(None, 1_000).await?;
     assert!(all.len() > 6 && all.is_sorted_by_key(|listed| listed.object.to_string()), "{all:?}");
-    assert_eq!(rig.store.list(None, 3).await?, all[..3]);
-    assert_eq!(rig.store.list(Some(all[2].object), 3).await?, all[3..6]);
-    assert_eq!(rig.store.list(all.last().map(|listed| listed.object), 3).await?, []);
+    assert_eq!(site.store.list(None, 3).await?, all[..3]);
+    assert_eq!(site.store.list(Some(all[2].object), 3).await?, all[3..6]);
+    assert_eq!(site.store.list(all.last().map(|listed| listed.object), 3).await?, []);
     let other = cell_backup::files::Object { upload: !all[0].object.upload, ..all[0].object };
-    assert_eq!((rig.store.exists(all[0].object).await?, rig.store.exists(other).await?), (true, false));
+    assert_eq!((site.store.exists(all[0].object).await?, site.store.exists(other).await?), (true, false));
     Ok(())
 }
 
-async fn deleting_the_message_invalidates_its_urls_and_removes_the_bytes(rig: &Rig) -> anyhow::Result<()> {
-    let file = rig.upload("a.png", PNG).await?;
+async fn deleting_the_message_invalidates_its_urls_and_removes_the_bytes(site: &FileCluster) -> anyhow::Result<()> {
+    let file = site.upload("a.png", PNG).await?;
     let message = json!({"from": "alice", "to": {"user": "bob"}, "body": "look", "files": [file.id]});
-    let cseq = rig.call("POST", "/v1/messages", Some(message)).await?["cseq"].take();
-    let url = rig.download_url(&file).await?;
-    curl(&format!("{}{url}", rig.gateway), &[]).await?.expect(200)?;
+    let cseq = site.call("POST", "/v1/messages", Some(message)).await?["cseq"].take();
+    let url = site.download_url(&file).await?;
+    curl(&format!("{}{url}", site.gateway), &[]).await?.expect(200)?;
 
-    rig.call("DELETE", &format!("/v1/conversations/{}/messages/{cseq}", file.conversation), None).await?;
-    for port in [&rig.gateway, &rig.client, &rig.api] {
+    site.call("DELETE", &format!("/v1/conversations/{}/messages/{cseq}", file.conversation), None).await?;
+    for port in [&site.gateway, &site.client, &site.api] {
         curl(&format!("{port}{url}"), &[]).await?.expect(404)?;
         put(&format!("{port}{}", file.upload_url), PNG, &[]).await?.expect(404)?;
     }
-    rig.await_objects(&file, 0).await
+    site.await_objects(&file, 0).await
 }
 
-async fn a_url_permits_nothing_else(rig: &Rig) -> anyhow::Result<()> {
-    let (file, other) = (rig.upload("a.png", PNG).await?, rig.upload("b.png", PNG).await?);
-    let url = rig.download_url(&file).await?;
-    for port in [&rig.api, &rig.client] {
+async fn a_url_permits_nothing_else(site: &FileCluster) -> anyhow::Result<()> {
+    let (file, other) = (site.upload("a.png", PNG).await?, site.upload("b.png", PNG).await?);
+    let url = site.download_url(&file).await?;
+    for port in [&site.api, &site.client] {
         let unsigned = url.split('?').next().unwrap_or_default();
         for altered in [&url.replace(&file.id, &other.id), &url.replace("exp=", "exp=1"), unsigned, &file.upload_url] {
             curl(&format!("{port}{altered}"), &[]).await?.expect(403)?;
@@ -198,8 +195,8 @@ async fn a_url_permits_nothing_else(rig: &Rig) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn cors_follows_the_origins(rig: &Rig) -> anyhow::Result<()> {
-    let url = format!("{}{}", rig.client, rig.reserve("a.png", PNG.len()).await?.upload_url);
+async fn cors_follows_the_origins(site: &FileCluster) -> anyhow::Result<()> {
+    let url = format!("{}{}", site.client, site.reserve("a.png", PNG.len()).await?.upload_url);
     let (own, foreign) = (["-H", "Origin: https://app.example"], ["-H", "Origin: https://other.example"]);
     let preflight_arguments = [
         "-X",
@@ -221,25 +218,25 @@ async fn cors_follows_the_origins(rig: &Rig) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn credentials_are_reloaded(rig: &Rig) -> anyhow::Result<()> {
-    let url = format!("{}{}", rig.gateway, rig.download_url(&rig.upload("a.png", PNG).await?).await?);
-    let upload_url = format!("{}{}", rig.gateway, rig.reserve("large.bin", LARGE).await?.upload_url);
+async fn credentials_are_reloaded(site: &FileCluster) -> anyhow::Result<()> {
+    let url = format!("{}{}", site.gateway, site.download_url(&site.upload("a.png", PNG).await?).await?);
+    let upload_url = format!("{}{}", site.gateway, site.reserve("large.bin", LARGE).await?.upload_url);
     for (key, status) in [(ACCESS_KEY.replace(":\"secret", ":\"wrong"), 503), (ACCESS_KEY.to_owned(), 200)] {
-        std::fs::write(rig.path("s3.json"), key)?;
+        std::fs::write(site.path("s3.json"), key)?;
         let get =
             async || curl(&url, &[]).await.and_then(|reply| reply.expect(status)).map_err(|error| error.to_string());
         await_condition(&format!("a download is {status}"), HEAL_LIMIT, get).await?;
         put(&upload_url, &noise(LARGE, 1), &[]).await?.expect(status)?;
     }
-    rig.cluster.wait_logged("SignatureDoesNotMatch").await
+    site.cluster.wait_logged("SignatureDoesNotMatch").await
 }
 
-async fn downloads_are_redirected(rig: &Rig, endpoint: &str) -> anyhow::Result<()> {
+async fn downloads_are_redirected(site: &FileCluster, endpoint: &str) -> anyhow::Result<()> {
     for (bytes, media_type, kind) in
         [(PNG, "image/png", "inline"), (b"<html>", "application/octet-stream", "attachment")]
     {
-        let url = rig.download_url(&rig.upload("a b+ü&.png", bytes).await?).await?;
-        let redirect = curl(&format!("{}{url}", rig.gateway), &[]).await?.expect(307)?;
+        let url = site.download_url(&site.upload("a b+ü&.png", bytes).await?).await?;
+        let redirect = curl(&format!("{}{url}", site.gateway), &[]).await?.expect(307)?;
         let location = redirect.header("location");
         assert!(location.starts_with(endpoint) && location.contains("X-Amz-Expires=60&"), "{location}");
         let reply = curl(location, &[]).await?.expect(200)?;
@@ -247,6 +244,6 @@ async fn downloads_are_redirected(rig: &Rig, endpoint: &str) -> anyhow::Result<(
         assert_eq!((reply.header("content-type"), reply.header("content-disposition")), (media_type, &*disposition));
         assert_eq!(reply.body, bytes);
     }
-    assert!(curl(&rig.client, &[]).await?.header("content-security-policy").contains(endpoint));
+    assert!(curl(&site.client, &[]).await?.header("content-security-policy").contains(endpoint));
     Ok(())
 }

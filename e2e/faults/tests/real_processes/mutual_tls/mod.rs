@@ -1,21 +1,19 @@
 //! Mutual TLS and the rotation of certificates and the peer token, on two cells whose replicas get each change at different times.
 
-pub(crate) mod certificates;
-pub(crate) mod delivery;
 mod probe;
 
 use std::time::Duration;
 
 use anyhow::Context;
-use cell_admin::Status;
 use cell_admin::client::Error;
 use cell_admin::keys::{TLS_CA, TLS_KEY, TLS_MODE};
 use cell_admin::tls::Mode;
-use e2e_faults::mixed::{PEER_TOKEN, Secret};
-use e2e_faults::{Chat, HEAL_LIMIT, MixedCluster, Release, metrics};
+use cell_types::ReplicaStatus;
+use e2e_kit::certificates::{Authority, EXPIRY, Edit, NAME};
+use e2e_kit::key_delivery::{deliver, has_loaded, wait_for};
+use e2e_kit::mixed::{PEER_TOKEN, Secret};
+use e2e_kit::{Chat, HEAL_LIMIT, MixedCluster, Release, metrics};
 
-use self::certificates::{Authority, EXPIRY, Edit, NAME};
-use self::delivery::{deliver, has_loaded, wait_for};
 use self::probe::{Caller, HTTP2_PREFACE, greeting};
 
 /// Both halves have replicas of both cells.
@@ -127,7 +125,7 @@ async fn only_a_certificate_of_this_cluster_opens_a_port_and_broken_files_change
         (secret.clone().set(PEER_TOKEN, "short").clone(), "invalid peer token"),
     ] {
         cluster.mount("c0-0", &broken)?;
-        let is_reported = |status: &Status| status.messages.iter().any(|message| message.contains(cause));
+        let is_reported = |status: &ReplicaStatus| status.messages.iter().any(|message| message.contains(cause));
         let status = wait_for(&cluster, "c0-0", &secret, is_reported).await.context(cause)?;
         assert!(has_loaded(&status, &secret), "{cause}: {:?}", status.keys);
         assert_eq!(metrics::value(&metrics_url, "chatcells_key_files_broken").await?, 1);

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use cell_admin::tls::Io;
+use e2e_kit::certificates::{Authority, Leaf, NAME};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
@@ -13,8 +14,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
-
-use super::certificates::{Authority, Leaf, NAME};
 
 /// A replica gives running admin calls 10 s before it cuts their connection.
 const LIMIT: Duration = Duration::from_secs(20);
