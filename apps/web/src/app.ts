@@ -8,10 +8,11 @@ import { openNewGroup } from "./group.ts";
 import type { Identity } from "./identity.ts";
 import { openMenu, type Item } from "./menu.ts";
 import { OWN_MENTIONS } from "./message-search.ts";
+import { storeOf } from "./message-store.ts";
 import { attempt } from "./notice.ts";
 import { notificationItems, notify, renewPushes, updateTitle } from "./notifications.ts";
 import { avatar } from "./people.ts";
-import { directWith, followPlace, goTo, hrefOf, placeOf, userOf } from "./place.ts";
+import { directWith, followPlace, goTo, goToList, hrefOf, placeOf, userOf } from "./place.ts";
 import { openProfileEditor } from "./profile-editor.ts";
 import { appearance, displayName, onProfiles, startProfiles } from "./profiles.ts";
 import { countUnread } from "./unread.ts";
@@ -44,12 +45,13 @@ export class App {
   #revealing: { readonly place: string; readonly cseq: number } | undefined;
   /** The open conversation was reached by a search result, so the results stay for the way back. */
   #isFromSearch = false;
+  /** On a narrow screen, the search field appears only when the conversation has closed. */
+  #isGoingToSearch = false;
   #watched = "";
   #hasBeenLive = false;
   #isClosed = false;
   readonly #signOut: () => void;
   readonly #updateList = batched(() => this.#refresh());
-  readonly #updateMessages = batched(() => this.#open?.updateMessages());
 
   constructor(chat: ChatClient, { user, isLocal, editsProfile }: Identity, signOut: () => void) {
     this.#signOut = signOut;
@@ -72,6 +74,7 @@ export class App {
     setRole();
     followPlace((place) => this.#show(place));
     chat.listen((change) => this.#changed(change));
+    storeOf(chat).listen((conv) => this.#isOpen(conv) && this.#open?.updateMessages());
     for (const event of ["focus", "visibilitychange"]) addEventListener(event, () => this.#open?.markRead());
     onProfiles(() => this.#updateAll());
     setInterval(() => this.#updateAll(), REFRESH_MS);
@@ -112,7 +115,7 @@ export class App {
 
   #moreItems(): Item[] {
     const { features } = this.#chat;
-    const profile = { label: "Edit profile", choose: () => void attempt(openProfileEditor(this.#chat, this.#user)) };
+    const profile = { label: "Edit profile", choose: () => void attempt("load your profile", openProfileEditor(this.#chat, this.#user)) };
     return [
       ...(features.includes("profiles") && this.#editsProfile() ? [profile] : []),
       ...(features.includes("search") ? [{ label: "Mentions of me", choose: () => this.#list.find(OWN_MENTIONS) }] : []),
@@ -129,6 +132,13 @@ export class App {
     goTo(place);
   }
 
+  #searchIn(place: string): void {
+    this.#list.find("", place);
+    if (!matchMedia(NARROW).matches) return;
+    this.#isFromSearch = this.#isGoingToSearch = true;
+    goToList();
+  }
+
   #show(place: string | undefined): void {
     if (this.#isClosed) return;
     const cseq = this.#revealing?.place === place ? this.#revealing?.cseq : undefined;
@@ -136,11 +146,13 @@ export class App {
     this.#isFromSearch = cseq !== undefined || (place === undefined && this.#isFromSearch);
     if (!this.#isFromSearch) this.#list.find("");
     this.#open?.close();
-    this.#open = place === undefined ? undefined : new ConversationView(this.#chat, place, this.#isLocal);
+    this.#open = place === undefined ? undefined : new ConversationView(this.#chat, place, this.#isLocal, () => this.#searchIn(place));
     document.body.classList.toggle("in-conversation", place !== undefined);
     this.#main.replaceChildren(this.#open?.element ?? welcome(this.#chat.user, this.#isLocal));
     this.#open?.open(cseq);
     this.#list.select(place);
+    if (this.#isGoingToSearch) this.#list.focus();
+    this.#isGoingToSearch = false;
     this.#refresh();
   }
 
@@ -173,20 +185,13 @@ export class App {
       case "connection":
         return this.#connectionChanged();
       case "messages":
-        if (this.#isOpen(change.conv)) this.#updateMessages();
         if (!this.#chat.conversation(change.conv)) this.#updateList();
         return;
-      case "pins":
-        if (this.#isOpen(change.conv)) this.#updateMessages();
-        return this.#updateList();
-      case "amended":
-        if (this.#isOpen(change.conv)) this.#open?.amended(change.cseq);
-        return this.#list.amended(change.conv, change.cseq);
       case "cleared":
         if (this.#isOpen(change.conv)) this.#open?.cleared();
         return this.#updateList();
       case "incoming":
-        if (this.#isOpen(change.conv)) this.#open?.announce(change.message);
+        if (this.#isOpen(change.conv)) this.#open?.announcer.announce(change.message);
         return void notify(this.#chat, change.conv, change.message);
       default:
         this.#updateList();

@@ -1,10 +1,12 @@
-/** The files of messages: images inline, at their final size from the start, and all others as cards. */
+/** The files of messages: images and players inline, at their final size from the start, and all others as cards. */
 import type { ChatClient, ClientMessage } from "chatcells";
 import { keyOf } from "./arrange.ts";
-import { type Attachment, attachmentsOf, fileSize, isImage } from "./body.ts";
+import { type Attachment, attachmentsOf, fileSize, isImage, isVoice, mediaKind, splitName } from "./body.ts";
 import { h, icon, spoken } from "./dom.ts";
 import { imageUrl, saveFile } from "./download.ts";
 import { openLightbox } from "./lightbox.ts";
+import { storeOf } from "./message-store.ts";
+import { Player } from "./player.ts";
 
 /** Downloads must not be cached, so the elements are kept instead: more than a list shows at once. */
 const KEPT_MAX = 300;
@@ -19,7 +21,7 @@ const USUAL = { width: 800, height: 600 };
 
 export interface ShownFiles {
   readonly elements: readonly HTMLElement[];
-  /** Of the images, if there are any. */
+  /** Of the images and players, if there are any. */
   readonly widthPx: number | undefined;
 }
 
@@ -27,8 +29,10 @@ export class Attachments {
   readonly #chat: ChatClient;
   readonly #place: string;
   readonly #kept = new Map<string, ShownFiles>();
+  /** The `cseq` of each file's message. Elements are built while their message may still be in the outbox. */
+  readonly #owners = new Map<string, number>();
   readonly #loaders = new WeakMap<Element, () => Promise<void>>();
-  /** An image is requested when it comes into view. */
+  /** An image or a player is requested when it comes into view. */
   readonly #appearing = new IntersectionObserver((entries) => {
     for (const { target } of entries.filter((entry) => entry.isIntersecting)) {
       this.#appearing.unobserve(target);
@@ -46,27 +50,35 @@ export class Attachments {
     const files = attachmentsOf(message.body);
     if (files.length === 0) return undefined;
     const key = JSON.stringify([keyOf(message), files]);
+    if (message.cseq !== undefined) for (const { id } of files) this.#owners.set(id, message.cseq);
     const shown = this.#kept.get(key) ?? this.#build(files);
     this.#kept.delete(key);
     this.#kept.set(key, shown);
     const [oldest] = this.#kept;
     if (oldest && this.#kept.size > KEPT_MAX) {
-      for (const photo of select(oldest[1], ".photo")) this.#appearing.unobserve(photo);
+      for (const element of select(oldest[1], ".photo, .player")) this.#appearing.unobserve(element);
       this.#kept.delete(oldest[0]);
     }
     return shown;
   }
 
-  /** Shows an image large, and saves any other file. */
+  /** Shows an image large while its message has it, and saves any other file. */
   open(files: readonly Attachment[], file: Attachment): void {
+    if (!isImage(file)) return void saveFile(this.#chat, this.#place, file);
     const images = files.filter(isImage);
-    if (isImage(file)) openLightbox(this.#chat, this.#place, images, images.indexOf(file));
-    else void saveFile(this.#chat, this.#place, file);
+    const dialog = openLightbox(this.#chat, this.#place, images, images.indexOf(file));
+    const store = storeOf(this.#chat);
+    const stop = store.listen(() => {
+      const cseq = this.#owners.get(file.id);
+      const shown = cseq === undefined ? files : attachmentsOf(store.readable(this.#place, cseq)?.body);
+      if (images.some(({ id }) => !shown.some((other) => other.id === id))) dialog.close();
+    });
+    dialog.addEventListener("close", stop);
   }
 
-  /** Requests the images again that failed to load, for example while the device was offline. */
+  /** Requests the files again that failed to load, for example while the device was offline. */
   retry(): void {
-    for (const photo of [...this.#kept.values()].flatMap((shown) => select(shown, ".photo.missing"))) this.#appearing.observe(photo);
+    for (const element of [...this.#kept.values()].flatMap((shown) => select(shown, ".missing"))) this.#appearing.observe(element);
   }
 
   close(): void {
@@ -75,15 +87,26 @@ export class Attachments {
 
   #build(files: readonly Attachment[]): ShownFiles {
     const images = files.filter(isImage);
-    const cards = files.filter((file) => !isImage(file)).map((file) => card(file, () => this.open(files, file)));
+    const cards = files.filter((file) => !isImage(file)).map((file) => this.#playerOrCard(files, file));
     const [first] = images;
-    if (first === undefined) return { elements: cards, widthPx: undefined };
+    if (first === undefined) return { elements: cards, widthPx: files.some(mediaKind) ? WIDTH_MAX_PX : undefined };
     const photos = h("div", { class: images.length > 1 ? "photos album" : "photos" }, ...images.map((file) => this.#photo(files, file)));
     if (images.length > 1) return { elements: [photos, ...cards], widthPx: WIDTH_MAX_PX };
     const { width, height } = first.width && first.height ? { width: first.width, height: first.height } : USUAL;
     const ratio = clamp(width / height, RATIO_MIN, RATIO_MAX);
     photos.style.setProperty("--ratio", String(ratio));
     return { elements: [photos, ...cards], widthPx: clamp(Math.min(width, HEIGHT_MAX_PX * ratio), WIDTH_MIN_PX, WIDTH_MAX_PX) };
+  }
+
+  #playerOrCard(files: readonly Attachment[], file: Attachment): HTMLElement {
+    const kind = mediaKind(file);
+    const download = card(file, () => this.open(files, file));
+    if (kind === undefined) return download;
+    const player = new Player(kind, file, async () => (await this.#chat.download(this.#place, file.id)).url, download);
+    player.element.classList.toggle("voice", isVoice(file));
+    this.#loaders.set(player.element, () => player.load());
+    this.#appearing.observe(player.element);
+    return player.element;
   }
 
   #photo(files: readonly Attachment[], file: Attachment): HTMLElement {
@@ -109,13 +132,13 @@ function card({ name, size }: Attachment, onclick: () => void): HTMLElement {
     "button",
     { type: "button", class: "file", tabindex: -1, title: name, onclick },
     h("span", { class: "file-icon" }, icon("file")),
-    h("span", { class: "title" }, spoken("Download "), h("b", { dir: "auto" }, name), h("span", {}, about)),
+    h("span", { class: "title" }, spoken("Download "), h("b", { class: "file-name", dir: "auto" }, ...splitName(name).map((part) => h("span", {}, part))), h("span", {}, about)),
     icon("download"),
   );
 }
 
 function select({ elements }: ShownFiles, selector: string): Element[] {
-  return elements.flatMap((element) => [...element.querySelectorAll(selector)]);
+  return elements.flatMap((element) => [element, ...element.querySelectorAll(selector)].filter((one) => one.matches(selector)));
 }
 
 function clamp(value: number, min: number, max: number): number {

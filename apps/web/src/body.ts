@@ -24,6 +24,9 @@ const IMAGE_TYPE = /^image\/(png|jpeg|gif|webp)$/;
 const IMAGE_NAME = /\.(png|jpe?g|gif|webp)$/i;
 /** As many characters as the server allows bytes. */
 const NAME_LEN_MAX = 255;
+/** Together they fit a menu on a phone. */
+const NAME_START_LEN = 16;
+const NAME_END_LEN = 8;
 
 export function isImageType(type: string): boolean {
   return IMAGE_TYPE.test(type);
@@ -31,6 +34,36 @@ export function isImageType(type: string): boolean {
 
 export function isImage({ type, name }: Attachment): boolean {
   return type === undefined ? IMAGE_NAME.test(name) : isImageType(type);
+}
+
+export type MediaKind = "video" | "audio";
+
+/** The name of a recording, before its extension. */
+export const VOICE_NAME = "Voice message";
+
+const MEDIA_NAMES: Readonly<Record<MediaKind, RegExp>> = { video: /\.(mp4|m4v|mov|webm|ogv)$/i, audio: /\.(mp3|m4a|aac|wav|flac|ogg|oga|opus|weba)$/i };
+
+/** Which player a file gets. The name comes first, because a container's signature does not show whether it has pictures. */
+export function mediaKind({ name, type = "" }: Pick<Attachment, "name" | "type">): MediaKind | undefined {
+  if (isImageType(type)) return undefined;
+  const kinds = ["video", "audio"] as const;
+  return kinds.find((kind) => MEDIA_NAMES[kind].test(name)) ?? kinds.find((kind) => type.startsWith(`${kind}/`));
+}
+
+export function isVoice(file: Attachment): boolean {
+  return file.name.startsWith(`${VOICE_NAME}.`) && mediaKind(file) === "audio";
+}
+
+/** Splits off the end of a name, which stays visible when the rest is shortened: it has the extension, and often a version. */
+export function splitName(name: string): [start: string, end: string] {
+  const characters = [...name];
+  return [characters.slice(0, -NAME_END_LEN).join(""), characters.slice(-NAME_END_LEN).join("")];
+}
+
+/** For a label, which the style sheet cannot shorten in the middle. */
+export function shortName(name: string): string {
+  const [start, end] = splitName(name);
+  return [...start].length > NAME_START_LEN ? `${[...start].slice(0, NAME_START_LEN - 1).join("")}…${end}` : name;
 }
 
 /** Without the invisible characters that reverse text, with which `exe.txt` can be made of `txt.exe`. */
@@ -67,6 +100,8 @@ export function summaryOf(body: Body): string {
   const [first] = files;
   if (first === undefined) return text;
   if (files.every(isImage)) return `📷 ${text || (files.length === 1 ? "Photo" : `${files.length} photos`)}`;
+  if (files.length === 1 && isVoice(first)) return `🎤 ${text || VOICE_NAME}`;
+  if (files.length === 1 && mediaKind(first) === "video") return `🎬 ${text || "Video"}`;
   return `📎 ${text || (files.length === 1 ? first.name : `${files.length} files`)}`;
 }
 
@@ -78,10 +113,10 @@ export function makeBody(text: string, mentions: readonly string[], others: Body
   return entries.every(([key]) => key === "text") ? text : Object.fromEntries(entries);
 }
 
-/** `2.4 MB` */
+/** `2.4 MB`, in units of 1,024, in which the server's limits are round. */
 export function fileSize(bytes: number): string {
-  const units = ["bytes", "kB", "MB", "GB"];
-  const power = Math.min(units.length - 1, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
-  const amount = bytes / 1000 ** power;
+  const units = ["bytes", "KB", "MB", "GB"];
+  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const amount = bytes / 1024 ** power;
   return `${amount.toFixed(power > 0 && amount < 10 ? 1 : 0)} ${units[power]}`;
 }

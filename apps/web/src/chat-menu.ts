@@ -4,6 +4,7 @@ import { confirmed } from "./dialog.ts";
 import { openMenu, type Item } from "./menu.ts";
 import { attempt } from "./notice.ts";
 import { isMuted } from "./people.ts";
+import { may } from "./permissions.ts";
 import { userOf } from "./place.ts";
 import { displayName } from "./profiles.ts";
 import { duration } from "./time.ts";
@@ -26,11 +27,11 @@ export function chatItems(chat: ChatClient, place: string, opener: HTMLElement):
   // Nothing else can be chosen for a conversation that does not exist yet.
   if (conversation === undefined || conversation.id.startsWith("user:")) return blockable;
   return [
-    { label: "Disappearing messages", choose: () => openTimers(chat, place, opener) },
+    ...(may(chat, place, "setTimer") ? [{ label: "Disappearing messages", choose: () => openTimers(chat, place, opener) }] : []),
     isMuted(conversation)
-      ? { label: "Unmute", choose: () => void attempt(chat.mute(place, 0)) }
+      ? { label: "Unmute", choose: () => void attempt("unmute the chat", chat.mute(place, 0)) }
       : { label: "Mute", choose: () => openMuting(chat, place, opener) },
-    { label: archived ? "Unarchive" : "Archive", choose: () => void attempt(chat.setArchived(place, !archived)) },
+    { label: archived ? "Unarchive" : "Archive", choose: () => void attempt(archived ? "unarchive the chat" : "archive the chat", chat.setArchived(place, !archived)) },
     ...(chat.features.includes("clear") && conversation.head > 0 ? [clearing(chat, place, conversation.head)] : []),
     ...blockable,
   ];
@@ -40,23 +41,23 @@ export function chatItems(chat: ChatClient, place: string, opener: HTMLElement):
 function clearing(chat: ChatClient, place: string, upto: number): Item {
   const clear = async (): Promise<void> => {
     const explanation = "The messages in this chat disappear from all your devices. Others still have them.";
-    if (await confirmed("Clear the history?", explanation, "Clear")) await attempt(chat.clear(place, upto));
+    if (await confirmed("Clear the history?", explanation, "Clear")) await attempt("clear the history", chat.clear(place, upto));
   };
   return { label: "Clear history", danger: true, choose: () => void clear() };
 }
 
 function blocking(chat: ChatClient, user: string, blocked: boolean): Item {
   const name = displayName(user);
-  if (blocked) return { label: `Unblock ${name}`, choose: () => void attempt(chat.block(user, false)) };
+  if (blocked) return { label: `Unblock ${name}`, choose: () => void attempt(`unblock ${name}`, chat.block(user, false)) };
   const block = async (): Promise<void> => {
     const explanation = "They cannot send you direct messages until you unblock them. You still see each other in groups.";
-    if (await confirmed(`Block ${name}?`, explanation, "Block")) await attempt(chat.block(user, true));
+    if (await confirmed(`Block ${name}?`, explanation, "Block")) await attempt(`block ${name}`, chat.block(user, true));
   };
   return { label: `Block ${name}`, danger: true, choose: () => void block() };
 }
 
 function openMuting(chat: ChatClient, place: string, opener: HTMLElement): void {
-  const until = (label: string, time: number): Item => ({ label, choose: () => void attempt(chat.mute(place, time)) });
+  const until = (label: string, time: number): Item => ({ label, choose: () => void attempt("mute the chat", chat.mute(place, time)) });
   openMenu("No notifications", opener, [
     until("For 1 hour", Date.now() + 60 * MINUTE_MS),
     until("For 1 day", Date.now() + DAY_MS),
@@ -69,7 +70,7 @@ function openTimers(chat: ChatClient, place: string, opener: HTMLElement): void 
   const item = (ms: number): Item => ({
     label: ms === 0 ? "Off" : `After ${duration(ms)}`,
     checked: ms === now,
-    choose: () => void attempt(chat.setTimer(place, ms)),
+    choose: () => void attempt("set the timer", chat.setTimer(place, ms)),
   });
   // Another application may have chosen something else.
   const times = [...new Set([...TIMERS, now])].sort((a, b) => a - b);

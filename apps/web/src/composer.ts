@@ -2,16 +2,21 @@
 import { bodyFiles, bodyMentions } from "chatcells";
 import type { ChatClient, ClientMessage } from "chatcells";
 import { makeBody, summaryOf, textOf } from "./body.ts";
-import { h, icon, iconButton } from "./dom.ts";
+import { defined } from "./defined.ts";
+import { h, icon, iconButton, setText } from "./dom.ts";
 import { draft, keepDraft } from "./drafts.ts";
 import type { DropTarget } from "./drop.ts";
 import { openEmojiPicker } from "./emoji-picker.ts";
 import { Mentions } from "./mentions.ts";
-import { attempt } from "./notice.ts";
+import { storeOf } from "./message-store.ts";
+import { attempt, notice } from "./notice.ts";
+import { isOwn, senderName } from "./people.ts";
 import { duration } from "./time.ts";
 import { type TrayHost, trayFor, type UploadTray } from "./upload-tray.ts";
+import { VoiceRecorder } from "./voice-recorder.ts";
 
-type Mode = { readonly kind: "reply" | "edit"; readonly message: ClientMessage };
+/** The message that is being answered or edited. `original` is the text that an edit began with. */
+type Mode = { readonly kind: "reply" | "edit"; readonly cseq: number; readonly original?: string };
 
 export interface ComposerOptions {
   /** The `cseq` of the message that everything written here answers. */
@@ -25,7 +30,10 @@ export interface ComposerOptions {
 export class Composer implements TrayHost, DropTarget {
   readonly element: HTMLFormElement;
   readonly #text: HTMLTextAreaElement;
-  readonly #about = h("div", { class: "about", hidden: true });
+  readonly #subjectTitle = h("b", { dir: "auto" });
+  readonly #subjectText = h("span", { dir: "auto" });
+  readonly #about = h("div", { class: "about", hidden: true }, h("div", {}, this.#subjectTitle, this.#subjectText), iconButton("close", "Cancel", () => this.#end()));
+  readonly #voice = new VoiceRecorder(this);
   readonly #picker = h("input", { type: "file", multiple: true, hidden: true, onchange: () => this.#picked() });
   readonly #attach = iconButton("attach", "Attach files", () => this.#picker.click());
   readonly #emoji: HTMLElement = iconButton("emoji", "Insert emoji", () => openEmojiPicker(this.#emoji, (sign) => this.#insert(sign)));
@@ -60,12 +68,13 @@ export class Composer implements TrayHost, DropTarget {
       this.#mentions.element,
       this.#tray.element,
       this.#about,
-      h("div", { class: "field" }, this.#text, this.#emoji, this.#attach, this.#picker),
+      this.#voice.element,
+      h("div", { class: "field" }, this.#text, this.#emoji, this.#attach, this.#voice.button, this.#picker),
       h("button", { type: "submit", class: "send", "aria-label": "Send", title: "Send" }, icon("send")),
     );
     this.element.addEventListener("submit", (event) => {
       event.preventDefault();
-      void this.#submit();
+      if (!this.#voice.send()) void this.#submit();
     });
     this.#text.value = draft(chat.user, this.#key);
   }
@@ -80,6 +89,7 @@ export class Composer implements TrayHost, DropTarget {
 
   close(): void {
     this.#mentions.close();
+    this.#voice.close();
   }
 
   /** Shows the current features and timer, and this label. */
@@ -88,7 +98,7 @@ export class Composer implements TrayHost, DropTarget {
     const usual = this.#options.thread === undefined ? "Write a message" : label;
     this.#text.setAttribute("aria-label", label);
     this.#text.placeholder = timer ? `Disappears after ${duration(timer)}` : usual;
-    this.#attach.hidden = !this.takesFiles;
+    this.updateSubject();
   }
 
   focus(): void {
@@ -117,40 +127,62 @@ export class Composer implements TrayHost, DropTarget {
     this.#grow();
   }
 
-  reply(message: ClientMessage, name: string): void {
-    this.#begin({ kind: "reply", message }, `Reply to ${name}`);
+  reply(cseq: number): void {
+    this.#begin({ kind: "reply", cseq });
   }
 
-  edit(message: ClientMessage): void {
-    this.#begin({ kind: "edit", message }, "Edit message");
-    this.#text.value = textOf(message.body);
-    this.#mentions.reset(bodyMentions(message.body));
+  edit({ cseq, body }: ClientMessage): void {
+    this.#begin({ kind: "edit", cseq: defined(cseq), original: textOf(body) });
+    this.#text.value = textOf(body);
+    this.#mentions.reset(bodyMentions(body));
     this.#grow();
   }
 
-  #begin(mode: Mode, title: string): void {
-    if (this.#mode?.kind === "edit") this.#end();
-    this.#mode = mode;
-    this.#about.replaceChildren(
-      h("div", {}, h("b", { dir: "auto" }, title), h("span", { dir: "auto" }, summaryOf(mode.message.body))),
-      iconButton("close", "Cancel", () => this.#end()),
-    );
-    this.#about.hidden = false;
+  /** Shows the current state of the message that is being answered or edited. If it is gone, the reply or the edit ends. */
+  updateSubject(): void {
+    const [store, { user }] = [storeOf(this.#chat), this.#chat];
+    if (this.#mode && store.isGone(this.#place, this.#mode.cseq)) {
+      notice(`The message that you were ${this.#mode.kind === "edit" ? "editing" : "answering"} is no longer there.`);
+      this.#leaveMode();
+    }
+    const mode = this.#mode;
+    const message = mode && store.readable(this.#place, mode.cseq);
+    if (mode?.kind === "edit" && message && textOf(message.body) !== mode.original && this.#text.value === mode.original) {
+      // Another device has edited it, and the user has changed nothing here yet.
+      this.#mode = { ...mode, original: textOf(message.body) };
+      this.#text.value = textOf(message.body);
+      this.#mentions.reset(bodyMentions(message.body));
+    }
+    const sender = message && (isOwn(message, user) ? "yourself" : senderName(message, user));
+    setText(this.#subjectTitle, mode?.kind === "edit" ? "Edit message" : sender ? `Reply to ${sender}` : "Reply");
+    setText(this.#subjectText, message ? summaryOf(message.body) : "");
+    this.#about.hidden = mode === undefined;
     this.#attach.hidden = !this.takesFiles;
+    this.#voice.offer(this.takesFiles);
+  }
+
+  #begin(mode: Mode): void {
+    this.#leaveMode();
+    if (mode.kind === "edit") this.#voice.close();
+    this.#mode = mode;
+    this.updateSubject();
+    this.focus();
+  }
+
+  #end(): void {
+    this.#leaveMode();
+    this.updateSubject();
     this.focus();
   }
 
   /** Back to a new message, with what had been written before an edit. */
-  #end(): void {
+  #leaveMode(): void {
     if (this.#mode?.kind === "edit") {
       this.#text.value = draft(this.#chat.user, this.#key);
       this.#mentions.reset();
     }
     this.#mode = undefined;
-    this.#about.hidden = true;
-    this.#attach.hidden = !this.takesFiles;
     this.#grow();
-    this.focus();
   }
 
   #changed(): void {
@@ -207,23 +239,26 @@ export class Composer implements TrayHost, DropTarget {
     const mode = this.#mode;
     if (mode?.kind === "edit") return this.#submitEdit(mode, text, mentions);
     if (text === "" && !this.#tray.hasFiles) return;
-    const re = mode?.message.cseq ?? this.#options.thread;
+    const re = mode?.cseq ?? this.#options.thread;
     this.#text.value = "";
     keepDraft(this.#chat.user, this.#key, "");
     this.#mentions.reset();
     this.#end();
     if (this.#tray.hasFiles) this.#tray.send({ text, mentions, re });
-    else if (await attempt(this.#chat.send(this.#place, makeBody(text, mentions), { re }))) this.sent();
+    else if (await attempt("send the message", this.#chat.send(this.#place, makeBody(text, mentions), { re }))) this.sent();
     else this.restore(text);
   }
 
   /** The text stays in the field until the server has agreed. */
   async #submitEdit(mode: Mode, text: string, mentions: readonly string[]): Promise<void> {
-    const { body, cseq } = mode.message;
+    const { cseq } = mode;
+    const body = storeOf(this.#chat).readable(this.#place, cseq)?.body;
+    // Without the body, the edit would drop its files and other fields.
+    if (body === undefined) return notice("Could not edit the message. It is not loaded; try again when you are connected.");
     if (text === "" && bodyFiles(body).length === 0) return;
     if (text !== textOf(body)) {
       // One after the other: an earlier one that was told to wait would undo this.
-      this.#edited = this.#edited.then(() => attempt(this.#chat.edit(this.#place, cseq!, makeBody(text, mentions, body))));
+      this.#edited = this.#edited.then(() => attempt("edit the message", this.#chat.edit(this.#place, cseq, makeBody(text, mentions, body))));
       if (!(await this.#edited)) return;
     }
     if (this.#mode === mode) this.#end();

@@ -1,13 +1,16 @@
 /** All conversations, newest activity first, below a field that finds one, starts another, or searches their messages. */
 import { bodyMentions } from "chatcells";
 import type { ChatClient, ClientConversation as Conversation } from "chatcells";
+import { loadAllConversations } from "./all-conversations.ts";
 import { summaryOf } from "./body.ts";
-import { h, icon, spoken } from "./dom.ts";
+import { h, icon, iconButton, setText, spoken } from "./dom.ts";
 import { draft } from "./drafts.ts";
 import { MessageSearch, OWN_MENTIONS } from "./message-search.ts";
 import { avatar, describeTyping, isMuted, isOwn, nameOf, presenceDot, senderName } from "./people.ts";
-import { directWith, hrefOf, placeOf } from "./place.ts";
-import { appearance } from "./profiles.ts";
+import { bestFirst, exactMatch } from "./people-match.ts";
+import { type Choice, choicesFor, knownPeople, showChoice } from "./people-picker.ts";
+import { directWith, goTo, hrefOf, placeOf } from "./place.ts";
+import { appearance, displayName } from "./profiles.ts";
 import { Roving } from "./roving.ts";
 import { briefly, exactly } from "./time.ts";
 import { countUnread } from "./unread.ts";
@@ -33,15 +36,20 @@ export class ConversationList {
   readonly #archiveTitle = h("summary");
   readonly #archive = h("details", { class: "archive", hidden: true }, this.#archiveTitle, this.#away);
   readonly #scroller = h("div", { class: "scroller" });
-  readonly #start = h("a", { class: "start", tabindex: -1 });
+  readonly #people = h("ul", { class: "conversations", "aria-label": "Start a chat", hidden: true });
+  readonly #scopeName = h("span", { class: "title", dir: "auto" });
+  readonly #scopeBar = h("div", { class: "scope", hidden: true }, this.#scopeName, iconButton("close", "Search in all chats", () => this.find(this.#field.value)));
   readonly #none: HTMLElement;
-  /** The arrow keys lead from the conversations on to the messages that were found. */
-  readonly #found = h("div", {}, this.#list);
+  /** The arrow keys lead from the conversations on to the people and messages that were found. */
+  readonly #found = h("div", {}, this.#list, this.#people);
   readonly #roving = new Roving(this.#found, "li:not([hidden]) a");
   readonly #search: MessageSearch;
   readonly #rovingAway = new Roving(this.#away, "a");
   readonly #field: HTMLInputElement;
   #current: string | undefined;
+  /** The conversation that the search is limited to. */
+  #scope: string | undefined;
+  #offered = "";
   #complete = false;
   #loading = false;
 
@@ -57,15 +65,17 @@ export class ConversationList {
       autocapitalize: "none",
       spellcheck: "false",
       enterkeyhint: "go",
-      "aria-label": "Find or start a chat",
-      oninput: () => this.update(),
+      oninput: () => {
+        this.update();
+        // Offline, the conversations that are loaded have to do.
+        if (this.#scope === undefined) loadAllConversations(chat).then(() => countUnread(chat), console.warn);
+      },
       onkeydown: (event: KeyboardEvent) => this.#key(event),
     });
     this.#found.append(this.#search.element);
     this.#scroller.append(this.#found, this.#none, this.#archive);
     this.#scroller.addEventListener("scroll", () => this.#nearEnd && void this.#loadMore());
-    this.element = h("div", { class: "conversation-list" }, h("label", { class: "find" }, icon("search"), this.#field), this.#scroller);
-    this.#list.append(h("li", { hidden: true }, this.#start));
+    this.element = h("div", { class: "conversation-list" }, h("label", { class: "find" }, icon("search"), this.#field), this.#scopeBar, this.#scroller);
   }
 
   /** The one that is open is marked. */
@@ -74,26 +84,29 @@ export class ConversationList {
     this.update();
   }
 
-  /** Fills in the field. An empty text ends the search. */
-  find(text: string): void {
+  /** Fills in the field. `scope` limits the search to the messages of one conversation. An empty text without it ends the search. */
+  find(text: string, scope?: string): void {
     this.#field.value = text;
-    if (text !== "") this.#field.focus();
+    const hadScope = this.#scopeBar.contains(document.activeElement);
+    this.#scope = scope;
+    if (text !== "" || scope !== undefined || hadScope) this.focus();
     this.update();
   }
 
-  amended(conv: string, cseq: number): void {
-    this.#search.amended(conv, cseq);
+  focus(): void {
+    this.#field.focus();
   }
 
   update(): void {
-    const wanted = this.#field.value.trim();
+    const [wanted, scope] = [this.#field.value.trim(), this.#scope];
     const canSearch = this.#chat.features.includes("search");
-    this.#field.placeholder = canSearch ? "Search, or write to anyone" : "Write to anyone by name";
-    this.#search.update(wanted);
-    const found = this.#chat.conversations().filter((conversation) => {
-      const name = nameOf(placeOf(conversation), conversation, undefined);
-      return [name, conversation.with].some((text) => text?.toLowerCase().includes(wanted.toLowerCase()));
-    });
+    this.#field.placeholder = scope !== undefined ? "Search messages" : canSearch ? "Search, or write to anyone" : "Write to anyone by name";
+    this.#field.setAttribute("aria-label", scope === undefined ? "Find or start a chat" : "Search messages in this chat");
+    this.#scopeBar.hidden = scope === undefined;
+    if (scope !== undefined) setText(this.#scopeName, `In ${nameOf(scope, this.#chat.conversation(scope), this.#chat.user)}`);
+    this.#search.update(wanted, scope);
+    const all = scope === undefined ? this.#chat.conversations() : [];
+    const found = wanted === "" ? all : bestFirst(wanted, all.map(named)).map(({ conversation }) => conversation);
     const shown = new Set(found.map(placeOf));
     for (const [place, { element }] of this.#entries) {
       if (shown.has(place)) continue;
@@ -108,17 +121,15 @@ export class ConversationList {
     this.#archive.hidden = away.length === 0;
     const unread = away.reduce((sum, conversation) => sum + (isMuted(conversation) ? 0 : conversation.unread), 0);
     this.#archiveTitle.replaceChildren(`Archived (${away.length})`, unreadBadge(unread));
-    // A display name is no user ID, so Enter must open the chat that has it.
-    const isListed = shown.has(directWith(wanted)) || found.some((one) => one.with !== undefined && nameOf(placeOf(one), one, undefined) === wanted);
-    this.#offer(isListed || (canSearch && wanted === OWN_MENTIONS) ? "" : wanted);
-    this.#none.hidden = found.length > 0 || wanted !== "" || this.#chat.connection.state !== "live";
-    this.#list.classList.toggle("finding", wanted !== "");
+    const isOffering = wanted !== "" && scope === undefined && !(canSearch && wanted === OWN_MENTIONS);
+    this.#offer(isOffering ? choicesFor(wanted, knownPeople(this.#chat), new Set(all.flatMap((one) => one.with ?? []))) : []);
+    this.#none.hidden = found.length > 0 || wanted !== "" || scope !== undefined || this.#chat.connection.state !== "live";
     for (const [list, roving] of [[this.#found, this.#roving], [this.#away, this.#rovingAway]] as const) {
       if (list.contains(document.activeElement)) continue;
       roving.stopAt(list.querySelector("[aria-current]") ?? list.querySelector("li:not([hidden]) a"));
     }
     // What is archived may leave room for more.
-    if (wanted !== "" || (away.length > 0 && this.#nearEnd)) void this.#loadMore();
+    if (away.length > 0 && this.#nearEnd) void this.#loadMore();
   }
 
   #fill(list: HTMLUListElement, conversations: readonly Conversation[]): void {
@@ -130,11 +141,16 @@ export class ConversationList {
     }
   }
 
-  /** A chat with a name that is not in the list. */
-  #offer(name: string): void {
-    this.#start.parentElement!.hidden = name === "";
-    this.#start.href = hrefOf(directWith(name));
-    this.#start.replaceChildren(icon("plus"), h("span", {}, "Write to ", h("b", { dir: "auto" }, name)));
+  /** People with whom the user has no chat yet. */
+  #offer(choices: readonly Choice[]): void {
+    const offered = JSON.stringify(choices);
+    if (offered === this.#offered) return;
+    this.#offered = offered;
+    const focused = this.#people.querySelector<HTMLAnchorElement>(":focus")?.href;
+    const links = choices.map((choice) => h("a", { class: "start", href: hrefOf(directWith(choice.user)), tabindex: -1 }, ...showChoice(choice, "Write to ")));
+    this.#people.replaceChildren(...links.map((link) => h("li", {}, link)));
+    this.#people.hidden = links.length === 0;
+    this.#roving.focus(links.find(({ href }) => href === focused));
   }
 
   #show(conversation: Conversation): HTMLLIElement {
@@ -146,7 +162,8 @@ export class ConversationList {
     const dot = presenceDot(this.#chat, place);
     const time = conversation.last && briefly(conversation.last.ts, Date.now());
     const muted = isMuted(conversation);
-    const from = [conversation, current, begun, typing, dot === undefined, time, muted, appearance([conversation.with, conversation.last?.from])];
+    const userId = this.#field.value.trim() !== "" && conversation.with !== undefined && displayName(conversation.with) !== conversation.with && conversation.with;
+    const from = [conversation, userId, current, begun, typing, dot === undefined, time, muted, appearance([conversation.with, conversation.last?.from])];
 
     let entry = this.#entries.get(place);
     if (entry?.from.every((part, index) => part === from[index])) return entry.element;
@@ -162,7 +179,7 @@ export class ConversationList {
     else link.removeAttribute("aria-current");
     link.replaceChildren(
       h("span", { class: "face" }, avatar(place), dot),
-      h("span", { class: "name", dir: "auto" }, name),
+      h("span", { class: "name", dir: "auto" }, name, userId && h("bdi", { class: "hint" }, ` ${userId}`)),
       last ? h("time", { datetime: new Date(last.ts).toISOString(), title: exactly(last.ts) }, time) : "",
       h("span", { class: typing ? "preview typing" : "preview", dir: "auto" }, ...(typing ? [typing] : preview(conversation, begun, user))),
       h(
@@ -177,16 +194,21 @@ export class ConversationList {
     return entry.element;
   }
 
-  /** Enter takes the first one, which is marked while a name is typed. */
+  /** Enter opens only the chat that was named exactly, and never starts one. Otherwise it moves to the first chat or message. */
   #key(event: KeyboardEvent): void {
-    const first = this.#found.querySelector<HTMLAnchorElement>("li:not([hidden]) a");
+    const wanted = this.#field.value.trim();
+    const first = (selector: string): HTMLElement | undefined => this.#found.querySelector<HTMLElement>(`li:not([hidden]) ${selector}`) ?? undefined;
     if (event.key === "Escape") {
       this.find("");
-    } else if (event.key === "ArrowDown" && first) {
+    } else if (event.key === "ArrowDown") {
       event.preventDefault();
-      this.#roving.focus(first);
-    } else if (event.key === "Enter" && !event.isComposing && this.#field.value.trim() !== "" && first) {
-      first.click();
+      this.#roving.focus(first("a"));
+    } else if (event.key === "Enter" && !event.isComposing && wanted !== "") {
+      event.preventDefault();
+      const exact = this.#scope === undefined ? exactMatch(wanted, this.#chat.conversations().map(named)) : undefined;
+      if (exact === undefined) this.#roving.focus(first("a:not(.start)"));
+      else if (placeOf(exact.conversation) === this.#current) this.find("");
+      else goTo(placeOf(exact.conversation));
     }
   }
 
@@ -206,6 +228,10 @@ export class ConversationList {
     }
     this.#loading = false;
   }
+}
+
+function named(conversation: Conversation): { conversation: Conversation; user: string | undefined; name: string } {
+  return { conversation, user: conversation.with, name: nameOf(placeOf(conversation), conversation, undefined) };
 }
 
 function unreadBadge(unread: number): HTMLElement | "" {

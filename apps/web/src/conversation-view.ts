@@ -1,6 +1,6 @@
 /** The open conversation: who it is with, its messages, and the field to write in. */
-import type { ChatClient, ClientMessage as Message, Refusal } from "chatcells";
-import { summaryOf } from "./body.ts";
+import type { ChatClient, Refusal } from "chatcells";
+import { Announcer } from "./announcer.ts";
 import { chatItems, openChatMenu } from "./chat-menu.ts";
 import { Composer } from "./composer.ts";
 import { DelayBar } from "./delay-bar.ts";
@@ -11,20 +11,19 @@ import { History } from "./history.ts";
 import { MessageActions } from "./message-actions.ts";
 import { MessageList } from "./message-list.ts";
 import { notice } from "./notice.ts";
-import { avatar, describe, nameOf, presenceDot, senderName } from "./people.ts";
+import { avatar, describe, nameOf, presenceDot } from "./people.ts";
 import { PinBar } from "./pin-bar.ts";
 import { goToList, userOf } from "./place.ts";
 import { appearance } from "./profiles.ts";
+import { rosterOf } from "./roster.ts";
 import { ThreadView } from "./thread-view.ts";
 import { invitation } from "./welcome.ts";
-
-/** What a screen reader has not said yet; more would never be listened to. */
-const ANNOUNCED_MAX = 5;
 
 export class ConversationView {
   readonly element: HTMLElement;
   readonly place: string;
   readonly isGroup: boolean;
+  readonly announcer: Announcer;
   readonly #chat: ChatClient;
   readonly #history: History;
   readonly #actions: MessageActions;
@@ -40,7 +39,8 @@ export class ConversationView {
   readonly #toEnd: HTMLButtonElement;
   readonly #toUnread = h("button", { type: "button", class: "to-unread", hidden: true, onclick: () => void this.#showFirstUnread() }, icon("up"), "First unread message");
   readonly #options: HTMLElement = iconButton("more", "Chat options", () => openChatMenu(this.#chat, this.place, this.#options));
-  readonly #members = iconButton("group", "Members", () => void openGroup(this.#chat, this.place));
+  readonly #members = iconButton("group", "Members", () => openGroup(this.#chat, this.place));
+  readonly #search: HTMLElement;
   #thread: ThreadView | undefined;
   /** What the lines between the messages were made of. */
   #lines: readonly unknown[];
@@ -48,12 +48,14 @@ export class ConversationView {
   #hasBeenListed = false;
   /** Once the server is asked about a group that has gone from the list: whether it has said that the user is not in it. */
   #unlisted: { isOut: boolean } | undefined;
-  readonly #announced = h("div", { class: "spoken", role: "log", "aria-label": "New messages" });
 
-  constructor(chat: ChatClient, place: string, isLocal: boolean) {
+  /** `search` starts a search in this conversation. */
+  constructor(chat: ChatClient, place: string, isLocal: boolean, search: () => void) {
     this.#chat = chat;
     this.place = place;
     this.isGroup = userOf(place) === undefined;
+    this.announcer = new Announcer(chat, place);
+    this.#search = iconButton("search", "Search in this chat", search);
     this.#lines = this.#currentLines();
     this.#toEnd = h("button", { type: "button", class: "to-end", hidden: true, onclick: () => this.#list.toEnd() });
     const history = (this.#history = new History(chat, place));
@@ -83,7 +85,7 @@ export class ConversationView {
       if (event.key === "Escape") this.#composer.focus();
     });
     acceptDrops(column, this.#composer);
-    this.element = h("main", { class: "split" }, column, this.#announced);
+    this.element = h("main", { class: "split" }, column, this.announcer.element);
   }
 
   /** To be called once it is in the page. It shows the message `cseq`, or else the first unread one. */
@@ -96,6 +98,7 @@ export class ConversationView {
   }
 
   close(): void {
+    this.announcer.close();
     this.#list.close();
     this.#thread?.close();
     this.#composer.close();
@@ -122,16 +125,7 @@ export class ConversationView {
     return this.#thread !== undefined && getComputedStyle(this.#list.element).visibility === "hidden";
   }
 
-  /** A message has changed that may be older than those which the client keeps current. */
-  amended(cseq: number): void {
-    this.#thread?.amended(cseq);
-    this.#history.reload(cseq).then(
-      (wasShown) => wasShown && this.updateMessages(),
-      (error) => console.warn("failed to reload a changed message:", error),
-    );
-  }
-
-  /** The user has cleared the history, so nothing that was fetched apart from the client may stay. */
+  /** The user has cleared the history. */
   cleared(): void {
     if (this.#thread) this.#closeThread();
     this.#history.toNewest();
@@ -160,6 +154,7 @@ export class ConversationView {
     this.#list.update({ isWatched: this.#isWatched() });
     this.#thread?.update();
     this.#pins.update();
+    this.#composer.updateSubject();
     this.#updateEmpty();
   }
 
@@ -170,6 +165,7 @@ export class ConversationView {
       iconButton("back", "Back to all chats", goToList),
       this.#face,
       h("div", { class: "title" }, this.#name, this.#description),
+      this.#search,
       this.#options,
       this.isGroup && this.#members,
     );
@@ -178,11 +174,14 @@ export class ConversationView {
   updateHeader(): void {
     const conversation = this.#chat.conversation(this.place);
     if (this.isGroup) this.#updateMembership(conversation !== undefined);
+    // The client learns the user's role from the list of members.
+    if (conversation?.kind === "group" && this.#chat.role(this.place) === undefined) rosterOf(this.#chat, this.place);
     // A group keeps its name for who is out of it.
     const name = (this.isGroup && !conversation && this.#name.textContent) || nameOf(this.place, conversation, this.#chat.user);
     this.element.setAttribute("aria-label", name);
     this.#composer.update(`Message to ${name}`);
     this.#options.hidden = chatItems(this.#chat, this.place, this.#options).length === 0;
+    this.#search.hidden = !this.#chat.features.includes("search") || !conversation?.head;
     this.#name.textContent = name;
     this.#description.textContent = describe(this.#chat, this.place);
     this.#updateFace();
@@ -232,12 +231,6 @@ export class ConversationView {
     this.#updateEmpty();
   }
 
-  /** Somebody wrote here: said to who cannot see it. */
-  announce(message: Message): void {
-    this.#announced.append(h("p", {}, `${senderName(message, this.#chat.user)}: ${summaryOf(message.body)}`));
-    while (this.#announced.childElementCount > ANNOUNCED_MAX) this.#announced.firstElementChild?.remove();
-  }
-
   /** What is on the screen of somebody who is looking at it has been read. */
   markRead(): void {
     if (!this.#isWatched()) return;
@@ -267,7 +260,7 @@ export class ConversationView {
 
   async #showFirstUnread(): Promise<void> {
     this.#composer.focus();
-    if (!(await this.#list.toFirstUnread())) notice("The unread messages could not be loaded. Please try again later.");
+    if (!(await this.#list.toFirstUnread())) notice("Could not load the unread messages. Check your connection and try again.");
   }
 
   async jumpTo(cseq: number): Promise<void> {

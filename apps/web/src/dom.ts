@@ -33,6 +33,7 @@ const ICONS = {
   file: "M13.5 3H7a1.5 1.5 0 0 0-1.5 1.5v15A1.5 1.5 0 0 0 7 21h10a1.5 1.5 0 0 0 1.5-1.5V8zM13.5 3v5h5M9 13h6M9 16.5h4",
   group: "M9 11a3.5 3.5 0 1 0 0-7 3.5 3.5 0 0 0 0 7zM2.5 20c0-3.6 2.9-6 6.5-6s6.5 2.4 6.5 6M16 4.3a3.5 3.5 0 0 1 0 6.4M18 14.6c2.2.9 3.5 2.9 3.5 5.4",
   muted: "M6.5 15.5V11a5.5 5.5 0 0 1 9-4.2M17.5 10v5.5l1.5 2H8M10 20.5a2.2 2.2 0 0 0 4 0M4 4l16 16",
+  microphone: "M12 15a3 3 0 0 0 3-3V6a3 3 0 0 0-6 0v6a3 3 0 0 0 3 3zM6 11.5a6 6 0 0 0 12 0M12 17.5V21",
   more: "M5 12h.01M12 12h.01M19 12h.01",
   newGroup: "M9 11a3.5 3.5 0 1 0 0-7 3.5 3.5 0 0 0 0 7zM2.5 20c0-3.6 2.9-6 6.5-6s6.5 2.4 6.5 6M19 7v6M16 10h6",
   next: "M9 5l7 7-7 7",
@@ -41,6 +42,7 @@ const ICONS = {
   retry: "M19.5 12a7.5 7.5 0 1 1-2.4-5.5L19.5 9M19.5 4v5h-5",
   search: "M11 18a7 7 0 1 0 0-14 7 7 0 0 0 0 14zM16 16l4.5 4.5",
   send: "M12 19V5M6 11l6-6 6 6",
+  stop: "M7 7h10v10H7z",
   thread: "M5 4.5h14A1.5 1.5 0 0 1 20.5 6v9a1.5 1.5 0 0 1-1.5 1.5h-8L7 20v-3.5H5A1.5 1.5 0 0 1 3.5 15V6A1.5 1.5 0 0 1 5 4.5z",
   up: "M6 15l6-6 6 6",
   // How far a message has got.
@@ -74,6 +76,11 @@ export function iconButton(name: IconName, label: string, onclick: (event: Mouse
 /** For screen readers only. */
 export function spoken(text: string): HTMLSpanElement {
   return h("span", { class: "spoken" }, text);
+}
+
+/** Leaves an unchanged text alone, which a screen reader would announce again. */
+export function setText(element: HTMLElement, text: string): void {
+  if (element.textContent !== text) element.textContent = text;
 }
 
 /** Runs `work` once soon, however often it is asked for until then; also in a hidden page, where frames stand still. */

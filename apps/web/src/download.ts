@@ -1,7 +1,7 @@
 /**
- * Fetches attached files. A URL lasts five minutes, so each use asks for a new one.
+ * Fetches attached files. A URL expires, so each use asks for a new one.
  *
- * The bytes go from the server straight to an `img` or to the disk. A `blob:` URL would give them this page's origin, without the
+ * The bytes go from the server straight to an `img`, a player or the disk. A `blob:` URL would give them this page's origin, without the
  * headers that keep them inert.
  */
 import type { ChatClient } from "chatcells";
@@ -19,8 +19,8 @@ export async function imageUrl(chat: ChatClient, place: string, file: string): P
 export async function saveFile(chat: ChatClient, place: string, { id }: Attachment): Promise<void> {
   const save = async (): Promise<void> => {
     const { url, name, type } = await chat.download(place, id);
-    // If another origin serves an image, the browser ignores `download` and shows it. It must not replace the page.
-    h("a", { href: url, download: fileName(name), target: isImageType(type) && "_blank", rel: "noopener noreferrer" }).click();
+    // If another origin serves an image or a video, the browser ignores `download` and shows it. It must not replace the page.
+    h("a", { href: url, download: fileName(name), target: /^(image|video|audio)\//.test(type) && "_blank", rel: "noopener noreferrer" }).click();
   };
-  await attempt(save());
+  await attempt("download the file", save());
 }

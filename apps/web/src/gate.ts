@@ -57,7 +57,7 @@ class Gate {
     const signOut = async (): Promise<void> => {
       if (await confirmSignOut(this.#chat)) this.#signOut("user");
     };
-    this.#app = new App(this.#chat, this.#identity, () => void attempt(signOut()));
+    this.#app = new App(this.#chat, this.#identity, () => void attempt("sign out", signOut()));
   }
 
   #signOut(reason: SignOutReason): void {
@@ -86,7 +86,7 @@ function lock(identity: Identity, problem: string): void {
     if (await confirmSignOut(chat)) await removeUser(identity, chat, "user");
     else await chat.close({ timeoutMs: 0 });
   };
-  showLocked(problem, identity.admission.isAccepted ? () => void attempt(signOut()) : undefined);
+  showLocked(problem, identity.admission.isAccepted ? () => void attempt("sign out", signOut()) : undefined);
 }
 
 async function removeUser({ user }: Identity, chat: ChatClient, reason: SignOutReason): Promise<void> {

@@ -7,7 +7,7 @@ export type Span = readonly [from: number, to: number];
 const graphemes = new Intl.Segmenter();
 
 /** As the server compares. The two forms of sigma count as one, because a letter is lowercased here without its neighbours. */
-function fold(text: string): string {
+export function fold(text: string): string {
   return text.normalize("NFKC").toLowerCase().replaceAll("ς", "σ");
 }
 

@@ -6,6 +6,7 @@
  */
 import type { ChatClient, ClientMessage as Message } from "chatcells";
 import { indexOf } from "./arrange.ts";
+import { storeOf } from "./message-store.ts";
 
 /** Up to this many messages back, the client's list is extended. That costs five requests. */
 const NEAR_MAX = 250;
@@ -14,7 +15,8 @@ const EMPTY_PAGES_MAX = 20;
 const PAGE_LEN = 50;
 
 interface Window {
-  messages: readonly Message[];
+  /** Ascending. The store has the messages. */
+  cseqs: readonly number[];
   /** The range of `cseq` that was fetched. Hidden and expired messages are missing from it. */
   from: number;
   upto: number;
@@ -54,8 +56,7 @@ export class History {
     const window = this.#window;
     const first = newest[0]?.cseq ?? Infinity;
     this.#isDetached = window !== undefined && window.upto < Math.min(first - 1, this.#head);
-    const now = Date.now();
-    const older = window?.messages.filter(({ cseq, exp = Infinity }) => cseq! < first && exp > now);
+    const older = window?.cseqs.flatMap((cseq) => (cseq < first && storeOf(this.#chat).find(this.#place, cseq)) || []);
     this.#messages = older === undefined ? newest : this.#isDetached ? older : older.concat(newest);
   }
 
@@ -129,35 +130,28 @@ export class History {
     return true;
   }
 
-  /** The client applies changes only to its own list, so one in the window is fetched again. True: it was there. */
-  async reload(cseq: number): Promise<boolean> {
-    const window = this.#window;
-    if (!window?.messages.some((message) => message.cseq === cseq)) return false;
-    const current = await this.#chat.loadMessage(this.#place, cseq);
-    window.messages = window.messages.flatMap((message) => (message.cseq === cseq ? (current ?? []) : message));
-    return true;
-  }
-
   get #head(): number {
     return this.#chat.conversation(this.#place)?.head ?? 0;
   }
 
   async #fetchAround(cseq: number): Promise<Window> {
-    const window: Window = { messages: [], from: cseq, upto: cseq - 1 };
+    const window: Window = { cseqs: [], from: cseq, upto: cseq - 1 };
     await Promise.all([this.#extendBack(window), this.#extendForward(window)]);
     return window;
   }
 
   async #extendBack(window: Window): Promise<void> {
     const { messages, more } = await this.#chat.history(this.#place, { before: window.from }, PAGE_LEN);
-    window.messages = [...messages, ...window.messages];
+    storeOf(this.#chat).add(messages);
+    window.cseqs = [...messages.map(({ cseq }) => cseq), ...window.cseqs];
     window.from = more ? (messages[0]?.cseq ?? Math.max(0, window.from - PAGE_LEN)) : 0;
   }
 
   async #extendForward(window: Window): Promise<void> {
     const head = this.#head;
     const { messages, more } = await this.#chat.history(this.#place, { after: window.upto }, PAGE_LEN);
-    window.messages = [...window.messages, ...messages];
+    storeOf(this.#chat).add(messages);
+    window.cseqs = [...window.cseqs, ...messages.map(({ cseq }) => cseq)];
     window.upto = Math.max(messages.at(-1)?.cseq ?? Math.min(head, window.upto + PAGE_LEN), more ? window.upto + 1 : head);
   }
 

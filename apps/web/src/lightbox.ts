@@ -6,7 +6,7 @@ import { openDialog, retitle } from "./dialog.ts";
 import { h, iconButton } from "./dom.ts";
 import { imageUrl, saveFile } from "./download.ts";
 
-export function openLightbox(chat: ChatClient, place: string, images: readonly Attachment[], first: number): void {
+export function openLightbox(chat: ChatClient, place: string, images: readonly Attachment[], first: number): HTMLDialogElement {
   let index = first;
   const stage = h("div", { class: "stage", onclick: (event: MouseEvent) => event.target === stage && dialog.close() });
   const show = async (step: number): Promise<void> => {
@@ -30,4 +30,5 @@ export function openLightbox(chat: ChatClient, place: string, images: readonly A
     if (step !== undefined && images.length > 1) void show(step);
   });
   void show(0);
+  return dialog;
 }

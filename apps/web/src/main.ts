@@ -2,6 +2,7 @@
 import { ignoreStrayDrops } from "./drop.ts";
 import { openGate } from "./gate.ts";
 import { learnGateways } from "./gateways.ts";
+import { ignoreClickThrough } from "./gestures.ts";
 import { identify } from "./identity.ts";
 import { showSignIn } from "./sign-in.ts";
 import { showFailure } from "./sign-in-status.ts";
@@ -11,6 +12,7 @@ if (identity === undefined) {
   await showSignIn();
 } else {
   ignoreStrayDrops();
+  ignoreClickThrough();
   void learnGateways();
   await openGate(identity).catch((error: Error) => showFailure(error.message));
 }

@@ -14,7 +14,7 @@ export interface Item {
 /** Between menu and window edge, and menu and button. */
 const GAP_PX = 6;
 
-export function openMenu(label: string, opener: HTMLElement, items: readonly Item[]): void {
+export function openMenu(label: string, opener: HTMLElement, items: readonly Item[]): HTMLElement {
   const menu = h("div", { class: "menu", role: "menu", "aria-label": label, popover: "auto" });
   const button = (item: Item): HTMLButtonElement =>
     h(
@@ -43,6 +43,7 @@ export function openMenu(label: string, opener: HTMLElement, items: readonly Ite
   menu.addEventListener("keydown", (event) => moveFocus(menu, event));
   showPopover(menu, opener);
   (menu.querySelector<HTMLElement>('[aria-checked="true"]') ?? menu.querySelector("button"))?.focus();
+  return menu;
 }
 
 /** Shows `popover` beside `opener`, and removes it from the page when it closes. */

@@ -73,15 +73,15 @@ export class MessageActions implements Surroundings {
   }
 
   react(message: Message, sign: string, on: boolean): void {
-    void attempt(this.#chat.react(this.#place, defined(message.cseq), sign, on));
+    void attempt(on ? "add the reaction" : "remove the reaction", this.#chat.react(this.#place, defined(message.cseq), sign, on));
   }
 
   retry(message: Message): void {
-    void attempt(this.#chat.retry(this.#place, defined(message.mid)));
+    void attempt("send the message", this.#chat.retry(this.#place, defined(message.mid)));
   }
 
   discard(message: Message): void {
-    void attempt(this.#chat.discard(this.#place, defined(message.mid)));
+    void attempt("discard the message", this.#chat.discard(this.#place, defined(message.mid)));
   }
 
   editLast(messages: readonly Message[]): void {

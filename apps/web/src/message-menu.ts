@@ -1,15 +1,16 @@
 /** What can be done with a message. */
 import { hasReacted } from "chatcells";
 import type { ChatClient, ClientMessage as Message, ReportReason } from "chatcells";
-import { attachmentsOf, isImage, isReadable, textOf } from "./body.ts";
+import { attachmentsOf, isImage, isReadable, shortName, textOf } from "./body.ts";
 import type { Composer } from "./composer.ts";
 import { confirmed } from "./dialog.ts";
 import { openEmojiPicker } from "./emoji-picker.ts";
 import { openMenu, type Item } from "./menu.ts";
+import { storeOf } from "./message-store.ts";
 import type { Surroundings } from "./message-view.ts";
 import { attempt, notice } from "./notice.ts";
-import { isOwn, senderName } from "./people.ts";
-import { mayPin } from "./pin-bar.ts";
+import { isOwn } from "./people.ts";
+import { may } from "./permissions.ts";
 
 const REACTIONS = { "👍": "Thumbs up", "❤️": "Heart", "😂": "Laughing", "😮": "Surprised", "😢": "Sad", "🎉": "Celebrating" };
 
@@ -26,31 +27,30 @@ export function openMessageMenu(chat: ChatClient, place: string, message: Messag
   const text = textOf(message.body);
   const copy: Item[] = text === "" ? [] : [{ label: "Copy text", choose: () => void copyText(text) }];
   const files = attachmentsOf(message.body);
-  const opening = files.map((file): Item => ({ label: `${isImage(file) ? "View" : "Download"} ${file.name}`, choose: () => around.attachments.open(files, file) }));
+  const opening = files.map((file): Item => ({ label: `${isImage(file) ? "View" : "Download"} ${shortName(file.name)}`, choose: () => around.attachments.open(files, file) }));
   // Without a number the server does not know it yet.
-  if (cseq === undefined) return openMenu("Message actions", opener, [...opening, ...copy]);
+  if (cseq === undefined) return void openMenu("Message actions", opener, [...opening, ...copy]);
 
   const reactions = Object.entries(REACTIONS).map(([sign, name]): Item => {
     const on = !hasReacted(message, chat.user ?? "", sign);
-    return { sign, label: on ? name : `Remove reaction: ${name}`, choose: () => void attempt(chat.react(place, cseq, sign, on)) };
+    return { sign, label: on ? name : `Remove reaction: ${name}`, choose: () => around.react(message, sign, on) };
   });
-  const own: Item[] = [
-    ...(isReadable(message.body) ? [{ label: "Edit", choose: () => composer.edit(message) }] : []),
-    { label: "Delete for everybody", danger: true, choose: () => void remove(chat, place, cseq) },
-  ];
-  openMenu("Message actions", opener, [
+  const menu = openMenu("Message actions", opener, [
     ...reactions,
     { sign: "+", label: "More reactions", choose: () => openEmojiPicker(opener, (sign) => around.react(message, sign, true)) },
     ...opening,
     ...(around.thread === undefined
-      ? [{ label: "Reply", choose: () => composer.reply(message, mine ? "yourself" : senderName(message, chat.user)) }, ...threads(chat, message, around)]
+      ? [{ label: "Reply", choose: () => composer.reply(cseq) }, ...threads(chat, message, around)]
       : [{ label: "Show in chat", choose: () => around.jumpTo(cseq) }]),
     ...copy,
-    ...(mayPin(chat, place) ? [pinning(chat, place, cseq)] : []),
-    ...(mine ? own : []),
+    ...(may(chat, place, "pin") ? [pinning(chat, place, cseq)] : []),
+    ...(mine && isReadable(message.body) ? [{ label: "Edit", choose: () => composer.edit(message) }] : []),
     ...(!mine && !message.system && chat.features.includes("reports") ? [reporting(chat, place, cseq, opener)] : []),
+    ...(mine || may(chat, place, "deleteOthers") ? [{ label: "Delete for everybody", danger: true, choose: () => void remove(chat, place, cseq) }] : []),
     { label: "Delete for me", danger: true, choose: () => void hide(chat, place, cseq) },
   ]);
+  const stop = storeOf(chat).whenOutdated(place, message, () => menu.isConnected && menu.hidePopover());
+  menu.addEventListener("beforetoggle", stop);
 }
 
 /** A reply belongs to the thread of the message that it answers, unless it has replies of its own. */
@@ -63,12 +63,12 @@ function threads(chat: ChatClient, message: Message, around: Surroundings): Item
 
 function pinning(chat: ChatClient, place: string, cseq: number): Item {
   const on = !chat.pinned(place).includes(cseq);
-  return { label: on ? "Pin" : "Unpin", choose: () => void attempt(chat.pin(place, cseq, on)) };
+  return { label: on ? "Pin" : "Unpin", choose: () => void attempt(on ? "pin the message" : "unpin the message", chat.pin(place, cseq, on)) };
 }
 
 function reporting(chat: ChatClient, place: string, cseq: number, opener: HTMLElement): Item {
   const report = async (reason: ReportReason): Promise<void> => {
-    if (await attempt(chat.report(place, cseq, reason))) notice("Reported. The sender is not notified.");
+    if (await attempt("report the message", chat.report(place, cseq, reason))) notice("Reported. The sender is not notified.");
   };
   const reasons = Object.entries(REPORT_REASONS).map(([reason, label]) => ({ label, choose: () => void report(reason as ReportReason) }));
   return { label: "Report", choose: () => openMenu("Report this message as", opener, reasons) };
@@ -76,13 +76,13 @@ function reporting(chat: ChatClient, place: string, cseq: number, opener: HTMLEl
 
 async function remove(chat: ChatClient, place: string, cseq: number): Promise<void> {
   if (await confirmed("Delete this message?", "It disappears for everybody in this chat.", "Delete")) {
-    await attempt(chat.delete(place, cseq));
+    await attempt("delete the message", chat.delete(place, cseq));
   }
 }
 
 async function hide(chat: ChatClient, place: string, cseq: number): Promise<void> {
   if (await confirmed("Delete this message for you?", "It disappears from all your devices. Others still have it.", "Delete")) {
-    await attempt(chat.hide(place, cseq));
+    await attempt("delete the message", chat.hide(place, cseq));
   }
 }
 
@@ -91,6 +91,6 @@ async function copyText(text: string): Promise<void> {
     await navigator.clipboard.writeText(text);
     notice("Copied.");
   } catch {
-    notice("The browser does not allow copying here.");
+    notice("Could not copy the text. The browser does not allow it here.");
   }
 }

@@ -2,6 +2,7 @@
 import type { ClientMessage as Message } from "chatcells";
 import type { Row } from "./arrange.ts";
 import { h } from "./dom.ts";
+import { onLongPress } from "./gestures.ts";
 import { describeNotices } from "./group-notices.ts";
 import { looksOf, showMessage, type Surroundings } from "./message-view.ts";
 import { describeTimer } from "./people.ts";
@@ -20,6 +21,7 @@ export class MessageRows {
   readonly #around: Surroundings;
   readonly #shown = new Map<string, Shown>();
   readonly #roving: Roving;
+  #rendered: readonly Row[] = [];
 
   constructor(label: string, around: Surroundings) {
     this.element = h("ol", { class: around.isGroup ? "messages group" : "messages", "aria-label": label });
@@ -35,8 +37,11 @@ export class MessageRows {
     // Where nothing hovers, there is no button to be seen: a tap on the message does it.
     this.element.addEventListener("click", (event) => {
       const target = event.target as HTMLElement;
-      if (matchMedia("(hover: none)").matches && target.closest(".bubble") && !target.closest("a, button")) openMenu(target.closest(".message"));
+      if (matchMedia("(hover: none)").matches && target.closest(".bubble") && !target.closest("a, button, audio, video")) openMenu(target.closest(".message"));
     });
+    // Links keep the browser's own menu, and a finger rests on a player to seek.
+    onLongPress(this.element, (target) => (target.closest(".bubble") && !target.closest("a, audio, video") ? target.closest(".message") : null), openMenu);
+    this.element.addEventListener("fullscreenchange", () => this.render(this.#rendered));
   }
 
   /** The shown messages with their rows, in no particular order. */
@@ -58,6 +63,7 @@ export class MessageRows {
   }
 
   render(rows: readonly Row[]): void {
+    this.#rendered = rows;
     const wanted = new Set(rows.map((row) => row.key));
     for (const [key, { element }] of this.#shown) {
       if (wanted.has(key)) continue;
@@ -81,6 +87,8 @@ export class MessageRows {
     this.#shown.set(row.key, shown);
     const { element, row: before } = shown;
     if (row.kind === "message") {
+      // A redraw would end a video's full screen, so only an edit or a deletion causes one.
+      if (before?.kind === "message" && before.message.rev === row.message.rev && element.contains(document.fullscreenElement)) return element;
       const quoted = this.#around.find(row.message.re);
       const same = before?.kind === "message" && before.message === row.message && before.first === row.first && before.last === row.last;
       const looks = looksOf(row.message, quoted, this.#around);
@@ -107,5 +115,5 @@ export class MessageRows {
 }
 
 function openMenu(message: Element | null): void {
-  message?.querySelector<HTMLElement>(".message-menu")?.click();
+  if (!document.querySelector(".menu:popover-open")) message?.querySelector<HTMLElement>(".message-menu")?.click();
 }

@@ -1,9 +1,12 @@
-/** The messages of all conversations that match the search field, with their hits highlighted. */
-import type { ChatClient, FoundMessage } from "chatcells";
+/** The messages that match the search field, newest first, with their hits highlighted. */
+import { bodyMentions, bodyText } from "chatcells";
+import type { ChatClient, ClientMessage as Message } from "chatcells";
 import { summaryOf } from "./body.ts";
-import { h } from "./dom.ts";
-import { cut, findTerms } from "./highlight.ts";
-import { explain } from "./notice.ts";
+import { h, setText } from "./dom.ts";
+import { describeFailure } from "./failure.ts";
+import { cut, findTerms, fold } from "./highlight.ts";
+import { storeOf } from "./message-store.ts";
+import { type Hit, NewestFirst } from "./newest-first.ts";
 import { avatar, isOwn, nameOf, senderName } from "./people.ts";
 import { hrefOf, placeOf } from "./place.ts";
 import { appearance, displayName } from "./profiles.ts";
@@ -22,8 +25,9 @@ const EXCERPT_LEN_MAX = 200;
 /** Typed alone, it finds the messages that mention the user. */
 export const OWN_MENTIONS = "@me";
 
-interface Hit {
-  readonly message: FoundMessage;
+interface Row {
+  readonly hit: Hit;
+  readonly element: HTMLLIElement;
   readonly link: HTMLAnchorElement;
   shows?: string;
 }
@@ -36,100 +40,111 @@ export class MessageSearch {
   readonly #chat: ChatClient;
   readonly #reveal: (place: string, cseq: number) => void;
   #query = "";
-  #hits: Hit[] = [];
-  #cursor: string | undefined;
+  #scope: string | undefined;
+  #rows: Row[] = [];
+  #results: NewestFirst | undefined;
+  /** Shown instead of the number of results. */
+  #note: string | undefined;
   #running = new AbortController();
 
   constructor(chat: ChatClient, reveal: (place: string, cseq: number) => void) {
     this.#chat = chat;
     this.#reveal = reveal;
+    storeOf(chat).listen((conv) => this.#rows.some(({ hit }) => hit.conv === conv) && this.#render());
   }
 
-  /** Starts a search if the query has changed, and otherwise shows the same hits with the current names. */
-  update(wanted: string): void {
+  /** Starts a search if the query or the conversation that it is limited to has changed. */
+  update(wanted: string, scope: string | undefined): void {
     const query = this.#chat.features.includes("search") ? wanted : "";
-    if (query !== this.#query) this.#start(query);
-    for (const hit of this.#hits) this.#show(hit);
-  }
-
-  /** A message was edited or deleted, so its excerpt must not stay. */
-  amended(conv: string, cseq: number): void {
-    if (this.#hits.some(({ message }) => message.conv === conv && message.cseq === cseq)) this.#start(this.#query);
+    if (query !== this.#query || scope !== this.#scope) this.#start(query, scope);
+    this.#render();
   }
 
   get #terms(): string[] {
     return this.#query === OWN_MENTIONS ? [`@${displayName(this.#chat.user ?? "")}`] : this.#query.split(/\s+/);
   }
 
-  #start(query: string): void {
+  #start(query: string, scope: string | undefined): void {
     this.#running.abort();
     this.#running = new AbortController();
     const { signal } = this.#running;
-    [this.#query, this.#hits, this.#cursor] = [query, [], undefined];
+    [this.#query, this.#scope, this.#rows] = [query, scope, []];
+    const filter = query === OWN_MENTIONS ? { mentions: this.#chat.user } : { q: query };
+    this.#results = new NewestFirst(this.#chat, { ...filter, conv: scope, signal }, (messages) => storeOf(this.#chat).add(messages));
     this.#list.replaceChildren();
     this.#more.hidden = true;
     this.element.hidden = query === "";
     const isTooLong = this.#terms.length > TERMS_MAX || new TextEncoder().encode(query).length > QUERY_LEN_MAX;
-    this.#status.textContent = isTooLong ? `Search for at most ${TERMS_MAX} words, of ${QUERY_LEN_MAX} bytes in all.` : "Searching…";
+    this.#note = isTooLong ? `Search for at most ${TERMS_MAX} words, of ${QUERY_LEN_MAX} bytes in all.` : "Searching…";
     if (query !== "" && !isTooLong) setTimeout(() => signal.aborted || void this.#load(), PAUSE_MS);
   }
 
   async #load(): Promise<void> {
     const { signal } = this.#running;
-    const filter = this.#query === OWN_MENTIONS ? { mentions: this.#chat.user } : { q: this.#query };
-    const before = this.#hits.length;
+    const before = this.#rows.length;
     const hadFocus = document.activeElement === this.#more;
     this.#more.hidden = true;
-    this.#status.textContent = "Searching…";
+    this.#note = "Searching…";
+    this.#render();
     try {
-      // A page can be short without being the last.
-      do {
-        const { messages, next } = await this.#chat.search({ ...filter, cursor: this.#cursor, limit: PAGE_LEN, signal });
-        while (messages.some(({ conv }) => !this.#chat.conversation(conv)) && (await this.#chat.loadConversations()));
-        signal.throwIfAborted();
-        for (const message of messages) this.#add(message);
-        this.#cursor = next ?? undefined;
-      } while (this.#cursor !== undefined && this.#hits.length - before < PAGE_LEN);
-      const { length } = this.#hits;
-      this.#more.hidden = this.#cursor === undefined;
-      this.#status.textContent = `${length || "No"} ${length === 1 ? "message" : "messages"} found${this.#more.hidden ? "" : " so far"}`;
+      const hits = (await this.#results?.next(PAGE_LEN)) ?? [];
+      signal.throwIfAborted();
+      for (const hit of hits) this.#add(hit);
+      this.#note = undefined;
     } catch (error) {
       if (signal.aborted) return;
-      this.#status.textContent = `The search failed. ${explain(error)}`;
-      this.#more.hidden = false;
+      this.#note = describeFailure("search", error);
     }
-    if (hadFocus) (this.#hits[before] ?? this.#hits.at(-1))?.link.focus();
+    this.#more.hidden = !this.#results?.hasMore;
+    this.#render();
+    if (hadFocus) (this.#rows[before] ?? this.#rows.at(-1))?.link.focus();
   }
 
-  #add(message: FoundMessage): void {
-    // A conversation that moves up during the search can come twice.
-    if (this.#hits.some((hit) => hit.message.conv === message.conv && hit.message.cseq === message.cseq)) return;
+  #add(hit: Hit): void {
     const onclick = (event: MouseEvent): void => {
       if (event.ctrlKey || event.metaKey) return;
       event.preventDefault();
-      this.#reveal(this.#placeOf(message), message.cseq);
+      this.#reveal(this.#placeOf(hit), hit.cseq);
     };
-    const hit = { message, link: h("a", { href: hrefOf(this.#placeOf(message)), tabindex: this.#hits.length === 0 ? 0 : -1, onclick }) };
-    this.#hits.push(hit);
-    this.#list.append(h("li", {}, hit.link));
-    this.#show(hit);
+    const link = h("a", { href: hrefOf(this.#placeOf(hit)), tabindex: this.#rows.length === 0 ? 0 : -1, onclick });
+    const element = h("li", {}, link);
+    this.#rows.push({ hit, element, link });
+    this.#list.append(element);
   }
 
-  #placeOf({ conv }: FoundMessage): string {
+  #placeOf({ conv }: Hit): string {
     const conversation = this.#chat.conversation(conv);
     return conversation ? placeOf(conversation) : conv;
   }
 
-  #show(hit: Hit): void {
-    const { message, link } = hit;
+  #render(): void {
+    for (const row of this.#rows) {
+      const message = storeOf(this.#chat).readable(row.hit.conv, row.hit.cseq);
+      const matches = message !== undefined && (message.rev === row.hit.rev || this.#stillMatches(message));
+      row.element.hidden = !matches;
+      this.#show(row, matches ? message : undefined);
+    }
+    const { length } = this.#rows.filter(({ element }) => !element.hidden);
+    setText(this.#status, this.#note ?? `${length || "No"} ${length === 1 ? "message" : "messages"} found${this.#more.hidden ? "" : " so far"}`);
+  }
+
+  /** After an edit, by the server's rules. */
+  #stillMatches({ body }: Message): boolean {
+    if (this.#query === OWN_MENTIONS) return bodyMentions(body).includes(this.#chat.user ?? "");
+    return this.#terms.every((term) => fold(bodyText(body) ?? "").includes(fold(term)));
+  }
+
+  #show(row: Row, message: Message | undefined): void {
     const { user } = this.#chat;
-    const [place, conversation] = [this.#placeOf(message), this.#chat.conversation(message.conv)];
+    const [place, conversation] = [this.#placeOf(row.hit), this.#chat.conversation(row.hit.conv)];
     const name = nameOf(place, conversation, user);
-    const shows = name + appearance([message.from, conversation?.with]);
-    if (shows === hit.shows) return;
-    hit.shows = shows;
+    const shows = `${message?.rev} ${name} ${appearance([message?.from, conversation?.with])}`;
+    if (shows === row.shows) return;
+    row.shows = shows;
+    row.link.replaceChildren();
+    if (message === undefined) return;
     const sender = conversation?.kind === "group" || isOwn(message, user) ? `${senderName(message, user)}: ` : "";
-    link.replaceChildren(
+    row.link.append(
       h("span", { class: "face" }, avatar(place)),
       h("span", { class: "name", dir: "auto" }, name),
       h("time", { datetime: new Date(message.ts).toISOString(), title: exactly(message.ts) }, briefly(message.ts, Date.now())),

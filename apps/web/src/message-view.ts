@@ -5,6 +5,7 @@ import type { Row } from "./arrange.ts";
 import type { Attachments } from "./attachments.ts";
 import { isReadable, summaryOf, textOf } from "./body.ts";
 import { h, icon, spoken } from "./dom.ts";
+import { describeUnsent } from "./failure.ts";
 import { avatar, isOwn, senderName, tint } from "./people.ts";
 import { directWith } from "./place.ts";
 import { appearance, displayName } from "./profiles.ts";
@@ -159,7 +160,7 @@ function failure(message: Message, around: Surroundings): HTMLElement {
   return h(
     "p",
     { class: "failure" },
-    h("span", {}, `Not sent${message.error ? `: ${message.error}` : ""}`),
+    h("span", {}, describeUnsent(message.error)),
     h("button", { type: "button", onclick: () => around.retry(message) }, "Try again"),
     h("button", { type: "button", onclick: () => around.discard(message) }, "Discard"),
   );

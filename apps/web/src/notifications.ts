@@ -2,6 +2,7 @@
 import type { ChatClient, ClientMessage as Message } from "chatcells";
 import { summaryOf } from "./body.ts";
 import type { Item } from "./menu.ts";
+import { storeOf } from "./message-store.ts";
 import { attempt, notice } from "./notice.ts";
 import { isMuted, nameOf, senderName } from "./people.ts";
 import { hrefOf, placeOf } from "./place.ts";
@@ -47,13 +48,16 @@ async function switchOff(chat: ChatClient): Promise<void> {
     localStorage.setItem(offKey(chat), "");
     await stopPushes(chat);
   };
-  if (await attempt(stop())) notice("You will no longer be notified of new messages.");
+  if (await attempt("stop the notifications", stop())) notice("You will no longer be notified of new messages.");
 }
 
 /** Each tab is a device of its own, and browsers renew subscriptions: so this one says again where it is to be reached. */
 export function renewPushes(chat: ChatClient): void {
   if (isOn(chat)) void startPushes(chat);
 }
+
+/** By conversation: ends the watch that withdraws its notification when the message is edited or gone. */
+const notified = new Map<string, () => void>();
 
 export async function notify(chat: ChatClient, conv: string, message: Message): Promise<void> {
   if (document.visibilityState === "visible" || !isOn(chat)) return;
@@ -72,6 +76,11 @@ export async function notify(chat: ChatClient, conv: string, message: Message): 
     data: location.origin + location.pathname + location.search + hrefOf(place),
   };
   await worker.showNotification(nameOf(place, conversation, chat.user), options);
+  const withdraw = async (): Promise<void> => {
+    for (const notification of await worker.getNotifications({ tag: options.tag })) notification.close();
+  };
+  notified.get(place)?.();
+  notified.set(place, storeOf(chat).whenOutdated(place, message, () => void withdraw()));
 }
 
 export function updateTitle(chat: ChatClient): void {

@@ -1,9 +1,11 @@
 /** The bar of pinned messages above a conversation. It shows one at a time, the newest first, and jumps to it on a click. */
-import type { ChatClient, ClientMessage, Connection } from "chatcells";
-import { indexOf } from "./arrange.ts";
+import type { ChatClient, Connection } from "chatcells";
 import { summaryOf } from "./body.ts";
-import { h, icon, iconButton } from "./dom.ts";
+import { confirmed } from "./dialog.ts";
+import { h, icon, iconButton, setText } from "./dom.ts";
+import { storeOf } from "./message-store.ts";
 import { attempt } from "./notice.ts";
+import { may } from "./permissions.ts";
 
 /** More than one line can show. */
 const PREVIEW_LEN_MAX = 200;
@@ -14,12 +16,6 @@ export interface PinBarHost {
   releaseFocus(): void;
 }
 
-/** Both members of a direct conversation may pin. In a group, admins and the owner may. */
-export function mayPin(chat: ChatClient, place: string): boolean {
-  const role = chat.role(place);
-  return chat.features.includes("pins") && (chat.conversation(place)?.kind === "direct" || role === "owner" || role === "admin");
-}
-
 export class PinBar {
   readonly element: HTMLElement;
   readonly #chat: ChatClient;
@@ -28,9 +24,7 @@ export class PinBar {
   readonly #title = h("b");
   readonly #preview = h("span", { dir: "auto" });
   readonly #next = iconButton("down", "Next pinned message", () => this.#showNext());
-  readonly #unpin = iconButton("close", "Unpin this message", () => void attempt(this.#chat.pin(this.#place, this.#shown, false)));
-  /** The pinned messages that are older than the loaded ones. `undefined`: requested, but not available. */
-  readonly #fetched = new Map<number, ClientMessage | undefined>();
+  readonly #unpin = iconButton("close", "Unpin this message", () => void this.#confirmUnpin(this.#shown));
   /** The `cseq` that the user has stepped to. */
   #chosen: number | undefined;
   #shown = 0;
@@ -52,19 +46,18 @@ export class PinBar {
     const index = Math.max(0, pinned.indexOf(this.#chosen ?? 0));
     const cseq = pinned[index];
     this.#setHidden(this.element, cseq === undefined);
+    const message = cseq === undefined ? undefined : storeOf(this.#chat).readable(this.#place, cseq);
+    setText(this.#preview, message ? summaryOf(message.body).slice(0, PREVIEW_LEN_MAX) : "An earlier message");
     if (cseq === undefined) return;
     this.#shown = cseq;
     this.#setHidden(this.#next, pinned.length === 1);
-    this.#setHidden(this.#unpin, !mayPin(this.#chat, this.#place));
-    const message = this.#find(cseq);
+    this.#setHidden(this.#unpin, !may(this.#chat, this.#place, "pin"));
     setText(this.#title, pinned.length === 1 ? "Pinned message" : `Pinned message ${index + 1} of ${pinned.length}`);
-    setText(this.#preview, message ? summaryOf(message.body).slice(0, PREVIEW_LEN_MAX) : "An earlier message");
   }
 
-  /** A fetched message expires without an update from the client. */
+  /** The server unpins a message that is gone without an event. */
   #newestFirst(): number[] {
-    const isCurrent = (cseq: number): boolean => (this.#fetched.get(cseq)?.exp ?? Infinity) > Date.now();
-    return this.#chat.pinned(this.#place).filter(isCurrent).reverse();
+    return this.#chat.pinned(this.#place).filter((cseq) => !storeOf(this.#chat).isGone(this.#place, cseq)).reverse();
   }
 
   #showNext(): void {
@@ -78,7 +71,7 @@ export class PinBar {
     element.hidden = hidden;
   }
 
-  /** Once per connection, requests the pins and the role that decides whether the user may change them. */
+  /** Once per connection, requests the pins. */
   #load(): void {
     const chat = this.#chat;
     const conversation = chat.conversation(this.#place);
@@ -87,39 +80,13 @@ export class PinBar {
       this.#connection = undefined;
     } else if (chat.connection.state === "live" && chat.connection !== this.#connection && chat.features.includes("pins")) {
       this.#connection = chat.connection;
-      this.#fetched.clear();
-      inBackground(chat.pins(this.#place));
-      if (conversation.kind === "group" && chat.role(this.#place) === undefined) inBackground(chat.members(this.#place));
+      // The user did not ask for this, so a failure shows no notice. The next connection tries again.
+      chat.pins(this.#place).catch((error) => console.warn("failed to update the pinned messages:", error));
     }
   }
 
-  /** Fetches a message that is not loaded, and updates the bar when it arrives. */
-  #find(cseq: number): ClientMessage | undefined {
-    const messages = this.#chat.messages(this.#place);
-    const loaded = messages[indexOf(messages, cseq)];
-    if (loaded?.cseq === cseq) return loaded;
-    if (!this.#fetched.has(cseq) && this.#chat.connection.state === "live") {
-      this.#fetched.set(cseq, undefined);
-      inBackground(this.#fetch(cseq));
-    }
-    return this.#fetched.get(cseq);
+  async #confirmUnpin(cseq: number): Promise<void> {
+    const isSure = await confirmed("Unpin this message?", "It is unpinned for everybody in this chat.", "Unpin");
+    if (isSure) await attempt("unpin the message", this.#chat.pin(this.#place, cseq, false));
   }
-
-  async #fetch(cseq: number): Promise<void> {
-    const message = await this.#chat.loadMessage(this.#place, cseq);
-    // Otherwise it is gone, and the server has unpinned it without an event.
-    if (message && !message.deleted) this.#fetched.set(cseq, message);
-    else await this.#chat.pins(this.#place);
-    if (this.element.isConnected) this.update();
-  }
-}
-
-/** The user did not ask for this request, so a failure shows no notice: the bar keeps what it has, and the next connection retries. */
-function inBackground(request: Promise<unknown>): void {
-  request.catch((error) => console.warn("failed to update the pinned messages:", error));
-}
-
-/** Leaves an unchanged text alone, which a screen reader would announce again. */
-function setText(element: HTMLElement, text: string): void {
-  if (element.textContent !== text) element.textContent = text;
 }

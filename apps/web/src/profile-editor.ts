@@ -2,6 +2,7 @@
 import type { ChatClient } from "chatcells";
 import { openDialog } from "./dialog.ts";
 import { h } from "./dom.ts";
+import { describeFailure } from "./failure.ts";
 import { avatar } from "./people.ts";
 import { directWith } from "./place.ts";
 import { showProfile } from "./profiles.ts";
@@ -23,7 +24,7 @@ export async function openProfileEditor(chat: ChatClient, user: string): Promise
       await store(chat, { user, name: name.value.trim() || undefined, avatar: profile?.avatar });
       dialog.close();
     } catch (error) {
-      problem.textContent = `Your profile was not saved: ${(error as Error).message}`;
+      problem.textContent = describeFailure("save your profile", error);
     }
     save.disabled = false;
   };

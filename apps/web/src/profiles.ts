@@ -5,6 +5,7 @@
  */
 import type { ChatClient, Profile } from "chatcells";
 import { batched } from "./dom.ts";
+import { isUserId } from "./people-match.ts";
 import { userKey, write } from "./storage.ts";
 
 /** How long a changed profile can stay unnoticed, plus the page's refresh interval. */
@@ -56,6 +57,11 @@ export function displayName(user: string): string {
   return lookUp(user)?.name ?? user;
 }
 
+/** The users whose names are in the cache. */
+export function namedUsers(): string[] {
+  return [...entries].flatMap(([user, { name }]) => (name === undefined ? [] : [user]));
+}
+
 /** Only a picture on the page's own origin. Any other host would learn who is looking at whom. */
 export function avatarUrl(user: string): string | undefined {
   const avatar = lookUp(user)?.avatar;
@@ -78,17 +84,13 @@ export function appearance(users: readonly (string | undefined)[]): string {
 function lookUp(user: string): Entry | undefined {
   const entry = entries.get(user);
   const isAvailable = source?.chat.connection.state === "live" && source.chat.features.includes("profiles");
-  if (isAvailable && isUserId(user) && (entry?.staleAt ?? 0) <= Date.now()) {
+  // The address bar can name anything, and one invalid ID would fail a whole request.
+  if (isAvailable && (entry?.staleAt ?? 0) <= Date.now() && isUserId(user)) {
     remember(user, { ...entry, staleAt: Date.now() + RETRY_MS });
     queued.add(user);
     fetchSoon();
   }
   return entry;
-}
-
-/** The address bar can name anything, and one invalid ID would fail a whole request. */
-function isUserId(user: string): boolean {
-  return /^\P{Cc}+$/u.test(user) && new TextEncoder().encode(user).length <= 128;
 }
 
 async function fetchQueued(): Promise<void> {

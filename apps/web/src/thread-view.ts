@@ -2,12 +2,12 @@
 import type { ChatClient, ClientMessage as Message } from "chatcells";
 import { arrange } from "./arrange.ts";
 import { Composer } from "./composer.ts";
-import { defined } from "./defined.ts";
-import { h, iconButton } from "./dom.ts";
+import { h, iconButton, setText } from "./dom.ts";
 import { acceptDrops } from "./drop.ts";
+import { describeFailure } from "./failure.ts";
 import { MessageActions } from "./message-actions.ts";
 import { MessageRows } from "./message-rows.ts";
-import { explain } from "./notice.ts";
+import { storeOf } from "./message-store.ts";
 
 /** Who is this close to the end sees new replies come in. */
 const END_PX = 40;
@@ -30,8 +30,8 @@ export class ThreadView {
   readonly #count = h("p", { role: "status" });
   readonly #close: HTMLElement;
   readonly #closing = new AbortController();
-  /** The thread as the server had it. Where the client has the same messages, its copies are newer. */
-  #fetched: readonly Message[] | undefined;
+  /** The `cseq` of each reply that the server has found. */
+  #found: readonly number[] | undefined;
   #problem: string | undefined;
   #messages: readonly Message[] = [];
 
@@ -40,7 +40,7 @@ export class ThreadView {
     this.#place = place;
     this.root = root;
     this.#composer = new Composer(chat, place, { thread: root, sent: () => this.#toEnd(), editLast: () => this.#actions.editLast(this.#messages) });
-    const find = (cseq: number | undefined): Message | undefined => chat.messages(place).find((message) => cseq !== undefined && message.cseq === cseq);
+    const find = (cseq: number | undefined): Message | undefined => (cseq === undefined || cseq === root ? undefined : storeOf(chat).find(place, cseq));
     this.#actions = new MessageActions(chat, place, { composer: this.#composer, thread: root, find, jumpTo: (cseq) => host.jumpTo(cseq) });
     this.#rows = new MessageRows("Replies", this.#actions);
     this.#scroller = h("div", { class: "scroller" }, this.#rows.element);
@@ -68,41 +68,32 @@ export class ThreadView {
     this.element.remove();
   }
 
-  /** Fetches the thread, also again after changes that the client could not apply. */
+  /** Finds the replies that are older than the client's messages. */
   async load(): Promise<void> {
     try {
-      const replies = this.#chat.thread(this.#place, this.root, { signal: this.#closing.signal });
-      const [root, answers] = await Promise.all([this.#chat.loadMessage(this.#place, this.root), replies]);
-      this.#fetched = root ? [root, ...answers] : answers;
+      const replies = await this.#chat.thread(this.#place, this.root, { signal: this.#closing.signal });
+      storeOf(this.#chat).add(replies);
+      this.#found = replies.map(({ cseq }) => cseq);
       this.#problem = undefined;
     } catch (error) {
-      this.#problem = `Some replies may be missing. ${explain(error)}`;
+      this.#problem = describeFailure("load all replies", error);
     }
     if (!this.#closing.signal.aborted) this.update();
   }
 
-  /** A message was edited or deleted, or its reactions have changed. */
-  amended(cseq: number): void {
-    if (cseq < this.#firstListed() && this.#fetched?.some((message) => message.cseq === cseq)) void this.load();
-  }
-
   update(): void {
-    const first = this.#firstListed();
-    const older = (this.#fetched ?? []).filter(({ cseq, exp = Infinity }) => defined(cseq) < first && exp > Date.now());
-    const newer = this.#chat.messages(this.#place).filter(({ cseq, re, deleted }) => cseq === this.root || (re === this.root && !deleted));
-    const messages = [...older, ...newer];
+    const [store, newest] = [storeOf(this.#chat), this.#chat.messages(this.#place)];
+    const older = (this.#found ?? []).filter((cseq) => cseq < (newest[0]?.cseq ?? Infinity)).flatMap((cseq) => store.readable(this.#place, cseq) ?? []);
+    const root = store.find(this.#place, this.root);
+    const messages = [...(root ? [root] : []), ...older, ...newest.filter(({ re, deleted }) => re === this.root && !deleted)];
     this.#messages = messages;
     const { scrollHeight, scrollTop, clientHeight } = this.#scroller;
     this.#rows.render(arrange(messages, 0, messages.length, { root: this.root }));
     if (scrollHeight - scrollTop - clientHeight <= END_PX) this.#toEnd();
     const replies = messages.filter(({ cseq }) => cseq !== this.root).length;
-    const count = this.#problem ?? (this.#fetched ? `${replies || "No"} ${replies === 1 ? "reply" : "replies"}` : "Loading…");
-    if (this.#count.textContent !== count) this.#count.textContent = count;
+    const count = this.#problem ?? (this.#found ? `${replies || "No"} ${replies === 1 ? "reply" : "replies"}` : "Loading…");
+    setText(this.#count, count);
     this.#composer.update("Reply in thread");
-  }
-
-  #firstListed(): number {
-    return this.#chat.messages(this.#place)[0]?.cseq ?? Infinity;
   }
 
   #toEnd(): void {

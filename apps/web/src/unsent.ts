@@ -27,7 +27,7 @@ export class Unsent {
   #open(): void {
     const messages = this.#messages();
     const discard = async (): Promise<void> => {
-      if (await attempt(Promise.all(messages.map(({ conv, mid }) => this.#chat.discard(conv, mid))))) dialog.close();
+      if (await attempt("discard the messages", Promise.all(messages.map(({ conv, mid }) => this.#chat.discard(conv, mid))))) dialog.close();
       this.update();
     };
     const dialog = openDialog(

@@ -128,7 +128,7 @@ export class UploadTray implements UploadHost {
     while (rest.length > 0) {
       const files = fitting(rest.map((upload) => defined(upload.attachment)));
       const options = { files: files.flatMap(idsOf), re: caption.re };
-      if (!(await attempt(this.chat.send(this.place, makeBody(text, mentions, { files }), options)))) break;
+      if (!(await attempt("send the message", this.chat.send(this.place, makeBody(text, mentions, { files }), options)))) break;
       this.host.sent();
       [text, mentions, rest] = ["", [], rest.slice(files.length)];
     }

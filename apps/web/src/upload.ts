@@ -1,9 +1,9 @@
 /** One file on its way to the server, with its progress and the buttons to cancel or repeat it. */
-import type { ChatClient, Refusal } from "chatcells";
+import type { ChatClient } from "chatcells";
 import { type Attachment, fileName, fileSize, isImageType } from "./body.ts";
 import { h, icon, iconButton } from "./dom.ts";
+import { describeUploadFailure } from "./failure.ts";
 import { withoutLocation } from "./metadata/index.ts";
-import { explain } from "./notice.ts";
 import { type Picture, readPicture } from "./thumbnail.ts";
 
 export interface UploadHost {
@@ -52,7 +52,7 @@ export class Upload {
     try {
       this.attachment = await this.#transfer();
     } catch (error) {
-      if (!this.#cancelling.signal.aborted) this.#show("failed", describeFailure(error));
+      if (!this.#cancelling.signal.aborted) this.#show("failed", describeUploadFailure(this.#file, error));
       return;
     }
     this.#show("done", fileSize(this.#file.size));
@@ -79,10 +79,4 @@ export class Upload {
     this.#progress.hidden = state !== "uploading";
     this.#retry.hidden = state !== "failed";
   }
-}
-
-/** The server's words for 413 name the limit. */
-function describeFailure(error: unknown): string {
-  const { code, message } = error as Partial<Refusal>;
-  return `Not uploaded: ${code === 413 || code === undefined ? message : explain(error)}`;
 }

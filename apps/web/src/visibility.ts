@@ -10,7 +10,7 @@ export function visibilityItem(chat: ChatClient, opener: HTMLElement): Item {
   const item = ([audience, label]: [string, string]): Item => ({
     label,
     checked: audience === chat.visibleTo,
-    choose: () => void attempt(chat.showPresence(audience as Audience)),
+    choose: () => void attempt("change who sees you online", chat.showPresence(audience as Audience)),
   });
   return { label: LABEL, choose: () => openMenu(LABEL, opener, Object.entries(AUDIENCES).map(item)) };
 }

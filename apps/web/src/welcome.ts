@@ -33,7 +33,7 @@ function writeToPartner(user: string | undefined): HTMLAnchorElement {
 
 /** In the list. */
 export function noConversations(user: string, isLocal: boolean): HTMLElement {
-  return h("div", { class: "none" }, h("p", {}, "No chats yet. Type a user name above to start one."), isLocal && writeToPartner(user));
+  return h("div", { class: "none" }, h("p", {}, "No chats yet. Type a name or a user ID above to start one."), isLocal && writeToPartner(user));
 }
 
 /** Beside the list, when no conversation is open. */

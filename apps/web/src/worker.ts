@@ -58,13 +58,13 @@ on<FetchEvent>("fetch", (event) => {
   if (origin === worker.location.origin && FILES.includes(pathname)) event.respondWith(newest(event.request, pathname));
 });
 
-/** From the server while there is one, so that page and server always fit; else as it was the last time. */
+/** From the server while there is one, so that page and server always fit. Without one, a proxy answers with a status of 500 or more. */
 async function newest(request: Request, pathname: string): Promise<Response> {
   const cache = await caches.open(CACHE);
   try {
     const answer = await fetch(request);
     if (answer.ok) await cache.put(pathname, answer.clone());
-    return answer;
+    return (answer.status >= 500 && (await cache.match(pathname))) || answer;
   } catch {
     return (await cache.match(pathname)) ?? Response.error();
   }

@@ -13,7 +13,7 @@ import { address, skip } from "../../../sdk/typescript/tests/cluster.ts";
 const ACTION_TIME_MAX_MS = 15_000;
 
 /** Without the last one, a page of another site would have to ask people before it connects to this machine. */
-const ARGS = ["--no-sandbox", "--disable-gpu", "--disable-features=LocalNetworkAccessChecks"];
+const ARGS = ["--no-sandbox", "--disable-gpu", "--use-fake-device-for-media-stream", "--disable-features=LocalNetworkAccessChecks"];
 
 let browser: Browser;
 let server = "";
@@ -31,12 +31,14 @@ export interface Opening extends BrowserContextOptions {
   readonly at?: string;
   /** What the browser says by itself when a server is away is no complaint. */
   readonly isCutOff?: boolean;
+  /** Responses with these statuses are expected, and no complaint. */
+  readonly failsWith?: readonly number[];
   /** Is done before the page is loaded. */
   readonly prepare?: (context: BrowserContext) => Promise<unknown>;
 }
 
 /** A page in a browser profile of its own: another device. */
-export async function open(t: TestContext, path: string, { at = server, isCutOff = false, prepare, ...options }: Opening = {}): Promise<Page> {
+export async function open(t: TestContext, path: string, { at = server, isCutOff = false, failsWith, prepare, ...options }: Opening = {}): Promise<Page> {
   const context = await browser.newContext({ viewport: { width: 1200, height: 800 }, locale: "en-GB", ...options });
   const complaints: string[] = [];
   t.after(async () => {
@@ -51,6 +53,7 @@ export async function open(t: TestContext, path: string, { at = server, isCutOff
   // What the policy of the server forbids is an error here, too.
   page.on("console", (message) => {
     const isExpected = isCutOff && /^WebSocket connection to|^Failed to load resource: net::/.test(message.text());
+    if (failsWith?.some((status) => message.text().includes(`status of ${status}`))) return;
     if (message.type() === "error" && !isExpected) complaints.push(message.text());
   });
   await page.goto(`http://${at}${path}`);
@@ -61,9 +64,20 @@ export async function open(t: TestContext, path: string, { at = server, isCutOff
 async function serveFromDisk(context: BrowserContext): Promise<void> {
   // Tests run from `node_modules/.cache/tests-…`.
   const source = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
-  const { outputFiles } = await build({ entryPoints: [source("apps/web/src/main.ts")], bundle: true, format: "esm", write: false });
-  await context.route("**/page.js", (route) => route.fulfill({ contentType: "text/javascript", body: outputFiles[0]!.text }));
+  for (const [name, entry] of Object.entries({ page: "main", worker: "worker" })) {
+    const { outputFiles } = await build({ entryPoints: [source(`apps/web/src/${entry}.ts`)], bundle: true, format: "esm", write: false });
+    await context.route(`**/${name}.js`, (route) => route.fulfill({ contentType: "text/javascript", body: outputFiles[0]!.text }));
+  }
   await context.route("**/page.css", (route) => route.fulfill({ path: source("cell/web/page/public/page.css") }));
+}
+
+/** Adds `media-src` to the page's content security policy, for a server that does not send it. */
+export function allowMedia(context: BrowserContext): Promise<unknown> {
+  return context.route(/^http:\/\/[^/]+\/\?user=/, async (route) => {
+    const response = await route.fetch();
+    const policy = response.headers()["content-security-policy"] ?? "";
+    await route.fulfill({ response, headers: { ...response.headers(), "content-security-policy": policy.includes("media-src") ? policy : `${policy}; media-src 'self'` } });
+  });
 }
 
 /** Where `user` chats, with `other` or with nobody yet. */
@@ -107,6 +121,14 @@ export async function act(page: Page, text: string, item: string): Promise<void>
 export async function choose(page: Page, ...items: readonly string[]): Promise<void> {
   await page.getByRole("button", { name: "Chat options" }).click();
   for (const item of items) await page.getByRole("menu").getByText(item, { exact: true }).click();
+}
+
+/** Chooses users by their IDs in a people picker's field. */
+export async function pickPeople(input: Locator, ...users: readonly string[]): Promise<void> {
+  for (const user of users) {
+    await input.fill(user);
+    await input.page().getByRole("option").first().click();
+  }
 }
 
 const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");

@@ -14,7 +14,7 @@ for (const colorScheme of ["light", "dark"] as const) {
     await page.getByText("No chats yet").waitFor();
     await assertAccessible(page);
     await page.getByLabel("Find or start a chat").fill(name("bob"));
-    await page.keyboard.press("Enter");
+    for (const key of ["ArrowDown", "Enter"]) await page.keyboard.press(key);
     await page.getByText("Start the conversation").waitFor();
     await assertAccessible(page);
     await write(page, "Hello https://example.org");

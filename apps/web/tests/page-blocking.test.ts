@@ -13,7 +13,7 @@ test("somebody can be blocked before anybody has written", { skip }, async (t) =
   await a.getByText("You have blocked them").waitFor();
   const b = await open(t, as(bob, alice));
   await write(b, "Hello?");
-  await b.getByText("Not sent: the other user has blocked you").waitFor();
+  await b.getByText("Not sent", { exact: true }).and(b.locator(".failure span")).waitFor();
   await choose(a, `Unblock ${bob}`);
   await b.getByRole("button", { name: "Try again" }).click();
   await message(a, "Hello?").waitFor();
@@ -28,7 +28,7 @@ test("who is blocked is told that the message was not sent, and can send it late
   await a.getByRole("dialog").getByRole("button", { name: "Block" }).click();
   await a.getByText("You have blocked them").waitFor();
   await write(b, "Hello?");
-  await b.getByText("Not sent: the other user has blocked you").waitFor();
+  await b.getByText("Not sent", { exact: true }).and(b.locator(".failure span")).waitFor();
   await choose(a, `Unblock ${bob}`);
   await a.getByText("You have blocked them").waitFor({ state: "detached" });
   await b.getByRole("button", { name: "Try again" }).click();

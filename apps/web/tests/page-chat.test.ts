@@ -10,7 +10,7 @@ test("a name is enough, and a first message arrives and is read", { skip }, asyn
   await a.getByLabel("Your name").fill(alice);
   await a.getByRole("button", { name: "Start chatting" }).click();
   await a.getByLabel("Find or start a chat").fill(bob);
-  await a.keyboard.press("Enter");
+  await a.getByRole("link", { name: `Write to ${bob}` }).click();
   await write(a, "Hello");
   await reached(a, "Sent");
 

@@ -52,6 +52,7 @@ test("the bar shows pinned messages as text and jumps to them by keyboard, and c
   await act(a, MARKUP, "Unpin");
   await pins(a).getByRole("button", { name: /Pinned message\s*two/ }).waitFor();
   await pins(a).getByRole("button", { name: "Unpin this message" }).press("Enter");
+  await a.getByRole("button", { name: "Unpin", exact: true }).press("Enter");
   await pins(a).waitFor({ state: "hidden" });
   await field(a).and(a.locator(":focus")).waitFor();
 

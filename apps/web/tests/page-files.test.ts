@@ -110,7 +110,7 @@ test("pasted and dropped files show progress, can be cancelled or repeated, and 
     clipboardData.items.add(new File([new Uint8Array(27_000_000)], "huge.bin"));
     element.dispatchEvent(new ClipboardEvent("paste", { clipboardData }));
   });
-  await page.getByText(/^Not uploaded: .*\d/).waitFor();
+  await page.getByText("Could not upload the file. The file is 26 MB; the limit is 25 MB.").waitFor();
   await page.getByRole("button", { name: "Upload huge.bin again" }).waitFor();
   await checkScreen(page, "refused");
 });

@@ -1,7 +1,7 @@
 /** A group whose members live in different cells. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { as, assertAccessible, message, open, texts, write } from "./browser.ts";
+import { as, assertAccessible, message, open, pickPeople, texts, write } from "./browser.ts";
 import { locate, move, name, otherThan, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";
 
@@ -18,7 +18,7 @@ test("a group across cells is made, talks, and is left", { skip }, async (t) => 
   const a = await open(t, as(alice));
   await a.getByRole("button", { name: "New group" }).click();
   await a.getByLabel("Group name").fill("Team");
-  await a.getByLabel(/^Members/).fill(`${bob}, ${carol}`);
+  await pickPeople(a.getByLabel("Members", { exact: true }), bob, carol);
   await a.getByRole("button", { name: "Create group" }).click();
   await write(a, "Welcome");
   const b = await open(t, as(bob));

@@ -31,7 +31,7 @@ test("a body's fields are not trusted", () => {
   assert.equal(JSON.stringify(attachmentsOf({ files })), '[{"id":"1","name":"atxt.exe"}]');
   const bodies = [{ text: "hi", order: 7 }, { text: 7 }, null, { files: [{ id: "1", name: "a.png" }] }, { files: [{ id: "1", name: "a.svg" }] }];
   assert.deepEqual(bodies.map(summaryOf), ["hi", '{"text":7}', "null", "📷 Photo", "📎 a.svg"]);
-  assert.deepEqual([12, 2_400, 26_214_400].map(fileSize), ["12 bytes", "2.4 kB", "26 MB"]);
+  assert.deepEqual([12, 2_400, 26_214_400].map(fileSize), ["12 bytes", "2.3 KB", "25 MB"]);
 });
 
 test("changes of a group stand after their message, and several additions are one line", () => {

@@ -7,6 +7,7 @@ import { assertAccessible, type Opening } from "./browser.ts";
 /** axe would measure the contrast of a dialog that is still fading in. */
 export const DESKTOP: Opening = { reducedMotion: "reduce" };
 export const PHONE: Opening = { ...DESKTOP, viewport: { width: 360, height: 700 }, hasTouch: true, isMobile: true };
+export const PHONE_390: Opening = { ...PHONE, viewport: { width: 390, height: 800 } };
 export const WIDTHS = Object.entries({ desktop: DESKTOP, phone: PHONE });
 
 /** More than any screen has. */

@@ -61,15 +61,18 @@ try {
 
   await mia.getByRole("button", { name: "New group" }).click();
   await mia.getByLabel("Group name").fill("Lake weekend");
-  await mia.getByLabel(/^Members/).fill("jonas, tom");
+  for (const user of ["jonas", "tom"]) {
+    await mia.getByLabel("Members", { exact: true }).fill(user);
+    await mia.keyboard.press("Enter");
+  }
   await mia.getByRole("button", { name: "Create group" }).click();
   await mia.locator("main h1").getByText("Lake weekend").waitFor();
   await say(mia, "The hut is ours from Friday to Sunday 🏕️");
   await act(mia, "The hut is ours", "Pin");
   await mia.getByRole("button", { name: "Members" }).click();
   await mia.getByLabel("Add people").fill("priya");
-  await mia.keyboard.press("Enter");
-  await mia.getByRole("dialog").getByText("Priya").waitFor();
+  await mia.getByRole("button", { name: "Add", exact: true }).click();
+  await mia.getByRole("list", { name: "Members of the group" }).getByText("Priya").waitFor();
   await mia.keyboard.press("Escape");
   for (const page of [tom, priya, jonas]) await enter(page, "Lake weekend");
   await attach(jonas, await photo(jonas, "lake.jpg", 1_800, 1_080));

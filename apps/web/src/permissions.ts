@@ -1,0 +1,22 @@
+/** What the user's role allows, by the server's rules. The page offers nothing else. */
+import type { ChatClient, Member } from "chatcells";
+
+export type Action = "pin" | "setTimer" | "deleteOthers" | "addMembers" | "rename";
+
+/** In a group, admins and the owner may take every action. Both users of a direct conversation may take these. */
+const DIRECT: readonly Action[] = ["pin", "setTimer"];
+const FEATURES: Partial<Record<Action, string>> = { pin: "pins", rename: "rename" };
+
+/** False while the role is unknown. */
+export function may(chat: ChatClient, place: string, action: Action): boolean {
+  const feature = FEATURES[action];
+  if (feature !== undefined && !chat.features.includes(feature)) return false;
+  const role = chat.role(place);
+  return chat.conversation(place)?.kind === "direct" ? DIRECT.includes(action) : role === "owner" || role === "admin";
+}
+
+/** Whether the user may remove this member. */
+export function outranks(chat: ChatClient, conv: string, { role }: Member): boolean {
+  const own = chat.role(conv);
+  return own === "owner" ? role !== "owner" : own === "admin" && role === "member";
+}
