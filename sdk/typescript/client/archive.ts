@@ -52,7 +52,7 @@ export interface Kept {
 }
 
 /** `user:NAME` for a direct conversation: it has this name also before the server knows it. */
-export function nameOf({ id, with: user }: Kept): string {
+export function nameOf({ id, with: user }: Pick<Kept, "id" | "with">): string {
   return user ? `user:${user}` : id;
 }
 
@@ -69,8 +69,16 @@ export class Archive {
   readonly own = new Map<string, unknown>();
   /** Conversations of which something must be fetched or told. */
   readonly due = new Set<string>();
-  /** When the next message ends by itself: Unix milliseconds. 0: not known yet. */
-  ends = 0;
+  /** Conversations whose read watermark the server does not have yet. */
+  readonly untold = new Set<string>();
+  /** When the next message ends by itself: Unix milliseconds. */
+  ends = Infinity;
+  /** The same for each conversation that has such a message. */
+  readonly #ends = new Map<string, number>();
+  /** The order in which the conversations became known. */
+  readonly #ranks = new Map<string, number>();
+  #lastRank = 0;
+  readonly #trackers: Set<string>[] = [];
   readonly pins: Pins;
 
   /** `entries` are those of the store. */
@@ -87,6 +95,7 @@ export class Archive {
       const list = lists.get(id) ?? [];
       list.push(value as Placed);
       lists.set(id, list);
+      this.watch(id, value as Placed);
     }
     this.#lists = lists;
   }
@@ -104,6 +113,17 @@ export class Archive {
     return [...this.#convs.values()];
   }
 
+  rank(id: string): number {
+    return this.#ranks.get(id) ?? 0;
+  }
+
+  /** A set that holds every conversation now, and receives each one that changes later. Its owner empties it. */
+  track(): Set<string> {
+    const changed = new Set(this.#convs.keys());
+    this.#trackers.push(changed);
+    return changed;
+  }
+
   get size(): number {
     return this.#convs.size;
   }
@@ -114,9 +134,15 @@ export class Archive {
 
   put(conv: Kept): Kept {
     const before = this.#convs.get(conv.id);
+    if (before && isSame(before, conv)) {
+      // The caller may have taken it out of `due`.
+      this.#index(before);
+      return before;
+    }
     this.#index(conv);
     this.#effects.write(`c/${conv.id}`, conv);
-    this.#effects.tell({ kind: "conversations" });
+    this.#mark(conv);
+    if (!before || !isSame(before, { ...conv, told: before.told })) this.touchAll();
     if (!before && conv.with) this.#effects.tell({ kind: "named", from: nameOf(conv), to: conv.id });
     if (conv.role !== before?.role) this.#effects.tell({ kind: "role", conv: conv.id });
     return conv;
@@ -125,7 +151,8 @@ export class Archive {
   setOwn(key: string, value: unknown): void {
     this.own.set(key, value);
     this.#effects.write(`own/${key}`, value || undefined);
-    this.#effects.tell({ kind: "conversations" });
+    this.#mark({ id: this.resolve(key) });
+    this.touchAll();
   }
 
   setList(id: string, list: readonly Placed[]): void {
@@ -153,17 +180,24 @@ export class Archive {
   expire(unix: number): void {
     if (unix < this.ends) return;
     this.ends = Infinity;
-    for (const [id, list] of this.#lists) {
-      const expired = list.filter(({ exp = Infinity, hidden }) => exp <= unix && !hidden);
+    const due: string[] = [];
+    for (const [id, ends] of this.#ends) {
+      if (ends <= unix) due.push(id);
+      else this.ends = Math.min(this.ends, ends);
+    }
+    for (const id of due) {
+      this.#ends.delete(id);
+      const expired = this.list(id).filter(({ exp = Infinity, hidden }) => exp <= unix && !hidden);
       this.amend(id, expired.map(({ cseq }) => ({ k: "hide", conv: id, cseq })));
-      this.list(id).forEach((message) => this.watch(message));
+      for (const message of this.list(id)) this.watch(id, message);
     }
   }
 
   /** Something changed in what is shown of this conversation. */
   touch(conv: string): void {
     this.#effects.tell({ kind: "messages", conv: this.resolve(conv) });
-    this.#effects.tell({ kind: "conversations" });
+    this.#mark({ id: this.resolve(conv) });
+    this.touchAll();
   }
 
   /** Something changed that concerns the list of conversations as a whole. */
@@ -177,10 +211,11 @@ export class Archive {
     this.setList(id, []);
     this.#lists.delete(id);
     this.#convs.delete(id);
-    this.due.delete(id);
+    for (const index of [this.due, this.untold, this.#ranks, this.#ends]) index.delete(id);
     this.#named.delete(nameOf(conv));
     this.#effects.write(`c/${id}`, undefined);
-    this.#effects.tell({ kind: "conversations" });
+    this.#mark(conv);
+    this.touchAll();
     if (conv.role) this.#effects.tell({ kind: "role", conv: id });
   }
 
@@ -203,8 +238,15 @@ export class Archive {
   }
 
   /** To be called with each message that comes in: it may end by itself. */
-  watch({ exp, hidden }: Placed): void {
-    if (exp && !hidden) this.ends = Math.min(this.ends, exp);
+  watch(id: string, { exp, hidden }: Placed): void {
+    if (!exp || hidden) return;
+    this.ends = Math.min(this.ends, exp);
+    this.#ends.set(id, Math.min(this.#ends.get(id) ?? Infinity, exp));
+  }
+
+  /** A direct conversation is listed under its name while it has no ID. */
+  #mark(conv: Pick<Kept, "id" | "with">): void {
+    for (const changed of this.#trackers) changed.add(conv.id).add(nameOf(conv));
   }
 
   /** Whether a message is known to be deleted, expired, hidden or cleared. */
@@ -219,7 +261,17 @@ export class Archive {
     this.#named.set(nameOf(conv), conv.id);
     if (conv.behind || conv.read > conv.told) this.due.add(conv.id);
     else this.due.delete(conv.id);
+    if (conv.read > conv.told) this.untold.add(conv.id);
+    else this.untold.delete(conv.id);
+    if (!this.#ranks.has(conv.id)) this.#ranks.set(conv.id, ++this.#lastRank);
   }
+}
+
+/** Whether all fields are identical. An absent field equals `undefined`. */
+export function isSame<T extends object>(one: T, other: T): boolean {
+  for (const name in one) if (one[name] !== other[name]) return false;
+  for (const name in other) if (one[name] !== other[name]) return false;
+  return true;
 }
 
 /** Keys sort like numbers. */

@@ -173,7 +173,7 @@ export class Client implements ChatClient {
     const read = Math.min(upto, conv?.head ?? 0);
     if (!conv || read <= conv.read) return;
     archive.put({ ...conv, read });
-    this.#driver.run();
+    this.#driver.runSoon();
   }
 
   get pushKey(): string | undefined {

@@ -27,6 +27,7 @@ export class Driver {
   #isSealed = false;
   #isRunning = false;
   #isAgain = false;
+  #isScheduled = false;
   /** Who waits until what is in memory now is in the store. */
   #waiting: { resolve: () => void; reject: (why: Error) => void }[] = [];
 
@@ -57,6 +58,16 @@ export class Driver {
     clearTimeout(this.#timer);
     const wait = Math.min(Math.max(session.deadline - clock.now(), 0) + 1, SLEEP_MAX_MS);
     if (!this.closed && session.deadline < Infinity) this.#timer = setTimeout(() => this.run(), wait);
+  }
+
+  /** Like {@link run}, but once for all the calls that the application makes in a loop. */
+  runSoon(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    queueMicrotask(() => {
+      this.#isScheduled = false;
+      this.run();
+    });
   }
 
   /** Resolves when everything that is in memory now is in the store. */

@@ -279,7 +279,7 @@ export class Mailbox {
   #placed(conv: Kept, message: WireMessage): Placed {
     if (message.from === this.#archive.user && message.mid) this.#outbox.arrived(message.mid, { conv: conv.id, cseq: message.cseq, ts: message.ts });
     const here = placed(message, this.#archive.state(conv, message.from, message.cseq), this.#archive.ahead);
-    this.#archive.watch(here);
+    this.#archive.watch(conv.id, here);
     return here;
   }
 

@@ -270,6 +270,8 @@ export class Session {
       return this.stop("token", `the token is for ${frame.user}, not ${archive.user}`);
     }
     expect(!frame.resumed || frame.ep === this.#saved?.ep, frame);
+    // Messages that were written before the first session have no sender yet.
+    if (!archive.user) for (const { to } of this.#parts.outbox.all()) archive.touch(to);
     archive.user = frame.user;
     if (frame.now) archive.ahead = clock.unix() - frame.now;
     this.#ep = frame.ep;

@@ -42,6 +42,14 @@ function covers(list: readonly Placed[], first: number, last: number): boolean {
   return (list[0]?.cseq ?? Infinity) <= first && (list.at(-1)?.cseq ?? 0) >= last;
 }
 
+/** Unread messages by this device's read watermarks, and by those that the server has. */
+interface Share {
+  readonly here: number;
+  readonly atServer: number;
+}
+
+const NOTHING: Share = { here: 0, atServer: 0 };
+
 /** The total over all conversations that are not muted: this device's own counts, plus the server's for those that are not listed here. */
 export class UnreadTotal {
   /** The share of the conversations that are not listed. `undefined`: all are listed. */
@@ -49,14 +57,21 @@ export class UnreadTotal {
   #isStale = false;
   readonly #archive: Archive;
   readonly #clock: Clock;
+  readonly #changed: Set<string>;
+  readonly #shares = new Map<string, Share>();
+  #sum = NOTHING;
+  /** When each mute ends, and the earliest of these times. */
+  readonly #muted = new Map<string, number>();
+  #unmuteAt = Infinity;
 
   constructor(archive: Archive, clock: Clock) {
     this.#archive = archive;
     this.#clock = clock;
+    this.#changed = archive.track();
   }
 
   get value(): number {
-    return this.#sum((conv) => conv) + (this.unlisted ?? 0);
+    return this.#sums().here + (this.unlisted ?? 0);
   }
 
   /** Whether to request the total now. It is comparable with the local counts only once the server has every read watermark. */
@@ -75,7 +90,7 @@ export class UnreadTotal {
 
   /** Applies the server's total, after the conversations of the same frame. */
   reported(total: number | undefined): void {
-    const unlisted = total === undefined ? undefined : Math.max(0, total - this.#sum((conv) => ({ ...conv, read: conv.told })));
+    const unlisted = total === undefined ? undefined : Math.max(0, total - this.#sums().atServer);
     if (this.#hasUnsentRead()) this.invalidate();
     if (unlisted === this.unlisted) return;
     this.unlisted = unlisted;
@@ -91,11 +106,34 @@ export class UnreadTotal {
   }
 
   #hasUnsentRead(): boolean {
-    return this.#archive.all().some(({ read, told }) => read > told);
+    return this.#archive.untold.size > 0;
   }
 
-  #sum(adjust: (conv: Kept) => Kept): number {
-    const audible = this.#archive.all().filter(({ mutedUntil = 0 }) => mutedUntil <= this.#clock.unix());
-    return audible.reduce((sum, conv) => sum + countUnread(adjust(conv), this.#archive.list(conv.id)), 0);
+  /** Recounts the conversations that have changed, or whose mute has ended. */
+  #sums(): Share {
+    const unix = this.#clock.unix();
+    if (unix >= this.#unmuteAt) {
+      this.#unmuteAt = Infinity;
+      for (const [id, until] of this.#muted) {
+        if (until <= unix) this.#changed.add(id);
+        else this.#unmuteAt = Math.min(this.#unmuteAt, until);
+      }
+    }
+    for (const id of this.#changed) this.#recount(id, unix);
+    this.#changed.clear();
+    return this.#sum;
+  }
+
+  #recount(id: string, unix: number): void {
+    const [conv, list] = [this.#archive.get(id), this.#archive.list(id)];
+    const before = this.#shares.get(id) ?? NOTHING;
+    const mutedUntil = conv?.mutedUntil ?? 0;
+    const share = conv && mutedUntil <= unix ? { here: countUnread(conv, list), atServer: countUnread({ ...conv, read: conv.told }, list) } : NOTHING;
+    this.#sum = { here: this.#sum.here + share.here - before.here, atServer: this.#sum.atServer + share.atServer - before.atServer };
+    if (share.here || share.atServer) this.#shares.set(id, share);
+    else this.#shares.delete(id);
+    if (mutedUntil <= unix) return void this.#muted.delete(id);
+    this.#muted.set(id, mutedUntil);
+    this.#unmuteAt = Math.min(this.#unmuteAt, mutedUntil);
   }
 }

@@ -1,9 +1,19 @@
 /** What an application sees: snapshots of the archive and the outbox together. The same objects until something changed. */
-import { type Archive, type Kept, nameOf } from "./archive.ts";
+import { type Archive, isSame, type Kept, nameOf } from "./archive.ts";
 import type { Placed } from "./messages.ts";
 import type { Entry, Outbox } from "./outbox.ts";
 import type { ClientConversation as Conversation, ClientMessage as Message, Update } from "./types.ts";
 import { countUnread } from "./unread.ts";
+
+/** With more changes than this, sorting the list is quicker than moving each row. */
+const MOVES_MAX = 256;
+
+/** A conversation's place in the list. */
+interface Row {
+  readonly shown: Conversation;
+  readonly activity: number;
+  readonly rank: number;
+}
 
 export class View {
   readonly #archive: Archive;
@@ -12,11 +22,16 @@ export class View {
   /** Each with what it was made of. */
   readonly #conversations = new Map<string, { conv: Kept | undefined; messages: readonly Message[]; shown: Conversation }>();
   #all: readonly Conversation[] = [];
-  #isAllStale = true;
+  /** In the order of `#all`. */
+  #order: Row[] = [];
+  readonly #rows = new Map<string, Row>();
+  readonly #changed: Set<string>;
 
   constructor(archive: Archive, outbox: Outbox) {
     this.#archive = archive;
     this.#outbox = outbox;
+    this.#changed = archive.track();
+    for (const { to } of outbox.all()) this.#changed.add(to);
   }
 
   /** What was made before this change is out of date. */
@@ -25,8 +40,7 @@ export class View {
       this.#messages.delete(change.conv);
     } else if (change.kind === "named") {
       this.#messages.delete(change.to);
-    } else if (change.kind === "conversations") {
-      this.#isAllStale = true;
+      this.#messages.delete(change.from);
     }
   }
 
@@ -51,21 +65,53 @@ export class View {
     const before = this.#conversations.get(id);
     if (before?.messages === messages && before.conv === conv && before.shown.blocked === blocked) return before.shown;
     const last = messages.at(-1);
-    const shown = { ...(conv ? fields(conv, this.#archive.list(id)) : unnamed(id)), blocked, ...(last && { last }) };
+    const made = { ...(conv ? fields(conv, this.#archive.list(id)) : unnamed(id)), blocked, ...(last && { last }) };
+    const shown = before && isSame<Conversation>(before.shown, made) ? before.shown : made;
     this.#conversations.set(id, { conv, messages, shown });
     return shown;
   }
 
+  /** Only the rows that have changed are made again. The array is copied, because the application may hold the previous one. */
   conversations(): readonly Conversation[] {
-    if (this.#isAllStale) {
-      const ids = new Set(this.#archive.all().map((conv) => conv.id));
-      for (const { to } of this.#outbox.all()) ids.add(this.#archive.resolve(to));
-      const activity = (one: Conversation) => Math.max(one.last?.ts ?? 0, this.#archive.get(one.id)?.ts ?? 0);
-      const all = [...ids].flatMap((id) => this.conversation(id) ?? []).sort((a, b) => activity(b) - activity(a));
-      if (all.length !== this.#all.length || all.some((one, at) => one !== this.#all[at])) this.#all = all;
-      this.#isAllStale = false;
+    if (!this.#changed.size) return this.#all;
+    const moves = [...this.#changed].flatMap((id) => this.#refresh(id));
+    this.#changed.clear();
+    if (moves.length > MOVES_MAX) {
+      this.#order = [...this.#rows.values()].sort(compare);
+      this.#all = this.#order.map(({ shown }) => shown);
+    } else if (moves.length) {
+      const all = this.#all.slice();
+      for (const { from, to } of moves) this.#move(all, from, to);
+      this.#all = all;
     }
     return this.#all;
+  }
+
+  /** Makes a conversation's row again, and returns the change if there is one. */
+  #refresh(id: string): { from: Row | undefined; to: Row | undefined }[] {
+    const conv = this.#archive.get(id);
+    const isListed = conv || (this.#archive.resolve(id) === id && id.startsWith("user:") && this.messages(id).length > 0);
+    const shown = isListed ? this.conversation(id) : undefined;
+    const from = this.#rows.get(id);
+    const to = shown && { shown, activity: Math.max(shown.last?.ts ?? 0, conv?.ts ?? 0), rank: this.#archive.rank(id) };
+    if (from && to ? isSame(from, to) : from === to) return [];
+    if (to) this.#rows.set(id, to);
+    else for (const cache of [this.#rows, this.#conversations]) cache.delete(id);
+    return [{ from, to }];
+  }
+
+  #move(all: Conversation[], from: Row | undefined, to: Row | undefined): void {
+    const order = this.#order;
+    const isInPlace = from && to && compare(from, to) === 0;
+    if (from && !isInPlace) {
+      const at = position(order, from);
+      order.splice(at, 1);
+      all.splice(at, 1);
+    }
+    if (!to) return;
+    const at = position(order, to);
+    order.splice(at, isInPlace ? 1 : 0, to);
+    all.splice(at, isInPlace ? 1 : 0, to.shown);
   }
 
   /** Without its number, also when it has one: what lies before it may still be on its way. */
@@ -88,6 +134,22 @@ export class View {
 function fields(kept: Kept, list: readonly Placed[]): Conversation {
   const { told, theirs, behind, eseq, origin, ts, role, cleared, counted, removed, notices, data, ...conv } = kept;
   return { ...conv, ...(data != null && { data }), head: Math.max(conv.head, behind?.cseq ?? 0), unread: countUnread(kept, list) };
+}
+
+/** Newest activity first. No two rows are equal. */
+function compare(a: Row, b: Row): number {
+  return b.activity - a.activity || a.rank - b.rank || (a.shown.id < b.shown.id ? -1 : a.shown.id > b.shown.id ? 1 : 0);
+}
+
+/** Where a row is, or belongs. */
+function position(order: readonly Row[], row: Row): number {
+  let [low, high] = [0, order.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (compare(order[middle] as Row, row) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 /** Nobody has written there yet. */

@@ -22,6 +22,8 @@ const RESPONSES: Record<string, object> = {
 export class ScriptedServer {
   /** What the client has sent, without `hello`, `ack` and `ping`. */
   readonly commands: Frame[] = [];
+  /** The fields of the snapshot. */
+  snapshot: object = { convs: CONVERSATIONS, next: null };
   /** The cursor in the latest `hello`. */
   resume: unknown;
   /** Returns the response to a command, without its `id`. `undefined` selects a successful one. */
@@ -54,7 +56,7 @@ export class ScriptedServer {
   #receive(frame: Frame): void {
     if (frame.t === "hello") {
       this.resume = frame.resume;
-      const snapshot = frame.resume ? [] : [{ t: "snap", at: 10, convs: CONVERSATIONS, next: null }];
+      const snapshot = frame.resume ? [] : [{ t: "snap", at: 10, ...this.snapshot }];
       const greeting = welcome({ resumed: !!frame.resume, features: this.#features, now: Date.now() });
       this.send(greeting, ...snapshot, { t: "live", u: frame.resume?.useq ?? 10 });
     } else if (frame.t === "ping") {

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { View } from "../client/view.ts";
 import { Bench, type Frame } from "./bench.ts";
 import { Model, randomFrom } from "./model.ts";
 
@@ -62,6 +63,9 @@ class World {
   }
 
   #check(): void {
+    const { archive, outbox, view, session } = this.#bench.state;
+    assert.deepEqual(view.conversations(), new View(archive, outbox).conversations(), "the list differs from a rebuilt one");
+    assert.equal(session.mailbox.total.value, view.conversations().reduce((sum, { unread }) => sum + unread, session.mailbox.total.unlisted ?? 0));
     for (const place of PLACES) {
       const messages = this.#bench.state.view.messages(place);
       const mids = messages.map((message) => message.mid);
