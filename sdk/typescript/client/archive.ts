@@ -11,6 +11,9 @@ export const STORED_LEN_MAX = 200;
 /** Messages of each conversation in memory, some megabytes: what nobody scrolls through at once. */
 const LOADED_LEN_MAX = 20_000;
 
+/** A group with more members is a large one. */
+const TOLD_MEMBERS_MAX = 256;
+
 const NONE: readonly Placed[] = [];
 
 /** A conversation as it is kept. Replaced, never changed. */
@@ -56,6 +59,12 @@ export function nameOf({ id, with: user }: Pick<Kept, "id" | "with">): string {
   return user ? `user:${user}` : id;
 }
 
+/** As far as one can tell: by its size, or because its messages had to be fetched. `counted`: its members, if they have just been asked for. */
+function isLarge({ kind, eseq, members = 0 }: Kept, counted: number): boolean {
+  // Imported messages are fetched in a direct conversation too.
+  return kind === "group" && (eseq > 0 || Math.max(members, counted) >= TOLD_MEMBERS_MAX);
+}
+
 export class Archive {
   declare user: string | undefined;
   /** So much is this device's clock ahead of the server's. */
@@ -67,6 +76,8 @@ export class Archive {
   readonly #named = new Map<string, string>();
   /** What this user has set that belongs to no conversation: under `user:NAME`, whether that user is blocked; under `show`, who sees when this one is online. */
   readonly own = new Map<string, unknown>();
+  /** The members of each group, as they were last fetched. A snapshot leaves them alone. */
+  readonly #members = new Map<string, readonly string[]>();
   /** Conversations of which something must be fetched or told. */
   readonly due = new Set<string>();
   /** Conversations whose read watermark the server does not have yet. */
@@ -84,12 +95,13 @@ export class Archive {
   /** `entries` are those of the store. */
   constructor(effects: Effects, entries: readonly (readonly [string, unknown])[]) {
     this.#effects = effects;
-    this.pins = new Pins(effects, (id, cseq) => this.#isGone(id, cseq));
+    this.pins = new Pins(effects, (id, cseq) => this.isGone(id, cseq));
     const lists = new Map<string, Placed[]>();
     for (const [key, value] of entries) {
       const [kind, id = ""] = key.split("/");
       if (kind === "c") this.#index(value as Kept);
       if (kind === "own") this.own.set(key.slice(4), value);
+      if (kind === "g") this.#members.set(id, value as string[]);
       if (kind === "p") this.pins.restore(id, value);
       if (kind !== "m") continue;
       const list = lists.get(id) ?? [];
@@ -111,6 +123,11 @@ export class Archive {
 
   all(): Kept[] {
     return [...this.#convs.values()];
+  }
+
+  isLarge(id: string, counted = 0): boolean {
+    const conv = this.get(id);
+    return !!conv && isLarge(conv, counted);
   }
 
   rank(id: string): number {
@@ -153,6 +170,17 @@ export class Archive {
     this.#effects.write(`own/${key}`, value || undefined);
     this.#mark({ id: this.resolve(key) });
     this.touchAll();
+  }
+
+  members(id: string): readonly string[] | undefined {
+    return this.#members.get(id);
+  }
+
+  setMembers(id: string, users: readonly string[] | undefined): void {
+    if (users?.join("\n") === this.members(id)?.join("\n")) return;
+    if (users) this.#members.set(id, users);
+    else this.#members.delete(id);
+    this.#effects.write(`g/${id}`, users);
   }
 
   setList(id: string, list: readonly Placed[]): void {
@@ -228,6 +256,7 @@ export class Archive {
     }
     for (const id of this.#lists.keys()) this.setList(id, []);
     this.own.clear();
+    this.#members.clear();
     this.touchAll();
   }
 
@@ -250,7 +279,7 @@ export class Archive {
   }
 
   /** Whether a message is known to be deleted, expired, hidden or cleared. */
-  #isGone(id: string, cseq: number): boolean {
+  isGone(id: string, cseq: number): boolean {
     const list = this.list(id);
     // A list has no gaps.
     return cseq <= (this.get(id)?.cleared ?? 0) || !!list[cseq - (list[0]?.cseq ?? 0)]?.deleted;

@@ -1,4 +1,4 @@
-/** Commands that wait for their answers, over all connections: asked again until there is one or time is up. */
+/** Commands outside the outbox that wait for their answers, over all connections: asked again until there is one or time is up. */
 import { backoff, type Clock } from "./clock.ts";
 import type { Answer, Failure } from "./frames.ts";
 import type { Link } from "./link.ts";
@@ -58,18 +58,9 @@ export class Calls {
     if (answer.t !== "err") return this.#end(call, answer, undefined);
     const due = this.#clock.now() + Math.max(backoff(++call.tries, this.#clock), answer.retry_ms ?? 0);
     // The same command goes again, with the same `mid` if it has one: it is applied once.
-    const isRetried = answer.temp && due < call.until && !this.#isDisabled(call.command, answer);
+    const isRetried = answer.temp && due < call.until && !isDisabled(call.command, answer, this.#features());
     if (isRetried) Object.assign(call, { due, isAsked: false, isDown: answer.code === 503 });
     else this.#end(call, undefined, refusal(answer));
-  }
-
-  /**
-   * Whether the command was refused because the cluster's feature level is too low, which can last until an administrator raises it. An
-   * election also gives a 503 without `retry_ms`, so the response alone does not decide.
-   */
-  #isDisabled(command: Command, { name, retry_ms }: Failure): boolean {
-    const feature = requiredFeature(command);
-    return name === "unavailable" && retry_ms == null && feature !== undefined && !this.#features().includes(feature);
   }
 
   lost(): void {
@@ -100,6 +91,15 @@ export class Calls {
     this.#calls = this.#calls.filter((other) => other !== call);
     call.done(answer, error);
   }
+}
+
+/**
+ * Whether the command was refused because the cluster's feature level is too low, which can last until an administrator raises it. An
+ * election also gives a 503 without `retry_ms`, so the response alone does not decide.
+ */
+export function isDisabled(command: Command, { name, retry_ms }: Failure, features: readonly Feature[]): boolean {
+  const feature = requiredFeature(command);
+  return name === "unavailable" && retry_ms == null && feature !== undefined && !features.includes(feature);
 }
 
 function requiredFeature({ t, role }: Command): Feature | undefined {

@@ -1,18 +1,20 @@
 /** The {@link ChatClient} that an application holds: its calls become entries of the outbox and commands of the session. */
+import { Adoption } from "./adoption.ts";
 import { nameOf } from "./archive.ts";
-import { FILES_MAX } from "./bodies.ts";
-import { refusal } from "./calls.ts";
+import type { Command } from "./calls.ts";
+import { type ChangeCalls, changeCalls } from "./changes.ts";
 import { Driver, type Surroundings } from "./driver.ts";
-import type { OnlineCalls } from "./online.ts";
-import type { Entry } from "./outbox.ts";
+import { encodeCommand, encodeMessage } from "./encode.ts";
+import type { Online, OnlineCalls } from "./online.ts";
+import type { Receipt } from "./outbox.ts";
 import type { Owner } from "./owner.ts";
 import { SignOut } from "./sign-out.ts";
+import type { Slot } from "./slots.ts";
 import type { State } from "./state.ts";
-import type { Audience, Body, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, SendDelay, SendOptions, SignOutOptions, SignOutReason, SignOutResult, StoredMessage, Update, WaitOptions } from "./types.ts";
+import type { Audience, Body, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, PendingChange, Refusal, SendDelay, SendOptions, SignOutOptions, SignOutReason, SignOutResult, StoredMessage, Update, UploadProgress, WaitOptions, WriteOptions } from "./types.ts";
 import { timeoutOf, Waits } from "./waits.ts";
+import { isMessage, type MessageEntry } from "./writes.ts";
 
-/** What servers take. */
-const BODY_LEN_MAX = 65_536;
 /** How long `close` waits for messages that would be lost: enough for a first connection and a failover. */
 const CLOSE_TIMEOUT_MS = 10_000;
 /** How long it waits for messages that stay in the store. */
@@ -22,17 +24,19 @@ const SIGN_OUT_TIMEOUT_MS = 3000;
 
 const NO_NOTICES: readonly GroupNotice[] = [];
 
-const ONLINE = "loadOlder loadConversations makeGroup addMembers removeMembers leave changeRole members setTimer edit delete react hide block mute setArchived showPresence registerPush pin pins loadMessage rename clear profiles report upload download search thread history registerDevice";
+const ONLINE = "loadOlder loadConversations makeGroup members registerPush pins loadMessage profiles upload download search thread history registerDevice";
 
 export interface Storage {
   readonly owner: Owner;
+  /** Absent if no other tab can share the store. */
+  readonly slot: Slot | undefined;
   /** Whether the outbox outlasts this client. */
   readonly isPersistent: boolean;
   /** Releases the store, after the client has closed. */
   readonly end: () => void;
 }
 
-export interface Client extends OnlineCalls {}
+export interface Client extends OnlineCalls, ChangeCalls {}
 
 export class Client implements ChatClient {
   readonly #state: State;
@@ -40,15 +44,16 @@ export class Client implements ChatClient {
   readonly #listeners = new Set<(update: Update) => void>();
   readonly #waits: Waits;
   readonly #signOut: SignOut;
+  readonly #adoption: Adoption | undefined;
   readonly #isPersistent: boolean;
   readonly #end: () => void;
   #closing: Promise<void> | undefined;
 
-  constructor(state: State, around: Omit<Surroundings, "changed">, { owner, isPersistent, end }: Storage) {
+  constructor(state: State, around: Omit<Surroundings, "changed" | "upload">, { owner, slot, isPersistent, end }: Storage) {
     this.#state = state;
     this.#waits = new Waits(state);
     this.#isPersistent = isPersistent;
-    this.#driver = new Driver(state, { ...around, changed: (changes) => this.#changed(changes) });
+    this.#driver = new Driver(state, { ...around, upload: (mid) => void this.#upload(mid), changed: (changes) => this.#changed(changes) });
     this.#signOut = new SignOut(state, this.#driver, owner);
     const wake = () => {
       if (globalThis.document?.hidden) return;
@@ -65,6 +70,8 @@ export class Client implements ChatClient {
     for (const name of ONLINE.split(" ") as (keyof OnlineCalls)[]) {
       this[name] = (...args: readonly unknown[]) => this.#online(name, args) as Promise<never>;
     }
+    Object.assign(this, changeCalls((to, command, options) => this.#change(to, command, options)));
+    this.#adoption = slot && new Adoption(state, this.#driver, owner, slot);
     owner.onSignOut((reason) => this.#signOut.follow(reason));
     this.#driver.run();
   }
@@ -109,6 +116,10 @@ export class Client implements ChatClient {
     return this.#state.archive.get(this.#id(conv))?.role;
   }
 
+  knownMembers(conv: string): readonly string[] | undefined {
+    return this.#state.archive.members(conv);
+  }
+
   notices(conv: string): readonly GroupNotice[] {
     return this.#state.archive.get(conv)?.notices ?? NO_NOTICES;
   }
@@ -126,17 +137,17 @@ export class Client implements ChatClient {
   }
 
   async send(conv: string, body: Body, options: SendOptions = {}): Promise<ClientMessage> {
-    const entry = this.#post(conv, jsonText(body), options);
+    const entry = this.#post(conv, body, options);
     await this.#driver.durable();
     return this.#state.view.waiting(entry);
   }
 
   async sendAndWait(conv: string, body: Body, options: WaitOptions & SendOptions = {}): Promise<StoredMessage> {
     const timeoutMs = timeoutOf(options);
-    const entry = this.#post(conv, jsonText(body), options);
+    const entry = this.#post(conv, body, options);
     try {
-      const [receipt] = await Promise.all([this.#waits.stored(entry, timeoutMs), this.#driver.durable()]);
-      return { ...this.#state.view.waiting(entry), ...receipt, mid: entry.mid, state: "sent" };
+      const [receipt] = await Promise.all([this.#waits.outcome(entry, timeoutMs), this.#driver.durable()]);
+      return { ...this.#state.view.waiting(entry), ...(receipt as Receipt), mid: entry.mid, state: "sent" };
     } catch (error) {
       // The caller gets the error, and failed messages would fill the outbox.
       await this.discard(conv, entry.mid);
@@ -150,7 +161,7 @@ export class Client implements ChatClient {
 
   failed(): ReturnType<ChatClient["failed"]> {
     const { outbox, view } = this.#state;
-    return outbox.all().flatMap((entry) => (entry.error ? [{ ...view.waiting(entry), mid: entry.mid, conv: this.#id(entry.to) }] : []));
+    return outbox.messages().flatMap((entry) => (entry.error ? [{ ...view.waiting(entry), mid: entry.mid, conv: this.#id(entry.to) }] : []));
   }
 
   async discard(_conv: string, mid: string): Promise<void> {
@@ -160,11 +171,26 @@ export class Client implements ChatClient {
   }
 
   async retry(_conv: string, mid: string): Promise<void> {
-    const entry = this.#state.outbox.get(mid);
-    if (!entry?.error) return;
-    this.#state.outbox.remove(mid);
-    this.#post(entry.to, entry.body, entry);
+    this.#state.outbox.retry(mid);
     await this.#driver.durable();
+  }
+
+  async cancel(_conv: string, mid: string): Promise<boolean> {
+    if (!this.#state.outbox.cancel(mid)) return false;
+    await this.#driver.durable();
+    return true;
+  }
+
+  pendingChanges(): readonly PendingChange[] {
+    return this.#state.outbox.changes();
+  }
+
+  pendingFile(id: string): Blob | undefined {
+    return this.#state.outbox.file(id);
+  }
+
+  sendProgress(mid: string): UploadProgress | undefined {
+    return this.#state.outbox.progress(mid);
   }
 
   markRead(name: string, upto: number): void {
@@ -249,18 +275,20 @@ export class Client implements ChatClient {
     const error = failure ?? (unsent.length ? this.#waits.unsentError(unsent) : outbox.discarded);
     this.#driver.closed = true;
     session.stop("closed", "the chat was closed");
+    await this.#adoption?.running;
     await this.#driver.durable().catch(() => {});
     await this.#signOut.result?.catch(() => {});
     this.#end();
     if (!error) return;
     if (!this.#isPersistent) throw error;
-    if (!this.signedOut) console.warn(`chatcells: closed with messages left in the stored outbox: ${error.message}`);
+    if (!this.signedOut) console.warn(`chatcells: closed with writes left in the stored outbox: ${error.message}`);
   }
 
   #changed(changes: readonly Update[]): void {
     // Listeners must find the conversations gone when they learn of it.
     if (this.signedOut) this.#signOut.follow(this.signedOut);
     this.#waits.check();
+    this.#adoption?.check();
     for (const change of changes) {
       for (const listener of this.#listeners) {
         try {
@@ -274,44 +302,58 @@ export class Client implements ChatClient {
 
   async #online(name: keyof OnlineCalls, args: readonly unknown[]): Promise<unknown> {
     if (this.#signOut.result) throw new Error(this.#state.session.signOutMessage("user"));
-    // Some browsers never load again what they once failed to load.
-    if (globalThis.navigator?.onLine === false) throw new Error("the device is offline");
-    const { changes, newest } = this.#state.outbox;
-    const change = [args[0] as string, newest] as const;
-    // These decide who gets a message, and for how long.
-    if (/Members|Timer/.test(name)) changes.add(change);
-    try {
-      const { Online } = await import("./online.ts");
-      const calls = new Online(this, this.#state, this.#driver, jsonText, newest);
-      return await (calls[name] as (...args: readonly unknown[]) => unknown)(...args);
-    } finally {
-      changes.delete(change);
-      this.#driver.run();
-    }
+    const calls = await this.#load();
+    return (calls[name] as (...args: readonly unknown[]) => unknown)(...args);
   }
 
-  #post(conv: string, body: string, { re, files = [] }: Pick<Entry, "re" | "files">): Entry {
-    if (this.#signOut.result) throw new Error(this.#state.session.signOutMessage("user"));
+  async #load(): Promise<Online> {
+    // Some browsers never load again what they once failed to load.
+    if (globalThis.navigator?.onLine === false) throw new Error("the device is offline");
+    const { Online } = await import("./online.ts");
+    return new Online(this, this.#state, this.#driver);
+  }
+
+  async #upload(mid: string): Promise<void> {
+    const { outbox } = this.#state;
+    const [entry, signal] = [outbox.get(mid), outbox.uploadSignal(mid)];
+    try {
+      if (entry && isMessage(entry)) await (await this.#load()).uploadQueued(entry, signal);
+    } catch (error) {
+      // Only the server's refusal is final. Without an answer, the outbox tries again.
+      const { code = 503, reason = "unavailable", temporary = true, message } = error as Partial<Refusal>;
+      if (!signal.aborted) outbox.refused(mid, { code, name: reason, temp: temporary, msg: message });
+    }
+    this.#driver.run();
+  }
+
+  #post(conv: string, body: Body, options: SendOptions): MessageEntry {
+    const { message, blobs } = encodeMessage(body, options, () => this.#state.mid());
+    const entry = this.#state.outbox.add({ ...this.#envelope(conv), ...message }, blobs);
+    this.#state.session.company.sent(this.#id(conv));
+    return entry;
+  }
+
+  async #change(to: string, command: Command, options: WriteOptions = {}): Promise<void> {
+    const timeoutMs = timeoutOf(options);
+    const { conv } = command;
+    const copy = encodeCommand({ ...command, conv: typeof conv === "string" ? this.#id(conv) : conv });
+    const entry = this.#state.outbox.add({ ...this.#envelope(to), command: copy });
+    // A failure of the store comes first: the change is not queued then.
+    const results = await Promise.allSettled([this.#driver.durable(), options.until !== "queued" && this.#waits.outcome(entry, timeoutMs)]);
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+  }
+
+  #envelope(conv: string): Pick<MessageEntry, "mid" | "to" | "ts"> {
+    const { archive, clock, session } = this.#state;
+    if (this.#signOut.result) throw new Error(session.signOutMessage("user"));
     if (this.#driver.closed) throw new Error("the chat was closed");
-    if (!Array.isArray(files) || files.some((id) => typeof id !== "string")) throw new TypeError("files must be an array of file IDs");
-    if (files.length > FILES_MAX) throw refusal({ code: 413, name: "too_large", temp: false, msg: `a message has at most ${FILES_MAX} files` });
-    const { archive, clock, outbox, session } = this.#state;
+    if (typeof conv !== "string") throw new TypeError("conv must be a string");
     // Direct conversations go by their user's name, so that it does not matter when they get their id.
     const known = archive.get(this.#id(conv));
-    const entry = outbox.add({ mid: this.#state.mid(), to: known ? nameOf(known) : conv, body, ts: clock.unix(), re, ...(files.length && { files: [...files] }) });
-    session.company.sent(this.#id(conv));
-    return entry;
+    return { mid: this.#state.mid(), to: known ? nameOf(known) : conv, ts: clock.unix() };
   }
 
   #id(conv: string): string {
     return this.#state.archive.resolve(conv);
   }
-}
-
-/** A body as the server will see it. One past its limit would cost the connection. */
-function jsonText(body: Body): string {
-  const text = JSON.stringify(body);
-  if (text === undefined) throw new TypeError("body must be a JSON value");
-  if (new TextEncoder().encode(text).length <= BODY_LEN_MAX) return text;
-  throw refusal({ code: 413, name: "too_large", temp: false, msg: `body exceeds ${BODY_LEN_MAX} bytes` });
 }

@@ -9,6 +9,8 @@ export interface Surroundings {
   readonly prefix: string;
   readonly connect: Connect;
   readonly token: TokenProvider;
+  /** Uploads the files of a message in the outbox. */
+  readonly upload: (mid: string) => void;
   readonly changed: (changes: readonly Update[]) => void;
 }
 
@@ -77,6 +79,10 @@ export class Driver {
     return durable;
   }
 
+  get isSealed(): boolean {
+    return this.#isSealed;
+  }
+
   /** Ends all writing. Resolves when the write in progress has ended. */
   seal(): Promise<void> {
     this.#isSealed = true;
@@ -105,7 +111,7 @@ export class Driver {
       this.run();
     };
     this.#isWriting = true;
-    this.#lastWrite = this.#around.store.write(changes.entries.map(([key, value]) => [this.#around.prefix + key, value])).then(
+    this.#lastWrite = this.#store(changes.entries).then(
       () =>
         end(() => {
           changes.saved();
@@ -119,11 +125,20 @@ export class Driver {
     );
   }
 
+  /** Files are stored as bytes: a `File` can be a mere reference to the disk, and some stores refuse a `Blob`. */
+  #store(entries: readonly (readonly [key: string, value: unknown])[]): Promise<void> {
+    const { store, prefix } = this.#around;
+    const changes = entries.map(([key, value]): [string, unknown] => [prefix + key, value]);
+    const reads = changes.flatMap((change) => (change[1] instanceof Blob ? [read(change, change[1])] : []));
+    return reads.length ? Promise.all(reads).then(() => store.write(changes)) : store.write(changes);
+  }
+
   #perform(): void {
     for (const output of this.#state.session.outputs.splice(0)) {
       if (output.do === "send") this.#channel?.send(output.text);
       else if (output.do === "connect") this.#connect(output.url);
       else if (output.do === "token") this.#fetchToken();
+      else if (output.do === "upload") this.#around.upload(output.mid);
       else {
         this.#channel?.close();
         this.#channel = undefined;
@@ -160,4 +175,9 @@ export class Driver {
       )
       .then(() => this.run());
   }
+}
+
+/** A file that cannot be read is not stored, and fails its message at the upload. */
+async function read(change: [key: string, value: unknown], blob: Blob): Promise<void> {
+  change[1] = await blob.arrayBuffer().catch(() => undefined);
 }

@@ -19,7 +19,7 @@ export class Effects {
   /** The same change is told once for each step. */
   tell(change: Update): void {
     this.#outdated(change);
-    const { kind, to, conv = to, message, cseq } = change as { kind: string; to?: string; conv?: string; message?: ClientMessage; cseq?: number };
+    const { kind, mid, to = mid, conv = to, message, cseq } = change as { kind: string; mid?: string; to?: string; conv?: string; message?: ClientMessage; cseq?: number };
     this.#changes.set(`${kind} ${conv} ${message?.cseq ?? cseq}`, change);
   }
 

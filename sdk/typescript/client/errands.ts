@@ -15,6 +15,7 @@ export class Errands {
   readonly #mailbox: Mailbox;
   readonly #calls: Calls;
   readonly #running = new Set<string>();
+  #refusedCursor: string | undefined;
 
   constructor(archive: Archive, mailbox: Mailbox, calls: Calls) {
     this.#archive = archive;
@@ -25,6 +26,7 @@ export class Errands {
   /** A snapshot comes: what was asked is void. */
   forget(): void {
     this.#running.clear();
+    this.#refusedCursor = undefined;
     this.#calls.dropErrands();
   }
 
@@ -32,7 +34,7 @@ export class Errands {
   run(): void {
     const { strange, next, wanted } = this.#mailbox;
     if (strange.length) this.#meet();
-    if (next && this.#archive.size < wanted) this.#more(next);
+    if (next && next !== this.#refusedCursor && this.#archive.size < wanted) this.#more(next);
     if (this.#mailbox.total.isDue) this.#recount();
     const places = ERRANDS_MAX + this.#calls.down;
     for (const id of this.#archive.due) {
@@ -92,7 +94,7 @@ export class Errands {
   #more(cursor: string): void {
     this.#start({ t: "convs", cursor, limit: PAGE_LEN }, (answer) => {
       if (answer) this.#mailbox.more(cursor, answer as ConversationPage);
-      else this.#mailbox.wanted = 0;
+      else this.#refusedCursor = cursor;
     });
   }
 

@@ -1,8 +1,11 @@
 /** Uploads and downloads. A command yields a signed path, and the bytes travel over HTTP to the gateway that the session uses. */
 import { put, type Reply } from "./put.ts";
 import { abortable, isUnused, type Remote, refused } from "./remote.ts";
-import type { Download, Refusal, UploadedFile, UploadOptions } from "./types.ts";
+import type { Download, Refusal, UploadedFile, UploadOptions, UploadProgress } from "./types.ts";
+import type { MessageEntry, Reservation, Upload } from "./writes.ts";
 
+/** The URL of an upload lasts 15 minutes. */
+const RESERVATION_AGE_MAX_MS = 14 * 60 * 1000;
 const NAME_LEN_MAX = 255;
 /** The pauses between attempts. Together they outlast a failover. */
 const RETRY_PAUSES_MS = [250, 1000, 2000, 4000, 8000];
@@ -13,11 +16,44 @@ export async function upload(remote: Remote, name: string, data: Blob | Uint8Arr
   }
   const blob = data instanceof Blob ? data : new Blob([data as ArrayBuffer]);
   if (!blob.size) throw refused(400, "bad_request", "an empty file cannot be uploaded");
-  const { signal, onProgress } = options;
   const file = { name: validName(options.name ?? (data as { name?: string }).name ?? ""), size: blob.size };
+  const reserved = await reserve(remote, name, file, options.signal);
+  return { id: reserved.file, conv: reserved.conv, ...file, ...(await transfer(remote, reserved, blob, options)) };
+}
+
+/** Uploads the files of a message in the outbox, and records each step there, so that a later attempt continues where this one ended. */
+export async function uploadQueued(remote: Remote, { mid, to, uploads = [] }: MessageEntry, signal: AbortSignal, changed: () => void): Promise<void> {
+  const { outbox, clock } = remote.state;
+  const sum = (files: readonly Upload[]): number => files.reduce((sum, { size }) => sum + size, 0);
+  const isFresh = ({ at }: Reservation): boolean => clock.unix() - at < RESERVATION_AGE_MAX_MS;
+  let done = sum(uploads.filter(({ type }) => type));
+  const onProgress = ({ sent }: UploadProgress): void => {
+    outbox.progressed(mid, { sent: done + sent, total: sum(uploads) });
+    changed();
+  };
+  for (const file of uploads.filter(({ type }) => !type)) {
+    const reserved = file.reserved && isFresh(file.reserved) ? file.reserved : await reserve(remote, to, { name: validName(file.name), size: file.size }, signal);
+    outbox.uploaded(mid, { ...file, reserved });
+    // After the reservation, which refuses a file that is too large.
+    const bytes = await outbox.file(file.local)?.arrayBuffer().catch(() => undefined);
+    if (!bytes) throw refused(400, "bad_request", `failed to read the file ${file.name}`);
+    const { type } = await transfer(remote, reserved, new Blob([bytes]), { signal, onProgress }).catch((error: Refusal) => {
+      // The URL has expired between two attempts.
+      throw error.code === 403 && !isFresh(reserved) ? refused(503, "unavailable", error.message, true) : error;
+    });
+    outbox.uploaded(mid, { ...file, reserved, type });
+    done += file.size;
+  }
+}
+
+async function reserve(remote: Remote, name: string, about: { name: string; size: number }, signal: AbortSignal | undefined): Promise<Reservation> {
   const to = isUnused(name) ? { user: name.slice("user:".length) } : { conv: name };
-  const reserved = await abortable(signal, () => remote.ask<"upload">({ t: "upload", to, ...file }));
-  if (isUnused(name)) remote.state.uploadedTo.set(name, reserved.conv);
+  const { conv, file, url } = await abortable(signal, () => remote.ask<"upload">({ t: "upload", to, ...about }));
+  if (isUnused(name)) remote.state.uploadedTo.set(name, conv);
+  return { conv, file, url, at: remote.state.clock.unix() };
+}
+
+async function transfer(remote: Remote, reserved: Reservation, blob: Blob, { signal, onProgress }: UploadOptions): Promise<Pick<UploadedFile, "type" | "sha256">> {
   const progress = (sent: number) => onProgress?.({ sent, total: blob.size });
   // The server accepts the same bytes again, so an attempt with an unknown outcome can be repeated.
   for (let attempt = 0; ; attempt++) {
@@ -25,7 +61,7 @@ export async function upload(remote: Remote, name: string, data: Blob | Uint8Arr
     const reply = await abortable(signal, () => put(absolute(remote, reserved.url), blob, progress, signal));
     if (reply.status === 200) {
       const { type, sha256 } = JSON.parse(reply.text) as Pick<UploadedFile, "type" | "sha256">;
-      return { id: reserved.file, conv: reserved.conv, ...file, type, sha256 };
+      return { type, sha256 };
     }
     const error = failure(reply);
     const pause = RETRY_PAUSES_MS[attempt];
@@ -36,9 +72,8 @@ export async function upload(remote: Remote, name: string, data: Blob | Uint8Arr
   }
 }
 
-export async function download(remote: Remote, name: string, id: string): Promise<Download> {
-  const { archive, uploadedTo } = remote.state;
-  const conv = uploadedTo.get(name) ?? archive.resolve(name);
+export async function download(remote: Remote, conv: string, id: string): Promise<Download> {
+  const { archive } = remote.state;
   if (isUnused(conv)) throw refused(404, "not_found", "the conversation has no files");
   const { name: fileName, size, type, url, exp } = await remote.ask<"file">({ t: "download", conv, file: id });
   return { id, name: fileName, size, type, url: absolute(remote, url), exp: exp + archive.ahead };

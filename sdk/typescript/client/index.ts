@@ -3,7 +3,7 @@ import { Client } from "./chat.ts";
 import { CLOCK } from "./clock.ts";
 import { indexedDbStore } from "./indexed-db.ts";
 import { Owner } from "./owner.ts";
-import { takeLeftovers, takeSlot } from "./slots.ts";
+import { Slot } from "./slots.ts";
 import { State } from "./state.ts";
 import { endpoint, transport } from "./transport.ts";
 import type { ChatClient, ClientOptions, Store } from "./types.ts";
@@ -21,30 +21,35 @@ export async function openClient(options: ClientOptions): Promise<ChatClient> {
   if (isTokenFixed ? !token.trim() : typeof token !== "function") throw new TypeError("token must be a non-empty string or a function");
   const urls = (options.urls ?? [location.origin]).map(endpoint);
   const owner = encodeURIComponent(options.user ?? "");
+  const persistent = options.store ?? (await browserStore(database));
+  // Few browsers need this module.
+  const store = persistent ?? (await import("./memory.ts")).memoryStore();
   // A store of the application's own is not shared between tabs.
-  const slot = options.store ? undefined : await takeSlot(`${database}/${owner}`);
+  const isShared = !options.store && !!persistent;
+  let slot: Slot | undefined;
   let data: Owner | undefined;
   try {
-    const persistent = options.store ?? (await browserStore(database));
-    // Few browsers need this module.
-    const store = persistent ?? (await import("./memory.ts")).memoryStore();
+    slot = isShared ? await Slot.take(store, database, owner) : undefined;
+    await slot?.meetTabs();
     const prefix = `${owner}/${slot?.number ?? 0}/`;
     data = new Owner(store, { database, id: owner, slot: slot?.number ?? 0, isShared: !options.store && !!globalThis.indexedDB });
-    const entries = await data.load(async () => {
-      if (slot) await takeLeftovers(store, `${database}/${owner}`, owner, slot.number);
-      return (await store.list(prefix)).map(([key, value]) => [key.slice(prefix.length), value] as const);
+    const state = await data.load(async () => {
+      const entries = (await store.list(prefix)).map(([key, value]) => [key.slice(prefix.length), value] as const);
+      const state = new State(CLOCK, { ...options, urls, isTokenFixed }, entries);
+      if (slot) state.outbox.restore(await slot.takeLeftovers(state.outbox.newest));
+      return state;
     });
-    const state = new State(CLOCK, { ...options, urls, isTokenFixed }, entries);
     const end = () => {
       data?.close();
       store.close();
       slot?.release();
     };
     const connect = transport(options, () => state.archive.user);
-    return new Client(state, { store, prefix, connect, token: isTokenFixed ? () => token : token }, { owner: data, end, isPersistent: !!persistent });
+    return new Client(state, { store, prefix, connect, token: isTokenFixed ? () => token : token }, { owner: data, slot, end, isPersistent: !!persistent });
   } catch (error) {
     data?.close();
     slot?.release();
+    if (!options.store) store.close();
     throw error;
   }
 }

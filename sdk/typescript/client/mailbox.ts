@@ -1,5 +1,6 @@
 /** Takes in what the server tells: snapshots, events, and pages that were asked for. */
 import { type Archive, type Kept, nameOf } from "./archive.ts";
+import type { Command } from "./calls.ts";
 import type { Clock } from "./clock.ts";
 import type { Effects } from "./effects.ts";
 import type { Amendment, ConversationPage, Event, Head, Page, Snapshot, WireConversation, WireMessage } from "./frames.ts";
@@ -14,13 +15,24 @@ const AMENDMENTS_MAX = 100;
 const NEWS_MAX = 100;
 /** Changes of one conversation's timer: earlier ones are of no interest. */
 const TIMERS_MAX = 50;
-/** Changes of one group's members and name. */
-const NOTICES_MAX = 50;
+/** Changes of one group's members and name: twice as many as one command can add. */
+const NOTICES_MAX = 512;
 /** Events of conversations that are not known yet. */
 const STRANGE_MAX = 1000;
 
 /** These events wait for their conversation, because the page that introduces it may have been read before them. */
 const DEFERRED: readonly Event["k"][] = ["msg", "head", "rename", "clear"];
+
+/** Each change has some of these. */
+interface ChangeFields {
+  readonly conv: string;
+  readonly user: string;
+  readonly presence: string;
+  readonly cseq: number;
+  readonly on: boolean;
+  readonly upto: number;
+  readonly ttl_ms: number;
+}
 
 export class Mailbox {
   /** Where the list of conversations goes on; null: all are known; undefined: there was no snapshot yet. */
@@ -141,6 +153,25 @@ export class Mailbox {
     }
   }
 
+  /** Applies a change that the server has confirmed, where no event may follow: it changed nothing, or the group is large. `head` is from before it. */
+  confirmed(command: Command, head: number): void {
+    const archive = this.#archive;
+    const { t, conv: id, user, presence, cseq, on, upto, ttl_ms: ms } = command as Command & ChangeFields;
+    const conv = archive.get(id);
+    if (t === "block" || t === "unblock") this.apply({ u: 0, k: "block", user, on: t === "block" });
+    if (t === "show") this.apply({ u: 0, k: "show", presence });
+    if (t === "pin" && archive.pins.list(id).includes(cseq) !== on) archive.pins.refresh(id);
+    // The server clamps `upto` to its head, which is at least the one that was known when the command went out.
+    if (t === "clear" && head) this.apply({ u: 0, k: "clear", conv: id, upto: Math.min(upto, head) });
+    if (t === "timer" && conv && archive.isLarge(id)) archive.put({ ...conv, timer: { ms } });
+  }
+
+  /** Asks for another page of the list. Returns whether there is one. */
+  wantMore(): boolean {
+    if (this.next) this.wanted = Math.max(this.wanted, this.#archive.size + 1);
+    return !!this.next;
+  }
+
   /** Takes the messages that came with a `head`, if they follow directly on what was fetched. Returns whether it did. */
   #takeInline({ conv: id, eseq, since, msgs }: Head): boolean {
     const conv = this.#archive.get(id);
@@ -180,6 +211,7 @@ export class Mailbox {
     // What changed since is anywhere; of what lies before the list nothing is shown.
     const first = since ? (oldest?.cseq ?? conv.head + 1) : (page.msgs[0]?.cseq ?? 0);
     this.#merge(conv, page.msgs.filter((message) => message.cseq >= first), newsFrom);
+    for (const { cseq } of since ? page.msgs : []) if (cseq <= conv.head) this.#effects.tell({ kind: "amended", conv: id, cseq });
     // What is older than the newest page may have changed without our knowing.
     if (!since) this.#archive.setList(id, this.#archive.list(id).filter((message) => message.cseq >= first));
     const after = this.#archive.get(id)!;
@@ -318,6 +350,7 @@ export class Mailbox {
     } else if (change < 0) {
       this.#outbox.settle(conv.id);
       this.#archive.remove(conv.id);
+      this.#archive.setMembers(conv.id, undefined);
     } else if (role) {
       this.#archive.put({ ...conv, role: role as Member["role"] });
     }

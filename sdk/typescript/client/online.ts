@@ -3,63 +3,37 @@
  *
  * It imports no code from the core, so that the core stays one piece.
  */
-import type { Kept } from "./archive.ts";
 import type { Command } from "./calls.ts";
 import type { Driver } from "./driver.ts";
-import { download, upload } from "./files.ts";
-import type { Answer, Answered, Event } from "./frames.ts";
+import { download, upload, uploadQueued } from "./files.ts";
+import type { Answer, Answered } from "./frames.ts";
 import { isUnused, type Remote } from "./remote.ts";
 import { history, search, thread } from "./search.ts";
 import type { State } from "./state.ts";
-import type { AbortOptions, Audience, Body, ChatClient, ClientMessage, DeviceRegistration, Download, FoundMessage, HistoryPage, HistoryPosition, Member, Profile, PushSubscriptionData, ReportReason, SearchPage, SearchQuery, UploadedFile, UploadOptions } from "./types.ts";
+import type { AbortOptions, ChatClient, ClientMessage, DeviceRegistration, Download, FoundMessage, HistoryPage, HistoryPosition, Member, Profile, PushSubscriptionData, SearchPage, SearchQuery, UploadedFile, UploadOptions } from "./types.ts";
+import type { MessageEntry } from "./writes.ts";
 
 /** A new group is usable without its event; it only does not show yet. */
 const EVENT_TIME_MAX_MS = 5000;
-/** For what was asked or written before: as long as a command waits for its answer. */
-const WAIT_TIME_MAX_MS = 30_000;
 
 /** The server's limit for one `profiles` command. */
 const PROFILES_MAX = 50;
+/** And for one page. */
+const PAGE_LEN_MAX = 100;
 
-/** A group with more members is a large one. */
-const TOLD_MEMBERS_MAX = 256;
-
-/** As far as one can tell: by its size, or because its messages had to be fetched. `counted`: its members, if they have just been asked for. */
-function isLarge({ kind, eseq, members = 0 }: Kept, counted = 0): boolean {
-  // Imported messages are fetched in a direct conversation too.
-  return kind === "group" && (eseq > 0 || Math.max(members, counted) >= TOLD_MEMBERS_MAX);
-}
-
-/** Of each chat, by what they change: the end of the last change that has not ended. */
-const changes = new WeakMap<State, Map<string, Promise<unknown>>>();
+/** Of each client: the end of its latest change of the push registration. */
+const registrations = new WeakMap<State, Promise<unknown>>();
 
 export type OnlineCalls = Pick<
   ChatClient,
   | "loadOlder"
   | "loadConversations"
   | "makeGroup"
-  | "addMembers"
-  | "removeMembers"
-  | "leave"
-  | "changeRole"
   | "members"
-  | "edit"
-  | "delete"
-  | "react"
-  | "hide"
-  | "block"
-  | "setTimer"
-  | "mute"
-  | "setArchived"
-  | "showPresence"
   | "registerPush"
-  | "pin"
   | "pins"
   | "loadMessage"
-  | "rename"
-  | "clear"
   | "profiles"
-  | "report"
   | "upload"
   | "download"
   | "search"
@@ -72,15 +46,8 @@ export class Online implements OnlineCalls {
   readonly #chat: ChatClient;
   readonly #state: State;
   readonly #driver: Driver;
-  readonly #jsonText: (body: Body) => string;
-  readonly #newest: number;
-  readonly #changes: Map<string, Promise<unknown>>;
 
-  /** For one call. `jsonText` refuses what is too long; `newest` is the outbox's last place when the application called. */
-  constructor(chat: ChatClient, state: State, driver: Driver, jsonText: (body: Body) => string, newest: number) {
-    this.#newest = newest;
-    changes.set(state, (this.#changes = changes.get(state) ?? new Map()));
-    this.#jsonText = jsonText;
+  constructor(chat: ChatClient, state: State, driver: Driver) {
     this.#chat = chat;
     this.#state = state;
     this.#driver = driver;
@@ -88,7 +55,9 @@ export class Online implements OnlineCalls {
 
   async loadOlder(name: string): Promise<boolean> {
     const { archive } = this.#state;
-    const conv = archive.resolve(name);
+    // The ID of a conversation that the user is not in fails here, before the whole list is read.
+    if (!isUnused(name) && !archive.get(name)) await this.#ask({ t: "hist", conv: name, limit: 1 });
+    const conv = await this.#find(name);
     const before = archive.list(conv)[0]?.cseq;
     const { head = 0, cleared = 0 } = archive.get(conv) ?? {};
     // Nothing is visible before the first message, or among the cleared ones.
@@ -101,12 +70,28 @@ export class Online implements OnlineCalls {
   }
 
   async loadConversations(): Promise<boolean> {
+    return this.#loadPage(50);
+  }
+
+  async #loadPage(limit: number): Promise<boolean> {
     const { mailbox } = this.#state.session;
     const cursor = mailbox.next;
     if (cursor === null) return false;
-    mailbox.more(cursor, await this.#ask<"convs">({ t: "convs", cursor, limit: 50 }));
+    mailbox.more(cursor, await this.#ask<"convs">({ t: "convs", cursor, limit }));
     this.#driver.run();
     return mailbox.next !== null;
+  }
+
+  /** Loads the list until it has this conversation, because the protocol cannot ask for a single one. Returns its ID if it exists. */
+  async #find(name: string): Promise<string> {
+    const { archive } = this.#state;
+    while (!archive.get(archive.resolve(name)) && (await this.#loadPage(PAGE_LEN_MAX)));
+    return archive.resolve(name);
+  }
+
+  /** The server's ID, or `user:NAME` for a direct conversation that does not exist. */
+  async #id(name: string): Promise<string> {
+    return isUnused(name) ? this.#find(name) : name;
   }
 
   async makeGroup(name: string, users: readonly string[]): Promise<string> {
@@ -114,45 +99,6 @@ export class Online implements OnlineCalls {
     // The answer to a command may be quicker than its event.
     await this.#until(() => !!this.#state.archive.get(conv!), EVENT_TIME_MAX_MS);
     return conv!;
-  }
-
-  async addMembers(conv: string, users: readonly string[]): Promise<void> {
-    // What was written before is not for those who come.
-    await this.#members(conv, users, { t: "add", users }, this.#newest);
-  }
-
-  async removeMembers(conv: string, users: readonly string[]): Promise<void> {
-    await this.#members(conv, users, { t: "remove", users });
-  }
-
-  async leave(conv: string): Promise<void> {
-    // What is changed or sent after the leaving is refused.
-    await Promise.all(this.#pending(conv).map((thing) => this.#changes.get(thing)));
-    await this.#sent(conv, Infinity);
-    // So does the server answer who was removed.
-    await this.#ask({ t: "leave", mid: this.#state.mid(), conv }).catch((error) => {
-      if (error.code !== 404) throw error;
-    });
-  }
-
-  /** What unfinished changes of this conversation concern. */
-  #pending(conv: string): string[] {
-    return [...this.#changes.keys()].filter((thing) => thing.startsWith(conv));
-  }
-
-  /** Until the messages to a conversation have an answer, up to this place of the outbox. */
-  async #sent(conv: string, upto: number): Promise<void> {
-    const { archive, outbox, session } = this.#state;
-    const isOpen = () => outbox.all().some(({ n, to, cseq, error }) => n <= upto && !cseq && !error && archive.resolve(to) === archive.resolve(conv));
-    const isSent = () => session.isStopped || !isOpen();
-    if (!(await this.#until(isSent, WAIT_TIME_MAX_MS))) throw new Error("earlier messages to this conversation are still unsent");
-  }
-
-  async changeRole(conv: string, user: string, role: Member["role"]): Promise<void> {
-    if (role !== "owner") return this.#members(conv, [user], { t: "role", user, role });
-    // A transfer changes two roles, and earlier changes may need the role that the caller gives up.
-    const things = [...this.#pending(conv), `${conv} user:${user}`, `${conv} user:${this.#chat.user}`];
-    await this.#inTurn(things, () => this.#ask({ t: "role", conv, mid: this.#state.mid(), user, role }));
   }
 
   async members(name: string): Promise<readonly Member[]> {
@@ -166,9 +112,10 @@ export class Online implements OnlineCalls {
       members.push(...(page.members as Member[]));
       cursor = page.next;
     } while (cursor);
+    archive.setMembers(conv, members.map(({ user }) => user));
     // Large groups do not tell who comes and goes. Others do, perhaps after this answer.
     const kept = archive.get(conv);
-    if (kept && kept.members !== members.length && isLarge(kept, members.length)) archive.put({ ...kept, members: members.length });
+    if (kept && kept.members !== members.length && archive.isLarge(conv, members.length)) archive.put({ ...kept, members: members.length });
     // An event that changed the role meanwhile may be newer than this list.
     const now = archive.get(conv);
     const role = members.find(({ user }) => user === archive.user)?.role;
@@ -177,50 +124,24 @@ export class Online implements OnlineCalls {
     return members;
   }
 
-  async rename(conv: string, name: string): Promise<void> {
-    await this.#inTurn([`${conv} name`], () => this.#ask({ t: "rename", conv, mid: this.#state.mid(), name }));
-  }
-
-  async pin(name: string, cseq: number, on: boolean): Promise<void> {
-    const { archive } = this.#state;
-    const conv = archive.resolve(name);
-    // All pins of a conversation keep their order, because an unpin makes room for the next pin.
-    await this.#inTurn([`${conv} #${cseq}`, `${conv} pins`], () => this.#ask({ t: "pin", conv, cseq, on }));
-    // No event follows a pin that changed nothing, and this device may not have known of it.
-    if (archive.pins.list(conv).includes(cseq) !== on) archive.pins.refresh(conv);
-    this.#driver.run();
-  }
-
   async pins(name: string): Promise<readonly number[]> {
     const { archive } = this.#state;
-    const conv = archive.resolve(name);
+    const conv = await this.#id(name);
     if (isUnused(conv)) return [];
-    await this.#inTurn([`${conv} pins`], async () => {
-      const version = archive.pins.version(conv);
-      const { pins } = await this.#ask<"pins">({ t: "pins", conv });
-      archive.pins.fetched(conv, pins, version);
-      this.#driver.run();
-    });
+    const version = archive.pins.version(conv);
+    const { pins } = await this.#ask<"pins">({ t: "pins", conv });
+    archive.pins.fetched(conv, pins, version);
+    this.#driver.run();
     return archive.pins.list(conv);
   }
 
   async loadMessage(name: string, cseq: number): Promise<ClientMessage | undefined> {
-    const { archive, session } = this.#state;
-    const conv = archive.resolve(name);
+    const { session } = this.#state;
+    const conv = await this.#id(name);
     if (isUnused(conv)) return undefined;
     const { msgs } = await this.#ask<"page">({ t: "hist", conv, before: cseq + 1, limit: 1 });
     const wire = msgs.find((message) => message.cseq === cseq);
     return wire && session.mailbox.single(conv, wire);
-  }
-
-  async clear(name: string, upto: number): Promise<void> {
-    const { archive, view } = this.#state;
-    const conv = archive.resolve(name);
-    if (upto === 0) return;
-    // The server clamps `upto` to its head, which is at least this one.
-    const head = view.conversation(conv)?.head ?? 0;
-    await this.#inTurn([`${conv} clear`], () => this.#ask({ t: "clear", conv, upto }));
-    if (head) this.#apply({ u: 0, k: "clear", conv, upto: Math.min(upto, head) });
   }
 
   async profiles(users: readonly string[]): Promise<readonly Profile[]> {
@@ -232,60 +153,6 @@ export class Online implements OnlineCalls {
       }
     }
     return all;
-  }
-
-  async report(conv: string, cseq: number, reason: ReportReason): Promise<void> {
-    await this.#about(conv, { t: "report", cseq, reason });
-  }
-
-  async edit(conv: string, cseq: number, body: Body): Promise<void> {
-    await this.#about(conv, { t: "edit", mid: this.#state.mid(), cseq, body: JSON.parse(this.#jsonText(body)) });
-  }
-
-  async delete(conv: string, cseq: number): Promise<void> {
-    await this.#about(conv, { t: "del", cseq });
-  }
-
-  async react(conv: string, cseq: number, key: string, on: boolean): Promise<void> {
-    await this.#about(conv, { t: "react", cseq, key, on });
-  }
-
-  async hide(conv: string, cseq: number): Promise<void> {
-    await this.#about(conv, { t: "hide", cseq });
-  }
-
-  async block(user: string, on: boolean): Promise<void> {
-    await this.#inTurn([`block ${user}`], () => this.#ask({ t: on ? "block" : "unblock", user }));
-    this.#apply({ u: 0, k: "block", user, on });
-  }
-
-  async setTimer(name: string, ms: number): Promise<void> {
-    const { archive, outbox } = this.#state;
-    const kept = () => archive.get(archive.resolve(name));
-    // A direct conversation may get its id meanwhile.
-    await this.#inTurn([`${kept()?.with ? `user:${kept()?.with}` : name} timer`], async () => {
-      await this.#sent(name, this.#newest);
-      // The answer to its first message may be quicker than its event.
-      await this.#until(() => !!kept() || !outbox.all().some(({ to, cseq }) => to === name && cseq), EVENT_TIME_MAX_MS);
-      await this.#ask({ t: "timer", conv: archive.resolve(name), ttl_ms: ms });
-      // No event follows there.
-      const conv = kept();
-      if (conv && isLarge(conv)) archive.put({ ...conv, timer: { ms } });
-      this.#driver.run();
-    });
-  }
-
-  async mute(conv: string, until: number): Promise<void> {
-    await this.#about(conv, { t: "set", mute_until: until });
-  }
-
-  async setArchived(conv: string, on: boolean): Promise<void> {
-    await this.#about(conv, { t: "set", archived: on });
-  }
-
-  async showPresence(to: Audience): Promise<void> {
-    await this.#inTurn(["show"], () => this.#ask({ t: "show", presence: to }));
-    this.#apply({ u: 0, k: "show", presence: to });
   }
 
   async registerPush(subscription: PushSubscriptionData | undefined): Promise<void> {
@@ -300,7 +167,7 @@ export class Online implements OnlineCalls {
   /** The store has a registration before the server does, so that a sign-out in any tab can remove it. */
   async #register(registration: Command | undefined): Promise<void> {
     const { effects } = this.#state;
-    await this.#inTurn(["push"], async () => {
+    const register = async (): Promise<void> => {
       if (registration) {
         effects.write("push", registration);
         await this.#driver.durable();
@@ -308,7 +175,15 @@ export class Online implements OnlineCalls {
       await this.#ask(registration ?? { t: "push.unreg" });
       if (!registration) effects.write("push", undefined);
       this.#driver.run();
-    });
+    };
+    // One at a time, because one that is retried would undo a later one.
+    const done = registrations.get(this.#state)?.then(register, register) ?? register();
+    registrations.set(this.#state, done);
+    await done;
+  }
+
+  uploadQueued(entry: MessageEntry, signal: AbortSignal): Promise<void> {
+    return uploadQueued(this.#remote, entry, signal, () => this.#driver.run());
   }
 
   async upload(conv: string, data: Blob | Uint8Array | ArrayBuffer, options: UploadOptions = {}): Promise<UploadedFile> {
@@ -326,58 +201,24 @@ export class Online implements OnlineCalls {
     }
   }
 
-  download(conv: string, file: string): Promise<Download> {
-    return download(this.#remote, conv, file);
+  async download(conv: string, file: string): Promise<Download> {
+    return download(this.#remote, this.#state.uploadedTo.get(conv) ?? (await this.#id(conv)), file);
   }
 
-  search(query: SearchQuery): Promise<SearchPage> {
-    return search(this.#remote, query);
+  async search(query: SearchQuery): Promise<SearchPage> {
+    return search(this.#remote, { ...query, conv: query.conv && (await this.#id(query.conv)) });
   }
 
-  thread(conv: string, cseq: number, { signal }: AbortOptions = {}): Promise<readonly FoundMessage[]> {
-    return thread(this.#remote, conv, cseq, signal);
+  async thread(conv: string, cseq: number, { signal }: AbortOptions = {}): Promise<readonly FoundMessage[]> {
+    return thread(this.#remote, await this.#id(conv), cseq, signal);
   }
 
-  history(conv: string, at: HistoryPosition, limit?: number): Promise<HistoryPage> {
-    return history(this.#remote, conv, at, limit);
+  async history(conv: string, at: HistoryPosition, limit?: number): Promise<HistoryPage> {
+    return history(this.#remote, await this.#id(conv), at, limit);
   }
 
   get #remote(): Remote {
     return { state: this.#state, ask: (command) => this.#ask(command) };
-  }
-
-  /** What was so already is no event, and this device may not have known. */
-  #apply(event: Event): void {
-    this.#state.session.mailbox.apply(event);
-    this.#driver.run();
-  }
-
-  /** Of one message, or of how a conversation is shown. */
-  async #about(name: string, command: Command): Promise<void> {
-    const conv = this.#state.archive.resolve(name);
-    await this.#inTurn([`${conv} #${command.cseq}`], () => this.#ask({ ...command, conv }));
-  }
-
-  /** Of these members of a group, after its messages up to this place of the outbox. */
-  async #members(conv: string, users: readonly string[], command: Command, after = 0): Promise<void> {
-    await this.#inTurn(users.map((user) => `${conv} user:${user}`), async () => {
-      await this.#sent(conv, after);
-      await this.#ask({ ...command, conv, mid: this.#state.mid() });
-    });
-  }
-
-  /** One change of a thing after the other: one that is refused for now goes again, and would undo a later one. */
-  #inTurn(things: readonly string[], change: () => Promise<unknown>): Promise<unknown> {
-    const { clock } = this.#state;
-    const last = this.#changes;
-    const until = clock.now() + WAIT_TIME_MAX_MS;
-    const inTime = () => (clock.now() < until ? change() : Promise.reject(new Error("request timed out")));
-    const before = things.flatMap((thing) => last.get(thing) ?? []);
-    const done = before.length ? Promise.all(before).then(inTime) : change();
-    const end = () => things.forEach((thing) => last.get(thing) === ended && last.delete(thing));
-    const ended: Promise<void> = done.then(end, end);
-    for (const thing of things) last.set(thing, ended);
-    return done;
   }
 
   /** Whether it came true in time. */

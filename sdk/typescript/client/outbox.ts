@@ -1,46 +1,45 @@
 /**
- * Messages that the server has not confirmed: what goes out next, in which order, and when again.
+ * Every write that the server has not confirmed: what goes out next, in which order, and when again.
  *
- * Those to one conversation arrive in the order in which they were written, through any refusal: each names the unanswered one before it as `after`.
+ * Each conversation is one queue, which keeps its order through any refusal. Messages are pipelined, and each names the unanswered one before
+ * it as `after`. A change has no such field, so it goes alone: after everything before it has an outcome, and before anything behind it.
  */
 import type { Archive } from "./archive.ts";
 import { refusal } from "./calls.ts";
 import { backoff, type Clock } from "./clock.ts";
 import type { Effects } from "./effects.ts";
 import type { Failure } from "./frames.ts";
-import type { SendDelay } from "./types.ts";
+import type { Body, PendingChange, SendDelay, UploadProgress } from "./types.ts";
+import { uuid } from "./uuid.ts";
+import { BYTES_KEY, type Cancelled, type ChangeEntry, type Entry, entryKey, interleave, isMessage, isOpen, type MessageEntry, needsUpload, OWN, queueOf, type Stored, type Upload, wireBody } from "./writes.ts";
 
-/** A message is not sent again by itself when it is older: servers know a `mid` for 35 days, and clocks differ. */
+/** A write is not sent again by itself when it is older: servers know a `mid` for 35 days, and clocks differ. */
 export const RESEND_AGE_MAX_MS = 30 * 24 * 60 * 60 * 1000;
 /** Failed ones included: some hours of writing without a network. */
 export const OUTBOX_LEN_MAX = 1000;
+/** The server removes an unattached file after 24 hours. */
+const UPLOAD_AGE_MAX_MS = 23 * 60 * 60 * 1000;
 
-export interface Entry {
-  /** Its place in the order. */
-  readonly n: number;
-  readonly mid: string;
-  /** `user:NAME`, also when the conversation has an id by now, or the id of a group. */
-  readonly to: string;
-  /** JSON text: the server compares a repeat byte for byte. */
-  readonly body: string;
-  readonly ts: number;
-  readonly re?: number | undefined;
-  readonly files?: readonly string[] | undefined;
-  /** It is confirmed, and stays until its event comes. */
-  readonly cseq?: number;
-  /** It is given up. */
-  readonly error?: string;
-}
+/** The changes that decide who reads the messages behind them, and for how long. */
+const GUARDS: Readonly<Record<string, string>> = { timer: "the change of the timer", remove: "the removal of a member" };
 
 /** Where the server stored a message. */
 export interface Receipt {
   readonly conv: string;
   readonly cseq: number;
   readonly ts: number;
+  /** Only if the outbox has put file IDs into it. */
+  readonly body?: Body;
 }
 
-/** How sending a message ended. */
-export type Outcome = Receipt | Error;
+/** How a write ended. A change has no receipt. */
+export type Outcome = Receipt | "done" | Error;
+
+/** A write that goes out now, with the unanswered message before it. */
+export interface Departure {
+  readonly entry: Entry;
+  readonly after: string | undefined;
+}
 
 interface Hold {
   until: number;
@@ -50,8 +49,14 @@ interface Hold {
 export class Outbox {
   readonly #archive: Archive;
   readonly #effects: Effects;
+  readonly #clock: Clock;
   /** In their order. */
   readonly #entries = new Map<string, Entry>();
+  readonly #cancelled = new Map<string, Cancelled>();
+  /** The files of the messages, by their local IDs. */
+  readonly #bytes = new Map<string, Blob>();
+  /** The messages whose files are being uploaded. Unlike commands, uploads outlast the connection. */
+  readonly #uploading = new Map<string, { readonly ending: AbortController; progress?: UploadProgress }>();
   /** On their way, each with the `mid` that it named as `after`. */
   readonly #flying = new Map<string, string | undefined>();
   /** They wait for the one before them to go again. */
@@ -60,25 +65,40 @@ export class Outbox {
   readonly #holds = new Map<string, Hold>();
   /** The ends of the pauses that the server requested, keyed like `#holds`. Neither a reconnect nor another response shortens them. */
   readonly #pauses = new Map<string, number>();
-  /** The latest temporary refusal of each message that has no outcome yet. */
-  readonly #delays = new Map<string, SendDelay>();
-  /** Each is called when a message is stored or has failed. */
-  readonly observers = new Set<(mid: string, outcome: Outcome) => void>();
-  /** Changes that have no answer yet: of which conversation, and behind which place. Later messages there wait for them. */
-  readonly changes = new Set<readonly [conv: string, n: number]>();
-  /** Why messages that were being sent are gone, after {@link discardAll}. */
+  /** The latest temporary refusal of each write that has no outcome yet, with the key of its hold. */
+  readonly #delays = new Map<string, { readonly key: string; readonly delay: SendDelay }>();
+  /** The result of {@link changes}, until it is out of date. */
+  #changes: readonly PendingChange[] | undefined;
+  /** Each is called when a write has its outcome. It returns whether a caller receives that outcome. */
+  readonly observers = new Set<(mid: string, outcome: Outcome) => boolean>();
+  /** Why writes that were being sent are gone, after {@link discardAll}. */
   discarded: Error | undefined;
-  #saved: number;
-  newest = 0;
+  /** Nothing goes out. */
+  isPaused = false;
+  /** The writes that wait for the store, each with the value of {@link edits} that the store must reach. */
+  readonly #unsaved = new Map<string, number>();
+  #edits = 0;
+  #newest = 0;
 
-  constructor(archive: Archive, effects: Effects, kept: readonly Entry[]) {
+  constructor(archive: Archive, effects: Effects, clock: Clock) {
     this.#archive = archive;
     this.#effects = effects;
-    for (const entry of [...kept].sort((a, b) => a.n - b.n)) {
-      this.#entries.set(entry.mid, entry);
-      this.newest = entry.n;
+    this.#clock = clock;
+  }
+
+  /** Takes in what the store has of an outbox: this tab's own at the start, and later that of each tab that closes. */
+  restore(records: readonly (readonly [key: string, value: unknown])[]): void {
+    const stored = queueOf(records);
+    const locals = new Set(stored.flatMap((entry) => uploadsOf(entry).map(({ local }) => BYTES_KEY + local)));
+    for (const [key, bytes] of records) {
+      if (locals.has(key)) this.#bytes.set(key.slice(BYTES_KEY.length), new Blob([bytes as ArrayBuffer]));
+      else if (key.startsWith(BYTES_KEY)) this.#effects.write(key, undefined);
     }
-    this.#saved = this.newest;
+    for (const entry of stored) if ("isCancelled" in entry) this.#cancelled.set(entry.mid, entry);
+    const merged = interleave(this.all(), stored.filter((entry): entry is Entry => !("isCancelled" in entry)));
+    this.#entries.clear();
+    for (const entry of merged) this.#keep({ ...entry, n: ++this.#newest });
+    for (const entry of stored) this.#reconcile(entry);
   }
 
   get(mid: string): Entry | undefined {
@@ -89,37 +109,81 @@ export class Outbox {
     return [...this.#entries.values()];
   }
 
-  /** The messages that have no outcome yet. */
+  messages(): MessageEntry[] {
+    return this.all().filter(isMessage);
+  }
+
+  /** The same array until it changes. */
+  changes(): readonly PendingChange[] {
+    this.#changes ??= this.all().flatMap((entry) => (isMessage(entry) ? [] : [this.#describe(entry)]));
+    return this.#changes;
+  }
+
+  /** The writes that have no outcome yet. */
   unsent(): Entry[] {
     return this.all().filter(isOpen);
   }
 
-  /** The temporary refusal that delays the messages to this conversation the longest. A 429 delays all conversations. */
-  delay(conv: string): SendDelay | undefined {
-    const id = this.#archive.resolve(conv);
-    const applies = (mid: string, { code }: SendDelay) => code === 429 || this.#archive.resolve(this.#entries.get(mid)?.to ?? "") === id;
-    const delays = [...this.#delays].flatMap(([mid, delay]) => (applies(mid, delay) ? [delay] : []));
-    return delays.sort((a, b) => b.retryAt - a.retryAt)[0];
+  file(local: string): Blob | undefined {
+    return this.#bytes.get(local);
   }
 
-  add(message: Omit<Entry, "n">): Entry {
+  progress(mid: string): UploadProgress | undefined {
+    return this.#uploading.get(mid)?.progress;
+  }
+
+  /** The temporary refusal that delays the writes to this conversation the longest. A message's 429 delays all conversations. */
+  delay(conv: string): SendDelay | undefined {
+    const id = this.#archive.resolve(conv);
+    const delays = [...this.#delays.values()].filter(({ key }) => !key || this.#archive.resolve(key) === id);
+    return delays.map(({ delay }) => delay).sort((a, b) => b.retryAt - a.retryAt)[0];
+  }
+
+  /** `files` has the bytes of a message's `uploads`. */
+  add<T extends Omit<MessageEntry, "n"> | Omit<ChangeEntry, "n">>(write: T, files?: ReadonlyMap<string, Blob>): T & { n: number } {
     if (this.#entries.size >= OUTBOX_LEN_MAX) throw new Error("the outbox is full");
-    const entry = { ...message, n: ++this.newest };
-    this.#keep(entry);
-    return entry;
+    for (const [local, blob] of files ?? []) {
+      this.#bytes.set(local, blob);
+      this.#effects.write(BYTES_KEY + local, blob);
+    }
+    return this.#append(write);
+  }
+
+  /** Sends a failed message again under a new ID. Files that the server still has are not uploaded again. */
+  retry(mid: string): void {
+    const entry = this.get(mid);
+    if (!entry?.error) return;
+    const { error: _, ...message } = entry;
+    this.#drop(entry);
+    const ts = this.#clock.unix();
+    this.#append({ ...message, mid: uuid(ts), ts });
+  }
+
+  /** Withdraws a message that has no outcome yet. Returns whether there was one. */
+  cancel(mid: string): boolean {
+    const entry = this.get(mid);
+    if (!entry || !isMessage(entry) || !isOpen(entry)) return false;
+    this.remove(mid);
+    this.#finish(mid, new DOMException("the message was cancelled", "AbortError"));
+    const cancelled: Cancelled = { n: entry.n, mid, to: entry.to, ts: this.#clock.unix(), isCancelled: true };
+    this.#cancelled.set(mid, cancelled);
+    this.#effects.write(entryKey(cancelled), cancelled);
+    return true;
   }
 
   remove(mid: string): void {
-    const entry = this.#land(mid);
+    const entry = this.get(mid);
     if (!entry) return;
-    this.#entries.delete(mid);
-    this.#refused.delete(mid);
-    this.#effects.write(`o/${mid}`, undefined);
-    this.#archive.touch(entry.to);
+    this.#drop(entry);
+    for (const { local } of uploadsOf(entry)) {
+      this.#bytes.delete(local);
+      this.#effects.write(BYTES_KEY + local, undefined);
+    }
   }
 
-  /** Empties the outbox. Whoever waits for a message gets `error`. */
+  /** Empties the outbox. Whoever waits for a write gets `error`. */
   discardAll(error: Error): void {
+    this.#cancelled.clear();
     for (const entry of this.all()) {
       this.remove(entry.mid);
       if (!isOpen(entry)) continue;
@@ -128,9 +192,18 @@ export class Outbox {
     }
   }
 
-  /** Everything up to this place is in the store and may go out. */
-  saved(n: number): void {
-    this.#saved = n;
+  /** Read it before a write to the store, and pass it to {@link saved} afterwards. */
+  get edits(): number {
+    return this.#edits;
+  }
+
+  /** The place of the newest write. */
+  get newest(): number {
+    return this.#newest;
+  }
+
+  saved(edits: number): void {
+    for (const [mid, edit] of this.#unsaved) if (edit <= edits) this.#unsaved.delete(mid);
   }
 
   /** The connection is gone: what was not answered goes out again. */
@@ -140,72 +213,117 @@ export class Outbox {
     this.#holds.clear();
   }
 
-  /** Gives up what is too old. */
-  expire(unix: number): void {
+  /** The client has stopped. */
+  stop(): void {
+    for (const mid of this.#uploading.keys()) this.#endUpload(mid);
+  }
+
+  /** A restore has rewritten history, so a change could hit another message than the user meant. */
+  renumbered(): void {
     for (const entry of this.all()) {
+      if (!isMessage(entry) && (entry.command["cseq"] ?? entry.command["upto"])) this.#fail(entry, new Error("history was restored"));
+    }
+  }
+
+  /** Fails what is too old. */
+  expire(unix: number): void {
+    for (const entry of this.#entries.values()) {
       const isOld = isOpen(entry) && !this.#flying.has(entry.mid) && unix - entry.ts > RESEND_AGE_MAX_MS;
       if (isOld) this.#fail(entry, new Error("older than 30 days; it may have arrived"));
     }
   }
 
-  /** What goes out now: at most `room`, each with the unanswered one before it. */
-  next(now: number, room: number): { entry: Entry; after: string | undefined }[] {
-    const batch: { entry: Entry; after: string | undefined }[] = [];
+  /** What goes out now: at most `room`. `isReady` can keep a change back, and with it the rest of its queue. */
+  next(now: number, room: number, isReady: (change: ChangeEntry) => boolean): Departure[] {
+    const batch: Departure[] = [];
     const before = new Map<string, { mid: string; goes: boolean }>();
     const blocked = new Set<string>();
     for (const [key, until] of this.#pauses) if (until <= now) this.#pauses.delete(key);
-    if (this.#isHeld("", now)) return batch;
     for (const entry of this.#entries.values()) {
-      if (batch.length >= room) break;
+      if (batch.length >= room || this.isPaused) break;
       const { mid, to } = entry;
-      if (!isOpen(entry)) continue;
-      const last = before.get(to);
-      if (this.#flying.has(mid)) {
-        before.set(to, { mid, goes: false });
-        continue;
-      }
-      // Refused for its predecessor's sake, it goes again with it or after it.
-      const waits = this.#refused.has(mid) && last && !last.goes;
-      if (waits || blocked.has(to) || entry.n > this.#saved || this.#isHeld(to, now) || this.#isBehindChange(entry)) {
-        blocked.add(to);
-        continue;
-      }
+      const queue = this.#archive.resolve(to);
+      if (!isOpen(entry) || blocked.has(queue)) continue;
+      const last = before.get(queue);
+      const isAway = this.#flying.has(mid) || this.#uploading.has(mid);
+      // Refused for its predecessor's sake, a message goes again with it or after it.
+      const waits = (): boolean => (isMessage(entry) ? (this.#refused.has(mid) && !!last && !last.goes) || this.#isHeld("", now) : !!last || !isReady(entry));
+      const goes = !isAway && !this.#unsaved.has(mid) && !this.#isHeld(to, now) && !waits();
+      if (!(isAway || goes) || !isMessage(entry) || needsUpload(entry)) blocked.add(queue);
+      before.set(queue, { mid, goes });
+      if (!goes) continue;
       this.#refused.delete(mid);
-      this.#flying.set(mid, last?.mid);
+      if (needsUpload(entry)) this.#uploading.set(mid, { ending: new AbortController() });
+      else this.#flying.set(mid, last?.mid);
       batch.push({ entry, after: last?.mid });
-      before.set(to, { mid, goes: true });
     }
     return batch;
   }
 
-  /** It is durable at the server. */
+  /** It aborts when the upload that {@link next} has started is no longer wanted. */
+  uploadSignal(mid: string): AbortSignal {
+    return this.#uploading.get(mid)?.ending.signal ?? AbortSignal.abort();
+  }
+
+  progressed(mid: string, progress: UploadProgress): void {
+    const upload = this.#uploading.get(mid);
+    if (!upload) return;
+    upload.progress = progress;
+    this.#effects.tell({ kind: "progress", mid });
+  }
+
+  /** Records how far one file has got. The upload ends with the last one. */
+  uploaded(mid: string, upload: Upload): void {
+    const entry = this.get(mid);
+    if (!entry || !isMessage(entry)) return;
+    const after = { ...entry, uploads: uploadsOf(entry).map((other) => (other.local === upload.local ? upload : other)) };
+    // A repeat must have the same files, so the message waits until the store has their IDs.
+    this.#unsaved.set(mid, ++this.#edits);
+    this.#keep(after);
+    if (!needsUpload(after)) this.#endUpload(mid);
+  }
+
+  /** A message is durable at the server. */
   accepted(mid: string, receipt: Receipt): void {
     const entry = this.#land(mid);
-    if (!entry) return;
+    if (!entry || !isMessage(entry)) return this.arrived(mid, receipt);
     this.#holds.delete(entry.to);
     this.#holds.delete("");
     this.#keep({ ...entry, cseq: receipt.cseq, ts: receipt.ts });
-    this.#finish(mid, receipt);
+    this.#finish(mid, withBody(receipt, entry));
     if (isUnlisted(this.#archive, entry.to)) this.remove(mid);
   }
 
   /** The message is stored, and its conversation already includes it. */
   arrived(mid: string, receipt: Receipt): void {
+    const entry = this.get(mid);
     this.remove(mid);
-    this.#finish(mid, receipt);
+    this.#finish(mid, withBody(receipt, entry));
+    const cancelled = this.#forget(mid);
+    const ts = this.#clock.unix();
+    if (cancelled) this.#append({ mid: uuid(ts), to: cancelled.to, ts, command: { t: "del", conv: receipt.conv, cseq: receipt.cseq } });
   }
 
-  /** The server said no: for now, or for good. */
-  refused(mid: string, why: Failure, clock: Clock): void {
-    const after = this.#flying.get(mid);
+  /** The server has made a change. */
+  done({ mid, to }: ChangeEntry): void {
+    this.#holds.delete(to);
+    this.remove(mid);
+    this.#finish(mid, "done");
+  }
+
+  /** The server said no to a write or to its upload: for now, or for good. */
+  refused(mid: string, why: Omit<Failure, "t">): void {
+    const [after, isUpload] = [this.#flying.get(mid), this.#uploading.has(mid)];
     const entry = this.#land(mid);
     if (!entry) return;
+    if (why.code === 404 && this.#expireUploads(entry)) return;
     if (!why.temp) return this.#fail(entry, refusal(why));
     this.#refused.add(mid);
     // What becomes of its predecessor decides about it: one that is gone is not named again.
     if (why.name === "out_of_order" && after) return;
-    const key = why.code === 429 ? "" : entry.to;
+    const key = why.code === 429 && isMessage(entry) && !isUpload ? "" : entry.to;
     const hold = this.#holds.get(key) ?? { until: 0, tries: 0 };
+    const clock = this.#clock;
     const now = clock.now();
     // A pipeline that is refused as a whole counts as one failure.
     const wait = hold.until > now ? 0 : backoff(hold.tries++, clock);
@@ -213,13 +331,19 @@ export class Outbox {
     this.#holds.set(key, hold);
     if (why.retry_ms) this.#pauses.set(key, Math.max(this.#pauses.get(key) ?? 0, now + why.retry_ms));
     const retryAt = clock.unix() + this.#heldUntil(key) - now;
-    this.#delays.set(mid, { code: why.code, reason: why.name, message: why.msg || why.name, retryAt });
+    this.#delays.set(mid, { key, delay: { code: why.code, reason: why.name, message: why.msg || why.name, retryAt } });
     this.#effects.tell({ kind: "delay" });
+  }
+
+  /** Ends a write for good, whatever kind of error this is. */
+  fail(mid: string, error: Error): void {
+    const entry = this.#land(mid);
+    if (entry) this.#fail(entry, error);
   }
 
   /** What was confirmed there up to this number is shown, or is history. Without a target: what was confirmed anywhere. */
   settle(to?: string, upto = Infinity): void {
-    for (const entry of this.all()) {
+    for (const entry of this.#entries.values()) {
       if (entry.cseq && entry.cseq <= upto && (to ?? entry.to) === entry.to) this.remove(entry.mid);
     }
   }
@@ -230,29 +354,95 @@ export class Outbox {
     return Math.min(...ends.filter((until) => until > now));
   }
 
-  #fail(entry: Entry, error: Error): void {
-    this.#keep({ ...entry, error: error.message });
-    this.#finish(entry.mid, error);
+  /** A stored message may have arrived, and be here already. */
+  #reconcile({ mid, to, ts, ...entry }: Stored): void {
+    const conv = this.#archive.resolve(to);
+    const here = this.#archive.list(conv).find((message) => message.mid === mid);
+    if (here) this.arrived(mid, { conv, cseq: here.cseq, ts: here.ts });
+    // Earlier releases kept confirmed messages to a group that the user had left.
+    else if ("cseq" in entry && entry.cseq && isUnlisted(this.#archive, to)) this.remove(mid);
+    else if (this.#clock.unix() - ts > RESEND_AGE_MAX_MS) this.#forget(mid);
   }
 
-  #finish(mid: string, outcome: Outcome): void {
+  #forget(mid: string): Cancelled | undefined {
+    const cancelled = this.#cancelled.get(mid);
+    if (cancelled) this.#effects.write(entryKey(cancelled), undefined);
+    this.#cancelled.delete(mid);
+    return cancelled;
+  }
+
+  /** Forgets the uploads that the server has removed by now, so that they are repeated. Returns whether there were any. */
+  #expireUploads(entry: Entry): boolean {
+    const isOld = ({ reserved }: Upload): boolean => !!reserved && this.#clock.unix() - reserved.at > UPLOAD_AGE_MAX_MS;
+    if (!isMessage(entry) || !entry.uploads?.some(isOld)) return false;
+    this.#keep({ ...entry, uploads: entry.uploads.map((upload) => (isOld(upload) ? { ...upload, reserved: undefined, type: undefined } : upload)) });
+    return true;
+  }
+
+  /** The messages behind a failed guard fail in the same write to the store, so that no restart can send them. */
+  #fail(entry: Entry, error: Error): void {
+    if (isMessage(entry)) {
+      this.#land(entry.mid);
+      this.#keep({ ...entry, error: error.message });
+      this.#finish(entry.mid, error);
+      return;
+    }
+    this.remove(entry.mid);
+    if (!this.#finish(entry.mid, error)) this.#effects.tell({ kind: "refused", mid: entry.mid, change: this.#describe(entry), error });
+    const guard = GUARDS[entry.command.t];
+    if (!guard) return;
+    const queue = this.#archive.resolve(entry.to);
+    const isBehind = (other: Entry): boolean => other.n > entry.n && isOpen(other) && !this.#flying.has(other.mid) && this.#archive.resolve(other.to) === queue;
+    for (const message of this.messages().filter(isBehind)) this.#fail(message, new Error(`${guard} failed: ${error.message}`, { cause: error }));
+  }
+
+  /** Returns whether a caller receives the outcome. */
+  #finish(mid: string, outcome: Outcome): boolean {
     if (this.#delays.delete(mid)) this.#effects.tell({ kind: "delay" });
-    for (const observer of this.observers) observer(mid, outcome);
+    return [...this.observers].filter((observer) => observer(mid, outcome)).length > 0;
   }
 
   #land(mid: string): Entry | undefined {
     this.#flying.delete(mid);
+    this.#endUpload(mid);
     return this.#entries.get(mid);
+  }
+
+  #endUpload(mid: string): void {
+    this.#uploading.get(mid)?.ending.abort();
+    if (this.#uploading.delete(mid)) this.#effects.tell({ kind: "progress", mid });
+  }
+
+  #append<T extends Omit<MessageEntry, "n"> | Omit<ChangeEntry, "n">>(write: T): T & { n: number } {
+    const entry = { ...write, n: ++this.#newest };
+    this.#unsaved.set(entry.mid, ++this.#edits);
+    this.#keep(entry);
+    return entry;
   }
 
   #keep(entry: Entry): void {
     this.#entries.set(entry.mid, entry);
-    this.#effects.write(`o/${entry.mid}`, entry);
-    this.#archive.touch(entry.to);
+    this.#effects.write(entryKey(entry), entry);
+    this.#touch(entry);
   }
 
-  #isBehindChange(entry: Entry): boolean {
-    return [...this.changes].some(([conv, n]) => entry.n > n && this.#archive.resolve(conv) === this.#archive.resolve(entry.to));
+  /** Leaves the files. */
+  #drop(entry: Entry): void {
+    this.#land(entry.mid);
+    this.#entries.delete(entry.mid);
+    this.#refused.delete(entry.mid);
+    this.#effects.write(entryKey(entry), undefined);
+    this.#touch(entry);
+  }
+
+  #touch(entry: Entry): void {
+    if (isMessage(entry)) return this.#archive.touch(entry.to);
+    this.#changes = undefined;
+    this.#effects.tell({ kind: "pending" });
+  }
+
+  #describe({ mid, to, command: { conv: _, ...command } }: ChangeEntry): PendingChange {
+    return { mid, ...(to !== OWN && { conv: to }), command };
   }
 
   #isHeld(to: string, now: number): boolean {
@@ -265,10 +455,14 @@ export class Outbox {
 }
 
 /** Whether this is a conversation that has left the list, or is not in it yet. A message to it may never get its event. */
-export function isUnlisted(archive: Archive, to: string): boolean {
+function isUnlisted(archive: Archive, to: string): boolean {
   return !to.startsWith("user:") && !archive.get(to);
 }
 
-function isOpen(entry: Entry): boolean {
-  return !entry.cseq && !entry.error;
+function withBody(receipt: Receipt, entry: Entry | undefined): Receipt {
+  return entry && isMessage(entry) && entry.uploads ? { ...receipt, body: wireBody(entry) } : receipt;
+}
+
+function uploadsOf(entry: Stored): readonly Upload[] {
+  return (isMessage(entry) && entry.uploads) || [];
 }

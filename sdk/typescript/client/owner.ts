@@ -1,11 +1,11 @@
 /** One user's data in a store, across all tabs: what a sign-out counts and removes, and how the other tabs learn of it. */
 import type { Command } from "./calls.ts";
-import type { Entry } from "./outbox.ts";
 import type { SignOutReason, Store } from "./types.ts";
+import type { Stored } from "./writes.ts";
 
 /** What the user's slots hold, including those of closed tabs. */
 export interface Holdings {
-  /** The `mid` of each message that the server has not stored. */
+  /** The `mid` of each write that the server has not confirmed. */
   readonly unsent: readonly string[];
   /** The latest `push.reg` of each device. */
   readonly registrations: readonly Command[];
@@ -88,7 +88,7 @@ export class Owner {
 function holdingsOf(entries: readonly [key: string, value: unknown][]): Holdings {
   const values = (kind: string): unknown[] => entries.filter(([key]) => key.split("/")[2] === kind).map(([, value]) => value);
   return {
-    unsent: (values("o") as Entry[]).filter(({ cseq }) => !cseq).map(({ mid }) => mid),
+    unsent: ([...values("o"), ...values("w")] as Stored[]).flatMap((entry) => ("isCancelled" in entry || entry.cseq ? [] : [entry.mid])),
     registrations: values("push") as Command[],
   };
 }

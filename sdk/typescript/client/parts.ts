@@ -9,6 +9,7 @@ export type Output =
   | { readonly do: "token" }
   | { readonly do: "connect"; readonly url: string }
   | { readonly do: "send"; readonly text: string }
+  | { readonly do: "upload"; readonly mid: string }
   | { readonly do: "disconnect" };
 
 /** A place in the mailbox. */

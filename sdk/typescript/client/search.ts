@@ -10,8 +10,7 @@ const THREAD_LEN_MAX = 20_000;
 
 /** The server bounds the work of one request, so it can return an empty page that is not the last. This skips those. */
 export async function search(remote: Remote, query: SearchQuery): Promise<SearchPage> {
-  const { q, from, mentions, re, limit, signal } = query;
-  const conv = query.conv === undefined ? undefined : remote.state.archive.resolve(query.conv);
+  const { conv, q, from, mentions, re, limit, signal } = query;
   if (conv && isUnused(conv)) return { messages: [], next: null };
   for (let cursor = query.cursor; ; ) {
     const { msgs, next } = await abortable(signal, () => remote.ask<"found">({ t: "search", conv, q, from, mentions, re, cursor, limit }));
@@ -33,8 +32,7 @@ export async function thread(remote: Remote, conv: string, re: number, signal: A
   return replies.reverse();
 }
 
-export async function history(remote: Remote, name: string, at: HistoryPosition, limit: number | undefined): Promise<HistoryPage> {
-  const conv = remote.state.archive.resolve(name);
+export async function history(remote: Remote, conv: string, at: HistoryPosition, limit: number | undefined): Promise<HistoryPage> {
   if (isUnused(conv)) return { messages: [], more: false };
   const page = await remote.ask<"page">({ ...at, t: "hist", conv, limit });
   return { messages: visible(remote, page.msgs), more: !!(page.more || page.more_before || page.more_after) };

@@ -2,7 +2,7 @@
  * One device's session over all its connections, without I/O: a driver tells it what happened, then calls {@link Session.step} and
  * performs its outputs, and again when its deadline has come.
  *
- * A message is in the store before it goes out; an event is in the store, together with the cursor, before it is acked.
+ * A write is in the store before it goes out; an event is in the store, together with the cursor, before it is acked.
  */
 import { Calls } from "./calls.ts";
 import { Company } from "./company.ts";
@@ -12,7 +12,7 @@ import { parse, type ServerFrame, type Snapshot, type Welcome } from "./frames.t
 import { Link } from "./link.ts";
 import { Mailbox } from "./mailbox.ts";
 import type { Cursor, Output, Parts } from "./parts.ts";
-import { sendMessages } from "./sends.ts";
+import { sendWrites } from "./sends.ts";
 import type { Connection, Feature, SignOutReason } from "./types.ts";
 
 /** From the start of an attempt to `welcome`: past it, another server may be quicker. */
@@ -154,6 +154,7 @@ export class Session {
     this.#phase = "stopped";
     this.company.lost();
     this.calls.stop(message);
+    this.#parts.outbox.stop();
     this.#connection({ state: "stopped", why, message });
   }
 
@@ -271,7 +272,7 @@ export class Session {
     }
     expect(!frame.resumed || frame.ep === this.#saved?.ep, frame);
     // Messages that were written before the first session have no sender yet.
-    if (!archive.user) for (const { to } of this.#parts.outbox.all()) archive.touch(to);
+    if (!archive.user) for (const { to } of this.#parts.outbox.messages()) archive.touch(to);
     archive.user = frame.user;
     if (frame.now) archive.ahead = clock.unix() - frame.now;
     this.#ep = frame.ep;
@@ -295,7 +296,10 @@ export class Session {
     expect(this.#phase === "snapshot", frame);
     // Another epoch: history was rewritten, and every number means something else.
     const isSame = !this.cursor || this.cursor.ep === this.#ep;
-    if (!isSame) this.calls.stop("history was restored");
+    if (!isSame) {
+      this.calls.stop("history was restored");
+      this.#parts.outbox.renumbered();
+    }
     this.#errands.forget();
     this.mailbox.snapshot(frame, isSame);
     this.cursor = { ep: this.#ep, useq: frame.at };
@@ -335,7 +339,7 @@ export class Session {
     if (!link.tend()) return this.#leave("heartbeat timed out");
     if (this.#phase === "live") {
       this.mailbox.live();
-      sendMessages(this.#parts, link);
+      sendWrites(this.#parts, this, link);
     }
     if (this.#isReplaying) {
       this.#errands.run();

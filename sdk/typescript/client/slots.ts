@@ -1,45 +1,121 @@
 /**
  * Several tabs of one browser: each is a device of its own, with its own part of the store, from a small pool. The first free slot is taken,
- * with all that is kept there; and what closed tabs left unsent in other slots goes out from here, too.
+ * with all that is kept there; and the outbox of a tab that closes goes to one that is open.
  */
-import type { Entry } from "./outbox.ts";
 import type { Store } from "./types.ts";
+import { uuid } from "./uuid.ts";
+import { BYTES_KEY, ENTRY_KEYS, entryKey, interleave, queueOf, type Stored } from "./writes.ts";
 
 /** Below the 32 devices that a user may have. */
 const SLOTS_MAX = 16;
 
-export interface Slot {
+type Records = [key: string, value: unknown][];
+
+export class Slot {
   readonly number: number;
-  release(): void;
-}
+  readonly #store: Store;
+  /** Starts the names of the user's locks. */
+  readonly #name: string;
+  /** Starts the user's keys. */
+  readonly #owner: string;
+  readonly #unlock: () => void;
+  readonly #released = new AbortController();
+  #listener: (() => void) | undefined;
+  #hasMissedClose = false;
 
-/** Without locks (Node.js, pages without HTTPS) there is none: all use the first one's entries, and the latest tab takes them over. */
-export async function takeSlot(name: string): Promise<Slot | undefined> {
-  if (!globalThis.navigator?.locks) return undefined;
-  for (let number = 0; number < SLOTS_MAX; number++) {
-    const release = await lock(`${name}/${number}`);
-    if (release) return { number, release };
+  private constructor(store: Store, database: string, owner: string, number: number, unlock: () => void) {
+    this.#store = store;
+    this.#name = `${database}/${owner}`;
+    this.#owner = owner;
+    this.number = number;
+    this.#unlock = unlock;
   }
-  throw new Error(`the chat is open in ${SLOTS_MAX} tabs`);
-}
 
-/** Moves the outboxes of closed tabs to the end of this one's. Their ids stay, so a message that had arrived is not sent twice. */
-export async function takeLeftovers(store: Store, name: string, owner: string, own: number): Promise<void> {
-  const outbox = (number: number) => store.list(`${owner}/${number}/o/`) as Promise<[string, Entry][]>;
-  let last = Math.max(0, ...(await outbox(own)).map(([, entry]) => entry.n));
-  for (let number = 0; number < SLOTS_MAX; number++) {
-    if (number === own || !(await outbox(number)).length) continue;
-    const release = await lock(`${name}/${number}`);
-    if (!release) continue;
-    const entries = (await outbox(number)).sort(([, a], [, b]) => a.n - b.n);
-    await store.write(
-      entries.flatMap(([key, entry]): [string, unknown][] => [
-        [key, undefined],
+  /** Without locks (pages without HTTPS) there is none: all use the first one's entries, and the latest tab takes them over. */
+  static async take(store: Store, database: string, owner: string): Promise<Slot | undefined> {
+    if (!globalThis.navigator?.locks) return undefined;
+    for (let number = 0; number < SLOTS_MAX; number++) {
+      const unlock = await lock(`${database}/${owner}/${number}`);
+      if (unlock) return new Slot(store, database, owner, number, unlock);
+    }
+    throw new Error(`the chat is open in ${SLOTS_MAX} tabs`);
+  }
+
+  /**
+   * Shows the other tabs that this one is open, and watches them. Each holds a lock of its own, which the others wait for. They do not wait
+   * for its slot, because a suspended tab would get that lock and never release it.
+   */
+  async meetTabs(): Promise<void> {
+    const { signal } = this.#released;
+    const prefix = `${this.#name}/tab/`;
+    const own = prefix + uuid(Date.now());
+    const watch = (tab: string): void => void navigator.locks.request(tab, { mode: "shared", signal }, () => this.#tabClosed()).catch(() => {});
+    const unlock = await lock(own);
+    const channel = new BroadcastChannel(prefix);
+    channel.onmessage = ({ data }: MessageEvent<string>) => watch(data);
+    channel.postMessage(own);
+    signal.addEventListener("abort", () => {
+      channel.close();
+      unlock?.();
+    });
+    const { held = [] } = await navigator.locks.query();
+    for (const { name } of held) if (name?.startsWith(prefix) && name !== own) watch(name);
+  }
+
+  /** Calls `listener` whenever another tab has closed, and at once if one has done so while this one was loading. */
+  onTabClosed(listener: () => void): void {
+    this.#listener = listener;
+    if (this.#hasMissedClose) listener();
+  }
+
+  /**
+   * Moves the outboxes of closed tabs into this slot, behind the place `last`. Returns their records, in the order in which they were written.
+   * Their IDs stay, so a write that had arrived is not applied twice.
+   */
+  async takeLeftovers(last: number): Promise<Records> {
+    const unlocks: (() => void)[] = [];
+    try {
+      const [removed, queues, files]: [string[], Stored[][], Records] = [[], [], []];
+      for (let number = 0; number < SLOTS_MAX; number++) {
+        if (number === this.number || !(await this.#hasWrites(number))) continue;
+        const unlock = await lock(`${this.#name}/${number}`);
+        if (!unlock) continue;
+        unlocks.push(unlock);
+        const records = await this.#list(number, [...ENTRY_KEYS, BYTES_KEY]);
+        removed.push(...records.map(([key]) => `${this.#owner}/${number}/${key}`));
+        files.push(...records.filter(([key]) => key.startsWith(BYTES_KEY)));
         // What the server confirmed comes by itself.
-        [`${owner}/${own}/o/${entry.mid}`, entry.cseq ? undefined : { ...entry, n: ++last }],
-      ]),
-    );
-    release();
+        queues.push(queueOf(records).filter((entry) => "isCancelled" in entry || !entry.cseq));
+      }
+      const moved: Records = [...files, ...queues.reduce(interleave<Stored>, []).map((entry, at): Records[number] => [entryKey(entry), { ...entry, n: last + 1 + at }])];
+      const own = `${this.#owner}/${this.number}/`;
+      if (removed.length) await this.#store.write([...removed.map((key): Records[number] => [key, undefined]), ...moved.map(([key, value]): Records[number] => [own + key, value])]);
+      return moved;
+    } finally {
+      for (const unlock of unlocks) unlock();
+    }
+  }
+
+  /** The slot goes first, so that it is free when the other tabs look. */
+  release(): void {
+    this.#unlock();
+    this.#released.abort();
+  }
+
+  #tabClosed(): void {
+    this.#hasMissedClose = true;
+    this.#listener?.();
+  }
+
+  /** Reads no files. */
+  async #hasWrites(number: number): Promise<boolean> {
+    return (await this.#list(number, ENTRY_KEYS)).length > 0;
+  }
+
+  async #list(number: number, kinds: readonly string[]): Promise<Records> {
+    const prefix = `${this.#owner}/${number}/`;
+    const lists = await Promise.all(kinds.map((kind) => this.#store.list(prefix + kind)));
+    return lists.flat().map(([key, value]) => [key.slice(prefix.length), value]);
   }
 }
 

@@ -3,7 +3,7 @@ import { Archive } from "./archive.ts";
 import type { Clock } from "./clock.ts";
 import type { Access } from "./dialer.ts";
 import { Effects } from "./effects.ts";
-import { type Entry, isUnlisted, Outbox } from "./outbox.ts";
+import { Outbox } from "./outbox.ts";
 import type { Cursor } from "./parts.ts";
 import { Session } from "./session.ts";
 import { uuid } from "./uuid.ts";
@@ -11,7 +11,7 @@ import { View } from "./view.ts";
 
 type Entries = readonly (readonly [key: string, value: unknown])[];
 
-/** What the store has under `s`, beside conversations (`c/`), messages (`m/`), pins (`p/`), the outbox (`o/`) and the registration (`push`). */
+/** What the store has under `s`, beside conversations (`c/`), messages (`m/`), pins (`p/`), members (`g/`), the outbox and `push`. */
 interface Saved {
   readonly device: string;
   readonly user: string | undefined;
@@ -47,19 +47,15 @@ export class State {
 
   constructor(clock: Clock, config: Config, entries: Entries) {
     const saved = entries.find(([key]) => key === "s")?.[1] as Saved | undefined;
-    const waiting = entries.filter(([key]) => key.startsWith("o/")).map(([, value]) => value as Entry);
     this.clock = clock;
     this.archive = new Archive(this.effects, entries);
     this.archive.user = saved?.user ?? config.user;
     this.archive.ahead = saved?.ahead ?? 0;
-    this.outbox = new Outbox(this.archive, this.effects, waiting);
+    this.outbox = new Outbox(this.archive, this.effects, clock);
     this.view = new View(this.archive, this.outbox);
-    // What another tab left unsent may have arrived, and be here already.
-    for (const { mid, to, cseq } of this.outbox.all()) {
-      const isHere = this.archive.list(this.archive.resolve(to)).some((message) => message.mid === mid);
-      // Earlier releases kept confirmed messages to a group that the user had left.
-      if (isHere || (cseq && isUnlisted(this.archive, to))) this.outbox.remove(mid);
-    }
+    this.outbox.restore(entries);
+    // No listener exists yet.
+    this.effects.changes();
     this.#device = config.device ?? saved?.device ?? this.mid();
     this.session = new Session(this, this.#device, config, saved?.cursor);
     this.session.mailbox.next = saved?.next;
@@ -92,8 +88,8 @@ export class State {
       this.effects.write("s", (this.#written = { device: this.#device, user, cursor, next, isIncomplete, ahead, pushKey, features, unlisted }));
     }
     const entries = [...this.effects.writes];
-    const { newest } = this.outbox;
+    const { edits } = this.outbox;
     this.effects.writes.clear();
-    return entries.length ? { entries, saved: () => this.session.saved(cursor, newest) } : undefined;
+    return entries.length ? { entries, saved: () => this.session.saved(cursor, edits) } : undefined;
   }
 }

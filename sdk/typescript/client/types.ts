@@ -3,7 +3,7 @@
  *
  * All data here is a snapshot: never changed in place, replaced when something happened.
  */
-import type { AbortOptions, DeviceRegistration, Download, FoundMessage, GroupNotice, HistoryPage, HistoryPosition, SearchPage, SearchQuery, SendOptions, UploadedFile, UploadOptions } from "./content.ts";
+import type { AbortOptions, DeviceRegistration, Download, FoundMessage, GroupNotice, HistoryPage, HistoryPosition, SearchPage, SearchQuery, SendOptions, UploadedFile, UploadOptions, UploadProgress } from "./content.ts";
 
 export type * from "./content.ts";
 
@@ -138,8 +138,14 @@ export type Update =
   | { readonly kind: "role"; readonly conv: string }
   /** {@link ChatClient.sendDelay} changed for some conversations. */
   | { readonly kind: "delay" }
-  /** A message was edited, deleted, hidden or reacted to. It need not be in {@link ChatClient.messages}. Large groups do not report this. */
+  /** A message was edited, deleted, hidden or reacted to. It need not be in {@link ChatClient.messages}. A large group omits it after 500 missed events. */
   | { readonly kind: "amended"; readonly conv: string; readonly cseq: number }
+  /** {@link ChatClient.pendingChanges} changed. */
+  | { readonly kind: "pending" }
+  /** A change has failed that no call is waiting for, for example one from before a reload. `error` is a {@link Refusal} if the server refused it. */
+  | { readonly kind: "refused"; readonly mid: string; readonly change: PendingChange; readonly error: Error }
+  /** {@link ChatClient.sendProgress} changed for this message. */
+  | { readonly kind: "progress"; readonly mid: string }
   /** Never delivered. It stands for the kinds of later releases, so that no `switch` can be exhaustive. */
   | { readonly kind: `future:${string}` };
 
@@ -170,8 +176,8 @@ export interface ClientOptions {
   /**
    * Where outbox, cursor and what was seen are kept. In a browser IndexedDB by default, else memory.
    *
-   * Each open tab has a part of IndexedDB to itself and is a device of its own; what a closed tab left unsent goes out from the next tab that
-   * opens. A store of your own serves one {@link ChatClient} at a time.
+   * Each open tab has a part of IndexedDB to itself and is a device of its own; what a closed tab left unsent goes out from another open
+   * tab, or from the next one. A store of your own serves one {@link ChatClient} at a time.
    */
   readonly store?: Store;
   /** Distinguishes devices of one user, `[A-Za-z0-9._-]{1,64}`. Made and kept in the store by default, one for each open tab. */
@@ -207,6 +213,26 @@ export interface WebSocketLike {
 export interface WaitOptions {
   /** How long to wait, in milliseconds. `Infinity` removes the limit. */
   readonly timeoutMs?: number;
+}
+
+/** The options of a change: an edit, a reaction, a block, … */
+export interface WriteOptions extends WaitOptions {
+  /**
+   * `confirmed`, the default: the call resolves when the server has made the change, and rejects with its {@link Refusal}. After `timeoutMs`
+   * (30 s by default), or if the client stops, it rejects with an error whose `queued` is true, and the change stays in the outbox.
+   *
+   * `queued`: it resolves when the change is durable in the outbox. A `refused` update reports a later failure.
+   */
+  readonly until?: "confirmed" | "queued";
+}
+
+/** A write in the outbox that is not a message. */
+export interface PendingChange {
+  readonly mid: string;
+  /** A group's ID, or `user:NAME`. Absent if it concerns no conversation. */
+  readonly conv?: string;
+  /** As in the protocol, without `conv` and `mid`: `{ t: "timer", ttl_ms: 60000 }`. */
+  readonly command: { readonly t: string; readonly [field: string]: unknown };
 }
 
 /** `user`: the application called `signOut`, in this tab or another one. */
@@ -275,6 +301,8 @@ export interface Refusal extends Error {
  *
  * Reading is synchronous and works offline, from what was synced. Where `conv` is wanted, `user:NAME` names the direct conversation with that user.
  *
+ * Messages and all calls that take {@link WriteOptions} go through the outbox, in order per conversation, and outlast a restart.
+ *
  * A call that requires a feature fails at once with a {@link Refusal} if the cluster has not enabled that feature.
  *
  * Later releases add members, so do not implement this interface: for a test double, `Pick` the members that you use.
@@ -288,45 +316,60 @@ export interface ChatClient {
   conversation(conv: string): ClientConversation | undefined;
   /** Without gaps, ascending: the newest ones that are here, then the outbox. May begin empty: {@link loadOlder} fetches the newest ones, too. */
   messages(conv: string): readonly ClientMessage[];
-  /** Fetches what comes before {@link messages}. False: it begins there. */
+  /** Fetches what comes before {@link messages}, and the conversation if it is not listed yet. False: it begins there. An unknown ID gives 404. */
   loadOlder(conv: string): Promise<boolean>;
   /** Fetches more of {@link conversations}. False: these are all. */
   loadConversations(): Promise<boolean>;
-  /** Puts a message into the outbox; resolves when it is durable there. What becomes of it shows in {@link messages}. */
+  /**
+   * Puts a message into the outbox; resolves when it is durable there. What becomes of it shows in {@link messages}.
+   *
+   * Each `Blob` in the body is stored with it, uploaded, and replaced by its file ID: `{ files: [{ id: file, name: file.name }] }`. A `type`
+   * beside such an `id` is replaced by the one that the server detects.
+   */
   send(conv: string, body: Body, options?: SendOptions): Promise<ClientMessage>;
   /** Drops a failed message, or sends it again under a new id. */
   discard(conv: string, mid: string): Promise<void>;
   retry(conv: string, mid: string): Promise<void>;
+  /** Withdraws a message that is `sending`. If the server turns out to have stored it, the client deletes it. False: it is not `sending`. */
+  cancel(conv: string, mid: string): Promise<boolean>;
+  /** The changes that the server has not confirmed, oldest first. The rest of the state does not include them yet. */
+  pendingChanges(): readonly PendingChange[];
+  /** The content of a file in the outbox, by the ID that its message's body has there. */
+  pendingFile(id: string): Blob | undefined;
+  /** The bytes of all of a message's files, while they are being uploaded. */
+  sendProgress(mid: string): UploadProgress | undefined;
   /** This user has seen everything up to here. */
   markRead(conv: string, upto: number): void;
 
+  /** Needs a connection, because the server chooses the ID. */
   makeGroup(name: string, users: readonly string[]): Promise<string>;
-  /** Waits, as `leave` does, until what was written to the group before is sent. Later messages wait for its answer, and for that of `removeMembers`. */
-  addMembers(conv: string, users: readonly string[]): Promise<void>;
-  removeMembers(conv: string, users: readonly string[]): Promise<void>;
-  /** Waits until what was written to the group is sent; fails if that takes more than 30 s. */
-  leave(conv: string): Promise<void>;
+  addMembers(conv: string, users: readonly string[], options?: WriteOptions): Promise<void>;
+  /** If it fails, so do the messages that are queued behind it. */
+  removeMembers(conv: string, users: readonly string[], options?: WriteOptions): Promise<void>;
+  leave(conv: string, options?: WriteOptions): Promise<void>;
   /** `owner` transfers the group to `user`, and the caller becomes an admin. That requires the feature `rename`. */
-  changeRole(conv: string, user: string, role: Member["role"]): Promise<void>;
+  changeRole(conv: string, user: string, role: Member["role"], options?: WriteOptions): Promise<void>;
   /** All of them, page by page. */
   members(conv: string): Promise<readonly Member[]>;
+  /** The users that {@link members} returned last. It works offline, for example to complete mentions, and no event updates it. */
+  knownMembers(conv: string): readonly string[] | undefined;
 
-  /** New messages end by themselves after so long: 5 seconds to a year, or 0, and they stay. In a group its admins choose. It keeps its place among messages, as `addMembers` does. */
-  setTimer(conv: string, ms: number): Promise<void>;
+  /** New messages end by themselves after so long: 5 seconds to a year, or 0, and they stay. In a group its admins choose. If it fails, so do the messages that are queued behind it. */
+  setTimer(conv: string, ms: number, options?: WriteOptions): Promise<void>;
 
-  edit(conv: string, cseq: number, body: Body): Promise<void>;
+  edit(conv: string, cseq: number, body: Body, options?: WriteOptions): Promise<void>;
   /** For everybody. */
-  delete(conv: string, cseq: number): Promise<void>;
-  react(conv: string, cseq: number, key: string, on: boolean): Promise<void>;
+  delete(conv: string, cseq: number, options?: WriteOptions): Promise<void>;
+  react(conv: string, cseq: number, key: string, on: boolean, options?: WriteOptions): Promise<void>;
 
   /** Deletes a message for oneself, on all one's devices. */
-  hide(conv: string, cseq: number): Promise<void>;
+  hide(conv: string, cseq: number, options?: WriteOptions): Promise<void>;
   /** That user's messages to oneself alone are refused from now on, or taken again. They are not told. Nobody need have written before. */
-  block(user: string, on: boolean): Promise<void>;
+  block(user: string, on: boolean, options?: WriteOptions): Promise<void>;
   /** No notifications until then (Unix milliseconds); 0 ends it. */
-  mute(conv: string, until: number): Promise<void>;
+  mute(conv: string, until: number, options?: WriteOptions): Promise<void>;
   /** Puts a conversation away, or takes it back. */
-  setArchived(conv: string, on: boolean): Promise<void>;
+  setArchived(conv: string, on: boolean, options?: WriteOptions): Promise<void>;
 
   /** The `applicationServerKey` for `PushManager.subscribe()`. Absent where the server sends no pushes to browsers. */
   readonly pushKey: string | undefined;
@@ -343,10 +386,10 @@ export interface ChatClient {
   presence(user: string): { readonly online: boolean; readonly seen?: number } | undefined;
   /** Who sees when this user is online, and when they were. */
   readonly visibleTo: Audience;
-  showPresence(to: Audience): Promise<void>;
+  showPresence(to: Audience, options?: WriteOptions): Promise<void>;
 
   /**
-   * Waits until no message is `sending`, and disconnects. The client is closed afterwards even if the promise rejects.
+   * Waits until the outbox is sent, and disconnects. The client is closed afterwards even if the promise rejects.
    *
    * With the default in-memory store, it waits up to 10 s, and rejects if a message is lost. With IndexedDB or a store of your own, it waits
    * up to 2 s and logs a warning about the remaining messages, which stay in the store. `timeoutMs` replaces either limit.
@@ -360,7 +403,7 @@ export interface ChatClient {
   /** Set once the client has stopped and dropped the user's conversations. A `connection` update reports it. An expired token does not set it. */
   readonly signedOut: SignOutReason | undefined;
 
-  /** Counts the `sending` and `failed` messages that {@link signOut} would remove, including those of other tabs. */
+  /** Counts the pending changes and the `sending` and `failed` messages that {@link signOut} would remove, including those of other tabs. */
   countUnsent(): Promise<number>;
   /**
    * Removes the user's token, conversations, outbox and push registration from this device, in all tabs, and closes the client. It works
@@ -374,7 +417,7 @@ export interface ChatClient {
   /** The failed messages of all conversations, including groups that the user has left. Each stays in the outbox until {@link discard}. */
   failed(): readonly (ClientMessage & { readonly conv: string; readonly mid: string })[];
 
-  /** Uploads a file, to be attached with {@link send}. It retries temporary failures, and ends if the client stops. Requires the feature `files`. */
+  /** Uploads a file now, outside the outbox, to be attached with {@link SendOptions.files}. It retries temporary failures, and ends if the client stops. Requires the feature `files`. */
   upload(conv: string, data: Blob | Uint8Array | ArrayBuffer, options?: UploadOptions): Promise<UploadedFile>;
   /** Returns a URL from which the file can be fetched for five minutes. Requires the feature `files`. */
   download(conv: string, file: string): Promise<Download>;
@@ -392,7 +435,7 @@ export interface ChatClient {
   /** Fetches the profiles of these users, in the same order. No update reports a change. Requires the feature `profiles`. */
   profiles(users: readonly string[]): Promise<readonly Profile[]>;
   /** Reports a message to the application's backend. No other user learns of it. Requires the feature `reports`. */
-  report(conv: string, cseq: number, reason: ReportReason): Promise<void>;
+  report(conv: string, cseq: number, reason: ReportReason, options?: WriteOptions): Promise<void>;
 
   /** Resolves when the connection is `live`. Rejects with the cause if the client stops, or after `timeoutMs` (30 s by default). */
   ready(options?: WaitOptions): Promise<void>;
@@ -402,7 +445,7 @@ export interface ChatClient {
    */
   sendAndWait(conv: string, body: Body, options?: WaitOptions & SendOptions): Promise<StoredMessage>;
   /**
-   * Resolves when the server has stored every message that is `sending` now. Rejects if the client stops, after `timeoutMs` (30 s by
+   * Resolves when the server has answered every write that is in the outbox now. Rejects if the client stops, after `timeoutMs` (30 s by
    * default), or if a message has failed that no earlier `flush` reported.
    */
   flush(options?: WaitOptions): Promise<void>;
@@ -416,7 +459,7 @@ export interface ChatClient {
   readonly unread: number;
 
   /** Pins or unpins a message for all members. In a group, only admins and the owner may. Requires the feature `pins`. */
-  pin(conv: string, cseq: number, on: boolean): Promise<void>;
+  pin(conv: string, cseq: number, on: boolean, options?: WriteOptions): Promise<void>;
   /** Fetches {@link pinned}, which the client keeps current from then on. Requires the feature `pins`. */
   pins(conv: string): Promise<readonly number[]>;
   /** The `cseq` of each pinned message, ascending. Works offline, and is empty until {@link pins} is called or a `pin` event arrives. */
@@ -425,15 +468,15 @@ export interface ChatClient {
   loadMessage(conv: string, cseq: number): Promise<ClientMessage | undefined>;
 
   /** Renames a group. Only admins and the owner may. Requires the feature `rename`. */
-  rename(conv: string, name: string): Promise<void>;
+  rename(conv: string, name: string, options?: WriteOptions): Promise<void>;
   /** This user's role in a group. It is known after {@link members} or a change of the role, until the next snapshot. */
   role(conv: string): Member["role"] | undefined;
 
-  /** The last 50 changes of a group's members and name that this device has received, oldest first. A `conversations` update reports each. */
+  /** The last 512 changes of a group's members and name that this device has received, oldest first. A `conversations` update reports each. */
   notices(conv: string): readonly GroupNotice[];
 
   /** Hides all messages up to this `cseq` for this user, on all their devices. Requires the feature `clear`. */
-  clear(conv: string, upto: number): Promise<void>;
+  clear(conv: string, upto: number, options?: WriteOptions): Promise<void>;
 
   /** Calls `listener` after each update is in place, in order. Returns a function that unsubscribes. */
   listen(listener: (update: Update) => void): () => void;

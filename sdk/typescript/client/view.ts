@@ -1,9 +1,10 @@
 /** What an application sees: snapshots of the archive and the outbox together. The same objects until something changed. */
 import { type Archive, isSame, type Kept, nameOf } from "./archive.ts";
 import type { Placed } from "./messages.ts";
-import type { Entry, Outbox } from "./outbox.ts";
+import type { Outbox } from "./outbox.ts";
 import type { ClientConversation as Conversation, ClientMessage as Message, Update } from "./types.ts";
 import { countUnread } from "./unread.ts";
+import type { MessageEntry } from "./writes.ts";
 
 /** With more changes than this, sorting the list is quicker than moving each row. */
 const MOVES_MAX = 256;
@@ -31,7 +32,7 @@ export class View {
     this.#archive = archive;
     this.#outbox = outbox;
     this.#changed = archive.track();
-    for (const { to } of outbox.all()) this.#changed.add(to);
+    for (const { to } of outbox.messages()) this.#changed.add(to);
   }
 
   /** What was made before this change is out of date. */
@@ -48,7 +49,7 @@ export class View {
     const id = this.#archive.resolve(name);
     let messages = this.#messages.get(id);
     if (!messages) {
-      const waiting = this.#outbox.all().filter(({ to }) => this.#archive.resolve(to) === id);
+      const waiting = this.#outbox.messages().filter(({ to }) => this.#archive.resolve(to) === id);
       const here: readonly Message[] = this.#archive.list(id).filter((message) => !message.hidden);
       messages = here.concat(waiting.map((entry) => this.waiting(entry)));
       this.#messages.set(id, messages);
@@ -115,7 +116,7 @@ export class View {
   }
 
   /** Without its number, also when it has one: what lies before it may still be on its way. */
-  waiting({ mid, body, ts, re, cseq, error }: Entry): Message {
+  waiting({ mid, body, ts, re, cseq, error }: MessageEntry): Message {
     return {
       mid,
       from: this.#archive.user ?? "",

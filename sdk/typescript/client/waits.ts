@@ -1,8 +1,9 @@
-/** The promises behind `ready`, `flush`, `sendAndWait` and `close`. Each ends by its time limit, with an error that names the cause. */
+/** The promises behind `ready`, `flush`, `sendAndWait`, the changes and `close`. Each ends by its time limit, with an error that names the cause. */
 import { refusal } from "./calls.ts";
-import type { Entry, Outcome, Receipt } from "./outbox.ts";
+import type { Outcome } from "./outbox.ts";
 import type { State } from "./state.ts";
 import type { WaitOptions } from "./types.ts";
+import { type Entry, isMessage } from "./writes.ts";
 
 /** The same as for a server call. */
 const TIMEOUT_MS = 30_000;
@@ -36,14 +37,14 @@ export class Waits {
     if (!(await this.#until(isLive, timeoutMs))) throw new Error(`failed to connect: ${this.#connectionProblem()}`);
   }
 
-  /** Waits until the server has stored a message of the outbox. */
-  async stored(entry: Entry, timeoutMs: number): Promise<Receipt> {
-    const outcome = (await this.#outcomes([entry], timeoutMs)).get(entry.mid);
+  /** Waits until the server has confirmed a write of the outbox. */
+  async outcome(entry: Entry, timeoutMs: number): Promise<Exclude<Outcome, Error>> {
+    const outcome = (await this.#outcomes([entry], timeoutMs, true)).get(entry.mid);
     if (outcome && !(outcome instanceof Error)) return outcome;
-    throw outcome ?? this.unsentError([entry]);
+    throw outcome ?? Object.assign(this.unsentError([entry]), { queued: true });
   }
 
-  /** Waits for the messages that are being sent. Reports each failed message once, even if it failed before the call. */
+  /** Waits for the writes that are being sent. Reports each failed message once, even if it failed before the call. */
   async flush(timeoutMs: number): Promise<void> {
     const { outbox } = this.#state;
     const entries = outbox.unsent();
@@ -58,16 +59,19 @@ export class Waits {
     if (left.length) throw this.unsentError(left);
   }
 
-  /** Waits for the messages that are being sent, and returns the error of the first one that failed meanwhile. */
+  /** Waits for the writes that are being sent, and returns the error of the first message that failed meanwhile. */
   async drain(timeoutMs: number): Promise<Error | undefined> {
-    const outcomes = await this.#outcomes(this.#state.outbox.unsent(), timeoutMs);
-    return [...outcomes.values()].find((outcome) => outcome instanceof Error);
+    const { outbox } = this.#state;
+    const entries = outbox.unsent();
+    const outcomes = await this.#outcomes(entries, timeoutMs, false);
+    const failures = entries.filter(isMessage).map(({ mid }) => outcomes.get(mid));
+    return failures.find((outcome): outcome is Error => outcome instanceof Error && outcome.name !== "AbortError");
   }
 
-  /** Explains why these messages are still in the outbox. It is a `Refusal` if the server has refused one temporarily. */
+  /** Explains why these writes are still in the outbox. It is a `Refusal` if the server has refused one temporarily. */
   unsentError(entries: readonly Entry[]): Error {
     const { outbox, session } = this.#state;
-    const summary = `the server has not confirmed ${entries.length} ${entries.length === 1 ? "message" : "messages"}`;
+    const summary = `the server has not confirmed ${entries.length} ${entries.every(isMessage) ? "message" : "write"}${entries.length === 1 ? "" : "s"}`;
     const delay = session.isStopped ? undefined : entries.map(({ to }) => outbox.delay(to)).find(Boolean);
     if (!delay) return new Error(`${summary}: ${this.#connectionProblem()}`);
     return refusal({ code: delay.code, name: delay.reason, temp: true, msg: `${summary}: ${delay.message}` });
@@ -78,13 +82,15 @@ export class Waits {
     return connection.state === "stopped" ? connection.message : (lastFailure ?? "timed out");
   }
 
-  /** The outcomes that are known in time, by `mid`. */
-  async #outcomes(entries: readonly Entry[], timeoutMs: number): Promise<Map<string, Outcome>> {
+  /** The outcomes that are known in time, by `mid`. `isReported`: the caller passes them on to the application. */
+  async #outcomes(entries: readonly Entry[], timeoutMs: number, isReported: boolean): Promise<Map<string, Outcome>> {
     const { observers } = this.#state.outbox;
     const pending = new Set(entries.map(({ mid }) => mid));
     const outcomes = new Map<string, Outcome>();
-    const observer = (mid: string, outcome: Outcome) => {
-      if (pending.delete(mid)) outcomes.set(mid, outcome);
+    const observer = (mid: string, outcome: Outcome): boolean => {
+      if (!pending.delete(mid)) return false;
+      outcomes.set(mid, outcome);
+      return isReported;
     };
     observers.add(observer);
     await this.#until(() => !pending.size, timeoutMs);

@@ -127,3 +127,12 @@ test("a message that was refused after the user left its group can be found and 
   await client.discard(GROUP, mid);
   assert.deepEqual(client.failed(), []);
 });
+
+test("the largest addition to a group leaves the earlier notices", () => {
+  const bench = new Bench();
+  bench.live();
+  bench.say(event(11, "conv", { conv: GROUP, kind: "group", members: 1, head: 0, read: 0 }), event(12, "rename", { conv: GROUP, name: "Crew", ts: START }));
+  bench.say(...Array.from({ length: 255 }, (_, at) => event(13 + at, "member", { conv: GROUP, user: `u${at}`, op: "add", by: "anna", ts: START })));
+  const notices = bench.state.archive.get(GROUP)?.notices;
+  assert.deepEqual([notices?.length, notices?.[0]?.kind], [256, "renamed"]);
+});

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "../client/frames.ts";
+import { memoryStore } from "../client/memory.ts";
 import { Bench, BOB, event, type Frame, message, START, told, welcome } from "./bench.ts";
 import { FEATURES, GROUP, ScriptedServer, scripted } from "./scripted.ts";
 
@@ -195,6 +196,18 @@ test("the member list gives the own role, unless an event changed it meanwhile",
   };
   await client.members(GROUP);
   assert.equal(client.role(GROUP), "owner");
+});
+
+test("the last member list is known after a restart, until the user leaves the group", async (t) => {
+  const store = memoryStore();
+  const first = await scripted(t, undefined, store);
+  first.server.respond = () => ({ t: "members", members: [{ user: "carol", role: "member" }], next: null });
+  await first.client.members(GROUP);
+  await first.client.close();
+  const { client, server } = await scripted(t, undefined, store);
+  assert.deepEqual(client.knownMembers(GROUP), ["carol"]);
+  server.send(event(11, "member", { conv: GROUP, user: "alice", op: "leave" }));
+  assert.equal(client.knownMembers(GROUP), undefined);
 });
 
 test("a command above the cluster's level fails at once with the server's reason", async (t) => {

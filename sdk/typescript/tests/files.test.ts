@@ -1,13 +1,13 @@
 /** Uploads, downloads and messages with files, against a scripted session and an HTTP server on loopback. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { type ChatClient, openClient } from "../client/index.ts";
+import { bodyFiles, type ChatClient, openClient } from "../client/index.ts";
 import { memoryStore } from "../client/memory.ts";
-import { BOB } from "./bench.ts";
+import { BOB, told } from "./bench.ts";
 import { ScriptedServer, scripted } from "./scripted.ts";
 import { until } from "./until.ts";
 
@@ -77,6 +77,84 @@ test("aborting an upload, or closing the client, ends the request", async (t) =>
   assert.equal((await Promise.all(closed)).length, 2);
 });
 
+/** Numbers the reservations, and stores every message. */
+function accepting(server: ScriptedServer): void {
+  server.respond = ({ t }) => {
+    const count = server.commands.filter((command) => command.t === t).length;
+    return t === "upload" ? { t, conv: BOB, file: `f${count}`, url: `/v1/files/f${count}` } : { t: "ok", conv: BOB, cseq: 2 + count, ts: 1 };
+  };
+}
+
+test("a message with files outlasts a restart with their bytes, and later text does not overtake it", async (t) => {
+  const received: string[] = [];
+  const { server, base } = await gateway(t, async (request, response) => {
+    received.push(`${request.url} ${await buffer(request)}`);
+    response.end(STORED);
+  });
+  accepting(server);
+  t.mock.method(console, "warn", () => {});
+  const options = { urls: [`${base}/`], transport: "websocket", webSocket: server.webSocket, store: memoryStore() } as const;
+  const offline = await openClient({ ...options, token: () => undefined });
+  const files = [{ id: new File(["photo"], "a.png"), name: "a.png", type: "claimed", thumb: new Blob(["small"]) }];
+  const { body } = await offline.send("user:bob", { text: "look", files });
+  await offline.send("user:bob", "later");
+  await offline.close({ timeoutMs: 0 });
+
+  const chat = await openClient({ ...options, token: "jwt" });
+  t.after(() => chat.close());
+  assert.equal(await chat.pendingFile(bodyFiles(body)[0]?.id ?? "")?.text(), "photo");
+  const progress: unknown[] = [];
+  chat.listen((update) => update.kind === "progress" && progress.push(chat.sendProgress(update.mid)));
+  await chat.flush();
+  assert.deepEqual(received, ["/chat/v1/files/f1 photo", "/chat/v1/files/f2 small"]);
+  assert.deepEqual(progress.slice(-2), [{ sent: 10, total: 10 }, undefined]);
+  const [first, second] = server.commands.filter(({ t }) => t === "send");
+  assert.deepEqual([first?.body, first?.files], [{ text: "look", files: [{ id: "f1", name: "a.png", type: "image/png", thumb: "f2" }] }, ["f1", "f2"]]);
+  assert.equal(second?.body, "later");
+  server.send(told(11, 3, "alice", first?.body, { mid: first?.mid }));
+  await chat.countUnsent();
+  assert.deepEqual(await options.store.list("/0/f/"), []);
+});
+
+test("all attempts of a message share its upload slots, also a retry after it has failed", async (t) => {
+  let requests = 0;
+  const { client, server } = await gateway(t, async (request, response) => {
+    await buffer(request);
+    if (++requests === 2) response.writeHead(400).end(JSON.stringify({ name: "bad_request", detail: "too slow", temp: false }));
+    else response.end(STORED);
+  });
+  accepting(server);
+  const { mid = "" } = await client.send(BOB, { files: ["one", "two"].map((name) => ({ id: new Blob([name]), name })) });
+  await assert.rejects(client.flush(), /too slow/);
+  await client.retry(BOB, mid);
+  await client.flush();
+  assert.deepEqual([server.commands.map(({ t }) => t), requests], [["upload", "upload", "send"], 3]);
+  assert.deepEqual((await client.sendAndWait(BOB, { id: new Blob(["three"]) })).body, { id: "f3" });
+});
+
+test("files that the server has dropped after a day are uploaded again", async (t) => {
+  const { client, server } = await gateway(t, (request, response) => void buffer(request).then(() => response.end(STORED)));
+  accepting(server);
+  const [accept, tomorrow] = [server.respond, Date.now() + 25 * 60 * 60 * 1000];
+  server.respond = (command) => {
+    if (command.t !== "send" || command.files[0] !== "f1") return accept(command);
+    t.mock.method(Date, "now", () => tomorrow);
+    return { t: "err", code: 404, name: "not_found", temp: false };
+  };
+  assert.deepEqual((await client.sendAndWait(BOB, { id: new Blob(["x"]) })).body, { id: "f2" });
+});
+
+test("cancelling a message ends its upload, and frees its queue", async (t) => {
+  const arrivals = new EventEmitter();
+  const { client, server } = await gateway(t, (request, response) => arrivals.emit("request", response, request.resume()));
+  accepting(server);
+  const { mid = "" } = await client.send(BOB, { id: new Blob(["x"]) });
+  const later = client.sendAndWait(BOB, "later");
+  const [response] = await once(arrivals, "request");
+  await Promise.all([once(response, "close"), client.cancel(BOB, mid), later]);
+  assert.deepEqual(server.commands.map(({ t, body }) => body ?? t), ["upload", "later"]);
+});
+
 test("a download is an absolute URL below the gateway's path prefix", async (t) => {
   const { client, base } = await gateway(t, (_, response) => response.end());
   await client.ready();
@@ -91,6 +169,10 @@ test("invalid input is refused before anything is sent", async (t) => {
   await assert.rejects(client.upload(BOB, "text" as never), TypeError);
   await assert.rejects(client.send(BOB, "x", { files: Array(11).fill("f") }), { code: 413 });
   await assert.rejects(client.send(BOB, "x", { files: [{ id: "f" }] as never }), TypeError);
+  await assert.rejects(client.send(BOB, { id: new Blob([]) }), { code: 400, message: /empty/ });
+  await assert.rejects(client.send(BOB, Array.from({ length: 11 }, () => new Blob(["x"]))), { code: 413 });
+  await assert.rejects(client.edit(BOB, 1, { id: new Blob(["x"]) }), TypeError);
+  await assert.rejects(client.rename(BOB, "x".repeat(200_000)), { code: 413 });
   assert.deepEqual([server.commands, client.messages(BOB).length], [[], 2]);
 });
 

@@ -52,7 +52,8 @@ function assertKnown(frames: readonly Frame[]): void {
     known.set(t, new Set([...(known.get(t) ?? []), ...shape(fields)]));
   }
   for (const frame of frames) {
-    const { t, ...fields } = frame;
+    // Every write has a `mid`. A server ignores it where it does not remember it.
+    const { t, mid: _, ...fields } = frame;
     for (const field of shape(fields)) assert.ok(known.get(t)?.has(field), `${t} with ${field}`);
   }
 }

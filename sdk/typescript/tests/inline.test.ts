@@ -61,3 +61,10 @@ test("the client sends `inline` once per connection", () => {
   bench.save();
   assert.deepEqual(kinds(bench.resume(head(14, 3, 7))).sort(), ["hist", "inline"]);
 });
+
+test("a change of an earlier message is reported as in a small group", () => {
+  const bench = fetched();
+  const [request] = bench.say(head(13, 2, 7));
+  bench.say({ t: "page", id: request?.id, msgs: [{ ...said(1), rev: 1 }, said(2)], more: false, eseq: 7 });
+  assert.deepEqual(bench.changes.filter(({ kind }) => kind === "amended"), [{ kind: "amended", conv: GROUP, cseq: 1 }]);
+});

@@ -31,6 +31,24 @@ test("marking all read is one update, and the server's answers and events cause 
   assert.deepEqual(totals, [0]);
 });
 
+test("a conversation beyond the loaded pages is found by its ID or its user, and an unknown ID is an error", async (t) => {
+  const server = new ScriptedServer();
+  server.snapshot = { convs: CONVS.slice(0, 20), next: "20" };
+  server.respond = ({ t, cursor, limit, conv }) => {
+    if (t === "hist" && conv === "nowhere") return { t: "err", code: 404, name: "not_found", temp: false };
+    const end = Number(cursor) + limit;
+    return t === "convs" ? { t, convs: CONVS.slice(Number(cursor), end), next: end < COUNT ? `${end}` : null } : undefined;
+  };
+  const { client } = await scripted(t, server);
+  await assert.rejects(client.loadOlder("nowhere"), { code: 404 });
+  assert.equal(client.conversations().length, 20);
+  await client.loadOlder("c300");
+  await client.loadOlder("user:u600");
+  assert.deepEqual(["c300", "user:u600"].map((conv) => client.messages(conv)[0]?.body), ["hello", "hello"]);
+  await client.mute("user:u999", 1);
+  assert.equal(server.commands.at(-1)?.conv, "c999");
+});
+
 test("a new message moves its conversation to the top without reading the others", async (t) => {
   const { client, server } = await crowded(t);
   const before = client.conversations();

@@ -193,7 +193,7 @@ test("who comes into a group is counted once", async () => {
   assert.equal(bench.state.view.conversation("g")?.members, 4);
 
   // The list can be quicker than the event.
-  const listed = new Online({} as ChatClient, bench.state, { run() {} } as Driver, JSON.stringify, 0).members("g");
+  const listed = new Online({} as ChatClient, bench.state, { run() {} } as Driver).members("g");
   const members = ["alice", "bob", "carol", "dave", "erin"].map((user) => ({ user, role: "member" }));
   bench.say({ t: "members", id: bench.step().find(({ t }) => t === "members")!.id, conv: "g", members, next: null });
   await listed;
