@@ -11,6 +11,7 @@ import { OWN_MENTIONS } from "./message-search.ts";
 import { storeOf } from "./message-store.ts";
 import { attempt } from "./notice.ts";
 import { notificationItems, notify, renewPushes, updateTitle } from "./notifications.ts";
+import { reportRefusal, updateUploadBars } from "./pending.ts";
 import { avatar } from "./people.ts";
 import { directWith, followPlace, goTo, goToList, hrefOf, placeOf, userOf } from "./place.ts";
 import { openProfileEditor } from "./profile-editor.ts";
@@ -187,6 +188,10 @@ export class App {
       case "messages":
         if (!this.#chat.conversation(change.conv)) this.#updateList();
         return;
+      case "progress":
+        return updateUploadBars(this.#chat, change.mid);
+      case "refused":
+        return reportRefusal(change.change, change.error);
       case "cleared":
         if (this.#isOpen(change.conv)) this.#open?.cleared();
         return this.#updateList();

@@ -6,6 +6,7 @@ import { h, icon, spoken } from "./dom.ts";
 import { imageUrl, saveFile } from "./download.ts";
 import { openLightbox } from "./lightbox.ts";
 import { storeOf } from "./message-store.ts";
+import { uploadBar } from "./pending.ts";
 import { Player } from "./player.ts";
 
 /** Downloads must not be cached, so the elements are kept instead: more than a list shows at once. */
@@ -51,7 +52,7 @@ export class Attachments {
     if (files.length === 0) return undefined;
     const key = JSON.stringify([keyOf(message), files]);
     if (message.cseq !== undefined) for (const { id } of files) this.#owners.set(id, message.cseq);
-    const shown = this.#kept.get(key) ?? this.#build(files);
+    const shown = this.#kept.get(key) ?? this.#withProgress(message, this.#build(files));
     this.#kept.delete(key);
     this.#kept.set(key, shown);
     const [oldest] = this.#kept;
@@ -85,6 +86,10 @@ export class Attachments {
     this.#appearing.disconnect();
   }
 
+  #withProgress({ mid, cseq }: ClientMessage, shown: ShownFiles): ShownFiles {
+    return mid === undefined || cseq !== undefined ? shown : { ...shown, elements: [uploadBar(this.#chat, mid), ...shown.elements] };
+  }
+
   #build(files: readonly Attachment[]): ShownFiles {
     const images = files.filter(isImage);
     const cards = files.filter((file) => !isImage(file)).map((file) => this.#playerOrCard(files, file));
@@ -101,7 +106,7 @@ export class Attachments {
   #playerOrCard(files: readonly Attachment[], file: Attachment): HTMLElement {
     const kind = mediaKind(file);
     const download = card(file, () => this.open(files, file));
-    if (kind === undefined) return download;
+    if (kind === undefined || this.#chat.pendingFile(file.id)) return download;
     const player = new Player(kind, file, async () => (await this.#chat.download(this.#place, file.id)).url, download);
     player.element.classList.toggle("voice", isVoice(file));
     this.#loaders.set(player.element, () => player.load());

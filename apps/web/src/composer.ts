@@ -4,12 +4,13 @@ import type { ChatClient, ClientMessage } from "chatcells";
 import { makeBody, summaryOf, textOf } from "./body.ts";
 import { defined } from "./defined.ts";
 import { h, icon, iconButton, setText } from "./dom.ts";
-import { draft, keepDraft } from "./drafts.ts";
+import { draft, keepDraft, sendDraft } from "./drafts.ts";
 import type { DropTarget } from "./drop.ts";
 import { openEmojiPicker } from "./emoji-picker.ts";
 import { Mentions } from "./mentions.ts";
 import { storeOf } from "./message-store.ts";
 import { attempt, notice } from "./notice.ts";
+import { formOptions, nextTimer } from "./pending.ts";
 import { isOwn, senderName } from "./people.ts";
 import { duration } from "./time.ts";
 import { type TrayHost, trayFor, type UploadTray } from "./upload-tray.ts";
@@ -45,7 +46,6 @@ export class Composer implements TrayHost, DropTarget {
   readonly #mentions: Mentions;
   readonly #tray: UploadTray;
   #mode: Mode | undefined;
-  #edited = Promise.resolve(true);
 
   constructor(chat: ChatClient, place: string, options: ComposerOptions) {
     this.#chat = chat;
@@ -94,7 +94,7 @@ export class Composer implements TrayHost, DropTarget {
 
   /** Shows the current features and timer, and this label. */
   update(label: string): void {
-    const timer = this.#chat.conversation(this.#place)?.timer?.ms;
+    const timer = nextTimer(this.#chat, this.#place);
     const usual = this.#options.thread === undefined ? "Write a message" : label;
     this.#text.setAttribute("aria-label", label);
     this.#text.placeholder = timer ? `Disappears after ${duration(timer)}` : usual;
@@ -241,15 +241,12 @@ export class Composer implements TrayHost, DropTarget {
     if (text === "" && !this.#tray.hasFiles) return;
     const re = mode?.cseq ?? this.#options.thread;
     this.#text.value = "";
-    keepDraft(this.#chat.user, this.#key, "");
     this.#mentions.reset();
     this.#end();
-    if (this.#tray.hasFiles) this.#tray.send({ text, mentions, re });
-    else if (await attempt("send the message", this.#chat.send(this.#place, makeBody(text, mentions), { re }))) this.sent();
-    else this.restore(text);
+    await sendDraft(this.#chat.user, this.#key, text, this.#tray.send({ text, mentions, re }));
   }
 
-  /** The text stays in the field until the server has agreed. */
+  /** The text stays in the field until the server has agreed or, without a connection, until the outbox has it. */
   async #submitEdit(mode: Mode, text: string, mentions: readonly string[]): Promise<void> {
     const { cseq } = mode;
     const body = storeOf(this.#chat).readable(this.#place, cseq)?.body;
@@ -257,9 +254,7 @@ export class Composer implements TrayHost, DropTarget {
     if (body === undefined) return notice("Could not edit the message. It is not loaded; try again when you are connected.");
     if (text === "" && bodyFiles(body).length === 0) return;
     if (text !== textOf(body)) {
-      // One after the other: an earlier one that was told to wait would undo this.
-      this.#edited = this.#edited.then(() => attempt("edit the message", this.#chat.edit(this.#place, cseq, makeBody(text, mentions, body))));
-      if (!(await this.#edited)) return;
+      if (!(await attempt("edit the message", this.#chat.edit(this.#place, cseq, makeBody(text, mentions, body), formOptions(this.#chat))))) return;
     }
     if (this.#mode === mode) this.#end();
   }

@@ -11,6 +11,7 @@ import { History } from "./history.ts";
 import { MessageActions } from "./message-actions.ts";
 import { MessageList } from "./message-list.ts";
 import { notice } from "./notice.ts";
+import { PendingBar } from "./pending.ts";
 import { avatar, describe, nameOf, presenceDot } from "./people.ts";
 import { PinBar } from "./pin-bar.ts";
 import { goToList, userOf } from "./place.ts";
@@ -31,6 +32,7 @@ export class ConversationView {
   readonly #composer: Composer;
   readonly #pins: PinBar;
   readonly #delay: DelayBar;
+  readonly #pending: PendingBar;
   readonly #face = h("span", { class: "face" });
   readonly #name = h("h1", { dir: "auto" });
   readonly #description = h("p", { dir: "auto" });
@@ -70,6 +72,7 @@ export class ConversationView {
     this.#list = new MessageList(chat, place, history, this.#actions, () => this.#scrolled());
     this.#pins = new PinBar(chat, place, { jumpTo: (cseq) => void this.jumpTo(cseq), releaseFocus: () => this.#composer.focus() });
     this.#delay = new DelayBar(chat, place);
+    this.#pending = new PendingBar(chat, place);
     this.#empty.append(...invitation(userOf(place), chat.user, isLocal));
     const column = h(
       "div",
@@ -78,6 +81,7 @@ export class ConversationView {
       this.#pins.element,
       h("div", { class: "body" }, this.#list.element, this.#empty, this.#toUnread, this.#toEnd),
       this.#delay.element,
+      this.#pending.element,
       this.#composer.element,
       this.#out,
     );
@@ -175,7 +179,7 @@ export class ConversationView {
     const conversation = this.#chat.conversation(this.place);
     if (this.isGroup) this.#updateMembership(conversation !== undefined);
     // The client learns the user's role from the list of members.
-    if (conversation?.kind === "group" && this.#chat.role(this.place) === undefined) rosterOf(this.#chat, this.place);
+    if (conversation?.kind === "group" && !(this.#chat.role(this.place) && this.#chat.knownMembers(this.place))) rosterOf(this.#chat, this.place);
     // A group keeps its name for who is out of it.
     const name = (this.isGroup && !conversation && this.#name.textContent) || nameOf(this.place, conversation, this.#chat.user);
     this.element.setAttribute("aria-label", name);
@@ -187,6 +191,7 @@ export class ConversationView {
     this.#updateFace();
     this.#pins.update();
     this.#delay.update();
+    this.#pending.update();
     const lines = this.#currentLines();
     if (lines.every((part, index) => part === this.#lines[index])) return;
     this.#lines = lines;

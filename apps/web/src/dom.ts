@@ -39,7 +39,6 @@ const ICONS = {
   next: "M9 5l7 7-7 7",
   pin: "M8 4h8M9.5 4v6L6 15h12l-3.5-5V4M12 15v6",
   plus: "M12 5v14M5 12h14",
-  retry: "M19.5 12a7.5 7.5 0 1 1-2.4-5.5L19.5 9M19.5 4v5h-5",
   search: "M11 18a7 7 0 1 0 0-14 7 7 0 0 0 0 14zM16 16l4.5 4.5",
   send: "M12 19V5M6 11l6-6 6 6",
   stop: "M7 7h10v10H7z",

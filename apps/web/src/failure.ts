@@ -1,9 +1,11 @@
 /** Describes a failure in a user's words: the action, the cause and the limit. Pure: no DOM. */
 import type { Refusal } from "chatcells";
-import { fileSize, mediaKind } from "./body.ts";
+import { type Attachment, fileSize, isImage, mediaKind } from "./body.ts";
 
 /** Messages of the server and the client, with their translations. A failed message keeps only this text of its refusal. */
 const CAUSES: readonly (readonly [pattern: RegExp, cause: string])[] = [
+  [/^the change of the timer failed/, "The timer could not be changed first."],
+  [/^the removal of a member failed/, "The member could not be removed first."],
   // A sender must not learn of a block.
   [/has blocked you$/, ""],
   [/^limit reached: pinned messages/, "A chat can have at most 50 pinned messages. Unpin one first."],
@@ -42,18 +44,19 @@ export function causeOf(error: unknown): string {
 }
 
 /** What stands below a message that has failed with this `error`. */
-export function describeUnsent(error = ""): string {
-  const cause = translate(error) ?? error;
+export function describeUnsent(error = "", files: readonly Attachment[] = []): string {
+  const cause = describeOversize(error, files) ?? translate(error) ?? error;
   return cause === "" ? "Not sent" : `Not sent: ${cause}`;
 }
 
 /** The cluster reports its size limit only in a refusal. */
-export function describeUploadFailure(file: { readonly name: string; readonly type: string }, error: unknown): string {
-  const [, size, limit] = /^size is (\d+), but files\.sizeMax is (\d+)/.exec((error as Partial<Error>).message ?? "") ?? [];
-  if (size === undefined) return describeFailure("upload the file", error);
-  const noun = file.type.startsWith("image/") ? "photo" : { video: "video", audio: "recording", none: "file" }[mediaKind(file) ?? "none"];
+function describeOversize(error: string, files: readonly Attachment[]): string | undefined {
+  const [, size, limit] = /^size is (\d+), but files\.sizeMax is (\d+)/.exec(error) ?? [];
+  if (size === undefined) return undefined;
+  const file = files.find((file) => file.size === Number(size));
+  const noun = file && isImage(file) ? "photo" : { video: "video", audio: "recording", none: "file" }[(file && mediaKind(file)) ?? "none"];
   const [shownSize, shownLimit] = [fileSize(Number(size)), fileSize(Number(limit))];
-  return `Could not upload the file. The ${noun} is ${shownSize === shownLimit ? "just over " : ""}${shownSize}; the limit is ${shownLimit}.`;
+  return `The ${noun} is ${shownSize === shownLimit ? "just over " : ""}${shownSize}; the limit is ${shownLimit}.`;
 }
 
 function translate(message: string): string | undefined {

@@ -5,6 +5,7 @@ import { confirmed, openDialog, retitle } from "./dialog.ts";
 import { batched, h } from "./dom.ts";
 import { MemberList } from "./member-list.ts";
 import { attempt } from "./notice.ts";
+import { formOptions } from "./pending.ts";
 import { PeopleField } from "./people-field.ts";
 import { may } from "./permissions.ts";
 import { goTo, goToList } from "./place.ts";
@@ -56,18 +57,18 @@ export function openGroup(chat: ChatClient, conv: string): void {
   const add = async (): Promise<void> => {
     const users = people.take();
     if (!users?.length) return;
-    await chat.addMembers(conv, users);
+    await chat.addMembers(conv, users, formOptions(chat));
     people.clear();
     invalidateRoster();
   };
   const name = nameField();
   const submit = (label: string): HTMLElement => h("button", { type: "submit" }, label);
-  const renaming = form("rename the group", () => chat.rename(conv, name.value.trim()), h("label", {}, "Group name", name), submit("Rename"));
+  const renaming = form("rename the group", () => chat.rename(conv, name.value.trim(), formOptions(chat)), h("label", {}, "Group name", name), submit("Rename"));
   const adding = form("add the people", add, people.element, submit("Add"));
   renaming.className = adding.className = "inline-form";
   const leave = async (): Promise<void> => {
     const sure = await confirmed("Leave this group?", afterLeaving(chat.role(conv), members().length), "Leave");
-    if (!sure || !(await attempt("leave the group", chat.leave(conv)))) return;
+    if (!sure || !(await attempt("leave the group", chat.leave(conv, formOptions(chat))))) return;
     dialog.close();
     goToList();
   };

@@ -70,11 +70,11 @@ export class Mentions {
     this.#picker.show(begun.prefix, choices, choices[0]?.user);
   }
 
-  /** Until the list of members is there, the senders of the loaded messages stand in. */
+  /** Until the list of members is there, the stored one and the senders of the loaded messages stand in. */
   #members(): Person[] {
     const other = userOf(this.#place);
     const members = other === undefined ? rosterOf(this.#chat, this.#place).members?.map(({ user }) => user) : [other];
-    const users = members ?? new Set(this.#chat.messages(this.#place).flatMap(({ from, system }) => (system ? [] : [from])));
+    const users = members ?? new Set([...(this.#chat.knownMembers(this.#place) ?? []), ...this.#chat.messages(this.#place).flatMap(({ from, system }) => (system ? [] : [from]))]);
     return [...users].filter((user) => user !== this.#chat.user).map(personOf);
   }
 

@@ -29,7 +29,7 @@ export function openMessageMenu(chat: ChatClient, place: string, message: Messag
   const files = attachmentsOf(message.body);
   const opening = files.map((file): Item => ({ label: `${isImage(file) ? "View" : "Download"} ${shortName(file.name)}`, choose: () => around.attachments.open(files, file) }));
   // Without a number the server does not know it yet.
-  if (cseq === undefined) return void openMenu("Message actions", opener, [...opening, ...copy]);
+  if (cseq === undefined) return void openMenu("Message actions", opener, [...opening, ...copy, ...cancelling(chat, place, message, composer)]);
 
   const reactions = Object.entries(REACTIONS).map(([sign, name]): Item => {
     const on = !hasReacted(message, chat.user ?? "", sign);
@@ -51,6 +51,16 @@ export function openMessageMenu(chat: ChatClient, place: string, message: Messag
   ]);
   const stop = storeOf(chat).whenOutdated(place, message, () => menu.isConnected && menu.hidePopover());
   menu.addEventListener("beforetoggle", stop);
+}
+
+/** The text returns to the composer. */
+function cancelling(chat: ChatClient, place: string, { mid, state, body }: Message, composer: Composer): Item[] {
+  if (state !== "sending" || mid === undefined) return [];
+  const cancel = async (): Promise<void> => {
+    if (await chat.cancel(place, mid)) composer.restore(textOf(body));
+    else notice("The message is no longer waiting to be sent.");
+  };
+  return [{ label: "Cancel sending", danger: true, choose: () => void attempt("cancel the message", cancel()) }];
 }
 
 /** A reply belongs to the thread of the message that it answers, unless it has replies of its own. */

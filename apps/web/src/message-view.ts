@@ -3,7 +3,7 @@ import { bodyMentions } from "chatcells";
 import type { ClientMessage as Message, MessageState } from "chatcells";
 import type { Row } from "./arrange.ts";
 import type { Attachments } from "./attachments.ts";
-import { isReadable, summaryOf, textOf } from "./body.ts";
+import { attachmentsOf, isReadable, summaryOf, textOf } from "./body.ts";
 import { h, icon, spoken } from "./dom.ts";
 import { describeUnsent } from "./failure.ts";
 import { avatar, isOwn, senderName, tint } from "./people.ts";
@@ -160,7 +160,7 @@ function failure(message: Message, around: Surroundings): HTMLElement {
   return h(
     "p",
     { class: "failure" },
-    h("span", {}, describeUnsent(message.error)),
+    h("span", {}, describeUnsent(message.error, attachmentsOf(message.body))),
     h("button", { type: "button", onclick: () => around.retry(message) }, "Try again"),
     h("button", { type: "button", onclick: () => around.discard(message) }, "Discard"),
   );

@@ -15,13 +15,19 @@ export function notice(text: string): void {
   setTimeout(() => element.remove(), SHOWN_MS);
 }
 
-/** Waits for `work`, and reports a failure. `action` completes "Could not …". True: it is done. */
+/** Waits for `work`, and reports a failure. `action` completes "Could not …". True: it is done, or waits in the outbox. */
 export async function attempt(action: string, work: Promise<unknown>): Promise<boolean> {
   try {
     await work;
     return true;
   } catch (error) {
+    if (isQueued(error)) return true;
     notice(describeFailure(action, error));
     return false;
   }
+}
+
+/** The change has timed out, and is still to be sent. */
+function isQueued(error: unknown): boolean {
+  return (error as { queued?: boolean } | undefined)?.queued === true;
 }

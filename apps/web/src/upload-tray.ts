@@ -1,14 +1,13 @@
 /**
- * The files above a composer. They are uploaded as soon as they are chosen, and a message that is sent meanwhile waits here for them.
+ * The files above a composer, and the way of its messages into the outbox.
  *
- * A tray outlives its composer, so uploads continue while the user is in another conversation.
+ * A tray outlives its composer, so its files stay while the user is in another conversation.
  */
 import type { ChatClient } from "chatcells";
-import { type Attachment, fileName, makeBody } from "./body.ts";
-import { defined } from "./defined.ts";
+import { fileName, makeBody } from "./body.ts";
 import { h } from "./dom.ts";
 import { attempt, notice } from "./notice.ts";
-import { Upload, type UploadHost } from "./upload.ts";
+import { type Prepared, Upload } from "./upload.ts";
 
 /** The server's limit for one message. Thumbnails count, so ten photos take two messages. */
 const FILES_MAX = 10;
@@ -27,12 +26,6 @@ export interface TrayHost {
   restore(text: string): void;
 }
 
-interface Waiting {
-  uploads: Upload[];
-  readonly caption: Caption;
-  readonly element: HTMLElement;
-}
-
 const trays = new Map<string, UploadTray>();
 
 /** `key` tells the composers of a conversation and of its threads apart. */
@@ -43,33 +36,31 @@ export function trayFor(chat: ChatClient, place: string, key: string, host: Tray
   return tray;
 }
 
-/** The messages that wait for their files, and are therefore not in the outbox. */
-export function countWaiting(): number {
-  return [...trays.values()].reduce((sum, tray) => sum + tray.waiting, 0);
-}
-
 /** The sign-in has ended, so no tray can send any more. */
 export function dropTrays(): void {
   trays.clear();
 }
 
-// Unlike the outbox, these files are lost when the page is closed.
+// A draft keeps only the text.
 addEventListener("beforeunload", (event) => {
-  if (countWaiting() > 0) event.preventDefault();
+  if ([...trays.values()].some((tray) => tray.isStoringFiles)) event.preventDefault();
 });
 
-export class UploadTray implements UploadHost {
-  readonly chat: ChatClient;
-  readonly place: string;
+export class UploadTray {
   host: TrayHost;
-  readonly #list = h("ul", { "aria-label": "Attached files", hidden: true });
+  readonly #chat: ChatClient;
+  readonly #place: string;
+  readonly #list = h("ul", { "aria-label": "Attached files" });
   readonly element = h("div", { class: "tray", hidden: true }, this.#list);
   #chosen: Upload[] = [];
-  #waiting: Waiting[] = [];
+  /** The number of files between the tray and the outbox. */
+  #storing = 0;
+  /** It resolves when the latest message has its place in the outbox. */
+  #placed: Promise<unknown> = Promise.resolve();
 
   constructor(chat: ChatClient, place: string, host: TrayHost) {
-    this.chat = chat;
-    this.place = place;
+    this.#chat = chat;
+    this.#place = place;
     this.host = host;
   }
 
@@ -77,8 +68,8 @@ export class UploadTray implements UploadHost {
     return this.#chosen.length > 0;
   }
 
-  get waiting(): number {
-    return this.#waiting.length;
+  get isStoringFiles(): boolean {
+    return this.#storing > 0;
   }
 
   add(files: readonly File[]): void {
@@ -87,72 +78,54 @@ export class UploadTray implements UploadHost {
     const room = Math.max(0, FILES_MAX - this.#chosen.length);
     if (usable.length > room) notice(`You can attach up to ${FILES_MAX} files at a time.`);
     else if (empty) notice(`${fileName(empty.name)} is empty, and cannot be sent.`);
-    this.#choose(usable.slice(0, room).map((file) => new Upload(file, this)));
+    this.#show([...this.#chosen, ...usable.slice(0, room).map((file) => new Upload(file, (upload) => this.#remove(upload)))]);
   }
 
-  /** Sends the chosen files once all of them are uploaded. */
-  send(caption: Caption): void {
+  /** Sends a text with the chosen files, if there are any. It resolves when the outbox has stored them, or they are back in the composer. */
+  async send(caption: Caption): Promise<void> {
     const uploads = this.#chosen;
-    this.#chosen = [];
-    const files = h("ul", { "aria-label": "Files being sent" }, ...uploads.map(({ element }) => element));
-    const title = h("p", { class: "hint" }, "Sends when the upload is complete", caption.text && ": ", h("bdi", {}, caption.text));
-    const element = h("div", { class: "waiting" }, title, files);
-    this.#list.before(element);
-    this.#waiting.push({ uploads, caption, element });
-    this.finished();
+    this.#show([]);
+    this.#storing += uploads.length;
+    // A later text must not overtake photos that are still being prepared.
+    const placed = Promise.all([Promise.all(uploads.map(({ prepared }) => prepared)), this.#placed]).then(([files]) => this.#enqueue(caption, files));
+    this.#placed = placed;
+    const parts = await placed;
+    const stored = await Promise.all(parts.map(({ isStored }) => isStored));
+    this.#storing -= uploads.length;
+    const sent = parts.filter((_, index) => stored[index]).flatMap(({ indexes }) => indexes);
+    if (sent.length < uploads.length) this.#show([...uploads.filter((_, index) => !sent.includes(index)), ...this.#chosen]);
+    if (stored[0]) this.host.sent();
+    else this.host.restore(caption.text);
   }
 
-  finished(): void {
-    const complete = this.#waiting.filter(({ uploads }) => uploads.every((upload) => upload.attachment));
-    this.#waiting = this.#waiting.filter((waiting) => !complete.includes(waiting));
-    for (const waiting of complete) {
-      if (waiting.element.contains(document.activeElement)) this.host.focus();
-      waiting.element.remove();
-      void this.#deliver(waiting);
+  /** The first message has the text. */
+  #enqueue({ text, mentions, re }: Caption, files: readonly (Prepared | undefined)[]): { indexes: number[]; isStored: Promise<boolean> }[] {
+    if (!files.every((file) => file !== undefined)) {
+      notice("Remove the file that cannot be sent.");
+      return [];
     }
-    this.#updateVisibility();
+    return split(files).map((part, index) => {
+      const others = part.length > 0 ? { files: part } : {};
+      const body = index === 0 ? makeBody(text, mentions, others) : others;
+      return { indexes: part.map((file) => files.indexOf(file)), isStored: attempt("send the message", this.#chat.send(this.#place, body, { re })) };
+    });
   }
 
-  removed(upload: Upload): void {
-    this.#chosen = this.#chosen.filter((other) => other !== upload);
-    for (const waiting of this.#waiting) waiting.uploads = waiting.uploads.filter((other) => other !== upload);
-    upload.element.remove();
+  #remove(upload: Upload): void {
+    this.#show(this.#chosen.filter((other) => other !== upload));
     this.host.focus();
-    this.finished();
   }
 
-  /** What cannot be sent returns to the composer, and so does a text whose files were all cancelled. */
-  async #deliver({ uploads, caption }: Waiting): Promise<void> {
-    let { text, mentions } = caption;
-    let rest = uploads;
-    while (rest.length > 0) {
-      const files = fitting(rest.map((upload) => defined(upload.attachment)));
-      const options = { files: files.flatMap(idsOf), re: caption.re };
-      if (!(await attempt("send the message", this.chat.send(this.place, makeBody(text, mentions, { files }), options)))) break;
-      this.host.sent();
-      [text, mentions, rest] = ["", [], rest.slice(files.length)];
-    }
-    this.#choose(rest);
-    if (text !== "") this.host.restore(text);
-  }
-
-  #choose(uploads: readonly Upload[]): void {
-    this.#chosen.push(...uploads);
-    this.#list.append(...uploads.map(({ element }) => element));
-    this.#updateVisibility();
-  }
-
-  #updateVisibility(): void {
-    this.#list.hidden = !this.hasFiles;
-    this.element.hidden = !this.hasFiles && this.waiting === 0;
+  #show(uploads: Upload[]): void {
+    this.#chosen = uploads;
+    this.#list.replaceChildren(...uploads.map(({ element }) => element));
+    this.element.hidden = !this.hasFiles;
   }
 }
 
-function idsOf({ id, thumb }: Attachment): string[] {
-  return thumb === undefined ? [id] : [id, thumb];
-}
-
-/** As many of the first files as one message can hold. */
-function fitting(files: readonly Attachment[]): Attachment[] {
-  return files.filter((_, index) => files.slice(0, index + 1).flatMap(idsOf).length <= FILES_MAX);
+/** The files of each message. There is at least one message. */
+function split(files: readonly Prepared[]): Prepared[][] {
+  const count = (part: readonly Prepared[]): number => part.length + part.filter(({ thumb }) => thumb).length;
+  const fitting = files.filter((_, index) => count(files.slice(0, index + 1)) <= FILES_MAX);
+  return fitting.length === files.length ? [fitting] : [fitting, ...split(files.slice(fitting.length))];
 }

@@ -52,7 +52,7 @@ export async function open(t: TestContext, path: string, { at = server, isCutOff
   page.on("pageerror", (error) => complaints.push(error.message));
   // What the policy of the server forbids is an error here, too.
   page.on("console", (message) => {
-    const isExpected = isCutOff && /^WebSocket connection to|^Failed to load resource: net::/.test(message.text());
+    const isExpected = isCutOff && /^WebSocket (connection to|is already in CLOSING)|^Failed to load resource: net::/.test(message.text());
     if (failsWith?.some((status) => message.text().includes(`status of ${status}`))) return;
     if (message.type() === "error" && !isExpected) complaints.push(message.text());
   });

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { Locator, Page } from "playwright-core";
 import { attachmentsOf } from "../src/body.ts";
 import { defined } from "../src/defined.ts";
-import { as, field, message, open, reached, write } from "./browser.ts";
+import { act, as, field, message, open, reached, write } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";
 import { photo, type TestFile } from "./photo.ts";
@@ -35,11 +35,11 @@ async function hand(target: Locator, type: "paste" | "dragover" | "drop", { name
   await target.evaluate(dispatch, { type, name, mimeType, bytes: [...buffer] });
 }
 
-/** Holds back file transfers until the returned function is called. */
-async function hold(page: Page): Promise<() => void> {
+/** Holds back uploads or downloads until the returned function is called. */
+async function hold(page: Page, method: "PUT" | "GET"): Promise<() => void> {
   let release!: () => void;
   const released = new Promise<void>((resolve) => (release = resolve));
-  await page.route(FILE_URLS, (route) => released.then(() => route.fallback()));
+  await page.route(FILE_URLS, (route) => (route.request().method() === method ? released.then(() => route.fallback()) : route.fallback()));
   return release;
 }
 
@@ -52,7 +52,7 @@ for (const [width, options] of WIDTHS) {
     await pick(page, lake, textFile("tickets.txt", "two tickets"));
     await page.locator('.upload[data-state="done"]').nth(1).waitFor();
     await checkScreen(page, "tray");
-    const release = await hold(page);
+    const release = await hold(page, "GET");
     await tabTo(field(page));
     await page.keyboard.type("The view");
     await page.keyboard.press("Enter");
@@ -81,15 +81,16 @@ for (const [width, options] of WIDTHS) {
   });
 }
 
-test("pasted and dropped files show progress, can be cancelled or repeated, and are sent after the user has left", { skip }, async (t) => {
+test("pasted and dropped files show progress, can be cancelled, and are sent after the user has left", { skip }, async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
   const b = await connect(t, bob);
   const page = await open(t, as(alice, bob), { ...DESKTOP, serviceWorkers: "block", isCutOff: true });
   await page.getByRole("button", { name: "Attach files" }).waitFor();
-  const release = await hold(page);
+  const release = await hold(page, "PUT");
   await hand(field(page), "paste", textFile("pasted.txt", "one"));
   await write(page, "Never mind");
-  await activate(page.getByRole("button", { name: "Remove pasted.txt" }));
+  await act(page, "Never mind", "Cancel sending");
+  await message(page, "Never mind").waitFor({ state: "detached" });
   assert.equal(await field(page).inputValue(), "Never mind", "the text of a cancelled message is kept");
 
   await hand(field(page), "paste", await photo(page, "pasted.jpg", 60, 40));
@@ -97,7 +98,8 @@ test("pasted and dropped files show progress, can be cancelled or repeated, and 
   await page.locator(".conversation.dropping").waitFor();
   await hand(page.locator(".conversation .body"), "drop", textFile("dropped.txt", "two"));
   await write(page, "Both");
-  await page.getByRole("progressbar", { name: "Uploading dropped.txt" }).waitFor();
+  await page.getByRole("progressbar", { name: "Uploading files" }).waitFor();
+  await message(page, "Both").locator(".photo.loaded").waitFor();
   await checkScreen(page, "progress");
   await page.goto(`${page.url().split("#")[0]}#to=${alice}`);
   await page.getByText("Notes to yourself").waitFor();
@@ -110,8 +112,8 @@ test("pasted and dropped files show progress, can be cancelled or repeated, and 
     clipboardData.items.add(new File([new Uint8Array(27_000_000)], "huge.bin"));
     element.dispatchEvent(new ClipboardEvent("paste", { clipboardData }));
   });
-  await page.getByText("Could not upload the file. The file is 26 MB; the limit is 25 MB.").waitFor();
-  await page.getByRole("button", { name: "Upload huge.bin again" }).waitFor();
+  await write(page, "Too much");
+  await page.getByText("Not sent: The file is 26 MB; the limit is 25 MB.").waitFor();
   await checkScreen(page, "refused");
 });
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator } from "playwright-core";
 import { defined } from "../src/defined.ts";
-import { describeFailure, describeUploadFailure } from "../src/failure.ts";
+import { describeFailure, describeUnsent } from "../src/failure.ts";
 import { act, as, message, open } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";
@@ -80,9 +80,9 @@ test("a double click neither unpins nor removes, and a refusal names the limit",
 });
 
 test("a failure names the action, the cause and the limit, but not a block", () => {
-  const tooLarge = (size: number) => describeUploadFailure({ name: "trip.mov", type: "" }, new Error(`size is ${size}, but files.sizeMax is 26214400 bytes`));
-  assert.equal(tooLarge(30 << 20), "Could not upload the file. The video is 30 MB; the limit is 25 MB.");
-  assert.equal(tooLarge(26_214_401), "Could not upload the file. The video is just over 25 MB; the limit is 25 MB.");
+  const tooLarge = (size: number) => describeUnsent(`size is ${size}, but files.sizeMax is 26214400 bytes`, [{ id: "", name: "trip.mov", size }]);
+  assert.equal(tooLarge(30 << 20), "Not sent: The video is 30 MB; the limit is 25 MB.");
+  assert.equal(tooLarge(26_214_401), "Not sent: The video is just over 25 MB; the limit is 25 MB.");
   assert.equal(describeFailure("add the reaction", { code: 403, reason: "blocked", message: "any text" }), "Could not add the reaction.");
   assert.equal(describeFailure("create the group", { code: 403, message: "only the application can" }), "Could not create the group. Only the application can.");
 });
