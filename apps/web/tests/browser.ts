@@ -71,15 +71,6 @@ async function serveFromDisk(context: BrowserContext): Promise<void> {
   await context.route("**/page.css", (route) => route.fulfill({ path: source("cell/web/page/public/page.css") }));
 }
 
-/** Adds `media-src` to the page's content security policy, for a server that does not send it. */
-export function allowMedia(context: BrowserContext): Promise<unknown> {
-  return context.route(/^http:\/\/[^/]+\/\?user=/, async (route) => {
-    const response = await route.fetch();
-    const policy = response.headers()["content-security-policy"] ?? "";
-    await route.fulfill({ response, headers: { ...response.headers(), "content-security-policy": policy.includes("media-src") ? policy : `${policy}; media-src 'self'` } });
-  });
-}
-
 /** Where `user` chats, with `other` or with nobody yet. */
 export function as(user: string, other?: string): string {
   return `/?user=${encodeURIComponent(user)}${other === undefined ? "" : `#to=${encodeURIComponent(other)}`}`;

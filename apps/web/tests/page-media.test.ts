@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Locator } from "playwright-core";
 import { defined } from "../src/defined.ts";
-import { allowMedia, as, field, message, type Opening, open, reached, write } from "./browser.ts";
+import { as, field, message, type Opening, open, reached, write } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";
 import { media } from "./media.ts";
 import { checkScreen, DESKTOP, PHONE_390 } from "./screens.ts";
 
-const PLAYING: Opening = { prepare: allowMedia, serviceWorkers: "block" };
+const PLAYING: Opening = { serviceWorkers: "block" };
 const SAMPLES_PER_SECOND = 44_100;
 /** The server's responses are cut to this, so that the browser cannot fetch a whole file in advance. */
 const RANGE_LEN = 200_000;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { attachmentsOf } from "../src/body.ts";
-import { allowMedia, as, open, write } from "./browser.ts";
+import { as, open, write } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";
 import { assertNoLocation, media, PHOTOS, VIDEOS } from "./media.ts";
@@ -26,7 +26,7 @@ function decode(page: Page, bytes: Buffer, isVideo: boolean): Promise<string> {
 test("photos and videos arrive without their position, with the same pixels and rotation", { skip }, async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
   const b = await connect(t, bob);
-  const page = await open(t, as(alice, bob), { prepare: allowMedia });
+  const page = await open(t, as(alice, bob));
   const names = [...PHOTOS, ...VIDEOS];
   await page.locator("input[type=file]").setInputFiles(names.map((name) => ({ name, mimeType: "", buffer: media(name) })));
   await write(page, "From the trip");

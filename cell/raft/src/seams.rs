@@ -56,7 +56,7 @@ pub trait Wire: Send + Sync + 'static {
 }
 
 /// A file of a [`Volume`]. Its changes are durable only after [`Self::sync_data`].
-#[expect(clippy::len_without_is_empty, reason = "a file's length, as in `std::fs::Metadata`")]
+#[expect(clippy::len_without_is_empty, reason = "callers need the length of a file, not whether it is empty")]
 pub trait OpenFile: std::fmt::Debug + Send + Sync + 'static {
     fn len(&self) -> io::Result<u64>;
 

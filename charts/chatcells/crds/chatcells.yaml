@@ -604,7 +604,7 @@ spec:
                     description: |-
                       Number of gateways, from 0 to 1000: processes that hold client connections and have no vote and no volume. On
                       Kubernetes they are the Deployment `<cluster>-gateway`. The operator scales it only when this field changes, so a
-                      HorizontalPodAutoscaler can scale it too. Requires feature level 5. Default: 0, and the replicas hold the
+                      HorizontalPodAutoscaler can scale it too. Default: 0, and the replicas hold the
                       connections.
                     format: int32
                     maximum: 1000.0
@@ -831,7 +831,7 @@ spec:
               mutualTls:
                 description: |-
                   Mutual TLS between the replicas, and from the operator and `kubectl chat`. Kubernetes only. Default: on for new
-                  clusters, as soon as their image supports it.
+                  clusters.
                 nullable: true
                 properties:
                   enabled:
@@ -2122,7 +2122,7 @@ spec:
                 description: |-
                   Finalization of upgrades. After a rolling update to a new version, the cluster keeps its feature level: new
                   features are unavailable, and you can return to the previous image. Finalization raises the level and cannot be
-                  undone. Remove this field before you roll the operator back to 0.1.0, which rejects it.
+                  undone.
                 nullable: true
                 properties:
                   finalize:

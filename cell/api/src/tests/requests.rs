@@ -158,7 +158,8 @@ async fn a_body_is_kept_byte_for_byte_except_for_line_breaks() {
 #[tokio::test]
 async fn an_idempotency_key_is_a_uuid_or_becomes_one() {
     let api = TestApi::new();
-    let keyed = |key: &str| api.send(request("all", "POST /v1/messages").header("idempotency-key", key), send("1"));
+    let keyed =
+        |key: &str| api.send(request("all", "POST /v1/messages").header("idempotency-key", key.as_bytes()), send("1"));
     for (key, mid) in [
         ("01890A5D-AC96-774B-BCCE-B302099A8057", "01890a5d-ac96-774b-bcce-b302099a8057"),
         // Python: uuid.uuid5(uuid.NAMESPACE_URL, "order-4711")

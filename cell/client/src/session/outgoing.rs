@@ -71,8 +71,8 @@ impl Session {
             let (page, limit) = (Page::Since(since), Some(HISTORY_LIMIT_MAX));
             let command = Command::History { conversation: Ok(conversation), page, limit };
             frames.push(ClientFrame { ack: None, message: ClientMessage::Command { id, command } });
-
-            if !link.has_requested_inline && link.capacity() > 0 {
+            // A server that announces no features does not know `inline`.
+            if !link.has_requested_inline && link.capacity() > 0 && !self.features.is_empty() {
                 link.has_requested_inline = true;
                 let id = link.register(PendingCommand::Inline, now.elapsed);
                 frames

@@ -105,7 +105,7 @@ impl Session {
         match result {
             Ok(_) => self.execute_held(turn),
             Err(Failure { code: ErrorCode::Token, .. }) => self.revoked(turn),
-            Err(Failure { code: ErrorCode::Denied, .. }) => self.banned(turn),
+            Err(Failure { code: ErrorCode::Banned, .. }) => self.banned(turn),
             Err(_) => self.unavailable(turn),
         }
     }

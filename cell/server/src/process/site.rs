@@ -51,7 +51,8 @@ impl Website {
 fn policy(store: &str, gateways: &str) -> String {
     format!(
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:{store}{gateways}; \
-         connect-src 'self' ws: wss:{gateways}; manifest-src 'self'; worker-src 'self'; base-uri 'none'; \
+         media-src 'self'{store}{gateways}; connect-src 'self' ws: wss:{gateways}; \
+         manifest-src 'self'; worker-src 'self'; base-uri 'none'; \
          form-action 'none'; frame-ancestors 'none'"
     )
 }
@@ -226,7 +227,7 @@ mod tests {
             page.headers.iter().any(|(name, value)| *name == "Content-Security-Policy" && value.contains("'none'"))
         );
         let policy = site().policy;
-        assert!(policy.contains("img-src 'self' data:;") && !policy.contains("http"));
+        assert!(policy.contains("img-src 'self' data:; media-src 'self';") && !policy.contains("http"));
         assert!(page.headers.contains(&("Referrer-Policy", "no-referrer")));
         assert_eq!(get("/../secret"), None);
         assert_eq!(get("/v1/token").unwrap().status, 204);

@@ -374,7 +374,7 @@ fn a_poll_a_stream_and_a_command_request_are_notified_of_a_ban() {
     assert_eq!(poll.reply(), banned);
 
     let mut commands = Fixture::posting(&format!("[{}]", send(9, "bob")));
-    commands.home(failed(1, ErrorCode::Denied, false));
+    commands.home(failed(1, ErrorCode::Banned, false));
     assert_eq!(commands.reply(), banned);
 
     let hello = Hello { version: 1, device: "phone".parse().unwrap(), token: valid_token(), resume: None };

@@ -48,7 +48,7 @@ pub(crate) async fn read(secrets: &Api<Secret>, cluster: &Guarded) -> kube::Resu
 
 /// Polls the Secrets if that is due. True if one differs from the cached objects, or could not be read.
 pub(crate) async fn have_changed(scope: Scope<'_>, existing: &mut ClusterObjects) -> bool {
-    let clusters = scope.context.terms.lock().expect("no panic happens under this lock").len();
+    let clusters = scope.context.cache.notes.count();
     let period = POLL_PERIOD_MIN.max(POLL_PERIOD_PER_CLUSTER * i32::try_from(clusters).unwrap_or(i32::MAX));
     let (now, last) = (scope.now(), existing.key_secrets.polled_at.as_ref().unwrap_or(&existing.read_at).0);
     if now.duration_since(last) < period {

@@ -36,6 +36,11 @@ pub(crate) struct Notes {
 pub(crate) struct NotesByCluster(Mutex<HashMap<String, (Timestamp, Notes)>>);
 
 impl NotesByCluster {
+    /// How many clusters this process reconciles. Deleted ones are dropped when a new one appears.
+    pub(crate) fn count(&self) -> usize {
+        self.0.lock().expect("no panic happens under this lock").len()
+    }
+
     pub(crate) fn with<T>(&self, uid: &str, now: Timestamp, access: impl FnOnce(&mut Notes) -> T) -> T {
         let mut all = self.0.lock().expect("no panic happens under this lock");
         if !all.contains_key(uid) {
