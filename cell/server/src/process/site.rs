@@ -280,7 +280,9 @@ mod tests {
         };
         assert!(policy("127.0.0.1:8080", false).contains("connect-src 'self' ws: wss: http:;"));
         for remote in [policy("chat.example", false), policy("127.0.0.1:8080", true)] {
-            assert!(remote.contains("data: http://s3.example:9000; connect-src 'self' ws: wss:;"), "{remote}");
+            let expected =
+                "data: http://s3.example:9000; media-src 'self' http://s3.example:9000; connect-src 'self' ws: wss:;";
+            assert!(remote.contains(expected), "{remote}");
         }
     }
 

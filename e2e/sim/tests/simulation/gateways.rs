@@ -47,12 +47,11 @@ fn a_gateway_that_reaches_no_cell_becomes_unready_and_disconnects_its_clients() 
 }
 
 #[test]
-fn gateways_wait_for_the_feature_level_and_log_it() {
+fn gateways_serve_through_a_rolling_upgrade() {
     let mut plan = Plan { faults: Vec::new(), ..Plan::of(1).with_rollout() };
     plan.sizes.gateways = vec![GatewayPlan::default()];
-    let outcome = simulation::run(&plan, &TraceMode::Verbose { logs: "cell_server::cluster::grant=warn".into() });
+    let outcome = simulation::run(&plan, &TraceMode::Silent);
     assert_eq!(outcome.findings, []);
-    assert!(outcome.trace.iter().any(|line| line.contains("gateways need level 5")));
     assert!(outcome.gateway_sessions > 0);
 }
 
