@@ -63,7 +63,7 @@ stage_check() {
     step_with "check: manual" "from_conda mdbook" mdbook build --dest-dir "$CARGO_TARGET_DIR/book"
     step_with "check: clippy" "need_component clippy" cargo lint --locked --quiet -- -D warnings
     # The workspace's build unites the features of all crates, and would hide that `cargo install` lacks one.
-    step "check: chatctl alone" cargo check --locked --quiet --package chatctl
+    step "check: chatctl alone" cargo check --locked --quiet --target host-tuple --package chatctl
 }
 
 # Tests whose names end in _as_root mount file systems and create network namespaces. Adds to the caller's `options`.
