@@ -319,8 +319,8 @@ impl Device {
             Update::SendFailed { why: SendFailure::Refused { code: ErrorCode::NotFound, message, .. }, .. }
                 if self.setup.profile.behaviors.replies_to_missing
                     && message == Rejection::NoSuchMessage.to_string() => {}
-            Update::SendFailed { mid, why: SendFailure::Refused { code: ErrorCode::Denied, message, .. }, .. }
-                if is_rejected(mid) && message.contains("rejected") => {}
+            Update::SendFailed { mid, why: SendFailure::Refused { code: ErrorCode::Rejected, .. }, .. }
+                if is_rejected(mid) => {}
             Update::SendFailed { mid, why, .. } => {
                 let what = format!("{} gave {mid} up: {why}", self.name());
                 self.setup.checks.report("sends arrive", what);
