@@ -37,6 +37,7 @@ mod sending;
 mod tls_and_keys;
 mod user_admin;
 mod user_settings;
+mod views;
 
 use std::time::Duration;
 
