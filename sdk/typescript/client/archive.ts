@@ -1,55 +1,42 @@
 /** The conversations and messages that are known here, in memory and, the newest of them, in the store. */
+import { Blocks } from "./blocks.ts";
 import type { Effects } from "./effects.ts";
 import type { Amendment } from "./frames.ts";
 import { amend, type Placed } from "./messages.ts";
+import { Notices } from "./notices.ts";
 import { Pins } from "./pins.ts";
-import type { GroupNotice, Member, MessageState, Timer } from "./types.ts";
-import { withRemoved } from "./unread.ts";
+import type { ClientConversation, GroupNotice, MessageState } from "./types.ts";
+import { hasAllUnread } from "./unread.ts";
 
 /** Messages of each conversation that can be read without a network after a restart. */
 export const STORED_LEN_MAX = 200;
 /** Messages of each conversation in memory, some megabytes: what nobody scrolls through at once. */
 const LOADED_LEN_MAX = 20_000;
 
-/** A group with more members is a large one. */
-const TOLD_MEMBERS_MAX = 256;
-
 const NONE: readonly Placed[] = [];
 
 /** A conversation as it is kept. Replaced, never changed. */
-export interface Kept {
-  readonly id: string;
-  readonly kind: "direct" | "group";
-  readonly with?: string | undefined;
-  readonly name?: string | undefined;
-  readonly members?: number | undefined;
-  readonly data?: unknown;
+export interface Kept extends Omit<ClientConversation, "unread" | "mentions" | "timers" | "blocked" | "last"> {
   /** The last message that was taken in, or was there before. */
   readonly head: number;
-  readonly read: number;
   /** What the server knows of `read`. */
   readonly told: number;
   /** How far the other user of a direct conversation is. */
   readonly theirs: { readonly read: number; readonly dlvd: number };
-  /** There are messages up to `cseq` and events up to `eseq` that were not fetched yet. */
-  readonly behind?: { readonly cseq: number; readonly eseq: number } | undefined;
+  /** There are messages up to `cseq` and events up to `eseq` that were not fetched yet. The first event about them named `first`. */
+  readonly behind?: { readonly cseq: number; readonly eseq: number; readonly first?: number | undefined } | undefined;
   /** Of a large group or an imported history: everything up to this event was fetched. 0: not known. */
   readonly eseq: number;
   /** `head` when this device learned of the conversation. Every later change has a greater event number. */
   readonly origin?: number;
-  readonly timer?: Timer | undefined;
-  readonly timers?: readonly Timer[] | undefined;
-  readonly notices?: readonly GroupNotice[];
-  readonly mutedUntil?: number | undefined;
-  readonly archived?: boolean | undefined;
-  /** This user's role in a group, if it is known. */
-  readonly role?: Member["role"] | undefined;
   /** This user has cleared the messages up to here, as far as this device knows. */
   readonly cleared?: number | undefined;
-  /** The server's count of the unread messages up to `upto`, minus those that were removed since. */
-  readonly counted?: { readonly upto: number; readonly unread: number } | undefined;
-  /** The messages that were deleted, hidden or expired while unread, whether or not they are loaded. */
-  readonly removed?: readonly number[] | undefined;
+  /** The server's counts of the unread messages up to `upto`. At `until`, some of them may have expired. */
+  readonly counted?: { readonly upto: number; readonly unread: number; readonly mentions?: number; readonly until?: number | undefined } | undefined;
+  /** Set while the summary must be fetched again. It grows with each event that a pending response may predate. */
+  readonly stale?: number | undefined;
+  /** The notices beside the messages up to this one were not fetched yet: a summary has none. */
+  readonly lacksNotices?: number | undefined;
   /** When something last happened there. */
   readonly ts: number;
 }
@@ -59,22 +46,25 @@ export function nameOf({ id, with: user }: Pick<Kept, "id" | "with">): string {
   return user ? `user:${user}` : id;
 }
 
-/** As far as one can tell: by its size, or because its messages had to be fetched. `counted`: its members, if they have just been asked for. */
-function isLarge({ kind, eseq, members = 0 }: Kept, counted: number): boolean {
-  // Imported messages are fetched in a direct conversation too.
-  return kind === "group" && (eseq > 0 || Math.max(members, counted) >= TOLD_MEMBERS_MAX);
+/** What releases up to 0.2.0 stored in a conversation's own entry. */
+interface Earlier extends Kept {
+  readonly notices?: readonly GroupNotice[];
+  readonly timers?: unknown;
+  readonly removed?: unknown;
 }
 
 export class Archive {
   declare user: string | undefined;
   /** So much is this device's clock ahead of the server's. */
   ahead = 0;
+  /** Whether the cluster has the feature `views`. */
+  hasViews = false;
   readonly #effects: Effects;
   readonly #convs = new Map<string, Kept>();
   readonly #lists: Map<string, readonly Placed[]>;
   /** Ids by what {@link nameOf} says. */
   readonly #named = new Map<string, string>();
-  /** What this user has set that belongs to no conversation: under `user:NAME`, whether that user is blocked; under `show`, who sees when this one is online. */
+  /** What this user has set that belongs to no conversation: under `show`, who sees when this one is online. */
   readonly own = new Map<string, unknown>();
   /** The members of each group, as they were last fetched. A snapshot leaves them alone. */
   readonly #members = new Map<string, readonly string[]>();
@@ -82,6 +72,8 @@ export class Archive {
   readonly due = new Set<string>();
   /** Conversations whose read watermark the server does not have yet. */
   readonly untold = new Set<string>();
+  /** Conversations whose summary must be fetched again. */
+  readonly stale = new Set<string>();
   /** When the next message ends by itself: Unix milliseconds. */
   ends = Infinity;
   /** The same for each conversation that has such a message. */
@@ -91,16 +83,22 @@ export class Archive {
   #lastRank = 0;
   readonly #trackers: Set<string>[] = [];
   readonly pins: Pins;
+  readonly notices: Notices;
+  readonly blocks: Blocks;
 
   /** `entries` are those of the store. */
   constructor(effects: Effects, entries: readonly (readonly [string, unknown])[]) {
     this.#effects = effects;
     this.pins = new Pins(effects, (id, cseq) => this.isGone(id, cseq));
+    this.notices = new Notices(effects, (id) => this.#touchSummary(id));
+    this.blocks = new Blocks(effects, (name) => this.#touchSummary(name));
     const lists = new Map<string, Placed[]>();
     for (const [key, value] of entries) {
       const [kind, id = ""] = key.split("/");
       if (kind === "c") this.#index(value as Kept);
-      if (kind === "own") this.own.set(key.slice(4), value);
+      if (key === "own/show") this.own.set("show", value);
+      if (kind === "own") this.blocks.restore(key.slice(4));
+      if (kind === "n") this.notices.restore(id, value as GroupNotice[]);
       if (kind === "g") this.#members.set(id, value as string[]);
       if (kind === "p") this.pins.restore(id, value);
       if (kind !== "m") continue;
@@ -110,6 +108,19 @@ export class Archive {
       this.watch(id, value as Placed);
     }
     this.#lists = lists;
+  }
+
+  /** Call this once after the start. It marks what the store lacks: the oldest unread messages, or whatever an earlier release has skipped. */
+  review(): void {
+    for (const stored of this.all()) {
+      if (stored.counted?.mentions === undefined) {
+        const { notices = [], timers: _, removed: __, ...conv } = stored as Earlier;
+        this.notices.set(conv.id, notices);
+        this.put({ ...conv, counted: { upto: 0, unread: 0, ...conv.counted, mentions: 0 }, stale: 1, lacksNotices: conv.head });
+      } else if (this.list(stored.id).length >= STORED_LEN_MAX) {
+        this.recount(stored.id);
+      }
+    }
   }
 
   /** The id for what an application calls it: `user:NAME` is as good. */
@@ -123,11 +134,6 @@ export class Archive {
 
   all(): Kept[] {
     return [...this.#convs.values()];
-  }
-
-  isLarge(id: string, counted = 0): boolean {
-    const conv = this.get(id);
-    return !!conv && isLarge(conv, counted);
   }
 
   rank(id: string): number {
@@ -159,7 +165,7 @@ export class Archive {
     this.#index(conv);
     this.#effects.write(`c/${conv.id}`, conv);
     this.#mark(conv);
-    if (!before || !isSame(before, { ...conv, told: before.told })) this.touchAll();
+    if (!before || !isSame(before, { ...conv, told: before.told, stale: before.stale })) this.touchAll();
     if (!before && conv.with) this.#effects.tell({ kind: "named", from: nameOf(conv), to: conv.id });
     if (conv.role !== before?.role) this.#effects.tell({ kind: "role", conv: conv.id });
     return conv;
@@ -168,8 +174,20 @@ export class Archive {
   setOwn(key: string, value: unknown): void {
     this.own.set(key, value);
     this.#effects.write(`own/${key}`, value || undefined);
-    this.#mark({ id: this.resolve(key) });
     this.touchAll();
+  }
+
+  /** Has the summary fetched again, because it may have changed in a way that no event describes. */
+  invalidate(id: string): void {
+    const conv = this.get(id);
+    if (conv) this.put({ ...conv, stale: (conv.stale ?? 0) + 1 });
+  }
+
+  /** The counts may have changed up to this message. The server is asked only if they depend on messages that are not here. */
+  recount(id: string, cseq = Infinity): void {
+    const conv = this.get(id);
+    if (!conv || cseq <= conv.read || hasAllUnread(conv, this.list(id))) return;
+    if (cseq === Infinity || conv.stale || cseq <= (conv.counted?.upto ?? 0)) this.invalidate(id);
   }
 
   members(id: string): readonly string[] | undefined {
@@ -197,11 +215,17 @@ export class Archive {
 
   /** Applies changes to messages of one conversation, which need not be loaded. */
   amend(id: string, changes: readonly Amendment[]): void {
-    const [conv, list] = [this.get(id), this.list(id)];
-    const cseqs = changes.filter(({ k }) => k === "del" || k === "hide").map(({ cseq }) => cseq);
-    const after = conv && withRemoved(conv, list, cseqs);
-    if (after && after !== conv) this.put(after);
+    const list = this.list(id);
+    for (const { k, cseq } of changes) {
+      if (k !== "react") this.recount(id, cseq);
+      if (k === "del" || k === "hide") this.repliesChanged(id, list[cseq - (list[0]?.cseq ?? 0)]?.re);
+    }
     this.setList(id, changes.reduce(amend, list));
+  }
+
+  /** A reply to this message has come or gone. A `messages` update reports that for a loaded one. */
+  repliesChanged(id: string, cseq: number | null | undefined): void {
+    if (cseq && cseq < (this.list(id)[0]?.cseq ?? Infinity)) this.#effects.tell({ kind: "amended", conv: id, cseq });
   }
 
   /** Forgets what has ended. */
@@ -218,14 +242,18 @@ export class Archive {
       const expired = this.list(id).filter(({ exp = Infinity, hidden }) => exp <= unix && !hidden);
       this.amend(id, expired.map(({ cseq }) => ({ k: "hide", conv: id, cseq })));
       for (const message of this.list(id)) this.watch(id, message);
+      const conv = this.get(id);
+      if (!conv?.counted?.until) continue;
+      const isOver = conv.counted.until <= unix;
+      this.put(isOver ? { ...conv, counted: { ...conv.counted, until: undefined } } : conv);
+      if (isOver) this.recount(id);
     }
   }
 
   /** Something changed in what is shown of this conversation. */
   touch(conv: string): void {
     this.#effects.tell({ kind: "messages", conv: this.resolve(conv) });
-    this.#mark({ id: this.resolve(conv) });
-    this.touchAll();
+    this.#touchSummary(conv);
   }
 
   /** Something changed that concerns the list of conversations as a whole. */
@@ -238,8 +266,9 @@ export class Archive {
     if (!conv) return;
     this.setList(id, []);
     this.#lists.delete(id);
+    this.notices.set(id, []);
     this.#convs.delete(id);
-    for (const index of [this.due, this.untold, this.#ranks, this.#ends]) index.delete(id);
+    for (const index of [this.due, this.untold, this.stale, this.#ranks, this.#ends]) index.delete(id);
     this.#named.delete(nameOf(conv));
     this.#effects.write(`c/${id}`, undefined);
     this.#mark(conv);
@@ -256,6 +285,7 @@ export class Archive {
     }
     for (const id of this.#lists.keys()) this.setList(id, []);
     this.own.clear();
+    this.blocks.fetched([], this.blocks.version);
     this.#members.clear();
     this.touchAll();
   }
@@ -267,10 +297,15 @@ export class Archive {
   }
 
   /** To be called with each message that comes in: it may end by itself. */
-  watch(id: string, { exp, hidden }: Placed): void {
+  watch(id: string, { exp, hidden }: Pick<Placed, "exp" | "hidden">): void {
     if (!exp || hidden) return;
     this.ends = Math.min(this.ends, exp);
     this.#ends.set(id, Math.min(this.#ends.get(id) ?? Infinity, exp));
+  }
+
+  #touchSummary(conv: string): void {
+    this.#mark({ id: this.resolve(conv) });
+    this.touchAll();
   }
 
   /** A direct conversation is listed under its name while it has no ID. */
@@ -292,6 +327,9 @@ export class Archive {
     else this.due.delete(conv.id);
     if (conv.read > conv.told) this.untold.add(conv.id);
     else this.untold.delete(conv.id);
+    if (conv.stale) this.stale.add(conv.id);
+    else this.stale.delete(conv.id);
+    this.watch(conv.id, { exp: conv.counted?.until });
     if (!this.#ranks.has(conv.id)) this.#ranks.set(conv.id, ++this.#lastRank);
   }
 }

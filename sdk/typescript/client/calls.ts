@@ -102,7 +102,8 @@ export function isDisabled(command: Command, { name, retry_ms }: Failure, featur
   return name === "unavailable" && retry_ms == null && feature !== undefined && !features.includes(feature);
 }
 
-function requiredFeature({ t, role }: Command): Feature | undefined {
+function requiredFeature({ t, role, all, marked, notify }: Command): Feature | undefined {
+  if ((all ?? marked ?? notify) !== undefined) return "views";
   if (t === "role") return role === "owner" ? "rename" : undefined;
   return { pin: "pins", pins: "pins", rename: "rename", clear: "clear", profiles: "profiles", report: "reports", upload: "files", download: "files", search: "search" }[t];
 }

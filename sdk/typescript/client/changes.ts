@@ -4,7 +4,7 @@ import { encodeBody } from "./encode.ts";
 import type { ChatClient, WriteOptions } from "./types.ts";
 import { OWN } from "./writes.ts";
 
-type Name = "addMembers" | "removeMembers" | "leave" | "changeRole" | "rename" | "setTimer" | "edit" | "delete" | "react" | "pin" | "hide" | "clear" | "report" | "mute" | "setArchived" | "block" | "showPresence";
+type Name = "addMembers" | "removeMembers" | "leave" | "changeRole" | "rename" | "setTimer" | "edit" | "delete" | "react" | "pin" | "hide" | "clear" | "report" | "mute" | "setArchived" | "markUnread" | "setNotify" | "markAllRead" | "block" | "showPresence";
 
 export type ChangeCalls = Pick<ChatClient, Name>;
 
@@ -29,6 +29,9 @@ export function changeCalls(enqueue: Enqueue): ChangeCalls {
     report: (conv, cseq, reason, options) => inside(conv, { t: "report", cseq, reason }, options),
     mute: (conv, until, options) => inside(conv, { t: "set", mute_until: until }, options),
     setArchived: (conv, on, options) => inside(conv, { t: "set", archived: on }, options),
+    markUnread: (conv, options) => inside(conv, { t: "set", marked: true }, options),
+    setNotify: (conv, notify, options) => inside(conv, { t: "set", notify }, options),
+    markAllRead: (options) => enqueue(OWN, { t: "read", all: true, tag: options?.tag }, options),
     block: (user, on, options) => enqueue(`user:${user}`, { t: on ? "block" : "unblock", user }, options),
     showPresence: (to, options) => enqueue(OWN, { t: "show", presence: to }, options),
   };

@@ -6,14 +6,14 @@ import { type ChangeCalls, changeCalls } from "./changes.ts";
 import { Driver, type Surroundings } from "./driver.ts";
 import { encodeCommand, encodeMessage } from "./encode.ts";
 import type { Online, OnlineCalls } from "./online.ts";
-import type { Receipt } from "./outbox.ts";
+import type { Outcome, Receipt } from "./outbox.ts";
 import type { Owner } from "./owner.ts";
 import { SignOut } from "./sign-out.ts";
 import type { Slot } from "./slots.ts";
 import type { State } from "./state.ts";
-import type { Audience, Body, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, PendingChange, Refusal, SendDelay, SendOptions, SignOutOptions, SignOutReason, SignOutResult, StoredMessage, Update, UploadProgress, WaitOptions, WriteOptions } from "./types.ts";
+import type { Audience, Body, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, PendingChange, Refusal, SendDelay, SendOptions, SignOutOptions, SignOutReason, SignOutResult, StoredMessage, Update, UploadedFile, UploadProgress, WaitOptions, WriteOptions } from "./types.ts";
 import { timeoutOf, Waits } from "./waits.ts";
-import { isMessage, type MessageEntry } from "./writes.ts";
+import { type MessageEntry, OWN } from "./writes.ts";
 
 /** How long `close` waits for messages that would be lost: enough for a first connection and a failover. */
 const CLOSE_TIMEOUT_MS = 10_000;
@@ -22,9 +22,10 @@ const CLOSE_TIMEOUT_PERSISTENT_MS = 2000;
 /** How long `signOut` waits for unsent messages, and then for the removal of push registrations. */
 const SIGN_OUT_TIMEOUT_MS = 3000;
 
-const NO_NOTICES: readonly GroupNotice[] = [];
+/** A new group is usable without its event; it only does not show yet. */
+const EVENT_TIMEOUT_MS = 5000;
 
-const ONLINE = "loadOlder loadConversations makeGroup members registerPush pins loadMessage profiles upload download search thread history registerDevice";
+const ONLINE = "loadOlder loadConversation loadConversations findConversations members registerPush pins loadMessage profiles upload download search thread history registerDevice";
 
 export interface Storage {
   readonly owner: Owner;
@@ -70,7 +71,7 @@ export class Client implements ChatClient {
     for (const name of ONLINE.split(" ") as (keyof OnlineCalls)[]) {
       this[name] = (...args: readonly unknown[]) => this.#online(name, args) as Promise<never>;
     }
-    Object.assign(this, changeCalls((to, command, options) => this.#change(to, command, options)));
+    Object.assign(this, changeCalls(async (to, command, options) => void (await this.#change(to, command, options))));
     this.#adoption = slot && new Adoption(state, this.#driver, owner, slot);
     owner.onSignOut((reason) => this.#signOut.follow(reason));
     this.#driver.run();
@@ -121,7 +122,11 @@ export class Client implements ChatClient {
   }
 
   notices(conv: string): readonly GroupNotice[] {
-    return this.#state.archive.get(conv)?.notices ?? NO_NOTICES;
+    return this.#state.archive.notices.list(this.#id(conv));
+  }
+
+  blockedUsers(): readonly string[] {
+    return this.#state.archive.blocks.list();
   }
 
   get unread(): number {
@@ -153,6 +158,18 @@ export class Client implements ChatClient {
       await this.discard(conv, entry.mid);
       throw error;
     }
+  }
+
+  async makeGroup(name: string, users: readonly string[], { timeoutMs }: WaitOptions = {}): Promise<string> {
+    // In a queue of its own, because it waits for the cells of its members.
+    const { conv = "" } = (await this.#change(OWN + this.#state.mid(), { t: "mk", name, users }, { timeoutMs })) || {};
+    await this.#waits.listed(conv, EVENT_TIMEOUT_MS);
+    return conv;
+  }
+
+  release({ conv, id }: Pick<UploadedFile, "conv" | "id">): void {
+    this.#state.outbox.releases.add({ conv, file: id });
+    this.#driver.runSoon();
   }
 
   async flush(options?: WaitOptions): Promise<void> {
@@ -197,9 +214,15 @@ export class Client implements ChatClient {
     const { archive } = this.#state;
     const conv = archive.get(this.#id(name));
     const read = Math.min(upto, conv?.head ?? 0);
-    if (!conv || read <= conv.read) return;
-    archive.put({ ...conv, read });
-    this.#driver.runSoon();
+    if (!conv) return;
+    if (read > conv.read) archive.put({ ...conv, read });
+    const pending = this.pendingChanges().filter((change) => change.conv === nameOf(conv) && "marked" in change.command).at(-1);
+    if (pending ? pending.command["marked"] : conv.marked) {
+      // Through the outbox, because it must not overtake the mark.
+      const unmarked = this.#change(name, { t: "set", conv: name, marked: false }, { until: "queued" });
+      unmarked.catch((error) => console.warn("chatcells: failed to clear the unread mark:", error));
+    }
+    if (read > conv.read) this.#driver.runSoon();
   }
 
   get pushKey(): string | undefined {
@@ -315,9 +338,9 @@ export class Client implements ChatClient {
 
   async #upload(mid: string): Promise<void> {
     const { outbox } = this.#state;
-    const [entry, signal] = [outbox.get(mid), outbox.uploadSignal(mid)];
+    const signal = outbox.uploadSignal(mid);
     try {
-      if (entry && isMessage(entry)) await (await this.#load()).uploadQueued(entry, signal);
+      await (await this.#load()).uploadQueued(mid, signal);
     } catch (error) {
       // Only the server's refusal is final. Without an answer, the outbox tries again.
       const { code = 503, reason = "unavailable", temporary = true, message } = error as Partial<Refusal>;
@@ -333,14 +356,16 @@ export class Client implements ChatClient {
     return entry;
   }
 
-  async #change(to: string, command: Command, options: WriteOptions = {}): Promise<void> {
+  async #change(to: string, command: Command, options: WriteOptions = {}): Promise<Exclude<Outcome, Error> | false> {
     const timeoutMs = timeoutOf(options);
     const { conv } = command;
     const copy = encodeCommand({ ...command, conv: typeof conv === "string" ? this.#id(conv) : conv });
     const entry = this.#state.outbox.add({ ...this.#envelope(to), command: copy });
     // A failure of the store comes first: the change is not queued then.
-    const results = await Promise.allSettled([this.#driver.durable(), options.until !== "queued" && this.#waits.outcome(entry, timeoutMs)]);
-    for (const result of results) if (result.status === "rejected") throw result.reason;
+    const [stored, outcome] = await Promise.allSettled([this.#driver.durable(), options.until !== "queued" && this.#waits.outcome(entry, timeoutMs)]);
+    if (stored.status === "rejected") throw stored.reason;
+    if (outcome.status === "rejected") throw outcome.reason;
+    return outcome.value;
   }
 
   #envelope(conv: string): Pick<MessageEntry, "mid" | "to" | "ts"> {

@@ -33,7 +33,7 @@ export interface FileInfo {
   readonly name: string;
   /** Bytes. */
   readonly size: number;
-  /** Detected by the server: the media type of a PNG, JPEG, GIF or WebP image, otherwise `application/octet-stream`. */
+  /** Detected by the server: the media type of a common image, video or audio format, otherwise `application/octet-stream`. */
   readonly type: string;
 }
 
@@ -98,15 +98,18 @@ export interface HistoryPage {
   readonly more: boolean;
 }
 
-/** A change of a group's members or name. Later releases add kinds. */
+/** A change of a group's members or name, or of any conversation's timer. Later releases add kinds. */
 export type GroupNotice = {
   /** The `cseq` of the message that it follows. */
   readonly after: number;
   readonly ts: number;
   readonly by?: string;
+  /** Identifies it within its conversation. It is absent until a page of history has included the notice. */
+  readonly eseq?: number;
 } & (
   | { readonly kind: "member"; readonly user: string; readonly op: "add" | "remove" | "leave" | "role"; readonly role?: Member["role"] }
   | { readonly kind: "renamed"; readonly name: string }
+  | { readonly kind: "timer"; readonly ms: number }
 );
 
 /** A native app's registration for push notifications. */

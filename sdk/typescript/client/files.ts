@@ -18,7 +18,12 @@ export async function upload(remote: Remote, name: string, data: Blob | Uint8Arr
   if (!blob.size) throw refused(400, "bad_request", "an empty file cannot be uploaded");
   const file = { name: validName(options.name ?? (data as { name?: string }).name ?? ""), size: blob.size };
   const reserved = await reserve(remote, name, file, options.signal);
-  return { id: reserved.file, conv: reserved.conv, ...file, ...(await transfer(remote, reserved, blob, options)) };
+  try {
+    return { id: reserved.file, conv: reserved.conv, ...file, ...(await transfer(remote, reserved, blob, options)) };
+  } catch (error) {
+    remote.release(reserved.conv, reserved.file);
+    throw error;
+  }
 }
 
 /** Uploads the files of a message in the outbox, and records each step there, so that a later attempt continues where this one ended. */
@@ -33,6 +38,7 @@ export async function uploadQueued(remote: Remote, { mid, to, uploads = [] }: Me
   };
   for (const file of uploads.filter(({ type }) => !type)) {
     const reserved = file.reserved && isFresh(file.reserved) ? file.reserved : await reserve(remote, to, { name: validName(file.name), size: file.size }, signal);
+    if (file.reserved && file.reserved !== reserved) remote.release(file.reserved.conv, file.reserved.file);
     outbox.uploaded(mid, { ...file, reserved });
     // After the reservation, which refuses a file that is too large.
     const bytes = await outbox.file(file.local)?.arrayBuffer().catch(() => undefined);
@@ -48,7 +54,11 @@ export async function uploadQueued(remote: Remote, { mid, to, uploads = [] }: Me
 
 async function reserve(remote: Remote, name: string, about: { name: string; size: number }, signal: AbortSignal | undefined): Promise<Reservation> {
   const to = isUnused(name) ? { user: name.slice("user:".length) } : { conv: name };
-  const { conv, file, url } = await abortable(signal, () => remote.ask<"upload">({ t: "upload", to, ...about }));
+  const { conv, file, url } = await abortable(signal, async () => {
+    const answer = await remote.ask<"upload">({ t: "upload", to, ...about });
+    if (signal?.aborted) remote.release(answer.conv, answer.file);
+    return answer;
+  });
   if (isUnused(name)) remote.state.uploadedTo.set(name, conv);
   return { conv, file, url, at: remote.state.clock.unix() };
 }

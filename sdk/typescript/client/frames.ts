@@ -1,4 +1,5 @@
 /** The frames of the protocol, version 1, as a client sees them (`docs/reference/protocol.md`). */
+import type { Member, NotifyLevel } from "./types.ts";
 
 export interface WireMessage {
   readonly conv: string;
@@ -16,6 +17,8 @@ export interface WireMessage {
   readonly re?: number | null;
   readonly reacts?: Record<string, string[]> | null;
   readonly system?: boolean | null;
+  /** Only in pages and search results. */
+  readonly replies?: number | null;
 }
 
 export interface WireProfile {
@@ -43,21 +46,39 @@ export interface WireConversation {
   readonly mute_until?: number | null;
   readonly archived?: boolean | null;
   readonly data?: unknown;
+  readonly mentions?: number | null;
+  readonly marked?: boolean | null;
+  readonly role?: Member["role"] | null;
+  readonly frozen?: boolean | null;
+  readonly silenced?: boolean | null;
+  readonly key?: string | null;
+  readonly tags?: readonly string[] | null;
+  readonly notify?: NotifyLevel | null;
+  /** Where messages come as `head`: the event up to which the mailbox is current. */
+  readonly eseq?: number | null;
 }
+
+/** An event that is part of a conversation's history. */
+export type Change = { readonly conv: string; readonly by?: string | null } & (
+  | { readonly k: "member"; readonly user: string; readonly op: string; readonly role?: string | null; readonly ts?: number }
+  | { readonly k: "timer"; readonly ttl_ms: number; readonly by: string; readonly ts: number }
+  | { readonly k: "rename"; readonly name: string; readonly ts: number }
+);
+
+/** It follows the message `after`. */
+export type WireNotice = Change & { readonly after: number; readonly eseq?: number };
 
 /** `u` is its number in the mailbox; it stands for the `n` numbers that end there. */
 export type Event = { readonly u: number; readonly n?: number | null } & (
   | ({ readonly k: "msg" } & WireMessage)
-  | ({ readonly k: "conv" } & WireConversation)
+  | ({ readonly k: "conv" | "state" } & WireConversation)
   | { readonly k: "read" | "dlvd"; readonly conv: string; readonly user: string; readonly upto: number }
-  | { readonly k: "member"; readonly conv: string; readonly user: string; readonly op: string; readonly role?: string | null; readonly by?: string; readonly ts?: number }
+  | Change
   | Head
-  | { readonly k: "timer"; readonly conv: string; readonly ttl_ms: number; readonly by: string; readonly ts: number }
-  | { readonly k: "set"; readonly conv: string; readonly mute_until: number; readonly archived: boolean }
+  | ({ readonly k: "set" } & Pick<WireConversation, "conv" | "mute_until" | "archived" | "marked" | "notify">)
   | { readonly k: "block"; readonly user: string; readonly on: boolean }
   | { readonly k: "show"; readonly presence: string }
   | { readonly k: "pin"; readonly conv: string; readonly cseq: number; readonly on: boolean }
-  | { readonly k: "rename"; readonly conv: string; readonly name: string; readonly by?: string | null; readonly ts: number }
   | { readonly k: "clear"; readonly conv: string; readonly upto: number }
   | Amendment
 );
@@ -129,6 +150,7 @@ export interface Page {
   readonly more_before?: boolean;
   readonly more_after?: boolean;
   readonly eseq?: number;
+  readonly notices?: readonly WireNotice[] | null;
 }
 
 export interface Presence {
@@ -143,6 +165,7 @@ export type Answer =
   | Page
   | ({ readonly t: "convs"; readonly id: number } & ConversationPage)
   | { readonly t: "members"; readonly id: number; readonly members: readonly { user: string; role: string }[]; readonly next: string | null }
+  | { readonly t: "blocks"; readonly id: number; readonly users: readonly string[]; readonly next?: string | null }
   | { readonly t: "pins"; readonly id: number; readonly conv: string; readonly pins: readonly number[] }
   | { readonly t: "profiles"; readonly id: number; readonly profiles: readonly WireProfile[] }
   | { readonly t: "upload"; readonly id: number; readonly conv: string; readonly file: string; readonly url: string }
@@ -175,6 +198,7 @@ const NEEDED: Record<string, string> = {
   page: "msgs",
   convs: "convs",
   members: "members",
+  blocks: "id users",
   pins: "id conv pins",
   profiles: "id profiles",
   upload: "id conv file url",
@@ -186,6 +210,7 @@ const NEEDED: Record<string, string> = {
   typing: "conv from",
   msg: "conv cseq from ts",
   conv: "conv kind head read",
+  state: "conv kind head read",
   read: "conv user upto",
   dlvd: "conv user upto",
   member: "conv user op",
@@ -213,6 +238,7 @@ export function parse(line: string): ServerFrame {
   }
   // These lists are stored, so a malformed one would outlast the connection.
   if (frame.t === "pins" && !isListOf(frame.pins, "number")) throw new TypeError("pins is not a list of numbers");
+  if (frame.t === "blocks" && !isListOf(frame.users, "string")) throw new TypeError("users is not a list of strings");
   if (frame.t === "welcome" && !isListOf(frame.features ?? [], "string")) throw new TypeError("features is not a list of strings");
   return frame;
 }

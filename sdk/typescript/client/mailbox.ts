@@ -3,25 +3,24 @@ import { type Archive, type Kept, nameOf } from "./archive.ts";
 import type { Command } from "./calls.ts";
 import type { Clock } from "./clock.ts";
 import type { Effects } from "./effects.ts";
-import type { Amendment, ConversationPage, Event, Head, Page, Snapshot, WireConversation, WireMessage } from "./frames.ts";
+import type { Amendment, Change, ConversationPage, Event, Head, Page, Snapshot, WireConversation, WireMessage } from "./frames.ts";
 import { amend, hideUpTo, merge, placed, type Placed } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
-import type { GroupNotice, Member } from "./types.ts";
-import { UnreadTotal } from "./unread.ts";
+import { settingsOf, summaryOf } from "./summary.ts";
+import type { Member } from "./types.ts";
+import { hasUncounted, UnreadTotal } from "./unread.ts";
 
 /** Changes that are applied again to pages: one may have been read before them and come after them. */
 const AMENDMENTS_MAX = 100;
 /** Messages that are told as incoming after an absence. */
 const NEWS_MAX = 100;
-/** Changes of one conversation's timer: earlier ones are of no interest. */
-const TIMERS_MAX = 50;
-/** Changes of one group's members and name: twice as many as one command can add. */
-const NOTICES_MAX = 512;
 /** Events of conversations that are not known yet. */
 const STRANGE_MAX = 1000;
 
 /** These events wait for their conversation, because the page that introduces it may have been read before them. */
 const DEFERRED: readonly Event["k"][] = ["msg", "head", "rename", "clear"];
+/** A summary that was requested before one of these events may predate it. */
+const SUMMARIZED: readonly Event["k"][] = ["conv", "state", "member", "rename", "timer", "set", "read"];
 
 /** Each change has some of these. */
 interface ChangeFields {
@@ -42,6 +41,8 @@ export class Mailbox {
   /** Events of conversations that no page has named yet: those must be asked for. */
   strange: Event[] = [];
   readonly total: UnreadTotal;
+  /** Unlisted conversations whose events were skipped. A page that is on its way may predate those. */
+  readonly #skipped = new Set<string>();
   #amendments: Amendment[] = [];
   #news: { conv: string; cseq: number }[] = [];
   readonly #archive: Archive;
@@ -68,6 +69,8 @@ export class Mailbox {
       if (isSameEpoch) before.set(conv.id, conv);
       this.#archive.remove(conv.id);
     }
+    this.#archive.blocks.invalidate();
+    this.#skipped.clear();
     this.#archive.pins.invalidateAll(isSameEpoch);
     // A snapshot has them, or their events are still to come.
     this.#outbox.settle();
@@ -88,6 +91,25 @@ export class Mailbox {
       if (!this.#archive.get(wire.conv)) this.#introduce(wire, ts, before?.get(wire.conv));
     }
     this.recounted(page);
+    this.#replayStrange();
+  }
+
+  /** A response to `convs` with filters. Its conversations have no place in the order of the pages, and its total covers only them. */
+  found({ convs }: ConversationPage): void {
+    this.total.shift(() => {
+      for (const wire of convs) if (!this.#archive.get(wire.conv)) this.#introduce(wire, 0);
+    });
+    this.#replayStrange();
+  }
+
+  /** The summary that was requested when {@link Kept.stale} had this value. It can be ahead of the events, so it moves no head. */
+  refreshed(id: string, wire: WireConversation | undefined, stale: number | undefined): void {
+    const conv = this.#archive.get(id);
+    if (!conv || conv.stale !== stale) return;
+    this.#archive.put({ ...conv, ...(wire && summaryOf(wire, this.#clock.unix(), conv)), stale: undefined });
+  }
+
+  #replayStrange(): void {
     const events = this.strange;
     this.strange = [];
     for (const event of events) this.apply(event);
@@ -109,6 +131,7 @@ export class Mailbox {
     this.total.observe(event);
     if (event.k === "head" && this.#takeInline(event)) return;
     this.#updatePins(event);
+    this.#outdate(event);
     // Also of what is not here yet: its page may be on the way.
     if (event.k === "edit" || event.k === "del" || event.k === "react" || event.k === "hide") {
       this.#amendments = [...this.#amendments.slice(1 - AMENDMENTS_MAX), event];
@@ -116,24 +139,28 @@ export class Mailbox {
       return this.#archive.amend(event.conv, [event]);
     }
     if (event.k === "show") return this.#archive.setOwn("show", event.presence);
-    if (event.k === "block") return this.#archive.setOwn(`user:${event.user}`, event.on);
+    if (event.k === "block") return this.#archive.blocks.observe(event.user, event.on);
     const conv = this.#archive.get(event.conv);
     if (!conv) {
       if (event.k === "conv") this.#introduce(event, this.#clock.unix());
-      if (DEFERRED.includes(event.k)) this.strange = [...this.strange.slice(1 - STRANGE_MAX), event];
+      if (DEFERRED.includes(event.k) || (event.k === "set" && event.marked)) this.strange = [...this.strange.slice(1 - STRANGE_MAX), event];
       return;
     }
     switch (event.k) {
       case "conv":
-        // Its messages come as events of their own.
-        return void this.#archive.put({ ...conv, name: event.name ?? conv.name, members: event.members ?? conv.members, data: event.data });
+        // The page that introduced it is newer.
+        return;
+      case "state":
+        return this.#state(conv, event);
       case "msg":
+        // A summary can be past a change of this message, which only a page then has.
+        if (event.cseq <= conv.head && (conv.eseq || !this.#archive.list(conv.id).length)) return;
         if (event.cseq > conv.head + 1) return this.#behind(conv, event.cseq, 0);
         return this.#merge(conv, [event], 0);
       case "head":
         // Nothing tells any more when one of these is taken back.
         this.#amendments = this.#amendments.filter((change) => change.k !== "react" || change.conv !== event.conv);
-        if (event.cseq > conv.head || event.eseq > conv.eseq) this.#behind(conv, event.cseq, event.eseq);
+        if (conv.behind || event.cseq > conv.head || event.eseq > conv.eseq) this.#behind(conv, event.cseq, event.eseq);
         return;
       case "read":
       case "dlvd":
@@ -141,29 +168,36 @@ export class Mailbox {
       case "member":
         return this.#member(conv, event);
       case "timer":
-        const timer = { ms: event.ttl_ms, by: event.by, ts: event.ts };
-        return void this.#archive.put({ ...conv, timer, timers: [...(conv.timers ?? []), timer].slice(-TIMERS_MAX) });
+        this.#notice(conv, event);
+        return void this.#archive.put({ ...conv, timer: { ms: event.ttl_ms, by: event.by, ts: event.ts } });
       case "set":
-        return void this.#archive.put({ ...conv, mutedUntil: event.mute_until, archived: event.archived });
+        return void this.#archive.put({ ...conv, ...settingsOf(event) });
       case "rename":
-        this.#archive.put({ ...withNotice(conv, { kind: "renamed", name: event.name }, event), name: event.name });
+        this.#notice(conv, event);
+        this.#archive.put({ ...conv, name: event.name });
         return this.#effects.tell({ kind: "renamed", conv: conv.id, name: event.name, ...(event.by && { by: event.by }), ts: event.ts });
       case "clear":
         return this.#clear(conv, event.upto);
     }
   }
 
-  /** Applies a change that the server has confirmed, where no event may follow: it changed nothing, or the group is large. `head` is from before it. */
-  confirmed(command: Command, head: number): void {
+  /**
+   * Applies a change that the server has confirmed, ahead of its event. `head` is from before it.
+   *
+   * A retry gets the original answer even if another device has undone the change since, so only the events say what holds after one.
+   */
+  confirmed(command: Command, head: number, attempt: "first" | "retry"): void {
     const archive = this.#archive;
     const { t, conv: id, user, presence, cseq, on, upto, ttl_ms: ms } = command as Command & ChangeFields;
     const conv = archive.get(id);
-    if (t === "block" || t === "unblock") this.apply({ u: 0, k: "block", user, on: t === "block" });
-    if (t === "show") this.apply({ u: 0, k: "show", presence });
     if (t === "pin" && archive.pins.list(id).includes(cseq) !== on) archive.pins.refresh(id);
     // The server clamps `upto` to its head, which is at least the one that was known when the command went out.
     if (t === "clear" && head) this.apply({ u: 0, k: "clear", conv: id, upto: Math.min(upto, head) });
-    if (t === "timer" && conv && archive.isLarge(id)) archive.put({ ...conv, timer: { ms } });
+    if (attempt === "retry" && archive.hasViews) return;
+    if (t === "block" || t === "unblock") this.apply({ u: 0, k: "block", user, on: t === "block" });
+    if (t === "show") this.apply({ u: 0, k: "show", presence });
+    // A large group takes seconds to report it.
+    if (t === "timer" && conv?.eseq) archive.put({ ...conv, timer: { ms } });
   }
 
   /** Asks for another page of the list. Returns whether there is one. */
@@ -183,6 +217,27 @@ export class Mailbox {
     return true;
   }
 
+  /** An event outdates the summary of its conversation if a request for one may be pending. */
+  #outdate(event: Event): void {
+    if (!("conv" in event) || event.k === "dlvd" || event.k === "react" || event.k === "pin") return;
+    const conv = this.#archive.get(event.conv);
+    if (conv?.stale && SUMMARIZED.includes(event.k)) this.#archive.invalidate(conv.id);
+    if (conv || event.k === "conv" || DEFERRED.includes(event.k)) return;
+    const [oldest] = this.#skipped.add(event.conv);
+    if (oldest && this.#skipped.size > STRANGE_MAX) this.#skipped.delete(oldest);
+  }
+
+  #state(before: Kept, wire: WireConversation): void {
+    const [read, told] = [Math.max(before.read, wire.read), Math.max(before.told, wire.read)];
+    const conv = this.#archive.put({ ...before, ...summaryOf(wire, this.#clock.unix(), before), read, told });
+    if (wire.eseq && (wire.head > conv.head || wire.eseq > conv.eseq)) {
+      this.#archive.pins.invalidate(conv.id);
+      this.#behind(conv, wire.head, wire.eseq);
+    }
+    // A replay can repeat one from before the snapshot.
+    if (hasUncounted(conv, this.#archive.list(conv.id))) this.#archive.recount(conv.id);
+  }
+
   /** Pins are tracked whether or not their conversation is listed here. */
   #updatePins(event: Event): void {
     const { pins, user } = this.#archive;
@@ -191,13 +246,15 @@ export class Mailbox {
     else if (event.k === "clear") pins.remove(event.conv, (cseq) => cseq <= event.upto);
     // A large group announces a pin only with `head`.
     else if (event.k === "head") pins.invalidate(event.conv);
-    else if (event.k === "member" && event.user === user && growth(event.op) < 0) pins.forget(event.conv);
+    else if (event.k === "member" && event.user === user && isDeparture(event.op)) pins.forget(event.conv);
   }
 
   #clear(conv: Kept, upto: number): void {
     if (upto <= (conv.cleared ?? 0)) return;
     this.#archive.put({ ...conv, cleared: upto });
     this.#archive.setList(conv.id, hideUpTo(this.#archive.list(conv.id), upto));
+    this.#archive.notices.set(conv.id, this.#archive.notices.list(conv.id).filter(({ after }) => after > upto));
+    this.#archive.recount(conv.id);
     this.#effects.tell({ kind: "cleared", conv: conv.id, upto });
   }
 
@@ -207,17 +264,24 @@ export class Mailbox {
     if (!conv) return;
     const oldest = this.#archive.list(id)[0];
     // Without any message here, the head is what an introduction said: that one has not been seen.
-    const newsFrom = asked.eseq ? conv.head + (oldest ? 1 : 0) : Infinity;
+    const newsFrom = !asked.eseq ? Infinity : oldest ? conv.head + 1 : Math.min(conv.head, asked.first ?? Infinity);
     // What changed since is anywhere; of what lies before the list nothing is shown.
     const first = since ? (oldest?.cseq ?? conv.head + 1) : (page.msgs[0]?.cseq ?? 0);
-    this.#merge(conv, page.msgs.filter((message) => message.cseq >= first), newsFrom);
-    for (const { cseq } of since ? page.msgs : []) if (cseq <= conv.head) this.#effects.tell({ kind: "amended", conv: id, cseq });
+    this.#archive.notices.add(id, page.notices);
+    // What was written after the request comes by an event of its own, as news.
+    this.#merge(conv, page.msgs.filter(({ cseq }) => cseq >= first && (since || cseq <= asked.cseq)), newsFrom);
+    for (const { cseq, re, deleted } of since ? page.msgs : []) {
+      if (cseq <= conv.head) this.#effects.tell({ kind: "amended", conv: id, cseq });
+      if (deleted) this.#archive.repliesChanged(id, re);
+    }
+    if (!since && asked.eseq) this.#effects.tell({ kind: "skipped", conv: id });
     // What is older than the newest page may have changed without our knowing.
     if (!since) this.#archive.setList(id, this.#archive.list(id).filter((message) => message.cseq >= first));
     const after = this.#archive.get(id)!;
     const eseq = Math.max(after.eseq, since ? (page.eseq ?? 0) : asked.eseq);
     const goesOn = (since && page.more && eseq > since) || after.behind !== asked;
     this.#archive.put({ ...after, eseq, behind: goesOn ? after.behind : undefined });
+    if (!since && hasUncounted(after, this.#archive.list(id))) this.#archive.recount(id);
   }
 
   /** A page of what is before the list that began with `first`. */
@@ -225,6 +289,7 @@ export class Mailbox {
     const conv = this.#archive.get(id);
     const list = this.#archive.list(id);
     if (!conv || list[0]?.cseq !== first) return;
+    this.#archive.notices.add(id, page.notices);
     if (!first) return this.#merge(conv, page.msgs);
     const older = page.msgs.filter((message) => message.cseq < first).map((message) => this.#placed(conv, message));
     this.#archive.setList(id, this.#amended(id, older.concat(list)));
@@ -259,26 +324,21 @@ export class Mailbox {
       id,
       kind,
       with: wire.with ?? undefined,
-      name: wire.name ?? undefined,
-      members: wire.members ?? undefined,
-      data: wire.data,
+      ...summaryOf(wire, this.#clock.unix()),
       head: shown ?? head,
       read,
       told: wire.read,
-      counted: wire.unread == null ? undefined : { upto: head, unread: wire.unread },
       theirs: { read: theirs("read"), dlvd: theirs("dlvd") },
       behind: (shown ?? 0) < head ? { cseq: head, eseq: 0 } : undefined,
-      eseq: 0,
+      // Messages that are missing after `last` precede that event.
+      eseq: (shown ?? head) === head ? (wire.eseq ?? 0) : 0,
       origin: shown ?? head,
       ts,
-      timer: { ms: wire.ttl_ms ?? 0 },
-      timers: before?.timers,
-      ...(before?.notices && { notices: before.notices }),
       cleared: before?.cleared && Math.min(before.cleared, head),
-      mutedUntil: wire.mute_until ?? 0,
-      archived: !!wire.archived,
+      stale: this.#skipped.delete(id) ? 1 : undefined,
+      lacksNotices: head,
     });
-    this.#archive.setOwn(nameOf(conv), wire.blocked);
+    if (conv.with) this.#archive.blocks.set(conv.with, !!wire.blocked);
     // What the server confirmed is among the messages up to the head, or before those that are here.
     this.#outbox.settle(nameOf(conv), conv.head);
     this.#merge(conv, last);
@@ -291,6 +351,7 @@ export class Mailbox {
     this.#archive.setList(conv.id, this.#amended(conv.id, list));
     let { head, read, told } = conv;
     for (const message of page) {
+      if (message.cseq > conv.head) this.#archive.repliesChanged(conv.id, message.re);
       head = Math.max(head, message.cseq);
       if (message.from === this.#archive.user) {
         // The server takes it so, too.
@@ -321,13 +382,15 @@ export class Mailbox {
   }
 
   #behind(conv: Kept, cseq: number, eseq: number): void {
-    const behind = { cseq: Math.max(cseq, conv.behind?.cseq ?? 0), eseq: Math.max(eseq, conv.behind?.eseq ?? 0) };
+    const behind = { cseq: Math.max(cseq, conv.behind?.cseq ?? 0), eseq: Math.max(eseq, conv.behind?.eseq ?? 0), first: conv.behind?.first ?? cseq };
     this.#archive.put({ ...conv, behind });
   }
 
   #watermark(conv: Kept, user: string, upto: number, kind: "read" | "dlvd"): void {
     if (user === this.#archive.user) {
-      if (kind === "read") this.#archive.put({ ...conv, read: Math.max(conv.read, upto), told: Math.max(conv.told, upto) });
+      if (kind === "dlvd") return;
+      this.#archive.put({ ...conv, read: Math.max(conv.read, upto), told: Math.max(conv.told, upto) });
+      this.#archive.recount(conv.id);
       return;
     }
     if (conv.kind === "group" || upto <= conv.theirs[kind]) return;
@@ -339,30 +402,25 @@ export class Mailbox {
     this.#archive.setList(conv.id, this.#archive.list(conv.id).map(restate));
   }
 
-  #member(before: Kept, event: Extract<Event, { k: "member" }>): void {
+  #member(conv: Kept, event: Extract<Event, { k: "member" }>): void {
     const { user, op, role } = event;
-    if (!["add", "remove", "leave", "role"].includes(op)) return;
-    const conv = this.#archive.put(withNotice(before, { kind: "member", user, op, ...(role && { role }) }, event));
-    const change = growth(op);
-    // One's own coming is counted when the group is introduced.
-    if (user !== this.#archive.user) {
-      if (change && conv.members !== undefined) this.#archive.put({ ...conv, members: conv.members + change });
-    } else if (change < 0) {
+    const isOwn = user === this.#archive.user;
+    if (isOwn && isDeparture(op)) {
       this.#outbox.settle(conv.id);
       this.#archive.remove(conv.id);
-      this.#archive.setMembers(conv.id, undefined);
-    } else if (role) {
-      this.#archive.put({ ...conv, role: role as Member["role"] });
+      return this.#archive.setMembers(conv.id, undefined);
     }
+    this.#notice(conv, event);
+    if (isOwn && role && (op === "add" || op === "role")) this.#archive.put({ ...conv, role: role as Member["role"] });
+    // The summary that is here may include this change already, so the count cannot follow from it.
+    if (!isOwn && (op === "add" || isDeparture(op))) this.#archive.invalidate(conv.id);
+  }
+
+  #notice(conv: Kept, event: Change): void {
+    this.#archive.notices.add(conv.id, [{ ...event, after: Math.max(conv.head, conv.behind?.cseq ?? 0) }]);
   }
 }
 
-function withNotice(conv: Kept, change: object, { by, ts = conv.ts }: { by?: string | null; ts?: number }): Kept {
-  const notice = { ...change, after: Math.max(conv.head, conv.behind?.cseq ?? 0), ts, ...(by && { by }) } as GroupNotice;
-  return { ...conv, notices: [...(conv.notices ?? []), notice].slice(-NOTICES_MAX) };
-}
-
-/** How the `op` of a `member` event changes the number of members. */
-function growth(op: string): number {
-  return { add: 1, remove: -1, leave: -1 }[op] ?? 0;
+function isDeparture(op: string): boolean {
+  return op === "remove" || op === "leave";
 }

@@ -12,7 +12,7 @@ export type Placed = ClientMessage & {
 
 /** `ahead`: {@link Archive.ahead}. */
 export function placed(wire: WireMessage, state: MessageState, ahead: number): Placed {
-  const { cseq, from, ts, mid, re, rev, deleted, hidden, exp, reacts, system } = wire;
+  const { cseq, from, ts, mid, re, rev, deleted, hidden, exp, reacts, system, replies } = wire;
   return {
     ...(mid && { mid }),
     cseq,
@@ -25,6 +25,7 @@ export function placed(wire: WireMessage, state: MessageState, ahead: number): P
     ...(exp && { exp: exp + ahead }),
     ...(hidden && { hidden }),
     ...(system && { system }),
+    ...(replies && { replies }),
     reactions: reacts ?? {},
     state,
   };

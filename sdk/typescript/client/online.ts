@@ -7,14 +7,10 @@ import type { Command } from "./calls.ts";
 import type { Driver } from "./driver.ts";
 import { download, upload, uploadQueued } from "./files.ts";
 import type { Answer, Answered } from "./frames.ts";
-import { isUnused, type Remote } from "./remote.ts";
+import { isUnused, type Remote, refused } from "./remote.ts";
 import { history, search, thread } from "./search.ts";
 import type { State } from "./state.ts";
-import type { AbortOptions, ChatClient, ClientMessage, DeviceRegistration, Download, FoundMessage, HistoryPage, HistoryPosition, Member, Profile, PushSubscriptionData, SearchPage, SearchQuery, UploadedFile, UploadOptions } from "./types.ts";
-import type { MessageEntry } from "./writes.ts";
-
-/** A new group is usable without its event; it only does not show yet. */
-const EVENT_TIME_MAX_MS = 5000;
+import type { AbortOptions, ChatClient, ClientConversation, ClientMessage, ConversationQuery, DeviceRegistration, Download, FoundConversations, FoundMessage, HistoryPage, HistoryPosition, Member, Profile, PushSubscriptionData, SearchPage, SearchQuery, UploadedFile, UploadOptions } from "./types.ts";
 
 /** The server's limit for one `profiles` command. */
 const PROFILES_MAX = 50;
@@ -28,7 +24,8 @@ export type OnlineCalls = Pick<
   ChatClient,
   | "loadOlder"
   | "loadConversations"
-  | "makeGroup"
+  | "loadConversation"
+  | "findConversations"
   | "members"
   | "registerPush"
   | "pins"
@@ -55,9 +52,7 @@ export class Online implements OnlineCalls {
 
   async loadOlder(name: string): Promise<boolean> {
     const { archive } = this.#state;
-    // The ID of a conversation that the user is not in fails here, before the whole list is read.
-    if (!isUnused(name) && !archive.get(name)) await this.#ask({ t: "hist", conv: name, limit: 1 });
-    const conv = await this.#find(name);
+    const { id: conv } = await this.loadConversation(name);
     const before = archive.list(conv)[0]?.cseq;
     const { head = 0, cleared = 0 } = archive.get(conv) ?? {};
     // Nothing is visible before the first message, or among the cleared ones.
@@ -67,6 +62,51 @@ export class Online implements OnlineCalls {
     this.#driver.run();
     // A list that is full takes no more in.
     return !!page.more && archive.list(conv)[0]?.cseq !== before;
+  }
+
+  async loadConversation(name: string): Promise<ClientConversation> {
+    const { archive, session, view } = this.#state;
+    if (!isUnused(name) && !archive.get(name)) {
+      if (archive.hasViews) session.mailbox.found(await this.#ask<"convs">({ t: "convs", conv: name }));
+      // Without filters, a refusal here spares reading the whole list.
+      else await this.#ask({ t: "hist", conv: name, limit: 1 });
+      this.#driver.run();
+    }
+    const conv = isUnused(name) || !archive.hasViews ? await this.#find(name) : name;
+    await this.#loadNotices(conv);
+    const conversation = view.conversation(conv);
+    if (!conversation) throw refused(404, "not_found", "the conversation does not exist, or the user is not a member");
+    return conversation;
+  }
+
+  /** Fetches the pages of the messages that came with the summary, for the notices between them. */
+  async #loadNotices(conv: string): Promise<void> {
+    const { archive } = this.#state;
+    const upto = archive.get(conv)?.lacksNotices;
+    if (upto === undefined || !archive.hasViews) return;
+    const first = archive.list(conv)[0]?.cseq ?? upto;
+    // The notices after a message are in the page that has the next one.
+    for (let before = upto + 2; ; ) {
+      const page = await this.#ask<"page">({ t: "hist", conv, before, limit: Math.min(Math.max(before - first, 1), PAGE_LEN_MAX) });
+      if (archive.get(conv)?.lacksNotices !== upto) return;
+      archive.notices.add(conv, page.notices);
+      before = page.msgs[0]?.cseq ?? 0;
+      if (!page.more || before <= first) break;
+    }
+    const kept = archive.get(conv);
+    if (kept) archive.put({ ...kept, lacksNotices: undefined });
+    this.#driver.run();
+  }
+
+  async findConversations({ tag, unread, archived, kind, cursor, limit }: ConversationQuery): Promise<FoundConversations> {
+    const { archive, session, view } = this.#state;
+    // The features are those of the last session, and an older server would ignore the filters.
+    if (!archive.hasViews) await this.#ask({ t: "ping" });
+    if (!archive.hasViews) throw refused(503, "unavailable", "failed to find conversations: the cluster lacks the feature views", true);
+    const page = await this.#ask<"convs">({ t: "convs", tag, unread, archived, kind, cursor, limit });
+    session.mailbox.found(page);
+    this.#driver.run();
+    return { conversations: page.convs.flatMap(({ conv }) => view.conversation(conv) ?? []), next: page.next ?? null, unread: page.unread ?? 0 };
   }
 
   async loadConversations(): Promise<boolean> {
@@ -82,7 +122,7 @@ export class Online implements OnlineCalls {
     return mailbox.next !== null;
   }
 
-  /** Loads the list until it has this conversation, because the protocol cannot ask for a single one. Returns its ID if it exists. */
+  /** Loads the list until it has this conversation, because the protocol cannot ask for one by its user. Returns its ID if it exists. */
   async #find(name: string): Promise<string> {
     const { archive } = this.#state;
     while (!archive.get(archive.resolve(name)) && (await this.#loadPage(PAGE_LEN_MAX)));
@@ -94,17 +134,9 @@ export class Online implements OnlineCalls {
     return isUnused(name) ? this.#find(name) : name;
   }
 
-  async makeGroup(name: string, users: readonly string[]): Promise<string> {
-    const { conv } = await this.#ask<"ok">({ t: "mk", mid: this.#state.mid(), name, users });
-    // The answer to a command may be quicker than its event.
-    await this.#until(() => !!this.#state.archive.get(conv!), EVENT_TIME_MAX_MS);
-    return conv!;
-  }
-
   async members(name: string): Promise<readonly Member[]> {
     const { archive } = this.#state;
     const conv = archive.resolve(name);
-    const roleBefore = archive.get(conv)?.role;
     const members: Member[] = [];
     let cursor: string | null = null;
     do {
@@ -113,13 +145,6 @@ export class Online implements OnlineCalls {
       cursor = page.next;
     } while (cursor);
     archive.setMembers(conv, members.map(({ user }) => user));
-    // Large groups do not tell who comes and goes. Others do, perhaps after this answer.
-    const kept = archive.get(conv);
-    if (kept && kept.members !== members.length && archive.isLarge(conv, members.length)) archive.put({ ...kept, members: members.length });
-    // An event that changed the role meanwhile may be newer than this list.
-    const now = archive.get(conv);
-    const role = members.find(({ user }) => user === archive.user)?.role;
-    if (now?.kind === "group" && now.role === roleBefore && now.role !== role) archive.put({ ...now, role });
     this.#driver.run();
     return members;
   }
@@ -182,8 +207,9 @@ export class Online implements OnlineCalls {
     await done;
   }
 
-  uploadQueued(entry: MessageEntry, signal: AbortSignal): Promise<void> {
-    return uploadQueued(this.#remote, entry, signal, () => this.#driver.run());
+  async uploadQueued(mid: string, signal: AbortSignal): Promise<void> {
+    const entry = this.#state.outbox.get(mid);
+    if (entry && "body" in entry) await uploadQueued(this.#remote, entry, signal, () => this.#driver.run());
   }
 
   async upload(conv: string, data: Blob | Uint8Array | ArrayBuffer, options: UploadOptions = {}): Promise<UploadedFile> {
@@ -214,26 +240,13 @@ export class Online implements OnlineCalls {
   }
 
   async history(conv: string, at: HistoryPosition, limit?: number): Promise<HistoryPage> {
-    return history(this.#remote, await this.#id(conv), at, limit);
+    const page = await history(this.#remote, await this.#id(conv), at, limit);
+    this.#driver.run();
+    return page;
   }
 
   get #remote(): Remote {
-    return { state: this.#state, ask: (command) => this.#ask(command) };
-  }
-
-  /** Whether it came true in time. */
-  #until(isTrue: () => boolean, timeMs: number): Promise<boolean> {
-    return new Promise((resolve) => {
-      const end = (inTime: boolean) => {
-        stop();
-        clearTimeout(timer);
-        resolve(inTime);
-      };
-      const look = () => void (isTrue() && end(true));
-      const stop = this.#chat.listen(look);
-      const timer = setTimeout(end, timeMs, false);
-      look();
-    });
+    return { state: this.#state, ask: (command) => this.#ask(command), release: (conv, id) => this.#chat.release({ conv, id }) };
   }
 
   /** Asks the server, again after a break, until there is an answer or time is up. */

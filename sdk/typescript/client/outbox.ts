@@ -9,6 +9,7 @@ import { refusal } from "./calls.ts";
 import { backoff, type Clock } from "./clock.ts";
 import type { Effects } from "./effects.ts";
 import type { Failure } from "./frames.ts";
+import { Releases } from "./releases.ts";
 import type { Body, PendingChange, SendDelay, UploadProgress } from "./types.ts";
 import { uuid } from "./uuid.ts";
 import { BYTES_KEY, type Cancelled, type ChangeEntry, type Entry, entryKey, interleave, isMessage, isOpen, type MessageEntry, needsUpload, OWN, queueOf, type Stored, type Upload, wireBody } from "./writes.ts";
@@ -32,13 +33,15 @@ export interface Receipt {
   readonly body?: Body;
 }
 
-/** How a write ended. A change has no receipt. */
-export type Outcome = Receipt | "done" | Error;
+/** How a write ended. A change has only the conversation that its answer names, if any. */
+export type Outcome = Receipt | { readonly conv: string | undefined } | Error;
 
 /** A write that goes out now, with the unanswered message before it. */
 export interface Departure {
   readonly entry: Entry;
   readonly after: string | undefined;
+  /** `retry`: the server may have applied it before. */
+  readonly attempt: "first" | "retry";
 }
 
 interface Hold {
@@ -47,6 +50,7 @@ interface Hold {
 }
 
 export class Outbox {
+  readonly releases: Releases;
   readonly #archive: Archive;
   readonly #effects: Effects;
   readonly #clock: Clock;
@@ -59,6 +63,8 @@ export class Outbox {
   readonly #uploading = new Map<string, { readonly ending: AbortController; progress?: UploadProgress }>();
   /** On their way, each with the `mid` that it named as `after`. */
   readonly #flying = new Map<string, string | undefined>();
+  /** Written by this client, and never sent. */
+  readonly #untried = new Set<string>();
   /** They wait for the one before them to go again. */
   readonly #refused = new Set<string>();
   /** By target, and `""` for all of them: not before this time. */
@@ -84,10 +90,12 @@ export class Outbox {
     this.#archive = archive;
     this.#effects = effects;
     this.#clock = clock;
+    this.releases = new Releases(effects);
   }
 
   /** Takes in what the store has of an outbox: this tab's own at the start, and later that of each tab that closes. */
   restore(records: readonly (readonly [key: string, value: unknown])[]): void {
+    this.releases.restore(records);
     const stored = queueOf(records);
     const locals = new Set(stored.flatMap((entry) => uploadsOf(entry).map(({ local }) => BYTES_KEY + local)));
     for (const [key, bytes] of records) {
@@ -149,7 +157,7 @@ export class Outbox {
     return this.#append(write);
   }
 
-  /** Sends a failed message again under a new ID. Files that the server still has are not uploaded again. */
+  /** Sends a failed message again under a new ID. Its files are uploaded again. */
   retry(mid: string): void {
     const entry = this.get(mid);
     if (!entry?.error) return;
@@ -163,6 +171,7 @@ export class Outbox {
   cancel(mid: string): boolean {
     const entry = this.get(mid);
     if (!entry || !isMessage(entry) || !isOpen(entry)) return false;
+    this.#release(entry);
     this.remove(mid);
     this.#finish(mid, new DOMException("the message was cancelled", "AbortError"));
     const cancelled: Cancelled = { n: entry.n, mid, to: entry.to, ts: this.#clock.unix(), isCancelled: true };
@@ -255,7 +264,7 @@ export class Outbox {
       this.#refused.delete(mid);
       if (needsUpload(entry)) this.#uploading.set(mid, { ending: new AbortController() });
       else this.#flying.set(mid, last?.mid);
-      batch.push({ entry, after: last?.mid });
+      batch.push({ entry, after: last?.mid, attempt: this.#untried.delete(mid) ? "first" : "retry" });
     }
     return batch;
   }
@@ -305,10 +314,10 @@ export class Outbox {
   }
 
   /** The server has made a change. */
-  done({ mid, to }: ChangeEntry): void {
+  done({ mid, to }: ChangeEntry, conv?: string): void {
     this.#holds.delete(to);
     this.remove(mid);
-    this.#finish(mid, "done");
+    this.#finish(mid, { conv });
   }
 
   /** The server said no to a write or to its upload: for now, or for good. */
@@ -379,11 +388,20 @@ export class Outbox {
     return true;
   }
 
+  /** Frees the upload slots of a message that is not going to be sent. Returns it without them. */
+  #release(entry: MessageEntry): MessageEntry {
+    const uploads = entry.uploads?.map(({ reserved, type: _, ...upload }) => {
+      if (reserved) this.releases.add(reserved);
+      return upload;
+    });
+    return uploads ? { ...entry, uploads } : entry;
+  }
+
   /** The messages behind a failed guard fail in the same write to the store, so that no restart can send them. */
   #fail(entry: Entry, error: Error): void {
     if (isMessage(entry)) {
       this.#land(entry.mid);
-      this.#keep({ ...entry, error: error.message });
+      this.#keep({ ...this.#release(entry), error: error.message });
       this.#finish(entry.mid, error);
       return;
     }
@@ -415,6 +433,7 @@ export class Outbox {
 
   #append<T extends Omit<MessageEntry, "n"> | Omit<ChangeEntry, "n">>(write: T): T & { n: number } {
     const entry = { ...write, n: ++this.#newest };
+    this.#untried.add(entry.mid);
     this.#unsaved.set(entry.mid, ++this.#edits);
     this.#keep(entry);
     return entry;
@@ -431,6 +450,7 @@ export class Outbox {
     this.#land(entry.mid);
     this.#entries.delete(entry.mid);
     this.#refused.delete(entry.mid);
+    this.#untried.delete(entry.mid);
     this.#effects.write(entryKey(entry), undefined);
     this.#touch(entry);
   }
@@ -442,7 +462,7 @@ export class Outbox {
   }
 
   #describe({ mid, to, command: { conv: _, ...command } }: ChangeEntry): PendingChange {
-    return { mid, ...(to !== OWN && { conv: to }), command };
+    return { mid, ...(!to.startsWith(OWN) && { conv: to }), command };
   }
 
   #isHeld(to: string, now: number): boolean {

@@ -8,6 +8,8 @@ export interface Remote {
   readonly state: State;
   /** Sends a command, again after a reconnect, until there is a response or it times out. */
   ask<T extends Answer["t"]>(command: Command): Promise<Answered<T>>;
+  /** Frees the slot of an upload that is not going to be used. */
+  release(conv: string, file: string): void;
 }
 
 /** Whether this is a direct conversation without an ID, which therefore has no messages here. */

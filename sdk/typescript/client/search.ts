@@ -35,6 +35,7 @@ export async function thread(remote: Remote, conv: string, re: number, signal: A
 export async function history(remote: Remote, conv: string, at: HistoryPosition, limit: number | undefined): Promise<HistoryPage> {
   if (isUnused(conv)) return { messages: [], more: false };
   const page = await remote.ask<"page">({ ...at, t: "hist", conv, limit });
+  if (remote.state.archive.get(conv)) remote.state.archive.notices.add(conv, page.notices);
   return { messages: visible(remote, page.msgs), more: !!(page.more || page.more_before || page.more_after) };
 }
 

@@ -2,6 +2,7 @@
 import { type Command, isDisabled, refusal } from "./calls.ts";
 import type { Answer, Failure } from "./frames.ts";
 import type { Link } from "./link.ts";
+import type { Departure } from "./outbox.ts";
 import type { Parts } from "./parts.ts";
 import type { Session } from "./session.ts";
 import { type ChangeEntry, isMessage, type MessageEntry, needsUpload, wireBody } from "./writes.ts";
@@ -10,20 +11,22 @@ import { type ChangeEntry, isMessage, type MessageEntry, needsUpload, wireBody }
 export function sendWrites(parts: Parts, session: Session, link: Link): void {
   const { outbox, clock } = parts;
   outbox.expire(clock.unix());
-  for (const { entry, after } of outbox.next(clock.now(), link.sendRoom, (change) => isAddressable(parts, session, change))) {
+  for (const { entry, after, attempt } of outbox.next(clock.now(), link.sendRoom, (change) => isAddressable(parts, session, change))) {
     const { mid } = entry;
     if (needsUpload(entry)) {
       session.outputs.push({ do: "upload", mid });
     } else if (isMessage(entry)) {
       link.ask({ ...sendCommand(entry), after }, (answer) => messageAnswered(parts, mid, answer), true);
     } else {
-      sendChange(parts, session, link, entry);
+      sendChange(parts, session, link, entry, attempt);
     }
   }
 }
 
 /** A change needs the ID of its conversation. That comes with the event of the first message, or with a later page of the list. */
-function isAddressable({ archive, outbox }: Parts, { mailbox }: Session, { to, command: { conv } }: ChangeEntry): boolean {
+function isAddressable({ archive, outbox }: Parts, { mailbox }: Session, { to, command: { conv, marked } }: ChangeEntry): boolean {
+  // An earlier `read` that arrived later would clear the mark.
+  if (marked && archive.untold.has(archive.resolve(to))) return false;
   if (typeof conv !== "string" || !archive.resolve(conv).startsWith("user:")) return true;
   if (outbox.messages().some((message) => message.to === to && message.cseq)) return false;
   return !mailbox.wantMore();
@@ -44,7 +47,7 @@ function messageAnswered({ archive, outbox }: Parts, mid: string, answer: Answer
   else outbox.accepted(mid, { conv, cseq, ts });
 }
 
-function sendChange(parts: Parts, session: Session, link: Link, entry: ChangeEntry): void {
+function sendChange(parts: Parts, session: Session, link: Link, entry: ChangeEntry, attempt: Departure["attempt"]): void {
   const { archive, outbox } = parts;
   const conv = typeof entry.command["conv"] === "string" ? archive.resolve(entry.command["conv"]) : undefined;
   const command = { ...entry.command, conv, mid: entry.mid };
@@ -53,8 +56,8 @@ function sendChange(parts: Parts, session: Session, link: Link, entry: ChangeEnt
   const answered = (answer: Answer | Failure): void => {
     if (!outbox.get(entry.mid)) return;
     if (answer.t !== "err" || (answer.code === 404 && isMoot(parts, command))) {
-      session.mailbox.confirmed(command, head);
-      outbox.done(entry);
+      session.mailbox.confirmed(command, head, attempt);
+      outbox.done(entry, answer.t === "ok" ? answer.conv : undefined);
     } else if (isDisabled(command, answer, session.features)) {
       outbox.fail(entry.mid, refusal(answer));
     } else {

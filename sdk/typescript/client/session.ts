@@ -75,7 +75,7 @@ export class Session {
     this.calls = new Calls(clock, () => this.features);
     this.mailbox = new Mailbox(archive, outbox, effects, clock);
     this.company = new Company(clock, effects);
-    this.#errands = new Errands(archive, this.mailbox, this.calls);
+    this.#errands = new Errands(archive, outbox.releases, this.mailbox, this.calls);
   }
 
   get isStopped(): boolean {
@@ -289,6 +289,7 @@ export class Session {
   #setFeatures(features: readonly Feature[]): void {
     if (features.join() === this.features.join()) return;
     this.features = features;
+    this.#parts.archive.hasViews = features.includes("views");
     this.#parts.effects.tell({ kind: "features" });
   }
 

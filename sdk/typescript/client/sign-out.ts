@@ -63,15 +63,11 @@ export class SignOut {
     return this.#state.outbox.all().flatMap(({ mid, cseq }) => (cseq ? [] : [mid]));
   }
 
-  /** A device can remove only its own registration, so this one first takes over those of the other tabs. */
+  /** Returns whether the server has confirmed it in time. */
   async #unregister(registrations: readonly Command[], timeoutMs: number): Promise<boolean> {
     if (globalThis.navigator?.onLine === false) return false;
     const removeAll = async (): Promise<boolean> => {
-      for (const registration of new Map(registrations.map((command) => [command.token, command])).values()) {
-        // No device holds a registration that the server refuses as invalid.
-        await this.#ask(registration).catch((error) => error.code === 400 || Promise.reject(error));
-      }
-      await this.#ask({ t: "push.unreg" });
+      await (await import("./unregister.ts")).unregister(this.#state, this.#driver, registrations);
       return true;
     };
     let timer: ReturnType<typeof setTimeout> | undefined;
@@ -79,13 +75,5 @@ export class SignOut {
       if (timeoutMs < Infinity) timer = setTimeout(resolve, timeoutMs, false);
     });
     return Promise.race([removeAll().catch(() => false), late]).finally(() => clearTimeout(timer));
-  }
-
-  #ask(command: Command): Promise<unknown> {
-    const { session } = this.#state;
-    if (session.isStopped) return Promise.reject(new Error("the client has stopped"));
-    const answer = new Promise((resolve, reject) => session.calls.add(command, (ok, error) => (ok ? resolve(ok) : reject(error))));
-    this.#driver.run();
-    return answer;
   }
 }

@@ -11,7 +11,7 @@ import { View } from "./view.ts";
 
 type Entries = readonly (readonly [key: string, value: unknown])[];
 
-/** What the store has under `s`, beside conversations (`c/`), messages (`m/`), pins (`p/`), members (`g/`), the outbox and `push`. */
+/** What the store has under `s`, beside conversations (`c/`), messages (`m/`), notices (`n/`), pins (`p/`), members (`g/`), settings (`own/`), the outbox and `push`. */
 interface Saved {
   readonly device: string;
   readonly user: string | undefined;
@@ -53,6 +53,7 @@ export class State {
     this.archive.ahead = saved?.ahead ?? 0;
     this.outbox = new Outbox(this.archive, this.effects, clock);
     this.view = new View(this.archive, this.outbox);
+    this.archive.review();
     this.outbox.restore(entries);
     // No listener exists yet.
     this.effects.changes();
@@ -64,6 +65,7 @@ export class State {
     this.session.mailbox.total.unlisted = saved?.unlisted;
     this.session.pushKey = saved?.pushKey;
     this.session.features = saved?.features ?? [];
+    this.archive.hasViews = this.session.features.includes("views");
     this.#written = saved;
   }
 

@@ -3,9 +3,11 @@
  *
  * All data here is a snapshot: never changed in place, replaced when something happened.
  */
+import type { ClientConversation, ConversationQuery, FoundConversations, NotifyLevel } from "./conversations.ts";
 import type { AbortOptions, DeviceRegistration, Download, FoundMessage, GroupNotice, HistoryPage, HistoryPosition, SearchPage, SearchQuery, SendOptions, UploadedFile, UploadOptions, UploadProgress } from "./content.ts";
 
 export type * from "./content.ts";
+export type * from "./conversations.ts";
 
 /** Who may see when somebody is online: `contacts` are those with whom they chat. */
 export type Audience = "everybody" | "contacts" | "nobody";
@@ -43,6 +45,8 @@ export interface ClientMessage {
   readonly exp?: number;
   /** The message that this one answers. */
   readonly re?: number;
+  /** How many messages answer this one, wherever they lie in history. Absent if none do. */
+  readonly replies?: number;
   /** Who reacted with what: `{"👍": ["alice", "bob"]}`. */
   readonly reactions: Readonly<Record<string, readonly string[]>>;
   readonly state: MessageState;
@@ -50,37 +54,6 @@ export interface ClientMessage {
   readonly error?: string;
   /** The application's backend posted it. `from` can be any ID, and no client can edit it. */
   readonly system?: true;
-}
-
-export interface ClientConversation {
-  /** The server's id. A direct conversation that nobody has written to yet has `user:NAME`, which every call takes, too. */
-  readonly id: string;
-  readonly kind: "direct" | "group";
-  /** The other user of a direct conversation; oneself in a chat with oneself. */
-  readonly with?: string | undefined;
-  /** Of a group. */
-  readonly name?: string | undefined;
-  /** Of a group: how many belong to it. */
-  readonly members?: number | undefined;
-  /** Any JSON that the application's backend attached to a group. */
-  readonly data?: unknown;
-  /** The newest message's `cseq`. */
-  readonly head: number;
-  /** Read up to here by this user. */
-  readonly read: number;
-  readonly unread: number;
-  /** New messages end by themselves after `ms`; 0: they stay. `by` and `ts` say who chose that and when, as far as this device knows. */
-  readonly timer?: Timer | undefined;
-  /** The changes of `timer` that this device has heard of, the oldest first. */
-  readonly timers?: readonly Timer[] | undefined;
-  /** This user wants to hear nothing of the one in `with`. */
-  readonly blocked?: boolean | undefined;
-  /** This user wants no notifications until then: Unix milliseconds. */
-  readonly mutedUntil?: number | undefined;
-  /** This user has put it away. */
-  readonly archived?: boolean | undefined;
-  /** The newest message, those in the outbox included. */
-  readonly last?: ClientMessage;
 }
 
 /** What the application's backend has published about a user. Every user has one; `rev` is 0 until it is first set. */
@@ -94,12 +67,6 @@ export interface Profile {
 }
 
 export type ReportReason = "spam" | "abuse" | "other";
-
-export interface Timer {
-  readonly ms: number;
-  readonly by?: string;
-  readonly ts?: number;
-}
 
 /** What the connection is doing. */
 export type Connection =
@@ -138,8 +105,10 @@ export type Update =
   | { readonly kind: "role"; readonly conv: string }
   /** {@link ChatClient.sendDelay} changed for some conversations. */
   | { readonly kind: "delay" }
-  /** A message was edited, deleted, hidden or reacted to. It need not be in {@link ChatClient.messages}. A large group omits it after 500 missed events. */
+  /** A message was edited, deleted, hidden or reacted to. It need not be in {@link ChatClient.messages}, and is then also reported for a new reply. */
   | { readonly kind: "amended"; readonly conv: string; readonly cseq: number }
+  /** The client has skipped events of a large group, and started again with its newest messages. Any earlier one may have changed. */
+  | { readonly kind: "skipped"; readonly conv: string }
   /** {@link ChatClient.pendingChanges} changed. */
   | { readonly kind: "pending" }
   /** A change has failed that no call is waiting for, for example one from before a reload. `error` is a {@link Refusal} if the server refused it. */
@@ -150,7 +119,7 @@ export type Update =
   | { readonly kind: `future:${string}` };
 
 /** An optional capability of the cluster. Later releases add names. `rename` also covers the transfer of a group's ownership. */
-export type Feature = "clear" | "files" | "pins" | "profiles" | "rename" | "reports" | "search" | (string & Record<never, never>);
+export type Feature = "clear" | "files" | "pins" | "profiles" | "rename" | "reports" | "search" | "views" | (string & Record<never, never>);
 
 export interface Member {
   readonly user: string;
@@ -320,6 +289,10 @@ export interface ChatClient {
   loadOlder(conv: string): Promise<boolean>;
   /** Fetches more of {@link conversations}. False: these are all. */
   loadConversations(): Promise<boolean>;
+  /** Lists a conversation, however old, and fetches the {@link notices} beside its messages. It rejects with 404 if the user is not a member. */
+  loadConversation(conv: string): Promise<ClientConversation>;
+  /** Fetches one page of the conversations that match, and adds them to {@link conversations}. Requires the feature `views`. */
+  findConversations(query: ConversationQuery): Promise<FoundConversations>;
   /**
    * Puts a message into the outbox; resolves when it is durable there. What becomes of it shows in {@link messages}.
    *
@@ -338,11 +311,15 @@ export interface ChatClient {
   pendingFile(id: string): Blob | undefined;
   /** The bytes of all of a message's files, while they are being uploaded. */
   sendProgress(mid: string): UploadProgress | undefined;
-  /** This user has seen everything up to here. */
+  /** This user has seen everything up to here. It also clears `marked`. */
   markRead(conv: string, upto: number): void;
+  /** Sets `marked` until the next {@link markRead}. Requires the feature `views`. */
+  markUnread(conv: string, options?: WriteOptions): Promise<void>;
+  /** Reads all conversations, listed or not, or those with `tag`, as they are when the server gets the command. Requires the feature `views`. */
+  markAllRead(options?: WriteOptions & { readonly tag?: string }): Promise<void>;
 
-  /** Needs a connection, because the server chooses the ID. */
-  makeGroup(name: string, users: readonly string[]): Promise<string>;
+  /** Resolves to the ID that the server chooses. After `timeoutMs`, it rejects with an error whose `queued` is true, and stays in the outbox. */
+  makeGroup(name: string, users: readonly string[], options?: WaitOptions): Promise<string>;
   addMembers(conv: string, users: readonly string[], options?: WriteOptions): Promise<void>;
   /** If it fails, so do the messages that are queued behind it. */
   removeMembers(conv: string, users: readonly string[], options?: WriteOptions): Promise<void>;
@@ -366,6 +343,10 @@ export interface ChatClient {
   hide(conv: string, cseq: number, options?: WriteOptions): Promise<void>;
   /** That user's messages to oneself alone are refused from now on, or taken again. They are not told. Nobody need have written before. */
   block(user: string, on: boolean, options?: WriteOptions): Promise<void>;
+  /** Sorted. It works offline, and a `conversations` update reports each change. Without the feature `views`, it can be incomplete. */
+  blockedUsers(): readonly string[];
+  /** Which messages cause a push notification. Requires the feature `views`. */
+  setNotify(conv: string, notify: NotifyLevel, options?: WriteOptions): Promise<void>;
   /** No notifications until then (Unix milliseconds); 0 ends it. */
   mute(conv: string, until: number, options?: WriteOptions): Promise<void>;
   /** Puts a conversation away, or takes it back. */
@@ -419,7 +400,9 @@ export interface ChatClient {
 
   /** Uploads a file now, outside the outbox, to be attached with {@link SendOptions.files}. It retries temporary failures, and ends if the client stops. Requires the feature `files`. */
   upload(conv: string, data: Blob | Uint8Array | ArrayBuffer, options?: UploadOptions): Promise<UploadedFile>;
-  /** Returns a URL from which the file can be fetched for five minutes. Requires the feature `files`. */
+  /** Gives up a file from {@link upload} that no message is going to use, which frees its slot. The client tells the server when it can. */
+  release(file: Pick<UploadedFile, "conv" | "id">): void;
+  /** Returns a URL from which the file can be fetched until its `exp`. Requires the feature `files`. */
   download(conv: string, file: string): Promise<Download>;
 
   /** Fetches one page of matching messages. Requires the feature `search`. */
@@ -469,10 +452,10 @@ export interface ChatClient {
 
   /** Renames a group. Only admins and the owner may. Requires the feature `rename`. */
   rename(conv: string, name: string, options?: WriteOptions): Promise<void>;
-  /** This user's role in a group. It is known after {@link members} or a change of the role, until the next snapshot. */
+  /** This user's role in a group, as in {@link ClientConversation.role}. */
   role(conv: string): Member["role"] | undefined;
 
-  /** The last 512 changes of a group's members and name that this device has received, oldest first. A `conversations` update reports each. */
+  /** The changes of members, name and timer beside the fetched messages, oldest first: see {@link loadConversation}. A `conversations` update reports each. */
   notices(conv: string): readonly GroupNotice[];
 
   /** Hides all messages up to this `cseq` for this user, on all their devices. Requires the feature `clear`. */

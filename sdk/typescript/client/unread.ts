@@ -1,45 +1,48 @@
 /**
  * Unread counts. A message is unread if it is above the read watermark and is not deleted, expired, hidden or cleared.
  *
- * A device has only the newest messages and the newest conversations, so it relies on the server's counts for the others.
+ * A device counts the messages that it has. For the others it shows the server's count, and asks again after an event that may change it.
  */
 import type { Archive, Kept } from "./archive.ts";
+import { bodyMentions } from "./bodies.ts";
 import type { Clock } from "./clock.ts";
 import type { Event } from "./frames.ts";
 import { indexFrom, type Placed } from "./messages.ts";
 
-/** Removed messages that are remembered per conversation. Beyond this, a count can be too high until its messages are loaded. */
-const REMOVED_MAX = 1000;
-
 /** The events that can change the total without bringing their conversation into the list. */
-const LOWERING: readonly Event["k"][] = ["read", "del", "hide", "clear", "set", "member"];
+const LOWERING: readonly Event["k"][] = ["read", "del", "hide", "clear", "set", "member", "state"];
 
-/** The unread messages of a conversation. Where only some of them are loaded, the result can be an upper bound. */
+/** The unread messages of a conversation. It is an upper bound while the server's count is being fetched. */
 export function countUnread(conv: Kept, list: readonly Placed[]): number {
-  const head = Math.max(conv.head, conv.behind?.cseq ?? 0);
-  const seen = Math.max(conv.read, conv.cleared ?? 0);
-  const loaded = list.slice(indexFrom(list, seen + 1)).filter(({ deleted, hidden }) => deleted || hidden);
-  const removed = [...new Set([...loaded.map(({ cseq }) => cseq), ...(conv.removed ?? [])])];
-  const between = (after: number, upto: number) => Math.max(0, upto - after - removed.filter((cseq) => cseq > after && cseq <= upto).length);
-  const { counted } = conv;
-  if (!counted || covers(list, seen + 1, counted.upto)) return between(seen, head);
-  return Math.min(counted.unread, between(seen, counted.upto)) + between(Math.max(seen, counted.upto), head);
+  const { upto, unread, later } = split(conv, list);
+  return unread + Math.max(0, Math.max(conv.head, conv.behind?.cseq ?? 0) - upto) - later.filter(({ deleted }) => deleted).length;
 }
 
-/** Records that messages were deleted, hidden or expired. `list` is from before that. Returns `conv` itself if none of them was unread. */
-export function withRemoved(conv: Kept, list: readonly Placed[], cseqs: readonly number[]): Kept {
-  const known = (conv.removed ?? []).filter((cseq) => cseq > conv.read);
-  // A list has no gaps.
-  const wasRemoved = (cseq: number) => known.includes(cseq) || list[cseq - (list[0]?.cseq ?? 0)]?.deleted;
-  const added = cseqs.filter((cseq) => cseq > Math.max(conv.read, conv.cleared ?? 0) && !wasRemoved(cseq));
-  if (!added.length) return conv;
-  const { upto = 0, unread = 0 } = conv.counted ?? {};
-  const counted = conv.counted && { upto, unread: Math.max(0, unread - added.filter((cseq) => cseq <= upto).length) };
-  return { ...conv, counted, removed: [...known, ...added].slice(-REMOVED_MAX) };
+/** Those of them that mention `user`. */
+export function countMentions(conv: Kept, list: readonly Placed[], user: string): number {
+  const { unread, later } = split(conv, list);
+  return Math.min(unread, conv.counted?.mentions ?? 0) + later.filter(({ body }) => bodyMentions(body).includes(user)).length;
 }
 
-function covers(list: readonly Placed[], first: number, last: number): boolean {
-  return (list[0]?.cseq ?? Infinity) <= first && (list.at(-1)?.cseq ?? 0) >= last;
+/** Whether every unread message up to the head is in the list, so that the server's count is not needed. */
+export function hasAllUnread(conv: Kept, list: readonly Placed[]): boolean {
+  return (list[0]?.cseq ?? conv.head + 1) <= seenOf(conv) + 1;
+}
+
+/** Whether unread messages lie between those that the server has counted and the list. */
+export function hasUncounted(conv: Kept, list: readonly Placed[]): boolean {
+  return (list[0]?.cseq ?? conv.head + 1) > Math.max(seenOf(conv), conv.counted?.upto ?? 0) + 1;
+}
+
+/** The server's count up to `upto`, and the loaded messages after that. */
+function split(conv: Kept, list: readonly Placed[]): { upto: number; unread: number; later: readonly Placed[] } {
+  const seen = seenOf(conv);
+  const upto = hasAllUnread(conv, list) ? seen : Math.max(seen, conv.counted?.upto ?? 0);
+  return { upto, unread: Math.min(conv.counted?.unread ?? 0, upto - seen), later: list.slice(indexFrom(list, upto + 1)) };
+}
+
+function seenOf({ read, cleared = 0 }: Kept): number {
+  return Math.max(read, cleared);
 }
 
 /** Unread messages by this device's read watermarks, and by those that the server has. */
@@ -97,11 +100,19 @@ export class UnreadTotal {
     this.#archive.touchAll();
   }
 
+  /** Runs `introduce`, which lists conversations from a response without the total, and takes their share out of {@link unlisted}. */
+  shift(introduce: () => void): void {
+    const before = this.#sums().atServer;
+    introduce();
+    if (this.unlisted) this.unlisted = Math.max(0, this.unlisted - (this.#sums().atServer - before));
+    this.invalidate();
+  }
+
   observe(event: Event): void {
     if (!("conv" in event) || !LOWERING.includes(event.k)) return;
     if ("user" in event && event.user !== this.#archive.user) return;
     const conv = this.#archive.get(event.conv);
-    // The server's count of a large group is an upper bound, and its excess is part of `unlisted`.
+    // The server's count of a large group can differ from this device's, and the difference is part of `unlisted`.
     if (!conv || (conv.eseq && this.unlisted)) this.invalidate();
   }
 

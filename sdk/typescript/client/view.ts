@@ -1,9 +1,9 @@
 /** What an application sees: snapshots of the archive and the outbox together. The same objects until something changed. */
-import { type Archive, isSame, type Kept, nameOf } from "./archive.ts";
-import type { Placed } from "./messages.ts";
+import { type Archive, isSame, type Kept } from "./archive.ts";
 import type { Outbox } from "./outbox.ts";
+import { withReplies } from "./replies.ts";
 import type { ClientConversation as Conversation, ClientMessage as Message, Update } from "./types.ts";
-import { countUnread } from "./unread.ts";
+import { countMentions, countUnread } from "./unread.ts";
 import type { MessageEntry } from "./writes.ts";
 
 /** With more changes than this, sorting the list is quicker than moving each row. */
@@ -50,7 +50,7 @@ export class View {
     let messages = this.#messages.get(id);
     if (!messages) {
       const waiting = this.#outbox.messages().filter(({ to }) => this.#archive.resolve(to) === id);
-      const here: readonly Message[] = this.#archive.list(id).filter((message) => !message.hidden);
+      const here: readonly Message[] = withReplies(this.#archive.list(id).filter((message) => !message.hidden));
       messages = here.concat(waiting.map((entry) => this.waiting(entry)));
       this.#messages.set(id, messages);
     }
@@ -62,11 +62,12 @@ export class View {
     const conv = this.#archive.get(id);
     if (!conv && !id.startsWith("user:")) return undefined;
     const messages = this.messages(id);
-    const blocked = !!this.#archive.own.get(conv ? nameOf(conv) : id);
+    const blocked = this.#archive.blocks.has(conv ? conv.with : id.slice(5));
+    const timers = this.#archive.notices.timers(id);
     const before = this.#conversations.get(id);
-    if (before?.messages === messages && before.conv === conv && before.shown.blocked === blocked) return before.shown;
+    if (before?.messages === messages && before.conv === conv && before.shown.blocked === blocked && before.shown.timers === timers) return before.shown;
     const last = messages.at(-1);
-    const made = { ...(conv ? fields(conv, this.#archive.list(id)) : unnamed(id)), blocked, ...(last && { last }) };
+    const made = { ...(conv ? fields(conv, this.#archive) : unnamed(id)), blocked, ...(timers && { timers }), ...(last && { last }) };
     const shown = before && isSame<Conversation>(before.shown, made) ? before.shown : made;
     this.#conversations.set(id, { conv, messages, shown });
     return shown;
@@ -132,9 +133,11 @@ export class View {
   }
 }
 
-function fields(kept: Kept, list: readonly Placed[]): Conversation {
-  const { told, theirs, behind, eseq, origin, ts, role, cleared, counted, removed, notices, data, ...conv } = kept;
-  return { ...conv, ...(data != null && { data }), head: Math.max(conv.head, behind?.cseq ?? 0), unread: countUnread(kept, list) };
+function fields(kept: Kept, archive: Archive): Conversation {
+  const { told, theirs, behind, eseq, origin, ts, cleared, counted, stale, lacksNotices, data, ...conv } = kept;
+  const list = archive.list(kept.id);
+  const mentions = countMentions(kept, list, archive.user ?? "");
+  return { ...conv, ...(data != null && { data }), ...(mentions && { mentions }), head: Math.max(conv.head, behind?.cseq ?? 0), unread: countUnread(kept, list) };
 }
 
 /** Newest activity first. No two rows are equal. */

@@ -44,6 +44,11 @@ export class Waits {
     throw outcome ?? Object.assign(this.unsentError([entry]), { queued: true });
   }
 
+  /** Waits until a conversation is listed, or the time is up. */
+  async listed(conv: string, timeoutMs: number): Promise<void> {
+    await this.#until(() => !!this.#state.archive.get(conv), timeoutMs);
+  }
+
   /** Waits for the writes that are being sent. Reports each failed message once, even if it failed before the call. */
   async flush(timeoutMs: number): Promise<void> {
     const { outbox } = this.#state;

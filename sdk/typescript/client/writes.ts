@@ -1,7 +1,7 @@
 /** The entries of the outbox, as they are stored. */
 import type { Command } from "./calls.ts";
 
-/** The queue of the changes that belong to no conversation. No conversation has such an ID. */
+/** The queue of the changes that belong to no conversation. No conversation has such an ID. It also starts the name of each new group's queue. */
 export const OWN = "@own";
 /** Starts the ID that a file has in a body until it is uploaded. */
 export const LOCAL = "local:";
@@ -50,7 +50,7 @@ export interface Upload {
   readonly local: string;
   readonly name: string;
   readonly size: number;
-  /** Each reservation occupies one of the user's upload slots for a day, so all attempts share it while it lasts. */
+  /** Each reservation occupies one of the user's upload slots until it is released, so all attempts share it while it lasts. */
   readonly reserved?: Reservation | undefined;
   /** What the server detected. It is set once the server has the bytes. */
   readonly type?: string | undefined;

@@ -1,6 +1,6 @@
 /** React hooks for a {@link ChatClient}. Each re-renders its component only when the value that it returns has changed. */
 import { createContext, createElement, type ReactElement, type ReactNode, useCallback, useContext, useEffect, useMemo, useSyncExternalStore } from "react";
-import type { Body, ChatClient, ClientConversation, ClientMessage, Connection, SendOptions, SignOutReason } from "../client/types.ts";
+import type { Body, ChatClient, ClientConversation, ClientMessage, Connection, GroupNotice, SendOptions, SignOutReason } from "../client/types.ts";
 import { watch } from "./watches.ts";
 
 const Context = createContext<ChatClient | undefined>(undefined);
@@ -44,6 +44,16 @@ export function useConversation(conv: string): ClientConversation | undefined {
 /** The number of unread messages in all conversations that are not muted. */
 export function useUnread(): number {
   return useValue((chat) => chat.unread);
+}
+
+/** The users whom this user has blocked, sorted. */
+export function useBlockedUsers(): readonly string[] {
+  return useValue((chat) => chat.blockedUsers());
+}
+
+/** The changes of members, name and timer beside the loaded messages. `loadOlder` fetches them with the messages. */
+export function useNotices(conv: string): readonly GroupNotice[] {
+  return useValue((chat) => chat.notices(conv));
 }
 
 export interface Messages {

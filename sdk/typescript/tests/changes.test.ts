@@ -68,9 +68,45 @@ test("of two edits the later one counts", { skip }, async (t) => {
   assert.equal(a.messages(to)[0]?.body, "third");
 });
 
-test("a large group has the timer that one has set, though no event says so", { skip }, async (t) => {
+test("a large group has the timer that one has set, ahead of its state", { skip }, async (t) => {
   const a = await opened(t, name("alice"));
   const group = await a.makeGroup("crowd", Array.from({ length: 256 }, (_, number) => name(`u${number}`)));
   await a.setTimer(group, 60_000);
   assert.equal(a.conversation(group)?.timer?.ms, 60_000);
+});
+
+test("a reaction, a block and a timer whose answers were lost do not undo another device's later changes", { skip }, async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const other = await opened(t, alice);
+  const { conv } = await other.sendAndWait(`user:${bob}`, "first");
+  let reconnect: (() => void) | undefined;
+  /** Loses the answer to the next command with a `mid`, by giving it an `id` that the client does not know. */
+  class Lossy extends WebSocket {
+    override send(text: string): void {
+      const { mid, ...frame } = JSON.parse(text);
+      const isLost = mid && !reconnect;
+      if (isLost) reconnect = () => this.close();
+      super.send(isLost ? JSON.stringify({ ...frame, mid, id: 2 ** 31 }) : text);
+    }
+  }
+  const a = await openClient({ token: () => token(alice), urls: [`ws://${await address()}`], transport: "websocket", webSocket: Lossy });
+  t.after(() => a.close());
+  await until(a, "it has the chat", () => a.messages(conv).length === 1);
+  const changes: [(chat: ChatClient, on: boolean) => Promise<void>, (chat: ChatClient) => unknown][] = [
+    [(chat, on) => chat.react(conv, 1, "👍", on), (chat) => chat.messages(conv)[0]?.reactions["👍"]],
+    [(chat, on) => chat.block(bob, on), (chat) => chat.conversation(conv)?.blocked],
+    [(chat, on) => chat.setTimer(conv, on ? 60_000 : 0), (chat) => chat.conversation(conv)?.timer?.ms],
+  ];
+  for (const [change, isOn] of changes) {
+    reconnect = undefined;
+    const retried = change(a, true);
+    await until(other, "it is made", () => !!isOn(other));
+    await change(other, false);
+    (reconnect as (() => void) | undefined)?.();
+    await retried;
+  }
+  // Events come in their order.
+  await a.send(conv, "last");
+  for (const chat of [a, other]) await until(chat, "all has arrived", () => chat.messages(conv)[1]?.cseq === 2);
+  assert.deepEqual([a, other].flatMap((chat) => changes.filter(([, isOn]) => isOn(chat))), []);
 });

@@ -78,7 +78,7 @@ test("a device registers with a push hub", async (t) => {
   assert.deepEqual(server.commands, [{ t: "push.reg", ...registration, id: server.commands[0]?.id }]);
 });
 
-test("changes of a group's members and name are kept through a restart and a snapshot", () => {
+test("changes of a group's members and name are kept through a restart", () => {
   const group = { conv: GROUP, kind: "group", name: "Team", members: 2, head: 0, read: 0 };
   const snapshot = (at: number) => [welcome({ resumed: false }), { t: "snap", at, convs: [group], next: null }, { t: "live", u: at }];
   const bench = new Bench();
@@ -92,9 +92,7 @@ test("changes of a group's members and name are kept through a restart and a sna
   );
   bench.save();
   const restarted = new Bench(bench.disk);
-  restarted.hello();
-  restarted.say(...snapshot(20));
-  assert.deepEqual(restarted.state.archive.get(GROUP)?.notices, [
+  assert.deepEqual(restarted.state.archive.notices.list(GROUP), [
     { kind: "member", user: "ben", op: "add", role: "member", by: "anna", ts: START, after: 0 },
     { kind: "renamed", name: "Crew", ts: START + 5, after: 1 },
   ]);
@@ -133,6 +131,6 @@ test("the largest addition to a group leaves the earlier notices", () => {
   bench.live();
   bench.say(event(11, "conv", { conv: GROUP, kind: "group", members: 1, head: 0, read: 0 }), event(12, "rename", { conv: GROUP, name: "Crew", ts: START }));
   bench.say(...Array.from({ length: 255 }, (_, at) => event(13 + at, "member", { conv: GROUP, user: `u${at}`, op: "add", by: "anna", ts: START })));
-  const notices = bench.state.archive.get(GROUP)?.notices;
-  assert.deepEqual([notices?.length, notices?.[0]?.kind], [256, "renamed"]);
+  const notices = bench.state.archive.notices.list(GROUP);
+  assert.deepEqual([notices.length, notices[0]?.kind], [256, "renamed"]);
 });

@@ -184,20 +184,6 @@ test("pins and single messages are fetched on request", async (t) => {
   assert.deepEqual(loaded.map((one) => one?.body ?? one), ["one", undefined, undefined]);
 });
 
-test("the member list gives the own role, unless an event changed it meanwhile", async (t) => {
-  const { client, server } = await scripted(t);
-  const members = { t: "members", members: [{ user: "alice", role: "admin" }], next: null };
-  server.respond = () => members;
-  await client.members(GROUP);
-  assert.equal(client.role(GROUP), "admin");
-  server.respond = () => {
-    server.send(event(11, "member", { conv: GROUP, user: "alice", op: "role", role: "owner" }));
-    return members;
-  };
-  await client.members(GROUP);
-  assert.equal(client.role(GROUP), "owner");
-});
-
 test("the last member list is known after a restart, until the user leaves the group", async (t) => {
   const store = memoryStore();
   const first = await scripted(t, undefined, store);

@@ -20,7 +20,7 @@ async function gateway(t: TestContext, listener: RequestListener): Promise<{ cli
   await once(http, "listening");
   t.after(() => http.close().closeAllConnections());
   const base = `http://127.0.0.1:${(http.address() as AddressInfo).port}/chat`;
-  const server = new ScriptedServer(["files"]);
+  const server = new ScriptedServer(["files", "views"]);
   const file = { file: "f1", url: PATH, exp: Date.now() + 300_000 };
   server.respond = ({ t }) => (t === "upload" ? { t, conv: BOB, ...file } : { t: "file", name: "a.png", size: 3, type: "image/png", ...file });
   const client = await openClient({ token: "jwt", urls: [`${base}/`], transport: "websocket", webSocket: server.webSocket });
@@ -56,7 +56,8 @@ test("a lost connection and a 503 are retried with the same reservation, and a r
   await client.upload(BOB, new Blob(["x"]));
   assert.deepEqual([requests, server.commands.length], [3, 1]);
   await assert.rejects(client.upload(BOB, new Blob(["x"])), { code: 409, reason: "conflict", message: "other bytes", temporary: false });
-  assert.equal(requests, 4);
+  await client.download(BOB, "f1");
+  assert.deepEqual([requests, released(server)], [4, ["f1"]]);
 });
 
 test("aborting an upload, or closing the client, ends the request", async (t) => {
@@ -71,13 +72,17 @@ test("aborting an upload, or closing the client, ends the request", async (t) =>
   const upload = (signal?: AbortSignal) => client.upload(BOB, new Uint8Array(10), { signal });
   await assert.rejects(upload(controller.signal), { name: "AbortError" });
   await assert.rejects(upload(controller.signal), { name: "AbortError" });
-  assert.equal(server.commands.length, 1, "an aborted signal reserves nothing");
+  assert.equal(server.commands.filter(({ t }) => t === "upload").length, 1, "an aborted signal reserves nothing");
   interrupt = () => client.close();
   await assert.rejects(upload(), /the client has stopped/);
   assert.equal((await Promise.all(closed)).length, 2);
 });
 
 /** Numbers the reservations, and stores every message. */
+function released(server: ScriptedServer): string[] {
+  return server.commands.flatMap(({ t, file }) => (t === "release" ? [file] : []));
+}
+
 function accepting(server: ScriptedServer): void {
   server.respond = ({ t }) => {
     const count = server.commands.filter((command) => command.t === t).length;
@@ -116,7 +121,7 @@ test("a message with files outlasts a restart with their bytes, and later text d
   assert.deepEqual(await options.store.list("/0/f/"), []);
 });
 
-test("all attempts of a message share its upload slots, also a retry after it has failed", async (t) => {
+test("a failed message frees its upload slots, and a retry uploads its files again", async (t) => {
   let requests = 0;
   const { client, server } = await gateway(t, async (request, response) => {
     await buffer(request);
@@ -128,8 +133,9 @@ test("all attempts of a message share its upload slots, also a retry after it ha
   await assert.rejects(client.flush(), /too slow/);
   await client.retry(BOB, mid);
   await client.flush();
-  assert.deepEqual([server.commands.map(({ t }) => t), requests], [["upload", "upload", "send"], 3]);
-  assert.deepEqual((await client.sendAndWait(BOB, { id: new Blob(["three"]) })).body, { id: "f3" });
+  assert.deepEqual([server.commands.map(({ t }) => t), requests], [["upload", "upload", "release", "release", "upload", "upload", "send"], 4]);
+  assert.deepEqual(released(server), ["f1", "f2"]);
+  assert.deepEqual((await client.sendAndWait(BOB, { id: new Blob(["three"]) })).body, { id: "f5" });
 });
 
 test("files that the server has dropped after a day are uploaded again", async (t) => {
@@ -144,7 +150,7 @@ test("files that the server has dropped after a day are uploaded again", async (
   assert.deepEqual((await client.sendAndWait(BOB, { id: new Blob(["x"]) })).body, { id: "f2" });
 });
 
-test("cancelling a message ends its upload, and frees its queue", async (t) => {
+test("cancelling a message ends its upload, and frees its slot and its queue", async (t) => {
   const arrivals = new EventEmitter();
   const { client, server } = await gateway(t, (request, response) => arrivals.emit("request", response, request.resume()));
   accepting(server);
@@ -152,7 +158,7 @@ test("cancelling a message ends its upload, and frees its queue", async (t) => {
   const later = client.sendAndWait(BOB, "later");
   const [response] = await once(arrivals, "request");
   await Promise.all([once(response, "close"), client.cancel(BOB, mid), later]);
-  assert.deepEqual(server.commands.map(({ t, body }) => body ?? t), ["upload", "later"]);
+  assert.deepEqual(server.commands.map(({ t, body }) => body ?? t), ["upload", "later", "release"]);
 });
 
 test("a download is an absolute URL below the gateway's path prefix", async (t) => {

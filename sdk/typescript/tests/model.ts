@@ -24,6 +24,7 @@ interface Conv {
   /** The message that each event is about. */
   readonly log: number[];
   read: number;
+  members: number;
 }
 
 export class Model {
@@ -40,9 +41,14 @@ export class Model {
   /** Called with every ack. */
   onAck = (_useq: number) => {};
 
+  /** Whether it has the feature `views`. */
+  readonly hasViews: boolean;
+
   constructor(random: Random) {
+    this.hasViews = random() < 0.7;
     this.#random = random;
     this.#make("big", undefined);
+    this.#make("small", undefined);
   }
 
   get head(): number {
@@ -56,10 +62,10 @@ export class Model {
   }
 
   /** Somebody writes. */
-  post(conv: string, from: string, body: string, mid: string): void {
+  post(conv: string, from: string, body: unknown, mid: string, re?: number): void {
     const kept = this.convs.get(conv) ?? this.#make(conv, from);
     const { msgs, log } = kept;
-    const message = { conv, cseq: msgs.length + 1, from, mid, ts: ++this.#ts, body };
+    const message = { conv, cseq: msgs.length + 1, from, mid, ts: ++this.#ts, body, re };
     msgs.push(message);
     log.push(message.cseq);
     if (from === "alice") kept.read = message.cseq;
@@ -67,13 +73,28 @@ export class Model {
     else this.#event({ k: "msg", ...message });
   }
 
-  edit(conv: string, cseq: number, body: string): void {
+  /** Without a body, it deletes the message. */
+  edit(conv: string, cseq: number, body: unknown): void {
     const kept = this.convs.get(conv)!;
+    if (kept.msgs[cseq - 1]!.deleted) return;
     const rev = (kept.msgs[cseq - 1]!.rev ?? 0) + 1;
-    kept.msgs[cseq - 1] = { ...kept.msgs[cseq - 1]!, rev, body };
+    kept.msgs[cseq - 1] = { ...kept.msgs[cseq - 1]!, rev, body, deleted: body === undefined };
     kept.log.push(cseq);
-    if (kept.isLarge) this.#event({ k: "head", conv, cseq: kept.msgs.length, eseq: kept.log.length });
-    else this.#event({ k: "edit", conv, cseq, rev, body });
+    if (!kept.isLarge) return this.#event({ k: body === undefined ? "del" : "edit", conv, cseq, rev, body });
+    this.#event({ k: "head", conv, cseq: kept.msgs.length, eseq: kept.log.length });
+    if (this.hasViews) this.#event({ k: "state", ...this.#view(kept), last: undefined });
+  }
+
+  /** Somebody joins a group. */
+  join(kept: Conv, user: string): void {
+    kept.members++;
+    if (!kept.isLarge) this.#event({ k: "member", conv: kept.conv, user, op: "add", by: "dave", ts: ++this.#ts });
+    else if (this.hasViews) this.#event({ k: "state", ...this.#view(kept), last: undefined });
+  }
+
+  counts({ msgs, read, members, with: user }: Conv): { unread: number; mentions: number | undefined; members: number | undefined } {
+    const unread = msgs.slice(read).filter(({ deleted }) => !deleted);
+    return { unread: unread.length, mentions: unread.filter(({ body }) => typeof body === "object").length || undefined, members: user ? undefined : members };
   }
 
   take(frame: Frame): void {
@@ -96,7 +117,7 @@ export class Model {
   }
 
   #event(fields: { k: string; conv?: string; [name: string]: unknown }): void {
-    if (fields.k === "head" || fields.k === "read") {
+    if (["head", "read", "state"].includes(fields.k)) {
       const before = this.#events.findIndex((event) => event?.["k"] === fields.k && event["conv"] === fields.conv);
       if (before >= 0) this.#events[before] = undefined;
     }
@@ -105,23 +126,25 @@ export class Model {
   }
 
   #make(conv: string, user: string | undefined): Conv {
-    const made = { conv, with: user, isLarge: !user, msgs: [], log: [], read: 0 };
+    const made = { conv, with: user, isLarge: conv === "big", msgs: [], log: [], read: 0, members: 2 };
     this.convs.set(conv, made);
     this.#event({ k: "conv", ...this.#view(made) });
     return made;
   }
 
-  #view({ conv, with: user, msgs, read }: Conv): object {
+  #view(kept: Conv): object {
+    const { conv, with: user, msgs, read, log, isLarge } = kept;
+    const summary = this.hasViews && { ...this.counts(kept), eseq: isLarge ? log.length : undefined };
     // What is at hand at the user's home, possibly nothing, possibly not the newest.
     const end = msgs.length - (this.#random() < 0.3 ? 1 : 0);
     const last = this.#random() < 0.3 ? [] : msgs.slice(Math.max(0, end - 3), Math.max(0, end));
-    return { conv, kind: user ? "direct" : "group", ...(user ? { with: user } : { name: conv }), head: msgs.length, read, last };
+    return { conv, kind: user ? "direct" : "group", ...(user ? { with: user } : { name: conv }), head: msgs.length, read, last, ...summary };
   }
 
   #hello({ resume }: Frame): void {
     this.isOpen = true;
     const resumed = resume && resume.useq >= this.#trimmed && resume.useq <= this.head;
-    this.out.push({ t: "welcome", user: "alice", rt: "rt", ep: "k1", resumed: !!resumed, hb_ms: 1e9, limits: { inflight: 64 } });
+    this.out.push({ t: "welcome", user: "alice", rt: "rt", ep: "k1", resumed: !!resumed, hb_ms: 1e9, limits: { inflight: 64 }, features: this.hasViews ? ["views"] : [] });
     this.#told = resumed ? resume.useq : this.head;
     if (!resumed) this.out.push({ t: "snap", at: this.head, ...this.#page(0, 1) });
     this.#push();
@@ -144,11 +167,13 @@ export class Model {
         this.#event({ k: "read", conv: frame.conv, user: "alice", upto: frame.upto });
         return { t: "ok" };
       case "convs":
-        return { t: "convs", ...this.#page(Number(frame.cursor ?? 0), 1) };
+        return { t: "convs", ...(conv ? { convs: [this.#view(conv)], next: null } : this.#page(Number(frame.cursor ?? 0), 1)) };
+      case "blocks":
+        return { t: "blocks", users: [], next: null };
       case "hist": {
         const { msgs, log } = conv!;
         if (frame.since === undefined) {
-          const end = frame.before ? frame.before - 1 : msgs.length;
+          const end = Math.min(msgs.length, (frame.before ?? Infinity) - 1);
           const page = msgs.slice(Math.max(0, end - 4), end);
           return { t: "page", msgs: page, more: end > 4 };
         }

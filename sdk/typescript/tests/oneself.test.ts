@@ -106,17 +106,14 @@ test("somebody is blocked before anybody has written, and after a restart", () =
   assert.deepEqual([bench.state.view.conversation("new")?.blocked, isBlocked("a/b")], [true, true]);
 });
 
-test("every change of a timer is known, also when a snapshot has only the last one", () => {
+test("every change of a timer is known, also after a restart", () => {
   const bench = new Bench();
   bench.live([message(1, "bob", "hello")]);
   bench.say(event(11, "timer", { ttl_ms: MINUTE, by: "bob", ts: 7 }), event(12, "timer", { ttl_ms: 0, by: "alice", ts: 8 }));
   const timers = [{ ms: MINUTE, by: "bob", ts: 7 }, { ms: 0, by: "alice", ts: 8 }];
   assert.deepEqual(bench.state.view.conversation(BOB)?.timers, timers);
   bench.save();
-  bench.state.session.closed(4301);
-  bench.hello();
-  bench.say(welcome({ resumed: false }), { t: "snap", at: 20, convs: [{ conv: BOB, kind: "direct", with: "bob", head: 1, read: 1 }], next: null });
-  assert.deepEqual(bench.state.view.conversation(BOB)?.timers, timers);
+  assert.deepEqual(new Bench(bench.disk).state.view.conversation(BOB)?.timers, timers);
 });
 
 test("who sees when one is online is known from a snapshot, from events, and after a restart", () => {

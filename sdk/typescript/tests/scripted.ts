@@ -20,10 +20,12 @@ const RESPONSES: Record<string, object> = {
 };
 
 export class ScriptedServer {
-  /** What the client has sent, without `hello`, `ack` and `ping`. */
+  /** What the client has sent, without `hello`, `ack`, `ping` and `blocks`. */
   readonly commands: Frame[] = [];
   /** The fields of the snapshot. */
   snapshot: object = { convs: CONVERSATIONS, next: null };
+  /** The pages of `blocks`. */
+  blocks: readonly (readonly string[])[] = [[]];
   /** The cursor in the latest `hello`. */
   resume: unknown;
   /** Returns the response to a command, without its `id`. `undefined` selects a successful one. */
@@ -61,6 +63,9 @@ export class ScriptedServer {
       this.send(greeting, ...snapshot, { t: "live", u: frame.resume?.useq ?? 10 });
     } else if (frame.t === "ping") {
       this.send({ t: "pong", id: frame.id });
+    } else if (frame.t === "blocks") {
+      const page = Number(frame.cursor ?? 0);
+      this.send({ t: "blocks", id: frame.id, users: this.blocks[page], next: page + 1 < this.blocks.length ? `${page + 1}` : null });
     } else if (frame.id !== undefined) {
       this.commands.push(frame);
       this.send({ ...(this.respond(frame) ?? RESPONSES[frame.t] ?? { t: "ok" }), id: frame.id });

@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Kept } from "../client/archive.ts";
 import { View } from "../client/view.ts";
 import { Bench, type Frame } from "./bench.ts";
 import { Model, randomFrom } from "./model.ts";
@@ -30,13 +31,14 @@ class World {
 
   step(): void {
     const dice = this.#random() * 20;
-    if (dice < 4) this.#write();
-    else if (dice < 6) this.#others();
+    if (dice < 2) this.#write();
+    else if (dice < 7) this.#others();
     else if (dice < 10) this.#sent.push(...this.#bench.save());
     else if (dice < 11) this.#cut();
     else if (dice < 11.5) this.#crash();
     else if (dice < 11.7) this.#model.trim();
     else if (dice < 12) this.#sent.push(...this.#bench.pass(500));
+    else if (dice < 12.7) this.#read();
     else this.#exchange();
     this.#check();
   }
@@ -60,6 +62,25 @@ class World {
       assert.ok(shown.length || !all.length, `nothing is shown of ${place}`);
     }
     assert.equal(this.#bench.state.session.connection.state, "live");
+    if (this.#model.hasViews) this.#checkCounts();
+  }
+
+  #checkCounts(): void {
+    const { view } = this.#bench.state;
+    for (const { id, unread, mentions, members } of view.conversations().filter(({ id }) => !id.startsWith("user:"))) {
+      const conv = this.#model.convs.get(id);
+      assert.deepEqual({ unread, mentions, members }, conv && this.#model.counts(conv), `the counts of ${id}`);
+      for (const { cseq, replies = 0 } of view.messages(id)) {
+        assert.equal(replies, conv?.msgs.filter(({ re, deleted }) => re === cseq && !deleted).length, `the replies to ${cseq} of ${id}`);
+      }
+    }
+  }
+
+  /** Alice reads some of what is unread. */
+  #read(): void {
+    const { archive } = this.#bench.state;
+    const conv = this.#pick(archive.all()) as Kept | undefined;
+    if (conv) archive.put({ ...conv, read: Math.max(conv.read, Math.min(conv.head, conv.read + 1)) });
   }
 
   #check(): void {
@@ -86,8 +107,12 @@ class World {
 
   #others(): void {
     const conv = this.#pick([...this.#model.convs.values()]);
-    if (conv.msgs.length && this.#random() < 0.4) this.#model.edit(conv.conv, 1 + Math.floor(this.#random() * conv.msgs.length), `edit-${++this.#count}`);
-    else this.#model.post(conv.conv, conv.with ?? "dave", `text-${++this.#count}`, `theirs-${this.#count}`);
+    const [dice, text] = [this.#random(), `text-${++this.#count}`];
+    const body = this.#random() < 0.4 ? { text, mentions: ["alice"] } : text;
+    const cseq = conv.msgs.length ? 1 + Math.floor(this.#random() * conv.msgs.length) : undefined;
+    if (cseq && dice < 0.3) this.#model.edit(conv.conv, cseq, dice < 0.15 ? body : undefined);
+    else if (!conv.with && dice < 0.4) this.#model.join(conv, text);
+    else this.#model.post(conv.conv, conv.with ?? "dave", body, `theirs-${this.#count}`, dice < 0.6 ? cseq : undefined);
   }
 
   #exchange(most = 1 + Math.floor(this.#random() * 6)): void {
@@ -130,7 +155,7 @@ class World {
   }
 }
 
-test("no message is lost, doubled or out of order", () => {
+test("no message is lost, doubled or out of order, and the counts are the server's", () => {
   const only = process.env["SEED"];
   const seeds = only ? [Number(only)] : Array.from({ length: RUNS }, (_, seed) => seed);
   for (const seed of seeds) {

@@ -7,12 +7,13 @@ import { scripted } from "./scripted.ts";
 test("every getter returns the same value until it changes", async (t) => {
   const { client, server } = await scripted(t);
   const read = (): unknown[] => [
-    ...[client.connection, client.features, client.conversations(), client.presence("bob"), client.unread],
+    ...[client.connection, client.features, client.conversations(), client.presence("bob"), client.unread, client.blockedUsers()],
     ...[BOB, "user:bob", "user:nobody", "unknown"].flatMap((conv) => [
       client.conversation(conv),
       client.messages(conv),
       client.whoTypes(conv),
       client.pinned(conv),
+      client.notices(conv),
       client.sendDelay(conv),
     ]),
   ];

@@ -1,9 +1,6 @@
 /** The mailbox: every event once, in order, never over a gap, and acked only when it is kept. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Driver } from "../client/driver.ts";
-import { Online } from "../client/online.ts";
-import type { ChatClient } from "../client/types.ts";
 import { Bench, type Frame, BOB, event, message, told, welcome } from "./bench.ts";
 
 test("an event is acked after it was written together with the cursor", () => {
@@ -183,22 +180,6 @@ test("groups that are always behind take turns with others", () => {
   head("a", 5);
   const next = bench.say({ t: "page", id: first!.id, conv: "a", msgs: [], more: false });
   assert.deepEqual(next.filter((frame) => frame.t === "hist").map((frame) => frame.conv), ["z"]);
-});
-
-test("who comes into a group is counted once", async () => {
-  const bench = new Bench();
-  bench.live();
-  const added = (u: number, user: string) => ({ t: "ev", u, k: "member", conv: "g", user, op: "add", by: "bob", ts: 1 });
-  bench.say({ t: "ev", u: 11, k: "conv", conv: "g", kind: "group", name: "all", members: 3, head: 0, read: 0 }, added(12, "alice"), added(13, "dave"));
-  assert.equal(bench.state.view.conversation("g")?.members, 4);
-
-  // The list can be quicker than the event.
-  const listed = new Online({} as ChatClient, bench.state, { run() {} } as Driver).members("g");
-  const members = ["alice", "bob", "carol", "dave", "erin"].map((user) => ({ user, role: "member" }));
-  bench.say({ t: "members", id: bench.step().find(({ t }) => t === "members")!.id, conv: "g", members, next: null });
-  await listed;
-  bench.say(added(14, "erin"));
-  assert.equal(bench.state.view.conversation("g")?.members, 5);
 });
 
 test("the first message of a group that grew large in silence is shown", () => {

@@ -8,10 +8,10 @@ const MINUTE = 60_000;
 const DIRECT = { conv: BOB, kind: "direct", with: "bob", head: 20, read: 0, unread: 17, last: [message(19, "bob", "a"), message(20, "bob", "b")] };
 const MUTED = { conv: "muted", kind: "group", head: 1, read: 0, unread: 1, mute_until: START + MINUTE, last: [message(1, "bob", "c")] };
 
-function connected(snapshot: object): Bench {
+function connected(snapshot: object, features: readonly string[] = []): Bench {
   const bench = new Bench();
   bench.hello();
-  bench.say(welcome({ resumed: false, now: bench.clock.unix() }), { t: "snap", at: 10, next: null, ...snapshot }, { t: "live", u: 10 });
+  bench.say(welcome({ resumed: false, now: bench.clock.unix(), features }), { t: "snap", at: 10, next: null, ...snapshot }, { t: "live", u: 10 });
   bench.save();
   return bench;
 }
@@ -34,14 +34,26 @@ test("a message that is deleted, hidden or expires while unread lowers the count
   assert.deepEqual([count(bench), total(bench)], [1, 1]);
 });
 
-test("the server's count covers the messages that are not loaded, and events adjust it", () => {
-  const bench = connected({ convs: [DIRECT] });
-  assert.equal(count(bench), 17);
-  bench.say(told(11, 21, "bob", "new"), event(12, "del", { cseq: 5, rev: 1 }), event(13, "hide", { cseq: 5 }), event(14, "del", { cseq: 20, rev: 1 }));
+test("the server's counts cover the messages that are not loaded, and one request follows the events that may change them", () => {
+  const bench = connected({ convs: [{ ...DIRECT, mentions: 1 }] }, ["views"]);
+  const counts = (bench: Bench) => [count(bench), bench.state.view.conversation(BOB)?.mentions];
+  assert.deepEqual(recounts(bench.say(told(11, 21, "bob", { mentions: ["alice"] }), told(12, 22, "bob", "c"), event(13, "del", { cseq: 22, rev: 1 }))), []);
+  assert.deepEqual(counts(bench), [18, 2]);
+  const requests = recounts(bench.say(event(14, "del", { cseq: 5, rev: 1 }), event(15, "hide", { cseq: 6 })));
+  assert.deepEqual(requests.map(({ conv }) => conv), [BOB]);
+  bench.say({ t: "convs", id: requests[0]?.id, convs: [{ ...DIRECT, head: 22, unread: 16, mentions: 1 }], next: null });
   bench.save();
-  assert.deepEqual([count(bench), count(new Bench(bench.disk))], [16, 16]);
-  bench.say(event(15, "read", { user: "alice", upto: 18 }));
-  assert.equal(count(bench), 2);
+  assert.deepEqual([counts(bench), counts(new Bench(bench.disk))], [[16, 1], [16, 1]]);
+  assert.deepEqual(recounts(bench.say(event(16, "read", { user: "alice", upto: 18 }))), []);
+  assert.deepEqual(counts(bench), [3, 1]);
+});
+
+test("unread messages that are not loaded are counted again while they can expire", () => {
+  const bench = connected({ convs: [{ ...DIRECT, ttl_ms: MINUTE }] }, ["views"]);
+  bench.say({ t: "blocks", id: 1, users: [], next: null });
+  const [request] = recounts(bench.pass(5000));
+  bench.say({ t: "convs", id: request?.id, convs: [{ ...DIRECT, ttl_ms: MINUTE, unread: 0 }], next: null });
+  assert.deepEqual([count(bench), recounts(bench.pass(5000))], [0, []]);
 });
 
 test("a deleted message in a snapshot is not unread, even if the server's count includes it", () => {

@@ -23,6 +23,7 @@ export function App(): ReactElement {
               <button type="button" onClick={() => setOpen(conversation.id)}>
                 <Title conversation={conversation} />
                 {conversation.unread > 0 && `, ${conversation.unread} unread`}
+                {conversation.mentions && ", mentions you"}
               </button>
             </li>
           ))}
@@ -69,10 +70,7 @@ function Conversation({ conv }: { conv: string }): ReactElement {
     return () => document.removeEventListener("visibilitychange", read);
   }, [markRead, newest]);
 
-  const attach = async (file: File) => {
-    const { id, name } = await chat.upload(conv, file, { onProgress: ({ sent, total }) => setStatus(`Uploaded ${sent} of ${total} bytes`) });
-    await send({ files: [{ id, name }] }, { files: [id] });
-  };
+  const attach = (file: File) => send({ files: [{ id: file, name: file.name }] });
   const save = async (id: string) => location.assign((await chat.download(conv, id)).url);
 
   return (
@@ -88,7 +86,10 @@ function Conversation({ conv }: { conv: string }): ReactElement {
       </ol>
       <p>{typing.users.length > 0 && `${typing.users.join(", ")} is typing`}</p>
       <form action={(form) => void send(form.get("text")).catch(report)}>
-        <input name="text" aria-label="Message" autoComplete="off" required onChange={typing.notify} /> <button type="submit">Send</button>
+        <input name="text" aria-label="Message" autoComplete="off" required onChange={typing.notify} />{" "}
+        <button type="submit" disabled={conversation?.frozen || conversation?.silenced}>
+          Send
+        </button>
       </form>
       <input type="file" aria-label="Send a file" onChange={({ target }) => target.files?.[0] && attach(target.files[0]).catch(report)} />
       <p role="status">{status}</p>
@@ -105,6 +106,7 @@ function Bubble({ message, onSave }: { message: ClientMessage; onSave: (file: st
           {name}
         </button>
       ))}{" "}
+      {message.replies && <small>Replies: {message.replies} </small>}
       <small>{message.error ?? message.state}</small>
     </li>
   );
