@@ -1,5 +1,6 @@
 /** The signed-in page: list and conversation side by side, or one of them on a narrow screen; each change goes to who shows it. */
 import type { ChatClient, Update } from "chatcells";
+import { openBlockedUsers } from "./blocked-users.ts";
 import { ConnectionBar } from "./connection-bar.ts";
 import { ConversationList } from "./conversation-list.ts";
 import { ConversationView } from "./conversation-view.ts";
@@ -16,7 +17,6 @@ import { avatar } from "./people.ts";
 import { directWith, followPlace, goTo, goToList, hrefOf, placeOf, userOf } from "./place.ts";
 import { openProfileEditor } from "./profile-editor.ts";
 import { appearance, displayName, onProfiles, startProfiles } from "./profiles.ts";
-import { countUnread } from "./unread.ts";
 import { Unsent } from "./unsent.ts";
 import { visibilityItem } from "./visibility.ts";
 import { noConversations, welcome } from "./welcome.ts";
@@ -117,9 +117,11 @@ export class App {
   #moreItems(): Item[] {
     const { features } = this.#chat;
     const profile = { label: "Edit profile", choose: () => void attempt("load your profile", openProfileEditor(this.#chat, this.#user)) };
+    const readAll = { label: "Mark all as read", choose: () => void attempt("mark all chats as read", this.#chat.markAllRead()) };
     return [
       ...(features.includes("profiles") && this.#editsProfile() ? [profile] : []),
       ...(features.includes("search") ? [{ label: "Mentions of me", choose: () => this.#list.find(OWN_MENTIONS) }] : []),
+      ...(features.includes("views") ? [readAll, { label: "Blocked users", choose: () => openBlockedUsers(this.#chat) }] : []),
       ...notificationItems(this.#chat),
       visibilityItem(this.#chat, this.#more),
       ...(this.#isLocal ? [{ label: "Use another name", choose: () => location.assign("./") }] : []),
@@ -172,7 +174,7 @@ export class App {
 
   /** Asks for the presence of who is on the screen, and not again for the same. */
   #watch(): void {
-    const users = [this.#open && userOf(this.#open.place), ...this.#chat.conversations().map((conversation) => conversation.with)];
+    const users = [this.#open && userOf(this.#open.place), ...this.#chat.conversations().slice(0, WATCHED_MAX).map((conversation) => conversation.with)];
     const wanted = [...new Set(users)].filter((user) => user !== undefined && user !== this.#chat.user).slice(0, WATCHED_MAX) as string[];
     const watched = JSON.stringify([...wanted].sort());
     if (watched === this.#watched) return;
@@ -208,7 +210,6 @@ export class App {
     this.#refresh();
     if (this.#chat.connection.state !== "live") return;
     this.#open?.updateNames();
-    void countUnread(this.#chat);
     if (this.#hasBeenLive) this.#open?.reconnected();
     else {
       this.#open?.caughtUp();

@@ -1,5 +1,5 @@
 /** Decides what stands between messages and which of them belong together. Pure: no DOM, no clock. */
-import type { ClientMessage as Message, GroupNotice, Timer } from "chatcells";
+import type { ClientMessage as Message, GroupNotice } from "chatcells";
 import { dayNumber } from "./time.ts";
 
 /** Messages of one sender no further apart than this look like one. */
@@ -9,9 +9,7 @@ export type Row =
   | { readonly kind: "day"; readonly key: string; readonly ts: number }
   /** Above the first message that was unread when the conversation was opened. */
   | { readonly kind: "new"; readonly key: string }
-  /** Where somebody chose how long messages stay. */
-  | { readonly kind: "timer"; readonly key: string; readonly timer: Timer }
-  /** Changes of the group that read as one line, such as several members who were added at once. */
+  /** Changes of the conversation that read as one line, such as several members who were added at once. */
   | { readonly kind: "change"; readonly key: string; readonly notices: readonly GroupNotice[] }
   | {
       readonly kind: "message";
@@ -31,16 +29,17 @@ export function keyOf(message: Message): string {
 export interface Marks {
   /** The `cseq` of the first new message. */
   readonly newFrom?: number | undefined;
-  /** Both are the oldest first. */
-  readonly timers?: readonly Timer[] | undefined;
+  /** The oldest first. */
   readonly notices?: readonly GroupNotice[] | undefined;
+  /** History is here from this `cseq` on, although its first messages may have expired. The default is that of the first message. */
+  readonly start?: number;
   /** Newer messages exist, so what happened after the last one here has no place yet. */
   readonly isDetached?: boolean;
   /** The `cseq` of a thread's first message, which stands apart from its replies. */
   readonly root?: number;
 }
 
-type Line = Extract<Row, { kind: "timer" | "change" }>;
+type Line = Extract<Row, { kind: "change" }>;
 
 /** The rows for `messages[from..to]`. */
 export function arrange(messages: readonly Message[], from: number, to: number, marks: Marks): Row[] {
@@ -61,24 +60,17 @@ export function arrange(messages: readonly Message[], from: number, to: number, 
   return rows;
 }
 
-/** By the index of the message that they stand above. Of the timers before everything that is here, only the last one still counts. */
-function placeLines(messages: readonly Message[], { timers = [], notices = [] }: Marks): Map<number, Line[]> {
-  const placed = new Map<number, Line[]>();
-  for (const timer of timers) {
-    const at = firstIndex(messages, (message) => message.ts > timer.ts!);
-    const line: Line = { kind: "timer", key: `timer ${timer.ts} ${timer.ms} ${timer.by}`, timer };
-    placed.set(at, at === 0 ? [line] : [...(placed.get(at) ?? []), line]);
-  }
-  for (const notice of notices.filter(({ after }) => after + 1 >= (messages[0]?.cseq ?? 0))) {
+/** By the index of the message that they stand above. */
+function placeLines(messages: readonly Message[], { notices = [], start = messages[0]?.cseq ?? 0 }: Marks): Map<number, Line[]> {
+  const placed = new Map<number, (Line & { notices: GroupNotice[] })[]>();
+  for (const notice of notices.filter(({ after }) => after + 1 >= start)) {
     const at = indexOf(messages, notice.after + 1);
     const lines = placed.get(at) ?? [];
     const last = lines.at(-1);
-    if (last?.kind === "change" && isSameChange(last.notices[0]!, notice)) lines[lines.length - 1] = { ...last, notices: [...last.notices, notice] };
+    if (last && isSameChange(last.notices[0]!, notice)) last.notices.push(notice);
     else lines.push({ kind: "change", key: `change ${JSON.stringify(notice)}`, notices: [notice] });
     placed.set(at, lines);
   }
-  const timeOf = (line: Line): number => (line.kind === "timer" ? (line.timer.ts ?? 0) : line.notices[0]!.ts);
-  for (const lines of placed.values()) lines.sort((a, b) => timeOf(a) - timeOf(b));
   return placed;
 }
 

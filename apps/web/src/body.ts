@@ -19,9 +19,9 @@ export interface Attachment {
   readonly thumb?: string | undefined;
 }
 
-/** The types that the server serves inline. SVG is not among them, because it can contain scripts. */
-const IMAGE_TYPE = /^image\/(png|jpeg|gif|webp)$/;
-const IMAGE_NAME = /\.(png|jpe?g|gif|webp)$/i;
+/** The images that the server serves inline. SVG is not among them, because it can contain scripts. */
+const IMAGE_TYPE = /^image\/(png|jpeg|gif|webp|avif)$/;
+const IMAGE_NAME = /\.(png|jpe?g|gif|webp|avif)$/i;
 /** As many characters as the server allows bytes. */
 const NAME_LEN_MAX = 255;
 /** Together they fit a menu on a phone. */

@@ -1,11 +1,11 @@
 /** What can be done with a whole conversation. */
-import type { ChatClient } from "chatcells";
+import type { ChatClient, NotifyLevel } from "chatcells";
 import { confirmed } from "./dialog.ts";
 import { openMenu, type Item } from "./menu.ts";
 import { attempt } from "./notice.ts";
 import { isMuted } from "./people.ts";
 import { may } from "./permissions.ts";
-import { userOf } from "./place.ts";
+import { goToList, userOf } from "./place.ts";
 import { displayName } from "./profiles.ts";
 import { duration } from "./time.ts";
 
@@ -14,6 +14,7 @@ const DAY_MS = 24 * 60 * MINUTE_MS;
 /** In the year 9999. */
 const FOREVER = 253_370_764_800_000;
 const TIMERS = [0, 5 * MINUTE_MS, DAY_MS, 7 * DAY_MS];
+const LEVELS: Record<NotifyLevel, string> = { all: "All messages", mentions: "Only mentions", none: "Nothing" };
 
 export function openChatMenu(chat: ChatClient, place: string, opener: HTMLElement): void {
   openMenu("Chat options", opener, chatItems(chat, place, opener));
@@ -26,15 +27,34 @@ export function chatItems(chat: ChatClient, place: string, opener: HTMLElement):
   const blockable = user === undefined || user === chat.user ? [] : [blocking(chat, user, conversation?.blocked === true)];
   // Nothing else can be chosen for a conversation that does not exist yet.
   if (conversation === undefined || conversation.id.startsWith("user:")) return blockable;
+  const hasViews = chat.features.includes("views");
   return [
+    ...(hasViews ? [{ label: "Mark as unread", choose: () => markUnread(chat, place) }] : []),
     ...(may(chat, place, "setTimer") ? [{ label: "Disappearing messages", choose: () => openTimers(chat, place, opener) }] : []),
     isMuted(conversation)
       ? { label: "Unmute", choose: () => void attempt("unmute the chat", chat.mute(place, 0)) }
       : { label: "Mute", choose: () => openMuting(chat, place, opener) },
+    ...(hasViews ? [{ label: "Notifications", choose: () => openLevels(chat, place, opener) }] : []),
     { label: archived ? "Unarchive" : "Archive", choose: () => void attempt(archived ? "unarchive the chat" : "archive the chat", chat.setArchived(place, !archived)) },
     ...(chat.features.includes("clear") && conversation.head > 0 ? [clearing(chat, place, conversation.head)] : []),
     ...blockable,
   ];
+}
+
+/** An open chat would be read again at once. */
+function markUnread(chat: ChatClient, place: string): void {
+  void attempt("mark the chat as unread", chat.markUnread(place));
+  goToList();
+}
+
+function openLevels(chat: ChatClient, place: string, opener: HTMLElement): void {
+  const now = chat.conversation(place)?.notify ?? "all";
+  const item = (level: NotifyLevel): Item => ({
+    label: LEVELS[level],
+    checked: level === now,
+    choose: () => void attempt("change the notifications", chat.setNotify(place, level)),
+  });
+  openMenu("Notify me of", opener, (Object.keys(LEVELS) as NotifyLevel[]).map(item));
 }
 
 /** Messages that arrive after `upto`, while the user decides, are kept. */

@@ -12,6 +12,7 @@ import { storeOf } from "./message-store.ts";
 import { attempt, notice } from "./notice.ts";
 import { formOptions, nextTimer } from "./pending.ts";
 import { isOwn, senderName } from "./people.ts";
+import { restrictionOf } from "./permissions.ts";
 import { duration } from "./time.ts";
 import { type TrayHost, trayFor, type UploadTray } from "./upload-tray.ts";
 import { VoiceRecorder } from "./voice-recorder.ts";
@@ -31,6 +32,8 @@ export interface ComposerOptions {
 export class Composer implements TrayHost, DropTarget {
   readonly element: HTMLFormElement;
   readonly #text: HTMLTextAreaElement;
+  /** Stands in the place of {@link element} while the user cannot write. */
+  readonly substitute = h("p", { class: "out", role: "status", hidden: true });
   readonly #subjectTitle = h("b", { dir: "auto" });
   readonly #subjectText = h("span", { dir: "auto" });
   readonly #about = h("div", { class: "about", hidden: true }, h("div", {}, this.#subjectTitle, this.#subjectText), iconButton("close", "Cancel", () => this.#end()));
@@ -92,8 +95,13 @@ export class Composer implements TrayHost, DropTarget {
     this.#voice.close();
   }
 
-  /** Shows the current features and timer, and this label. */
-  update(label: string): void {
+  /** Shows the current features, timer and restriction, and this label. The draft stays through a restriction. */
+  update(label: string, restriction = restrictionOf(this.#chat, this.#place)): void {
+    const wasHidden = this.element.hidden;
+    this.element.hidden = restriction !== undefined;
+    this.substitute.hidden = restriction === undefined;
+    setText(this.substitute, restriction ?? "");
+    if (wasHidden && restriction === undefined) this.#grow();
     const timer = nextTimer(this.#chat, this.#place);
     const usual = this.#options.thread === undefined ? "Write a message" : label;
     this.#text.setAttribute("aria-label", label);

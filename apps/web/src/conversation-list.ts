@@ -1,6 +1,5 @@
 /** All conversations, newest activity first, below a field that finds one, starts another, or searches their messages. */
-import { bodyMentions } from "chatcells";
-import type { ChatClient, ClientConversation as Conversation } from "chatcells";
+import type { ChatClient, Connection, ClientConversation as Conversation } from "chatcells";
 import { loadAllConversations } from "./all-conversations.ts";
 import { summaryOf } from "./body.ts";
 import { h, icon, iconButton, setText, spoken } from "./dom.ts";
@@ -13,10 +12,12 @@ import { directWith, goTo, hrefOf, placeOf } from "./place.ts";
 import { appearance, displayName } from "./profiles.ts";
 import { Roving } from "./roving.ts";
 import { briefly, exactly } from "./time.ts";
-import { countUnread } from "./unread.ts";
+import { isUnread, UnreadFilter } from "./unread-filter.ts";
 
 /** Closer than this to its end, more of the list is fetched. */
 const EDGE_PX = 400;
+/** So many rows come in at a time: more than a tall screen shows. */
+const STEP = 100;
 /** More than a line of preview can show. */
 const PREVIEW_LEN_MAX = 200;
 
@@ -40,6 +41,8 @@ export class ConversationList {
   readonly #scopeName = h("span", { class: "title", dir: "auto" });
   readonly #scopeBar = h("div", { class: "scope", hidden: true }, this.#scopeName, iconButton("close", "Search in all chats", () => this.find(this.#field.value)));
   readonly #none: HTMLElement;
+  readonly #filter: UnreadFilter;
+  readonly #allRead = h("p", { class: "none", hidden: true }, "No unread chats.");
   /** The arrow keys lead from the conversations on to the people and messages that were found. */
   readonly #found = h("div", {}, this.#list, this.#people);
   readonly #roving = new Roving(this.#found, "li:not([hidden]) a");
@@ -50,7 +53,11 @@ export class ConversationList {
   /** The conversation that the search is limited to. */
   #scope: string | undefined;
   #offered = "";
-  #complete = false;
+  /** The rows that each of the two lists has at most. */
+  #limit = STEP;
+  #hasHiddenRows = false;
+  /** The connection over which the last page has come. A snapshot starts the pages again. */
+  #complete: Connection | undefined;
   #loading = false;
 
   /** `none` is shown instead of an empty list. `reveal` opens a message that was found. */
@@ -58,6 +65,7 @@ export class ConversationList {
     this.#search = new MessageSearch(chat, reveal);
     this.#chat = chat;
     this.#none = none;
+    this.#filter = new UnreadFilter(chat, () => this.update());
     this.#field = h("input", {
       type: "text",
       dir: "auto",
@@ -68,14 +76,14 @@ export class ConversationList {
       oninput: () => {
         this.update();
         // Offline, the conversations that are loaded have to do.
-        if (this.#scope === undefined) loadAllConversations(chat).then(() => countUnread(chat), console.warn);
+        if (this.#scope === undefined) loadAllConversations(chat).catch(console.warn);
       },
       onkeydown: (event: KeyboardEvent) => this.#key(event),
     });
     this.#found.append(this.#search.element);
-    this.#scroller.append(this.#found, this.#none, this.#archive);
+    this.#scroller.append(this.#found, this.#none, this.#allRead, this.#archive);
     this.#scroller.addEventListener("scroll", () => this.#nearEnd && void this.#loadMore());
-    this.element = h("div", { class: "conversation-list" }, h("label", { class: "find" }, icon("search"), this.#field), this.#scopeBar, this.#scroller);
+    this.element = h("div", { class: "conversation-list" }, h("label", { class: "find" }, icon("search"), this.#field), this.#scopeBar, this.#filter.element, this.#scroller);
   }
 
   /** The one that is open is marked. */
@@ -106,30 +114,38 @@ export class ConversationList {
     if (scope !== undefined) setText(this.#scopeName, `In ${nameOf(scope, this.#chat.conversation(scope), this.#chat.user)}`);
     this.#search.update(wanted, scope);
     const all = scope === undefined ? this.#chat.conversations() : [];
-    const found = wanted === "" ? all : bestFirst(wanted, all.map(named)).map(({ conversation }) => conversation);
-    const shown = new Set(found.map(placeOf));
+    this.#filter.element.hidden = wanted !== "" || scope !== undefined || !this.#chat.features.includes("views");
+    const isFiltered = this.#filter.isOn;
+    // The open chat stays while it is being read.
+    const matching = isFiltered ? all.filter((conversation) => isUnread(conversation) || placeOf(conversation) === this.#current) : all;
+    const found = wanted === "" ? matching : bestFirst(wanted, all.map(named)).map(({ conversation }) => conversation);
+    // Who looks for a name finds it wherever it is.
+    const isAway = ({ archived }: Conversation): boolean => archived === true && wanted === "";
+    const [listed, away] = [found.filter((conversation) => !isAway(conversation)), found.filter(isAway)];
+    const [rows, awayRows] = [listed.slice(0, this.#limit), away.slice(0, this.#limit)];
+    this.#hasHiddenRows = Math.max(listed.length, away.length) > this.#limit;
+    const shown = new Set([...rows, ...awayRows].map(placeOf));
     for (const [place, { element }] of this.#entries) {
       if (shown.has(place)) continue;
       element.remove();
       this.#entries.delete(place);
     }
-    // Who looks for a name finds it wherever it is.
-    const isAway = ({ archived }: Conversation): boolean => archived === true && wanted === "";
-    const away = found.filter(isAway);
-    this.#fill(this.#list, found.filter((conversation) => !isAway(conversation)));
-    this.#fill(this.#away, away);
+    this.#fill(this.#list, rows);
+    this.#fill(this.#away, awayRows);
     this.#archive.hidden = away.length === 0;
     const unread = away.reduce((sum, conversation) => sum + (isMuted(conversation) ? 0 : conversation.unread), 0);
     this.#archiveTitle.replaceChildren(`Archived (${away.length})`, unreadBadge(unread));
     const isOffering = wanted !== "" && scope === undefined && !(canSearch && wanted === OWN_MENTIONS);
     this.#offer(isOffering ? choicesFor(wanted, knownPeople(this.#chat), new Set(all.flatMap((one) => one.with ?? []))) : []);
-    this.#none.hidden = found.length > 0 || wanted !== "" || scope !== undefined || this.#chat.connection.state !== "live";
+    this.#allRead.hidden = !isFiltered || found.length > 0 || !this.#filter.isComplete;
+    this.#none.hidden = isFiltered || found.length > 0 || wanted !== "" || scope !== undefined || this.#chat.connection.state !== "live";
     for (const [list, roving] of [[this.#found, this.#roving], [this.#away, this.#rovingAway]] as const) {
       if (list.contains(document.activeElement)) continue;
       roving.stopAt(list.querySelector("[aria-current]") ?? list.querySelector("li:not([hidden]) a"));
     }
     // What is archived may leave room for more.
-    if (away.length > 0 && this.#nearEnd) void this.#loadMore();
+    if (isFiltered && !this.#hasHiddenRows) void this.#filter.loadMore();
+    else if (away.length > 0 && !this.#hasHiddenRows && this.#nearEnd) void this.#loadMore();
   }
 
   #fill(list: HTMLUListElement, conversations: readonly Conversation[]): void {
@@ -174,7 +190,7 @@ export class ConversationList {
     entry.from = from;
     const { link } = entry;
     const name = nameOf(place, conversation, user);
-    const { last, unread } = conversation;
+    const { last, unread, mentions, marked } = conversation;
     if (current) link.setAttribute("aria-current", "page");
     else link.removeAttribute("aria-current");
     link.replaceChildren(
@@ -187,8 +203,8 @@ export class ConversationList {
         { class: muted ? "marks muted" : "marks" },
         muted && icon("muted"),
         muted && spoken("muted"),
-        unread > 0 && bodyMentions(last?.body).includes(user ?? "") && h("span", { class: "unread" }, "@", spoken(" mentions you")),
-        unreadBadge(unread),
+        mentions !== undefined && h("span", { class: "unread" }, "@", spoken(" mentions you")),
+        marked && unread === 0 ? h("span", { class: "unread marked" }, spoken("marked unread")) : unreadBadge(unread),
       ),
     );
     return entry.element;
@@ -218,11 +234,15 @@ export class ConversationList {
   }
 
   async #loadMore(): Promise<void> {
-    if (this.#loading || this.#complete) return;
+    const { connection } = this.#chat;
+    if (this.#hasHiddenRows) {
+      this.#limit += STEP;
+      return this.update();
+    }
+    if (this.#filter.isOn || this.#loading || this.#complete === connection) return;
     this.#loading = true;
     try {
-      this.#complete = !(await this.#chat.loadConversations());
-      void countUnread(this.#chat);
+      if (!(await this.#chat.loadConversations())) this.#complete = connection;
     } catch {
       // Offline: scrolling tries again.
     }

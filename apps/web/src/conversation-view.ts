@@ -1,5 +1,5 @@
 /** The open conversation: who it is with, its messages, and the field to write in. */
-import type { ChatClient, Refusal } from "chatcells";
+import type { ChatClient, Connection, Refusal } from "chatcells";
 import { Announcer } from "./announcer.ts";
 import { chatItems, openChatMenu } from "./chat-menu.ts";
 import { Composer } from "./composer.ts";
@@ -20,6 +20,8 @@ import { rosterOf } from "./roster.ts";
 import { ThreadView } from "./thread-view.ts";
 import { invitation } from "./welcome.ts";
 
+const OUT = "You are not in this group. One of its admins can add you.";
+
 export class ConversationView {
   readonly element: HTMLElement;
   readonly place: string;
@@ -37,19 +39,21 @@ export class ConversationView {
   readonly #name = h("h1", { dir: "auto" });
   readonly #description = h("p", { dir: "auto" });
   readonly #empty = h("div", { class: "empty" });
-  readonly #out = h("p", { class: "out", role: "status", hidden: true }, "You are not in this group. One of its admins can add you.");
   readonly #toEnd: HTMLButtonElement;
   readonly #toUnread = h("button", { type: "button", class: "to-unread", hidden: true, onclick: () => void this.#showFirstUnread() }, icon("up"), "First unread message");
   readonly #options: HTMLElement = iconButton("more", "Chat options", () => openChatMenu(this.#chat, this.place, this.#options));
   readonly #members = iconButton("group", "Members", () => openGroup(this.#chat, this.place));
   readonly #search: HTMLElement;
   #thread: ThreadView | undefined;
-  /** What the lines between the messages were made of. */
+  /** What the lines between the messages and a thread's composer were made of. */
   #lines: readonly unknown[];
   #faceShows = "";
-  #hasBeenListed = false;
-  /** Once the server is asked about a group that has gone from the list: whether it has said that the user is not in it. */
-  #unlisted: { isOut: boolean } | undefined;
+  /** The latest request for the conversation: over which connection, and whether it was listed then. */
+  #request: { readonly connection: Connection; readonly isListed: boolean } | undefined;
+  /** The server has said that the user is not in this group. */
+  #isOut = false;
+  /** Opening a chat clears its unread mark, but a mark that another device sets later stays. */
+  #clearsMark = true;
 
   /** `search` starts a search in this conversation. */
   constructor(chat: ChatClient, place: string, isLocal: boolean, search: () => void) {
@@ -65,7 +69,6 @@ export class ConversationView {
     this.#actions = new MessageActions(chat, place, {
       composer: this.#composer,
       find: (cseq) => history.find(cseq),
-      replies: (cseq) => history.replies(cseq),
       jumpTo: (cseq) => void this.jumpTo(cseq),
       openThread: (cseq) => this.#openThread(cseq),
     });
@@ -83,7 +86,7 @@ export class ConversationView {
       this.#delay.element,
       this.#pending.element,
       this.#composer.element,
-      this.#out,
+      this.#composer.substitute,
     );
     column.addEventListener("keydown", (event) => {
       if (event.key === "Escape") this.#composer.focus();
@@ -177,13 +180,14 @@ export class ConversationView {
 
   updateHeader(): void {
     const conversation = this.#chat.conversation(this.place);
-    if (this.isGroup) this.#updateMembership(conversation !== undefined);
-    // The client learns the user's role from the list of members.
-    if (conversation?.kind === "group" && !(this.#chat.role(this.place) && this.#chat.knownMembers(this.place))) rosterOf(this.#chat, this.place);
+    this.#load(conversation !== undefined);
+    // Mentions need the members offline too.
+    if (conversation?.kind === "group" && !this.#chat.knownMembers(this.place)) rosterOf(this.#chat, this.place);
     // A group keeps its name for who is out of it.
     const name = (this.isGroup && !conversation && this.#name.textContent) || nameOf(this.place, conversation, this.#chat.user);
     this.element.setAttribute("aria-label", name);
-    this.#composer.update(`Message to ${name}`);
+    this.#composer.update(`Message to ${name}`, this.#isOut ? OUT : undefined);
+    this.#members.hidden = this.#isOut;
     this.#options.hidden = chatItems(this.#chat, this.place, this.#options).length === 0;
     this.#search.hidden = !this.#chat.features.includes("search") || !conversation?.head;
     this.#name.textContent = name;
@@ -199,7 +203,8 @@ export class ConversationView {
   }
 
   #currentLines(): unknown[] {
-    return [this.#chat.conversation(this.place)?.timer, this.#chat.notices(this.place).at(-1)];
+    const { timer, frozen, silenced } = this.#chat.conversation(this.place) ?? {};
+    return [timer, frozen, silenced, this.#isOut, this.#chat.notices(this.place)];
   }
 
   /** Leaves an unchanged picture alone, which would flicker. */
@@ -210,38 +215,31 @@ export class ConversationView {
     this.#faceShows = shows;
   }
 
-  /** After a snapshot the list has only its first page, so only the server can say that the user is out. */
-  #updateMembership(isListed: boolean): void {
-    if (isListed) {
-      const wasOut = this.#unlisted?.isOut;
-      this.#hasBeenListed = true;
-      this.#unlisted = undefined;
-      if (wasOut) this.#showMembership();
-    } else if (this.#hasBeenListed && !this.#unlisted && this.#chat.connection.state === "live") {
-      const unlisted = { isOut: false };
-      this.#unlisted = unlisted;
-      this.#chat.members(this.place).catch(({ code }: Partial<Refusal>) => {
-        // After any other failure one may write, and hears then what became of it.
-        unlisted.isOut = code === 404;
-        this.#showMembership();
-      });
-    }
-  }
-
-  #showMembership(): void {
-    const isOut = !!this.#unlisted?.isOut;
-    this.#composer.element.hidden = this.#members.hidden = isOut;
-    this.#out.hidden = !isOut;
-    if (isOut && this.#thread) this.#closeThread();
-    this.#updateEmpty();
+  /** The list has only its first pages, so only the server can say that the user is out. A snapshot drops the notices too. */
+  #load(isListed: boolean): void {
+    const { connection } = this.#chat;
+    if (isListed) this.#isOut = false;
+    if (connection.state !== "live" || (this.#request?.connection === connection && this.#request.isListed === isListed)) return;
+    const request = { connection, isListed };
+    this.#request = request;
+    this.#chat.loadConversation(this.place).catch((error: Partial<Refusal>) => {
+      if (this.#request !== request || !this.element.isConnected) return;
+      // A malformed ID gives 400. After any other failure one may write, and hears then what became of it.
+      if (error.code !== 404 && error.code !== 400) return console.warn("failed to load the conversation:", error);
+      this.#isOut = true;
+      if (this.#thread) this.#closeThread();
+      this.updateHeader();
+    });
   }
 
   /** What is on the screen of somebody who is looking at it has been read. */
   markRead(): void {
     if (!this.#isWatched()) return;
     const seen = this.#list.seen();
-    const read = this.#chat.conversation(this.place)?.read ?? seen;
-    if (seen > read) this.#chat.markRead(this.place, seen);
+    const conversation = this.#chat.conversation(this.place);
+    if (conversation === undefined) return;
+    if (seen > conversation.read || this.#clearsMark) this.#chat.markRead(this.place, seen);
+    this.#clearsMark = false;
   }
 
   /** Until the connection is live, messages come in that belong below the line "New messages". */
@@ -260,7 +258,7 @@ export class ConversationView {
   #updateEmpty(): void {
     // Without a connection nobody knows whether somebody has written.
     const hasBeenUsed = (this.#chat.conversation(this.place)?.head ?? 0) > 0;
-    this.#empty.hidden = !this.#list.empty || hasBeenUsed || !this.#out.hidden || this.#chat.connection.state !== "live";
+    this.#empty.hidden = !this.#list.empty || hasBeenUsed || this.#composer.element.hidden || this.#chat.connection.state !== "live";
   }
 
   async #showFirstUnread(): Promise<void> {

@@ -7,7 +7,7 @@ const CAUSES: readonly (readonly [pattern: RegExp, cause: string])[] = [
   [/^the change of the timer failed/, "The timer could not be changed first."],
   [/^the removal of a member failed/, "The member could not be removed first."],
   // A sender must not learn of a block.
-  [/has blocked you$/, ""],
+  [/^not sent$|has blocked you$/, ""],
   [/^limit reached: pinned messages/, "A chat can have at most 50 pinned messages. Unpin one first."],
   [/^limit reached: reactions per user/, "You can add at most 32 reactions to one message."],
   [/^limit reached: reactions per message/, "A message can have at most 256 reactions."],

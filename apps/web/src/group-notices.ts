@@ -2,6 +2,7 @@
 import type { GroupNotice } from "chatcells";
 import { defined } from "./defined.ts";
 import { displayName } from "./profiles.ts";
+import { duration } from "./time.ts";
 
 const NAMED_MAX = 3;
 const ROLES: Readonly<Record<string, string>> = { owner: "the owner", admin: "an admin" };
@@ -13,6 +14,7 @@ export function describeNotices(notices: readonly GroupNotice[], own: string | u
   const subject = (user: string | undefined): string => (user === undefined ? "Somebody" : user === own ? "You" : displayName(user));
   const actor = subject(first.by);
   if (first.kind === "renamed") return first.by === undefined ? `The group was renamed to “${first.name}”` : `${actor} renamed the group to “${first.name}”`;
+  if (first.kind === "timer") return first.ms === 0 ? `${actor} turned off disappearing messages` : `${actor} set new messages to disappear after ${duration(first.ms)}`;
   const users = notices.flatMap((notice) => (notice.kind === "member" ? [notice.user] : []));
   const named = users.length > NAMED_MAX + 1 ? users.slice(0, NAMED_MAX) : users;
   const rest = users.length > named.length ? [`${users.length - named.length} others`] : [];

@@ -4,7 +4,7 @@ import { defined } from "./defined.ts";
 import { confirmed, openDialog, retitle } from "./dialog.ts";
 import { batched, h } from "./dom.ts";
 import { MemberList } from "./member-list.ts";
-import { attempt } from "./notice.ts";
+import { attempt, isQueued, notice } from "./notice.ts";
 import { formOptions } from "./pending.ts";
 import { PeopleField } from "./people-field.ts";
 import { may } from "./permissions.ts";
@@ -41,9 +41,12 @@ export function openNewGroup(chat: ChatClient): void {
   const make = async (): Promise<void> => {
     const users = people.take();
     if (users === undefined) return;
-    const conv = await chat.makeGroup(name.value.trim(), users);
+    // Without a connection, it waits only for the outbox.
+    const making = chat.makeGroup(name.value.trim(), users, { timeoutMs: chat.connection.state === "live" ? undefined : 0 });
+    const conv = await making.catch((error) => (isQueued(error) ? undefined : Promise.reject(error)));
     dialog.close();
-    goTo(conv);
+    if (conv === undefined) notice("The group will be created as soon as the server can be reached.");
+    else goTo(conv);
   };
   const buttons = h("div", { class: "buttons" }, h("button", { type: "submit", class: "primary" }, "Create group"));
   const dialog = openDialog("New group", form("create the group", make, h("label", {}, "Group name", name), people.element, buttons));

@@ -34,7 +34,6 @@ export class History {
   #beginning: number | undefined;
   /** Counts the changes of place, so that a late answer does not undo a later one. */
   #moves = 0;
-  #replies: { readonly of: readonly Message[]; readonly counts: Map<number, number> } | undefined;
 
   constructor(chat: ChatClient, place: string) {
     this.#chat = chat;
@@ -73,26 +72,20 @@ export class History {
     return message?.cseq === cseq ? message : undefined;
   }
 
+  /** The `cseq` from which history is here, even if its first messages are gone. */
+  get start(): number {
+    const first = this.#messages[0]?.cseq;
+    return this.#window?.from ?? (first !== undefined && first === this.#beginning ? 0 : (first ?? Infinity));
+  }
+
   /** Whether the place of this message is among those that are here, even if the message itself is gone. */
   covers(cseq: number): boolean {
-    const first = this.#messages[0]?.cseq;
-    const from = this.#window?.from ?? (first !== undefined && first === this.#beginning ? 0 : (first ?? Infinity));
-    return from <= cseq && (!this.#isDetached || cseq <= this.#window!.upto);
+    return this.start <= cseq && (!this.#isDetached || cseq <= this.#window!.upto);
   }
 
   /** The first message after this one that is still there; the next number where what follows is not here yet. */
   firstAfter(cseq: number): number {
     return (this.covers(cseq + 1) && this.#messages[indexOf(this.#messages, cseq + 1)]?.cseq) || cseq + 1;
-  }
-
-  /** How many of the messages that are here answer this one. */
-  replies(cseq: number): number {
-    if (this.#replies?.of !== this.#messages) {
-      const counts = new Map<number, number>();
-      for (const { re, deleted } of this.#messages) if (re !== undefined && !deleted) counts.set(re, (counts.get(re) ?? 0) + 1);
-      this.#replies = { of: this.#messages, counts };
-    }
-    return this.#replies.counts.get(cseq) ?? 0;
   }
 
   /** True: there are more than before. */

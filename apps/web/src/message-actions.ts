@@ -6,8 +6,9 @@ import type { Composer } from "./composer.ts";
 import { defined } from "./defined.ts";
 import { openMessageMenu } from "./message-menu.ts";
 import type { Surroundings } from "./message-view.ts";
-import { attempt } from "./notice.ts";
+import { attempt, notice } from "./notice.ts";
 import { isOwn } from "./people.ts";
+import { restrictionOf } from "./permissions.ts";
 import { userOf } from "./place.ts";
 
 /** The view that shows the messages. */
@@ -17,8 +18,7 @@ export interface MessageHost {
   readonly thread?: number;
   find(cseq: number | undefined): Message | undefined;
   jumpTo(cseq: number): void;
-  /** A thread view has neither of these. */
-  replies?(cseq: number): number;
+  /** A thread view has none. */
   openThread?(cseq: number): void;
 }
 
@@ -52,8 +52,8 @@ export class MessageActions implements Surroundings {
   }
 
   /** The server finds a thread with its search. */
-  replies({ cseq }: Message): number {
-    return cseq !== undefined && this.#chat.features.includes("search") ? (this.#host.replies?.(cseq) ?? 0) : 0;
+  replies({ replies = 0 }: Message): number {
+    return this.#host.openThread && this.#chat.features.includes("search") ? replies : 0;
   }
 
   isPinned({ cseq }: Message): boolean {
@@ -73,6 +73,8 @@ export class MessageActions implements Surroundings {
   }
 
   react(message: Message, sign: string, on: boolean): void {
+    const restriction = restrictionOf(this.#chat, this.#place);
+    if (restriction) return notice(restriction);
     void attempt(on ? "add the reaction" : "remove the reaction", this.#chat.react(this.#place, defined(message.cseq), sign, on));
   }
 

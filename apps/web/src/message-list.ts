@@ -34,6 +34,8 @@ export class MessageList {
   #to: number | undefined;
   /** The first message that was unread on opening. */
   #newFrom: number | undefined;
+  /** Where history began when the rows were made. */
+  #start = Infinity;
   #atEnd = true;
   /** The screen has moved without the user, and has not shown the first unread message or an earlier one since. */
   #maySkip = false;
@@ -226,8 +228,10 @@ export class MessageList {
     else this.#to = isDetached ? (this.#messages.at(-1)?.cseq ?? 0) + 1 : undefined;
     const anchor = this.#firstVisible();
     const before = anchor?.getBoundingClientRect().top ?? 0;
-    const [timers, notices] = [this.#chat.conversation(this.#place)?.timers, this.#chat.notices(this.#place)];
-    this.#rows.render(arrange(this.#messages, from, to, { newFrom: this.#newFrom, timers, notices, isDetached }));
+    this.#start = this.#history.start;
+    // Without any message, every notice has its place.
+    const start = this.#start === Infinity ? 0 : this.#start;
+    this.#rows.render(arrange(this.#messages, from, to, { newFrom: this.#newFrom, notices: this.#chat.notices(this.#place), start, isDetached }));
     if (anchor?.isConnected) this.element.scrollTop += anchor.getBoundingClientRect().top - before;
   }
 
@@ -252,7 +256,13 @@ export class MessageList {
     const hasLast = to === this.#messages.length;
     this.#atEnd = hasLast && below <= END_PX && !this.#history.isDetached;
     // Without further messages, it may have turned out that the first unread one is gone.
-    const again = (hasGrown: boolean): unknown => this.element.isConnected && (hasGrown ? this.#scrolled() : this.#maySkip && this.#report());
+    const again = (hasGrown: boolean): void => {
+      if (!this.element.isConnected) return;
+      if (hasGrown) return this.#scrolled();
+      // Notices can precede the first message that is left.
+      if (this.#start !== this.#history.start) this.redraw();
+      if (this.#maySkip) this.#report();
+    };
     if (scrollTop < EDGE_PX && from > 0) {
       this.#show(from - STEP, Math.min(to, from - STEP + WINDOW_MAX));
     } else {

@@ -10,7 +10,7 @@ import { storeOf } from "./message-store.ts";
 import type { Surroundings } from "./message-view.ts";
 import { attempt, notice } from "./notice.ts";
 import { isOwn } from "./people.ts";
-import { may } from "./permissions.ts";
+import { may, restrictionOf } from "./permissions.ts";
 
 const REACTIONS = { "👍": "Thumbs up", "❤️": "Heart", "😂": "Laughing", "😮": "Surprised", "😢": "Sad", "🎉": "Celebrating" };
 
@@ -35,16 +35,16 @@ export function openMessageMenu(chat: ChatClient, place: string, message: Messag
     const on = !hasReacted(message, chat.user ?? "", sign);
     return { sign, label: on ? name : `Remove reaction: ${name}`, choose: () => around.react(message, sign, on) };
   });
+  const writing = (...items: Item[]): Item[] => (restrictionOf(chat, place) ? [] : items);
   const menu = openMenu("Message actions", opener, [
-    ...reactions,
-    { sign: "+", label: "More reactions", choose: () => openEmojiPicker(opener, (sign) => around.react(message, sign, true)) },
+    ...writing(...reactions, { sign: "+", label: "More reactions", choose: () => openEmojiPicker(opener, (sign) => around.react(message, sign, true)) }),
     ...opening,
     ...(around.thread === undefined
-      ? [{ label: "Reply", choose: () => composer.reply(cseq) }, ...threads(chat, message, around)]
+      ? [...writing({ label: "Reply", choose: () => composer.reply(cseq) }), ...threads(chat, place, message, around)]
       : [{ label: "Show in chat", choose: () => around.jumpTo(cseq) }]),
     ...copy,
     ...(may(chat, place, "pin") ? [pinning(chat, place, cseq)] : []),
-    ...(mine && isReadable(message.body) ? [{ label: "Edit", choose: () => composer.edit(message) }] : []),
+    ...(mine && isReadable(message.body) ? writing({ label: "Edit", choose: () => composer.edit(message) }) : []),
     ...(!mine && !message.system && chat.features.includes("reports") ? [reporting(chat, place, cseq, opener)] : []),
     ...(mine || may(chat, place, "deleteOthers") ? [{ label: "Delete for everybody", danger: true, choose: () => void remove(chat, place, cseq) }] : []),
     { label: "Delete for me", danger: true, choose: () => void hide(chat, place, cseq) },
@@ -64,11 +64,13 @@ function cancelling(chat: ChatClient, place: string, { mid, state, body }: Messa
 }
 
 /** A reply belongs to the thread of the message that it answers, unless it has replies of its own. */
-function threads(chat: ChatClient, message: Message, around: Surroundings): Item[] {
+function threads(chat: ChatClient, place: string, message: Message, around: Surroundings): Item[] {
   if (!chat.features.includes("search")) return [];
   const hasReplies = around.replies(message) > 0;
   const root = hasReplies ? message.cseq! : (message.re ?? message.cseq!);
-  return [{ label: hasReplies || message.re !== undefined ? "View thread" : "Reply in thread", choose: () => around.openThread(root) }];
+  const choose = (): void => around.openThread(root);
+  if (hasReplies || message.re !== undefined) return [{ label: "View thread", choose }];
+  return restrictionOf(chat, place) ? [] : [{ label: "Reply in thread", choose }];
 }
 
 function pinning(chat: ChatClient, place: string, cseq: number): Item {

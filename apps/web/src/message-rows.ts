@@ -5,7 +5,6 @@ import { h } from "./dom.ts";
 import { onLongPress } from "./gestures.ts";
 import { describeNotices } from "./group-notices.ts";
 import { looksOf, showMessage, type Surroundings } from "./message-view.ts";
-import { describeTimer } from "./people.ts";
 import { Roving } from "./roving.ts";
 import { dayName } from "./time.ts";
 
@@ -100,7 +99,7 @@ export class MessageRows {
       shown.quoted = quoted;
       shown.looks = looks;
     } else if (before === undefined || (row.kind !== "day" && element.textContent !== this.#words(row))) {
-      element.className = row.kind;
+      element.className = row.kind === "change" && row.notices[0]?.kind === "timer" ? "timer" : row.kind;
       element.replaceChildren(h("span", { dir: "auto" }, this.#words(row)));
     }
     shown.row = row;
@@ -109,8 +108,7 @@ export class MessageRows {
 
   #words(row: Exclude<Row, { kind: "message" }>): string {
     if (row.kind === "new") return "New messages";
-    if (row.kind === "change") return describeNotices(row.notices, this.#around.user);
-    return row.kind === "day" ? dayName(row.ts, Date.now()) : describeTimer(row.timer, this.#around.user);
+    return row.kind === "day" ? dayName(row.ts, Date.now()) : describeNotices(row.notices, this.#around.user);
   }
 }
 

@@ -4,15 +4,13 @@
  * The client keeps each conversation's newest messages current. This store adds the older ones that views have asked for, and fetches such a
  * copy again, or drops it, whenever it may have changed.
  */
-import type { ChatClient, ClientConversation, ClientMessage as Message, FoundMessage, Update } from "chatcells";
+import type { ChatClient, ClientMessage as Message, FoundMessage, Update } from "chatcells";
 import { indexOf } from "./arrange.ts";
 import { defined } from "./defined.ts";
 import { batched } from "./dom.ts";
 
 /** The server's limit for one page. */
 const PAGE_LEN_MAX = 100;
-/** From this size on, a group may report only that something has changed. */
-const LARGE_MEMBERS_MIN = 256;
 /** The pause for each request of a round, which bounds the load of a busy large group. */
 const REQUEST_PAUSE_MS = 250;
 /** The longest delay that `setTimeout` takes. */
@@ -29,8 +27,8 @@ interface Copies {
   readonly byCseq: Map<number, Copy>;
   /** What views have read since the last round, and found missing or stale. */
   readonly wanted: Set<number>;
-  /** The client replaces this object with every event of the conversation. */
-  conversation: ClientConversation | undefined;
+  /** Leaving a group and joining it again both change what the user can see. */
+  isListed: boolean;
 }
 
 const stores = new WeakMap<ChatClient, MessageStore>();
@@ -108,7 +106,7 @@ export class MessageStore {
   }
 
   #copiesOf(conv: string): Copies {
-    const copies = this.#copies.get(conv) ?? { byCseq: new Map(), wanted: new Set(), conversation: this.#chat.conversation(conv) };
+    const copies = this.#copies.get(conv) ?? { byCseq: new Map(), wanted: new Set(), isListed: !!this.#chat.conversation(conv) };
     this.#copies.set(conv, copies);
     return copies;
   }
@@ -117,7 +115,7 @@ export class MessageStore {
     const { byCseq, wanted } = this.#copiesOf(conv);
     const before = byCseq.get(cseq)?.message;
     // Views redraw what is another object.
-    const looks = (one: Message | undefined): string => JSON.stringify([one?.rev, one?.deleted, one?.reactions, one?.state]);
+    const looks = (one: Message | undefined): string => JSON.stringify([one?.rev, one?.deleted, one?.reactions, one?.replies, one?.state]);
     byCseq.set(cseq, { message: looks(before) === looks(message) ? before : message, isStale: false });
     wanted.delete(cseq);
     this.#expireAt(message?.exp);
@@ -128,7 +126,11 @@ export class MessageStore {
     if (update.kind === "messages" || update.kind === "pins") {
       this.#report(update.conv);
     } else if (update.kind === "amended") {
-      this.#invalidate(update.conv, (cseq) => cseq === update.cseq);
+      // The deletion of a message that the client does not have names no parent.
+      const isOld = update.cseq < (this.#chat.messages(update.conv)[0]?.cseq ?? Infinity);
+      this.#invalidate(update.conv, (cseq, copy) => cseq === update.cseq || (isOld && cseq < update.cseq && !!copy.message?.replies));
+    } else if (update.kind === "skipped") {
+      this.#invalidate(update.conv);
     } else if (update.kind === "cleared") {
       for (const cseq of this.#copies.get(update.conv)?.byCseq.keys() ?? []) if (cseq <= update.upto) this.#put(update.conv, cseq, undefined);
     } else if (update.kind === "connection" && this.#chat.connection.state === "live") {
@@ -136,16 +138,16 @@ export class MessageStore {
       for (const conv of this.#copies.keys()) this.#invalidate(conv);
     } else if (update.kind === "conversations") {
       for (const [conv, copies] of this.#copies) {
-        const [before, now] = [copies.conversation, this.#chat.conversation(conv)];
-        copies.conversation = now;
-        if (now !== before && (!now || !before || (now.members ?? 0) >= LARGE_MEMBERS_MIN)) this.#invalidate(conv);
+        const isListed = !!this.#chat.conversation(conv);
+        if (isListed !== copies.isListed) this.#invalidate(conv);
+        copies.isListed = isListed;
       }
     }
   }
 
   /** Views then read what they show, which marks it as wanted. The next round fetches that, and drops the rest. */
-  #invalidate(conv: string, isAffected: (cseq: number) => boolean = () => true): void {
-    for (const [cseq, copy] of this.#copies.get(conv)?.byCseq ?? []) copy.isStale ||= isAffected(cseq);
+  #invalidate(conv: string, isAffected: (cseq: number, copy: Copy) => boolean = () => true): void {
+    for (const [cseq, copy] of this.#copies.get(conv)?.byCseq ?? []) copy.isStale ||= isAffected(cseq, copy);
     this.#report(conv);
   }
 
@@ -207,8 +209,12 @@ export class MessageStore {
       this.#expiry = undefined;
       for (const [conv, { byCseq }] of this.#copies) {
         for (const [cseq, { message }] of byCseq) {
-          if ((message?.exp ?? Infinity) <= Date.now()) this.#put(conv, cseq, undefined);
-          else this.#expireAt(message?.exp);
+          if ((message?.exp ?? Infinity) > Date.now()) {
+            this.#expireAt(message?.exp);
+          } else {
+            this.#put(conv, cseq, undefined);
+            this.#invalidate(conv, (other) => other === message?.re);
+          }
         }
       }
     };

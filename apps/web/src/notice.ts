@@ -28,6 +28,6 @@ export async function attempt(action: string, work: Promise<unknown>): Promise<b
 }
 
 /** The change has timed out, and is still to be sent. */
-function isQueued(error: unknown): boolean {
+export function isQueued(error: unknown): boolean {
   return (error as { queued?: boolean } | undefined)?.queued === true;
 }

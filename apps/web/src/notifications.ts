@@ -1,5 +1,6 @@
 /** Tells of new messages while nobody looks at the page: as a notification of the system, and in the page's title. */
-import type { ChatClient, ClientMessage as Message } from "chatcells";
+import { bodyMentions } from "chatcells";
+import type { ChatClient, ClientConversation, ClientMessage as Message } from "chatcells";
 import { summaryOf } from "./body.ts";
 import type { Item } from "./menu.ts";
 import { storeOf } from "./message-store.ts";
@@ -62,7 +63,7 @@ const notified = new Map<string, () => void>();
 export async function notify(chat: ChatClient, conv: string, message: Message): Promise<void> {
   if (document.visibilityState === "visible" || !isOn(chat)) return;
   const conversation = chat.conversation(conv);
-  if (isMuted(conversation)) return;
+  if (!isWanted(conversation, message, chat.user ?? "")) return;
   const place = conversation ? placeOf(conversation) : conv;
   const text = summaryOf(message.body);
   const [worker] = await Promise.all([navigator.serviceWorker.ready, loadProfile(message.from)]);
@@ -81,6 +82,13 @@ export async function notify(chat: ChatClient, conv: string, message: Message): 
   };
   notified.get(place)?.();
   notified.set(place, storeOf(chat).whenOutdated(place, message, () => void withdraw()));
+}
+
+/** By the server's rules for pushes. */
+function isWanted(conversation: ClientConversation | undefined, { body }: Message, user: string): boolean {
+  if (conversation?.notify === "none") return false;
+  const isQuiet = isMuted(conversation) || conversation?.notify === "mentions";
+  return !isQuiet || (conversation?.kind === "group" && bodyMentions(body).includes(user));
 }
 
 export function updateTitle(chat: ChatClient): void {

@@ -80,6 +80,8 @@ function actionOf({ conv = "", command }: PendingChange): string {
       return `${t} ${names()}`;
     case "timer":
       return ms ? `set the timer to ${duration(Number(ms))}` : "turn the timer off";
+    case "mk":
+      return `create the group “${command["name"]}”`;
     case "pin":
       return on ? "pin a message" : "unpin a message";
     default:
@@ -99,4 +101,5 @@ const ACTIONS: Readonly<Record<string, string>> = {
   rename: "rename the group",
   role: "change a role",
   leave: "leave the group",
+  read: "mark all chats as read",
 };

@@ -1,9 +1,9 @@
 /** How people and groups are shown: by name, a sign for each, and whether they are there. */
-import type { ChatClient, ClientConversation, ClientMessage, Timer } from "chatcells";
+import type { ChatClient, ClientConversation, ClientMessage } from "chatcells";
 import { h, icon, spoken } from "./dom.ts";
 import { userOf } from "./place.ts";
 import { avatarUrl, displayName } from "./profiles.ts";
-import { duration, lastSeen } from "./time.ts";
+import { lastSeen } from "./time.ts";
 
 export function nameOf(place: string, conversation: ClientConversation | undefined, user: string | undefined): string {
   const other = userOf(place);
@@ -78,12 +78,6 @@ export function describe(chat: ChatClient, place: string): string {
 
 export function isMuted(conversation: ClientConversation | undefined): boolean {
   return (conversation?.mutedUntil ?? 0) > Date.now();
-}
-
-/** What somebody chose for this conversation. */
-export function describeTimer({ ms, by }: Timer, user: string | undefined): string {
-  const who = by === undefined ? "Somebody" : by === user ? "You" : displayName(by);
-  return ms === 0 ? `${who} turned off disappearing messages` : `${who} set new messages to disappear after ${duration(ms)}`;
 }
 
 export function describeTyping(chat: ChatClient, place: string): string | undefined {

@@ -1,4 +1,4 @@
-/** What the user's role allows, by the server's rules. The page offers nothing else. */
+/** What the user's role and the backend's restrictions allow, by the server's rules. The page offers nothing else. */
 import type { ChatClient, Member } from "chatcells";
 
 export type Action = "pin" | "setTimer" | "deleteOthers" | "addMembers" | "rename";
@@ -13,6 +13,12 @@ export function may(chat: ChatClient, place: string, action: Action): boolean {
   if (feature !== undefined && !chat.features.includes(feature)) return false;
   const role = chat.role(place);
   return chat.conversation(place)?.kind === "direct" ? DIRECT.includes(action) : role === "owner" || role === "admin";
+}
+
+/** Why the user cannot send, edit or react, if that is so. */
+export function restrictionOf(chat: ChatClient, place: string): string | undefined {
+  const { frozen, silenced } = chat.conversation(place) ?? {};
+  return frozen ? "This chat is frozen. Nobody can write in it." : silenced ? "You are silenced in this chat, and cannot write in it." : undefined;
 }
 
 /** Whether the user may remove this member. */

@@ -1,4 +1,4 @@
-/** The members of the open group, shared by the member list, the mentions and the user's own role. A read fetches them if they may have changed. */
+/** The members of the open group, shared by the member list and the mentions. A read fetches them if they may have changed. */
 import type { ChatClient, Member } from "chatcells";
 
 /** A large group reports no changes of other members, so its list is fetched again by age: every 3 s for 300, and every 100 s for 10,000. */

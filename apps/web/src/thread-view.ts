@@ -46,7 +46,7 @@ export class ThreadView {
     this.#scroller = h("div", { class: "scroller" }, this.#rows.element);
     this.#close = iconButton("close", "Close thread", () => host.closeThread());
     const header = h("header", { class: "bar" }, h("div", { class: "title" }, h("h1", {}, "Thread"), this.#count), this.#close);
-    this.element = h("section", { class: "thread", "aria-label": "Thread" }, header, this.#scroller, this.#composer.element);
+    this.element = h("section", { class: "thread", "aria-label": "Thread" }, header, this.#scroller, this.#composer.element, this.#composer.substitute);
     this.element.addEventListener("keydown", (event) => {
       if (event.key === "Escape" && !(event.target as Element).closest("[popover]")) host.closeThread();
     });

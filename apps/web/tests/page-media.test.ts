@@ -47,10 +47,13 @@ test("a video and an audio file play, and seeking continues after the link has e
     const response = await fetch(url, { headers: { range: `bytes=${start}-${start + RANGE_LEN}` } });
     await route.fulfill({ status: response.status, headers: Object.fromEntries(response.headers), body: Buffer.from(await response.arrayBuffer()) });
   });
+  const types: string[] = [];
   for (const [name, bytes] of Object.entries({ "trip.mp4": media("video.mp4"), "talk.wav": wav(400), "broken.mp4": Buffer.from("no video") })) {
     const { id, conv, size, type } = await b.upload(`user:${alice}`, bytes, { name });
+    types.push(type);
     await b.sendAndWait(conv, { text: `See ${name}`, files: [{ id, name, size, type }] }, { files: [id] });
   }
+  assert.deepEqual(types, ["video/mp4", "audio/wav", "application/octet-stream"]);
   await page.getByRole("link", { name: "See broken.mp4" }).click();
   await message(page, "broken.mp4").getByText("This file cannot be played here.").waitFor();
   await message(page, "trip.mp4").scrollIntoViewIfNeeded();
@@ -68,6 +71,15 @@ test("a video and an audio file play, and seeking continues after the link has e
   const element = await audio.elementHandle();
   await b.delete(`user:${alice}`, 2);
   await page.waitForFunction((media) => (media as HTMLMediaElement).paused, element);
+});
+
+test("files without an extension are shown by the type that the server detects", { skip }, async (t) => {
+  const page = await open(t, as(name("alice"), name("bob")), PLAYING);
+  const files = Object.entries({ clip: "video.mp4", picture: "photo.avif" }).map(([name, file]) => ({ name, mimeType: "application/x-unknown", buffer: Buffer.from(media(file)) }));
+  await page.locator("input[type=file]").setInputFiles(files);
+  await write(page, "Both");
+  await page.locator(".photo.loaded").waitFor();
+  await playFrom(page.locator("video"), 0.1);
 });
 
 test("a voice message is recorded, discarded or sent, and plays with seeking", { skip }, async (t) => {

@@ -112,6 +112,21 @@ for (const size of SIZES) {
   });
 }
 
+test("a group that is created during an outage exists once after a reload", { skip }, async (t) => {
+  const { page, begin, end } = await interruptible(t, as(name("alice")));
+  await page.getByText("No chats yet").waitFor();
+  await begin();
+  await page.getByRole("button", { name: "New group" }).click();
+  await page.getByLabel("Group name").fill("Offline crew");
+  await page.getByRole("button", { name: "Create group" }).click();
+  await page.getByText("The group will be created").waitFor();
+  await page.reload();
+  await page.getByText("Reconnecting since").waitFor();
+  end();
+  await page.getByRole("link", { name: "Offline crew" }).click();
+  await page.getByText("Only you").waitFor();
+});
+
 test("an open tab sends what a closed tab has left, in the order in which all was written", { skip }, async (t) => {
   const [alice, bob] = [name("alice"), name("bob")];
   const b = await connect(t, bob);
@@ -165,4 +180,14 @@ test("files that are taken out of the tray occupy no upload slots", { skip }, as
   await attach(page, "kept.txt");
   await write(page, "Finally");
   await reached(page, "Sent");
+});
+
+test("the files of failed messages occupy no upload slots", { skip }, async (t) => {
+  const [alice, bob] = [name("alice"), name("bob")];
+  const a = await connect(t, alice);
+  await a.sendAndWait(`user:${bob}`, "Hello");
+  const files = () => ({ files: Array.from({ length: 10 }, (_, number) => ({ id: new Blob([`${number}`]), name: `${number}.txt` })) });
+  // The server takes the files, and then refuses the reply to a message that does not exist.
+  for (let round = 0; round < 4; round++) await assert.rejects(a.sendAndWait(`user:${bob}`, files(), { re: 99 }), { code: 404 });
+  assert.equal((await a.sendAndWait(`user:${bob}`, files())).cseq, 2);
 });
