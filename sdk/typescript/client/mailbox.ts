@@ -338,7 +338,8 @@ export class Mailbox {
       stale: this.#skipped.delete(id) ? 1 : undefined,
       lacksNotices: head,
     });
-    if (conv.with) this.#archive.blocks.set(conv.with, !!wire.blocked);
+    // The complete list follows the events, which a page can predate.
+    if (conv.with && !this.#archive.blocks.isComplete) this.#archive.blocks.set(conv.with, !!wire.blocked);
     // What the server confirmed is among the messages up to the head, or before those that are here.
     this.#outbox.settle(nameOf(conv), conv.head);
     this.#merge(conv, last);
