@@ -74,8 +74,8 @@ export class MessageActions implements Surroundings {
 
   react(message: Message, sign: string, on: boolean): void {
     const restriction = restrictionOf(this.#chat, this.#place);
-    if (restriction) return notice(restriction);
-    void attempt(on ? "add the reaction" : "remove the reaction", this.#chat.react(this.#place, defined(message.cseq), sign, on));
+    if (restriction) notice(restriction);
+    else void attempt(on ? "add the reaction" : "remove the reaction", this.#chat.react(this.#place, defined(message.cseq), sign, on));
   }
 
   retry(message: Message): void {
