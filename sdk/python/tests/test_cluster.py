@@ -9,7 +9,7 @@ import uuid
 import chatcells
 import httpx
 import pytest
-from support import local_cluster
+from support import local_cluster, until
 
 MANIFEST = """
 apiVersion: chatcells.dev/v1alpha1
@@ -118,6 +118,60 @@ def use_files_and_search(chat, alice, bob, carol):
         list(chat.download_file(conv, image["file"]))
 
 
+def use_tags_and_filters(chat, cluster, alice, bob, carol):
+    tag, other_tag = f"ü&{uuid.uuid4()}", str(uuid.uuid4())
+    group = chat.create_group("Tagged", [bob, carol], owner=alice, key=tag, tags=[tag])["conv"]
+    direct = chat.send(bob, "hi", user=alice)["conv"]
+    chat.set_tags(direct, [tag])
+    chat.update_group(group, tags=[tag, other_tag])
+    assert set(chat.get_conversation(group)["tags"]) == {tag, other_tag}
+    assert sorted(one["conv"] for one in chat.iter_find_conversations(tag=tag)) == sorted([group, direct])
+    assert len(chat.find_conversations(tag=tag, cursor=chat.find_conversations(tag=tag, limit=1)["next"])["convs"]) == 1
+
+    def listed(**filters):
+        return [one["conv"] for one in chat.iter_conversations(alice, **filters)]
+
+    as_client(chat, cluster, alice, {"t": "set", "conv": group, "archived": True})
+    until("the list has the tags", lambda: len(listed(tag=tag)) == 2 and listed(tag=other_tag))
+    assert [listed(tag=other_tag), listed(archived=True), listed(kind="group")] == [[group]] * 3
+    assert [listed(unread=True), listed(archived=False), listed(tag=tag, kind="direct")] == [[direct]] * 3
+    assert chat.list_conversations(alice, tag=tag)["unread"] == 1
+    chat.set_tags(direct, [])
+    assert "tags" not in chat.get_conversation(direct)
+
+
+def use_summaries_and_receipts(chat, cluster, alice, bob, carol):
+    conv = chat.create_group("Team", [bob], owner=alice, key=alice)["conv"]
+    chat.send(alice, {"text": "look", "mentions": [bob]}, conv=conv)
+    chat.add_members(conv, [carol])
+    chat.send(alice, "well?", conv=conv, re=1)
+    page = chat.list_messages(conv)
+    assert [message.get("replies") for message in page["msgs"]] == [1, None]
+    assert [(one["k"], one["after"], one["op"], one["user"]) for one in page["notices"]] == [("member", 1, "add", carol)]
+
+    as_client(chat, cluster, bob, {"t": "set", "conv": conv, "marked": True, "notify": "none"})
+    chat.set_restrictions(conv, frozen=True, silenced=[bob])
+    [summary] = until("the summary has the restrictions", lambda: [one for one in chat.iter_conversations(bob) if one.get("silenced")])
+    expected = {"mentions": 1, "marked": True, "notify": "none", "role": "member", "frozen": True, "key": alice}
+    assert {name: summary[name] for name in expected} == expected
+
+    chat.mark_read(conv, bob, 1)
+    assert {one["user"]: one["read"] for one in chat.iter_receipts(conv, 1)} == {alice: 2, bob: 1}
+    assert len(chat.list_receipts(conv, 1, cursor=chat.list_receipts(conv, 1, limit=1)["next"])["receipts"]) == 1
+
+    as_client(chat, cluster, carol, {"t": "block", "user": alice}, {"t": "block", "user": bob})
+    assert sorted(chat.iter_blocks(carol)) == [alice, bob]
+    assert len(chat.list_blocks(carol, cursor=chat.list_blocks(carol, limit=1)["next"])["users"]) == 1
+
+
+def as_client(chat, cluster, user, *commands):
+    """Runs commands that only a client has."""
+    headers = {"Authorization": f"Bearer {chat.create_token(user)['tok']}"}
+    frames = [{"id": number} | command for number, command in enumerate(commands)]
+    response = httpx.post(f"{cluster.client}/v1/cmd?dev=tests", headers=headers, json={"cmds": frames}, timeout=20).json()
+    assert [frame["t"] for frame in response["frames"]] == ["ok"] * len(commands), response
+
+
 def test_the_sdk_uses_every_route_and_field_of_the_openapi_document(connect, cluster, monkeypatch):
     chat, requests = connect(cluster.api, cluster.key), []
     build = chat._http.build_request
@@ -126,6 +180,8 @@ def test_the_sdk_uses_every_route_and_field_of_the_openapi_document(connect, clu
     for use in (use_conversations, use_imports_and_events, use_users):
         use(chat, *users)
     use_files_and_search(chat, *(f"{user}2" for user in users))
+    use_tags_and_filters(chat, cluster, *(f"{user}3" for user in users))
+    use_summaries_and_receipts(chat, cluster, *(f"{user}4" for user in users))
 
     document = httpx.get(f"{cluster.api}/v1/openapi.json").json()
     del document["paths"]["/v1/openapi.json"]

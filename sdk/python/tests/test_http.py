@@ -81,6 +81,7 @@ def test_invalid_arguments_are_refused_before_a_request(connect, server):
         (lambda: chat.get_profile(""), "empty"),
         (lambda: chat.ban(None), "NoneType"),
         (lambda: chat.add_members("c", "bob"), "list of user IDs"),
+        (lambda: chat.set_tags("c", "vip"), "list of tags"),
         (lambda: chat.send("alice", "hi"), "conv or user"),
         (lambda: chat.send("alice", float("nan"), user="bob"), "JSON"),
         (lambda: chat.send("alice", "hi", user="bob", idempotency_key="a\r\nb"), "idempotency_key"),
@@ -104,6 +105,19 @@ def test_only_a_null_cursor_ends_a_list(connect, server):
     server.replies = [Reply(200, {"members": members, "next": cursor}) for members, cursor in pages]
     assert [member["user"] for member in connect(server.url).iter_members("c")] == ["a", "b"]
     assert server.requests[1].path == "/v1/conversations/c/members?cursor=x%26y&limit=100"
+
+
+def test_filters_are_repeated_on_every_page(connect, server):
+    chat = connect(server.url)
+    for field, items, query in [
+        ("convs", lambda: chat.iter_conversations("u", tag="a&b", archived=False), "users/u/conversations?tag=a%26b&archived=false"),
+        ("convs", lambda: chat.iter_conversations("u", unread=True, kind="group"), "users/u/conversations?unread=true&kind=group"),
+        ("convs", lambda: chat.iter_find_conversations(tag="t"), "conversations?tag=t"),
+        ("receipts", lambda: chat.iter_receipts("c", 7), "conversations/c/receipts?cseq=7"),
+    ]:
+        server.replies, server.requests = [Reply(200, {field: [], "next": "x"}), Reply(200, {field: ["last"], "next": None})], []
+        assert list(items()) == ["last"]
+        assert [request.path for request in server.requests] == [f"/v1/{query}&limit=100", f"/v1/{query}&cursor=x&limit=100"]
 
 
 def test_history_and_replay_continue_where_a_page_ended(connect, server):

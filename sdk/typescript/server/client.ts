@@ -42,9 +42,23 @@ export class ServerClient {
     return this.#get(["conversations", conv], undefined, options);
   }
 
-  /** Changes the fields that you pass. `data: null` removes the data. */
-  async updateGroup(conv: string, fields: { name?: string; data?: unknown }, options?: WriteOptions): Promise<void> {
+  /** Returns one page of the conversations with this tag, or of all, in no order. A page can be empty and still have a `next`. */
+  findConversations(query?: m.TagFilter & m.PageQuery, options?: CallOptions): Promise<{ convs: m.Conversation[]; next: string | null }> {
+    return this.#get(["conversations"], query, options);
+  }
+
+  async *iterFindConversations(filter?: m.TagFilter, options?: CallOptions): AsyncGenerator<m.Conversation, void> {
+    for await (const { convs } of pages((page) => this.findConversations({ ...filter, ...page }, options))) yield* convs;
+  }
+
+  /** Changes the fields that you pass. `data: null` removes the data, and `tags` replaces all tags. */
+  async updateGroup(conv: string, fields: { name?: string; data?: unknown; tags?: readonly string[] }, options?: WriteOptions): Promise<void> {
     await this.#once("PATCH", ["conversations", conv], fields, options);
+  }
+
+  /** Replaces all tags of a group or a direct conversation. Its members can see them. */
+  setTags(conv: string, tags: readonly string[], options?: WriteOptions): Promise<void> {
+    return this.updateGroup(conv, { tags }, options);
   }
 
   /** Removes all members and messages. The group's key stays taken. */
@@ -138,6 +152,15 @@ export class ServerClient {
     await this.#call("PUT", ["conversations", conv, "read", user], { upto }, options);
   }
 
+  /** Returns one page of the members who have read this message. */
+  listReceipts(conv: string, cseq: number, query?: m.PageQuery, options?: CallOptions): Promise<{ conv: string; receipts: m.Receipt[]; next: string | null }> {
+    return this.#get(["conversations", conv, "receipts"], { cseq, ...query }, options);
+  }
+
+  async *iterReceipts(conv: string, cseq: number, options?: CallOptions): AsyncGenerator<m.Receipt, void> {
+    for await (const { receipts } of pages((page) => this.listReceipts(conv, cseq, page, options))) yield* receipts;
+  }
+
   importMessages(batch: m.ImportBatch, options?: CallOptions): Promise<{ conv: string; head: number; dup?: true }> {
     return this.#call("POST", ["imports"], batch, options);
   }
@@ -162,7 +185,7 @@ export class ServerClient {
     return this.#http.json({ method: "PUT", path: url, upload: upload(content, size), signal });
   }
 
-  /** Describes a file. Its `url` serves the bytes for five minutes, without a key. */
+  /** Describes a file. Its `url` serves the bytes without a key, for five minutes, or six hours for audio and video. */
   getFile(conv: string, file: string, options?: CallOptions): Promise<m.FileLink> {
     return this.#get(["conversations", conv, "files", file], undefined, options);
   }
@@ -205,12 +228,22 @@ export class ServerClient {
     return this.#get(["users", user, "profile"], undefined, options);
   }
 
-  listConversations(user: string, query?: m.PageQuery, options?: CallOptions): Promise<{ convs: m.UserConversation[]; next: string | null }> {
+  /** Returns one page of the user's conversations that match all filters. */
+  listConversations(user: string, query?: m.ListFilters & m.PageQuery, options?: CallOptions): Promise<m.ConversationPage> {
     return this.#get(["users", user, "conversations"], query, options);
   }
 
-  async *iterConversations(user: string, options?: CallOptions): AsyncGenerator<m.UserConversation, void> {
-    for await (const { convs } of pages((query) => this.listConversations(user, query, options))) yield* convs;
+  async *iterConversations(user: string, { signal, ...filters }: m.ListFilters & CallOptions = {}): AsyncGenerator<m.UserConversation, void> {
+    for await (const { convs } of pages((page) => this.listConversations(user, { ...filters, ...page }, { signal }))) yield* convs;
+  }
+
+  /** Returns one page of the users whom this user has blocked. */
+  listBlocks(user: string, query?: m.PageQuery, options?: CallOptions): Promise<{ users: string[]; next: string | null }> {
+    return this.#get(["users", user, "blocks"], query, options);
+  }
+
+  async *iterBlocks(user: string, options?: CallOptions): AsyncGenerator<string, void> {
+    for await (const { users } of pages((page) => this.listBlocks(user, page, options))) yield* users;
   }
 
   getUnread(user: string, options?: CallOptions): Promise<{ unread: number }> {

@@ -2,6 +2,7 @@
 
 export type Kind = "direct" | "group";
 export type Role = "owner" | "admin" | "member";
+export type MemberOp = "add" | "remove" | "leave" | "role";
 
 export interface Message {
   conv: string;
@@ -17,7 +18,16 @@ export interface Message {
   re?: number;
   reacts?: Record<string, string[]>;
   exp?: number;
+  /** The replies that are not deleted or expired. Absent if 0, and in events and `last`. */
+  replies?: number;
 }
+
+/** A change that followed the message `after`. `eseq` identifies it within its conversation. Later releases add kinds. */
+export type Notice = { conv: string; after: number; eseq: number; ts: number } & (
+  | { k: "member"; user: string; op: MemberOp; role?: Role; by: string }
+  | { k: "rename"; name: string; by?: string }
+  | { k: "timer"; ttl_ms: number; by: string }
+);
 
 export interface NewMessage {
   /** A member, unless it is a `system` message. */
@@ -116,6 +126,7 @@ export interface MessagePage {
   msgs: Message[];
   more: boolean;
   eseq?: number;
+  notices?: Notice[];
 }
 
 export interface NewGroup {
@@ -126,6 +137,8 @@ export interface NewGroup {
   key?: string;
   data?: unknown;
   history?: "join" | "all";
+  /** Up to 16, of 1 to 64 bytes. Members can see them, and the key. */
+  tags?: readonly string[];
 }
 
 export interface Conversation {
@@ -141,6 +154,7 @@ export interface Conversation {
   members?: number;
   users?: string[];
   ttl_ms?: number;
+  tags?: string[];
 }
 
 /** A conversation as one user sees it. */
@@ -160,6 +174,40 @@ export interface UserConversation {
   mute_until?: number;
   archived?: true;
   ttl_ms?: number;
+  /** The unread messages that mention the user. */
+  mentions?: number;
+  marked?: true;
+  notify?: "mentions" | "none";
+  role?: Role;
+  frozen?: true;
+  silenced?: true;
+  key?: string;
+  tags?: string[];
+  eseq?: number;
+}
+
+export interface TagFilter {
+  tag?: string;
+}
+
+export interface ListFilters extends TagFilter {
+  /** `true` selects the conversations that have unread messages or are marked unread. `false` selects all. */
+  unread?: boolean;
+  archived?: boolean;
+  kind?: Kind;
+}
+
+export interface ConversationPage {
+  convs: UserConversation[];
+  next: string | null;
+  /** The total of all matching conversations that are not muted. */
+  unread?: number;
+}
+
+export interface Receipt {
+  user: string;
+  read: number;
+  dlvd: number;
 }
 
 export interface Member {
@@ -206,7 +254,7 @@ export type ChatEvent =
   | EventOf<"pin.changed", { cseq: number; on: boolean; by?: string }>
   | EventOf<"group.created", { name: string; users: string[]; key?: string }>
   | EventOf<"group.updated", { name: string; data?: unknown }>
-  | EventOf<"member.changed", { user: string; op: "add" | "remove" | "leave" | "role"; role?: Role; by: string; ts: number }>
+  | EventOf<"member.changed", { user: string; op: MemberOp; role?: Role; by: string; ts: number }>
   | EventOf<"timer.changed", { ttl_ms: number; by: string; ts: number }>
   | EventOf<"group.deleted" | "conversation.trimmed" | `future:${string}`, unknown>;
 

@@ -4,8 +4,10 @@ import { createHash } from "node:crypto";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { ClientRequest } from "node:http";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { openClient } from "../client/index.ts";
-import { Conflict, NotFound, type ServerClient, signToken } from "../server/index.ts";
+import { Conflict, type ListFilters, NotFound, type ServerClient, signToken } from "../server/index.ts";
 import { address, apiUrl, backend, name, skip, tokenKey } from "./cluster.ts";
 import { connect } from "./connect.ts";
 import { until } from "./until.ts";
@@ -14,6 +16,18 @@ async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   const list = [];
   for await (const item of items) list.push(item);
   return list;
+}
+
+/** A user's list follows a change a moment later. */
+async function eventually<T>(read: () => Promise<T>, expected: T): Promise<void> {
+  for (const deadline = Date.now() + 15_000; Date.now() < deadline && !isDeepStrictEqual(await read(), expected); ) await sleep(50);
+  assert.deepEqual(await read(), expected);
+}
+
+/** Runs a command that only a client has. */
+async function asClient(user: string, command: object): Promise<void> {
+  const request = { method: "POST", headers: { Authorization: `Bearer ${signToken(await tokenKey(), user)}` }, body: JSON.stringify({ cmds: [{ id: 1, ...command }] }) };
+  assert.deepEqual(await (await fetch(`http://${await address()}/v1/cmd?dev=tests`, request)).json(), { frames: [{ t: "ok", id: 1 }] });
 }
 
 async function useConversations(chat: ServerClient, alice: string, bob: string): Promise<void> {
@@ -91,6 +105,42 @@ async function useFilesAndSearch(chat: ServerClient, alice: string, bob: string)
   await assert.rejects(all(chat.downloadFile(conv, file)), NotFound);
 }
 
+async function useTagsAndFilters(chat: ServerClient, alice: string, bob: string): Promise<void> {
+  const [tag, other] = [name("ü&tag"), name("other")];
+  const { conv: group } = await chat.createGroup({ name: "Tagged", users: [alice, bob], tags: [tag] });
+  const { conv: direct } = await chat.send({ from: bob, to: { user: alice }, body: "hi" });
+  await chat.setTags(direct, [tag]);
+  await chat.updateGroup(group, { tags: [other, tag] });
+  assert.deepEqual((await chat.getConversation(group)).tags?.sort(), [other, tag]);
+  assert.deepEqual((await all(chat.iterFindConversations({ tag }))).map(({ conv }) => conv).sort(), [group, direct].sort());
+
+  const listed = async (filters: ListFilters) => (await all(chat.iterConversations(alice, filters))).map(({ conv }) => conv);
+  await asClient(alice, { t: "set", conv: group, archived: true });
+  for (const filters of [{ tag: other }, { archived: true }, { kind: "group" }] as const) await eventually(() => listed(filters), [group]);
+  for (const filters of [{ unread: true }, { archived: false }, { tag, kind: "direct" }] as const) await eventually(() => listed(filters), [direct]);
+  assert.equal((await chat.listConversations(alice, { tag })).unread, 1);
+}
+
+async function useSummariesAndReceipts(chat: ServerClient, alice: string, bob: string): Promise<void> {
+  const { conv } = await chat.createGroup({ name: "Team", users: [bob], owner: alice, key: alice });
+  await chat.send({ from: alice, to: { conv }, body: { text: "look", mentions: [bob] } });
+  await chat.updateGroup(conv, { name: "Crew" });
+  await chat.send({ from: alice, to: { conv }, body: "well?", re: 1 });
+  const { msgs, notices } = await chat.listMessages(conv);
+  assert.deepEqual([msgs.map(({ replies }) => replies), notices?.map((notice) => notice.k === "rename" && [notice.after, notice.name])], [[1, undefined], [[1, "Crew"]]]);
+
+  await asClient(bob, { t: "set", conv, marked: true, notify: "none" });
+  await chat.setRestrictions(conv, { frozen: true, silenced: [bob] });
+  const summaries = async () => (await all(chat.iterConversations(bob))).map((one) => [one.mentions, one.marked, one.notify, one.role, one.frozen, one.silenced, one.key]);
+  await eventually(summaries, [[1, true, "none", "member", true, true, alice]]);
+
+  await chat.markRead(conv, bob, 1);
+  assert.deepEqual(Object.fromEntries((await all(chat.iterReceipts(conv, 1))).map(({ user, read }) => [user, read])), { [alice]: 2, [bob]: 1 });
+  assert.deepEqual((await chat.listReceipts(conv, 2)).receipts, [{ user: alice, read: 2, dlvd: 2 }]);
+  await asClient(bob, { t: "block", user: alice });
+  await eventually(() => all(chat.iterBlocks(bob)), [alice]);
+}
+
 test("the SDK uses every route of the OpenAPI document, with an idempotency key where it takes one", { skip }, async () => {
   const [chat, alice, bob] = [await backend(), name("a/lice"), name("bob")];
   const requests: ClientRequest[] = [];
@@ -100,6 +150,8 @@ test("the SDK uses every route of the OpenAPI document, with an idempotency key 
   await useEvents(chat, alice, bob);
   await useUsers(chat, alice);
   await useFilesAndSearch(chat, name("carol"), name("dave"));
+  await useTagsAndFilters(chat, name("erin"), name("frank"));
+  await useSummariesAndReceipts(chat, name("grace"), name("heidi"));
   unsubscribe("http.client.request.start", record);
 
   type Paths = Record<string, Record<string, { parameters?: { name: string }[] }>>;

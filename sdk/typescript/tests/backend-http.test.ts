@@ -107,6 +107,20 @@ test("iterators continue after empty pages", async (t) => {
   assert.deepEqual(requests.map(({ url }) => url.split(/[?&]/)[1]), ["limit=100", "cursor=x%26y", "cursor=z", "after=0", "after=4", "since=0", "since=9"]);
 });
 
+test("filters are repeated on every page", async (t) => {
+  const { signal } = new AbortController();
+  const cases: [string, (chat: ServerClient) => AsyncIterable<unknown>, string][] = [
+    ["convs", (chat) => chat.iterConversations("u", { tag: "a&b", archived: false, signal }), "users/u/conversations?tag=a%26b&archived=false"],
+    ["convs", (chat) => chat.iterFindConversations({ tag: "t" }), "conversations?tag=t"],
+    ["receipts", (chat) => chat.iterReceipts("c", 7), "conversations/c/receipts?cseq=7"],
+  ];
+  for (const [field, items, query] of cases) {
+    const { chat, requests } = await scripted(t, [reply({ [field]: [], next: "x" }), reply({ [field]: ["last"], next: null })]);
+    assert.deepEqual(await all(items(chat)), ["last"]);
+    assert.deepEqual(requests.map(({ url }) => url), [`/v1/${query}&limit=100`, `/v1/${query}&cursor=x&limit=100`]);
+  }
+});
+
 test("the pull loop acknowledges only what was processed", async (t) => {
   const batches = [{ events: [{ id: "1" }, { id: "2" }], ack: "first" }, {}, { events: [] }, { events: [{ id: "3" }], ack: "second" }];
   const { chat, requests } = await scripted(t, batches.map((batch) => reply(batch)));

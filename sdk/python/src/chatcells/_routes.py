@@ -33,10 +33,11 @@ class Routes:
         key: str | None = None,
         data: Any = None,
         history: Literal["join", "all"] | None = None,
+        tags: Iterable[str] | None = None,
         idempotency_key: str | None = None,
     ) -> Call[m.Created]:
         """Creates a group. `key` is your own name for it: the same key and arguments return the same group."""
-        body = present(name=name, users=_ids(users), owner=owner, key=key, data=data, history=history)
+        body = present(name=name, users=_ids(users), owner=owner, key=key, data=data, history=history, tags=_tags(tags))
         return Call("POST", path("groups"), body, idempotency_key=key_or_random(idempotency_key))
 
     @route
@@ -49,10 +50,26 @@ class Routes:
         return Call("GET", path("conversations", conv))
 
     @route
-    def update_group(self, conv: str, *, name: str | None = None, data: Any = ..., idempotency_key: str | None = None) -> Call[None]:
-        """Changes the fields that you pass. `data=None` removes the data."""
-        body = present(name=name) | ({} if isinstance(data, EllipsisType) else {"data": data})
+    def find_conversations(self, *, tag: str | None = None, cursor: str | None = None, limit: int | None = None) -> Call[m.FoundPage]:
+        """Returns one page of the conversations with this tag, or of all, in no order. A page can be empty and still have a `next`."""
+        return Call("GET", path("conversations"), query=present(tag=tag, cursor=cursor, limit=limit))
+
+    @flow
+    def iter_find_conversations(self, *, tag: str | None = None) -> Flow[m.Conversation]:
+        return _pages("convs", lambda cursor: Routes.find_conversations(self, tag=tag, cursor=cursor, limit=PAGE_LEN_MAX))
+
+    @route
+    def update_group(
+        self, conv: str, *, name: str | None = None, data: Any = ..., tags: Iterable[str] | None = None, idempotency_key: str | None = None
+    ) -> Call[None]:
+        """Changes the fields that you pass. `data=None` removes the data, and `tags` replaces all tags."""
+        body = present(name=name, tags=_tags(tags)) | ({} if isinstance(data, EllipsisType) else {"data": data})
         return Call("PATCH", path("conversations", conv), body, idempotency_key=key_or_random(idempotency_key))
+
+    @route
+    def set_tags(self, conv: str, tags: Iterable[str], *, idempotency_key: str | None = None) -> Call[None]:
+        """Replaces all tags of a group or a direct conversation. Its members can see them."""
+        return Routes.update_group(self, conv, tags=tags, idempotency_key=idempotency_key)
 
     @route
     def delete_group(self, conv: str) -> Call[None]:
@@ -105,9 +122,7 @@ class Routes:
         idempotency_key: str | None = None,
     ) -> Call[m.Sent]:
         """Sends a message to either `conv` or `user`. The sender must be a member, unless it is a `system` message."""
-        if isinstance(files, str):
-            raise TypeError("pass a list of file IDs, not a string")
-        optional = present(re=re, system=system or None, files=None if files is None else _ids(files))
+        optional = present(re=re, system=system or None, files=None if files is None else _strings(files, "file IDs"))
         message = {"from": sender, "to": _recipient(conv, user), "body": body} | optional
         return Call("POST", path("messages"), message, idempotency_key=key_or_random(idempotency_key))
 
@@ -174,6 +189,15 @@ class Routes:
         return Call("PUT", path("conversations", conv, "read", user), {"upto": upto})
 
     @route
+    def list_receipts(self, conv: str, cseq: int, *, cursor: str | None = None, limit: int | None = None) -> Call[m.ReceiptPage]:
+        """Returns one page of the members who have read this message."""
+        return Call("GET", path("conversations", conv, "receipts"), query=present(cseq=cseq, cursor=cursor, limit=limit))
+
+    @flow
+    def iter_receipts(self, conv: str, cseq: int) -> Flow[m.Receipt]:
+        return _pages("receipts", lambda cursor: Routes.list_receipts(self, conv, cseq, cursor=cursor, limit=PAGE_LEN_MAX))
+
+    @route
     def import_messages(
         self, messages: Iterable[m.ImportMessage], *, after: int, conv: str | None = None, users: Iterable[str] | None = None
     ) -> Call[m.Imported]:
@@ -195,7 +219,7 @@ class Routes:
 
     @route
     def get_file(self, conv: str, file: str) -> Call[m.FileLink]:
-        """Describes a file. Its `url` serves the bytes for five minutes, without a key."""
+        """Describes a file. Its `url` serves the bytes without a key, for five minutes, or six hours for audio and video."""
         return Call("GET", path("conversations", conv, "files", file))
 
     # Search
@@ -257,12 +281,36 @@ class Routes:
         return Call("GET", path("users", user, "profile"))
 
     @route
-    def list_conversations(self, user: str, *, cursor: str | None = None, limit: int | None = None) -> Call[m.ConversationPage]:
-        return Call("GET", path("users", user, "conversations"), query=present(cursor=cursor, limit=limit))
+    def list_conversations(
+        self,
+        user: str,
+        *,
+        tag: str | None = None,
+        unread: bool = False,
+        archived: bool | None = None,
+        kind: m.Kind | None = None,
+        cursor: str | None = None,
+        limit: int | None = None,
+    ) -> Call[m.ConversationPage]:
+        """Returns one page of the user's conversations that match all filters. `unread` also matches those that are marked unread."""
+        query = present(tag=tag, unread=unread or None, archived=archived, kind=kind, cursor=cursor, limit=limit)
+        return Call("GET", path("users", user, "conversations"), query=query)
 
     @flow
-    def iter_conversations(self, user: str) -> Flow[m.UserConversation]:
-        return _pages("convs", lambda cursor: Routes.list_conversations(self, user, cursor=cursor, limit=PAGE_LEN_MAX))
+    def iter_conversations(
+        self, user: str, *, tag: str | None = None, unread: bool = False, archived: bool | None = None, kind: m.Kind | None = None
+    ) -> Flow[m.UserConversation]:
+        matching = partial(Routes.list_conversations, self, user, tag=tag, unread=unread, archived=archived, kind=kind, limit=PAGE_LEN_MAX)
+        return _pages("convs", lambda cursor: matching(cursor=cursor))
+
+    @route
+    def list_blocks(self, user: str, *, cursor: str | None = None, limit: int | None = None) -> Call[m.BlockPage]:
+        """Returns one page of the users whom this user has blocked."""
+        return Call("GET", path("users", user, "blocks"), query=present(cursor=cursor, limit=limit))
+
+    @flow
+    def iter_blocks(self, user: str) -> Flow[str]:
+        return _pages("users", lambda cursor: Routes.list_blocks(self, user, cursor=cursor, limit=PAGE_LEN_MAX))
 
     @route
     def get_unread(self, user: str) -> Call[m.Unread]:
@@ -344,11 +392,19 @@ def export_call(user: str) -> Call[None]:
 
 
 def _ids(users: Iterable[str]) -> list[str]:
-    # A string is an iterable of strings too, and each of its characters is a valid user ID.
-    if isinstance(users, str):
-        raise TypeError("pass a list of user IDs, not a string")
+    return _strings(users, "user IDs")
+
+
+def _tags(tags: Iterable[str] | None) -> list[str] | None:
+    return None if tags is None else _strings(tags, "tags")
+
+
+def _strings(values: Iterable[str], what: str) -> list[str]:
+    # A string is an iterable of strings too, and each of its characters is a valid user ID or tag.
+    if isinstance(values, str):
+        raise TypeError(f"pass a list of {what}, not a string")
     # The order of a set differs between processes, and a repeat must have the same arguments.
-    return sorted(users) if isinstance(users, set | frozenset) else list(users)
+    return sorted(values) if isinstance(values, set | frozenset) else list(values)
 
 
 def _recipient(conv: str | None, user: str | None) -> dict[str, str]:

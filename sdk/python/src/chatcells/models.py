@@ -4,6 +4,7 @@ from typing import Any, Literal, NotRequired, TypedDict
 
 Kind = Literal["direct", "group"]
 Role = Literal["owner", "admin", "member"]
+MemberOp = Literal["add", "remove", "leave", "role"]
 
 # `from` and `with` are keywords, so these keys need the functional syntax.
 _From = TypedDict("_From", {"from": str})
@@ -23,6 +24,39 @@ class Message(_From):
     re: NotRequired[int]
     reacts: NotRequired[dict[str, list[str]]]
     exp: NotRequired[int]
+    replies: NotRequired[int]
+
+
+class _Notice(TypedDict):
+    """A change that followed the message `after`. `eseq` identifies it within its conversation."""
+
+    conv: str
+    after: int
+    eseq: int
+    ts: int
+
+
+class MemberNotice(_Notice):
+    k: Literal["member"]
+    user: str
+    op: MemberOp
+    by: str
+    role: NotRequired[Role]
+
+
+class RenameNotice(_Notice):
+    k: Literal["rename"]
+    name: str
+    by: NotRequired[str]
+
+
+class TimerNotice(_Notice):
+    k: Literal["timer"]
+    ttl_ms: int
+    by: str
+
+
+Notice = MemberNotice | RenameNotice | TimerNotice
 
 
 class MessagePage(TypedDict):
@@ -30,6 +64,7 @@ class MessagePage(TypedDict):
     msgs: list[Message]
     more: bool
     eseq: NotRequired[int]
+    notices: NotRequired[list[Notice]]
 
 
 class SearchPage(TypedDict):
@@ -102,6 +137,12 @@ class Conversation(TypedDict):
     members: NotRequired[int]
     users: NotRequired[list[str]]
     ttl_ms: NotRequired[int]
+    tags: NotRequired[list[str]]
+
+
+class FoundPage(TypedDict):
+    convs: list[Conversation]
+    next: str | None
 
 
 class Member(TypedDict):
@@ -117,6 +158,16 @@ class MemberPage(TypedDict):
 class Watermarks(TypedDict):
     read: int
     dlvd: int
+
+
+class Receipt(Watermarks):
+    user: str
+
+
+class ReceiptPage(TypedDict):
+    conv: str
+    receipts: list[Receipt]
+    next: str | None
 
 
 class UserConversation(_With):
@@ -136,10 +187,27 @@ class UserConversation(_With):
     mute_until: NotRequired[int]
     archived: NotRequired[bool]
     ttl_ms: NotRequired[int]
+    mentions: NotRequired[int]
+    marked: NotRequired[bool]
+    notify: NotRequired[Literal["mentions", "none"]]
+    role: NotRequired[Role]
+    frozen: NotRequired[bool]
+    silenced: NotRequired[bool]
+    key: NotRequired[str]
+    tags: NotRequired[list[str]]
+    eseq: NotRequired[int]
 
 
 class ConversationPage(TypedDict):
+    """`unread` is the total of all matching conversations that are not muted."""
+
     convs: list[UserConversation]
+    next: str | None
+    unread: NotRequired[int]
+
+
+class BlockPage(TypedDict):
+    users: list[str]
     next: str | None
 
 
