@@ -187,7 +187,7 @@ export class Archive {
   recount(id: string, cseq = Infinity): void {
     const conv = this.get(id);
     if (!conv || cseq <= conv.read || hasAllUnread(conv, this.list(id))) return;
-    if (cseq === Infinity || conv.stale || cseq <= (conv.counted?.upto ?? 0)) this.invalidate(id);
+    if (cseq === Infinity || cseq <= (conv.counted?.upto ?? 0)) this.invalidate(id);
   }
 
   members(id: string): readonly string[] | undefined {

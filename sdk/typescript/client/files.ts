@@ -1,6 +1,7 @@
 /** Uploads and downloads. A command yields a signed path, and the bytes travel over HTTP to the gateway that the session uses. */
 import { put, type Reply } from "./put.ts";
 import { abortable, isUnused, type Remote, refused } from "./remote.ts";
+import type { State } from "./state.ts";
 import type { Download, Refusal, UploadedFile, UploadOptions, UploadProgress } from "./types.ts";
 import type { MessageEntry, Reservation, Upload } from "./writes.ts";
 
@@ -9,6 +10,9 @@ const RESERVATION_AGE_MAX_MS = 14 * 60 * 1000;
 const NAME_LEN_MAX = 255;
 /** The pauses between attempts. Together they outlast a failover. */
 const RETRY_PAUSES_MS = [250, 1000, 2000, 4000, 8000];
+
+/** Of each client: the conversation IDs that uploads returned, by `user:` name. Until its first message, the archive does not know such an ID. */
+export const uploadedTo = new WeakMap<State, Map<string, string>>();
 
 export async function upload(remote: Remote, name: string, data: Blob | Uint8Array | ArrayBuffer, options: UploadOptions): Promise<UploadedFile> {
   if (!(data instanceof Blob || data instanceof ArrayBuffer || ArrayBuffer.isView(data))) {
@@ -59,7 +63,7 @@ async function reserve(remote: Remote, name: string, about: { name: string; size
     if (signal?.aborted) remote.release(answer.conv, answer.file);
     return answer;
   });
-  if (isUnused(name)) remote.state.uploadedTo.set(name, conv);
+  if (isUnused(name)) uploadedTo.set(remote.state, (uploadedTo.get(remote.state) ?? new Map<string, string>()).set(name, conv));
   return { conv, file, url, at: remote.state.clock.unix() };
 }
 

@@ -20,7 +20,7 @@ const STRANGE_MAX = 1000;
 /** These events wait for their conversation, because the page that introduces it may have been read before them. */
 const DEFERRED: readonly Event["k"][] = ["msg", "head", "rename", "clear"];
 /** A summary that was requested before one of these events may predate it. */
-const SUMMARIZED: readonly Event["k"][] = ["conv", "state", "member", "rename", "timer", "set", "read"];
+const SUMMARIZED: readonly Event["k"][] = ["conv", "state", "member", "rename", "timer", "set", "read", "edit", "del", "hide"];
 
 /** Each change has some of these. */
 interface ChangeFields {
@@ -219,10 +219,10 @@ export class Mailbox {
 
   /** An event outdates the summary of its conversation if a request for one may be pending. */
   #outdate(event: Event): void {
-    if (!("conv" in event) || event.k === "dlvd" || event.k === "react" || event.k === "pin") return;
+    if (!("conv" in event) || !SUMMARIZED.includes(event.k)) return;
     const conv = this.#archive.get(event.conv);
-    if (conv?.stale && SUMMARIZED.includes(event.k)) this.#archive.invalidate(conv.id);
-    if (conv || event.k === "conv" || DEFERRED.includes(event.k)) return;
+    if (conv?.stale) this.#archive.invalidate(conv.id);
+    if (conv || event.k === "conv") return;
     const [oldest] = this.#skipped.add(event.conv);
     if (oldest && this.#skipped.size > STRANGE_MAX) this.#skipped.delete(oldest);
   }

@@ -77,10 +77,10 @@ function changeOf(change: Change): object | undefined {
   return { kind: "member", user: change.user, op: change.op, ...(change.role && { role: change.role }) };
 }
 
-/** Not by `by`, which the `rename` event of a large group lacks. */
+/** The `rename` event of a large group has no `by`, and its `ts` is that of its delivery. */
 function isSameChange(one: GroupNotice, other: GroupNotice): boolean {
-  const fields = ["ts", "kind", "user", "op", "role", "name", "ms"] as (keyof GroupNotice)[];
-  return fields.every((field) => one[field] === other[field]);
+  const fields = ["kind", "user", "op", "role", "name", "ms"] as (keyof GroupNotice)[];
+  return (one.ts === other.ts || !one.by !== !other.by) && fields.every((field) => one[field] === other[field]);
 }
 
 function compare(a: GroupNotice, b: GroupNotice): number {

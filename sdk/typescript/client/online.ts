@@ -5,7 +5,7 @@
  */
 import type { Command } from "./calls.ts";
 import type { Driver } from "./driver.ts";
-import { download, upload, uploadQueued } from "./files.ts";
+import { download, upload, uploadedTo, uploadQueued } from "./files.ts";
 import type { Answer, Answered } from "./frames.ts";
 import { isUnused, type Remote, refused } from "./remote.ts";
 import { history, search, thread } from "./search.ts";
@@ -66,7 +66,9 @@ export class Online implements OnlineCalls {
 
   async loadConversation(name: string): Promise<ClientConversation> {
     const { archive, session, view } = this.#state;
-    if (!isUnused(name) && !archive.get(name)) {
+    const isUnlisted = (): boolean => !isUnused(name) && !archive.get(name);
+    if (isUnlisted() && !archive.hasViews) await this.#awaitSession();
+    if (isUnlisted()) {
       if (archive.hasViews) session.mailbox.found(await this.#ask<"convs">({ t: "convs", conv: name }));
       // Without filters, a refusal here spares reading the whole list.
       else await this.#ask({ t: "hist", conv: name, limit: 1 });
@@ -85,12 +87,14 @@ export class Online implements OnlineCalls {
     const upto = archive.get(conv)?.lacksNotices;
     if (upto === undefined || !archive.hasViews) return;
     const first = archive.list(conv)[0]?.cseq ?? upto;
-    // The notices after a message are in the page that has the next one.
+    // The notices after a message are in the page that has the next one, or else in the newest page.
     for (let before = upto + 2; ; ) {
-      const page = await this.#ask<"page">({ t: "hist", conv, before, limit: Math.min(Math.max(before - first, 1), PAGE_LEN_MAX) });
+      const isNewest = before > (archive.get(conv)?.head ?? 0) + 1;
+      const page = await this.#ask<"page">({ t: "hist", conv, ...(!isNewest && { before }), limit: Math.min(Math.max(before - first, 1), PAGE_LEN_MAX) });
       if (archive.get(conv)?.lacksNotices !== upto) return;
       archive.notices.add(conv, page.notices);
-      before = page.msgs[0]?.cseq ?? 0;
+      // Messages that are on their way can fill the newest page.
+      before = Math.min(page.msgs[0]?.cseq ?? 0, (archive.get(conv)?.head ?? 0) + 1);
       if (!page.more || before <= first) break;
     }
     const kept = archive.get(conv);
@@ -100,8 +104,8 @@ export class Online implements OnlineCalls {
 
   async findConversations({ tag, unread, archived, kind, cursor, limit }: ConversationQuery): Promise<FoundConversations> {
     const { archive, session, view } = this.#state;
-    // The features are those of the last session, and an older server would ignore the filters.
-    if (!archive.hasViews) await this.#ask({ t: "ping" });
+    if (!archive.hasViews) await this.#awaitSession();
+    // An older server would ignore the filters.
     if (!archive.hasViews) throw refused(503, "unavailable", "failed to find conversations: the cluster lacks the feature views", true);
     const page = await this.#ask<"convs">({ t: "convs", tag, unread, archived, kind, cursor, limit });
     session.mailbox.found(page);
@@ -115,6 +119,7 @@ export class Online implements OnlineCalls {
 
   async #loadPage(limit: number): Promise<boolean> {
     const { mailbox } = this.#state.session;
+    if (mailbox.next === undefined) await this.#awaitSession();
     const cursor = mailbox.next;
     if (cursor === null) return false;
     mailbox.more(cursor, await this.#ask<"convs">({ t: "convs", cursor, limit }));
@@ -228,7 +233,7 @@ export class Online implements OnlineCalls {
   }
 
   async download(conv: string, file: string): Promise<Download> {
-    return download(this.#remote, this.#state.uploadedTo.get(conv) ?? (await this.#id(conv)), file);
+    return download(this.#remote, uploadedTo.get(this.#state)?.get(conv) ?? (await this.#id(conv)), file);
   }
 
   async search(query: SearchQuery): Promise<SearchPage> {
@@ -247,6 +252,11 @@ export class Online implements OnlineCalls {
 
   get #remote(): Remote {
     return { state: this.#state, ask: (command) => this.#ask(command), release: (conv, id) => this.#chat.release({ conv, id }) };
+  }
+
+  /** Until a session has begun, the features are those of the last one, or none. */
+  async #awaitSession(): Promise<void> {
+    await this.#ask({ t: "ping" });
   }
 
   /** Asks the server, again after a break, until there is an answer or time is up. */

@@ -36,8 +36,6 @@ export interface Config extends Access {
 export class State {
   declare readonly clock: Clock;
   readonly effects = new Effects((change) => this.view.forget(change));
-  /** The conversation IDs that uploads returned, by `user:` name. Until its first message, the archive does not know such an ID. */
-  readonly uploadedTo = new Map<string, string>();
   declare readonly archive: Archive;
   declare readonly outbox: Outbox;
   declare readonly session: Session;

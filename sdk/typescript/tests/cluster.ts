@@ -85,6 +85,15 @@ export async function locate(user: string): Promise<{ key: bigint; home: Cell }>
   return { key: BigInt(`0x${key}`), home: (await cells()).find(({ name }) => name === cell)! };
 }
 
+/** A new name, of a user who lives in another cell than `user`. */
+export async function nameApartFrom(user: string, who: string): Promise<string> {
+  const { home } = await locate(user);
+  for (;;) {
+    const other = name(who);
+    if ((await locate(other)).home.name !== home.name) return other;
+  }
+}
+
 /** Any but this one. */
 export async function otherThan(cell: Cell): Promise<Cell> {
   return (await cells()).find(({ name }) => name !== cell.name)!;

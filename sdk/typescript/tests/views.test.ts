@@ -1,7 +1,8 @@
 /** The client shows the server's summary, notices and lists, whichever way events and responses overtake each other. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
+import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
+import { openClient } from "../client/index.ts";
 import { memoryStore } from "../client/memory.ts";
 import { Bench, BOB, event, type Frame, message, told, welcome } from "./bench.ts";
 import { GROUP, ScriptedServer, scripted } from "./scripted.ts";
@@ -112,6 +113,16 @@ test("a conversation is opened by its ID with one lookup, and leaves the unread 
   await assert.rejects(client.loadOlder("foreign"), { code: 404, message: /not a member/ });
   await client.loadOlder("old");
   assert.deepEqual([client.messages("old")[0]?.body, [...totals], server.commands.some(({ cursor }) => cursor)], ["hello", [5], false]);
+});
+
+test("a client that has never connected opens an unlisted conversation", async (t) => {
+  const server = new ScriptedServer(["views"]);
+  server.snapshot = { convs: [], next: "more" };
+  server.respond = ({ t, conv }) => (t === "convs" ? { t, convs: conv ? [TEAM] : [], next: null } : undefined);
+  const token = () => sleep(50, "jwt");
+  const client = await openClient({ token, urls: ["ws://scripted.invalid"], transport: "websocket", webSocket: server.webSocket });
+  t.after(() => client.close());
+  assert.equal((await client.loadConversation(GROUP)).name, "Team");
 });
 
 test("without the feature, filters are refused and not sent", async (t) => {
