@@ -97,15 +97,17 @@ export class Composer implements TrayHost, DropTarget {
 
   /** Shows the current features, timer and restriction, and this label. The draft stays through a restriction. */
   update(label: string, restriction = restrictionOf(this.#chat, this.#place)): void {
+    const { placeholder } = this.#text;
     const wasHidden = this.element.hidden;
     this.element.hidden = restriction !== undefined;
     this.substitute.hidden = restriction === undefined;
     setText(this.substitute, restriction ?? "");
-    if (wasHidden && restriction === undefined) this.#grow();
     const timer = nextTimer(this.#chat, this.#place);
     const usual = this.#options.thread === undefined ? "Write a message" : label;
     this.#text.setAttribute("aria-label", label);
     this.#text.placeholder = timer ? `Disappears after ${duration(timer)}` : usual;
+    // On a phone, the placeholder can take two lines.
+    if (restriction === undefined && this.element.isConnected && (wasHidden || placeholder !== this.#text.placeholder)) this.#grow();
     this.updateSubject();
   }
 

@@ -52,6 +52,8 @@ export class ConversationView {
   #request: { readonly connection: Connection; readonly isListed: boolean } | undefined;
   /** The server has said that the user is not in this group. */
   #isOut = false;
+  /** The list has gone to where reading begins. Until then, the end of the list says nothing about what was read. */
+  #isPlaced = false;
   /** Opening a chat clears its unread mark, but a mark that another device sets later stays. */
   #clearsMark = true;
 
@@ -98,8 +100,9 @@ export class ConversationView {
   /** To be called once it is in the page. It shows the message `cseq`, or else the first unread one. */
   open(cseq?: number): void {
     if (cseq !== undefined) void this.jumpTo(cseq);
+    this.#isPlaced = cseq !== undefined;
+    if (cseq === undefined && !this.#isCurrent) this.#list.open();
     this.updateHeader();
-    if (cseq === undefined) this.#list.open();
     this.#composer.open();
     this.#updateEmpty();
   }
@@ -145,9 +148,8 @@ export class ConversationView {
     this.markRead();
   }
 
-  /** All that was written while the page was closed is here now: who has not scrolled away begins to read at the first of it. */
+  /** The first connection is live. */
   caughtUp(): void {
-    if (this.#list.atEnd) this.#list.open();
     this.#actions.attachments.retry();
     this.#updateEmpty();
   }
@@ -196,10 +198,20 @@ export class ConversationView {
     this.#pins.update();
     this.#delay.update();
     this.#pending.update();
+    if (!this.#isPlaced && this.#isCurrent) {
+      this.#isPlaced = true;
+      // Who has not scrolled away begins to read at the first unread message.
+      if (this.#list.atEnd) this.#list.open();
+    }
     const lines = this.#currentLines();
     if (lines.every((part, index) => part === this.#lines[index])) return;
     this.#lines = lines;
     this.updateMessages();
+  }
+
+  /** The client has the conversation, with all that was written while the page was closed. */
+  get #isCurrent(): boolean {
+    return this.#chat.connection.state === "live" && !(this.#chat.conversation(this.place)?.id ?? "user:").startsWith("user:");
   }
 
   #currentLines(): unknown[] {
@@ -234,7 +246,7 @@ export class ConversationView {
 
   /** What is on the screen of somebody who is looking at it has been read. */
   markRead(): void {
-    if (!this.#isWatched()) return;
+    if (!this.#isPlaced || !this.#isWatched()) return;
     const seen = this.#list.seen();
     const conversation = this.#chat.conversation(this.place);
     if (conversation === undefined) return;
@@ -257,7 +269,7 @@ export class ConversationView {
 
   #updateEmpty(): void {
     // Without a connection nobody knows whether somebody has written.
-    const hasBeenUsed = (this.#chat.conversation(this.place)?.head ?? 0) > 0;
+    const hasBeenUsed = (this.#chat.conversation(this.place)?.head ?? 0) > 0 || this.#chat.notices(this.place).length > 0;
     this.#empty.hidden = !this.#list.empty || hasBeenUsed || this.#composer.element.hidden || this.#chat.connection.state !== "live";
   }
 

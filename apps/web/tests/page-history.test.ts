@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { as, message, open } from "./browser.ts";
-import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
+import { name, nameApartFrom, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";
 import { bury, groupOf, SIZES } from "./groups.ts";
 import { checkScreen, DESKTOP } from "./screens.ts";
@@ -16,7 +16,8 @@ async function lines(page: Page, last: string): Promise<string[]> {
 
 for (const size of SIZES) {
   test(`${size} members: replies count wherever they lie, and follow new and deleted ones`, { skip }, async (t) => {
-    const [alice, b] = [name("alice"), await connect(t, name("bob"))];
+    const bob = name("bob");
+    const [alice, b] = await Promise.all([nameApartFrom(bob, "alice"), connect(t, bob)]);
     const conv = await groupOf(b, size, [alice]);
     await b.sendAndWait(conv, "Question");
     await b.sendAndWait(conv, "At once", { re: 1 });
@@ -40,7 +41,8 @@ for (const size of SIZES) {
   });
 
   test(`${size} members: an open page and a new device show the same notices, and 60 additions read as 60`, { skip }, async (t) => {
-    const [alice, bob, carol] = [name("alice"), name("bob"), name("carol")];
+    const [bob, carol] = [name("bob"), name("carol")];
+    const alice = await nameApartFrom(bob, "alice");
     const b = await connect(t, bob);
     const conv = await groupOf(b, size, [alice, carol]);
     await b.sendAndWait(conv, "First");
@@ -61,3 +63,11 @@ for (const size of SIZES) {
     assert.deepEqual(await lines(page, `removed ${carol}`), expected);
   });
 }
+
+test("a group without messages shows its notices on a new device", { skip }, async (t) => {
+  const [alice, b] = [name("alice"), await connect(t, name("bob"))];
+  const conv = await b.makeGroup("Team", [alice]);
+  await b.rename(conv, "Crew");
+  const page = await open(t, `${as(alice)}#in=${conv}`);
+  await page.getByText("renamed the group to “Crew”").waitFor();
+});

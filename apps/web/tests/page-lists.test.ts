@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { as, choose, field, message, open } from "./browser.ts";
-import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
+import { name, nameApartFrom, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";
 import { groupOf, SIZES } from "./groups.ts";
 import { checkScreen, DESKTOP, PHONE_390 } from "./screens.ts";
@@ -19,7 +19,8 @@ async function more(page: Page, item: string): Promise<void> {
 
 for (const size of SIZES) {
   test(`${size} members: an old group opens by its ID, is marked and filtered, and all is read at once`, { skip }, async (t) => {
-    const [alice, bob] = [name("alice"), name("bob")];
+    const bob = name("bob");
+    const alice = await nameApartFrom(bob, "alice");
     const [a, b] = await Promise.all([connect(t, alice), connect(t, bob)]);
     const [conv, other] = [await groupOf(b, size, [alice]), await b.makeGroup("Other", [alice])];
     await Promise.all([b.sendAndWait(conv, "Long ago"), b.sendAndWait(other, "Unseen")]);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import { as, choose, field, message, type Opening, open } from "./browser.ts";
-import { backend, name, skip } from "../../../sdk/typescript/tests/cluster.ts";
+import { backend, name, nameApartFrom, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";
 import { groupOf, SIZES } from "./groups.ts";
 import { checkScreen, DESKTOP } from "./screens.ts";
@@ -32,7 +32,8 @@ async function notifications(page: Page, count: number): Promise<string[]> {
 
 for (const size of SIZES) {
   test(`${size} members: the timer, the member count, restrictions and data are the server's, also after a reload`, { skip }, async (t) => {
-    const [alice, bob] = [name("alice"), name("bob")];
+    const bob = name("bob");
+    const alice = await nameApartFrom(bob, "alice");
     const [a, b, server] = await Promise.all([connect(t, alice), connect(t, bob), backend()]);
     const later = Array.from({ length: Math.floor(size / 3) }, () => name("late"));
     const conv = await groupOf(b, size - later.length, [alice]);
@@ -50,23 +51,24 @@ for (const size of SIZES) {
     await until(b, "the owner has the count", () => b.conversation(conv)?.members === size);
 
     await b.setTimer(conv, 0);
-    await server.setRestrictions(conv, { silenced: [alice] });
-    await page.getByText("You are silenced in this chat").waitFor();
+    // Each change takes a large group five seconds, so the two sizes share the two restrictions.
+    const [restriction, reason] = size === SIZES[0] ? [{ frozen: true }, "This chat is frozen"] : [{ silenced: [alice] }, "You are silenced in this chat"];
+    await server.setRestrictions(conv, restriction);
+    await page.getByText(reason).waitFor();
+    await page.reload();
+    await page.getByText(reason).waitFor();
     await message(page, "Hello").press("Enter");
     assert.deepEqual(await page.getByRole("menuitem").allTextContents(), ["Copy text", "Report", "Delete for me"]);
     await page.keyboard.press("Escape");
-    await server.setRestrictions(conv, { frozen: true });
-    await page.getByText("This chat is frozen").waitFor();
-    await page.reload();
-    await page.getByText("This chat is frozen").waitFor();
-    await checkScreen(page, `frozen-${size}`);
+    await checkScreen(page, `restricted-${size}`);
     await server.setRestrictions(conv, {});
     await page.getByPlaceholder("Write a message").waitFor();
     assert.deepEqual([await field(page).inputValue(), a.conversation(conv)?.data, b.conversation(conv)?.silenced], ["begun", { order: 7 }, undefined]);
   });
 
   test(`${size} members: a mention in a muted group notifies a hidden page, and its mark stays until it is read`, { skip }, async (t) => {
-    const [alice, bob] = [name("alice"), name("bob")];
+    const bob = name("bob");
+    const alice = await nameApartFrom(bob, "alice");
     const b = await connect(t, bob);
     const conv = await groupOf(b, size, [alice]);
     await b.sendAndWait(conv, "Hello");
