@@ -79,6 +79,8 @@ async fn changes_after_the_summarys_eseq_are_in_a_since_page(t: &ApiCluster) -> 
     let page = laptop.request(about(&group, "hist", json!({"since": eseq}))).await?;
     assert_eq!(column(&page["msgs"], "body"), json!(["corrected"]));
     assert_eq!(column(&page["notices"], "k"), json!(["member", "timer"]));
-    assert_eq!(column(&page["notices"], "eseq"), json!([eseq + 2, eseq + 3]));
+    // A `state` also takes an event number, so the numbers are not predictable.
+    let (removal, timer) = (page["notices"][0]["eseq"].as_u64(), page["notices"][1]["eseq"].as_u64());
+    assert!(Some(eseq) < removal && removal < timer && timer <= page["eseq"].as_u64(), "{page}");
     Ok(())
 }
