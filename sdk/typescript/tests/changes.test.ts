@@ -80,13 +80,13 @@ test("a reaction, a block and a timer whose answers were lost do not undo anothe
   const other = await opened(t, alice);
   const { conv } = await other.sendAndWait(`user:${bob}`, "first");
   let reconnect: (() => void) | undefined;
-  /** Loses the answer to the next command with a `mid`, by giving it an `id` that the client does not know. */
+  /** Loses the answer to the next change, by giving it an `id` that the client does not know. */
   class Lossy extends WebSocket {
     override send(text: string): void {
-      const { mid, ...frame } = JSON.parse(text);
-      const isLost = mid && !reconnect;
+      const frame = JSON.parse(text);
+      const isLost = ["react", "block", "timer"].includes(frame.t) && !reconnect;
       if (isLost) reconnect = () => this.close();
-      super.send(isLost ? JSON.stringify({ ...frame, mid, id: 2 ** 31 }) : text);
+      super.send(isLost ? JSON.stringify({ ...frame, id: 2 ** 31 }) : text);
     }
   }
   const a = await openClient({ token: () => token(alice), urls: [`ws://${await address()}`], transport: "websocket", webSocket: Lossy });

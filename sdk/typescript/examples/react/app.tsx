@@ -70,7 +70,10 @@ function Conversation({ conv }: { conv: string }): ReactElement {
     return () => document.removeEventListener("visibilitychange", read);
   }, [markRead, newest]);
 
-  const attach = (file: File) => send({ files: [{ id: file, name: file.name }] });
+  const attach = async (file: File) => {
+    const { id, name } = await chat.upload(conv, file, { onProgress: ({ sent, total }) => setStatus(`Uploaded ${sent} of ${total} bytes`) });
+    await send({ files: [{ id, name }] }, { files: [id] });
+  };
   const save = async (id: string) => location.assign((await chat.download(conv, id)).url);
 
   return (
