@@ -86,8 +86,7 @@ test("system messages stand apart, refusals give their reason, a message can be 
   await write(page, "4111");
   await page.getByText("Not sent: No <b>card</b> numbers").waitFor();
   await server.setRestrictions(conv, { frozen: true });
-  await write(page, "Hello?");
-  await message(page, "Hello?").getByText(/Not sent: .*frozen/).waitFor();
+  await page.getByText("This chat is frozen").waitFor();
 
   await server.ban(alice);
   await page.getByText("You are banned from this chat").waitFor();

@@ -91,7 +91,8 @@ test("pasted and dropped files show progress, can be cancelled, and are sent aft
   await write(page, "Never mind");
   await act(page, "Never mind", "Cancel sending");
   await message(page, "Never mind").waitFor({ state: "detached" });
-  assert.equal(await field(page).inputValue(), "Never mind", "the text of a cancelled message is kept");
+  // The text returns once the store has the cancellation.
+  await page.waitForFunction((field) => (field as HTMLTextAreaElement).value === "Never mind", await field(page).elementHandle());
 
   await hand(field(page), "paste", await photo(page, "pasted.jpg", 60, 40));
   await hand(page.locator(".conversation .body"), "dragover", textFile("dropped.txt", "two"));
