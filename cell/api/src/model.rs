@@ -10,11 +10,12 @@ use cell_types::Body;
 use serde_json::value::RawValue;
 
 pub use conversation::{
-    Conversation, Created, Found, Imported, Member, Members, Message, MessagePage, Pins, Revision, Sent,
+    Conversation, Conversations, Created, Found, Imported, Member, Members, Message, MessagePage, Pins, Receipt,
+    Receipts, Revision, Sent,
 };
 pub use events::{EventPage, Pulled, SubscriptionStatus, Subscriptions};
 pub use file::{FileLink, Reservation};
-pub use user::{Erasure, ErasureState, Profile, Revocation, Token, Unread, UserConversations};
+pub use user::{Blocks, Erasure, ErasureState, Profile, Revocation, Token, Unread, UserConversations};
 
 /// JSON that is passed on byte for byte.
 pub type Raw = Box<RawValue>;

@@ -42,6 +42,15 @@ impl Request {
     pub const fn level(&self) -> Level {
         match self {
             Self::User(_, UserOp::Record(_)) => Level::ACCOUNT_RECORDS,
+            Self::User(_, UserOp::MatchingConversations { .. } | UserOp::Blocks { .. })
+            | Self::Conversation(
+                _,
+                ConversationOp::CreateGroupWith(..)
+                | ConversationOp::UpdateWith { .. }
+                | ConversationOp::Receipts { .. }
+                | ConversationOp::List { .. },
+            ) => Level::VIEWS,
+            Self::File(_, FileOp::Complete(_, content)) => content.media_type.level(),
             Self::Conversation(..)
             | Self::File(..)
             | Self::Import(_)

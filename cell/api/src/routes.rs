@@ -84,12 +84,15 @@ routes! {
     conversations::update_group: Some(Write), Administrative;
     conversations::delete_group: Some(Write), Administrative;
     conversations::list_members: Some(Read), Traffic;
+    conversations::list_receipts: Some(Read), Traffic;
+    conversations::find_conversations: Some(Read), Traffic;
     conversations::change_members: Some(Write), Administrative;
     conversations::set_restrictions: Some(Moderate), Administrative;
     users::set_profile: Some(Users), Administrative;
     users::get_profile: Some(Read), Traffic;
     users::list_conversations: Some(Read), Traffic;
     users::get_unread: Some(Read), Traffic;
+    users::list_blocks: Some(Read), Traffic;
     users::issue_token: Some(Users), Administrative;
     users::revoke_tokens: Some(Users), Administrative;
     users::ban_user: Some(Moderate), Administrative;

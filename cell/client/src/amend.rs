@@ -8,7 +8,7 @@ use crate::body::to_body;
 use crate::client::Client;
 use crate::error::Error;
 
-/// Each call can be retried after a [temporary](Error::is_temporary) error.
+/// These are [writes](crate#other-writes).
 impl Client {
     /// Replaces the body of one of the user's own messages, and returns the message's revision. Create `mid` with
     /// [`Self::new_mid`], and reuse it when you retry the edit.
@@ -45,23 +45,22 @@ impl Client {
         reaction: Reaction,
         on: bool,
     ) -> Result<(), Error> {
-        self.amend(Command::React { conversation: Ok(conversation), cseq, reaction, on }).await.map(|_| ())
+        self.amend(Command::React { mid: None, conversation: Ok(conversation), cseq, reaction, on }).await.map(|_| ())
     }
 
     /// Sets the time after which future messages in the conversation expire. `None` turns expiry off. In a group, this
     /// requires an admin.
     ///
-    /// The call waits for earlier sends to the conversation, and later sends wait for its response, even if that is an
-    /// error.
+    /// The call waits for earlier sends to the conversation, and later sends wait for it. If it is refused, they fail.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn set_timer(&self, conversation: ConversationId, ttl: Option<Ttl>) -> Result<(), Error> {
-        self.execute(Command::SetTimer { conversation: Ok(conversation), ttl }).await
+        self.execute(Command::SetTimer { mid: None, conversation: Ok(conversation), ttl }).await
     }
 
     async fn amend(&self, command: Command) -> Result<u32, Error> {
-        match self.query(command).await? {
+        match self.write(command).await? {
             Answer::Amended { rev } => Ok(rev),
             _ => Err(Error::UnexpectedAnswer),
         }

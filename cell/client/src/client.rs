@@ -4,8 +4,8 @@ use std::future::Future;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use cell_protocol::{Answer, Command, Page, PresenceView};
-use cell_types::{Body, ConversationId, Cseq, DeviceId, MessageId, Timestamp, UserId};
+use cell_protocol::{Answer, Command, Conversation, Page, PresenceView};
+use cell_types::{Body, ConversationId, Cseq, DeviceId, ListFilter, MessageId, Tag, Timestamp, UserId};
 use serde::Serialize;
 use tokio::sync::{mpsc, oneshot};
 
@@ -85,7 +85,7 @@ impl Client {
         limit: Option<u64>,
     ) -> Result<MessageList, Error> {
         match self.query(Command::History { conversation: Ok(conversation), page, limit }).await? {
-            Answer::Page { messages, more, .. } => Ok(MessageList { messages, more }),
+            Answer::Page { messages, more, notices, .. } => Ok(MessageList { messages, more, notices }),
             _ => Err(Error::UnexpectedAnswer),
         }
     }
@@ -100,10 +100,34 @@ impl Client {
         cursor: Option<String>,
         limit: Option<u64>,
     ) -> Result<ConversationList, Error> {
-        match self.query(Command::Conversations { cursor, limit }).await? {
-            Answer::Conversations { conversations, next, .. } => Ok(ConversationList { conversations, next }),
+        self.find_conversations(ListFilter::default(), cursor, limit).await
+    }
+
+    /// The same for the conversations that match a filter. Needs the [feature](Self::features) `views`.
+    ///
+    /// # Errors
+    /// As for [`Self::list_messages`].
+    pub async fn find_conversations(
+        &self,
+        filter: ListFilter,
+        cursor: Option<String>,
+        limit: Option<u64>,
+    ) -> Result<ConversationList, Error> {
+        match self.query(Command::Conversations { cursor, limit, filter }).await? {
+            Answer::Conversations { conversations, next, unread } => {
+                Ok(ConversationList { conversations, next, unread: unread.unwrap_or_default() })
+            }
             _ => Err(Error::UnexpectedAnswer),
         }
+    }
+
+    /// Returns one conversation, or `None` if it is not in the user's list. Needs the [feature](Self::features) `views`.
+    ///
+    /// # Errors
+    /// As for [`Self::list_messages`].
+    pub async fn conversation(&self, id: ConversationId) -> Result<Option<Conversation>, Error> {
+        let filter = ListFilter { conversation: Some(id), ..ListFilter::default() };
+        Ok(self.find_conversations(filter, None, None).await?.conversations.pop())
     }
 
     /// Marks all messages up to and including `upto` as read. The read watermark never decreases.
@@ -111,7 +135,15 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn mark_read(&self, conversation: ConversationId, upto: Cseq) -> Result<(), Error> {
-        self.query(Command::Read { conversation: Ok(conversation), upto }).await.map(|_| ())
+        self.execute(Command::Read { conversation: Ok(conversation), upto }).await
+    }
+
+    /// Marks all conversations as read, or those with a tag. Needs the [feature](Self::features) `views`.
+    ///
+    /// # Errors
+    /// As for [`Self::list_messages`].
+    pub async fn mark_all_read(&self, tag: Option<Tag>) -> Result<(), Error> {
+        self.execute(Command::ReadAll { mid: None, tag }).await
     }
 
     /// Replaces the set of users whose presence is watched (at most 200), and returns their current presence. Changes
@@ -170,12 +202,19 @@ impl Client {
         }
     }
 
-    /// Runs a command whose response is a plain `ok`.
+    /// Runs a write whose response is a plain `ok`.
     pub(crate) async fn execute(&self, command: Command) -> Result<(), Error> {
-        match self.query(command).await? {
+        match self.write(command).await? {
             Answer::Done => Ok(()),
             _ => Err(Error::UnexpectedAnswer),
         }
+    }
+
+    /// Puts a write into the outbox, and waits for its response.
+    pub(crate) async fn write(&self, command: Command) -> Result<Answer, Error> {
+        let (reply, response) = oneshot::channel();
+        self.request(Request::Write { command, reply }).await?;
+        response.await.map_err(|_| closed())?
     }
 
     pub(crate) async fn query(&self, command: Command) -> Result<Answer, Error> {

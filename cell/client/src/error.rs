@@ -19,13 +19,13 @@ pub enum Error {
     /// A query or change exceeds this server's frame size limit. It was not sent.
     #[error("the request is too large for this server; split it into smaller requests")]
     TooLarge,
-    /// See [`crate::session::OUTBOX_LEN_MAX`].
+    /// See [`crate::session::OUTBOX_LEN_MAX`] and [`crate::session::WRITES_MAX`].
     #[error("the outbox is full")]
     OutboxFull,
     /// See [`crate::session::QUERIES_MAX`].
     #[error("too many queries are pending")]
     Busy,
-    /// See [`crate::session::QUERY_TIME_MAX`].
+    /// See [`crate::session::QUERY_TIME_MAX`]. A [write](crate#other-writes) stays in the outbox.
     #[error("the request timed out")]
     TimedOut,
     /// From a [`SendHandle`](crate::SendHandle): the message stays in the outbox, and whether it arrived is unknown. From

@@ -122,6 +122,14 @@ impl Client {
         }
     }
 
+    /// Discards a file that this user has reserved and will not attach, which frees its place among the 32 of a conversation.
+    ///
+    /// # Errors
+    /// As for [`Self::list_messages`].
+    pub async fn release_file(&self, conversation: ConversationId, file: FileId) -> Result<(), Error> {
+        self.execute(Command::Release { conversation: Ok(conversation), file }).await
+    }
+
     /// Uploads the bytes of a reserved file. After a [temporary](TransferError::is_temporary) error, repeat it with the same bytes.
     ///
     /// # Errors

@@ -28,8 +28,7 @@ pub struct ReceiptsPage {
 /// same `mid` and the same arguments.
 ///
 /// Later messages and changes of a group wait for the response to a change of its members or roles; a removal waits
-/// only if those users are being added. They are sent even if that response is an error. Where that matters, await the
-/// response first.
+/// only if those users are being added. If a removal is refused, the messages behind it fail.
 impl Client {
     /// Creates an ID for a change.
     ///
@@ -53,7 +52,7 @@ impl Client {
         users: Vec<UserId>,
         history: GroupHistory,
     ) -> Result<ConversationId, Error> {
-        match self.query(Command::MakeGroup { mid, name: name.into(), users, history }).await? {
+        match self.write(Command::MakeGroup { mid, name: name.into(), users, history }).await? {
             Answer::Made { conversation } => Ok(conversation),
             _ => Err(Error::UnexpectedAnswer),
         }

@@ -17,6 +17,13 @@
 //!
 //! [`Client::upload`] and [`Client::send_files`] attach files, and [`Client::search`] finds messages.
 //!
+//! # Other writes
+//!
+//! Edits, reactions, read positions, settings and changes of groups go through the outbox too, in order for each conversation. Each has a
+//! `mid`, so a late retry does not undo a later change. A call waits up to 30 s for the response. After [`Error::TimedOut`] the write stays
+//! in the outbox, and [`Update::WriteFailed`] reports it if the server refuses it. Sends that were queued behind a change of the timer or
+//! the removal of a member fail if that is refused.
+//!
 //! # Errors and reconnection
 //!
 //! The client recovers from network failures and failovers by itself. It stops, and emits [`Update::Stopped`], when
@@ -69,12 +76,13 @@ pub use builder::Builder;
 pub use cell_protocol::FileReference;
 pub use cell_protocol::limits::CONVERSATIONS_LIMIT_MAX;
 pub use cell_protocol::{
-    Conversation, ErrorCode, ErrorFrame, MemberView, Message, Page, PageMore, PresenceView, ReceiptView, Resume,
-    WhyFresh, parse_body,
+    Conversation, ErrorCode, ErrorFrame, EventKind, MemberView, Message, Page, PageMore, PageNotice, PresenceView,
+    ReceiptView, Resume, WhyFresh, parse_body,
 };
 pub use cell_types::{
-    Audience, Body, ConversationId, ConversationKind, Cseq, DeviceId, Eseq, FileId, GroupHistory, MemberChange,
-    MemberRole, MessageId, Notice, PushRegistration, QuietHours, Reaction, ReportReason, Timestamp, Ttl, Useq, UserId,
+    Audience, Body, ConversationId, ConversationKind, Cseq, DeviceId, Eseq, FileId, GroupHistory, ListFilter,
+    MemberChange, MemberRole, MessageId, Notice, Notify, PushRegistration, QuietHours, Reaction, ReportReason, Tag,
+    Timestamp, Ttl, Useq, UserId,
 };
 pub use client::{Client, SendHandle};
 pub use error::{Error, SendFailure, StopReason};
@@ -91,4 +99,4 @@ pub use token::TokenError;
 pub use transfer_error::TransferError;
 pub use update::Update;
 pub use updates::Updates;
-pub use view::{ConversationList, MessageList};
+pub use view::{BlockList, ConversationList, MessageList};

@@ -14,7 +14,7 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn pin(&self, conversation: ConversationId, cseq: Cseq) -> Result<(), Error> {
-        self.execute(Command::Pin { conversation: Ok(conversation), cseq, on: true }).await
+        self.execute(Command::Pin { mid: None, conversation: Ok(conversation), cseq, on: true }).await
     }
 
     /// Removes a pin.
@@ -22,7 +22,7 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn unpin(&self, conversation: ConversationId, cseq: Cseq) -> Result<(), Error> {
-        self.execute(Command::Pin { conversation: Ok(conversation), cseq, on: false }).await
+        self.execute(Command::Pin { mid: None, conversation: Ok(conversation), cseq, on: false }).await
     }
 
     /// The pinned messages that this user can see, in ascending order. A message that is deleted, hidden or expired

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use cell_protocol::{PresenceView, WhyFresh};
+use cell_protocol::{ErrorCode, PresenceView, WhyFresh};
 use cell_types::{
-    Audience, Body, ConversationId, Cseq, MemberChange, MemberRole, MessageId, Notice, Reaction, Timestamp, Ttl, Useq,
-    UserId,
+    Audience, Body, ConversationId, Cseq, MemberChange, MemberRole, MessageId, Notice, Notify, Reaction, Timestamp,
+    Ttl, Useq, UserId,
 };
 
 use crate::error::{SendFailure, StopReason};
@@ -65,8 +65,8 @@ pub enum Update {
     Blocked { user: UserId, on: bool },
     /// A message was deleted for this user only ([`Client::hide`](crate::Client::hide)).
     Hidden { conversation: ConversationId, cseq: Cseq },
-    /// This user changed the mute or archive state of a conversation. A `mute_until` of zero means not muted.
-    Arranged { conversation: ConversationId, mute_until: Timestamp, archived: bool },
+    /// This user changed their settings of a conversation. A `mute_until` of zero means not muted.
+    Arranged { conversation: ConversationId, mute_until: Timestamp, archived: bool, marked: bool, notify: Notify },
     /// A member is typing. It repeats while that lasts, and is the first event to be dropped under load.
     Typing { conversation: ConversationId, from: UserId },
     /// Watched users ([`Client::watch`](crate::Client::watch)) went online or offline.
@@ -92,4 +92,9 @@ pub enum Update {
     Shown { to: Audience },
     /// A pin, a rename, a cleared conversation, or a kind of mailbox event that a later release adds.
     Notice(Notice),
+    /// This user's whole view of a conversation has changed. It replaces everything except `last`, which is empty.
+    State(Conversation),
+    /// The server refused a write whose caller had timed out, or that an earlier run left in the outbox. `command` is its name in the
+    /// protocol.
+    WriteFailed { command: &'static str, conversation: Option<ConversationId>, code: ErrorCode, message: String },
 }

@@ -1,19 +1,31 @@
 //! User settings: blocks, hidden messages, mute, archive, presence and push. Other users are not notified of changes.
 
-use cell_protocol::Command;
-use cell_types::{Audience, ConversationId, Cseq, PushRegistration, Timestamp, UserId};
+use cell_protocol::{Answer, Command};
+use cell_types::{Audience, ConversationId, Cseq, Notify, PushRegistration, Timestamp, UserId};
 
 use crate::client::Client;
 use crate::error::Error;
+use crate::view::BlockList;
 
-/// Each call can be retried after a [temporary](Error::is_temporary) error.
+/// The changes are [writes](crate#other-writes), except for those of the push registration.
 impl Client {
     /// Blocks or unblocks `user` in the direct conversation with this user. Groups are not affected.
     ///
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn block(&self, user: UserId, on: bool) -> Result<(), Error> {
-        self.execute(Command::Block { user, on }).await
+        self.execute(Command::Block { mid: None, user, on }).await
+    }
+
+    /// Returns a page of the users whom this user has blocked. Needs the [feature](Self::features) `views`.
+    ///
+    /// # Errors
+    /// As for [`Self::list_messages`].
+    pub async fn blocked_users(&self, cursor: Option<String>) -> Result<BlockList, Error> {
+        match self.query(Command::Blocks { cursor }).await? {
+            Answer::Blocks { users, next } => Ok(BlockList { users, next }),
+            _ => Err(Error::UnexpectedAnswer),
+        }
     }
 
     /// Hides a message for this user only. It keeps its position, without its body. A conversation can have a few
@@ -40,7 +52,15 @@ impl Client {
     /// As for [`Self::list_messages`].
     pub async fn mute(&self, conversation: ConversationId, until: Timestamp) -> Result<(), Error> {
         let conversation = Ok(conversation);
-        self.execute(Command::Arrange { conversation, mute_until: Some(until), archived: None }).await
+        self.execute(Command::Arrange {
+            mid: None,
+            conversation,
+            mute_until: Some(until),
+            archived: None,
+            marked: None,
+            notify: None,
+        })
+        .await
     }
 
     /// Archives or unarchives a conversation.
@@ -49,7 +69,49 @@ impl Client {
     /// As for [`Self::list_messages`].
     pub async fn archive(&self, conversation: ConversationId, on: bool) -> Result<(), Error> {
         let conversation = Ok(conversation);
-        self.execute(Command::Arrange { conversation, mute_until: None, archived: Some(on) }).await
+        self.execute(Command::Arrange {
+            mid: None,
+            conversation,
+            mute_until: None,
+            archived: Some(on),
+            marked: None,
+            notify: None,
+        })
+        .await
+    }
+
+    /// Marks a conversation as unread until its next [`Self::mark_read`], or removes the mark. Needs the [feature](Self::features) `views`.
+    ///
+    /// # Errors
+    /// As for [`Self::list_messages`].
+    pub async fn mark_unread(&self, conversation: ConversationId, on: bool) -> Result<(), Error> {
+        let conversation = Ok(conversation);
+        self.execute(Command::Arrange {
+            mid: None,
+            conversation,
+            mute_until: None,
+            archived: None,
+            marked: Some(on),
+            notify: None,
+        })
+        .await
+    }
+
+    /// Sets which messages of a conversation cause a push notification. Needs the [feature](Self::features) `views`.
+    ///
+    /// # Errors
+    /// As for [`Self::list_messages`].
+    pub async fn set_notify(&self, conversation: ConversationId, notify: Notify) -> Result<(), Error> {
+        let conversation = Ok(conversation);
+        self.execute(Command::Arrange {
+            mid: None,
+            conversation,
+            mute_until: None,
+            archived: None,
+            marked: None,
+            notify: Some(notify),
+        })
+        .await
     }
 
     /// Sets who may see whether this user is online, and when they were last seen.
@@ -57,7 +119,7 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn show_presence(&self, to: Audience) -> Result<(), Error> {
-        self.execute(Command::ShowPresence { to }).await
+        self.execute(Command::ShowPresence { mid: None, to }).await
     }
 
     /// Registers this device for push notifications about messages that none of the user's devices receives. It
@@ -66,7 +128,7 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`]. A provider that the cluster has not configured is refused.
     pub async fn register_push(&self, registration: PushRegistration) -> Result<(), Error> {
-        self.execute(Command::RegisterPush(registration)).await
+        self.query(Command::RegisterPush(registration)).await.map(drop)
     }
 
     /// Removes this device's push registration. Call it when the user signs out, because another user's registration of
@@ -75,6 +137,6 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn unregister_push(&self) -> Result<(), Error> {
-        self.execute(Command::UnregisterPush).await
+        self.query(Command::UnregisterPush).await.map(drop)
     }
 }

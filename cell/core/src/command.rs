@@ -4,6 +4,7 @@ mod cell;
 mod conversation;
 mod file;
 mod group;
+mod identified;
 mod mailbox;
 mod range;
 mod removal;
@@ -24,6 +25,7 @@ pub(crate) use range::forget_rows::forget_rows;
 pub(crate) use removal::sweep::next_entity;
 
 use crate::digest::Recent;
+use crate::record::Marks;
 use crate::tables::Tables;
 use crate::{Command, Effect, Error, Rejection, Reply};
 
@@ -77,7 +79,8 @@ pub(crate) fn run(
         Command::ReplayPushes(replay) => user::push::replay(tables, effects, replay),
         Command::Block(block) => user::block::block(tables, effects, block),
         Command::Hide(hide) => user::hide::hide(tables, effects, hide),
-        Command::Arrange(arrange) => user::arrange::arrange(tables, effects, arrange),
+        Command::Arrange(arrange) => user::arrange::arrange(tables, effects, arrange, Marks::default()),
+        Command::Identified(identified) => identified::run(tables, effects, identified),
         Command::RevokeTokens(revoke) => user::revoke_tokens::revoke_tokens(tables, effects, revoke),
         Command::EraseConversation(erase) => {
             removal::erase_conversation::erase_conversation(tables, effects, erase, None)

@@ -4,7 +4,9 @@
 
 use std::borrow::Cow;
 use std::fmt;
+use std::sync::LazyLock;
 
+use memchr::memmem::Finder;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
@@ -23,6 +25,12 @@ pub fn mentions(body: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
     let array = str::from_utf8(body).ok().and_then(|json| field(json, "mentions"));
     let items = array.and_then(|array| serde_json::from_str::<Vec<&RawValue>>(array).ok());
     items.into_iter().flatten().filter_map(|item| string(item.get())).take(MENTIONS_MAX)
+}
+
+/// False if the body certainly has no mentions, which most bodies show without being parsed.
+pub(crate) fn may_have_mentions(body: &[u8]) -> bool {
+    static NAMES: LazyLock<[Finder<'static>; 2]> = LazyLock::new(|| [Finder::new("mentions\""), Finder::new("\\u00")]);
+    body.starts_with(b"{") && NAMES.iter().any(|name| name.find(body).is_some())
 }
 
 /// A string that is borrowed unless it has escapes.

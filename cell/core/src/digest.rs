@@ -254,7 +254,11 @@ impl Input {
             MailboxKind::AudienceChanged { to } => {
                 self.number(13).number(*to as u64);
             }
-            MailboxKind::WithData { .. } | MailboxKind::GroupDeleted { .. } => {
+            MailboxKind::WithData { .. }
+            | MailboxKind::GroupDeleted { .. }
+            | MailboxKind::WithDetails { .. }
+            | MailboxKind::Summary { .. }
+            | MailboxKind::Marked { .. } => {
                 self.number(15).bytes(&postcard::to_vec(&entry.kind).expect("writing to memory cannot fail"));
             }
             // Its stored form never changes.

@@ -80,6 +80,13 @@ impl Tables {
         self.held_files.get(&holder)?.map_or(Ok(()), |held| self.discard(holder, &held.files))
     }
 
+    /// Discards a file if it is one of this user's unattached files.
+    pub(crate) fn discard_own(&mut self, FileKey(id, file): FileKey, user: &UserId) -> Result<(), Error> {
+        let holder = HolderKey::uploader(id, user);
+        let is_held = self.held_files.get(&holder)?.is_some_and(|held| held.files.contains(&file));
+        if is_held { self.discard(holder, &[file]) } else { Ok(()) }
+    }
+
     fn discard(&mut self, holder: HolderKey, files: &[FileId]) -> Result<(), Error> {
         if files.is_empty() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The set of messages that a user has hidden in a conversation.
+//! A set of messages of a conversation, such as those that a user has hidden.
 
 use cell_types::Cseq;
 use serde::{Deserialize, Serialize};
@@ -78,6 +78,31 @@ impl HiddenMessages {
                 self.runs.drain(from..upto).fold((first, last), |all, run| (all.0.min(run.0), all.1.max(run.1)));
             self.runs.insert(from, merged);
         }
+    }
+
+    /// Removes a message from a set without a cleared prefix.
+    pub(crate) fn remove(&mut self, cseq: Cseq) {
+        if let Some((first, last)) = self.run_of(cseq) {
+            self.runs.retain(|run| run.0 != first);
+            let rest = [(first, Cseq::new(cseq.get() - 1)), (cseq.next(), last)];
+            rest.into_iter().filter(|(first, last)| first <= last).for_each(|(first, last)| self.cover(first, last));
+        }
+    }
+
+    /// Drops the oldest run of a full set.
+    pub(crate) fn make_room(&mut self) {
+        self.keep_newest(RUNS_MAX - 1);
+    }
+
+    pub(crate) fn keep_newest(&mut self, runs_max: usize) {
+        self.runs.drain(..self.runs.len().saturating_sub(runs_max));
+    }
+
+    /// First and last of each run of messages that are not in the set.
+    pub(crate) fn gaps(&self) -> impl Iterator<Item = (Cseq, Cseq)> {
+        let firsts = std::iter::once(Cseq::ZERO).chain(self.runs.iter().map(|run| run.1.next()));
+        let lasts = self.runs.iter().map(|run| run.0.get().saturating_sub(1)).chain([u64::MAX]);
+        firsts.zip(lasts.map(Cseq::new))
     }
 
     /// First and last of each run, ascending.

@@ -42,9 +42,9 @@ pub use fences::FENCE_LIFETIME;
 pub use hidden::HiddenMessages;
 pub use query::scan;
 pub use query::{
-    Admission, Attachment, AttachmentPage, BacklogReader, BatchLimits, ConversationOverview, ConversationScan,
-    ErasureState, EventRun, NumberedEvent, PENDING_PAGE_LEN, Page, PendingDelivery, PendingKind, PendingPage, ReadUpto,
-    SentMessages, UserOverview,
+    Admission, Attachment, AttachmentPage, BacklogReader, BatchLimits, BlockedUsers, ConversationOverview,
+    ConversationScan, DirectoryPage, ErasureState, EventRun, NumberedEvent, PENDING_PAGE_LEN, Page, PendingDelivery,
+    PendingKind, PendingPage, ReadUpto, SentMessages, UserOverview,
 };
 pub use record::{Batch, Command};
 pub use reply::{Erased, Rejection, Reply};

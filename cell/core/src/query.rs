@@ -5,22 +5,28 @@
 mod account;
 mod backend;
 mod backlog;
+mod blocks;
 mod conversations;
+mod directory;
 mod events;
 mod files;
 mod find_conversations;
 mod former;
 mod history;
 mod imported;
+mod list;
 mod mailbox;
 mod members;
+mod notices;
 mod pins;
 mod presence;
 mod push;
+mod replies;
 pub mod scan;
 mod sent;
 mod session;
 mod subscriptions;
+mod summary;
 mod tail;
 mod tokens;
 mod unread;
@@ -31,6 +37,8 @@ use cell_types::{Reaction, UserId};
 use crate::stored::{Amendment, MailboxKind, Message};
 pub use account::ErasureState;
 pub use backlog::{BacklogReader, PendingDelivery, PendingKind};
+pub use blocks::BlockedUsers;
+pub use directory::DirectoryPage;
 pub use files::{Attachment, AttachmentPage};
 pub use find_conversations::ConversationScan;
 pub use members::{Page, ReadUpto};
@@ -61,7 +69,10 @@ fn entry_bytes(kind: &MailboxKind) -> usize {
         | MailboxKind::Read { user, .. }
         | MailboxKind::Delivered { user, .. } => user.as_str().len(),
         MailboxKind::Group { name, .. } => name.len(),
-        MailboxKind::WithData { group, .. } => return entry_bytes(group) + kind.data_len(),
+        MailboxKind::WithData { .. } | MailboxKind::WithDetails { .. } => {
+            return entry_bytes(kind.unwrapped()) + kind.data_len();
+        }
+        MailboxKind::Summary { summary, .. } => return 4 * MESSAGE_OVERHEAD + summary.labels.frame_len(),
         MailboxKind::GroupDeleted { by, .. } => by.as_ref().map_or(0, |by| by.as_str().len()),
         MailboxKind::Member { user, by, .. } => user.as_str().len() + by.as_str().len(),
         MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => body.as_bytes().len(),
@@ -70,6 +81,7 @@ fn entry_bytes(kind: &MailboxKind) -> usize {
         | MailboxKind::Head { .. }
         | MailboxKind::Hidden { .. }
         | MailboxKind::Arranged { .. }
+        | MailboxKind::Marked { .. }
         | MailboxKind::AudienceChanged { .. } => 0,
         MailboxKind::Timer { by, .. } => by.as_str().len(),
         MailboxKind::Notice(notice) => notice.text_len(),

@@ -8,6 +8,7 @@ mod delivery;
 mod erasure;
 mod file;
 mod group;
+mod identified;
 mod import;
 mod moderation;
 mod post;
@@ -42,6 +43,7 @@ pub use delivery::{
 pub use erasure::ErasureCommand;
 pub use file::{FileCommand, Requester, ReserveFile};
 pub use group::{BroadcastHead, ChangeMembers, MakeGroup};
+pub use identified::{Identified, Marks, ReadAll, Write};
 pub use import::{Import, ImportOutcome, ImportedMessage, Violation};
 pub use moderation::{Moderated, Report, Screened, Screening, Verdict};
 pub use post::{Author, Post};
@@ -219,6 +221,7 @@ pub enum Command {
     Erasure(Box<ErasureCommand>),
     /// Every send, from [`Level::TAGGED_RECORDS`] on. The other variants of a send remain for older log entries.
     Post(#[serde(with = "cell_types::tagged")] Box<Post>),
+    Identified(Box<Identified>),
 }
 
 /// Bootstraps a cell with its identity and ranges. It is the cell's first command, and a repeat changes nothing.

@@ -123,7 +123,8 @@ pub enum Rejection {
     Backlog,
     #[error("limit reached: {0}")]
     LimitReached(&'static str),
-    #[error("the other user has blocked you")]
+    /// The text does not reveal the block, because clients show it to users.
+    #[error("not sent")]
     Blocked,
     #[error("you cannot block yourself; specify another user")]
     Oneself,

@@ -5,8 +5,11 @@ mod cell;
 mod mailbox;
 mod profile;
 mod push;
+mod summary;
 
 pub use cell::{Identity, OwnedRange, Registered, Setting, Settings, SigningKey};
 pub use mailbox::{Amendment, Lineage, MailboxEntry, MailboxKind, Message, MessageFlags};
 pub use profile::{Profile, ProfileFields};
 pub use push::{DeadPush, PushDevice};
+pub(crate) use summary::GroupCounts;
+pub use summary::{ConversationSummary, Counterpart, Details, Labels, OwnSettings, Standing};

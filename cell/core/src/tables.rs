@@ -10,18 +10,20 @@ use crate::cell::{Cell, Position};
 use crate::expiry_index::ExpiryIndex;
 use crate::fences::Fence;
 use crate::row::{
-    ActivityKey, Ban, BanKey, Bucket, BucketKey, Change, ChangeKey, Conversation, DeliveredReceiptKey, Discarded,
-    DiscardedKey, Erasure, ErasureKey, EventBlock, EventBlockKey, Expiry, ExpiryKey, File, FileKey, Group,
+    ActivityKey, Ban, BanKey, Bucket, BucketKey, ByTag, Change, ChangeKey, Conversation, DeliveredReceiptKey,
+    Discarded, DiscardedKey, Erasure, ErasureKey, EventBlock, EventBlockKey, Expiry, ExpiryKey, File, FileKey, Group,
     GroupDetails, GroupDetailsKey, GroupKey, GroupUpdate, GroupUpdateKey, GroupView, GroupViewKey, HeadBroadcast,
-    HeadBroadcastKey, Held, Holder, HolderKey, LongBody, LongBodyKey, MailboxBlock, MailboxBlockKey, Member, MemberKey,
-    MemberSettings, MemberSettingsKey, MessageBlock, MessageBlockKey, Outbox, OutboxKey, Pending, PendingKey,
-    PendingReceipt, PendingSettings, PendingSettingsKey, ProfileKey, PushKey, Pushes, ReadReceiptKey, Restrictions,
-    RestrictionsKey, SettingsView, SettingsViewKey, SigningKeyId, Uploading, User, Withdrawal, WithdrawalKey,
+    HeadBroadcastKey, Held, Holder, HolderKey, LabelsKey, ListedKey, LongBody, LongBodyKey, MailboxBlock,
+    MailboxBlockKey, Member, MemberKey, MemberSettings, MemberSettingsKey, Mentioned, MentionedKey, MessageBlock,
+    MessageBlockKey, Outbox, OutboxKey, OwnReadKey, OwnRequestsKey, Pending, PendingKey, PendingReceipt,
+    PendingSettings, PendingSettingsKey, ProfileKey, PushKey, Pushes, ReadReceiptKey, Replies, RepliesKey, Requests,
+    RequestsKey, Restrictions, RestrictionsKey, SettingsView, SettingsViewKey, SigningKeyId, Tagged, TaggedKey,
+    Uploading, User, Withdrawal, WithdrawalKey,
 };
 use crate::row::{Outsider, OutsiderIn, OutsiderKey, PushOwner, PushOwnerKey};
 use crate::store::LargeIndex;
 use crate::store::{Checkpoint, Disk, Entity, Index, RowKey, Table};
-use crate::stored::{Profile, SigningKey};
+use crate::stored::{Labels, Profile, SigningKey};
 use crate::subscriptions::PendingIndex;
 use crate::transfer::{Changes, Transfers};
 use crate::{Effect, Error, Rejection};
@@ -44,6 +46,7 @@ pub(crate) struct Tables {
     pub(crate) discarded_index: Index<DiscardedKey>,
     pub(crate) fences: Index<Fence>,
     pub(crate) outsider_index: LargeIndex<OutsiderIn>,
+    pub(crate) tag_index: LargeIndex<ByTag>,
     pub(crate) expiry_index: ExpiryIndex,
     pub(crate) pending_index: PendingIndex,
     /// One for each move out of this cell.
@@ -87,6 +90,15 @@ pub(crate) struct Tables {
     pub(crate) discarded_files: Table<DiscardedKey, Discarded>,
     pub(crate) outsiders: Table<OutsiderKey, Outsider>,
     pub(crate) push_owners: Table<PushOwnerKey, PushOwner>,
+    pub(crate) listed: Table<ListedKey, ConversationId>,
+    pub(crate) labels: Table<LabelsKey, Labels>,
+    pub(crate) mentioned: Table<MentionedKey, Mentioned>,
+    pub(crate) replies: Table<RepliesKey, Replies>,
+    pub(crate) requests: Table<RequestsKey, Requests>,
+    pub(crate) own_requests: Table<OwnRequestsKey, Requests>,
+    pub(crate) own_reads: Table<OwnReadKey, PendingReceipt>,
+    pub(crate) tagged: Table<TaggedKey, Tagged>,
+
     disk: Arc<Disk>,
 }
 
@@ -127,7 +139,20 @@ macro_rules! each_table {
             restrictions,
             files,
             held_files,
-            discarded_files, outsiders, push_owners, fences: _, outsider_index: _,
+            discarded_files,
+            outsiders,
+            push_owners,
+            listed,
+            labels,
+            mentioned,
+            replies,
+            requests,
+            own_requests,
+            own_reads,
+            tagged,
+            fences: _,
+            outsider_index: _,
+            tag_index: _,
             cell: _,
             position: _,
             transfers: _,
@@ -146,7 +171,8 @@ macro_rules! each_table {
         } = $tables;
         each_table!(@ $table => $do; mailboxes members activity messages events dedupe outboxes read_receipts delivered_receipts
             groups member_changes group_views head_broadcasts signing_keys pushes member_settings pending_settings settings_views
-            withdrawals expiries pending profiles bans erasures group_details group_updates restrictions files held_files discarded_files outsiders push_owners long_bodies users conversations);
+            withdrawals expiries pending profiles bans erasures group_details group_updates restrictions files held_files discarded_files outsiders push_owners
+            listed labels mentioned replies requests own_requests own_reads tagged long_bodies users conversations);
     }};
     (@ $table:ident => $do:expr; $($name:ident)*) => { $({ let $table = $name; $do; })* };
 }
@@ -169,6 +195,7 @@ impl Tables {
             discarded_index: Index::open(&disk)?,
             fences: Index::open(&disk)?,
             outsider_index: LargeIndex::new(),
+            tag_index: LargeIndex::new(),
             expiry_index: ExpiryIndex::open(&disk)?,
             pending_index: PendingIndex::default(),
             changes,
@@ -209,6 +236,15 @@ impl Tables {
             discarded_files: Table::new(Arc::clone(&disk)),
             outsiders: Table::new(Arc::clone(&disk)),
             push_owners: Table::new(Arc::clone(&disk)),
+            listed: Table::new(Arc::clone(&disk)),
+            labels: Table::new(Arc::clone(&disk)),
+            mentioned: Table::new(Arc::clone(&disk)),
+            replies: Table::new(Arc::clone(&disk)),
+            requests: Table::new(Arc::clone(&disk)),
+            own_requests: Table::new(Arc::clone(&disk)),
+            own_reads: Table::new(Arc::clone(&disk)),
+            tagged: Table::new(Arc::clone(&disk)),
+
             disk,
         };
         tables.backlog.set_limit(tables.cell.backlog_max);
@@ -274,6 +310,7 @@ impl Tables {
                 self.head_broadcasts.has(key.as_slice())?,
                 self.pending_settings.has(key.as_slice())?,
                 self.withdrawals.has(key.as_slice())?,
+                self.own_reads.has(key.as_slice())?,
             ];
             let Some(is_pending) = is_pending.into_iter().flatten().next() else {
                 self.index_other_row(key.as_slice())?;
@@ -298,6 +335,8 @@ impl Tables {
     fn index_other_row(&mut self, key: &[u8]) -> Result<(), Error> {
         if let Some(key) = OutsiderKey::from_bytes(key) {
             self.outsider_index.set(OutsiderIn(key.member, key.conversation), self.outsiders.get(&key)?.is_some());
+        } else if let Some(key) = TaggedKey::from_bytes(key) {
+            self.tag_index.set(ByTag(key.1, key.0), self.tagged.get(&key)?.is_some());
         } else if let Some(key) = DiscardedKey::from_bytes(key) {
             self.discarded_index.set(&key, self.discarded_files.get(&key)?.is_some());
         } else if let Some(key @ HolderKey(id, Holder::Uploader(user))) = HolderKey::from_bytes(key) {
@@ -380,7 +419,7 @@ impl Tables {
         let own = (self.cell.clone(), self.position.clone(), self.transfers.clone());
         let keys = self.backlog.freeze().chain(self.push_users.freeze()).chain(self.expiry_index.freeze());
         let keys = keys.chain(self.uploading.freeze()).chain(self.discarded_index.freeze());
-        let keys = keys.chain(self.fences.freeze()).chain(self.outsider_index.freeze());
+        let keys = keys.chain(self.fences.freeze()).chain(self.outsider_index.freeze()).chain(self.tag_index.freeze());
         let empty_rows =
             keys.chain(self.running_erasures.freeze()).map(|(key, is_present)| (key, is_present.then(Vec::new)));
         let indexes = Box::new(empty_rows.chain(self.pending_index.freeze()));
@@ -394,6 +433,7 @@ impl Tables {
         each_table!(&mut *self, table => table.set_disk(Arc::clone(&disk)));
         self.pending_index.drop_frozen();
         self.outsider_index.drop_frozen();
+        self.tag_index.drop_frozen();
         self.disk = disk;
     }
 

@@ -1,5 +1,6 @@
 //! Tests that span several commands, and what all tests of this crate share.
 
+mod describe;
 mod erasure;
 mod files;
 mod golden;
@@ -7,6 +8,7 @@ mod golden_accounts;
 mod golden_backend;
 mod golden_files;
 mod golden_restore;
+mod golden_views;
 pub(crate) mod import;
 mod large_groups;
 mod moderation;

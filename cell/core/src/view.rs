@@ -3,52 +3,13 @@
 mod backend;
 mod push;
 
-use cell_types::{Audience, Body, ConversationId, Cseq, DeviceId, Eseq, HistoryEpoch, Timestamp, Ttl, Useq, UserId};
+use cell_types::{Audience, Cseq, DeviceId, Eseq, HistoryEpoch, Useq};
 
-use crate::stored::{MailboxEntry, Message};
+use crate::stored::{MailboxEntry, MailboxKind, Message};
 pub use backend::{Description, LoggedEvent};
 pub use push::{Badges, MutedGroup, PendingPushes, PushItem};
 
-/// A conversation as its member sees it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConversationSummary {
-    pub id: ConversationId,
-    pub with: Counterpart,
-    pub head: Cseq,
-    pub read: Cseq,
-    /// Messages after `read` that are neither deleted, expired nor hidden.
-    pub unread: u64,
-    /// The other user's read and delivery watermarks in a direct conversation.
-    pub peer: Option<(Cseq, Cseq)>,
-    pub own: OwnSettings,
-    /// The newest messages that the member's home holds, oldest first.
-    pub last: Vec<Message>,
-    /// The time to live of its messages.
-    pub ttl: Option<Ttl>,
-    /// What the backend has attached to a group.
-    pub data: Option<Body>,
-}
-
-/// A member's own settings in a conversation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct OwnSettings {
-    /// Whether the member has blocked the other user of a direct conversation.
-    pub blocked: bool,
-    /// Zero if the conversation is not muted. The time may be in the past.
-    pub mute_until: Timestamp,
-    pub archived: bool,
-}
-
-/// The other side of a conversation.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Counterpart {
-    /// The other user, or oneself in a chat with oneself.
-    User(UserId),
-    Group {
-        name: String,
-        members: u32,
-    },
-}
+pub use crate::stored::{ConversationSummary, Counterpart, OwnSettings};
 
 /// How a session of a device starts.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,7 +43,7 @@ pub struct ConversationPage {
     pub conversations: Vec<ConversationSummary>,
     /// Continues after the last of these; none at the end.
     pub next: Option<Useq>,
-    /// Unread messages in all of the user's conversations that are not muted.
+    /// Unread messages in all conversations that match the filter and are not muted.
     pub unread: u64,
 }
 
@@ -115,7 +76,7 @@ pub enum HistoryPage {
 }
 
 /// A page of history, ascending.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History {
     pub messages: Vec<Message>,
     /// Older ones than the first exist.
@@ -124,6 +85,21 @@ pub struct History {
     pub more_after: bool,
     /// For `Since`: the event number from which to continue.
     pub eseq: Eseq,
+    pub replies: ReplyCounts,
+    /// Ascending.
+    pub notices: Vec<HistoryNotice>,
+}
+
+/// The number of replies to each message that has any.
+pub type ReplyCounts = std::collections::BTreeMap<Cseq, u32>;
+
+/// A change of members, name or timer, with its place in history.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HistoryNotice {
+    /// The last message before it.
+    pub after: Cseq,
+    pub eseq: Eseq,
+    pub event: MailboxKind,
 }
 
 /// What the state holds in memory.

@@ -1,13 +1,15 @@
 //! A conversation as a member sees it, with its JSON and its encoding between replicas.
 
-use cell_types::{Body, ConversationId, ConversationKind, Cseq, Timestamp, Ttl, UserId, tagged};
+use cell_types::{
+    Body, ConversationId, ConversationKind, Cseq, Eseq, MemberRole, Notify, Tag, Timestamp, Ttl, UserId, tagged,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use crate::json::ObjectWriter;
 use crate::message::{Message, MessageWire};
 use crate::server::{OwnView, PeerView};
-use crate::wire::{all, opaque, present, ttl_of};
+use crate::wire::{all, known, opaque, present, role_of, ttl_of};
 
 /// A conversation as one member sees it. Later releases add fields.
 // Applications store this type, so a new field needs `#[serde(default)]`.
@@ -36,10 +38,38 @@ pub struct Conversation {
     /// The messages after `read` that the server found deleted, expired or hidden. They do not count as unread.
     #[serde(default)]
     pub unread_gone: u64,
+    /// The unread messages that mention this member.
+    #[serde(default)]
+    pub mentions: u64,
+    /// This member has marked it as unread.
+    #[serde(default)]
+    pub marked: bool,
+    /// This member's role in a group.
+    #[serde(default)]
+    pub role: Option<MemberRole>,
+    /// No client may write in it.
+    #[serde(default)]
+    pub frozen: bool,
+    /// This member's clients may not write in it.
+    #[serde(default)]
+    pub silenced: bool,
+    /// The application's own name for it.
+    #[serde(default)]
+    pub key: Option<String>,
+    /// The labels that the application's backend has given to it.
+    #[serde(default)]
+    pub tags: Vec<Tag>,
+    /// Which of its messages cause a push notification for this member.
+    #[serde(default)]
+    pub notify: Notify,
+    /// In a large group, the event after which `hist` with `since` returns every later change.
+    #[serde(default)]
+    pub eseq: Option<Eseq>,
 }
 
 tagged!(Conversation {
-    id, kind, head, read; nested last; 1 with, 2 name, 3 members, 4 peer, 5 own, 6 ttl, 7 data, 8 unread_gone
+    id, kind, head, read; nested last; 1 with, 2 name, 3 members, 4 peer, 5 own, 6 ttl, 7 data, 8 unread_gone,
+    9 mentions, 10 marked, 11 role, 12 frozen, 13 silenced, 14 key, 15 tags, 16 notify, 17 eseq
 });
 
 impl Conversation {
@@ -59,6 +89,15 @@ impl Conversation {
             ttl: None,
             data: None,
             unread_gone: 0,
+            mentions: 0,
+            marked: false,
+            role: None,
+            frozen: false,
+            silenced: false,
+            key: None,
+            tags: Vec::new(),
+            notify: Notify::All,
+            eseq: None,
         }
     }
 
@@ -92,6 +131,11 @@ impl Conversation {
     }
 
     pub(crate) fn write_fields(&self, object: &mut ObjectWriter<'_>) {
+        self.write_summary(object, Some(&self.last));
+    }
+
+    /// A `state` event has no `last`.
+    pub(crate) fn write_summary(&self, object: &mut ObjectWriter<'_>, last: Option<&[Message]>) {
         object.plain("conv", self.id);
         object.value("kind", &self.kind);
         object.optional("with", &self.with);
@@ -107,11 +151,22 @@ impl Conversation {
             object.number("mute_until", mute_until.as_millis());
         }
         object.flag_if_set("archived", archived);
-        object.array("last", &self.last, Message::write_json);
+        if let Some(last) = last {
+            object.array("last", last, Message::write_json);
+        }
         object.optional("ttl_ms", &self.ttl.map(Ttl::as_millis));
         if let Some(data) = &self.data {
             object.raw("data", data.as_bytes());
         }
+        object.optional("mentions", &Some(self.mentions).filter(|mentions| *mentions > 0));
+        object.flag_if_set("marked", self.marked);
+        object.optional("role", &self.role);
+        object.flag_if_set("frozen", self.frozen);
+        object.flag_if_set("silenced", self.silenced);
+        object.optional("key", &self.key);
+        object.optional("tags", &Some(&self.tags).filter(|tags| !tags.is_empty()));
+        object.optional("notify", &Some(self.notify).filter(|notify| *notify != Notify::All));
+        object.optional("eseq", &self.eseq);
     }
 }
 
@@ -138,6 +193,21 @@ pub(crate) struct ConversationWire<'a> {
     ttl_ms: u64,
     #[serde(borrow, default, deserialize_with = "present")]
     data: Option<&'a RawValue>,
+    #[serde(default)]
+    mentions: u64,
+    #[serde(default)]
+    marked: bool,
+    role: Option<String>,
+    #[serde(default)]
+    frozen: bool,
+    #[serde(default)]
+    silenced: bool,
+    key: Option<String>,
+    #[serde(default)]
+    tags: Vec<Tag>,
+    #[serde(default)]
+    notify: String,
+    eseq: Option<Eseq>,
 }
 
 impl From<ConversationWire<'_>> for Conversation {
@@ -145,7 +215,32 @@ impl From<ConversationWire<'_>> for Conversation {
         let ConversationWire { conv: id, kind, with, name, members, head, read, peer, .. } = wire;
         let own = OwnView { blocked: wire.blocked, mute_until: wire.mute_until, archived: wire.archived };
         let (last, ttl, data) = (all(wire.last), ttl_of(wire.ttl_ms), wire.data.map(opaque));
-        Self { id, kind, with, name, members, head, read, peer, own, last, ttl, data, unread_gone: 0 }
-            .with(|conversation| conversation.set_unread(wire.unread.unwrap_or(u64::MAX)))
+        let ConversationWire { mentions, marked, frozen, silenced, key, tags, eseq, .. } = wire;
+        let (role, notify) = (wire.role.as_deref().map(role_of), known(&wire.notify).unwrap_or_default());
+        Self {
+            id,
+            kind,
+            with,
+            name,
+            members,
+            head,
+            read,
+            peer,
+            own,
+            last,
+            ttl,
+            data,
+            unread_gone: 0,
+            mentions,
+            marked,
+            role,
+            frozen,
+            silenced,
+            key,
+            tags,
+            notify,
+            eseq,
+        }
+        .with(|conversation| conversation.set_unread(wire.unread.unwrap_or(u64::MAX)))
     }
 }

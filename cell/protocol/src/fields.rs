@@ -4,7 +4,10 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use cell_types::push::DAY_MINUTES;
-use cell_types::{Cseq, Eseq, FileId, GroupHistory, PushRegistration, QuietHours, Timestamp, Ttl, UserId};
+use cell_types::{
+    ConversationId, Cseq, Eseq, FileId, GroupHistory, ListFilter, PushRegistration, QuietHours, Tag, Timestamp, Ttl,
+    UserId,
+};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -241,20 +244,73 @@ impl Codec<GroupHistory> for History {
     }
 }
 
-/// Optional if `mute_until` is given.
+/// Optional if another setting is given.
 pub(crate) struct Archived;
 
 impl Codec<Option<bool>> for Archived {
     fn read(&self, object: &Object<'_>) -> Result<Option<bool>, Fault> {
         let archived = Optional(Flag(Field::Archived)).read(object)?;
-        if archived.is_none() && object.optional(Field::MuteUntil)?.is_none() {
-            return Err(Fault::bad_request("at least one of `mute_until` and `archived` is required"));
+        let is_given = |field| object.get(field).is_ok_and(|value| value.is_some_and(|value| value.raw() != "null"));
+        if archived.is_none() && ![Field::MuteUntil, Field::Marked, Field::Notify].into_iter().any(is_given) {
+            return Err(Fault::bad_request(
+                "at least one of `mute_until`, `archived`, `marked` and `notify` is required",
+            ));
         }
         Ok(archived)
     }
 
     fn write(&self, archived: &Option<bool>, object: &mut ObjectWriter<'_>) {
         Optional(Flag(Field::Archived)).write(archived, object);
+    }
+}
+
+/// The filters of `convs`. A conversation that no server issued matches nothing.
+pub(crate) struct Selection;
+
+impl Selection {
+    const KIND: Optional<Choice> = Optional(Choice(Field::Kind, "`direct` or `group`"));
+}
+
+impl Codec<ListFilter> for Selection {
+    fn read(&self, object: &Object<'_>) -> Result<ListFilter, Fault> {
+        Ok(ListFilter {
+            conversation: Optional(Conv).read(object)?.map(|named| named.unwrap_or(ConversationId::FIRST)),
+            tag: Optional(Id(Field::Tag)).read(object)?,
+            unread: Optional(Flag(Field::Unread)).read(object)?.unwrap_or_default(),
+            archived: Optional(Flag(Field::Archived)).read(object)?,
+            kind: Self::KIND.read(object)?,
+        })
+    }
+
+    fn write(
+        &self,
+        ListFilter { conversation, tag, unread, archived, kind }: &ListFilter,
+        object: &mut ObjectWriter<'_>,
+    ) {
+        Optional(Conv).write(&conversation.map(Ok), object);
+        Optional(Id(Field::Tag)).write(tag, object);
+        object.flag_if_set("unread", *unread);
+        Optional(Flag(Field::Archived)).write(archived, object);
+        Self::KIND.write(kind, object);
+    }
+}
+
+/// `all`, with the tag that limits it.
+pub(crate) struct All;
+
+impl Codec<Option<Tag>> for All {
+    fn read(&self, object: &Object<'_>) -> Result<Option<Tag>, Fault> {
+        if !object.required(Field::All)?.flag()?
+            || object.optional(Field::Conv)?.or(object.optional(Field::Upto)?).is_some()
+        {
+            return Err(Fault::bad_request("`all` must be true, and excludes `conv` and `upto`"));
+        }
+        Optional(Id(Field::Tag)).read(object)
+    }
+
+    fn write(&self, tag: &Option<Tag>, object: &mut ObjectWriter<'_>) {
+        object.flag("all", true);
+        Optional(Id(Field::Tag)).write(tag, object);
     }
 }
 

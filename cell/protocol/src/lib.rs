@@ -49,8 +49,8 @@ pub use parse_server::parse_server;
 pub use posted::{Poll, PostedCommand, parse_commands, parse_device, parse_poll};
 pub use search::{InvalidFilter, SearchFilter, SearchScope};
 pub use server::{
-    Answer, Event, EventKind, Limits, MemberView, OwnView, PageMore, PeerView, PresenceView, ProfileView, ReceiptView,
-    ServerFrame, Snapshot, Welcome, WhyFresh,
+    Answer, Event, EventKind, Limits, MemberView, OwnView, PageMore, PageNotice, PeerView, PresenceView, ProfileView,
+    ReceiptView, ServerFrame, Snapshot, Welcome, WhyFresh,
 };
 pub use smuggled::{parse_body, smuggles_json};
 pub use write_client::write_client;

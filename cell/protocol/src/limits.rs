@@ -51,6 +51,9 @@ pub const GROUP_USERS_MAX: usize = 256;
 /// The most users whose presence one session watches, which is about what a screen shows.
 pub const WATCHED_USERS_MAX: usize = 200;
 
+/// Users of a `blocks` page.
+pub const BLOCKS_PAGE_LEN: usize = 200;
+
 /// The most users in one `profiles`, which covers the senders on a page of history.
 pub const PROFILES_MAX: usize = 50;
 

@@ -38,9 +38,12 @@ pub struct Message {
     /// The application's backend posted it as a system message. `from` need not be a member.
     #[serde(default)]
     pub system: bool,
+    /// The number of its replies that are not deleted. Pages of history and searches have it, and events do not.
+    #[serde(default)]
+    pub replies: u32,
 }
 
-tagged!(Message { conversation, cseq, from, mid, ts, body; 1 rev, 2 deleted, 3 hidden, 4 re, 5 reactions, 6 exp, 7 system });
+tagged!(Message { conversation, cseq, from, mid, ts, body; 1 rev, 2 deleted, 3 hidden, 4 re, 5 reactions, 6 exp, 7 system, 8 replies });
 
 impl Message {
     /// A message without any optional field. It is deleted if it has no body.
@@ -60,6 +63,7 @@ impl Message {
             reactions: Vec::new(),
             exp: None,
             system: false,
+            replies: 0,
         }
     }
 
@@ -111,6 +115,9 @@ impl Message {
             object.number("exp", exp.as_millis());
         }
         object.flag_if_set("system", self.system);
+        if self.replies > 0 {
+            object.number("replies", self.replies.into());
+        }
     }
 }
 
@@ -135,14 +142,32 @@ pub(crate) struct MessageWire<'a> {
     exp: Option<Timestamp>,
     #[serde(default)]
     system: bool,
+    #[serde(default)]
+    replies: u32,
 }
 
 impl From<MessageWire<'_>> for Message {
     fn from(wire: MessageWire<'_>) -> Self {
-        let MessageWire { conv, cseq, from, mid, ts, body, rev, deleted, hidden, re, reacts, exp, system } = wire;
+        let MessageWire { conv, cseq, from, mid, ts, body, rev, deleted, hidden, re, reacts, exp, system, replies } =
+            wire;
         let by =
             |(reaction, users): (Reaction, Vec<UserId>)| users.into_iter().map(move |user| (user, reaction.clone()));
         let (body, reactions) = (body.map(opaque), reacts.into_iter().flat_map(by).collect());
-        Self { conversation: conv, cseq, from, mid, ts, body, rev, deleted, hidden, re, reactions, exp, system }
+        Self {
+            conversation: conv,
+            cseq,
+            from,
+            mid,
+            ts,
+            body,
+            rev,
+            deleted,
+            hidden,
+            re,
+            reactions,
+            exp,
+            system,
+            replies,
+        }
     }
 }

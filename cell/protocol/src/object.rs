@@ -42,6 +42,7 @@ fields! {
     MuteUntil "mute_until", Archived "archived",
     TtlMs "ttl_ms", Presence "presence", Reason "reason",
     Files "files", File "file", Size "size", Q "q", Mentions "mentions",
+    Marked "marked", Notify "notify", All "all", Tag "tag", Unread "unread", Kind "kind",
 }
 
 /// An object's known fields. Fields that the frame at hand does not have are never asked for, hence ignored.

@@ -6,8 +6,8 @@
 mod declare;
 
 use cell_types::{
-    Audience, Body, ConversationId, Cseq, FileId, FileName, GroupHistory, Level, MemberRole, MessageId,
-    PushRegistration, Reaction, ReportReason, Timestamp, Ttl, UserId,
+    Audience, Body, ConversationId, Cseq, FileId, FileName, GroupHistory, Level, ListFilter, MemberRole, MessageId,
+    Notify, PushRegistration, Reaction, ReportReason, Tag, Timestamp, Ttl, UserId,
 };
 
 use crate::client::{ConversationRef, NoSuchConversation, Page, Target};
@@ -55,6 +55,10 @@ fn weight_of(users: &[UserId]) -> u64 {
     users.len().div_ceil(USERS_PER_WEIGHT).max(1) as u64
 }
 
+const fn views_if(is_needed: bool) -> Level {
+    if is_needed { Level::VIEWS } else { Level::OLDEST }
+}
+
 operations! {
     Send = "send" {
         to: Target = json::To,
@@ -82,6 +86,7 @@ operations! {
     } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     React = "react" {
+        mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
         reaction: Reaction = json::Id(Field::Key),
@@ -97,7 +102,8 @@ operations! {
     Conversations = "convs" {
         cursor: Option<String> = Optional(json::Cursor),
         limit: Option<u64> = Optional(json::Number(Field::Limit)),
-    } => { order: Query, route: Route::User, weight: 1 }
+        filter: ListFilter = json::Selection,
+    } => { order: Query, route: Route::User, weight: 1, level: views_if(!filter.selects_all()) }
 
     Read = "read" {
         conversation: ConversationRef = json::Conv,
@@ -172,6 +178,7 @@ operations! {
 
     /// Blocks or unblocks a user in the direct conversation with the requesting user.
     Block = "block" or "unblock" if !*on, {
+        mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         user: UserId = json::Id(Field::User),
         on: bool = json::IsNamed("block"),
     } => { order: Change, route: Route::Direct(user), weight: 1 }
@@ -184,25 +191,36 @@ operations! {
 
     /// Changes this user's settings of a conversation. Absent fields stay unchanged.
     Arrange = "set" {
+        mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         conversation: ConversationRef = json::Conv,
         /// Zero unmutes the conversation.
         mute_until: Option<Timestamp> = Optional(json::Number(Field::MuteUntil)),
         archived: Option<bool> = json::Archived,
-    } => { order: Change, route: Route::UserAbout(conversation), weight: 1 }
+        marked: Option<bool> = Optional(json::Flag(Field::Marked)),
+        notify: Option<Notify> = Optional(json::Choice(Field::Notify, "`all`, `mentions` or `none`")),
+    } => {
+        order: Change,
+        route: Route::UserAbout(conversation),
+        weight: 1,
+        level: views_if(marked.is_some() || notify.is_some())
+    }
 
     /// Makes messages that are sent from now on expire after this time. `None` disables the timer.
     SetTimer = "timer" {
+        mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         conversation: ConversationRef = json::Conv,
         ttl: Option<Ttl> = json::TtlMs,
     } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Sets who may see when this user is online.
     ShowPresence = "show" {
+        mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         to: Audience = json::Choice(Field::Presence, "`everybody`, `contacts` or `nobody`"),
     } => { order: Change, route: Route::User, weight: 1 }
 
     /// Pins or unpins a message for all members.
     Pin = "pin" {
+        mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
         on: bool = json::Flag(Field::On),
@@ -256,10 +274,27 @@ operations! {
         cursor: Option<String> = Optional(json::Cursor),
         limit: Option<u64> = Optional(json::Number(Field::Limit)),
     } => { order: Query, route: conversation.as_ref().map_or(Route::User, Route::Conversation), weight: 1 }
+
+    /// Reads all of this user's conversations, or those with a tag. Its frame is a `read` with `all`.
+    ReadAll = "read.all" or "read" if true, {
+        mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
+        tag: Option<Tag> = json::All,
+    } => { order: Change, route: Route::User, weight: 1, level: Level::VIEWS }
+
+    /// Lists the users whom this user has blocked.
+    Blocks = "blocks" {
+        cursor: Option<String> = Optional(json::Cursor),
+    } => { order: Query, route: Route::User, weight: 1, level: Level::VIEWS }
+
+    /// Discards a file that this user has reserved and not attached.
+    Release = "release" {
+        conversation: ConversationRef = json::Conv,
+        file: FileId = json::File,
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::MEDIA }
 }
 
 /// The features that `welcome` lists, and the level from which each is available.
-const FEATURES: [(&str, Level); 7] = [
+const FEATURES: [(&str, Level); 8] = [
     ("clear", Level::OLDEST),
     (FILES, Level::OLDEST),
     ("pins", Level::OLDEST),
@@ -267,6 +302,7 @@ const FEATURES: [(&str, Level); 7] = [
     ("rename", Level::OLDEST),
     ("reports", Level::OLDEST),
     ("search", Level::OLDEST),
+    ("views", Level::VIEWS),
 ];
 
 /// The feature that also needs a store.
@@ -287,6 +323,22 @@ impl Command {
     /// A `send` without any optional field.
     pub const fn send(to: Target, mid: MessageId, body: Body) -> Self {
         Self::Send { to, mid, body, after: None, re: None, files: Vec::new() }
+    }
+
+    /// The `mid` of a command that may omit it.
+    pub const fn optional_mid(&mut self) -> Option<&mut Option<MessageId>> {
+        match self {
+            Self::React { mid, .. }
+            | Self::Leave { mid, .. }
+            | Self::ChangeRole { mid, .. }
+            | Self::Block { mid, .. }
+            | Self::Arrange { mid, .. }
+            | Self::SetTimer { mid, .. }
+            | Self::ShowPresence { mid, .. }
+            | Self::Pin { mid, .. }
+            | Self::ReadAll { mid, .. } => Some(mid),
+            _ => None,
+        }
     }
 
     pub const fn order(&self) -> Order {

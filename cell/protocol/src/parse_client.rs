@@ -55,6 +55,7 @@ fn frame(object: &Object<'_>) -> Result<ClientFrame, Fault> {
             return Ok(ClientFrame { ack, message: ClientMessage::Typing { conversation } });
         }
         "hello" => return Ok(ClientFrame { ack, message: ClientMessage::Hello(hello(object)?) }),
+        "read" if object.optional(Field::All)?.map(Value::flag).transpose()? == Some(true) => Operation::ReadAll,
         name => Operation::of(name).ok_or_else(|| unknown_command(name))?,
     };
     let id = object.required(Field::Id)?.number_u32()?;

@@ -1,18 +1,19 @@
 //! Parses a server's frames leniently: fields and kinds that a later version added are skipped.
 
+mod event;
+
 use std::borrow::Cow;
 
-use cell_types::{Audience, ConversationId, Cseq, Eseq, FileId, FileName, Reaction, Timestamp, Useq, UserId};
+use cell_types::{Audience, ConversationId, Cseq, Eseq, FileId, FileName, Timestamp, Useq, UserId};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use self::event::{event, event_kind};
 use crate::conversation::ConversationWire;
 use crate::error::{ErrorCode, ErrorFrame};
 use crate::message::MessageWire;
-use crate::server::{
-    Answer, Event, EventKind, Limits, PageMore, PresenceView, ServerFrame, Snapshot, Welcome, WhyFresh,
-};
-use crate::wire::{MemberEventWire, MemberWire, ProfileWire, ReceiptWire, TimerWire, all, opaque};
+use crate::server::{Answer, Limits, PageMore, PageNotice, PresenceView, ServerFrame, Snapshot, Welcome, WhyFresh};
+use crate::wire::{MemberWire, ProfileWire, ReceiptWire, all};
 
 /// The line is not a server frame.
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +35,7 @@ pub fn parse_server(line: &str) -> Result<ServerFrame, Error> {
         "" => ServerFrame::KeepAlive,
         "ev" => ServerFrame::Event(event(line)?),
         "ok" | "page" | "convs" | "members" | "receipts" | "pong" | "pins" | "profiles" | "upload" | "file"
-        | "found" => {
+        | "found" | "blocks" => {
             let AnswerHead { id } = serde_json::from_str(line)?;
             ServerFrame::Answer { id, answer: answer(&head.t, line)? }
         }
@@ -68,134 +69,6 @@ struct Head<'a> {
 }
 
 #[derive(Deserialize)]
-struct EventHead<'a> {
-    u: Useq,
-    #[serde(default)]
-    n: u64,
-    #[serde(borrow, default)]
-    k: Cow<'a, str>,
-}
-
-#[derive(Deserialize)]
-struct WatermarkWire {
-    conv: ConversationId,
-    user: UserId,
-    upto: Cseq,
-}
-
-#[derive(Deserialize)]
-struct HeadWire<'a> {
-    conv: ConversationId,
-    cseq: Cseq,
-    eseq: Eseq,
-    since: Option<Eseq>,
-    #[serde(borrow, default)]
-    msgs: Vec<MessageWire<'a>>,
-}
-
-#[derive(Deserialize)]
-struct EditWire<'a> {
-    conv: ConversationId,
-    cseq: Cseq,
-    rev: u32,
-    #[serde(borrow)]
-    body: &'a RawValue,
-    ts: Timestamp,
-}
-
-#[derive(Deserialize)]
-struct DeleteWire {
-    conv: ConversationId,
-    cseq: Cseq,
-    rev: u32,
-    ts: Timestamp,
-}
-
-#[derive(Deserialize)]
-struct ReactWire {
-    conv: ConversationId,
-    cseq: Cseq,
-    user: UserId,
-    key: Reaction,
-    on: bool,
-}
-
-#[derive(Deserialize)]
-struct BlockWire {
-    user: UserId,
-    on: bool,
-}
-
-#[derive(Deserialize)]
-struct HideWire {
-    conv: ConversationId,
-    cseq: Cseq,
-}
-
-#[derive(Deserialize)]
-struct ArrangeWire {
-    conv: ConversationId,
-    mute_until: Timestamp,
-    archived: bool,
-}
-
-#[derive(Deserialize)]
-struct ShowWire {
-    presence: Audience,
-}
-
-fn event(line: &str) -> Result<Event, serde_json::Error> {
-    let EventHead { u, n, k } = serde_json::from_str(line)?;
-    let kind = match &*k {
-        "msg" => EventKind::Message(serde_json::from_str::<MessageWire<'_>>(line)?.into()),
-        "read" => {
-            let WatermarkWire { conv, user, upto } = serde_json::from_str(line)?;
-            EventKind::Read { conversation: conv, user, upto }
-        }
-        "dlvd" => {
-            let WatermarkWire { conv, user, upto } = serde_json::from_str(line)?;
-            EventKind::Delivered { conversation: conv, user, upto }
-        }
-        "conv" => EventKind::Conversation(serde_json::from_str::<ConversationWire<'_>>(line)?.into()),
-        "member" => serde_json::from_str::<MemberEventWire>(line)?.into(),
-        "head" => match serde_json::from_str(line)? {
-            HeadWire { conv, cseq, eseq, since: None, .. } => EventKind::Head { conversation: conv, cseq, eseq },
-            HeadWire { conv, cseq, eseq, since: Some(since), msgs } => {
-                EventKind::InlineHead { conversation: conv, cseq, eseq, since, messages: all(msgs) }
-            }
-        },
-        "edit" => {
-            let EditWire { conv, cseq, rev, body, ts } = serde_json::from_str(line)?;
-            EventKind::Edited { conversation: conv, cseq, rev, body: opaque(body), ts }
-        }
-        "del" => {
-            let DeleteWire { conv, cseq, rev, ts } = serde_json::from_str(line)?;
-            EventKind::Deleted { conversation: conv, cseq, rev, ts }
-        }
-        "react" => {
-            let ReactWire { conv, cseq, user, key, on } = serde_json::from_str(line)?;
-            EventKind::Reacted { conversation: conv, cseq, user, reaction: key, on }
-        }
-        "block" => {
-            let BlockWire { user, on } = serde_json::from_str(line)?;
-            EventKind::Blocked { user, on }
-        }
-        "hide" => {
-            let HideWire { conv, cseq } = serde_json::from_str(line)?;
-            EventKind::Hidden { conversation: conv, cseq }
-        }
-        "set" => {
-            let ArrangeWire { conv, mute_until, archived } = serde_json::from_str(line)?;
-            EventKind::Arranged { conversation: conv, mute_until, archived }
-        }
-        "timer" => serde_json::from_str::<TimerWire>(line)?.into(),
-        "show" => EventKind::Shown { to: serde_json::from_str::<ShowWire>(line)?.presence },
-        kind => crate::notice::read(kind, line).map_or(EventKind::Unknown, EventKind::Notice),
-    };
-    Ok(Event { useq: u, covers: n.max(1), kind })
-}
-
-#[derive(Deserialize)]
 struct AnswerHead {
     id: u32,
 }
@@ -221,6 +94,21 @@ struct PageWire<'a> {
     more_before: Option<bool>,
     more_after: Option<bool>,
     eseq: Option<Eseq>,
+    #[serde(borrow, default)]
+    notices: Vec<&'a RawValue>,
+}
+
+#[derive(Deserialize)]
+struct NoticeHead {
+    after: Cseq,
+    eseq: Eseq,
+    k: String,
+}
+
+#[derive(Deserialize)]
+struct BlocksWire {
+    users: Vec<UserId>,
+    next: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -290,7 +178,11 @@ struct PongWire {
 /// An answer does not name its command, so the variant is inferred from its `t` and its fields.
 fn answer(t: &str, line: &str) -> Result<Answer, serde_json::Error> {
     Ok(match t {
-        "page" => page(serde_json::from_str(line)?),
+        "page" => page(serde_json::from_str(line)?)?,
+        "blocks" => {
+            let BlocksWire { users, next } = serde_json::from_str(line)?;
+            Answer::Blocks { users, next }
+        }
         "convs" => {
             let ConversationsWire { convs, next, unread } = serde_json::from_str(line)?;
             Answer::Conversations { conversations: all(convs), next, unread }
@@ -335,7 +227,7 @@ fn answer(t: &str, line: &str) -> Result<Answer, serde_json::Error> {
     })
 }
 
-fn page(wire: PageWire<'_>) -> Answer {
+fn page(wire: PageWire<'_>) -> Result<Answer, serde_json::Error> {
     let more = match wire {
         PageWire { eseq: Some(eseq), more, .. } => PageMore::Since { more, eseq },
         PageWire { more_before: None, more_after: None, more, .. } => PageMore::OneWay(more),
@@ -343,8 +235,12 @@ fn page(wire: PageWire<'_>) -> Answer {
             PageMore::Around { before: more_before.unwrap_or(false), after: more_after.unwrap_or(false) }
         }
     };
-    let messages = all(wire.msgs);
-    Answer::Page { conversation: wire.conv, messages, more }
+    let notice = |json: &RawValue| {
+        let NoticeHead { after, eseq, k } = serde_json::from_str(json.get())?;
+        Ok(PageNotice { after, eseq, event: event_kind(&k, json.get())? })
+    };
+    let notices = wire.notices.into_iter().map(notice).collect::<Result<_, serde_json::Error>>()?;
+    Ok(Answer::Page { conversation: wire.conv, messages: all(wire.msgs), more, notices })
 }
 
 #[derive(Deserialize)]

@@ -2,7 +2,7 @@
 
 use cell_types::{
     Audience, Body, ConversationId, Cseq, Eseq, FileId, FileName, HistoryEpoch, MemberChange, MemberRole, Notice,
-    Reaction, Timestamp, Ttl, Useq, UserId,
+    Notify, Reaction, Timestamp, Ttl, Useq, UserId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -198,6 +198,8 @@ pub enum EventKind {
         /// Zero: not muted.
         mute_until: Timestamp,
         archived: bool,
+        marked: bool,
+        notify: Notify,
     },
     /// Messages that are sent from now on expire after this time. `None` disables the timer.
     Timer {
@@ -222,6 +224,18 @@ pub enum EventKind {
         #[serde(with = "cell_types::tagged")]
         messages: Vec<Message>,
     },
+    /// This user's whole view of a conversation, without `last`. It supersedes earlier ones.
+    State(#[serde(with = "cell_types::tagged")] Conversation),
+}
+
+/// A change of members, name or timer, with its place in history.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PageNotice {
+    /// The last message before it.
+    pub after: Cseq,
+    /// It identifies the notice within its conversation.
+    pub eseq: Eseq,
+    pub event: EventKind,
 }
 
 /// The answer to a command.
@@ -246,6 +260,8 @@ pub enum Answer {
         #[serde(with = "cell_types::tagged")]
         messages: Vec<Message>,
         more: PageMore,
+        /// Ascending.
+        notices: Vec<PageNotice>,
     },
     Conversations {
         #[serde(with = "cell_types::tagged")]
@@ -307,6 +323,10 @@ pub enum Answer {
         /// Newest first within each conversation.
         #[serde(with = "cell_types::tagged")]
         messages: Vec<Message>,
+        next: Option<String>,
+    },
+    Blocks {
+        users: Vec<UserId>,
         next: Option<String>,
     },
 }

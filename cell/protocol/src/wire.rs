@@ -85,7 +85,7 @@ impl From<ReceiptWire> for ReceiptView {
 }
 
 /// An unknown role from a later version is treated as the least privileged one.
-fn role_of(name: &str) -> MemberRole {
+pub(crate) fn role_of(name: &str) -> MemberRole {
     known(name).unwrap_or(MemberRole::Member)
 }
 
@@ -110,7 +110,7 @@ pub(crate) fn ttl_of(millis: u64) -> Option<Ttl> {
 }
 
 /// One of a closed list of names, if this version has it.
-fn known<T: DeserializeOwned>(name: &str) -> Option<T> {
+pub(crate) fn known<T: DeserializeOwned>(name: &str) -> Option<T> {
     let name: StrDeserializer<'_, NameError> = name.into_deserializer();
     T::deserialize(name).ok()
 }

@@ -6,8 +6,8 @@ use crate::error::ErrorFrame;
 use crate::json::ObjectWriter;
 use crate::limits::VERSION;
 use crate::server::{
-    Answer, Event, EventKind, MemberView, PageMore, PresenceView, ProfileView, ReceiptView, ServerFrame, Snapshot,
-    Welcome,
+    Answer, Event, EventKind, MemberView, PageMore, PageNotice, PresenceView, ProfileView, ReceiptView, ServerFrame,
+    Snapshot, Welcome,
 };
 use crate::{Conversation, Message};
 
@@ -56,16 +56,21 @@ fn write_event(event: &Event, out: &mut Vec<u8>) {
     if event.covers > 1 {
         object.number("n", event.covers);
     }
-    match &event.kind {
+    event_fields(&event.kind, &mut object);
+    object.end();
+}
+
+fn event_fields(kind: &EventKind, object: &mut ObjectWriter<'_>) {
+    match kind {
         EventKind::Message(message) => {
             object.plain("k", "msg");
-            message.write_fields(&mut object);
+            message.write_fields(object);
         }
-        EventKind::Read { conversation, user, upto } => watermark("read", *conversation, user, *upto, &mut object),
-        EventKind::Delivered { conversation, user, upto } => watermark("dlvd", *conversation, user, *upto, &mut object),
+        EventKind::Read { conversation, user, upto } => watermark("read", *conversation, user, *upto, object),
+        EventKind::Delivered { conversation, user, upto } => watermark("dlvd", *conversation, user, *upto, object),
         EventKind::Conversation(conversation) => {
             object.plain("k", "conv");
-            conversation.write_fields(&mut object);
+            conversation.write_fields(object);
         }
         EventKind::Member { conversation, user, change, role, by, ts } => {
             object.plain("k", "member");
@@ -79,28 +84,28 @@ fn write_event(event: &Event, out: &mut Vec<u8>) {
             object.number("ts", ts.as_millis());
         }
         EventKind::Head { conversation, cseq, eseq } => {
-            of_message("head", *conversation, *cseq, &mut object);
+            of_message("head", *conversation, *cseq, object);
             object.number("eseq", eseq.get());
         }
         EventKind::InlineHead { conversation, cseq, eseq, since, messages } => {
-            of_message("head", *conversation, *cseq, &mut object);
+            of_message("head", *conversation, *cseq, object);
             object.number("eseq", eseq.get());
             object.number("since", since.get());
             object.array("msgs", messages, Message::write_json);
         }
         EventKind::Edited { conversation, cseq, rev, body, ts } => {
-            of_message("edit", *conversation, *cseq, &mut object);
+            of_message("edit", *conversation, *cseq, object);
             object.number("rev", u64::from(*rev));
             object.raw("body", body.as_bytes());
             object.number("ts", ts.as_millis());
         }
         EventKind::Deleted { conversation, cseq, rev, ts } => {
-            of_message("del", *conversation, *cseq, &mut object);
+            of_message("del", *conversation, *cseq, object);
             object.number("rev", u64::from(*rev));
             object.number("ts", ts.as_millis());
         }
         EventKind::Reacted { conversation, cseq, user, reaction, on } => {
-            of_message("react", *conversation, *cseq, &mut object);
+            of_message("react", *conversation, *cseq, object);
             object.text("user", user.as_str());
             object.text("key", reaction.as_str());
             object.flag("on", *on);
@@ -111,12 +116,18 @@ fn write_event(event: &Event, out: &mut Vec<u8>) {
             object.text("user", user.as_str());
             object.flag("on", *on);
         }
-        EventKind::Hidden { conversation, cseq } => of_message("hide", *conversation, *cseq, &mut object),
-        EventKind::Arranged { conversation, mute_until, archived } => {
+        EventKind::Hidden { conversation, cseq } => of_message("hide", *conversation, *cseq, object),
+        EventKind::Arranged { conversation, mute_until, archived, marked, notify } => {
             object.plain("k", "set");
             object.plain("conv", conversation);
             object.number("mute_until", mute_until.as_millis());
             object.flag("archived", *archived);
+            object.flag("marked", *marked);
+            object.value("notify", notify);
+        }
+        EventKind::State(conversation) => {
+            object.plain("k", "state");
+            conversation.write_summary(object, None);
         }
         EventKind::Timer { conversation, ttl, by, ts } => {
             object.plain("k", "timer");
@@ -129,9 +140,8 @@ fn write_event(event: &Event, out: &mut Vec<u8>) {
             object.plain("k", "show");
             object.value("presence", to);
         }
-        EventKind::Notice(notice) => crate::notice::write(notice, &mut object),
+        EventKind::Notice(notice) => crate::notice::write(notice, object),
     }
-    object.end();
 }
 
 fn watermark(kind: &str, conversation: ConversationId, user: &UserId, upto: Cseq, object: &mut ObjectWriter<'_>) {
@@ -161,6 +171,7 @@ fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
         Answer::Upload { .. } => "upload",
         Answer::File { .. } => "file",
         Answer::Found { .. } => "found",
+        Answer::Blocks { .. } => "blocks",
     };
     let mut object = ObjectWriter::frame(out, t);
     object.number("id", u64::from(id));
@@ -175,8 +186,12 @@ fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
         }
         Answer::Done => {}
         Answer::Amended { rev } => object.number("rev", u64::from(*rev)),
-        Answer::Page { conversation, messages, more } => {
-            page_fields(*conversation, messages, *more, &mut object);
+        Answer::Page { conversation, messages, more, notices } => {
+            page_fields(*conversation, messages, *more, notices, &mut object);
+        }
+        Answer::Blocks { users, next } => {
+            object.value("users", users);
+            object.text_or_null("next", next.as_deref());
         }
         Answer::Conversations { conversations, next, unread } => {
             conversation_list(conversations, next.as_deref(), *unread, &mut object)
@@ -259,15 +274,30 @@ fn write_receipt(receipt: &ReceiptView, out: &mut Vec<u8>) {
 }
 
 /// Appends a `page` frame without `t` and `id`.
-pub fn write_page(conversation: ConversationId, messages: &[Message], more: PageMore, out: &mut Vec<u8>) {
+pub fn write_page(
+    conversation: ConversationId,
+    messages: &[Message],
+    more: PageMore,
+    notices: &[PageNotice],
+    out: &mut Vec<u8>,
+) {
     let mut object = ObjectWriter::begin(out);
-    page_fields(conversation, messages, more, &mut object);
+    page_fields(conversation, messages, more, notices, &mut object);
     object.end();
 }
 
-fn page_fields(conversation: ConversationId, messages: &[Message], more: PageMore, object: &mut ObjectWriter<'_>) {
+fn page_fields(
+    conversation: ConversationId,
+    messages: &[Message],
+    more: PageMore,
+    notices: &[PageNotice],
+    object: &mut ObjectWriter<'_>,
+) {
     object.plain("conv", conversation);
     object.array("msgs", messages, Message::write_json);
+    if !notices.is_empty() {
+        object.array("notices", notices, write_notice);
+    }
     match more {
         PageMore::OneWay(more) => object.flag("more", more),
         PageMore::Around { before, after } => {
@@ -279,6 +309,14 @@ fn page_fields(conversation: ConversationId, messages: &[Message], more: PageMor
             object.number("eseq", eseq.get());
         }
     }
+}
+
+fn write_notice(notice: &PageNotice, out: &mut Vec<u8>) {
+    let mut object = ObjectWriter::begin(out);
+    object.number("after", notice.after.get());
+    object.number("eseq", notice.eseq.get());
+    event_fields(&notice.event, &mut object);
+    object.end();
 }
 
 fn write_welcome(welcome: &Welcome, out: &mut Vec<u8>) {

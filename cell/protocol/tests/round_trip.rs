@@ -120,18 +120,22 @@ fn command() -> impl Strategy<Value = Command> {
             body
         }),
         (conversation_ref(), cseq()).prop_map(|(conversation, cseq)| Command::Delete { conversation, cseq }),
-        (conversation_ref(), cseq(), reaction(), any::<bool>())
-            .prop_map(|(conversation, cseq, reaction, on)| Command::React { conversation, cseq, reaction, on }),
+        (conversation_ref(), cseq(), reaction(), any::<bool>()).prop_map(|(conversation, cseq, reaction, on)| {
+            Command::React { conversation, cseq, reaction, on, mid: None }
+        }),
         (conversation_ref(), page(), option::of(any::<u64>()))
             .prop_map(|(conversation, page, limit)| Command::History { conversation, page, limit }),
-        (option::of("\\PC{0,20}"), option::of(any::<u64>()))
-            .prop_map(|(cursor, limit)| Command::Conversations { cursor, limit }),
+        (option::of("\\PC{0,20}"), option::of(any::<u64>())).prop_map(|(cursor, limit)| Command::Conversations {
+            cursor,
+            limit,
+            filter: Default::default()
+        }),
         (conversation_ref(), cseq()).prop_map(|(conversation, upto)| Command::Read { conversation, upto }),
         // Boxed, because the values of all alternatives lie side by side, and a test's stack is small.
         groups::command().boxed(),
         Just(Command::Ping),
         prop_oneof![personal::command(), second_level::command()].boxed(),
-        (conversation_ref(), ttl()).prop_map(|(conversation, ttl)| Command::SetTimer { conversation, ttl }),
+        (conversation_ref(), ttl()).prop_map(|(conversation, ttl)| Command::SetTimer { conversation, ttl, mid: None }),
     ]
 }
 
@@ -261,7 +265,8 @@ fn answer() -> impl Strategy<Value = Answer> {
         (conversation(), vec(message(), 0..4), more).prop_map(|(conversation, messages, more)| Answer::Page {
             conversation,
             messages,
-            more
+            more,
+            notices: Vec::new()
         }),
         (vec(conversation_view(), 0..3), option::of(any::<String>()))
             .prop_map(|(conversations, next)| Answer::Conversations { conversations, next, unread: None }),

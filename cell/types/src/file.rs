@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
 use crate::text::check_length;
-use crate::{ConversationId, Error, MessageId, Timestamp, UserId};
+use crate::{ConversationId, Error, Level, MessageId, Timestamp, UserId};
 
 /// Files that one message can have.
 pub const FILES_PER_MESSAGE_MAX: usize = 10;
@@ -21,6 +21,9 @@ pub const UPLOAD_WITHIN: Duration = Duration::from_secs(15 * 60);
 
 /// How long a download URL is valid.
 pub const DOWNLOAD_WITHIN: Duration = Duration::from_secs(5 * 60);
+
+/// The same for audio and video, whose players request further ranges until the playback ends.
+pub const PLAY_WITHIN: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// How long after its reservation a file can be attached.
 pub const ATTACH_WITHIN: Duration = Duration::from_secs(24 * 60 * 60);
@@ -147,6 +150,26 @@ pub enum MediaType {
     Gif,
     #[serde(rename = "image/webp")]
     Webp,
+    #[serde(rename = "image/avif")]
+    Avif,
+    #[serde(rename = "video/mp4")]
+    Mp4,
+    #[serde(rename = "video/quicktime")]
+    Quicktime,
+    #[serde(rename = "video/webm")]
+    Webm,
+    #[serde(rename = "audio/mpeg")]
+    Mp3,
+    #[serde(rename = "audio/mp4")]
+    M4a,
+    #[serde(rename = "audio/ogg")]
+    Ogg,
+    #[serde(rename = "audio/wav")]
+    Wav,
+    #[serde(rename = "audio/flac")]
+    Flac,
+    #[serde(rename = "audio/aac")]
+    Aac,
 }
 
 impl MediaType {
@@ -157,6 +180,32 @@ impl MediaType {
             Self::Jpeg => "image/jpeg",
             Self::Gif => "image/gif",
             Self::Webp => "image/webp",
+            Self::Avif => "image/avif",
+            Self::Mp4 => "video/mp4",
+            Self::Quicktime => "video/quicktime",
+            Self::Webm => "video/webm",
+            Self::Mp3 => "audio/mpeg",
+            Self::M4a => "audio/mp4",
+            Self::Ogg => "audio/ogg",
+            Self::Wav => "audio/wav",
+            Self::Flac => "audio/flac",
+            Self::Aac => "audio/aac",
+        }
+    }
+
+    /// The feature level that a cell needs to store it.
+    pub const fn level(self) -> Level {
+        match self {
+            Self::Other | Self::Png | Self::Jpeg | Self::Gif | Self::Webp => Level::ATTACHMENTS,
+            _ => Level::MEDIA,
+        }
+    }
+
+    /// How long a download URL of such a file is valid.
+    pub const fn link_lifetime(self) -> Duration {
+        match self {
+            Self::Other | Self::Png | Self::Jpeg | Self::Gif | Self::Webp | Self::Avif => DOWNLOAD_WITHIN,
+            _ => PLAY_WITHIN,
         }
     }
 }

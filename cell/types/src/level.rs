@@ -38,6 +38,10 @@ impl Level {
     pub const TRANSFER_SHARES: Self = Self(7);
     /// Sends and session frames have tagged optional fields.
     pub const TAGGED_RECORDS: Self = Self(7);
+    /// Summaries hold a user's whole view of a conversation, lists have indexes, and every write can have a `mid`.
+    pub const VIEWS: Self = Self(7);
+    /// Audio and video files have their real types, and a reservation can be released.
+    pub const MEDIA: Self = Self(7);
 
     /// The highest level that this program supports.
     pub const NEWEST: Self = Self(7);

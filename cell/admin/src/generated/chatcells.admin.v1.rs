@@ -442,6 +442,11 @@ pub struct Conversation {
     pub mute_until: u64,
     #[prost(bool, tag = "9")]
     pub archived: bool,
+    #[prost(bool, tag = "10")]
+    pub marked: bool,
+    /// `mentions` or `none`. Absent for `all`.
+    #[prost(string, optional, tag = "11")]
+    pub notify: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PageRequest {

@@ -226,5 +226,11 @@ fn describe(entry: &UserConversation) -> Value {
     if entry.archived {
         description["archived"] = true.into();
     }
+    if entry.marked {
+        description["marked"] = true.into();
+    }
+    if !entry.notify.is_all() {
+        description["notify"] = entry.notify.as_str().into();
+    }
     description
 }

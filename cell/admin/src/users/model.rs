@@ -2,7 +2,7 @@
 //!
 //! Replicas exchange the responses as JSON, so a new field needs a default.
 
-use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, PlacementKey, Timestamp, UserId};
+use cell_types::{Audience, ConversationId, Cseq, DeviceId, Eseq, Notify, PlacementKey, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
 use crate::field::{Error, parse};
@@ -31,11 +31,15 @@ pub struct UserConversation {
     pub with: Counterpart,
     pub head: Cseq,
     pub read: Cseq,
-    /// This field and the next two are the user's settings for the conversation. `mute_until` is zero if it is not
+    /// This field and the following ones are the user's settings for the conversation. `mute_until` is zero if it is not
     /// muted.
     pub blocked: bool,
     pub mute_until: Timestamp,
     pub archived: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub marked: bool,
+    #[serde(default, skip_serializing_if = "Notify::is_all")]
+    pub notify: Notify,
 }
 
 /// The other side of a conversation.
@@ -187,8 +191,9 @@ impl From<UserConversation> for wire::Conversation {
         };
         let conversation = entry.conversation.to_string();
         let (head, read, mute_until) = (entry.head.get(), entry.read.get(), entry.mute_until.as_millis());
-        let UserConversation { blocked, archived, .. } = entry;
-        Self { conversation, with, name, members, head, read, blocked, mute_until, archived }
+        let UserConversation { blocked, archived, marked, notify, .. } = entry;
+        let notify = (!notify.is_all()).then(|| notify.as_str().to_owned());
+        Self { conversation, with, name, members, head, read, blocked, mute_until, archived, marked, notify }
     }
 }
 
@@ -196,7 +201,19 @@ impl TryFrom<wire::Conversation> for UserConversation {
     type Error = Error;
 
     fn try_from(entry: wire::Conversation) -> Result<Self, Error> {
-        let wire::Conversation { conversation, with, name, members, head, read, blocked, mute_until, archived } = entry;
+        let wire::Conversation {
+            conversation,
+            with,
+            name,
+            members,
+            head,
+            read,
+            blocked,
+            mute_until,
+            archived,
+            marked,
+            notify,
+        } = entry;
         let with = match (with, name) {
             (Some(user), _) => Counterpart::User(parse("with", &user)?),
             (None, Some(name)) => Counterpart::Group { name, members: members.unwrap_or_default() },
@@ -210,6 +227,8 @@ impl TryFrom<wire::Conversation> for UserConversation {
             blocked,
             mute_until: Timestamp::from_millis(mute_until),
             archived,
+            marked,
+            notify: notify.map_or(Ok(Notify::All), |name| parse("notify", &name))?,
         })
     }
 }

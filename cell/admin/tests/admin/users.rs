@@ -55,6 +55,8 @@ fn details() -> UserDetails {
         blocked: true,
         mute_until: Timestamp::from_millis(6),
         archived: true,
+        marked: true,
+        notify: cell_types::Notify::Mentions,
     };
     let group = Counterpart::Group { name: "trip".into(), members: 3 };
     UserDetails {

@@ -1,6 +1,6 @@
 //! Responses about conversations and messages.
 
-use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberRole, MessageId, Timestamp, UserId};
+use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberRole, MessageId, Tag, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -56,6 +56,9 @@ pub struct Conversation {
     pub users: Option<Vec<UserId>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<schema::Tag>)]
+    pub tags: Vec<Tag>,
     pub frozen: bool,
     #[schema(value_type = Vec<schema::UserId>)]
     pub silenced: Vec<UserId>,
@@ -103,6 +106,35 @@ pub struct Found {
     /// Newest first within each conversation. A page may be short or empty.
     #[schema(value_type = Vec<schema::Message>)]
     pub msgs: Vec<Message>,
+    /// The `cursor` of the next page, or `null` after the last one.
+    #[schema(required)]
+    pub next: Option<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Conversations {
+    pub convs: Vec<Conversation>,
+    /// The `cursor` of the next page, or `null` after the last one.
+    #[schema(required)]
+    pub next: Option<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Receipt {
+    #[schema(value_type = schema::UserId)]
+    pub user: UserId,
+    #[schema(value_type = u64)]
+    pub read: Cseq,
+    /// It equals `read`.
+    #[schema(value_type = u64)]
+    pub dlvd: Cseq,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Receipts {
+    #[schema(value_type = schema::ConversationId)]
+    pub conv: ConversationId,
+    pub receipts: Vec<Receipt>,
     /// The `cursor` of the next page, or `null` after the last one.
     #[schema(required)]
     pub next: Option<String>,

@@ -33,6 +33,11 @@ pub(crate) struct FileName(String);
 #[schema(min_length = 1, max_length = 128)]
 pub(crate) struct GroupKey(String);
 
+/// 1 to 64 bytes of UTF-8.
+#[derive(ToSchema)]
+#[schema(min_length = 1, max_length = 64)]
+pub(crate) struct Tag(String);
+
 /// 1 to 128 characters without control characters.
 #[derive(ToSchema)]
 #[schema(min_length = 1, max_length = 128)]
@@ -119,6 +124,8 @@ pub(crate) struct Message {
     reacts: Option<Reactions>,
     /// When the message expires.
     exp: Option<u64>,
+    /// The number of its replies that are not deleted. Absent if 0, in events, and in `last`.
+    replies: Option<u32>,
 }
 
 #[derive(ToSchema)]
@@ -134,6 +141,25 @@ pub(crate) struct MessagePage {
     more_after: Option<bool>,
     /// Only with `since`: the next `since`.
     eseq: Option<u64>,
+    /// The changes of members, name and timer in the span of the page, in ascending order.
+    notices: Option<Vec<Notice>>,
+}
+
+/// A `member`, `rename` or `timer` event of the client protocol, with its place in history.
+#[derive(ToSchema)]
+pub(crate) struct Notice {
+    /// The last message before it.
+    after: u64,
+    eseq: u64,
+    k: String,
+    conv: ConversationId,
+    ts: u64,
+    by: Option<UserId>,
+    user: Option<UserId>,
+    op: Option<MemberChange>,
+    role: Option<MemberRole>,
+    name: Option<GroupName>,
+    ttl_ms: Option<u64>,
 }
 
 /// A conversation as one user sees it.
@@ -157,6 +183,18 @@ pub(crate) struct UserConversation {
     /// At most 15 of the newest messages, oldest first.
     last: Vec<Message>,
     ttl_ms: Option<u64>,
+    /// The unread messages that mention the user.
+    mentions: Option<u64>,
+    marked: Option<bool>,
+    role: Option<MemberRole>,
+    frozen: Option<bool>,
+    silenced: Option<bool>,
+    key: Option<GroupKey>,
+    tags: Option<Vec<Tag>>,
+    /// `mentions` or `none`. Absent if all messages cause a push notification.
+    notify: Option<String>,
+    /// Only in a large group.
+    eseq: Option<u64>,
 }
 
 /// How far the other user of a direct conversation has read and received it.

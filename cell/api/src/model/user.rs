@@ -28,6 +28,18 @@ pub struct UserConversations {
     /// The `cursor` of the next page, or `null` after the last one.
     #[schema(required)]
     pub next: Option<String>,
+    /// The unread messages in all matching conversations that are not muted.
+    #[schema(required = false)]
+    pub unread: u64,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Blocks {
+    #[schema(value_type = Vec<schema::UserId>)]
+    pub users: Vec<UserId>,
+    /// The `cursor` of the next page, or `null` after the last one.
+    #[schema(required)]
+    pub next: Option<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]

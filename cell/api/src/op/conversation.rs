@@ -1,6 +1,8 @@
 //! Operations on one conversation. Its home cell executes them.
 
-use cell_types::{Body, Cseq, Eseq, GroupHistory, MemberChange, MemberRole, MessageId, Reaction, UserId};
+use cell_types::{
+    Attributes, Body, Cseq, Eseq, GroupHistory, MemberChange, MemberRole, MessageId, Reaction, Tag, UserId,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{Search, SearchStep};
@@ -75,6 +77,26 @@ pub enum ConversationOp {
     Search(Search),
     /// Between replicas.
     SearchAs(SearchStep),
+    /// `Created`.
+    CreateGroupWith(NewGroup, Attributes),
+    /// [`Self::Update`] with attributes.
+    UpdateWith {
+        mid: MessageId,
+        name: Option<String>,
+        data: Option<Body>,
+        attributes: Attributes,
+    },
+    /// `Receipts`. The cursor is the caller's text, not yet checked.
+    Receipts {
+        cseq: Cseq,
+        cursor: Option<String>,
+        limit: u32,
+    },
+    /// `Conversations` from this one on, which need not exist, and at most to the end of its range.
+    List {
+        tag: Option<Tag>,
+        limit: u32,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

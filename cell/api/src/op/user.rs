@@ -1,6 +1,6 @@
 //! Operations on one user.
 
-use cell_types::{Body, ConversationId, Cseq, DeviceId, Eseq, PlacementKey, Timestamp, UserId};
+use cell_types::{Body, ConversationId, Cseq, DeviceId, Eseq, ListFilter, PlacementKey, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
 /// The comment on each variant names its response type in [`crate::model`], unless the response is `{}`.
@@ -47,6 +47,17 @@ pub enum UserOp {
     Search(super::Search),
     /// Between replicas, from feature level 7 on.
     Record(RecordOp),
+    /// [`Self::Conversations`] with a filter.
+    MatchingConversations {
+        filter: ListFilter,
+        cursor: Option<String>,
+        limit: u32,
+    },
+    /// `Blocks`. The cursor is the caller's text, not yet checked.
+    Blocks {
+        cursor: Option<String>,
+        limit: u32,
+    },
 }
 
 /// Requests from other cells to an account's home cell. The comment on each variant describes its JSON response, unless

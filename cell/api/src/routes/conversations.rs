@@ -2,11 +2,12 @@
 
 use cell_protocol::Failure;
 use cell_protocol::limits::{GROUP_NAME_CHARS_MAX, GROUP_USERS_MAX};
-use cell_types::{ConversationId, GroupHistory, MemberChange, MemberRole, UserId};
+use cell_types::listing::TAGS_MAX;
+use cell_types::{Attributes, ConversationId, Cseq, GroupHistory, MemberChange, MemberRole, Tag, UserId};
 use serde::{Deserialize, Deserializer};
 use utoipa::ToSchema;
 
-use super::parameters::{Cursor, Idempotent, Limit};
+use super::parameters::{Cursor, Idempotent, Limit, Receipted, Tagged};
 use super::{Action, Parsed, on_conversation};
 use crate::input::{self, Input, invalid};
 use crate::model::{self, Raw, schema};
@@ -49,6 +50,8 @@ struct CreateGroup {
     data: Option<Raw>,
     #[schema(value_type = Option<schema::GroupHistory>)]
     history: Option<GroupHistory>,
+    #[schema(value_type = Option<Vec<schema::Tag>>, max_items = 16)]
+    tags: Option<Vec<Tag>>,
 }
 
 /// Create a group
@@ -57,7 +60,7 @@ struct CreateGroup {
 #[utoipa::path(post, path = "/v1/groups", params(Idempotent), request_body = CreateGroup,
     responses((status = 200, body = model::Created)))]
 pub(super) fn create_group(input: &Input<'_>) -> Parsed {
-    let CreateGroup { name, users, owner, key, data, history } = input.json()?;
+    let CreateGroup { name, users, owner, key, data, history, tags } = input.json()?;
     let group = NewGroup {
         mid: input.mid()?,
         name: group_name(name)?,
@@ -72,7 +75,11 @@ pub(super) fn create_group(input: &Input<'_>) -> Parsed {
         (None, Some(owner)) => ConversationId::group(owner, group.mid),
         (None, None) => ConversationId::group_without_owner(group.mid),
     };
-    Ok(Action::Call(Request::Conversation(id, ConversationOp::CreateGroup(group))))
+    let op = match distinct_tags(tags)?.filter(|tags| !tags.is_empty()) {
+        None => ConversationOp::CreateGroup(group),
+        tags => ConversationOp::CreateGroupWith(group, Attributes { tags }),
+    };
+    Ok(Action::Call(Request::Conversation(id, op)))
 }
 
 /// Find a group by its key
@@ -95,17 +102,24 @@ struct UpdateGroup {
     #[serde(default, deserialize_with = "even_if_null")]
     #[schema(value_type = schema::Data)]
     data: Option<Raw>,
+    /// Replaces all tags.
+    #[schema(value_type = Option<Vec<schema::Tag>>, max_items = 16)]
+    tags: Option<Vec<Tag>>,
 }
 
-/// Change a group's name or data
+/// Change a conversation's tags, or a group's name or data
 ///
 /// Absent fields are kept.
 #[utoipa::path(patch, path = "/v1/conversations/{conv}", params(Idempotent), request_body = UpdateGroup,
     responses((status = 200, body = schema::Empty)))]
 pub(super) fn update_group(input: &Input<'_>) -> Parsed {
-    let UpdateGroup { name, data } = input.json()?;
+    let UpdateGroup { name, data, tags } = input.json()?;
     let (mid, name, data) = (input.mid()?, name.map(group_name).transpose()?, input::data(data)?);
-    on_conversation(input, ConversationOp::Update { mid, name, data })
+    let op = match distinct_tags(tags)? {
+        None => ConversationOp::Update { mid, name, data },
+        tags => ConversationOp::UpdateWith { mid, name, data, attributes: Attributes { tags } },
+    };
+    on_conversation(input, op)
 }
 
 /// Delete a group
@@ -121,6 +135,28 @@ pub(super) fn delete_group(input: &Input<'_>) -> Parsed {
     responses((status = 200, body = model::Members)))]
 pub(super) fn list_members(input: &Input<'_>) -> Parsed {
     on_conversation(input, ConversationOp::Members { cursor: input.cursor()?, limit: input.limit()? })
+}
+
+/// List the members who have read a message
+#[utoipa::path(get, path = "/v1/conversations/{conv}/receipts", params(Receipted, Cursor, Limit),
+    responses((status = 200, body = model::Receipts)))]
+pub(super) fn list_receipts(input: &Input<'_>) -> Parsed {
+    let cseq = input.query_number("cseq")?.map(Cseq::new).ok_or_else(|| invalid("cseq", "is missing"))?;
+    on_conversation(input, ConversationOp::Receipts { cseq, cursor: input.cursor()?, limit: input.limit()? })
+}
+
+/// List the conversations of all cells
+///
+/// They come in no particular order. A page may be short or empty, so follow `next` until it is `null`.
+#[utoipa::path(get, path = "/v1/conversations", params(Tagged, Cursor, Limit),
+    responses((status = 200, body = model::Conversations)))]
+pub(super) fn find_conversations(input: &Input<'_>) -> Parsed {
+    let from = input.cursor()?.map_or(Ok(ConversationId::FIRST), |cursor| cursor.parse());
+    let from = from.map_err(|_| invalid("cursor", "must be the `next` of an earlier page"))?;
+    Ok(Action::Call(Request::Conversation(
+        from,
+        ConversationOp::List { tag: input.query_text("tag")?, limit: input.limit()? },
+    )))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -160,6 +196,12 @@ pub(super) fn set_restrictions(input: &Input<'_>) -> Parsed {
     let Restrictions { frozen, silenced } = input.json()?;
     let silenced = input::items("silenced", silenced.unwrap_or_default(), 0..=SILENCED_MAX)?;
     on_conversation(input, ConversationOp::Restrict { frozen: frozen.unwrap_or(false), silenced })
+}
+
+fn distinct_tags(tags: Option<Vec<Tag>>) -> Result<Option<Vec<Tag>>, Failure> {
+    let Some(tags) = tags.map(|tags| input::items("tags", tags, 0..=TAGS_MAX)).transpose()? else { return Ok(None) };
+    let firsts = tags.iter().enumerate().filter(|(index, tag)| !tags[..*index].contains(tag));
+    Ok(Some(firsts.map(|(_, tag)| tag.clone()).collect()))
 }
 
 fn group_name(name: String) -> Result<String, Failure> {

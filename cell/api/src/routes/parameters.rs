@@ -67,3 +67,29 @@ pub(super) struct Thread {
     /// Replies to this `cseq`.
     re: Option<u64>,
 }
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Tagged {
+    /// Only conversations with this tag.
+    #[param(min_length = 1, max_length = 64)]
+    tag: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Selection {
+    /// With `true`, only conversations that have unread messages or are marked as unread.
+    unread: Option<bool>,
+    /// Only conversations that are archived, or only the others.
+    archived: Option<bool>,
+    #[param(pattern = "^(direct|group)$")]
+    kind: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Receipted {
+    /// The message.
+    cseq: u64,
+}

@@ -3,11 +3,11 @@
 use std::ops::RangeInclusive;
 
 use cell_protocol::Failure;
-use cell_types::{DeviceId, Timestamp};
+use cell_types::{ConversationKind, DeviceId, ListFilter, Timestamp};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use super::parameters::{Cursor, Limit};
+use super::parameters::{Cursor, Limit, Selection, Tagged};
 use super::{Action, Parsed};
 use crate::input::{self, Input, invalid, too_large};
 use crate::model::{self, Raw, schema};
@@ -49,10 +49,35 @@ pub(super) fn get_profile(input: &Input<'_>) -> Parsed {
 /// List a user's conversations
 ///
 /// The most recently active come first. The list may lag behind writes.
-#[utoipa::path(get, path = "/v1/users/{user}/conversations", params(Cursor, Limit),
+#[utoipa::path(get, path = "/v1/users/{user}/conversations", params(Tagged, Selection, Cursor, Limit),
     responses((status = 200, body = model::UserConversations)))]
 pub(super) fn list_conversations(input: &Input<'_>) -> Parsed {
-    on_user(input, UserOp::Conversations { cursor: input.cursor()?, limit: input.limit()? })
+    let kind = |text: String| match &*text {
+        "direct" => Ok(ConversationKind::Direct),
+        "group" => Ok(ConversationKind::Group),
+        _ => Err(invalid("kind", "must be `direct` or `group`")),
+    };
+    let filter = ListFilter {
+        conversation: None,
+        tag: input.query_text("tag")?,
+        unread: input.query_text("unread")?.unwrap_or_default(),
+        archived: input.query_text("archived")?,
+        kind: input.query_text("kind")?.map(kind).transpose()?,
+    };
+    let (cursor, limit) = (input.cursor()?, input.limit()?);
+    let op = if filter.selects_all() {
+        UserOp::Conversations { cursor, limit }
+    } else {
+        UserOp::MatchingConversations { filter, cursor, limit }
+    };
+    on_user(input, op)
+}
+
+/// List the users whom a user has blocked
+#[utoipa::path(get, path = "/v1/users/{user}/blocks", params(Cursor, Limit),
+    responses((status = 200, body = model::Blocks)))]
+pub(super) fn list_blocks(input: &Input<'_>) -> Parsed {
+    on_user(input, UserOp::Blocks { cursor: input.cursor()?, limit: input.limit()? })
 }
 
 /// Count a user's unread messages

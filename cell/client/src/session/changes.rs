@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use cell_protocol::{Command, Order};
 use cell_types::{ConversationId, UserId};
 
-use super::io::RequestId;
+use super::io::Turn;
 use super::queries::Queries;
 use super::sends::Sends;
 use crate::target::SendTarget;
@@ -18,46 +18,46 @@ use crate::target::SendTarget;
 pub(super) struct Changes<'a> {
     /// The session's user.
     user: &'a UserId,
-    unanswered: Vec<(RequestId, ConversationId, &'a Command)>,
+    unanswered: Vec<(Turn, ConversationId, &'a Command)>,
 }
 
 impl<'a> Changes<'a> {
     pub(super) fn pending_in(queries: &'a Queries, user: &'a UserId) -> Self {
-        let change = |(request, command)| Some((request, changed_by(command)?, command));
+        let change = |(turn, command)| Some((turn, changed_by(command)?, command));
         Self { user, unanswered: queries.unanswered().filter_map(change).collect() }
     }
 
     /// Whether a send has to wait.
-    pub(super) fn hold_send(&self, request: RequestId, to: &SendTarget) -> bool {
-        self.before(request, to).next().is_some()
+    pub(super) fn hold_send(&self, turn: Turn, to: &SendTarget) -> bool {
+        self.before(turn, to).next().is_some()
     }
 
     /// Whether a query has to wait.
-    pub(super) fn hold_query(&self, request: RequestId, command: &Command, sends: &Sends) -> bool {
+    pub(super) fn hold_query(&self, turn: Turn, command: &Command, sends: &Sends) -> bool {
         let (conversation, sends_before) = match (command, changed_by(command)) {
             // Sends to the group would be refused after the leave, so it waits for all of them. Nothing may therefore
             // wait for a leave.
-            (Command::Leave { conversation: Ok(group), .. }, _) => (*group, Some(RequestId::MAX)),
+            (Command::Leave { conversation: Ok(group), .. }, _) => (*group, Some(Turn::MAX)),
             // A removal does not wait for a backlog of sends, only for a pending addition of the same users.
             (Command::RemoveMembers { users, .. }, Some(group)) => {
                 let removed: BTreeSet<&UserId> = users.iter().collect();
-                return self.before(request, &group.into()).any(|change| {
+                return self.before(turn, &group.into()).any(|change| {
                     matches!(change, Command::AddMembers { users, .. } if users.iter().any(|user| removed.contains(user)))
                 });
             }
             (Command::ChangeRole { .. }, Some(group)) => (group, None),
-            (_, Some(conversation)) => (conversation, Some(request)),
+            (_, Some(conversation)) => (conversation, Some(turn)),
             (_, None) => return false,
         };
-        self.hold_send(request, &conversation.into())
+        self.hold_send(turn, &conversation.into())
             || sends_before.is_some_and(|before| sends.targets_before(before).any(|to| to.is(conversation, self.user)))
     }
 
-    fn before(&self, request: RequestId, to: &SendTarget) -> impl Iterator<Item = &'a Command> {
+    fn before(&self, turn: Turn, to: &SendTarget) -> impl Iterator<Item = &'a Command> {
         let earlier = self
             .unanswered
             .iter()
-            .filter(move |(change, conversation, _)| *change < request && to.is(*conversation, self.user));
+            .filter(move |(change, conversation, _)| *change < turn && to.is(*conversation, self.user));
         earlier.map(|(_, _, command)| *command)
     }
 }

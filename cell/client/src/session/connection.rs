@@ -32,9 +32,9 @@ enum Wait {
 
 impl Session {
     pub(super) fn tick(&mut self, now: Now) {
-        for request in self.queries.expire(now.elapsed) {
-            if let State::Open(link) = &mut self.state {
-                link.forget_query(request);
+        for (request, removed) in self.queries.expire(now.elapsed) {
+            if let (State::Open(link), Some(turn)) = (&mut self.state, removed) {
+                link.forget_query(turn);
             }
             self.outputs.push(Output::Answer { request, result: Err(Error::TimedOut) });
         }

@@ -8,7 +8,7 @@ use cell_types::{ConversationId, ConversationKind, Eseq, MessageId, Timestamp, U
 
 use super::feed::MailboxOffset;
 use super::group_positions::Until;
-use super::io::{Now, Output, RequestId, Sent};
+use super::io::{Now, Output, Sent};
 use super::link::{Link, PendingCommand, Phase};
 use super::position::Arrival;
 use super::sends::Entry;
@@ -176,10 +176,11 @@ impl Session {
                 Some(Update::Reacted { conversation, cseq, user, reaction, on })
             }
             EventKind::Unknown => None,
+            EventKind::State(conversation) => Some(Update::State(conversation)),
             EventKind::Blocked { user, on } => Some(Update::Blocked { user, on }),
             EventKind::Hidden { conversation, cseq } => Some(Update::Hidden { conversation, cseq }),
-            EventKind::Arranged { conversation, mute_until, archived } => {
-                Some(Update::Arranged { conversation, mute_until, archived })
+            EventKind::Arranged { conversation, mute_until, archived, marked, notify } => {
+                Some(Update::Arranged { conversation, mute_until, archived, marked, notify })
             }
             EventKind::Timer { conversation, ttl, by, ts } => Some(Update::Timer { conversation, ttl, by, ts }),
             EventKind::Shown { to } => Some(Update::Shown { to }),
@@ -226,7 +227,7 @@ impl Session {
                 _ => tracing::warn!(%mid, "the server sent an unexpected response to a send"),
             },
 
-            Some(PendingCommand::Query(request)) => self.answer_query(request, Ok(answer)),
+            Some(PendingCommand::Query(turn)) => self.answer_query(turn, Ok(answer)),
             Some(PendingCommand::Pull(conversation)) => self.handle_page(now, conversation, answer),
             Some(PendingCommand::Ping | PendingCommand::Inline) => {}
             // The query has timed out.
@@ -310,15 +311,13 @@ impl Session {
                 self.expire_old_sends(now);
             }
             Some(PendingCommand::Send(mid)) => self.refused(mid, error),
-            Some(PendingCommand::Query(request)) => self.answer_query(request, Err(Error::Refused(error))),
+            Some(PendingCommand::Query(turn)) => {
+                if !self.queries.retry(turn, &error, now.elapsed, &mut self.rng) {
+                    self.answer_query(turn, Err(Error::Refused(error)));
+                }
+            }
             Some(PendingCommand::Pull(conversation)) => self.handle_failed_pull(now, conversation, Some(&error)),
             Some(PendingCommand::Ping | PendingCommand::Inline) | None => {}
-        }
-    }
-
-    fn answer_query(&mut self, request: RequestId, result: Result<Answer, Error>) {
-        if self.queries.complete(request) {
-            self.outputs.push(Output::Answer { request, result });
         }
     }
 

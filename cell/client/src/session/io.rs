@@ -35,6 +35,9 @@ pub struct Now {
 /// The driver's ID for a send or a query. A later request must have a higher ID.
 pub type RequestId = u64;
 
+/// The place of a send or another command among all of a session, including those from an earlier run.
+pub(super) type Turn = u64;
+
 /// An event that the driver reports to a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
@@ -55,8 +58,10 @@ pub enum Input {
     Unheard,
     /// The application sends a message.
     Send { request: RequestId, to: SendTarget, body: Body, re: Option<Cseq> },
-    /// The application sends a command other than a message.
+    /// The application sends a command that is abandoned if it has no response in time.
     Query { request: RequestId, command: Command },
+    /// The application makes a change other than a send. It stays in the outbox, even if its caller times out.
+    Write { request: RequestId, command: Command },
     /// The user is typing in this conversation.
     Typing { conversation: ConversationId },
     /// The store failed at [`Output::Persist`], and the outputs after it were not performed.

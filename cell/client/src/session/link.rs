@@ -6,7 +6,7 @@ use std::time::Duration;
 use cell_protocol::{Limits, Resume, Welcome, WhyFresh};
 use cell_types::{ConversationId, MessageId, Timestamp, Useq};
 
-use super::io::RequestId;
+use super::io::Turn;
 use super::tokens::Freshness;
 
 /// The time limit from connecting to `welcome`. It exceeds the server's own limit of 5 s for a `hello`.
@@ -82,7 +82,7 @@ pub(super) enum Phase {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PendingCommand {
     Send(MessageId),
-    Query(RequestId),
+    Query(Turn),
     /// A request for a page of a large group.
     Pull(ConversationId),
     /// A liveness check.
@@ -207,7 +207,7 @@ impl Link {
     }
 
     /// Forgets a query that has timed out, so that it does not count against the in-flight limit.
-    pub(super) fn forget_query(&mut self, request: RequestId) {
-        self.in_flight.retain(|_, in_flight| in_flight.kind != PendingCommand::Query(request));
+    pub(super) fn forget_query(&mut self, turn: Turn) {
+        self.in_flight.retain(|_, in_flight| in_flight.kind != PendingCommand::Query(turn));
     }
 }

@@ -28,6 +28,7 @@ mod sends;
 #[cfg(test)]
 mod tests;
 mod tokens;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -39,22 +40,23 @@ pub use self::attached::with_files;
 pub use self::backoff::{BACKOFF_FIRST, BACKOFF_MAX};
 pub use self::io::{Config, Input, Now, Output, RequestId, Sent};
 pub use self::link::{ACK_BATCH_LEN, ACK_DELAY_MAX, SENDS_IN_FLIGHT_MAX};
-pub use self::queries::{QUERIES_MAX, QUERY_TIME_MAX};
+pub use self::queries::{QUERIES_MAX, QUERY_TIME_MAX, WRITES_MAX};
 pub use self::sends::{OUTBOX_LEN_MAX, RESEND_AGE_MAX};
 
 use self::addresses::Addresses;
 use self::backoff::Backoff;
 use self::feed::Feed;
 use self::group_positions::GroupPositions;
+use self::io::Turn;
 use self::link::Link;
 use self::position::Position;
 use self::pulls::Pulls;
-use self::queries::Queries;
+use self::queries::{Queries, Query};
 use self::sends::Sends;
 use self::tokens::Tokens;
 use crate::error::{Error, StopReason};
 use crate::mid::new_mid;
-use crate::store::{Record, Saved, SavedSend};
+use crate::store::{Record, Saved, SavedSend, SavedWrite};
 use crate::update::Update;
 
 /// One device's session, across all its connections.
@@ -72,6 +74,7 @@ pub struct Session {
     feed: Feed,
     sends: Sends,
     queries: Queries,
+    turns: Turn,
     pulls: Pulls,
     group_positions: GroupPositions,
     /// The conversations with a typing notification to send.
@@ -105,8 +108,13 @@ enum State {
 impl Session {
     /// Creates a session that continues from a store's saved state. It connects at the first [`Input::Tick`].
     pub fn start(config: Config, saved: Saved, mut rng: StdRng) -> Self {
-        let Saved { user, cursor, groups, owed, left_out_since, sends } = saved;
+        let Saved { user, cursor, groups, owed, left_out_since, sends, writes } = saved;
         let groups = if config.keep_cursor { groups } else { BTreeMap::new() };
+        // Sends take every `stride`-th turn, which leaves room for the writes between them.
+        let (stride, mut queries) = (writes.len() as u64 + 1, Queries::default());
+        for (index, (sends_before, SavedWrite { id, command })) in (0..).zip(writes) {
+            queries.push(sends_before as u64 * stride + index, Query::new(command, None, Some(id)));
+        }
         let mut session = Self {
             addresses: Addresses::new(config.urls.clone(), &mut rng),
             rng,
@@ -115,8 +123,9 @@ impl Session {
             tokens: Tokens::default(),
             position: Position::new(cursor.filter(|_| config.keep_cursor)),
             feed: Feed::default(),
-            sends: Sends::new(sends),
-            queries: Queries::default(),
+            turns: (sends.len() as u64 + 1) * stride,
+            sends: Sends::new((1..).map(|number| number * stride - 1).zip(sends)),
+            queries,
             pulls: Pulls::new(groups, owed, left_out_since),
             group_positions: GroupPositions::default(),
             typing: BTreeSet::new(),
@@ -158,10 +167,14 @@ impl Session {
             Input::Query { request, command } => {
                 if let Some(error) = self.stopped() {
                     self.outputs.push(Output::Answer { request, result: Err(error) });
-                } else if !self.queries.push(request, command, now.elapsed) {
+                } else if self.queries.is_full() {
                     self.outputs.push(Output::Answer { request, result: Err(Error::Busy) });
+                } else {
+                    let turn = self.next_turn();
+                    self.queries.push(turn, Query::new(command, Some((request, now.elapsed + QUERY_TIME_MAX)), None));
                 }
             }
+            Input::Write { request, command } => self.queue_write(now, request, command),
             Input::Typing { conversation } => drop(self.typing.insert(conversation)),
             Input::StoreFailed { message } => self.stop(StopReason::Store { message }),
             Input::Close => self.close(now),
@@ -223,7 +236,10 @@ impl Session {
             }
         };
         let pulls = self.pulls.deadline(self.flushed_at);
-        [link, self.queries.deadline(), self.sends.deadline(self.flushed_at), pulls].into_iter().flatten().min()
+        [link, self.queries.deadline(self.flushed_at), self.sends.deadline(self.flushed_at), pulls]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Creates an ID for a change that may have to be retried.
@@ -251,8 +267,16 @@ impl Session {
         };
         match refused {
             Some(error) => self.outputs.push(Output::Sent { request, result: Err(error) }),
-            None => self.sends.push(send, request),
+            None => {
+                let turn = self.next_turn();
+                self.sends.push(turn, send, request);
+            }
         }
+    }
+
+    fn next_turn(&mut self) -> Turn {
+        self.turns += 1;
+        self.turns
     }
 
     fn taken(&mut self, count: u64) {

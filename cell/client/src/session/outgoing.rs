@@ -42,20 +42,17 @@ impl Session {
     }
 
     fn flush_queries(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
-        let (State::Open(link), Some(user)) = (&mut self.state, &self.user) else { return };
-        while link.is_welcomed() && link.capacity() > 0 {
+        while let (State::Open(link), Some(user)) = (&mut self.state, &self.user)
+            && link.is_welcomed()
+            && link.capacity() > 0
+        {
             let changes = Changes::pending_in(&self.queries, user);
-            let waits = |request, command: &Command| changes.hold_query(request, command, &self.sends);
-            let Some((request, command)) = self.queries.next(waits).and_then(|index| self.queries.dispatch(index))
-            else {
-                return;
-            };
-            match frame_for(link, PendingCommand::Query(request), command, now) {
+            let waits = |turn, command: &Command| changes.hold_query(turn, command, &self.sends);
+            let Some(turn) = self.queries.next(user, now.elapsed, waits) else { return };
+            let Some(command) = self.queries.dispatch(turn) else { return };
+            match frame_for(link, PendingCommand::Query(turn), command, now) {
                 Some(frame) => frames.push(frame),
-                None if self.queries.complete(request) => {
-                    self.outputs.push(Output::Answer { request, result: Err(Error::TooLarge) });
-                }
-                None => {}
+                None => self.answer_query(turn, Err(Error::TooLarge)),
             }
         }
     }
@@ -87,7 +84,7 @@ impl Session {
             // Sends wait for `live`, so that unacknowledged ones are sent first.
             (State::Open(link), Some(user)) if link.phase == Phase::Live => {
                 let changes = Changes::pending_in(&self.queries, user);
-                let waits = |request, to: &_| changes.hold_send(request, to);
+                let waits = |turn, to: &_| changes.hold_send(turn, to);
                 for outgoing in self.sends.next_batch(now, link.send_capacity(), waits, &mut self.records) {
                     let mid = outgoing.send.mid;
                     let command = attached::command(outgoing.send, outgoing.after);

@@ -105,7 +105,10 @@ impl Pulls {
         if view.head > emitted.cseq {
             self.exact.remove(&view.id);
         }
-        *emitted = emitted.max(GroupPlace { cseq: view.head, eseq: Eseq::ZERO });
+        *emitted = emitted.max(GroupPlace {
+            cseq: view.head,
+            eseq: view.eseq.filter(|eseq| eseq.get() >= view.head.get()).unwrap_or_default(),
+        });
         Some(*emitted)
     }
 

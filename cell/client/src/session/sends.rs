@@ -11,7 +11,7 @@ use cell_types::{MessageId, Timestamp};
 use rand::Rng;
 
 use super::backoff::Backoff;
-use super::io::{Now, RequestId};
+use super::io::{Now, RequestId, Turn};
 use crate::store::{Record, SavedSend};
 use crate::target::SendTarget;
 
@@ -42,6 +42,7 @@ pub(super) struct Entry {
     pub(super) send: SavedSend,
     /// `None` for a send from an earlier run.
     pub(super) request: Option<RequestId>,
+    turn: Turn,
     is_saved: bool,
     is_in_flight: bool,
     /// The `after` of its last transmission.
@@ -91,8 +92,9 @@ pub(super) struct Outgoing {
 }
 
 impl Sends {
-    pub(super) fn new(saved: impl IntoIterator<Item = SavedSend>) -> Self {
-        let entries = saved.into_iter().map(|send| Entry { is_saved: true, ..Entry::new(send, None) }).collect();
+    pub(super) fn new(saved: impl IntoIterator<Item = (Turn, SavedSend)>) -> Self {
+        let entries =
+            saved.into_iter().map(|(turn, send)| Entry { is_saved: true, ..Entry::new(turn, send, None) }).collect();
         Self { entries, ..Self::default() }
     }
 
@@ -100,14 +102,21 @@ impl Sends {
         self.entries.len()
     }
 
-    /// The targets of the pending sends that precede a request, including those from an earlier run.
-    pub(super) fn targets_before(&self, before: RequestId) -> impl Iterator<Item = &SendTarget> {
-        let earlier = self.entries.iter().filter(move |entry| entry.request.is_none_or(|request| request < before));
+    /// The targets of the pending sends that precede a turn.
+    pub(super) fn targets_before(&self, before: Turn) -> impl Iterator<Item = &SendTarget> {
+        let earlier = self.entries.iter().filter(move |entry| entry.turn < before);
         earlier.map(|entry| &entry.send.to)
     }
 
-    pub(super) fn push(&mut self, send: SavedSend, request: RequestId) {
-        self.entries.push_back(Entry::new(send, Some(request)));
+    pub(super) fn push(&mut self, turn: Turn, send: SavedSend, request: RequestId) {
+        self.entries.push_back(Entry::new(turn, send, Some(request)));
+    }
+
+    /// Removes the sends to a target that follow a turn.
+    pub(super) fn remove_after(&mut self, turn: Turn, is_target: impl Fn(&SendTarget) -> bool) -> VecDeque<Entry> {
+        let (removed, kept) = self.entries.drain(..).partition(|entry| entry.turn > turn && is_target(&entry.send.to));
+        self.entries = kept;
+        removed
     }
 
     /// Requeues the sends in flight after the connection was lost.
@@ -140,7 +149,7 @@ impl Sends {
         &mut self,
         now: Now,
         capacity: usize,
-        waits: impl Fn(RequestId, &SendTarget) -> bool,
+        waits: impl Fn(Turn, &SendTarget) -> bool,
         records: &mut Vec<Record>,
     ) -> Vec<Outgoing> {
         let mut batch = Vec::new();
@@ -151,7 +160,7 @@ impl Sends {
             if batch.len() >= capacity || is_all_held {
                 break;
             }
-            let Entry { send, request, is_saved, is_in_flight, after, is_refused } = entry;
+            let Entry { send, turn, is_saved, is_in_flight, after, is_refused, .. } = entry;
             let predecessor = last.get(&send.to).copied();
             let in_flight = predecessor.map_or(0, |predecessor| predecessor.in_flight) + 1;
             if *is_in_flight {
@@ -161,8 +170,8 @@ impl Sends {
             let is_held = self.holds.get(&send.to).is_some_and(|hold| !hold.is_over(now.elapsed));
             let is_alone = *is_refused && predecessor.is_some_and(|predecessor| !predecessor.is_in_batch);
             let is_beyond = self.windows.get(&send.to).is_some_and(|window| in_flight > *window);
-            let is_overtaking = || request.is_some_and(|request| waits(request, &send.to));
-            if is_held || is_alone || is_beyond || blocked.contains(&send.to) || is_overtaking() {
+
+            if is_held || is_alone || is_beyond || blocked.contains(&send.to) || waits(*turn, &send.to) {
                 blocked.insert(&send.to);
                 continue;
             }
@@ -270,7 +279,7 @@ struct Predecessor {
 }
 
 impl Entry {
-    fn new(send: SavedSend, request: Option<RequestId>) -> Self {
-        Self { send, request, is_saved: false, is_in_flight: false, after: None, is_refused: false }
+    fn new(turn: Turn, send: SavedSend, request: Option<RequestId>) -> Self {
+        Self { send, request, turn, is_saved: false, is_in_flight: false, after: None, is_refused: false }
     }
 }

@@ -44,6 +44,10 @@ pub(crate) enum Request {
         command: Command,
         reply: oneshot::Sender<Result<Answer, Error>>,
     },
+    Write {
+        command: Command,
+        reply: oneshot::Sender<Result<Answer, Error>>,
+    },
     Typing {
         conversation: ConversationId,
     },

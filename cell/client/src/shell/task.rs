@@ -208,6 +208,10 @@ impl Task {
                 self.answers.insert(id, reply);
                 self.session.handle(now, Input::Query { request: id, command });
             }
+            Request::Write { command, reply } => {
+                self.answers.insert(id, reply);
+                self.session.handle(now, Input::Write { request: id, command });
+            }
             Request::Typing { conversation } => self.session.handle(now, Input::Typing { conversation }),
             Request::NewMid { reply: sender } => {
                 if sender.send(self.session.new_mid(now)).is_err() {

@@ -1,4 +1,4 @@
-//! The state that a client persists across restarts: the unacknowledged sends, their user, and optionally the cursor.
+//! The state that a client persists across restarts: the unanswered writes, their user, and optionally the cursor.
 //!
 //! A store appends records, and returns the state that results from applying them.
 
@@ -8,7 +8,7 @@ mod record;
 
 pub use file::FileStore;
 pub use memory::MemoryStore;
-pub use record::{GroupPlace, Record, Saved, SavedSend};
+pub use record::{GroupPlace, Record, Saved, SavedSend, SavedWrite};
 
 /// Why a store failed. The client then stops, because it may only send messages that are durable.
 #[derive(Debug, thiserror::Error)]

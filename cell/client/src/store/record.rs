@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use cell_protocol::Resume;
+use cell_protocol::{ClientFrame, ClientMessage, Command, Resume, parse_client, write_client};
 use cell_types::{Body, ConversationId, Cseq, Eseq, MessageId, Timestamp, Useq, UserId};
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,9 @@ pub enum Record {
     Send(SavedSend),
     /// A send was transmitted for the first time.
     Tried { mid: MessageId, at: Timestamp },
-    /// A send succeeded or failed permanently, and left the outbox.
+    /// Another write entered the outbox.
+    Write(SavedWrite),
+    /// A send or another write succeeded or failed permanently, and left the outbox.
     Done(MessageId),
     /// The application has taken all events up to this cursor.
     Cursor(Resume),
@@ -36,6 +38,8 @@ impl Record {
     pub(crate) fn must_be_synced(&self) -> bool {
         match self {
             Self::User(_) | Self::Send(_) | Self::Tried { .. } => true,
+            // The next `read` of the conversation makes up for a lost one.
+            Self::Write(write) => !matches!(write.command, Command::Read { .. }),
             // Losing one of these only causes a duplicate, which the server or the client recognizes.
             Self::Done(_) | Self::Cursor(_) | Self::Groups(_) | Self::NoGroups | Self::Owed(..) | Self::LeftOut(_) => {
                 false
@@ -55,6 +59,32 @@ pub struct SavedSend {
     pub re: Option<Cseq>,
     /// The time of the first attempt, or `None` before it.
     pub tried: Option<Timestamp>,
+}
+
+/// An unanswered write other than a send.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SavedWrite {
+    /// Its ID in [`Record::Done`].
+    pub id: MessageId,
+    pub(crate) command: Command,
+}
+
+impl SavedWrite {
+    /// The write as one line of JSON, which a store must keep byte for byte.
+    pub fn to_json(&self) -> String {
+        let mut line = Vec::new();
+        write_client(
+            &ClientFrame { ack: None, message: ClientMessage::Command { id: 0, command: self.command.clone() } },
+            &mut line,
+        );
+        String::from_utf8(line).expect("frames are JSON, which is UTF-8")
+    }
+
+    /// Reads what [`Self::to_json`] wrote. `None` for a command that the server would refuse as invalid.
+    pub fn from_json(id: MessageId, json: &str) -> Option<Self> {
+        let ClientMessage::Command { command, .. } = parse_client(json).ok()?.message else { return None };
+        Some(Self { id, command })
+    }
 }
 
 /// A position in a group, up to which the application has taken everything.
@@ -92,6 +122,8 @@ pub struct Saved {
     pub left_out_since: Option<Timestamp>,
     /// In the order in which they must be sent.
     pub sends: VecDeque<SavedSend>,
+    /// The other writes in their order, each with the number of sends before it.
+    pub writes: Vec<(usize, SavedWrite)>,
 }
 
 impl Saved {
@@ -100,6 +132,7 @@ impl Saved {
         match record {
             Record::User(user) => self.user = Some(user.clone()),
             Record::Send(send) => self.sends.push_back(send.clone()),
+            Record::Write(write) => self.writes.push((self.sends.len(), write.clone())),
             Record::Tried { mid, at } => {
                 if let Some(send) = self.sends.iter_mut().find(|send| send.mid == *mid) {
                     send.tried.get_or_insert(*at);
@@ -108,7 +141,9 @@ impl Saved {
             Record::Done(mid) => {
                 if let Some(at) = self.sends.iter().position(|send| send.mid == *mid) {
                     self.sends.remove(at);
+                    self.writes.iter_mut().filter(|(before, _)| *before > at).for_each(|(before, _)| *before -= 1);
                 }
+                self.writes.retain(|(_, write)| write.id != *mid);
             }
             Record::Cursor(cursor) => self.cursor = Some(cursor.clone()),
             Record::Groups(groups) => {
@@ -140,8 +175,9 @@ impl Saved {
         let groups = (!self.groups.is_empty()).then(|| Record::Groups(self.groups.clone().into_iter().collect()));
         let owed = self.owed.iter().map(|(group, cseq)| Record::Owed(*group, *cseq));
         let left_out = self.left_out_since.map(|since| Record::LeftOut(Some(since)));
-        let sends = self.sends.iter().cloned().map(Record::Send);
-        user.chain(cursor).chain(groups).chain(owed).chain(left_out).chain(sends).collect()
+        let mut outbox: Vec<_> = self.sends.iter().cloned().map(Record::Send).collect();
+        self.writes.iter().rev().for_each(|(before, write)| outbox.insert(*before, Record::Write(write.clone())));
+        user.chain(cursor).chain(groups).chain(owed).chain(left_out).chain(outbox).collect()
     }
 }
 
@@ -167,6 +203,8 @@ pub(super) struct RecordWire<'a> {
     tried: Option<(MessageId, Timestamp)>,
     #[serde(borrow, skip_serializing_if = "Option::is_none")]
     send: Option<SendWire<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    write: Option<(MessageId, String)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -194,6 +232,7 @@ impl<'a> RecordWire<'a> {
             Record::Owed(group, cseq) => wire.owed = Some((*group, *cseq)),
             Record::LeftOut(since) => wire.left_out = Some([*since]),
             Record::Done(mid) => wire.done = Some(*mid),
+            Record::Write(write) => wire.write = Some((write.id, write.to_json())),
             Record::Tried { mid, at } => wire.tried = Some((*mid, *at)),
             Record::Send(SavedSend { mid, to, body, re, tried }) => {
                 let body = serde_json::from_slice(body.as_bytes()).ok()?;
@@ -215,6 +254,7 @@ impl<'a> RecordWire<'a> {
             Self { no_groups: Some(true), .. } => Some(Record::NoGroups),
             Self { owed: Some((group, cseq)), .. } => Some(Record::Owed(group, cseq)),
             Self { left_out: Some([since]), .. } => Some(Record::LeftOut(since)),
+            Self { write: Some((id, json)), .. } => SavedWrite::from_json(id, &json).map(Record::Write),
             Self { done: Some(mid), .. } => Some(Record::Done(mid)),
             Self { tried: Some((mid, at)), .. } => Some(Record::Tried { mid, at }),
             Self { send: Some(SendWire { mid, to, re, tried, body }), .. } => {

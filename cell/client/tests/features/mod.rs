@@ -32,8 +32,8 @@ async fn each_method_sends_its_command() {
 
     let conversation = Ok(id);
     let expected = [
-        Command::Pin { conversation, cseq, on: true },
-        Command::Pin { conversation, cseq, on: false },
+        Command::Pin { conversation, cseq, on: true, mid: None },
+        Command::Pin { conversation, cseq, on: false, mid: None },
         Command::Pins { conversation },
         Command::Rename { mid, conversation, name: "crew".into() },
         Command::Clear { conversation, upto: cseq },
@@ -42,6 +42,9 @@ async fn each_method_sends_its_command() {
     let mut commands = fake.state().commands.clone();
     // The client pings a slow server.
     commands.retain(|command| *command != Command::Ping);
+    for pin in &mut commands[..2] {
+        assert!(pin.optional_mid().unwrap().take().is_some(), "the client gives every write an identity");
+    }
     assert_eq!(commands, expected);
 }
 

@@ -4,15 +4,18 @@ pub(super) mod amend;
 pub(super) mod announce;
 pub(super) mod backend;
 pub(super) mod import;
+pub(super) mod index;
 pub(super) mod log;
 pub(super) mod mark_read;
 pub(super) mod moderate;
 pub(super) mod pin;
 pub(super) mod post;
+pub(super) mod publish;
 mod report;
 mod restrict;
 pub(super) mod send;
 pub(super) mod set_timer;
+pub(super) mod tags;
 
 use crate::record::ConversationCommand;
 use crate::tables::Tables;

@@ -23,6 +23,9 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &File
         }
         FileCommand::Import(import, files) => import_with(tables, effects, import, files, &[]),
         FileCommand::Forget(files) => Ok(forget(tables, files)),
+        FileCommand::Release { uploader, conversation, file } => {
+            tables.discard_own(FileKey(*conversation, *file), uploader).map(|()| Reply::Done)
+        }
     }
 }
 

@@ -9,6 +9,7 @@ pub(super) mod sweep_conversation;
 pub(super) mod sweep_mids;
 pub(super) mod sweep_retention;
 pub(super) mod sweep_user;
+mod upgrade;
 
 use crate::effect::Effect;
 use crate::record::ErasureCommand;

@@ -7,5 +7,6 @@ pub(super) mod clear;
 pub(super) mod hide;
 pub(super) mod member_settings;
 pub(super) mod push;
+pub(super) mod read_all;
 pub(super) mod revoke_tokens;
 pub(super) mod show_presence;

@@ -25,6 +25,7 @@ impl State {
                 key: details.key.clone(),
                 data: details.data.clone(),
                 members: group.map(|group| u32::try_from(group.present_count()).unwrap_or(u32::MAX)),
+                tags: details.tags.clone(),
                 frozen: restrictions.frozen,
                 silenced: restrictions.silenced.clone(),
             }))

@@ -1,10 +1,11 @@
 //! Reads the backlog: the deliveries that other cells have not acknowledged yet.
 
 mod addressing;
+mod receipts;
 
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Cseq, Eseq, KeyRange, PlacementKey, UserId};
+use cell_types::{ConversationId, Cseq, Eseq, KeyRange, Level, PlacementKey, Timestamp, UserId};
 
 use self::addressing::{blank_for_erased, concerns, direct_addressee, since};
 use super::events::Events;
@@ -13,9 +14,9 @@ use crate::command::{
     WITHDRAWN_MAX, blank_for, commands_per_turn, introduced_after, introduction, introduction_now, last_in_full,
     round_begins_with,
 };
-use crate::record::{ForkInfo, ImportedPrefix, SettingsUpdate};
+use crate::record::{DeliveryKind, ForkInfo, ImportedPrefix, SettingsUpdate};
 use crate::row::{
-    Change, ChangeKey, Conversation, DeliveredReceiptKey, Group, GroupMember, HeadBroadcastKey, OutboxKey,
+    Change, ChangeKey, Conversation, DeliveredReceiptKey, Group, GroupMember, OutboxKey, OwnReadKey,
     PendingSettingsKey, ReadReceiptKey, WithdrawalKey,
 };
 use crate::store::RowKey;
@@ -174,16 +175,27 @@ pub enum PendingKind {
         messages: Vec<Cseq>,
         upto: Eseq,
     },
+    /// A watermark of the user, as the record that carries it.
+    Own(DeliveryKind),
 }
 
 impl PendingDelivery {
+    /// The key whose owner applies it.
+    pub fn destination(&self) -> PlacementKey {
+        if matches!(self.kind, PendingKind::Own(DeliveryKind::MarkRead { .. })) {
+            self.conversation.home()
+        } else {
+            self.to.placement()
+        }
+    }
+
     /// Its approximate size in bytes.
     pub fn weight(&self) -> usize {
         match &self.kind {
             PendingKind::Events { introduction, events, .. } => {
                 introduction.data_len() + events.iter().map(|(_, kind)| entry_bytes(kind)).sum::<usize>()
             }
-            PendingKind::Read { .. } | PendingKind::Delivered { .. } => MESSAGE_OVERHEAD,
+            PendingKind::Read { .. } | PendingKind::Delivered { .. } | PendingKind::Own(_) => MESSAGE_OVERHEAD,
             PendingKind::Settings(update) => MESSAGE_OVERHEAD + update.hidden.weight(),
             // Withdrawing a message is as much work as delivering one.
             PendingKind::Withdrawn { messages, .. } => MESSAGE_OVERHEAD * messages.len().max(1),
@@ -221,9 +233,9 @@ impl State {
         self.tables.backlog.is_full()
     }
 
-    /// The number of head broadcast commands to propose together for a large group: one or two.
-    pub fn heads_per_turn(&self, group: ConversationId) -> Result<usize, Error> {
-        commands_per_turn(&self.tables, group)
+    /// The number of head broadcast commands to propose together for a large group: one or two. `None` while it has to wait.
+    pub fn heads_per_turn(&self, group: ConversationId, now: Timestamp) -> Result<Option<usize>, Error> {
+        commands_per_turn(&self.tables, group, now)
     }
 
     /// The newest event of a large group, if its next head broadcast command starts a round through all members.
@@ -242,6 +254,9 @@ impl State {
         }
         if let Some(key) = ReadReceiptKey::from_bytes(bytes) {
             return Ok(Some(key.to.placement));
+        }
+        if let Some(key) = OwnReadKey::from_bytes(bytes) {
+            return Ok(Some(key.conversation.home()));
         }
         if let Some(key) = PendingSettingsKey::from_bytes(bytes) {
             return Ok(Some(key.member.placement));
@@ -274,6 +289,9 @@ impl State {
         if let Some(key) = ReadReceiptKey::from_bytes(bytes) {
             return self.pending_read(key);
         }
+        if let Some(key) = OwnReadKey::from_bytes(bytes) {
+            return self.pending_own_read(key);
+        }
         if let Some(key) = PendingSettingsKey::from_bytes(bytes) {
             let update = if self.tables.pending_settings.get(&key)?.is_some() {
                 self.tables.settings_update(key.settings_key())?
@@ -294,20 +312,6 @@ impl State {
             to: receipt.to.clone(),
             kind: PendingKind::Delivered { of: receipt.of.clone(), upto: receipt.upto },
         }))
-    }
-
-    /// If events are pending for the user, the receipt names their incarnation, so that it is accepted only after the
-    /// rewind that would discard it. Without such events it names none, because it would otherwise wait forever.
-    fn pending_read(&self, key: ReadReceiptKey) -> Result<Option<PendingDelivery>, Error> {
-        let Some(receipt) = self.tables.read_receipts.get(&key)? else { return Ok(None) };
-        let conversation = key.conversation;
-        let has_events = self.tables.outboxes.get(&OutboxKey { conversation, member: key.to })?.is_some()
-            || (self.tables.head_broadcasts.get(&HeadBroadcastKey(conversation))?.is_some()
-                && self.tables.group(conversation)?.is_some_and(|group| group.member(key.to).is_some()));
-        let home = has_events.then(|| self.tables.conversation_in_era(conversation)).transpose()?;
-        let lineage = home.map_or(Lineage::FIRST, |home| home.lineage);
-        let kind = PendingKind::Read { of: receipt.of.clone(), upto: receipt.upto };
-        Ok(Some(PendingDelivery { conversation, lineage, to: receipt.to.clone(), kind }))
     }
 
     fn pending_delivery_of_events(
@@ -387,7 +391,13 @@ impl State {
         }
         reader.decoded_bytes += stored.decoded_bytes;
         let since = member.map(|member| since(&mut stored, member, &events, left_out.as_ref())).transpose()?;
-        let with_data = |plain| self.tables.with_data_if_lacking(id, &conversation, (member, row.acked), plain);
+        let with_data = |plain| {
+            if self.level() < Level::VIEWS {
+                return self.tables.with_data_if_lacking(id, &conversation, (member, row.acked), plain);
+            }
+            let joined = member.and_then(GroupMember::joined_at).unwrap_or_default();
+            self.tables.with_details_if_lacking((id, &conversation), (&to, joined), row.acked, plain)
+        };
         let introduction = with_data(introduced_after(introduction, since.unwrap_or(Cseq::ZERO)))?;
         let listed = group.as_deref().filter(|_| member.is_some_and(GroupMember::is_present));
         let restored = || {

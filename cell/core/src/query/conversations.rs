@@ -1,19 +1,18 @@
 //! Lists a user's conversations by activity. It reads only the user's own rows, and involves no other cell.
 
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, ConversationKind, Timestamp, Useq, UserId, UserKey};
+use cell_types::{ConversationId, ListFilter, Notify, Timestamp, Useq, UserId, UserKey};
 
 use super::frame_bytes;
 use crate::command::withhold;
-use crate::row::{
-    ActivityKey, GroupView, GroupViewKey, MailboxBlock, MailboxBlockKey, Member, MemberKey, SettingsViewKey, User,
-};
+use crate::row::{MailboxBlock, MailboxBlockKey, MemberKey, SettingsViewKey, User};
 use crate::store::Blocks;
 use crate::stored::{MailboxKind, Message};
 use crate::tables::expect_row;
-use crate::view::{ConversationPage, ConversationSummary, Counterpart, OwnSettings};
+use crate::view::ConversationPage;
 use crate::{Error, Rejection, State};
 
 impl State {
@@ -26,9 +25,21 @@ impl State {
         limit: usize,
         bytes_max: usize,
     ) -> Result<Result<ConversationPage, Rejection>, Error> {
+        self.matching_conversations(user, &ListFilter::default(), after, limit, bytes_max)
+    }
+
+    /// The same for those that match a filter.
+    pub fn matching_conversations(
+        &self,
+        user: &UserId,
+        filter: &ListFilter,
+        after: Option<Useq>,
+        limit: usize,
+        bytes_max: usize,
+    ) -> Result<Result<ConversationPage, Rejection>, Error> {
         let key = user.key();
         match self.tables.check_owner(key.placement) {
-            Ok(()) => self.conversation_page(key, after, limit, bytes_max).map(Ok),
+            Ok(()) => self.conversation_page(key, filter, after, limit, bytes_max).map(Ok),
             Err(rejection) => Ok(Err(rejection)),
         }
     }
@@ -44,52 +55,53 @@ impl State {
         if let Err(rejection) = self.tables.check_owner(user.placement()) {
             return Ok(Err(rejection));
         }
-        let (first, last) = listed_after(user.key(), after);
-        let rows = self.tables.activity.range(first, last)?.take(limit);
-        rows.map(|row| row.map(|(key, id)| (key.newest(), *id))).collect::<Result<_, _>>().map(Ok)
+        self.tables
+            .candidates(user.key(), &ListFilter::default(), listed_after(after))?
+            .take(limit)
+            .collect::<Result<_, _>>()
+            .map(Ok)
     }
 
-    /// Whether the user has muted push notifications for a conversation. Runs at the user's home.
+    /// Whether the user wants no push notifications for a conversation, except for mentions. Runs at the user's home.
     pub fn is_muted(&self, user: UserKey, conversation: ConversationId, at: Timestamp) -> Result<bool, Error> {
         let view = self.tables.settings_views.get(&SettingsViewKey { user, conversation })?;
-        Ok(view.is_some_and(|view| view.mute_until > at))
+        Ok(view.is_some_and(|view| view.mute_until > at || view.notify != Notify::All))
     }
 
     pub(crate) fn conversation_page(
         &self,
         user: UserKey,
+        filter: &ListFilter,
         after: Option<Useq>,
         limit: usize,
         bytes_max: usize,
     ) -> Result<ConversationPage, Error> {
-        let (first, last) = listed_after(user, after);
-        let rows: Vec<_> = self.tables.activity.range(first, last)?.take(limit + 1).collect::<Result<_, _>>()?;
-        let row = self.tables.users.get(&user)?;
-        let shown = &rows[..rows.len().min(limit)];
-        let next = shown.last().filter(|_| rows.len() > limit).map(|(key, _)| key.newest());
-        let group_view = |conversation: ConversationId| match conversation.kind() {
-            ConversationKind::Direct => Ok(None),
-            ConversationKind::Group => self.tables.group_views.get(&GroupViewKey { user, conversation }),
-        };
-        let groups: Vec<_> = shown.iter().map(|(_, id)| group_view(**id)).collect::<Result<_, _>>()?;
-        // Groups' data is always shown, so messages get what is left.
-        let data = groups.iter().flatten().filter_map(|group| group.data.as_ref());
-        let bytes_left = bytes_max.saturating_sub(data.map(|data| data.as_bytes().len()).sum());
-        let blocks = Blocks::of(&self.tables.mailboxes);
-        let mut reader = Recents { state: self, user, row, bytes_left, blocks };
-        let mut conversations = Vec::with_capacity(shown.len());
-        for (index, ((_, conversation), group)) in shown.iter().zip(groups).enumerate() {
-            let share = reader.bytes_left / (shown.len() - index);
-            conversations.push(reader.summary(**conversation, group, share)?);
+        let mut listed = self.tables.list(user, filter, listed_after(after))?.peekable();
+        let (mut conversations, mut last, mut bytes_left) = (Vec::new(), None, bytes_max);
+        // Labels are always shown, so messages get what is left.
+        while conversations.len() < limit
+            && (bytes_left > 0 || conversations.is_empty())
+            && let Some(row) = listed.next()
+        {
+            let (newest, conversation) = row?;
+            let summary = self.tables.summary(MemberKey { user, conversation })?;
+            (last, bytes_left) = (Some(newest), bytes_left.saturating_sub(summary.labels.frame_len()));
+            conversations.push(summary);
         }
-        Ok(ConversationPage { conversations, next, unread: self.unread_total(user)? })
+        let (row, blocks, len) =
+            (self.tables.users.get(&user)?, Blocks::of(&self.tables.mailboxes), conversations.len());
+        let mut reader = Recents { state: self, user, row, bytes_left, blocks };
+        for (index, summary) in conversations.iter_mut().enumerate() {
+            summary.last = reader.last(summary.id, reader.bytes_left / (len - index))?;
+        }
+        let next = last.filter(|_| listed.peek().is_some());
+        Ok(ConversationPage { conversations, next, unread: self.unread_matching(user, filter)? })
     }
 }
 
-/// The first and the last key of a user's list after a position.
-fn listed_after(user: UserKey, after: Option<Useq>) -> (ActivityKey, ActivityKey) {
-    let from = after.map_or(u64::MAX, |useq| useq.get().saturating_sub(1));
-    (ActivityKey::new(user, Useq::new(from)), ActivityKey::new(user, Useq::ZERO))
+/// The positions in a user's list after one.
+fn listed_after(after: Option<Useq>) -> RangeInclusive<Useq> {
+    Useq::ZERO..=Useq::new(after.map_or(u64::MAX, |useq| useq.get().saturating_sub(1)))
 }
 
 /// Reads the newest messages out of the user's mailbox.
@@ -102,36 +114,14 @@ struct Recents<'a> {
 }
 
 impl Recents<'_> {
-    fn summary(
-        &mut self,
-        id: ConversationId,
-        group: Option<Arc<GroupView>>,
-        share: usize,
-    ) -> Result<ConversationSummary, Error> {
-        let member = self.state.tables.members.get(&MemberKey { user: self.user, conversation: id })?;
-        let member = expect_row(member, "member")?;
-        let data = group.as_ref().and_then(|group| group.data.clone());
-        let is_outdated = group.as_ref().is_some_and(|group| group.first_head.is_some());
-        let last = if is_outdated { Vec::new() } else { self.last(&member, share)? };
-        let Member { with, head, read, peer_read, peer_delivered, ttl, .. } = &*member;
-        let is_direct = id.kind() == ConversationKind::Direct && with.key() != self.user;
-        let peer = is_direct.then(|| (*peer_read, (*peer_delivered).max(*peer_read)));
-        let at = SettingsViewKey { user: self.user, conversation: id };
-        let own = if member.has_settings_view { self.state.tables.settings_views.get(&at)? } else { None };
-        let unread = self.state.unread(&member, own.as_deref());
-        let own = own.map_or_else(OwnSettings::default, |view| view.settings());
-        let with = match group {
-            Some(group) => Counterpart::Group { name: group.name.clone(), members: group.members },
-            None => Counterpart::User(with.clone()),
-        };
-        // The user's own message is marked as read at once, but the head that covers it arrives only with the next
-        // round.
-        let head = if is_outdated { *head.max(read) } else { *head };
-        Ok(ConversationSummary { id, with, head, read: *read, unread, peer, own, last, ttl: *ttl, data })
-    }
-
     /// The newest retained messages that fit, oldest first. A single message may exceed its conversation's share.
-    fn last(&mut self, member: &Member, share: usize) -> Result<Vec<Message>, Error> {
+    fn last(&mut self, conversation: ConversationId, share: usize) -> Result<Vec<Message>, Error> {
+        let at = MemberKey { user: self.user, conversation };
+        if self.state.tables.group_view(at)?.is_some_and(|group| group.first_head.is_some()) {
+            // The mailbox receives no changes to the messages that it still holds.
+            return Ok(Vec::new());
+        }
+        let member = expect_row(self.state.tables.members.get(&at)?, "member")?;
         let mut messages = Vec::new();
         let mut used = 0;
         let floor = self.row.as_ref().map_or(Useq::ZERO, |row| row.floor);
@@ -172,6 +162,7 @@ mod tests {
     use cell_types::Cseq;
 
     use super::*;
+    use crate::stored::Counterpart;
     use crate::tests::test_cell::*;
 
     fn describe(with: &Counterpart) -> String {

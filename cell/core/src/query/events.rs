@@ -25,6 +25,14 @@ pub(super) struct Events<'a> {
     pub(super) decoded_bytes: usize,
 }
 
+/// What an event is to a page of history.
+pub(super) enum Outline {
+    Message(Cseq),
+    /// A change of members, name or timer.
+    Notice,
+    Other,
+}
+
 impl<'a> Events<'a> {
     pub(super) fn of(
         tables: &'a Tables,
@@ -68,8 +76,19 @@ impl<'a> Events<'a> {
             }
             Event::Timer { ttl, by, ts } => MailboxKind::Timer { conversation: id, ttl, by: self.participant(by)?, ts },
             Event::Notice(notice) => MailboxKind::Notice(*notice),
-            Event::Reported { .. } | Event::Updated => MailboxKind::blank(id),
+            Event::Reported { .. } | Event::Updated | Event::Refreshed => MailboxKind::blank(id),
             Event::Deleted { by, ts } => MailboxKind::GroupDeleted { conversation: id, by, ts },
+        })
+    }
+
+    /// Retention must not have removed the event.
+    pub(super) fn outline(&mut self, eseq: Eseq) -> Result<Outline, Error> {
+        let block = expect_row(self.events.get(EventBlockKey::of(self.id, eseq))?, "event")?;
+        Ok(match expect_row(block.get(eseq), "event")? {
+            Event::Message(cseq) => Outline::Message(*cseq),
+            Event::Change | Event::Timer { .. } => Outline::Notice,
+            Event::Notice(notice) if matches!(**notice, Notice::Rename { .. }) => Outline::Notice,
+            _ => Outline::Other,
         })
     }
 
@@ -108,6 +127,7 @@ impl<'a> Events<'a> {
                 LoggedEvent::GroupUpdated { name, data }
             }
             Event::Deleted { .. } => LoggedEvent::GroupDeleted,
+            Event::Refreshed => LoggedEvent::Refreshed,
         }))
     }
 

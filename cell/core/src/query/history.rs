@@ -52,9 +52,23 @@ impl State {
             let mut history =
                 pager.since(since.max(membership.joined).max(membership.conversation.floor.eseq), membership.left)?;
             membership.omit_later_changes(&self.tables, id, &mut history.messages, EVENTS_SCANNED_MAX)?;
+            history.notices = self.tables.notices(Some(user), (id, &membership.conversation), page, &history)?;
             return Ok(Ok(history));
         };
-        Pager::new(self, (Some(user), id), floor, limit, bytes_max)?.page(&conversation, page).map(Ok)
+        let history = Pager::new(self, (Some(user), id), floor, limit, bytes_max)?.page(&conversation, page)?;
+        self.complete(Some(user), (id, &conversation), page, history).map(Ok)
+    }
+
+    /// Adds the notices and the reply counts.
+    fn complete(
+        &self,
+        reader: Option<&UserId>,
+        of: (ConversationId, &Conversation),
+        page: HistoryPage,
+        history: History,
+    ) -> Result<History, Error> {
+        let notices = self.tables.notices(reader, of, page, &history)?;
+        Ok(History { notices, replies: self.reply_counts(of.0, &history.messages)?, ..history })
     }
 
     /// For an export: the messages after one that a member can read, including those that the member has hidden.
@@ -84,7 +98,9 @@ impl State {
         bytes_max: usize,
     ) -> Result<Result<History, Rejection>, Error> {
         self.tables.with_existing(id, |conversation| {
-            Pager::new(self, (None, id), conversation.floor.cseq, limit, bytes_max)?.page(&conversation, page).map(Ok)
+            let history =
+                Pager::new(self, (None, id), conversation.floor.cseq, limit, bytes_max)?.page(&conversation, page)?;
+            self.complete(None, (id, &conversation), page, history).map(Ok)
         })
     }
 }
@@ -192,7 +208,7 @@ impl<'a> Pager<'a> {
         };
         let more_before = messages.first().is_some_and(|first| first.cseq > floor.next());
         let more_after = messages.last().is_some_and(|last| last.cseq < head);
-        Ok(History { messages, more_before, more_after, eseq: conversation.eseq })
+        Ok(History { messages, more_before, more_after, eseq: conversation.eseq, ..History::default() })
     }
 
     /// Reads backwards from `newest`. Returns the messages in ascending order.
@@ -254,6 +270,7 @@ impl<'a> Pager<'a> {
                 | Event::Notice(_)
                 | Event::Reported { .. }
                 | Event::Updated
+                | Event::Refreshed
                 | Event::Deleted { .. } => None,
             };
             if let Some(cseq) = changed_now
@@ -272,7 +289,7 @@ impl<'a> Pager<'a> {
         }
         messages.sort_by_key(|message| message.cseq);
         let more_before = messages.first().is_some_and(|first| first.cseq > self.floor.next());
-        Ok(History { messages, more_before, more_after: eseq < newest, eseq })
+        Ok(History { messages, more_before, more_after: eseq < newest, eseq, ..History::default() })
     }
 
     fn read(&mut self, cseq: Cseq) -> Result<Message, Error> {

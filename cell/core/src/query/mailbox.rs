@@ -7,7 +7,7 @@ use cell_types::{ConversationKind, DeviceId, Useq, UserId, UserKey};
 
 use super::entry_bytes;
 use crate::command::{remove_body, withhold};
-use crate::row::{GroupViewKey, MailboxBlockKey};
+use crate::row::{GroupViewKey, MailboxBlockKey, MemberKey};
 use crate::stored::{Amendment, MailboxEntry, MailboxKind};
 use crate::tables::expect_row;
 use crate::view::{MailboxBounds, MailboxPage};
@@ -65,6 +65,11 @@ impl State {
             expect_row(block.get(next), "mailbox")?;
             for (useq, entry) in block.from(next) {
                 let mut entry = self.tables.with_long_body(key, useq, entry)?;
+                if matches!(entry.kind, MailboxKind::Summary { .. })
+                    && let MailboxKind::Summary { summary, .. } = &mut Arc::make_mut(&mut entry).kind
+                {
+                    summary.labels = self.tables.labels_of(MemberKey { user: key, conversation: summary.id })?;
+                }
                 bytes += entry_bytes(&entry.kind);
                 if entries.len() == entries_max || (bytes > bytes_max && !entries.is_empty()) {
                     return Ok(MailboxPage::Entries(entries));

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, MemberRole, UserId};
 
-use crate::row::{Group, GroupKey};
+use crate::row::{Conversation, Group, GroupKey};
 use crate::tables::expect_row;
 use crate::{Error, Rejection, State};
 
@@ -59,16 +59,31 @@ impl State {
         after: Option<u64>,
         limit: usize,
     ) -> Result<Result<Page<(UserId, MemberRole)>, Rejection>, Error> {
+        self.tables
+            .with_existing(id, |conversation| Ok(Ok(roles(&*self.as_group(id, &conversation)?, after, limit.max(1)))))
+    }
+
+    /// [`Self::receipts`] for the backend.
+    pub fn all_receipts(
+        &self,
+        id: ConversationId,
+        cseq: Cseq,
+        after: Option<u64>,
+        limit: usize,
+    ) -> Result<Result<Page<ReadUpto>, Rejection>, Error> {
         self.tables.with_existing(id, |conversation| {
-            let group = self.tables.group(id)?.unwrap_or_else(|| {
-                let mut both = Group::new(String::new(), GroupHistory::All, 0);
-                for participant in &conversation.participants {
-                    both.add(&participant.user, MemberRole::Member, (Eseq::ZERO, Cseq::ZERO));
-                }
-                both.into()
-            });
-            Ok(Ok(roles(&group, after, limit.max(1))))
+            Ok(Ok(readers(&conversation, &*self.as_group(id, &conversation)?, cseq, after, limit.max(1))))
         })
+    }
+
+    fn as_group(&self, id: ConversationId, conversation: &Conversation) -> Result<std::sync::Arc<Group>, Error> {
+        Ok(self.tables.group(id)?.unwrap_or_else(|| {
+            let mut both = Group::new(String::new(), GroupHistory::All, 0);
+            for participant in &conversation.participants {
+                both.add(&participant.user, MemberRole::Member, (Eseq::ZERO, Cseq::ZERO));
+            }
+            both.into()
+        }))
     }
 
     /// The members who have read a message, with their read positions.
@@ -84,14 +99,7 @@ impl State {
             Err(rejection) => return Ok(Err(rejection)),
         };
         let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
-        let have_read = conversation.participants.iter().filter(|participant| participant.read >= cseq);
-        let have_read: HashMap<&UserId, Cseq> = have_read.map(|one| (&one.user, one.read)).collect();
-        Ok(Ok(page(&group, after, PAGE_LEN, |member| {
-            // Every member counts as having read the imported messages.
-            let imported = Some(conversation.imported).filter(|upto| *upto >= cseq.max(Cseq::new(1)));
-            let read = have_read.get(&member.user).copied().or(imported)?;
-            Some(ReadUpto { user: member.user.clone(), read })
-        })))
+        Ok(Ok(readers(&conversation, &group, cseq, after, PAGE_LEN)))
     }
 
     /// The other members of a conversation, who receive ephemeral signals such as typing. Empty if there are too many,
@@ -121,6 +129,17 @@ impl State {
         let group = self.tables.groups.get(&GroupKey(id))?;
         Ok(group.filter(|group| group.member(requester.key()).is_some()).ok_or(Rejection::NoSuchConversation))
     }
+}
+
+fn readers(conversation: &Conversation, group: &Group, cseq: Cseq, after: Option<u64>, len: usize) -> Page<ReadUpto> {
+    let have_read = conversation.participants.iter().filter(|participant| participant.read >= cseq);
+    let have_read: HashMap<&UserId, Cseq> = have_read.map(|one| (&one.user, one.read)).collect();
+    page(group, after, len, |member| {
+        // Every member counts as having read the imported messages.
+        let imported = Some(conversation.imported).filter(|upto| *upto >= cseq.max(Cseq::new(1)));
+        let read = have_read.get(&member.user).copied().or(imported)?;
+        Some(ReadUpto { user: member.user.clone(), read })
+    })
 }
 
 fn roles(group: &Group, after: Option<u64>, len: usize) -> Page<(UserId, MemberRole)> {

@@ -2,9 +2,9 @@
 
 mod mentions;
 
-use cell_types::{ConversationId, Timestamp, Useq, UserId, UserKey};
+use cell_types::{ConversationId, ListFilter, Timestamp, Useq, UserId, UserKey};
 
-use crate::row::{ActivityKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, PushKey, RECENTS_MAX};
+use crate::row::{GroupViewKey, MailboxBlockKey, Member, MemberKey, PushKey, RECENTS_MAX};
 use crate::store::Blocks;
 use crate::stored::MailboxKind;
 use crate::stored::{DeadPush, PushDevice};
@@ -105,10 +105,10 @@ impl State {
     /// list, because the mailbox also has receipts, all messages of muted groups, and a large group's head for every
     /// reaction.
     fn push_items(&self, user: UserKey, after: Useq) -> Result<(Vec<PushItem>, Vec<MutedGroup>), Error> {
-        let (first, last) = (ActivityKey::new(user, Useq::new(u64::MAX)), ActivityKey::new(user, after.next()));
+        let unread = ListFilter { unread: true, ..ListFilter::default() };
         let (mut items, mut muted) = (Vec::new(), Vec::new());
-        for row in self.tables.activity.range(first, last)?.take(SCANNED_MAX) {
-            let at = MemberKey { user, conversation: *row?.1 };
+        for row in self.tables.candidates(user, &unread, after.next()..=Useq::new(u64::MAX))?.take(SCANNED_MAX) {
+            let at = MemberKey { user, conversation: row?.1 };
             match self.push_item(at, after)? {
                 Some(item) => items.push(item),
                 None if muted.len() < MUTED_MAX => muted.extend(self.muted_group(at, after)?),

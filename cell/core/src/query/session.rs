@@ -1,7 +1,7 @@
 //! How a device's session starts: from its cursor if that can be honoured, else from a snapshot.
 
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{Audience, Cursor, Useq, UserId};
+use cell_types::{Audience, Cursor, ListFilter, Useq, UserId};
 
 use crate::view::{FreshReason, SessionStart};
 use crate::{Error, Rejection, State};
@@ -37,7 +37,8 @@ impl State {
             Some(_) => return Ok(Ok(SessionStart::Resumed { ep, head })),
         };
         let after = is_planted(Planted::SnapshotPassesOver).then_some(head);
-        let snapshot = self.conversation_page(key, after, SNAPSHOT_CONVERSATIONS, SNAPSHOT_BYTES_MAX)?;
+        let snapshot =
+            self.conversation_page(key, &ListFilter::default(), after, SNAPSHOT_CONVERSATIONS, SNAPSHOT_BYTES_MAX)?;
         Ok(Ok(SessionStart::Fresh { ep, head, reason, snapshot, at: head, shown_to }))
     }
 }

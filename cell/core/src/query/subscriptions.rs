@@ -152,11 +152,11 @@ impl BatchLimits {
 }
 
 impl NumberedEvent {
-    /// `None` for an imported message, which subscriptions do not receive.
+    /// `None` for an event that subscriptions do not receive.
     pub const fn event_type(&self) -> Option<EventType> {
         Some(match &self.logged {
             None => EventType::ConversationTrimmed,
-            Some(LoggedEvent::Imported) => return None,
+            Some(LoggedEvent::Imported | LoggedEvent::Refreshed) => return None,
             Some(LoggedEvent::MessageCreated(_)) => EventType::MessageCreated,
             Some(LoggedEvent::MessageUpdated(_)) => EventType::MessageUpdated,
             Some(LoggedEvent::Reported { .. }) => EventType::MessageReported,
@@ -225,6 +225,7 @@ fn text_len(logged: &LoggedEvent) -> usize {
             ESCAPED_LEN_MAX * name.len() + data.as_ref().map_or(0, |data| data.as_bytes().len())
         }
         LoggedEvent::Imported
+        | LoggedEvent::Refreshed
         | LoggedEvent::Reported { .. }
         | LoggedEvent::Reacted { .. }
         | LoggedEvent::Pinned { .. }

@@ -1,38 +1,39 @@
 //! Counts a user's unread messages. Deleted, expired and hidden ones do not count.
-//!
-//! The members of a large group receive only its head, so its count is an upper bound.
 
-use cell_types::{Useq, UserKey};
+use cell_types::{ListFilter, Useq, UserKey};
 
-use crate::row::{ActivityKey, Member, MemberKey, SettingsView, SettingsViewKey};
-use crate::tables::expect_row;
-use crate::{Error, State};
+use crate::row::{Member, MemberKey, SettingsView};
+use crate::state::{Error, State};
+use crate::tables::{Tables, expect_row};
 
-/// The total covers this many of the most recently active conversations, which takes about ten milliseconds.
+/// The total covers this many of the most recently active conversations that are unread, which takes about ten milliseconds.
 const COUNTED_MAX: usize = 10_000;
 
 impl State {
     /// The total of the conversations that are not muted.
     pub(crate) fn unread_total(&self, user: UserKey) -> Result<u64, Error> {
-        let (first, last) = (ActivityKey::new(user, Useq::new(u64::MAX)), ActivityKey::new(user, Useq::ZERO));
-        let mut total = 0;
-        for row in self.tables.activity.range(first, last)?.take(COUNTED_MAX) {
-            let conversation = *row?.1;
-            let member = expect_row(self.tables.members.get(&MemberKey { user, conversation })?, "member")?;
-            if member.read >= member.head {
-                continue;
-            }
-            let at = SettingsViewKey { user, conversation };
-            let view = if member.has_settings_view { self.tables.settings_views.get(&at)? } else { None };
-            if view.as_ref().is_none_or(|view| view.mute_until <= self.log_time()) {
-                total += self.unread(&member, view.as_deref());
+        self.unread_matching(user, &ListFilter::default())
+    }
+
+    /// The same for those that match a filter.
+    pub(super) fn unread_matching(&self, user: UserKey, filter: &ListFilter) -> Result<u64, Error> {
+        let (tables, filter, mut total) = (&self.tables, ListFilter { unread: true, ..filter.clone() }, 0);
+        for row in tables.candidates(user, &filter, Useq::ZERO..=Useq::new(u64::MAX))?.take(COUNTED_MAX) {
+            let at = MemberKey { user, conversation: row?.1 };
+            let member = expect_row(tables.members.get(&at)?, "member")?;
+            let view = tables.settings_view(at, &member)?;
+            let is_muted = view.as_ref().is_some_and(|view| view.mute_until > self.log_time());
+            if !is_muted && tables.matches(at, &member, view.as_deref(), &filter) {
+                total += tables.unread(&member, view.as_deref());
             }
         }
         Ok(total)
     }
+}
 
+impl Tables {
     /// The count of one conversation, whether it is muted or not.
     pub(crate) fn unread(&self, member: &Member, view: Option<&SettingsView>) -> u64 {
-        member.uncounted.unread(member.read, member.head, view.map(|view| &view.hidden), self.log_time())
+        member.uncounted.unread(member.read, member.head, view.map(|view| &view.hidden), self.position.log_time)
     }
 }

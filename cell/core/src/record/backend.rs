@@ -1,6 +1,6 @@
 //! The commands that the application's backend sends through the server API. They run at the conversation's home.
 
-use cell_types::{Body, ConversationId, Cseq, FileId, GroupHistory, Level, MessageId, UserId};
+use cell_types::{Attributes, Body, ConversationId, Cseq, FileId, GroupHistory, Level, MessageId, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::{AmendKind, ChangeMembers, Command, Moderated, Report, SendMessage};
@@ -52,6 +52,10 @@ pub enum BackendCommand {
     SendFiles(SendMessage, Vec<FileId>),
     /// [`Self::SendSystem`] with attachments.
     SendSystemFiles(SendMessage, Vec<FileId>),
+    /// [`Self::CreateGroup`] with attributes.
+    CreateGroupWith(CreateGroup, Attributes),
+    /// [`Self::UpdateGroup`] with attributes, which a direct conversation can have too.
+    UpdateWith(UpdateGroup, Attributes),
 }
 
 /// Creates a group, which need not have an owner.
@@ -108,6 +112,7 @@ impl ConversationCommand {
         match self {
             Self::Moderated(Moderated { command: super::Screened::SendFiles(..), .. })
             | Self::Backend(BackendCommand::SendFiles(..) | BackendCommand::SendSystemFiles(..)) => Level::ATTACHMENTS,
+            Self::Backend(BackendCommand::CreateGroupWith(..) | BackendCommand::UpdateWith(..)) => Level::VIEWS,
             Self::Moderated(_) | Self::Report(_) | Self::Backend(_) => Level::SERVER_API,
         }
     }
@@ -136,8 +141,9 @@ impl BackendCommand {
                 send.conversation()
             }
             Self::OpenDirect(one, other) => ConversationId::direct(one, other),
-            Self::CreateGroup(create) => create.conversation(),
+            Self::CreateGroup(create) | Self::CreateGroupWith(create, _) => create.conversation(),
             Self::UpdateGroup(UpdateGroup { conversation, .. })
+            | Self::UpdateWith(UpdateGroup { conversation, .. }, _)
             | Self::ChangeMembers(ChangeMembers { conversation, .. }, _)
             | Self::DeleteGroup { conversation, .. }
             | Self::Amend { conversation, .. }

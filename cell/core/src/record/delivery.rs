@@ -1,6 +1,6 @@
 //! Cross-cell delivery: the records that one cell sends for users whose home is another cell.
 
-use cell_types::{ConversationId, Cseq, Eseq, UserId};
+use cell_types::{ConversationId, Cseq, Eseq, PlacementKey, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::SettingsUpdate;
@@ -65,6 +65,16 @@ pub enum DeliveryKind {
         prev: Eseq,
         events: Vec<(Eseq, u32)>,
     },
+    /// The user's own [`Self::Read`] at this time. If it `unmarks`, it clears an earlier mark.
+    OwnRead {
+        upto: Cseq,
+        at: Timestamp,
+        unmarks: bool,
+    },
+    /// For the conversation's home: the user's home has advanced the user's watermark.
+    MarkRead {
+        upto: Cseq,
+    },
 }
 
 impl DeliveryKind {
@@ -106,6 +116,11 @@ pub struct ForkInfo {
 }
 
 impl DeliveryRecord {
+    /// The key whose owner applies it.
+    pub fn destination(&self) -> PlacementKey {
+        if matches!(self.kind, DeliveryKind::MarkRead { .. }) { self.conversation.home() } else { self.to.placement() }
+    }
+
     /// The introductions that the record carries. A restored group has two.
     pub(super) fn introductions(&self) -> impl Iterator<Item = &MailboxKind> {
         let (introduction, restored) = match &self.kind {

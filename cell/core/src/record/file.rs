@@ -19,6 +19,12 @@ pub enum FileCommand {
     Import(Import, Vec<Vec<FileId>>),
     /// Proposed by the leader: the bytes of these discarded files are deleted from the store.
     Forget(Vec<(ConversationId, FileId)>),
+    /// Discards a file if this user has reserved it and not attached it.
+    Release {
+        uploader: UserId,
+        conversation: ConversationId,
+        file: FileId,
+    },
 }
 
 /// Reserves a file for a user who may send to the conversation.
@@ -58,7 +64,9 @@ impl FileCommand {
     pub(crate) fn conversation(&self) -> Option<ConversationId> {
         match self {
             Self::Reserve(reserve) => Some(reserve.conversation()),
-            Self::Complete { conversation, .. } | Self::Import(Import { conversation, .. }, _) => Some(*conversation),
+            Self::Complete { conversation, .. }
+            | Self::Release { conversation, .. }
+            | Self::Import(Import { conversation, .. }, _) => Some(*conversation),
             Self::Forget(_) => None,
         }
     }

@@ -2,8 +2,8 @@
 
 use cell_types::{ConversationId, ConversationKind, Level, MemberRole, UserId};
 
-use super::ErasureCommand;
 use super::{ApplyDeliveries, Command, DeliveryKind, DeliveryRecord, FileCommand, Recipient, content_len};
+use super::{ErasureCommand, Write};
 use crate::stored::MailboxKind;
 use crate::transfer::weigh;
 
@@ -72,6 +72,13 @@ impl Command {
                 in_conversation(amend.conversation, amend.change.body().map_or(0, |body| body.as_bytes().len()))
             }
             Self::SetTimer(set) => in_conversation(set.conversation, 0),
+            Self::Identified(identified) => {
+                let profile = match (&identified.write, identified.write.conversation()) {
+                    (Write::ReadAll(_), _) => Profile { effort: 16 * GROUP_EFFORT, ..SMALL },
+                    (_, conversation) => conversation.map_or(SMALL, |id| in_conversation(id, 0)),
+                };
+                Profile { level: Level::VIEWS, ..profile }
+            }
             Self::Pin(pin) => Profile { level: Level::PINS, ..in_conversation(pin.conversation, 0) },
             Self::Rename(rename) => {
                 Profile { level: Level::PINS, ..in_conversation(rename.conversation, rename.name.len()) }
@@ -171,14 +178,19 @@ impl Command {
 fn file_profile(command: &FileCommand) -> Profile {
     let (bytes, effort) = match command {
         FileCommand::Reserve(reserve) => (2 * SMALL.bytes + reserve.name.as_str().len(), 2),
-        FileCommand::Complete { .. } => (2 * SMALL.bytes, 1),
+        FileCommand::Complete { .. } | FileCommand::Release { .. } => (2 * SMALL.bytes, 1),
         FileCommand::Import(import, files) => {
             let files: usize = files.iter().map(Vec::len).sum();
             (import.weight() + 16 * files, GROUP_EFFORT + import.messages.len() / 4 + files)
         }
         FileCommand::Forget(files) => (SMALL.bytes + 48 * files.len(), 1 + files.len() / 4),
     };
-    Profile { bytes, effort, level: Level::ATTACHMENTS }
+    let level = match command {
+        FileCommand::Complete { content, .. } => content.media_type.level(),
+        FileCommand::Release { .. } => Level::MEDIA,
+        FileCommand::Reserve(_) | FileCommand::Import(..) | FileCommand::Forget(_) => Level::ATTACHMENTS,
+    };
+    Profile { bytes, effort, level }
 }
 
 fn erasure_profile(command: &ErasureCommand) -> Profile {
@@ -208,6 +220,7 @@ fn delivery_level(batch: &ApplyDeliveries) -> Level {
         DeliveryKind::Settings(update) if update.hidden.cleared().is_some() => Level::PINS,
         DeliveryKind::Forked { .. } => Level::ERAS,
         DeliveryKind::Imported { .. } => Level::SERVER_API,
+        DeliveryKind::OwnRead { .. } | DeliveryKind::MarkRead { .. } => Level::VIEWS,
         DeliveryKind::Settings(_)
         | DeliveryKind::Events { .. }
         | DeliveryKind::Read { .. }

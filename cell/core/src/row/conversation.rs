@@ -3,6 +3,7 @@
 use cell_types::{ConversationId, ConversationKind, Cseq, Era, Eseq, Timestamp, Ttl, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
+use super::Publication;
 use super::derived::Derived;
 use crate::store::codec::postcard_row;
 use crate::store::{Entity, KeyBytes, RowKey};
@@ -51,10 +52,19 @@ pub(crate) struct Conversation {
     /// The sweep has removed the `mid` and the body hash of the messages up to and including this one.
     #[serde(skip)]
     pub(crate) mids_removed: Cseq,
+    /// The replies and mentions among the messages up to this one are indexed. It is below the head only while the sweep has not
+    /// reached a conversation from before level 7.
+    #[serde(skip)]
+    pub(crate) indexed: Cseq,
+    /// It may have [`super::Replies`] rows.
+    #[serde(skip)]
+    pub(crate) has_replies: bool,
+    #[serde(skip)]
+    pub(crate) publication: Publication,
 }
 postcard_row!(Conversation, "conversation", items: participants, added: [
     pins in 2, forks in 3, imported in 4, is_opened in 4, is_restricted in 4, is_deleted in 4, data_changed in 4,
-    mids_removed in 5
+    mids_removed in 5, indexed in 6, has_replies in 6, publication in 6
 ]);
 
 /// A pinned message. Its expiry is kept here, so that listing pins reads no message.
@@ -129,6 +139,9 @@ impl Conversation {
             is_deleted: false,
             data_changed: Eseq::ZERO,
             mids_removed: Cseq::ZERO,
+            indexed: Cseq::ZERO,
+            has_replies: false,
+            publication: Publication::default(),
         }
     }
 

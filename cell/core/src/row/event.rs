@@ -47,6 +47,8 @@ pub(crate) enum Event {
         by: Option<UserId>,
         ts: Timestamp,
     },
+    /// The conversation's details were published, and no other event was there to carry them.
+    Refreshed,
 }
 
 /// Consecutive events, starting with the block's first number.

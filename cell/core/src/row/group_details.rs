@@ -1,25 +1,34 @@
-//! The parts of a group that messages and membership changes do not rewrite: its key, its data and its deletion.
+//! The parts of a conversation that most messages do not rewrite: its labels, a large group's counts, and a group's deletion.
 
-use cell_types::{Body, ConversationId, Cseq, Eseq, MessageId};
+use cell_types::{Body, ConversationId, Cseq, Eseq, MessageId, Tag};
 use serde::{Deserialize, Serialize};
 
+use super::Uncounted;
 use crate::store::codec::postcard_row;
 use crate::store::key::conversation_key;
 use crate::store::{Entity, KeyBytes, RowKey};
 
-/// A group has this row only if one of the fields is set.
+/// A conversation has this row only if one of the fields is set.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct GroupDetails {
     /// The application's own name for the group.
     pub(crate) key: Option<String>,
     pub(crate) data: Option<Body>,
-    /// The group is large, and no round of heads has reached all members since the data changed.
+    /// Below level 7: the group is large, and no round of heads has reached all members since the data changed.
     pub(crate) is_data_pending: bool,
     /// The name that it was created with, once it was renamed.
     pub(crate) first_name: Option<String>,
     pub(crate) deletion: Option<Deletion>,
+    #[serde(skip)]
+    pub(crate) tags: Vec<Tag>,
+    /// The head when the group became large. Zero if that was below level 7.
+    #[serde(skip)]
+    pub(crate) large_after: Cseq,
+    /// The newest messages of a large group that are deleted or expire.
+    #[serde(skip)]
+    pub(crate) uncounted: Uncounted,
 }
-postcard_row!(GroupDetails, "group details");
+postcard_row!(GroupDetails, "group details", added: [tags in 2, large_after in 2, uncounted in 2]);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Deletion {

@@ -1,14 +1,16 @@
 //! A user's side of a conversation, at the user's home; and the index of a user's conversations by activity.
 
-use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, Ttl, Useq, UserId, UserKey};
+use cell_types::{Body, ConversationId, ConversationKind, Cseq, Eseq, Ttl, Useq, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
-use super::Uncounted;
+use super::{KnownDetails, Listing, Partition, Uncounted};
+use crate::content;
+use crate::hidden::HiddenMessages;
 use crate::record::ErasedUpto;
 use crate::store::codec::postcard_row;
 use crate::store::key::member_key;
 use crate::store::{Entity, KeyBytes, RowKey};
-use crate::stored::MailboxKind;
+use crate::stored::{MailboxKind, OwnSettings};
 
 /// Messages that a snapshot shows of a conversation.
 pub(crate) const RECENTS_MAX: usize = 15;
@@ -41,8 +43,16 @@ pub(crate) struct Member {
     /// Kept from feature level 3 on.
     #[serde(skip)]
     pub(crate) uncounted: Uncounted,
+    #[serde(skip)]
+    pub(crate) listing: Listing,
+    /// The unread messages that mention the user.
+    #[serde(skip)]
+    pub(crate) mentions: HiddenMessages,
+    /// `None` for a direct conversation without details, and for a group that has not published them yet.
+    #[serde(skip)]
+    pub(crate) details: Option<KnownDetails>,
 }
-postcard_row!(Member, "member", added: [uncounted in 2]);
+postcard_row!(Member, "member", added: [uncounted in 2, listing in 3, mentions in 3, details in 3]);
 
 impl Member {
     /// The row that remains after an erasure. It keeps just enough to ignore the old events.
@@ -62,7 +72,37 @@ impl Member {
             has_settings_view: false,
             since: Some(cseq),
             uncounted: Uncounted::default(),
+            listing: Listing::default(),
+            mentions: HiddenMessages::default(),
+            details: None,
         }
+    }
+
+    /// Drops what is kept only about unread messages.
+    pub(crate) fn forget_read(&mut self) {
+        self.uncounted.forget_upto(self.read);
+        self.mentions.forget_upto(self.read);
+    }
+
+    /// Records whether a new or edited message mentions the user.
+    pub(crate) fn note_mentions(&mut self, user: &UserId, cseq: Cseq, body: &Body) {
+        let body = body.as_bytes();
+        let is_unread = cseq > self.read && content::may_have_mentions(body);
+        self.set_mentioned(cseq, is_unread && content::mentions(body).any(|id| id == user.as_str()));
+    }
+
+    pub(crate) fn set_mentioned(&mut self, cseq: Cseq, is_mentioned: bool) {
+        if is_mentioned {
+            self.mentions.make_room();
+            self.mentions.cover(cseq, cseq);
+        } else {
+            self.mentions.remove(cseq);
+        }
+    }
+
+    /// The partition of the user's list that the conversation belongs in.
+    pub(crate) fn partition(&self, id: ConversationId, own: &OwnSettings) -> Partition {
+        Partition::of(id, own, self.read < self.head)
     }
 
     /// The mailbox's position in the conversation.
@@ -104,6 +144,8 @@ pub(crate) struct MemberKey {
 member_key!(MemberKey, kind: 3, is_due: false);
 
 /// Sorts a user's conversations by their newest message, newest first. The row holds the conversation.
+///
+/// From level 7 on, a [`super::ListedKey`] replaces it at the next message or sweep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ActivityKey {
     pub(crate) user: UserKey,

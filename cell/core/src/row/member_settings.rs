@@ -1,7 +1,7 @@
 //! One member's own settings in a conversation. The conversation's home stores the original, and a marker while an
 //! update is pending. The member's home stores a view.
 
-use cell_types::{ConversationId, Timestamp, UserId, UserKey};
+use cell_types::{ConversationId, Notify, Timestamp, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
 use crate::hidden::HiddenMessages;
@@ -50,8 +50,8 @@ impl PendingSettingsKey {
     }
 }
 
-/// At the member's home: a copy of the settings from the conversation's home, plus mute and archive, which only this
-/// cell needs.
+/// At the member's home: a copy of the settings from the conversation's home, plus those that only this cell
+/// needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SettingsView {
     /// The conversation's incarnation and the settings version of the copy.
@@ -63,13 +63,24 @@ pub(crate) struct SettingsView {
     /// Zero: not muted.
     pub(crate) mute_until: Timestamp,
     pub(crate) archived: bool,
+    /// When the member marked the conversation as unread.
+    #[serde(skip)]
+    pub(crate) marked: Option<Timestamp>,
+    #[serde(skip)]
+    pub(crate) notify: Notify,
 }
-postcard_row!(SettingsView, "personal view");
+postcard_row!(SettingsView, "personal view", added: [marked in 2, notify in 2]);
 
 impl SettingsView {
     /// The settings as clients see them.
     pub(crate) fn settings(&self) -> OwnSettings {
-        OwnSettings { blocked: self.blocked.is_some(), mute_until: self.mute_until, archived: self.archived }
+        OwnSettings {
+            blocked: self.blocked.is_some(),
+            mute_until: self.mute_until,
+            archived: self.archived,
+            marked: self.marked.is_some(),
+            notify: self.notify,
+        }
     }
 
     /// Drops the hidden messages that the conversation's home has lost, because their numbers may be reused.

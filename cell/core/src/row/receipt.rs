@@ -1,6 +1,6 @@
 //! A read or delivery receipt that waits for delivery to a user in another cell.
 
-use cell_types::{ConversationId, Cseq, PlacementKey, UserId, UserKey};
+use cell_types::{ConversationId, Cseq, PlacementKey, Timestamp, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
 use crate::store::codec::postcard_row;
@@ -15,8 +15,25 @@ pub(crate) struct PendingReceipt {
     /// The recipient of the receipt.
     pub(crate) to: UserId,
     pub(crate) upto: Cseq,
+    /// From level 7 on, the time of the last change to a reader's own receipt.
+    #[serde(skip)]
+    pub(crate) at: Option<Timestamp>,
+    /// The reader has sent `read`, which clears a mark from before that time.
+    #[serde(skip)]
+    pub(crate) unmarks: bool,
 }
-postcard_row!(PendingReceipt, "mark");
+postcard_row!(PendingReceipt, "mark", added: [at in 2, unmarks in 2]);
+
+impl PendingReceipt {
+    pub(crate) fn new(of: &UserId, to: &UserId, upto: Cseq) -> Self {
+        Self { of: of.clone(), to: to.clone(), upto, at: None, unmarks: false }
+    }
+
+    /// What its recipient acknowledges. It includes the time, because a `read` that does not advance still clears a mark.
+    pub(crate) fn position(upto: Cseq, at: Option<Timestamp>) -> u64 {
+        upto.get().saturating_add(at.unwrap_or_default().as_millis())
+    }
+}
 
 /// The key of a read receipt, at the conversation's home.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -67,3 +84,11 @@ pub(crate) struct DeliveredReceiptKey {
 }
 
 member_key!(DeliveredReceiptKey, kind: 5, is_due: true);
+
+/// The key of a watermark that the reader's home has advanced, and that the conversation's home does not know yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct OwnReadKey {
+    pub(crate) user: UserKey,
+    pub(crate) conversation: ConversationId,
+}
+member_key!(OwnReadKey, kind: 39, is_due: true);

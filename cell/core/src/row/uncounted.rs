@@ -9,6 +9,9 @@ use crate::hidden::HiddenMessages;
 /// count for a little longer.
 const EXPIRING_MAX: usize = 64;
 
+/// The runs that a large group keeps of each kind. Counts are exact below 100, and each run stands for a message at least.
+const GROUP_RUNS_MAX: usize = 128;
+
 /// Empty while its member has read everything. Where a limit is reached, the count is too high, never too low.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Uncounted {
@@ -31,13 +34,42 @@ impl Uncounted {
 
     /// For a message that is newer than all that were noted before.
     pub(crate) fn note_expiring(&mut self, cseq: Cseq, at: Timestamp, now: Timestamp) {
+        self.push_expiring(cseq, at, now);
+        if self.expiring.len() > EXPIRING_MAX {
+            self.merge_closest();
+        }
+    }
+
+    fn push_expiring(&mut self, cseq: Cseq, at: Timestamp, now: Timestamp) {
         for run in self.expiring.extract_if(.., |run| run.at <= now) {
             self.gone.cover(run.first, run.last);
         }
         self.expiring.push(Expiring { first: cseq, last: cseq, at });
-        if self.expiring.len() > EXPIRING_MAX {
-            self.merge_closest();
+    }
+
+    /// For a large group's home: notes a message that is deleted, or that expires `at` a time, and stays exact about the newest ones.
+    pub(crate) fn note_in_group(&mut self, cseq: Cseq, at: Option<Timestamp>, now: Timestamp) {
+        match at {
+            Some(at) => self.push_expiring(cseq, at, now),
+            None => self.note_deleted(cseq),
         }
+        self.gone.keep_newest(GROUP_RUNS_MAX);
+        if self.expiring.len() > GROUP_RUNS_MAX {
+            let oldest = self.expiring.remove(0);
+            let next = &mut self.expiring[0];
+            if oldest.last.next() == next.first {
+                (next.first, next.at) = (oldest.first, next.at.max(oldest.at));
+            }
+        }
+    }
+
+    /// For a member's home: adds what the large group's home has noted.
+    pub(crate) fn adopt(&mut self, group: &Self) {
+        group.gone.runs().for_each(|(first, last)| self.gone.cover(first, last));
+        let is_older = |run: &Expiring| group.expiring.first().is_none_or(|first| run.last < first.first);
+        self.expiring.retain(|run| is_older(run) && !group.gone.contains(run.last));
+        self.expiring.extend(&group.expiring);
+        self.expiring.drain(..self.expiring.len().saturating_sub(EXPIRING_MAX + GROUP_RUNS_MAX));
     }
 
     /// Merges the neighbours for which that adds the least time, or else drops the oldest run.
@@ -74,9 +106,19 @@ impl Uncounted {
 
     /// How many messages after `read`, up to `head`, count as unread.
     pub(crate) fn unread(&self, read: Cseq, head: Cseq, hidden: Option<&HiddenMessages>, now: Timestamp) -> u64 {
+        self.count(read, head, hidden.into_iter().flat_map(HiddenMessages::runs), now)
+    }
+
+    /// The same for the messages between these runs.
+    pub(crate) fn count(
+        &self,
+        read: Cseq,
+        head: Cseq,
+        skipped: impl Iterator<Item = (Cseq, Cseq)>,
+        now: Timestamp,
+    ) -> u64 {
         let expired = self.expiring.iter().filter(|run| run.at <= now).map(|run| (run.first, run.last));
-        let mut runs: Vec<_> =
-            hidden.into_iter().chain([&self.gone]).flat_map(HiddenMessages::runs).chain(expired).collect();
+        let mut runs: Vec<_> = skipped.chain(self.gone.runs()).chain(expired).collect();
         runs.sort_unstable();
         let (mut unread, mut counted_upto) = (0, read.get());
         for (first, last) in runs {

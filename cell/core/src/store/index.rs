@@ -118,11 +118,14 @@ impl<K: IndexKey> LargeIndex<K> {
     pub(crate) fn range(&self, disk: &Disk, first: &K, last: &K, count_max: usize) -> Result<Vec<K>, Error> {
         let recent = |key: &K| self.changed.get(key).or_else(|| self.frozen.get(key)).copied();
         let mut keys = BTreeSet::new();
-        disk.scan(Part::Cell, &[K::PREFIX, &first.write()].concat(), |key, _| {
+        // The scan begins after its key, and a key's prefix precedes it.
+        let mut before = [K::PREFIX, &first.write()].concat();
+        before.pop();
+        disk.scan(Part::Cell, &before, |key, _| {
             let Some(key) = key.strip_prefix(K::PREFIX).and_then(K::read).filter(|key| key <= last) else {
                 return false;
             };
-            keys.extend(recent(&key).is_none().then_some(key));
+            keys.extend((key >= *first && recent(&key).is_none()).then_some(key));
             keys.len() < count_max
         })?;
         for layer in [&self.frozen, &self.changed] {

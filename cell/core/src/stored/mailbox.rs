@@ -6,6 +6,8 @@ use cell_types::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::{ConversationSummary, Details, OwnSettings};
+
 /// A message as stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
@@ -264,6 +266,21 @@ pub enum MailboxKind {
         by: Option<UserId>,
         ts: Timestamp,
     },
+    /// Used only in deliveries: an introduction for a mailbox that lacks the conversation's details.
+    WithDetails {
+        introduction: Box<MailboxKind>,
+        details: Box<Details>,
+    },
+    /// The owner's whole view of a conversation. It introduces the conversation if it `is_new`.
+    Summary {
+        summary: Box<ConversationSummary>,
+        is_new: bool,
+    },
+    /// An [`Self::Arranged`] of a conversation that is marked as unread, or has a notification level.
+    Marked {
+        conversation: ConversationId,
+        own: OwnSettings,
+    },
 }
 
 impl MailboxKind {
@@ -275,9 +292,16 @@ impl MailboxKind {
         Self::Hidden { conversation, cseq: Cseq::ZERO }
     }
 
-    /// The introduction inside [`Self::WithData`], or else itself.
-    pub fn without_data(&self) -> &Self {
-        if let Self::WithData { group, .. } = self { group } else { self }
+    /// The introduction inside [`Self::WithData`] or [`Self::WithDetails`], or else itself.
+    pub fn unwrapped(&self) -> &Self {
+        match self {
+            Self::WithData { group: introduction, .. } | Self::WithDetails { introduction, .. } => introduction,
+            _ => self,
+        }
+    }
+
+    pub(crate) fn details(&self) -> Option<&Details> {
+        if let Self::WithDetails { details, .. } = self { Some(details) } else { None }
     }
 
     /// The group's data in an introduction.
@@ -290,13 +314,17 @@ impl MailboxKind {
         match self {
             Self::Message { message, .. } if message.flags.system => Level::SERVER_API,
             Self::WithData { .. } | Self::GroupDeleted { .. } => Level::SERVER_API,
+            Self::WithDetails { .. } | Self::Summary { .. } | Self::Marked { .. } => Level::VIEWS,
             other => other.notice().map_or(Level::INITIAL, Notice::level),
         }
     }
 
-    /// Bytes of a group's data in it.
+    /// Bytes of a group's data or details in it.
     pub(crate) fn data_len(&self) -> usize {
-        self.data().map_or(0, |data| data.as_bytes().len())
+        match self.details() {
+            Some(details) => postcard::serialized_size(details).expect("counting bytes cannot fail"),
+            None => self.data().map_or(0, |data| data.as_bytes().len()),
+        }
     }
 
     /// The message that it holds or is about.

@@ -204,6 +204,9 @@ fn user_rows(lines: &mut Lines) {
         ttl: None,
         has_written: true,
         uncounted: Uncounted::default(),
+        details: None,
+        listing: Default::default(),
+        mentions: Default::default(),
     };
     lines.row(MemberKey { user: alice, conversation }, member);
     lines.row(ActivityKey::new(alice, Useq::new(301)), conversation);
@@ -260,7 +263,7 @@ fn cell_rows(lines: &mut Lines) {
 
 fn rows_of_many_cells(lines: &mut Lines) {
     let (conversation, alice, bob) = (direct("alice", "bob"), user("alice"), user("bob"));
-    let receipt = PendingReceipt { of: alice.clone(), to: bob.clone(), upto: Cseq::new(300) };
+    let receipt = PendingReceipt { of: alice.clone(), to: bob.clone(), upto: Cseq::new(300), at: None, unmarks: false };
     lines.row(ReadReceiptKey { conversation, to: bob.key(), own: true }, receipt.clone());
     lines.row(DeliveredReceiptKey { user: alice.key(), conversation }, receipt);
     let mut group = Group::new("trip".to_owned(), GroupHistory::All, 7);
@@ -305,6 +308,8 @@ fn settings_rows(lines: &mut Lines) {
         hidden,
         mute_until: START,
         archived: true,
+        marked: None,
+        notify: Default::default(),
     };
     lines.row(SettingsViewKey { user: alice.key(), conversation }, view);
     let kinds = [

@@ -100,6 +100,9 @@ fn rows(lines: &mut Lines, id: ConversationId) {
         is_data_pending: true,
         first_name: Some("trip".into()),
         deletion: Some(Deletion { mid: MID, eseq: ESEQ, purged: CSEQ }),
+        large_after: Cseq::ZERO,
+        tags: Vec::new(),
+        uncounted: Default::default(),
     };
     lines.row(GroupDetailsKey(id), details);
     lines.row(GroupUpdateKey { conversation: id, eseq: ESEQ }, GroupUpdate { name: "trip".into(), data: data.clone() });

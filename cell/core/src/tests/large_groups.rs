@@ -12,6 +12,7 @@ use crate::{Reply, State};
 fn broadcast_to_all(cell: &mut TestCell, conversation: ConversationId) {
     while cell.state.backlog_len() > 0 {
         assert_eq!(cell.apply(BroadcastHead { conversation }), Reply::Done);
+        cell.wait(std::time::Duration::from_secs(1));
     }
 }
 
@@ -37,8 +38,8 @@ fn bytes_read(mut cell: TestCell, size: usize) -> usize {
 #[test]
 fn eight_times_the_members_cost_about_eight_times_the_reads() {
     for cell in [TestCell::new, TestCell::at_newest_level] {
-        let (small, large) = (bytes_read(cell(), 500), bytes_read(cell(), 4_000));
-        assert!(large < 16 * small, "{small} bytes for 500 members, {large} for 4,000");
+        let (small, large) = (bytes_read(cell(), 1_000), bytes_read(cell(), 8_000));
+        assert!(large < 10 * small, "{small} bytes for 1,000 members, {large} for 8,000");
     }
 }
 

@@ -20,6 +20,7 @@ mod retention;
 mod searching;
 mod sizes;
 mod subscriptions;
+mod views;
 
 use std::collections::BTreeMap;
 
@@ -56,6 +57,7 @@ fn pending_batch(state: &State) -> (Vec<BacklogKey>, ApplyDeliveries) {
         let kind = match kind {
             PendingKind::Read { of, upto } => DeliveryKind::Read { of, upto },
             PendingKind::Delivered { of, upto } => DeliveryKind::Delivered { of, upto },
+            PendingKind::Own(kind) => kind,
             PendingKind::Settings(update) => DeliveryKind::Settings(update),
             PendingKind::Withdrawn { messages, upto } => DeliveryKind::Withdrawn { messages, upto },
             PendingKind::Events { introduction, prev, events, restored, imported } => {
@@ -99,32 +101,42 @@ impl TwoCells {
     /// Delivers until the backlog is empty. The first `lost_acks` acknowledgements are dropped.
     fn deliver(&mut self, mut lost_acks: usize) {
         for _ in 0..1_000 {
-            for from in 0..2 {
-                for group in self.cells[from].state.backlog_keys(None, usize::MAX).iter().filter_map(BacklogKey::group)
-                {
-                    self.cells[from].apply(BroadcastHead { conversation: group });
+            if self.cells.iter().all(|cell| cell.state.backlog_len() == 0) {
+                return;
+            }
+            self.deliver_round(&mut lost_acks);
+        }
+        panic!("due for ever: {:?}", self.cells.each_ref().map(|cell| pending_batch(&cell.state).1));
+    }
+
+    fn deliver_round(&mut self, lost_acks: &mut usize) {
+        for from in 0..2 {
+            for group in self.cells[from].state.backlog_keys(None, usize::MAX).iter().filter_map(BacklogKey::group) {
+                let cell = &self.cells[from].state;
+                if cell.heads_per_turn(group, cell.log_time()).unwrap().is_none() {
+                    self.cells.iter_mut().for_each(|cell| cell.wait(std::time::Duration::from_secs(1)));
                 }
-                let (keys, batch) = pending_batch(&self.cells[from].state);
-                if keys.is_empty() {
-                    continue;
-                }
-                let mut acked = BTreeMap::new();
-                for cell in &mut self.cells {
-                    let Reply::Delivered(acks) = cell.apply(batch.clone()) else { panic!("not taken") };
-                    for (key, ack) in keys.iter().zip(acks) {
-                        if let DeliveryAck::Upto(upto) = ack {
-                            acked.insert(key.clone(), upto);
-                        }
+                self.cells[from].apply(BroadcastHead { conversation: group });
+            }
+            let (keys, batch) = pending_batch(&self.cells[from].state);
+            if keys.is_empty() {
+                continue;
+            }
+            let mut acked = BTreeMap::new();
+            for cell in &mut self.cells {
+                let Reply::Delivered(acks) = cell.apply(batch.clone()) else { panic!("not taken") };
+                for (key, ack) in keys.iter().zip(acks) {
+                    if let DeliveryAck::Upto(upto) = ack {
+                        acked.insert(key.clone(), upto);
                     }
                 }
-                if lost_acks > 0 {
-                    lost_acks -= 1;
-                    continue;
-                }
-                self.cells[from].apply(AckDeliveries { acked: acked.into_iter().collect() });
             }
+            if *lost_acks > 0 {
+                *lost_acks -= 1;
+                continue;
+            }
+            self.cells[from].apply(AckDeliveries { acked: acked.into_iter().collect() });
         }
-        assert!(self.cells.iter().all(|cell| cell.state.backlog_len() == 0), "something is due for ever");
     }
 
     /// Moves a range while `meanwhile` happens between the copy and the freeze.

@@ -1,6 +1,6 @@
 //! What only the application's backend sees of a conversation.
 
-use cell_types::{Body, Cseq, Eseq, MemberChange, MemberRole, Reaction, ReportReason, Timestamp, Ttl, UserId};
+use cell_types::{Body, Cseq, Eseq, MemberChange, MemberRole, Reaction, ReportReason, Tag, Timestamp, Ttl, UserId};
 
 use crate::stored::Message;
 
@@ -17,6 +17,7 @@ pub struct Description {
     pub key: Option<String>,
     pub data: Option<Body>,
     pub members: Option<u32>,
+    pub tags: Vec<Tag>,
     pub frozen: bool,
     pub silenced: Vec<UserId>,
 }
@@ -28,6 +29,8 @@ pub enum LoggedEvent {
     MessageUpdated(Message),
     /// An imported message, which subscriptions do not receive.
     Imported,
+    /// It only carries the conversation's details to its members.
+    Refreshed,
     Reported {
         cseq: Cseq,
         by: UserId,

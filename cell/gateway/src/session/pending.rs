@@ -9,6 +9,8 @@
 //! after that one. Other changes cannot name a predecessor, so they wait for the answers to earlier commands, and later
 //! ones wait for theirs (ADR 0027).
 
+mod order;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -161,29 +163,6 @@ impl Pending {
 
     fn is_page(&self) -> bool {
         self.kind.order() == Order::Query
-    }
-
-    /// Whether its effect depends on its order among the others. Read receipts and acks take a maximum, so theirs does
-    /// not.
-    fn is_ordered(&self) -> bool {
-        matches!(self.kind.order(), Order::Message | Order::Change)
-    }
-
-    /// Whether it must wait for this earlier, unanswered command.
-    fn waits_for(&self, earlier: &Self) -> bool {
-        if self.key != earlier.key || !self.is_ordered() || earlier.is_page() {
-            return false;
-        }
-        // A `set` has the user's key, but may wait for its conversation's home. That must not delay other
-        // conversations.
-        if let (Some(own), HomeCommand::Client(Command::Arrange { conversation: Ok(conversation), .. })) =
-            (self.conversation, &earlier.command)
-            && own != *conversation
-        {
-            return false;
-        }
-        let are_sends = self.message().is_some() && earlier.message().is_some();
-        earlier.state != State::Sent || (earlier.is_ordered() && !are_sends)
     }
 }
 

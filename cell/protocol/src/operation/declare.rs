@@ -35,6 +35,7 @@ macro_rules! operations {
                 match self { $(Self::$variant => Order::$order,)+ }
             }
 
+            #[expect(unreachable_patterns, reason = "two operations share the name `read`, and their fields decide")]
             pub(crate) fn of(name: &str) -> Option<Self> {
                 match name {
                     $($name $(| $other_name)?  => Some(Self::$variant),)+

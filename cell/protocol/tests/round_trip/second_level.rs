@@ -15,7 +15,8 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
         (conversation_ref(), cseq(), any::<bool>()).prop_map(|(conversation, cseq, on)| Command::Pin {
             conversation,
             cseq,
-            on
+            on,
+            mid: None
         }),
         conversation_ref().prop_map(|conversation| Command::Pins { conversation }),
         (mid(), conversation_ref(), NAME).prop_map(|(mid, conversation, name)| Command::Rename {

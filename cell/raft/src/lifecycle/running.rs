@@ -87,7 +87,7 @@ impl Running {
         let config = inner.options.raft_config().map_err(|e| Fault::Raft(e.to_string()))?;
         let (is_over, end) = watch::channel(false);
         let network = Network { links: inner.links.clone(), machine: machine.clone(), end: RunEnd(end) };
-        let raft = Raft::new(node.get(), Arc::new(config), network, log.clone(), machine.clone())
+        let raft = Box::pin(Raft::new(node.get(), Arc::new(config), network, log.clone(), machine.clone()))
             .await
             .map_err(|e| faults.first().unwrap_or_else(|| Fault::Raft(e.to_string())))?;
         let (proposals, waiting) = Proposals::new();

@@ -44,7 +44,7 @@ impl StoreBuilder<TypeConfig, Log, Machine, ()> for Builder {
 
 #[test]
 fn our_storage_passes_openrafts_suite() {
-    super::run(|| async { Suite::test_all(Builder).await.unwrap() });
+    super::run(|| async { Box::pin(Suite::test_all(Builder)).await.unwrap() });
 }
 
 #[test]

@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 use cell_backup::files::FileKey;
 use cell_gateway::transfers::FILES_PATH;
-use cell_types::PlacementKey;
 use cell_types::Timestamp;
-use cell_types::file::{DOWNLOAD_WITHIN, UPLOAD_WITHIN};
+use cell_types::file::UPLOAD_WITHIN;
+use cell_types::{MediaType, PlacementKey};
 use data_encoding::HEXLOWER;
 use http::Method;
 use ring::hmac::{self, HMAC_SHA256};
@@ -51,8 +51,8 @@ impl FileUrls {
         self.sign(&Method::PUT, key, by, now.plus(UPLOAD_WITHIN))
     }
 
-    pub fn download(&self, key: FileKey, by: Option<PlacementKey>, now: Timestamp) -> SignedUrl {
-        self.sign(&Method::GET, key, by, now.plus(DOWNLOAD_WITHIN))
+    pub fn download(&self, key: FileKey, media_type: MediaType, by: Option<PlacementKey>, now: Timestamp) -> SignedUrl {
+        self.sign(&Method::GET, key, by, now.plus(media_type.link_lifetime()))
     }
 
     /// Nothing in `url` is interpreted before its signature is verified. A URL that names no user counts against its
@@ -113,7 +113,8 @@ mod tests {
         let urls = urls(&["secret"]);
         for (signed, method, other, lifetime_s) in [
             (urls.upload(KEY, Some(PlacementKey::new(7)), NOW), Method::PUT, Method::GET, 900),
-            (urls.download(KEY, Some(PlacementKey::new(7)), NOW), Method::GET, Method::PUT, 300),
+            (urls.download(KEY, MediaType::Png, Some(PlacementKey::new(7)), NOW), Method::GET, Method::PUT, 300),
+            (urls.download(KEY, MediaType::Mp4, Some(PlacementKey::new(7)), NOW), Method::GET, Method::PUT, 21_600),
         ] {
             assert_eq!(signed.exp, NOW.plus(Duration::from_secs(lifetime_s)));
             assert_eq!(urls.verify(&method, &signed.url, signed.exp), Ok((KEY, PlacementKey::new(7))));
@@ -126,7 +127,7 @@ mod tests {
     #[test]
     fn no_character_of_a_url_can_be_changed_removed_or_added() {
         let urls = urls(&["secret"]);
-        let url = urls.download(KEY, Some(PlacementKey::new(7)), NOW).url;
+        let url = urls.download(KEY, MediaType::Png, Some(PlacementKey::new(7)), NOW).url;
         let changed = (0..url.len()).flat_map(|at| {
             let (before, this, after) = (&url[..at], &url[at..=at], &url[at + 1..]);
             ["", "1", "2", &this.to_uppercase()].map(|new| format!("{before}{new}{after}"))
@@ -138,7 +139,7 @@ mod tests {
 
     #[test]
     fn a_url_is_valid_while_its_peer_token_is() {
-        let url = urls(&["old"]).download(KEY, Some(PlacementKey::new(7)), NOW).url;
+        let url = urls(&["old"]).download(KEY, MediaType::Png, Some(PlacementKey::new(7)), NOW).url;
         assert_eq!(urls(&["new", "old"]).verify(&Method::GET, &url, NOW), Ok((KEY, PlacementKey::new(7))));
         assert_eq!(urls(&["new"]).verify(&Method::GET, &url, NOW), Err(Error::Signature));
     }

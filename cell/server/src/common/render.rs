@@ -1,22 +1,20 @@
 //! The core's messages and conversations as the client protocol shows them: as views for frames, and as JSON for the server API.
 
 use cell_api::model::Raw;
-use cell_core::stored::Message;
-use cell_core::view::{ConversationSummary, Counterpart, History, HistoryPage, OwnSettings};
-use cell_protocol::write_server::write_page;
+use cell_core::stored::{Labels, Message, Standing};
+use cell_core::view::{ConversationSummary, Counterpart, History, HistoryPage, OwnSettings, ReplyCounts};
 use cell_protocol::{OwnView, PageMore, PeerView};
 use cell_types::ConversationId;
 use serde_json::value::RawValue;
 
 /// A `<message>`.
 pub(crate) fn message(conversation: ConversationId, message: &Message) -> Raw {
-    raw(|out| message_view(conversation, message.clone()).write_json(out))
+    counted_message(conversation, message, &ReplyCounts::new())
 }
 
-/// A `page` frame without `t` and `id`.
-pub(crate) fn page(conversation: ConversationId, page: HistoryPage, history: &History) -> Raw {
-    let views = message_views(conversation, history.messages.clone());
-    raw(|out| write_page(conversation, &views, more(page, history), out))
+/// A `<message>` with its `replies`.
+pub(crate) fn counted_message(conversation: ConversationId, message: &Message, replies: &ReplyCounts) -> Raw {
+    raw(|out| counted_view(conversation, message.clone(), replies).write_json(out))
 }
 
 /// A `<conversation>`.
@@ -24,7 +22,7 @@ pub(crate) fn conversation(summary: ConversationSummary) -> Raw {
     raw(|out| conversation_view(summary).write_json(out))
 }
 
-fn raw(write: impl FnOnce(&mut Vec<u8>)) -> Raw {
+pub(crate) fn raw(write: impl FnOnce(&mut Vec<u8>)) -> Raw {
     const VALID: &str = "frames are JSON, and bodies are checked before they are stored";
     let mut json = Vec::new();
     write(&mut json);
@@ -45,6 +43,14 @@ pub(crate) fn message_views(conversation: ConversationId, messages: Vec<Message>
     messages.into_iter().map(|message| message_view(conversation, message)).collect()
 }
 
+pub(crate) fn counted_view(
+    conversation: ConversationId,
+    message: Message,
+    replies: &ReplyCounts,
+) -> cell_protocol::Message {
+    message_view(conversation, message).with(|view| view.replies = replies.get(&view.cseq).copied().unwrap_or_default())
+}
+
 pub(crate) fn message_view(conversation: ConversationId, message: Message) -> cell_protocol::Message {
     let Message { cseq, eseq: _, sender, mid, ts, body, flags, revision, re, reactions, exp } = message;
     cell_protocol::Message::new(conversation, cseq, sender, ts, body).with(|view| {
@@ -59,9 +65,12 @@ pub(crate) fn conversation_view(summary: ConversationSummary) -> cell_protocol::
         Counterpart::User(user) => view.with = Some(user),
         Counterpart::Group { name, members } => (view.name, view.members) = (Some(name), Some(members)),
     }
-    let OwnSettings { blocked, mute_until, archived } = summary.own;
+    let OwnSettings { blocked, mute_until, archived, marked, notify } = summary.own;
     view.own = OwnView { blocked, mute_until, archived };
-    (view.head, view.read, view.ttl, view.data) = (summary.head, summary.read, summary.ttl, summary.data);
+    (view.marked, view.notify, view.mentions) = (marked, notify, summary.mentions);
+    (view.head, view.read, view.ttl, view.eseq) = (summary.head, summary.read, summary.ttl, summary.eseq);
+    Standing { role: view.role, frozen: view.frozen, silenced: view.silenced, is_large: _ } = summary.standing;
+    Labels { key: view.key, data: view.data, tags: view.tags } = summary.labels;
     view.peer = summary.peer.map(|(read, delivered)| PeerView { read, delivered });
     view.last = message_views(summary.id, summary.last);
     view.set_unread(summary.unread);

@@ -232,7 +232,7 @@ impl State {
         if self.behavior.bug == Some(Bug::HidesOneFromHistory) {
             messages.retain(|message| message.cseq.get() != TRIGGER_AT);
         }
-        Answer::Page { conversation: id, messages, more }
+        Answer::Page { conversation: id, messages, more, notices: Vec::new() }
     }
 }
 

@@ -43,7 +43,7 @@ impl Check for GroupsComplete {
         {
             self.refused.insert((*group, client.user.clone()));
         }
-        if let Observation::Request { command: Command::Block { user, on: true } } = observation {
+        if let Observation::Request { command: Command::Block { user, on: true, .. } } = observation {
             self.blocks.insert((client.user.clone(), user.clone()));
         }
         Ok(())

@@ -45,7 +45,7 @@ impl Check for MembersAsRequested {
             Command::AddMembers { mid, conversation: Ok(id), users } => (*id, Some(*mid), users.clone(), true),
             Command::RemoveMembers { mid, conversation: Ok(id), users } => (*id, Some(*mid), users.clone(), false),
             Command::Leave { mid, conversation: Ok(id) } => (*id, *mid, own.to_vec(), false),
-            Command::Block { user, on: true } => {
+            Command::Block { user, on: true, .. } => {
                 self.blocks.insert((client.user.clone(), user.clone()));
                 return Ok(());
             }

@@ -82,7 +82,7 @@ impl Check for NothingSkipped {
             }
             Observation::Response {
                 command: Command::History { page: Page::Since(after), .. },
-                answer: Ok(Answer::Page { conversation, messages, more: PageMore::Since { eseq, .. } }),
+                answer: Ok(Answer::Page { conversation, messages, more: PageMore::Since { eseq, .. }, .. }),
                 ..
             } => {
                 let got = messages.iter().map(|message| message.cseq).collect();

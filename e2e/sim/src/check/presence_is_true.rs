@@ -76,10 +76,10 @@ enum Visibility {
 impl PresenceIsTrue {
     fn record_command(&mut self, client: &ClientInfo, command: &Command, response: Response<'_>, now: Duration) {
         match command {
-            Command::ShowPresence { to } => {
+            Command::ShowPresence { to, .. } => {
                 self.audience.entry(client.user.clone()).or_default().record(*to, response, now);
             }
-            Command::Block { user, on } => {
+            Command::Block { user, on, .. } => {
                 self.blocks.entry((client.user.clone(), user.clone())).or_default().record(*on, response, now);
             }
             _ => {}

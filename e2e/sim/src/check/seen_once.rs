@@ -27,6 +27,7 @@ enum EntryKey {
     Timer(ConversationId, Timestamp),
     Shown(Audience),
     Notice(Notice),
+    State(ConversationId),
 }
 
 impl EntryKey {
@@ -161,10 +162,11 @@ fn key_of_event(kind: &EventKind) -> EntryKey {
         | EventKind::Reacted { conversation, cseq, .. }
         | EventKind::Hidden { conversation, cseq } => EntryKey::Amended(*conversation, *cseq),
         EventKind::Blocked { user, on } => EntryKey::Blocked(user.clone(), *on),
-        EventKind::Arranged { conversation, mute_until, archived } => {
+        EventKind::Arranged { conversation, mute_until, archived, .. } => {
             EntryKey::Arranged(*conversation, *mute_until, *archived)
         }
         EventKind::Unknown => EntryKey::Unknown,
+        EventKind::State(conversation) => EntryKey::State(conversation.id),
         EventKind::Timer { conversation, ts, .. } => EntryKey::Timer(*conversation, *ts),
         EventKind::Shown { to } => EntryKey::Shown(*to),
         EventKind::Notice(notice) => EntryKey::Notice(notice.clone()),
@@ -194,6 +196,9 @@ fn key_of_entry(kind: &MailboxKind) -> EntryKey {
         MailboxKind::AudienceChanged { to } => EntryKey::Shown(*to),
         MailboxKind::Notice(notice) => EntryKey::Notice(notice.clone()),
         MailboxKind::WithData { group, .. } => key_of_entry(group),
-        MailboxKind::GroupDeleted { .. } => unreachable!("a mailbox never stores it"),
+        MailboxKind::Summary { summary, is_new: true } => EntryKey::Conversation(summary.id),
+        MailboxKind::Summary { summary, is_new: false } => EntryKey::State(summary.id),
+        MailboxKind::Marked { conversation, own } => EntryKey::Arranged(*conversation, own.mute_until, own.archived),
+        MailboxKind::GroupDeleted { .. } | MailboxKind::WithDetails { .. } => unreachable!("a mailbox never stores it"),
     }
 }

@@ -32,7 +32,7 @@ fn apply_event(user: &UserId, shown: &mut BTreeMap<ConversationId, MemberSetting
                 shown.blocked = *on;
             }
         }
-        EventKind::Arranged { conversation, mute_until, archived } => {
+        EventKind::Arranged { conversation, mute_until, archived, .. } => {
             if let Some(shown) = shown.get_mut(conversation) {
                 (shown.mute_until, shown.archived) = (*mute_until, *archived);
             }

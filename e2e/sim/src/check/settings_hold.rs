@@ -24,10 +24,10 @@ impl SettingsHold {
     /// Records the settings that a command writes.
     fn record_command(&mut self, client: &ClientInfo, command: &Command, response: Response<'_>, now: Duration) {
         match command {
-            Command::Block { user, on } => {
+            Command::Block { user, on, .. } => {
                 self.blocks.entry((client.user.clone(), user.clone())).or_default().record(*on, response, now);
             }
-            Command::Arrange { conversation: Ok(id), mute_until, archived } => {
+            Command::Arrange { conversation: Ok(id), mute_until, archived, .. } => {
                 let key = (client.user.clone(), *id);
                 if let Some(until) = mute_until {
                     self.muted.entry(key.clone()).or_default().record(*until, response, now);
@@ -36,7 +36,7 @@ impl SettingsHold {
                     self.archived.entry(key).or_default().record(*archived, response, now);
                 }
             }
-            Command::SetTimer { conversation: Ok(id), ttl } => {
+            Command::SetTimer { conversation: Ok(id), ttl, .. } => {
                 self.timers.entry(*id).or_default().record(*ttl, response, now);
             }
             _ => {}

@@ -180,7 +180,7 @@ fn body_of(entry: &MailboxKind) -> Option<(ConversationId, Cseq)> {
 }
 
 fn settings_of(known: &ConversationSummary) -> MemberSettings {
-    let OwnSettings { blocked, mute_until, archived } = known.own;
+    let OwnSettings { blocked, mute_until, archived, .. } = known.own;
     MemberSettings { blocked, mute_until, archived, ttl: known.ttl }
 }
 

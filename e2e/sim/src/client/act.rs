@@ -57,7 +57,7 @@ impl Device {
         }
         if self.setup.profile.pins && self.random.random_bool(0.3) {
             let on = self.random.random_bool(0.7);
-            return self.query(Command::Pin { conversation: Ok(id), cseq: some, on });
+            return self.query(Command::Pin { conversation: Ok(id), cseq: some, on, mid: None });
         }
         if self.random.random_bool(0.15) {
             return self.amend(id, some);
@@ -70,7 +70,7 @@ impl Device {
             4..7 => history(Page::Newest),
             7 => history(Page::Before(some)),
             8 => history([Page::After(some), Page::Around(some)][self.random.random_range(0..2)]),
-            _ => Command::Conversations { cursor: None, limit },
+            _ => Command::Conversations { cursor: None, limit, filter: Default::default() },
         };
         self.query(command);
     }
@@ -86,7 +86,7 @@ impl Device {
             5 => Command::Delete { conversation, cseq },
             _ => {
                 let reaction = ["+1", "👍"][self.random.random_range(0..2)].parse().expect("these are reactions");
-                Command::React { conversation, cseq, reaction, on: self.random.random_bool(0.7) }
+                Command::React { conversation, cseq, reaction, on: self.random.random_bool(0.7), mid: None }
             }
         };
         self.query(command);

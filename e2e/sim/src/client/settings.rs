@@ -38,14 +38,14 @@ impl Device {
     fn random_timer(&mut self, id: ConversationId) -> Command {
         let millis = self.random.random_range(TTL_MS_MIN..=self.setup.profile.behaviors.ttl_ms_max);
         let ttl = self.random.random_bool(0.6).then(|| Ttl::try_from(millis).expect("messages may stay so long"));
-        Command::SetTimer { conversation: Ok(id), ttl }
+        Command::SetTimer { conversation: Ok(id), ttl, mid: None }
     }
 
     fn random_setting(&mut self, id: ConversationId, head: Cseq) -> Command {
         let conversation = Ok(id);
         match self.random.random_range(0..10) {
             // Most commands unblock, because a user whom everyone blocks could not send anything.
-            0..3 => Command::Block { user: self.random_contact(), on: self.random.random_bool(0.3) },
+            0..3 => Command::Block { user: self.random_contact(), on: self.random.random_bool(0.3), mid: None },
             3..7 => {
                 let cseq = Cseq::new(self.random.random_range(1..=head.get().max(1)));
                 Command::Hide { conversation, cseq }
@@ -54,9 +54,23 @@ impl Device {
                 let later = Duration::from_millis(self.random.random_range(1..=MUTED_MS_MAX));
                 let is_on = self.random.random_bool(0.7);
                 let until = if is_on { self.now().unix.plus(later) } else { Timestamp::default() };
-                Command::Arrange { conversation, mute_until: Some(until), archived: None }
+                Command::Arrange {
+                    conversation,
+                    mute_until: Some(until),
+                    archived: None,
+                    marked: None,
+                    mid: None,
+                    notify: None,
+                }
             }
-            _ => Command::Arrange { conversation, mute_until: None, archived: Some(self.random.random_bool(0.6)) },
+            _ => Command::Arrange {
+                conversation,
+                mute_until: None,
+                archived: Some(self.random.random_bool(0.6)),
+                marked: None,
+                mid: None,
+                notify: None,
+            },
         }
     }
 
@@ -69,7 +83,7 @@ impl Device {
                 let to = *[Audience::Everybody, Audience::Contacts, Audience::Nobody]
                     .choose(&mut self.random)
                     .expect("three");
-                self.submit(Command::ShowPresence { to });
+                self.submit(Command::ShowPresence { to, mid: None });
             }
         }
         if behaviors.pushes {

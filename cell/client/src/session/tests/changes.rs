@@ -80,7 +80,7 @@ fn a_timer_counts_for_the_messages_after_it_however_they_name_their_conversation
     let mut rig = Rig::live(9);
     let timer = |request, ttl| Input::Query {
         request,
-        command: Command::SetTimer { conversation: Ok(conversation("bob")), ttl },
+        command: Command::SetTimer { conversation: Ok(conversation("bob")), ttl, mid: None },
     };
     rig.input(timer(1, Some(Ttl::try_from(60_000).unwrap())));
     rig.send(2, "bob");
@@ -116,7 +116,7 @@ fn leaving_waits_for_what_was_sent_to_the_group() {
 fn pins_renames_and_clears_keep_their_place_among_sends() {
     let (conversation, mid, cseq) = (Ok(team()), MessageId::from_u128(2), Cseq::new(1));
     for (command, name) in [
-        (Command::Pin { conversation, cseq, on: true }, "Pin"),
+        (Command::Pin { conversation, cseq, on: true, mid: None }, "Pin"),
         (Command::Rename { mid, conversation, name: "crew".into() }, "Rename"),
         (Command::Clear { conversation, upto: cseq }, "Clear"),
     ] {
@@ -151,7 +151,7 @@ fn an_owner_leaves_only_after_the_transfer_of_ownership() {
 #[test]
 fn a_change_above_the_feature_level_fails_with_the_reason_and_is_not_retried() {
     let mut rig = Rig::live(9);
-    let command = Command::Pin { conversation: Ok(team()), cseq: Cseq::new(1), on: true };
+    let command = Command::Pin { conversation: Ok(team()), cseq: Cseq::new(1), on: true, mid: None };
     rig.input(Input::Query { request: 1, command });
     send_to_team(&mut rig, 2);
     rig.clear();

@@ -34,7 +34,7 @@ fn team(head: u64) -> Conversation {
 fn page(id: u32, group: ConversationId, cseqs: std::ops::RangeInclusive<u64>, more: bool, eseq: u64) -> ServerFrame {
     let messages = cseqs.map(|cseq| group_message(group, cseq)).collect();
     let more = PageMore::Since { more, eseq: Eseq::new(eseq) };
-    ServerFrame::Answer { id, answer: Answer::Page { conversation: group, messages, more } }
+    ServerFrame::Answer { id, answer: Answer::Page { conversation: group, messages, more, notices: Vec::new() } }
 }
 
 /// The pulls since the last call, each as the command's ID, the group, and the event after which it starts.
@@ -284,7 +284,7 @@ fn a_group_that_the_snapshot_left_out_starts_with_the_messages_since_then() {
     let more = PageMore::Since { more: false, eseq: Eseq::new(310) };
     rig.server([ServerFrame::Answer {
         id: 1,
-        answer: Answer::Page { conversation: group(1), messages: messages_of, more },
+        answer: Answer::Page { conversation: group(1), messages: messages_of, more, notices: Vec::new() },
     }]);
     assert_eq!(messages(&rig.take_all()), [298, 299, 300], "what told of the group counts whatever its clock said");
 
@@ -362,7 +362,7 @@ fn a_head_without_a_new_message_brings_what_has_changed() {
         it.deleted = true;
     });
     let more = PageMore::Since { more: false, eseq: Eseq::new(7) };
-    let answer = Answer::Page { conversation: group(1), messages: vec![deleted.clone()], more };
+    let answer = Answer::Page { conversation: group(1), messages: vec![deleted.clone()], more, notices: Vec::new() };
     rig.server([ServerFrame::Answer { id: 2, answer }]);
     assert_eq!(rig.take_all()[1..], [Update::Changed(deleted)]);
 }
@@ -431,7 +431,7 @@ fn a_pulled_own_message_completes_its_send() {
         it.mid = Some(mid);
     });
     let more = PageMore::Since { more: false, eseq: Eseq::new(7) };
-    let answer = Answer::Page { conversation: group(1), messages: vec![own], more };
+    let answer = Answer::Page { conversation: group(1), messages: vec![own], more, notices: Vec::new() };
     rig.server([ServerFrame::Answer { id: 3, answer }]);
     assert!(matches!(&rig.sent[..], [(1, Ok(sent))] if sent.mid == mid && sent.cseq.get() == 5), "{:?}", rig.sent);
 }
@@ -479,7 +479,7 @@ fn page_around_snapshot(id: u32, cseqs: impl Iterator<Item = u64>, eseq: u64) ->
     let ts = |cseq| Timestamp::from_millis(if cseq > 7 { 11_000 } else { 1_000 });
     let messages = cseqs.map(|cseq| group_message(group(1), cseq).with(|it| it.ts = ts(cseq))).collect();
     let more = PageMore::Since { more: true, eseq: Eseq::new(eseq) };
-    ServerFrame::Answer { id, answer: Answer::Page { conversation: group(1), messages, more } }
+    ServerFrame::Answer { id, answer: Answer::Page { conversation: group(1), messages, more, notices: Vec::new() } }
 }
 
 #[test]

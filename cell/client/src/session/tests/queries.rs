@@ -87,7 +87,7 @@ fn a_query_too_large_for_this_server_fails_instead_of_closing_the_connection() {
     rig.connect();
     let limits = Limits { frame: 200, body: 100, inflight: 64, window: 512 };
     rig.server([welcome_with("k1", Some(WhyFresh::New), limits), snapshot(0), live(0)]);
-    let command = Command::Conversations { cursor: Some("x".repeat(300)), limit: None };
+    let command = Command::Conversations { cursor: Some("x".repeat(300)), limit: None, filter: Default::default() };
     rig.input(Input::Query { request: 1, command });
     assert!(matches!(rig.answers[..], [(1, Err(Error::TooLarge))]));
     ping(&mut rig, 2);

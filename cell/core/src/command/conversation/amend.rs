@@ -163,7 +163,7 @@ pub(in crate::command) fn record(
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let (prev, eseq) = (conversation.eseq, conversation.eseq.next());
     conversation.eseq = eseq;
-    let lineage = conversation.lineage;
+    let (lineage, is_indexed) = (conversation.lineage, cseq <= conversation.indexed);
     let is_deleted = amendment == Amendment::Deleted;
     if is_deleted {
         conversation.pins.retain(|pinned| pinned.cseq != cseq);
@@ -174,6 +174,11 @@ pub(in crate::command) fn record(
     } else {
         Event::Revised(cseq, ts)
     };
+    if is_indexed && !matches!(amendment, Amendment::Reacted { .. }) {
+        let block = expect_row(tables.messages.get_mut(&MessageBlockKey::of(id, cseq))?, "message")?;
+        let before = Message::clone(expect_row(block.get(cseq), "message")?);
+        super::index::amend(tables, id, &before, &amendment)?;
+    }
     let (revision, exp) = change(tables, id, cseq, amend, &amendment)?;
     push_event(tables, id, eseq, event)?;
     let kind = MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp };

@@ -1,17 +1,18 @@
 //! Dispatches the commands of the application's backend, which is no member of any conversation.
 
 use super::post::{of_old_entry, post};
-use cell_types::{ConversationId, ConversationKind, UserId};
+use cell_types::{Attributes, ConversationId, ConversationKind, UserId};
 
 use super::amend::amend_as;
 use super::pin::set_pin;
 use super::restrict::restrict;
 use super::send::Author;
+use super::tags::tag_direct;
 use crate::command::group::change_members::change_members_as;
 use crate::command::group::delete::{delete_group, was_deleted_by};
 use crate::command::group::make_group::create_group;
 use crate::command::group::update::update_group;
-use crate::record::{Amend, BackendCommand};
+use crate::record::{Amend, BackendCommand, DataChange, UpdateGroup};
 use crate::row::Conversation;
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
@@ -32,7 +33,10 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
     let floor = existing.map(|conversation| conversation.floor.cseq);
     match (command, floor) {
         (BackendCommand::OpenDirect(one, other), _) => open_direct(tables, id, one, other),
-        (BackendCommand::CreateGroup(create), _) => create_group(tables, effects, create),
+        (BackendCommand::CreateGroup(create), _) => create_group(tables, effects, create, &[]),
+        (BackendCommand::CreateGroupWith(create, attributes), _) => {
+            create_group(tables, effects, create, attributes.tags.as_deref().unwrap_or_default())
+        }
         (BackendCommand::Send(send), _) => post(tables, effects, &of_old_entry(send, Author::Backend, &[])),
         (BackendCommand::SendFiles(send, files), _) => {
             post(tables, effects, &of_old_entry(send, Author::Backend, files))
@@ -44,12 +48,25 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
         (BackendCommand::DeleteGroup { mid, .. }, None) if was_deleted_by(tables, id, *mid)? => Ok(Reply::Done),
         (_, None) => Ok(Reply::Rejected(Rejection::NoSuchConversation)),
         (
-            BackendCommand::UpdateGroup(_) | BackendCommand::DeleteGroup { .. } | BackendCommand::ChangeMembers(..),
+            BackendCommand::UpdateWith(
+                update @ UpdateGroup { name: None, data: DataChange::Keep, .. },
+                Attributes { tags: Some(tags) },
+            ),
+            _,
+        ) if id.kind() == ConversationKind::Direct => tag_direct(tables, effects, update, tags),
+        (
+            BackendCommand::UpdateGroup(_)
+            | BackendCommand::UpdateWith(..)
+            | BackendCommand::DeleteGroup { .. }
+            | BackendCommand::ChangeMembers(..),
             _,
         ) if id.kind() == ConversationKind::Direct => {
             Ok(Reply::Rejected(Rejection::Invalid("this is a direct conversation, and the request needs a group")))
         }
-        (BackendCommand::UpdateGroup(update), _) => update_group(tables, effects, update),
+        (BackendCommand::UpdateGroup(update), _) => update_group(tables, effects, update, None),
+        (BackendCommand::UpdateWith(update, attributes), _) => {
+            update_group(tables, effects, update, attributes.tags.as_deref())
+        }
         (BackendCommand::DeleteGroup { mid, .. }, _) => delete_group(tables, effects, id, *mid),
         (BackendCommand::ChangeMembers(change, left_out), _) => {
             change_members_as(tables, effects, change, left_out, Actor::Backend)
@@ -76,7 +93,7 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
             let owner = tables.owner_of(id)?;
             set_pin(tables, effects, (id, *cseq), *on, owner.as_ref())
         }
-        (BackendCommand::Restrict { frozen, silenced, .. }, _) => restrict(tables, id, *frozen, silenced),
+        (BackendCommand::Restrict { frozen, silenced, .. }, _) => restrict(tables, effects, id, *frozen, silenced),
     }
 }
 

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, Cseq, Eseq, FileId, Reaction, UserId};
+use cell_types::{ConversationId, Cseq, Eseq, FileId, Level, Reaction, UserId};
 use sha2::{Digest, Sha256};
 
 use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_all, head, lacks_room};
@@ -63,6 +63,7 @@ pub(in crate::command) fn import_with(
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
     let (prev, lineage) = (before.eseq, before.lineage);
+    let is_indexed = tables.level() >= Level::VIEWS && before.indexed == before.head;
     let conversation = append(tables, import, Arc::unwrap_or_clone(before), hashes, erased)?;
     let (cseq, eseq) = (conversation.head, conversation.eseq);
     match tables.conversations.get_mut(&id)? {
@@ -71,6 +72,9 @@ pub(in crate::command) fn import_with(
     }
     for (cseq, files) in (import.after.get() + 1..=cseq.get()).zip(files) {
         tables.attach(id, Cseq::new(cseq), files)?;
+    }
+    if is_indexed {
+        index_replies(tables, import, erased)?;
     }
     let entry = &head(tables, id, eseq)?;
     deliver_to_all(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, prev)?;
@@ -169,6 +173,21 @@ fn append(
         (participant.read, participant.forgotten) = (conversation.head, conversation.head);
     }
     Ok(conversation)
+}
+
+/// Imported messages count as read, so their mentions need no index.
+fn index_replies(tables: &mut Tables, import: &Import, erased: &[usize]) -> Result<(), Error> {
+    let id = import.conversation;
+    let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
+    conversation.indexed = conversation.head;
+    let first = conversation.head.get() + 1 - import.messages.len() as u64;
+    for (index, message) in import.messages.iter().enumerate().filter(|(index, _)| erased.binary_search(index).is_err())
+    {
+        if let Some(parent) = message.re {
+            super::index::add_reply(tables, id, parent, (Cseq::new(first + index as u64), None))?;
+        }
+    }
+    Ok(())
 }
 
 fn stored(message: &ImportedMessage, cseq: Cseq, eseq: Eseq) -> Message {

@@ -1,16 +1,18 @@
 //! Read watermarks: one monotonic maximum per member, with receipts to the members' mailboxes.
 
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, ConversationKind, Cseq, UserId};
+use cell_types::{ConversationId, ConversationKind, Cseq, Level, Timestamp, UserId};
 
 use crate::command::mailbox::watermark::{Watermark, deliver_watermark};
+use crate::command::restore::fork::fork;
+use crate::command::user::arrange::unmark;
 use crate::record::MarkRead;
-use crate::row::{GroupKey, PendingReceipt, ReadReceiptKey};
+use crate::row::{GroupKey, MemberKey, PendingReceipt, ReadReceiptKey};
 use crate::stored::Lineage;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
-/// Read implies delivered. A position at or below the current watermark changes nothing.
+/// Read implies delivered. A position at or below the current watermark only clears the reader's mark.
 pub(in crate::command) fn mark_read(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -23,24 +25,74 @@ pub(in crate::command) fn mark_read(
     let Some(index) = reader_index(tables, *id, reader)? else {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     };
-    let conversation = expect_row(tables.conversations.get(id)?, "conversation")?;
-    let (upto, read) = ((*upto).min(conversation.head), conversation.participants[index].read);
-    drop(conversation);
-    if upto == read || (upto < read && !is_planted(Planted::WatermarkOverwritten)) {
-        return Ok(Reply::Done);
-    }
-    let conversation = expect_row(tables.conversations.get_mut(id)?, "conversation")?;
-    conversation.participants[index].read = upto;
-    // In a group, only the reader's own devices get a receipt. The other members query it.
-    let recipients: Vec<UserId> = match id.kind() {
-        ConversationKind::Direct => conversation.participants.iter().map(|one| one.user.clone()).collect(),
-        ConversationKind::Group => vec![reader.clone()],
-    };
-    let lineage = conversation.lineage;
-    for to in &recipients {
+    let Advanced { lineage, upto, members } = advance(tables, *id, index, *upto)?;
+    for to in &members {
         send_read_receipt(tables, effects, (*id, lineage), (reader, upto), to)?;
     }
+    if tables.level() >= Level::VIEWS {
+        request_unmark(tables, effects, *id, reader)?;
+    }
     Ok(Reply::Done)
+}
+
+/// Adopts a watermark that the reader's home has advanced in this incarnation of the conversation.
+pub(in crate::command) fn adopt_read(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    (id, incarnation): (ConversationId, u32),
+    (reader, upto): (&UserId, Cseq),
+) -> Result<(), Error> {
+    fork(tables, id)?;
+    let Some(index) = reader_index(tables, id, reader)? else { return Ok(()) };
+    let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
+    let is_older = incarnation < conversation.lineage.incarnation;
+    let upto =
+        if is_older { upto.min(conversation.lineage.shared_with(incarnation, &conversation.forks).cseq) } else { upto };
+    drop(conversation);
+    let Advanced { lineage, upto, members } = advance(tables, id, index, upto)?;
+    let mut others = members.iter().filter(|to| *to != reader);
+    others.try_for_each(|to| send_read_receipt(tables, effects, (id, lineage), (reader, upto), to))
+}
+
+struct Advanced {
+    lineage: Lineage,
+    upto: Cseq,
+    /// Those who get a receipt. Empty if the watermark has not moved.
+    members: Vec<UserId>,
+}
+
+fn advance(tables: &mut Tables, id: ConversationId, index: usize, upto: Cseq) -> Result<Advanced, Error> {
+    let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
+    let (upto, read, lineage) =
+        (upto.min(conversation.head), conversation.participants[index].read, conversation.lineage);
+    drop(conversation);
+    if upto == read || (upto < read && !is_planted(Planted::WatermarkOverwritten)) {
+        return Ok(Advanced { lineage, upto, members: Vec::new() });
+    }
+    let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
+    conversation.participants[index].read = upto;
+    // In a group, only the reader's own devices get a receipt. The other members query it.
+    let members = conversation.direct_users(id).unwrap_or_else(|| vec![conversation.participants[index].user.clone()]);
+    Ok(Advanced { lineage, upto, members })
+}
+
+/// Only the reader's home knows whether the conversation is marked. In another cell, it learns of the `read` by a receipt.
+fn request_unmark(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    id: ConversationId,
+    reader: &UserId,
+) -> Result<(), Error> {
+    let (key, now) = (reader.key(), tables.position.log_time);
+    if tables.owns(key.placement) {
+        return unmark(tables, effects, reader, MemberKey { user: key, conversation: id }, Timestamp::MAX);
+    }
+    if expect_row(tables.conversations.get(&id)?, "conversation")?.has_begun() {
+        let key = ReadReceiptKey { conversation: id, to: key, own: true };
+        let receipt = tables.read_receipts.get_mut_or(&key, || PendingReceipt::new(reader, reader, Cseq::ZERO))?;
+        (receipt.at, receipt.unmarks) = (Some(now), true);
+    }
+    Ok(())
 }
 
 /// Sends a read receipt to a user.
@@ -56,8 +108,9 @@ pub(in crate::command) fn send_read_receipt(
         && deliver_watermark(tables, effects, (to, key), (id, lineage), (reader, Watermark::Read(upto)))?;
     if !is_notified {
         let key = ReadReceiptKey { conversation: id, to: key, own: reader == to };
-        let receipt = || PendingReceipt { of: reader.clone(), to: to.clone(), upto };
-        tables.read_receipts.get_mut_or(&key, receipt)?.upto = upto;
+        let at = (key.own && tables.level() >= Level::VIEWS).then_some(tables.position.log_time);
+        let receipt = tables.read_receipts.get_mut_or(&key, || PendingReceipt::new(reader, to, upto))?;
+        (receipt.upto, receipt.at) = (upto, at);
     }
     Ok(())
 }

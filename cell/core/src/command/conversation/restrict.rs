@@ -1,8 +1,10 @@
-//! Frozen conversations and silenced users. A restriction creates no event.
+//! Frozen conversations and silenced users. Members learn of them with the conversation's details.
 
 use cell_types::{ConversationId, UserId};
 
-use crate::row::{Conversation, Restrictions, RestrictionsKey};
+use super::publish::announce_change;
+use crate::effect::Effect;
+use crate::row::{Changed, Conversation, Restrictions, RestrictionsKey};
 use crate::tables::{Tables, expect_row};
 use crate::{Error, Rejection, Reply};
 
@@ -11,6 +13,7 @@ const SILENCED_MAX: usize = 256;
 
 pub(super) fn restrict(
     tables: &mut Tables,
+    effects: &mut Vec<Effect>,
     id: ConversationId,
     frozen: bool,
     users: &[UserId],
@@ -20,12 +23,17 @@ pub(super) fn restrict(
     }
     let first_mentions = users.iter().enumerate().filter(|(index, user)| !users[..*index].contains(user));
     let restrictions = Restrictions { frozen, silenced: first_mentions.map(|(_, user)| user.clone()).collect() };
+    let is_changed = *tables.restrictions.get(&RestrictionsKey(id))?.unwrap_or_default() != restrictions;
     let is_restricted = restrictions != Restrictions::default();
     expect_row(tables.conversations.get_mut(&id)?, "conversation")?.is_restricted = is_restricted;
     if is_restricted {
         *tables.restrictions.get_mut_or(&RestrictionsKey(id), Restrictions::default)? = restrictions;
     } else {
         tables.restrictions.remove(&RestrictionsKey(id));
+    }
+    if is_changed {
+        // Moderation is accepted even if the backlog is full.
+        announce_change(tables, effects, id, Changed::State)?;
     }
     Ok(Reply::Done)
 }

@@ -216,7 +216,7 @@ fn store(
     body: &Body,
     hash: BodyHash,
 ) -> Result<Stored, Error> {
-    let ts = tables.position.log_time;
+    let (ts, level) = (tables.position.log_time, tables.level());
     let conversation = match &send.to {
         Recipient::User(other) => tables
             .conversations
@@ -228,6 +228,10 @@ fn store(
     let prev = conversation.eseq;
     let (cseq, eseq) = (conversation.head.next(), prev.next());
     (conversation.head, conversation.eseq) = (cseq, eseq);
+    let is_indexed = level >= cell_types::Level::VIEWS && conversation.indexed.next() == cseq;
+    if is_indexed {
+        conversation.indexed = cseq;
+    }
     if outsider.is_none() {
         // Senders have read their own messages.
         conversation.participants[index].read = cseq;
@@ -242,6 +246,9 @@ fn store(
     let to = (key, key.block, MessageBlockKey::begins_with(cseq));
     append_expiring(&mut tables.messages, &mut tables.expiries, to, NewMessage(&message, hash), message.expiry())?;
     push_event(tables, id, eseq, Event::Message(cseq))?;
+    if is_indexed {
+        super::index::add(tables, id, &message)?;
+    }
     Ok(Stored { message, lineage, prev })
 }
 

@@ -12,7 +12,7 @@ use crate::command::conversation::backend::Actor;
 use crate::command::conversation::log::push_event;
 use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_group, is_large, lacks_room};
 use crate::record::ChangeMembers;
-use crate::row::{Change, ChangeKey, Event, Group, GroupKey, RequestRecord};
+use crate::row::{Change, ChangeKey, Event, Group, GroupDetails, GroupDetailsKey, GroupKey, RequestRecord};
 use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
@@ -313,6 +313,9 @@ fn apply(
     if !group.is_large && is_large(group.present_count()) {
         group.is_large = true;
         recall_undelivered(tables, id)?;
+        if tables.level() >= Level::VIEWS {
+            tables.group_details.get_mut_or(&GroupDetailsKey(id), GroupDetails::default)?.large_after = head;
+        }
     }
     let (kind, by, ts) = (change.change, requester.unwrap_or_else(|| user.clone()), tables.position.log_time);
     record(tables, effects, id, Change { user: user.clone(), change: kind, role, by, ts })?;

@@ -11,14 +11,15 @@ use cell_types::{ConversationId, Cseq, Eseq, MemberChange, MessageId, UserKey};
 
 use super::broadcast_head::{MEMBERS_MAX, remaining};
 use crate::command::conversation::log::append_event;
+use crate::command::conversation::tags::store_tags;
 use crate::command::file::sweep_files;
 use crate::command::mailbox::append::append;
 use crate::command::mailbox::delivery::Addressee;
 use crate::command::mailbox::fan_out::{NewEvent, deliver_to, introduction_now};
-use crate::command::mailbox::withdrawn;
+use crate::command::mailbox::{details, list, withdrawn};
 use crate::command::removal::budget::Budget;
 use crate::row::{
-    ActivityKey, Deletion, Event, EventBlockKey, GroupDetails, GroupDetailsKey, GroupKey, GroupViewKey, HeadBroadcast,
+    Deletion, Event, EventBlockKey, GroupDetails, GroupDetailsKey, GroupKey, GroupViewKey, HeadBroadcast,
     HeadBroadcastKey, MemberKey, MessageBlockKey, RestrictionsKey,
 };
 use crate::store::Row;
@@ -43,6 +44,8 @@ pub(in crate::command) fn delete_group(
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     (conversation.is_deleted, conversation.is_restricted) = (true, false);
     conversation.pins.clear();
+    conversation.publication.due = None;
+    store_tags(tables, id, &[])?;
     let deletion = Deletion { mid, eseq, purged: Cseq::ZERO };
     let details = tables.group_details.get_mut_or(&GroupDetailsKey(id), GroupDetails::default)?;
     (details.data, details.deletion) = (None, Some(deletion));
@@ -139,9 +142,10 @@ pub(in crate::command) fn apply_deletion(
         let kind = MailboxKind::Member { conversation, user, change: MemberChange::Remove, role: None, by, ts };
         append(tables, effects, to.key, to.user, Arc::new(MailboxEntry { at: tables.position.log_time, kind }))?;
         tables.group_views.remove(&view);
+        details::forget(tables, at)?;
     }
     // A mailbox that never listed the group, or was erased since, holds nothing of it.
     let Some(newest) = newest else { return Ok(()) };
-    tables.activity.remove(&ActivityKey::new(to.key, newest));
+    list::remove(tables, at, newest)?;
     withdrawn::clear(tables, at, Cseq::new(u64::MAX))
 }

@@ -3,14 +3,16 @@
 
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Eseq, MemberRole, UserId};
+use cell_types::{ConversationId, Eseq, MemberRole, Tag, UserId};
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::command::conversation::log::push_event;
+use crate::command::conversation::publish::note_change;
+use crate::command::conversation::tags::store_tags;
 use crate::command::mailbox::fan_out::{NewEvent, deliver_to_group, introduction, is_large, lacks_room};
 use crate::record::{CreateGroup, MakeGroup};
-use crate::row::{Conversation, Event, Group, GroupDetails, GroupDetailsKey, GroupKey};
+use crate::row::{Changed, Conversation, Event, Group, GroupDetails, GroupDetailsKey, GroupKey};
 use crate::stored::MailboxEntry;
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
@@ -31,7 +33,7 @@ pub(in crate::command) fn make_group(
     }
     let MakeGroup { creator: maker, mid, name, history, users } = make.clone();
     let (owner, left_out) = (Some(maker), left_out.to_vec());
-    create(tables, effects, id, &CreateGroup { mid, name, history, users, owner, key: None, data: None, left_out })
+    create(tables, effects, id, &CreateGroup { mid, name, history, users, owner, key: None, data: None, left_out }, &[])
 }
 
 /// The answer to a client's command if the group exists.
@@ -55,11 +57,12 @@ pub(in crate::command) fn create_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     new: &CreateGroup,
+    tags: &[Tag],
 ) -> Result<Reply, Error> {
     let id = new.conversation();
-    let Some(known) = tables.groups.get(&GroupKey(id))? else { return create(tables, effects, id, new) };
+    let Some(known) = tables.groups.get(&GroupKey(id))? else { return create(tables, effects, id, new, tags) };
     let is_deleted = expect_row(tables.conversations.get(&id)?, "conversation")?.is_deleted;
-    Ok(match (&new.key, known.creation_hash == creation_hash(new)) {
+    Ok(match (&new.key, known.creation_hash == creation_hash(new, tags)) {
         (Some(_), _) if is_deleted => Reply::Rejected(Rejection::Conflict("the group with this key was deleted")),
         (_, true) => Reply::Created { conversation: id },
         (Some(_), false) => {
@@ -74,6 +77,7 @@ fn create(
     effects: &mut Vec<Effect>,
     id: ConversationId,
     new: &CreateGroup,
+    tags: &[Tag],
 ) -> Result<Reply, Error> {
     if tables.backlog.is_full() && lacks_room(tables, id, new.users.iter().chain(&new.owner).map(UserId::key))? {
         return Ok(Reply::Rejected(Rejection::Backlog));
@@ -81,7 +85,7 @@ fn create(
     let eseq = Eseq::new(1);
     let mut conversation = Conversation::of_group(tables.cell.first_lineage(id));
     conversation.eseq = eseq;
-    let mut group = Group::new(new.name.clone(), new.history, creation_hash(new));
+    let mut group = Group::new(new.name.clone(), new.history, creation_hash(new, tags));
     if let Some(owner) = &new.owner {
         group.add(owner, MemberRole::Owner, (eseq, conversation.head));
     }
@@ -97,20 +101,30 @@ fn create(
         let details = GroupDetails { key, data, is_data_pending, ..GroupDetails::default() };
         tables.group_details.insert_new(GroupDetailsKey(id), details);
     }
+    if !tags.is_empty() {
+        store_tags(tables, id, tags)?;
+    }
     let lineage = conversation.lineage;
     tables.conversations.insert_new(id, conversation);
+    note_change(tables, id, Changed::Labels)?;
     push_event(tables, id, eseq, Event::Created)?;
     let entry = &Arc::new(MailboxEntry { at: tables.position.log_time, kind: introduction(id, &group, eseq, None) });
     let event = NewEvent { conversation: id, lineage, eseq, entry };
-    deliver_to_group(tables, effects, &event, &group, None)?;
     tables.groups.insert_new(GroupKey(id), group);
+    deliver_to_group(tables, effects, &event, &*expect_row(tables.group(id)?, "group")?, None)?;
     Ok(Reply::Created { conversation: id })
 }
 
-/// Without a key and data, the result equals the hash of a client's command, which has the same scope.
-fn creation_hash(new: &CreateGroup) -> u64 {
+/// Without a key, data and tags, the result equals the hash of a client's command, which has the same scope.
+fn creation_hash(new: &CreateGroup, tags: &[Tag]) -> u64 {
     let common = (&new.name, new.history, &new.users);
-    if new.key.is_none() && new.data.is_none() { hash(&common) } else { hash(&(common, &new.owner, &new.data)) }
+    if !tags.is_empty() {
+        hash(&(common, &new.owner, &new.data, tags))
+    } else if new.key.is_none() && new.data.is_none() {
+        hash(&common)
+    } else {
+        hash(&(common, &new.owner, &new.data))
+    }
 }
 
 fn hash(arguments: &impl Serialize) -> u64 {

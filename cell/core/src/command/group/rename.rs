@@ -1,6 +1,6 @@
 //! Renaming a group.
 
-use super::update::{Request, record};
+use super::update::{Fields, Request, record};
 use crate::command::conversation::announce::managed_by;
 use crate::record::{DataChange, Rename};
 use crate::row::GroupKey;
@@ -28,7 +28,14 @@ pub(in crate::command) fn rename(
     if let Err(rejection) = managed_by(tables, by, id)? {
         return Ok(Reply::Rejected(rejection));
     }
-    record(tables, effects, id, request, (Some(name), &DataChange::Keep), Some(by.clone()))
+    record(
+        tables,
+        effects,
+        id,
+        request,
+        Fields { name: Some(name), data: &DataChange::Keep, tags: None },
+        Some(by.clone()),
+    )
 }
 
 #[cfg(test)]

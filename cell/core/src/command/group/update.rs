@@ -1,17 +1,19 @@
-//! Changing a group's name and data, and how the data reaches the members' homes.
+//! Changing a group's name, data and tags.
 //!
-//! The data is no part of any event. It travels with the group's introduction, but only to mailboxes that may lack it.
+//! Below level 7, the data travels with the group's introduction, to mailboxes that may lack it. Then it is one of the details.
 
-use cell_types::{ConversationId, Eseq, Level, MessageId, Notice, UserId, UserKey};
+use cell_types::{ConversationId, Eseq, Level, MessageId, Notice, Tag, UserId, UserKey};
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::command::conversation::announce::full_backlog;
 use crate::command::conversation::log::{append_event, deliver_newest};
+use crate::command::conversation::publish::{announce_change, note_change};
+use crate::command::conversation::tags::store_tags;
 use crate::record::{DataChange, UpdateGroup};
 use crate::row::{
-    Conversation, Event, Group, GroupDetails, GroupDetailsKey, GroupKey, GroupMember, GroupUpdate, GroupUpdateKey,
-    GroupViewKey, RequestRecord,
+    Changed, Conversation, Event, Group, GroupDetails, GroupDetailsKey, GroupKey, GroupMember, GroupUpdate,
+    GroupUpdateKey, GroupViewKey, RequestRecord,
 };
 use crate::stored::MailboxKind;
 use crate::tables::{Tables, expect_row};
@@ -21,15 +23,17 @@ pub(in crate::command) fn update_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     update: &UpdateGroup,
+    tags: Option<&[Tag]>,
 ) -> Result<Reply, Error> {
-    let (id, request) = (update.conversation, Request::of(update.mid, update));
+    let id = update.conversation;
+    let request = tags.map_or_else(|| Request::of(update.mid, update), |tags| Request::of(update.mid, &(update, tags)));
     let group = expect_row(tables.group(id)?, "group")?;
     if let Some(reply) = request.earlier_answer(&group) {
         return Ok(reply);
     }
     let owner = group.owner().cloned();
     drop(group);
-    record(tables, effects, id, request, (update.name.as_deref(), &update.data), owner)
+    record(tables, effects, id, request, Fields { name: update.name.as_deref(), data: &update.data, tags }, owner)
 }
 
 /// A change that a group deduplicates by its `mid`.
@@ -51,17 +55,25 @@ impl Request {
     }
 }
 
+/// The new values. `None` keeps one.
+pub(super) struct Fields<'a> {
+    pub(super) name: Option<&'a str>,
+    pub(super) data: &'a DataChange,
+    pub(super) tags: Option<&'a [Tag]>,
+}
+
 /// Creates one event, unless nothing changes. Clients receive it only if the name changes.
 pub(super) fn record(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     id: ConversationId,
     request: Request,
-    (name, data): (Option<&str>, &DataChange),
+    Fields { name, data, tags }: Fields<'_>,
     by: Option<UserId>,
 ) -> Result<Reply, Error> {
     let old_name = expect_row(tables.group(id)?, "group")?.name.clone();
-    let old_data = tables.group_details.get(&GroupDetailsKey(id))?.and_then(|details| details.data.clone());
+    let old = tables.group_details.get(&GroupDetailsKey(id))?.unwrap_or_default();
+    let (old_data, new_tags) = (old.data.clone(), tags.filter(|tags| old.tags != *tags));
     let name = name.unwrap_or(&old_name).to_owned();
     let data = match data {
         DataChange::Keep => old_data.clone(),
@@ -69,18 +81,26 @@ pub(super) fn record(
         DataChange::Set(data) => Some(data.clone()),
     };
     let (is_renamed, has_new_data) = (name != old_name, data != old_data);
-    if (is_renamed || has_new_data)
+    if (is_renamed || has_new_data || new_tags.is_some())
         && let Some(rejection) = full_backlog(tables, id)?
     {
         return Ok(Reply::Rejected(rejection));
     }
     let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
     group.remember(request.mid, request.hash);
-    if !is_renamed && !has_new_data {
-        return Ok(Reply::Done);
-    }
     group.name.clone_from(&name);
     let is_large = group.is_large;
+    if let Some(tags) = new_tags {
+        store_tags(tables, id, tags)?;
+    }
+    if !is_renamed && !has_new_data {
+        return new_tags
+            .map_or(Ok(()), |_| announce_change(tables, effects, id, Changed::Labels))
+            .map(|()| Reply::Done);
+    }
+    if has_new_data || new_tags.is_some() {
+        note_change(tables, id, Changed::Labels)?;
+    }
     let (event, shown) = if is_renamed {
         let notice = Notice::Rename { conv: id, name: name.clone(), by, ts: tables.position.log_time };
         (Event::Notice(Box::new(notice.clone())), MailboxKind::Notice(notice))
@@ -119,14 +139,14 @@ pub(in crate::command) fn sync_data(
 }
 
 impl Tables {
-    /// A group's introduction with its data, if it ever had any.
+    /// Below level 7, a group's introduction with its data, if it ever had any.
     pub(crate) fn with_data(
         &self,
         id: ConversationId,
         conversation: &Conversation,
         introduction: MailboxKind,
     ) -> Result<MailboxKind, Error> {
-        if conversation.data_changed == Eseq::ZERO {
+        if conversation.data_changed == Eseq::ZERO || self.level() >= Level::VIEWS {
             return Ok(introduction);
         }
         let data = expect_row(self.group_details.get(&GroupDetailsKey(id))?, "group details")?.data.clone();

@@ -1,9 +1,11 @@
 //! Removes the deliveries that other cells have acknowledged from the backlog.
 
-use cell_types::{Cseq, Eseq};
+use cell_types::Eseq;
 
 use crate::record::AckDeliveries;
-use crate::row::{DeliveredReceiptKey, OutboxKey, PendingReceipt, PendingSettingsKey, ReadReceiptKey, WithdrawalKey};
+use crate::row::{
+    DeliveredReceiptKey, OutboxKey, OwnReadKey, PendingReceipt, PendingSettingsKey, ReadReceiptKey, WithdrawalKey,
+};
 use crate::store::{RowKey, Table};
 use crate::tables::Tables;
 use crate::{Error, Reply};
@@ -18,9 +20,11 @@ pub(in crate::command) fn ack_deliveries(tables: &mut Tables, acks: &AckDeliveri
         if let Some(key) = OutboxKey::from_bytes(key) {
             ack_events(tables, key, Eseq::new(*upto))?;
         } else if let Some(key) = ReadReceiptKey::from_bytes(key) {
-            ack_receipt(&mut tables.read_receipts, key, Cseq::new(*upto))?;
+            ack_receipt(&mut tables.read_receipts, key, *upto)?;
         } else if let Some(key) = DeliveredReceiptKey::from_bytes(key) {
-            ack_receipt(&mut tables.delivered_receipts, key, Cseq::new(*upto))?;
+            ack_receipt(&mut tables.delivered_receipts, key, *upto)?;
+        } else if let Some(key) = OwnReadKey::from_bytes(key) {
+            ack_receipt(&mut tables.own_reads, key, *upto)?;
         } else if let Some(key) = WithdrawalKey::from_bytes(key) {
             ack_withdrawal(tables, key, Eseq::new(*upto))?;
         } else if let Some(key) = PendingSettingsKey::from_bytes(key)
@@ -65,8 +69,8 @@ fn ack_withdrawal(tables: &mut Tables, key: WithdrawalKey, upto: Eseq) -> Result
     Ok(())
 }
 
-fn ack_receipt<K: RowKey>(receipts: &mut Table<K, PendingReceipt>, key: K, upto: Cseq) -> Result<(), Error> {
-    if receipts.get(&key)?.is_some_and(|receipt| receipt.upto <= upto) {
+fn ack_receipt<K: RowKey>(receipts: &mut Table<K, PendingReceipt>, key: K, upto: u64) -> Result<(), Error> {
+    if receipts.get(&key)?.is_some_and(|receipt| PendingReceipt::position(receipt.upto, receipt.at) <= upto) {
         receipts.remove(&key);
     }
     Ok(())

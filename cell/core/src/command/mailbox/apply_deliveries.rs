@@ -5,14 +5,16 @@ use std::sync::Arc;
 use cell_types::{Cseq, Eseq, UserKey};
 
 use super::deliver::{Outcome, deliver, reintroduce};
-use super::delivery::{Addressee, Delivery};
+use super::delivery::{Addressee, Delivery, Origin};
 use super::imported::mark_imported_read;
 use super::rewind::rewind;
 use super::watermark::{Watermark, deliver_watermark};
+use crate::command::conversation::mark_read::adopt_read;
 use crate::command::group::recall;
+use crate::command::user::arrange::unmark;
 use crate::command::user::member_settings;
 use crate::record::{ApplyDeliveries, DeliveryAck, DeliveryKind, DeliveryRecord, ForkInfo, ImportedPrefix};
-use crate::row::MemberKey;
+use crate::row::{MemberKey, PendingReceipt};
 use crate::stored::{MailboxEntry, MailboxKind};
 use crate::tables::Tables;
 use crate::{Effect, Error, Reply};
@@ -28,7 +30,9 @@ pub(in crate::command) fn apply_deliveries(
     let mut acks = Vec::with_capacity(batch.records.len());
     for record in &batch.records {
         let key = record.to.key();
-        acks.push(if tables.owns(key.placement) {
+        let destination =
+            if matches!(record.kind, DeliveryKind::MarkRead { .. }) { record.destination() } else { key.placement };
+        acks.push(if tables.owns(destination) {
             DeliveryAck::Upto(apply_record(tables, effects, key, record, &entries)?)
         } else {
             DeliveryAck::NotOwner
@@ -79,6 +83,26 @@ fn apply_record(
             )?;
             return Ok(upto.get());
         }
+        DeliveryKind::MarkRead { upto } => {
+            adopt_read(tables, effects, (record.conversation, record.lineage.incarnation), (&record.to, *upto))?;
+            return Ok(upto.get());
+        }
+        DeliveryKind::OwnRead { upto, at, unmarks } => {
+            let (user, conversation) = (&record.to, record.conversation);
+            if !deliver_watermark(
+                tables,
+                effects,
+                (user, key),
+                (conversation, record.lineage),
+                (user, Watermark::Read(*upto)),
+            )? {
+                return Ok(0);
+            }
+            if *unmarks {
+                unmark(tables, effects, user, MemberKey { user: key, conversation }, *at)?;
+            }
+            return Ok(PendingReceipt::position(*upto, Some(*at)));
+        }
         DeliveryKind::Read { of, upto } => (of, Watermark::Read(*upto), upto),
         DeliveryKind::Delivered { of, upto } => (of, Watermark::Delivered(*upto), upto),
     };
@@ -116,7 +140,7 @@ fn apply_in_era(
     // Skipped if the mailbox is further ahead, because the user may have left since.
     if let Some(restored) = events.restored.filter(|restored| restored.newest == upto) {
         let to = Addressee { user: &record.to, key, since: Cseq::ZERO };
-        reintroduce(tables, effects, to, (record.conversation, record.lineage), restored)?;
+        reintroduce(tables, effects, to, (record.conversation, record.lineage), restored, events.introduction)?;
     }
     Ok(upto.get())
 }
@@ -142,6 +166,7 @@ fn apply_events(
             prev: is_linked.then_some(prev),
             eseq: *eseq,
             entry,
+            origin: Origin::Record,
         };
         upto = match deliver(tables, effects, &delivery)? {
             Outcome::Accepted => {

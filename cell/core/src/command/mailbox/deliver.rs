@@ -6,16 +6,17 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{Audience, ConversationId, ConversationKind, Cseq, Eseq, Level, MemberChange, Notice, Useq, UserId};
 
 use super::append::append;
-use super::delivery::{Addressee, Delivery, introduced_after};
+use super::delivery::{Addressee, Delivery, Origin, introduced_after};
 use super::rewind::rewind;
-use super::withdrawn;
+use super::{details, list, withdrawn};
 use crate::command::group::delete::apply_deletion;
 use crate::command::group::update::sync_data;
 use crate::command::user::arrange;
 use crate::command::user::member_settings;
+use crate::hidden::HiddenMessages;
 use crate::record::ForkInfo;
-use crate::row::{ActivityKey, GroupView, GroupViewKey, Member, MemberKey, SettingsViewKey, Uncounted};
-use crate::stored::{Lineage, MailboxEntry, MailboxKind};
+use crate::row::{GroupView, GroupViewKey, Listing, Member, MemberKey, SettingsViewKey, Uncounted};
+use crate::stored::{Amendment, Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
 
@@ -34,14 +35,15 @@ pub(in crate::command) fn deliver(
     effects: &mut Vec<Effect>,
     delivery: &Delivery<'_>,
 ) -> Result<Outcome, Error> {
-    let Delivery { conversation, lineage, to: Addressee { user: id, key, .. }, introduction, prev, eseq, entry } =
-        *delivery;
+    let Delivery {
+        conversation, lineage, to: Addressee { user: id, key, .. }, introduction, prev, eseq, entry, ..
+    } = *delivery;
     let at = MemberKey { user: key, conversation };
-    let with = if let MailboxKind::Conversation { with, .. } = introduction { with } else { id };
+    let with = if let MailboxKind::Conversation { with, .. } = introduction.unwrapped() { with } else { id };
     if is_planted(Planted::TakenTwiceAfterTrim) {
         forget_position(tables, at, delivery)?;
     }
-    let mut was_erased = false;
+    let (mut was_erased, mut known, mut reaches_version) = (false, None, false);
     let (is_new, has_view) = match tables.members.get_mut(&at)? {
         Some(member) if member.incarnation < lineage.incarnation => {
             // A delivery from another cell carries its forks, and the mailbox has already applied them.
@@ -55,10 +57,14 @@ pub(in crate::command) fn deliver(
             return Ok(Outcome::OutOfOrder(member.eseq));
         }
         Some(member) => {
+            known = member.details;
+            reaches_version =
+                known.and_then(|known| known.version).is_some_and(|version| member.eseq < version && version <= eseq);
             member.eseq = eseq;
             if member.is_past(&entry.kind) || matches!(entry.kind, MailboxKind::Hidden { .. }) {
                 sync_data(tables, key, conversation, introduction)?;
-                return Ok(Outcome::Accepted);
+                let is_publication = details::receive(tables, delivery, known)? || reaches_version;
+                return details::announce(tables, effects, id, at, is_publication).map(|()| Outcome::Accepted);
             }
             was_erased = member.is_erased();
             if was_erased {
@@ -77,10 +83,13 @@ pub(in crate::command) fn deliver(
         return apply_deletion(tables, effects, delivery.to, &entry.kind).map(|()| Outcome::Accepted);
     }
     let is_new = is_new || was_erased;
+    let is_publication = details::receive(tables, delivery, known)? || reaches_version;
     introduce(tables, effects, delivery, is_new)?;
     let entry =
         &if has_view { member_settings::filter_event(tables, effects, delivery, is_new)? } else { Arc::clone(entry) };
-    let useq = append(tables, effects, key, id, with_data_of(introduction, Arc::clone(entry)))?;
+    let is_creation = matches!(entry.kind, MailboxKind::Group { .. });
+    let shown = if is_creation { introducing(tables, at, delivery, Arc::clone(entry))? } else { Arc::clone(entry) };
+    let useq = append(tables, effects, key, id, shown)?;
     note_activity(tables, effects, id, at, (useq, &entry.kind))?;
     sync_group(tables, id, at, &entry.kind)?;
     sync_name(tables, at, &entry.kind)?;
@@ -88,15 +97,30 @@ pub(in crate::command) fn deliver(
     sync_timer(tables, at, lineage, &entry.kind)?;
     if let MailboxKind::Amended { cseq, revision, amendment, .. } = &entry.kind {
         withdrawn::apply_amendment(tables, at, (*cseq, *revision), amendment)?;
+        if let Amendment::Edited(body) = amendment
+            && tables.level() >= Level::VIEWS
+        {
+            expect_row(tables.members.get_mut(&at)?, "member")?.note_mentions(id, *cseq, body);
+        }
+    }
+    if known.is_some() || is_publication {
+        details::announce(tables, effects, id, at, is_publication)?;
     }
     Ok(Outcome::Accepted)
 }
 
-/// An entry that introduces a group shows the data that came in this introduction. Other entries stay as they are.
-fn with_data_of(introduction: &MailboxKind, entry: Arc<MailboxEntry>) -> Arc<MailboxEntry> {
-    let (MailboxKind::Group { .. }, Some(data)) = (&entry.kind, introduction.data()) else { return entry };
+/// Completes an entry that introduces a conversation: with its details, or below level 7 with the data of the delivery.
+fn introducing(
+    tables: &mut Tables,
+    at: MemberKey,
+    delivery: &Delivery<'_>,
+    entry: Arc<MailboxEntry>,
+) -> Result<Arc<MailboxEntry>, Error> {
+    let Some(data) = delivery.introduction.data() else {
+        return Ok(details::introduction(tables, at, &delivery.entry.kind)?.unwrap_or(entry));
+    };
     let kind = MailboxKind::WithData { group: Box::new(entry.kind.clone()), data: Some(data.clone()) };
-    Arc::new(MailboxEntry { at: entry.at, kind })
+    Ok(Arc::new(MailboxEntry { at: entry.at, kind }))
 }
 
 /// Implements a planted bug: a duplicate is detected only while the mailbox still has an entry of its conversation.
@@ -136,7 +160,7 @@ fn note_activity(
     if is_own {
         member.read = member.read.max(member.head);
         member.has_written = true;
-        member.uncounted.forget_upto(member.read);
+        member.forget_read();
     } else if level >= Level::EXACT_COUNTS
         && let MailboxKind::Message { message, .. } = kind
     {
@@ -145,35 +169,45 @@ fn note_activity(
             Some(exp) => member.uncounted.note_expiring(message.cseq, exp, now),
             None => {}
         }
+        if let Some(body) = message.body.as_ref().filter(|_| level >= Level::VIEWS) {
+            member.note_mentions(id, message.cseq, body);
+        }
     }
     let before = member.newest();
     member.push_recent(useq);
-    if let Some(before) = before {
-        tables.activity.remove(&ActivityKey::new(at.user, before));
-    }
-    tables.activity.insert_first(ActivityKey::new(at.user, useq), at.conversation);
+    list::raise(tables, at, before, useq)?;
     if makes_contact && expect_row(tables.users.get(&at.user)?, "user")?.shown_to == Audience::Contacts {
         effects.push(Effect::AudienceChanged { user: at.user });
     }
     Ok(())
 }
 
-/// Corrects what lost events have left in the user's list: the timer, and a group's name and size. Lists a group again that a rewind
-/// has taken off.
+/// Corrects what lost events have left in the user's list: the timer, the details, and a group's name and size. Lists a group again
+/// that a rewind has taken off.
 pub(super) fn reintroduce(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     to: Addressee<'_>,
     (conversation, lineage): (ConversationId, Lineage),
     restored: &ForkInfo,
+    introduction: &MailboxKind,
 ) -> Result<(), Error> {
-    let member = tables.members.get_mut(&MemberKey { user: to.key, conversation })?;
+    let at = MemberKey { user: to.key, conversation };
+    let member = tables.members.get_mut(&at)?;
     let Some(member) = member.filter(|member| member.incarnation == lineage.incarnation) else { return Ok(()) };
     member.ttl = restored.ttl;
-    let Some(introduction) = restored.group.as_deref().filter(|_| !member.is_erased()) else { return Ok(()) };
-    let (eseq, kind) = (member.eseq, MailboxKind::Head { conversation, cseq: member.head, eseq: member.eseq });
+    let direct = (conversation.kind() == ConversationKind::Direct).then_some(introduction);
+    let Some(introduction) = restored.group.as_deref().or(direct).filter(|_| !member.is_erased()) else {
+        return Ok(());
+    };
+    let (known, eseq) = (member.details, member.eseq);
+    let kind = MailboxKind::Head { conversation, cseq: member.head, eseq };
     let entry = &Arc::new(MailboxEntry { at: tables.position.log_time, kind });
-    introduce(tables, effects, &Delivery { conversation, lineage, to, introduction, prev: None, eseq, entry }, false)
+    let delivery =
+        Delivery { conversation, lineage, to, introduction, prev: None, eseq, entry, origin: Origin::Record };
+    let is_publication = details::receive(tables, &delivery, known)?;
+    introduce(tables, effects, &delivery, false)?;
+    details::announce(tables, effects, to.user, at, is_publication)
 }
 
 /// Appends the introduction that precedes the first event of a conversation, or of a group that the user has rejoined.
@@ -184,12 +218,16 @@ fn introduce(
     is_new: bool,
 ) -> Result<(), Error> {
     let Delivery { conversation, lineage, to: Addressee { user: id, key, since }, introduction, entry, .. } = *delivery;
-    let introduction = introduction.without_data();
-    if let MailboxKind::Group { name, members, .. } = introduction {
+    let introduction = introduction.unwrapped();
+    if let MailboxKind::Group { name, members, ttl, .. } = introduction {
         let at = GroupViewKey { user: key, conversation };
         if let Some(view) = tables.group_views.get(&at)? {
             // A large group does not deliver membership changes, so the count comes from the introduction.
             if matches!(entry.kind, MailboxKind::Head { .. }) {
+                let own = MemberKey { user: key, conversation };
+                if view.members != *members || expect_row(tables.members.get(&own)?, "member")?.ttl != *ttl {
+                    details::change(tables, own, |known| known.is_unannounced = true)?;
+                }
                 if view.members != *members {
                     expect_row(tables.group_views.get_mut(&at)?, "group view")?.members = *members;
                 }
@@ -223,7 +261,8 @@ fn introduce(
     // The group's creation event is itself an introduction.
     if !matches!(entry.kind, MailboxKind::Group { .. }) {
         let entry = Arc::new(MailboxEntry { at: tables.position.log_time, kind });
-        let useq = append(tables, effects, key, id, with_data_of(delivery.introduction, entry))?;
+        let entry = introducing(tables, MemberKey { user: key, conversation }, delivery, entry)?;
+        let useq = append(tables, effects, key, id, entry)?;
         note_activity(tables, effects, id, MemberKey { user: key, conversation }, (useq, introduction))?;
         arrange::resend(tables, effects, (id, key), conversation)?;
     }
@@ -232,15 +271,19 @@ fn introduce(
 
 /// Updates the group's view at the member's home after a membership change.
 fn sync_group(tables: &mut Tables, id: &UserId, at: MemberKey, event: &MailboxKind) -> Result<(), Error> {
-    let MailboxKind::Member { user, change, .. } = event else { return Ok(()) };
+    let MailboxKind::Member { user, change, role, .. } = event else { return Ok(()) };
+    if user == id && role.is_some() {
+        details::change(tables, at, |known| known.standing.role = *role)?;
+    }
     let view = GroupViewKey { user: at.user, conversation: at.conversation };
     let is_leaving = matches!(change, MemberChange::Remove | MemberChange::Leave);
     if is_leaving && user == id {
         tables.group_views.remove(&view);
         let newest = tables.members.get(&at)?.and_then(|member| member.newest());
         if let Some(newest) = newest {
-            tables.activity.remove(&ActivityKey::new(at.user, newest));
+            list::remove(tables, at, newest)?;
         }
+        details::forget(tables, at)?;
     } else if let Some(view) = tables.group_views.get_mut(&view)? {
         match change {
             // The introduction already counts the user who joins.
@@ -308,6 +351,9 @@ fn new_member(incarnation: u32, eseq: Eseq, with: &UserId) -> Member {
         ttl: None,
         has_written: false,
         uncounted: Uncounted::default(),
+        listing: Listing::default(),
+        mentions: HiddenMessages::default(),
+        details: None,
     }
 }
 
@@ -338,6 +384,7 @@ mod tests {
             prev: Some(Eseq::new(prev)),
             eseq: Eseq::new(eseq),
             entry: &entry,
+            origin: Origin::Record,
         };
         deliver(&mut cell.state.tables, &mut cell.effects, &delivery).unwrap()
     }

@@ -19,6 +19,16 @@ pub(in crate::command) struct Delivery<'a> {
     pub(in crate::command) eseq: Eseq,
     /// The entry to append.
     pub(in crate::command) entry: &'a Arc<MailboxEntry>,
+    pub(in crate::command) origin: Origin,
+}
+
+/// Where a delivery comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::command) enum Origin {
+    /// The command that created the event. The mailbox can read the conversation's rows.
+    ThisCell,
+    /// A delivery record, whose introduction has all that the mailbox needs.
+    Record,
 }
 
 /// The recipient of an event.

@@ -4,13 +4,15 @@
 use std::sync::Arc;
 
 use cell_types::sim_limits::Limit;
-use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, Ttl, UserKey};
+use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, MemberChange, Ttl, UserKey};
 
 use super::deliver::{Outcome, deliver};
-use super::delivery::{Addressee, Delivery};
+use super::delivery::{Addressee, Delivery, Origin};
 use super::imported::mark_imported_read;
+use crate::command::conversation::publish::{note_change, publish_due};
 use crate::row::{
-    Group, GroupMember, GroupViewKey, HeadBroadcast, HeadBroadcastKey, MemberKey, MessageBlockKey, Outbox, OutboxKey,
+    Changed, Group, GroupMember, GroupViewKey, HeadBroadcast, HeadBroadcastKey, MemberKey, MessageBlockKey, Outbox,
+    OutboxKey,
 };
 use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
@@ -44,7 +46,7 @@ pub(in crate::command) fn deliver_to_all(
     if let Some(group) = tables.group(id)? {
         return deliver_to_members(tables, effects, new, prev.next(), &group, None);
     }
-    let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
+    let conversation = publish_due(tables, id)?;
     for (index, participant) in conversation.participants.iter().enumerate() {
         let to = Addressee { user: &participant.user, key: participant.key(), since: Cseq::ZERO };
         let introduction = MailboxKind::Conversation { conversation: id, with: conversation.peer_of(index).clone() };
@@ -97,7 +99,8 @@ pub(in crate::command) fn deliver_to(
     if !tables.owns(to.key.placement) {
         return queue_in_outbox(tables, conversation, to.key, prev);
     }
-    let delivery = Delivery { conversation, lineage, to, introduction, prev: Some(prev), eseq, entry };
+    let delivery =
+        Delivery { conversation, lineage, to, introduction, prev: Some(prev), eseq, entry, origin: Origin::ThisCell };
     match deliver(tables, effects, &delivery)? {
         Outcome::Accepted => apply_import(tables, effects, &delivery),
         Outcome::OutOfOrder(acked) => queue_in_outbox(tables, conversation, to.key, acked),
@@ -135,7 +138,10 @@ fn deliver_to_members(
     group: &Group,
     concerned: Option<UserKey>,
 ) -> Result<(), Error> {
-    let home = expect_row(tables.conversations.get(&new.conversation)?, "conversation")?;
+    if group.is_large && changes_summary(&new.entry.kind) {
+        note_change(tables, new.conversation, Changed::State)?;
+    }
+    let home = publish_due(tables, new.conversation)?;
     let mut recipients = group.members.as_slice();
     if group.is_large {
         recipients = concerned.and_then(|key| group.known(key)).map_or(&[], std::slice::from_ref);
@@ -169,6 +175,14 @@ fn deliver_to_members(
         }
     }
     Ok(())
+}
+
+/// Whether the event changes the summary of members who receive only a head in its place.
+fn changes_summary(event: &MailboxKind) -> bool {
+    match event {
+        MailboxKind::Member { change, .. } => *change != MemberChange::Role,
+        other => matches!(other, MailboxKind::Timer { .. }),
+    }
 }
 
 /// Returns a placeholder for an event about a message from before the member joined. The mailbox advances its position
@@ -224,7 +238,8 @@ pub(in crate::command) fn deliver_head(
         // Every round reads this row. Only a changed row stays in memory, and this one is cheap to write because it is
         // next to the member's row.
         tables.group_views.get_mut(&GroupViewKey { user: to.key, conversation })?;
-        let delivery = Delivery { conversation, lineage, to, introduction, prev: None, eseq, entry };
+        let delivery =
+            Delivery { conversation, lineage, to, introduction, prev: None, eseq, entry, origin: Origin::ThisCell };
         if deliver(tables, effects, &delivery)? == Outcome::Accepted {
             apply_import(tables, effects, &delivery)?;
         }

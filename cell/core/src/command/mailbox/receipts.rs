@@ -51,7 +51,7 @@ pub(in crate::command) fn send_receipts(
         let is_notified = tables.owns(sender_key.placement)
             && deliver_watermark(tables, effects, (&sender, sender_key), (conversation, Lineage::FIRST), watermark)?;
         if !is_notified {
-            let receipt = || PendingReceipt { of: user.id.clone(), to: sender, upto };
+            let receipt = || PendingReceipt::new(&user.id, &sender, upto);
             tables.delivered_receipts.get_mut_or(&DeliveredReceiptKey { user: key, conversation }, receipt)?.upto =
                 upto;
         }

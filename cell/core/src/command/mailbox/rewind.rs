@@ -6,7 +6,8 @@ use std::sync::Arc;
 use cell_types::{ConversationKind, Cseq, Eseq, Level, Useq};
 
 use super::append::append;
-use crate::row::{ActivityKey, DeliveredReceiptKey, GroupViewKey, MailboxBlockKey, MemberKey, SettingsViewKey};
+use super::{details, list};
+use crate::row::{DeliveredReceiptKey, GroupViewKey, MailboxBlockKey, MemberKey, OwnReadKey, SettingsViewKey};
 use crate::stored::{Lineage, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error};
@@ -38,6 +39,10 @@ pub(in crate::command) fn rewind(
     let member = expect_row(tables.members.get_mut(&at)?, "member")?;
     member.incarnation = to.incarnation;
     member.uncounted.truncate(to.cseq);
+    member.mentions.truncate(to.cseq);
+    if let Some(known) = &mut member.details {
+        known.version = None;
+    }
     if has_eras {
         member.peer_delivered = member.peer_delivered.min(to.cseq);
         forget_delivered(tables, at, to.cseq)?;
@@ -64,11 +69,10 @@ pub(in crate::command) fn rewind(
     member.recents = recents;
     let newest = member.newest();
     if newest != known.newest() {
-        for (useq, is_present) in [(known.newest(), false), (newest, true)] {
-            let Some(key) = useq.map(|useq| ActivityKey::new(at.user, useq)) else { continue };
-            if is_present { tables.activity.insert_new(key, at.conversation) } else { tables.activity.remove(&key) }
-        }
+        known.newest().map_or(Ok(()), |before| list::remove(tables, at, before))?;
+        newest.map_or(Ok(()), |newest| list::insert(tables, at, newest))?;
     }
+    list::refile(tables, at)?;
     // The next event introduces the group again, in its current state.
     tables.group_views.remove(&GroupViewKey { user: at.user, conversation: at.conversation });
     if has_eras {
@@ -86,9 +90,10 @@ fn relist(tables: &mut Tables, effects: &mut Vec<Effect>, at: MemberKey) -> Resu
     let is_direct = at.conversation.kind() == ConversationKind::Direct;
     // A group is listed again when it is introduced: the user may not be in it any more.
     if let Some(newest) = member.newest().filter(|_| !is_direct || member.head == Cseq::ZERO) {
-        tables.activity.remove(&ActivityKey::new(at.user, newest));
+        list::remove(tables, at, newest)?;
     }
     if member.eseq == Eseq::ZERO {
+        details::forget(tables, at)?;
         tables.members.remove(&at);
     } else if is_direct && member.head > Cseq::ZERO && member.recents.is_empty() && !member.is_erased() {
         let id = expect_row(tables.users.get(&at.user)?, "user")?.id.clone();
@@ -96,16 +101,20 @@ fn relist(tables: &mut Tables, effects: &mut Vec<Effect>, at: MemberKey) -> Resu
         let useq =
             append(tables, effects, at.user, &id, Arc::new(MailboxEntry { at: tables.position.log_time, kind }))?;
         expect_row(tables.members.get_mut(&at)?, "member")?.push_recent(useq);
-        tables.activity.insert_first(ActivityKey::new(at.user, useq), at.conversation);
+        list::raise(tables, at, None, useq)?;
     }
     Ok(())
 }
 
-/// Drops a pending delivery receipt for a lost message. The message's sender might never be able to accept it.
+/// Drops the pending receipts for a lost message. Their recipients might never accept them, or apply them to another message.
 fn forget_delivered(tables: &mut Tables, at: MemberKey, last_kept: Cseq) -> Result<(), Error> {
     let key = DeliveredReceiptKey { user: at.user, conversation: at.conversation };
     if tables.delivered_receipts.get(&key)?.is_some_and(|receipt| receipt.upto > last_kept) {
         tables.delivered_receipts.remove(&key);
+    }
+    let key = OwnReadKey { user: at.user, conversation: at.conversation };
+    if tables.own_reads.get(&key)?.is_some_and(|receipt| receipt.upto > last_kept) {
+        tables.own_reads.remove(&key);
     }
     Ok(())
 }

@@ -49,7 +49,10 @@ pub(in crate::command) fn deliver_watermark(
         return Ok(false);
     }
     *known = upto;
-    row.uncounted.forget_upto(row.read);
+    row.forget_read();
+    if of == member {
+        super::list::refile(tables, MemberKey { user: key, conversation })?;
+    }
     let user = of.clone();
     let kind = match watermark {
         Watermark::Read(_) => MailboxKind::Read { conversation, user, upto },

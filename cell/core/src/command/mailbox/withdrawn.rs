@@ -122,6 +122,8 @@ pub(in crate::command) fn withdraw(
         && let Some(member) = tables.members.get_mut(&at)?.filter(|member| cseq > member.read)
     {
         member.uncounted.note_deleted(cseq);
+        // In a large group, no event shows this deletion, and the details that report it find nothing left to change.
+        member.details.iter_mut().for_each(|known| known.is_unannounced |= known.standing.is_large);
     }
     let level = tables.level();
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;

@@ -1,8 +1,8 @@
 //! Erases a user's messages and reactions from a conversation at its home, in batches. The last batch removes the user
 //! from a group, or hides a direct conversation's history from the user.
 
-use cell_types::Timestamp;
 use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Reaction, UserId};
+use cell_types::{Level, Timestamp};
 
 use crate::command::conversation::amend;
 use crate::command::group::change_members::change_members;
@@ -11,7 +11,7 @@ use crate::command::mailbox::fan_out::adds_to_backlog;
 use crate::command::user::member_settings::{change, sync};
 use crate::record::{Amend, AmendKind, ChangeMembers, EraseConversation, ErasedUpto};
 use crate::reply::Erased;
-use crate::row::{ChangeKey, OutsiderKey};
+use crate::row::{ChangeKey, MentionedKey, OutsiderKey, RequestsKey};
 use crate::row::{GroupKey, MemberSettingsKey, MessageBlockKey};
 use crate::stored::{Amendment, Message};
 use crate::tables::{Tables, expect_row};
@@ -207,6 +207,10 @@ fn leave(
     }
     clear_settings(tables, effects, id, user)?;
     tables.discard_unattached(id, user)?;
+    if tables.level() >= Level::VIEWS {
+        tables.requests.remove(&RequestsKey { conversation: id, member: key });
+        tables.mentioned.remove(&MentionedKey { conversation: id, member: key });
+    }
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let (head, eseq, incarnation) = (conversation.head, conversation.eseq, conversation.lineage.incarnation);
     if id.kind() == ConversationKind::Direct {

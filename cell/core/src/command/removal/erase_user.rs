@@ -1,14 +1,15 @@
 //! Erases a user's data from the user's own rows.
 
-use cell_types::{Audience, UserKey};
+use cell_types::{Audience, ConversationId, ConversationKind, UserKey};
 use cell_types::{Level, Timestamp};
 
 use super::budget::Budget;
+use crate::command::mailbox::{details, list};
 use crate::command::user::account::set_profile;
 use crate::record::{EraseUser, ForgetConversation};
 use crate::row::{
-    ActivityKey, DeliveredReceiptKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, PushKey, SettingsView,
-    SettingsViewKey,
+    DeliveredReceiptKey, GroupViewKey, MailboxBlockKey, Member, MemberKey, OwnReadKey, OwnRequestsKey, PushKey,
+    SettingsView, SettingsViewKey,
 };
 use crate::row::{Erasure, ErasureKey};
 use crate::stored::ProfileFields;
@@ -32,20 +33,26 @@ pub(in crate::command) fn forget_conversation(
     tables.user_mut(key, user)?;
     let at = MemberKey { user: key, conversation: *conversation };
     let member = tables.members.get_mut_or(&at, || Member::erased(user, *upto))?;
-    let (newest, has_view) = (member.newest(), member.has_settings_view);
-    // The timer belongs to the conversation, and stays in effect.
-    let (ttl, upto) = (member.ttl, member.upto().max(*upto));
-    *member = Member { has_settings_view: has_view, ttl, ..Member::erased(user, upto) };
-    tables.decisions.push(member.eseq.get());
-    if let Some(newest) = newest {
-        tables.activity.remove(&ActivityKey::new(key, newest));
+    member.newest().map_or(Ok(()), |newest| list::remove(tables, at, newest))?;
+    if conversation.kind() == ConversationKind::Group {
+        details::forget(tables, at)?;
     }
+    let member = expect_row(tables.members.get_mut(&at)?, "member")?;
+    // The timer and the details belong to the conversation, and stay in effect.
+    let Member { has_settings_view, ttl, details, .. } = *member;
+    let (listing, upto) = (std::mem::take(&mut member.listing), member.upto().max(*upto));
+    *member = Member { has_settings_view, ttl, details, listing, ..Member::erased(user, upto) };
+    tables.decisions.push(member.eseq.get());
     if let Some(view) = tables.settings_views.get_mut(&SettingsViewKey { user: key, conversation: *conversation })? {
         // Keeps only the version of the settings.
         *view = SettingsView { incarnation: view.incarnation, changed: view.changed, ..SettingsView::default() };
     }
     tables.group_views.remove(&GroupViewKey { user: key, conversation: *conversation });
     tables.delivered_receipts.remove(&DeliveredReceiptKey { user: key, conversation: *conversation });
+    if tables.level() >= Level::VIEWS {
+        tables.own_reads.remove(&OwnReadKey { user: key, conversation: *conversation });
+        tables.own_requests.remove(&OwnRequestsKey { user: key, conversation: *conversation });
+    }
     Ok(Reply::Done)
 }
 
@@ -68,6 +75,9 @@ pub(in crate::command) fn erase_user(
     // A restore has repeated the revocation, which removes the old registrations.
     if ended.is_none() {
         tables.pushes.remove(&PushKey(key));
+    }
+    if is_new && tables.level() >= Level::VIEWS {
+        tables.own_requests.remove(&OwnRequestsKey { user: key, conversation: ConversationId::FIRST });
     }
     if is_new {
         // Below level 5 no user has a profile, so this changes nothing there.

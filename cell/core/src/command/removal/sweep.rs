@@ -5,6 +5,7 @@ use cell_types::KeyRange;
 use super::budget::Budget;
 use super::sweep_conversation::sweep_conversation;
 use super::sweep_user::sweep_user;
+use super::upgrade;
 use crate::command::file::sweep_files;
 use crate::record::Sweep;
 use crate::store::Entity;
@@ -27,8 +28,14 @@ pub(in crate::command) fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, 
     for _ in 0..sweep.entities_max.min(ENTITIES_MAX) {
         let Some(entity) = next_served(tables, last)? else { return Ok(Reply::Swept { next: Vec::new() }) };
         let is_done = match (entity.as_user(), entity.as_conversation()) {
-            (Some(user), _) => sweep_user(tables, effects, user, &mut budget)?,
-            (_, Some(id)) => sweep_files(tables, id, &mut budget)? && sweep_conversation(tables, id, &mut budget)?,
+            (Some(user), _) => {
+                sweep_user(tables, effects, user, &mut budget)? && upgrade::user(tables, user, &mut budget)?
+            }
+            (_, Some(id)) => {
+                sweep_files(tables, id, &mut budget)?
+                    && sweep_conversation(tables, id, &mut budget)?
+                    && upgrade::conversation(tables, effects, id, &mut budget)?
+            }
             _ => true,
         };
         if !is_done {

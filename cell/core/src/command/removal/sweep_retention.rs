@@ -6,6 +6,7 @@ use cell_types::{ConversationId, ConversationKind, Eseq};
 
 use super::budget::Budget;
 use crate::Error;
+use crate::command::conversation::index::remove_replies;
 use crate::row::{Conversation, EventBlockKey, Floor, MessageBlockKey};
 use crate::store::Row;
 use crate::tables::{Tables, expect_row};
@@ -47,6 +48,9 @@ pub(in crate::command) fn sweep_retention(
                 tables.messages.remove(&key);
             }
             budget.charge_rows(tables.review_files(key)?);
+            if conversation.has_replies {
+                budget.charge_rows(remove_replies(tables, id, first, newest.cseq)?);
+            }
             remove_events(tables, id, conversation.floor.eseq, newest.eseq);
             tables.remove_group_updates(id, conversation, newest.eseq)?;
             conversation.floor = Floor { cseq: newest.cseq, eseq: newest.eseq, oldest: newest.ts };

@@ -16,7 +16,7 @@ pub(in crate::command) fn fork_before(tables: &mut Tables, command: &Command) ->
     conversation_of(command).map_or(Ok(()), |id| fork(tables, id))
 }
 
-pub(super) fn fork(tables: &mut Tables, id: ConversationId) -> Result<(), Error> {
+pub(in crate::command) fn fork(tables: &mut Tables, id: ConversationId) -> Result<(), Error> {
     let era = tables.cell.era(id.home());
     let is_old = |tables: &Tables| {
         Ok::<_, Error>(tables.conversations.get(&id)?.is_some_and(|it| it.lineage.incarnation < era.get()))
@@ -59,6 +59,7 @@ fn conversation_of(command: &Command) -> Option<ConversationId> {
         Command::Import(import) => import.conversation,
         Command::Conversation(command) => command.conversation(),
         Command::File(command) => command.conversation()?,
+        Command::Identified(identified) => identified.write.conversation()?,
         Command::Erasure(command) => command.conversation()?,
         Command::Bootstrap(..)
         | Command::Acknowledge(..)

@@ -6,7 +6,7 @@
 
 use cell_types::planted::{Planted, is_planted};
 use cell_types::restore::RestoreStage;
-use cell_types::{ConversationId, ConversationKind, Cseq, Era, Eseq, KeyRange, Timestamp, UserKey};
+use cell_types::{ConversationId, ConversationKind, Cseq, Era, Eseq, KeyRange, Level, Timestamp, UserKey};
 
 use super::fork::fork;
 use crate::command::conversation::mark_read::send_read_receipt;
@@ -93,6 +93,7 @@ fn resync(
     for (member, acked) in members.iter().filter(|(member, _)| is_affected(*member)) {
         queue_in_outbox(tables, id, *member, *acked)?;
     }
+    let has_erasure_records = tables.level() >= Level::ACCOUNT_RECORDS;
     for reader in conversation.participants.iter().filter(|reader| reader.read > Cseq::ZERO) {
         let is_in = group.as_ref().is_none_or(|group| group.member(reader.key()).is_some());
         let recipients = if id.kind() == ConversationKind::Direct {
@@ -100,7 +101,9 @@ fn resync(
         } else {
             std::slice::from_ref(reader)
         };
-        for to in recipients.iter().filter(|to| is_in && is_affected(to.key())) {
+        // An erased user's mailbox takes no receipt before the next message, so the resync would wait for one.
+        let is_erased = |since: Cseq| has_erasure_records && since == conversation.head;
+        for to in recipients.iter().filter(|to| is_in && is_affected(to.key()) && !is_erased(to.since)) {
             send_read_receipt(tables, effects, (id, conversation.lineage), (&reader.user, reader.read), &to.user)?;
         }
     }

@@ -1,15 +1,16 @@
-//! Mutes and archives a conversation. Only the member's home cell stores these settings.
+//! Mutes, archives and marks a conversation. Only the member's home cell stores these settings.
 
 use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
-use cell_types::{ConversationId, ConversationKind, Timestamp, UserId, UserKey};
+use cell_types::{ConversationId, ConversationKind, Notify, Timestamp, UserId, UserKey};
 
 use super::member_settings::store_view;
 use crate::command::mailbox::append::append;
-use crate::record::Arrange;
+use crate::command::mailbox::list;
+use crate::record::{Arrange, Marks};
 use crate::row::{GroupViewKey, MemberKey, SettingsView, SettingsViewKey};
-use crate::stored::{MailboxEntry, MailboxKind};
+use crate::stored::{MailboxEntry, MailboxKind, OwnSettings};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
@@ -17,32 +18,45 @@ pub(in crate::command) fn arrange(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     arrange: &Arrange,
+    marks: Marks,
 ) -> Result<Reply, Error> {
     let Arrange { user: id, conversation, mute_until, archived } = arrange;
     let (user, conversation) = (id.key(), *conversation);
     if let Err(rejection) = tables.check_owner(user.placement) {
         return Ok(Reply::Rejected(rejection));
     }
-    let is_in = tables.members.get(&MemberKey { user, conversation })?.is_some()
+    let at = MemberKey { user, conversation };
+    let is_in = tables.members.get(&at)?.is_some()
         && (conversation.kind() == ConversationKind::Direct
             || tables.group_views.get(&GroupViewKey { user, conversation })?.is_some());
     if !is_in {
         return Ok(Reply::Rejected(Rejection::NoSuchConversation));
     }
-    let at = SettingsViewKey { user, conversation };
-    let known = tables.settings_views.get(&at)?.unwrap_or_default();
-    let muted = if is_planted(Planted::ArchiveEndsMute) { Timestamp::default() } else { known.mute_until };
-    let (mute_until, archived) = (mute_until.unwrap_or(muted), archived.unwrap_or(known.archived));
-    if (mute_until, archived) != (known.mute_until, known.archived) {
-        store_view(tables, at, SettingsView { mute_until, archived, ..SettingsView::clone(&known) })?;
-        let kind = MailboxKind::Arranged { conversation, mute_until, archived };
-        append(tables, effects, user, id, Arc::new(MailboxEntry { at: tables.position.log_time, kind }))?;
-    }
+    let now = tables.position.log_time;
+    change(tables, effects, id, at, |view| {
+        let muted = if is_planted(Planted::ArchiveEndsMute) { Timestamp::default() } else { view.mute_until };
+        (view.mute_until, view.archived) = (mute_until.unwrap_or(muted), archived.unwrap_or(view.archived));
+        view.marked = marks.marked.map_or(view.marked, |marked| marked.then_some(now));
+        view.notify = marks.notify.unwrap_or(view.notify);
+    })?;
     Ok(Reply::Done)
 }
 
-/// Repeats the mute and archive settings after a user has rejoined a group, because its introduction does not include
-/// them.
+/// Clears a mark from before this time.
+pub(in crate::command) fn unmark(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    id: &UserId,
+    at: MemberKey,
+    before: Timestamp,
+) -> Result<(), Error> {
+    if tables.members.get(&at)?.is_some_and(|member| member.has_settings_view) {
+        change(tables, effects, id, at, |view| view.marked = view.marked.filter(|marked| *marked >= before))?;
+    }
+    Ok(())
+}
+
+/// Repeats the settings after a user has rejoined a group, because a plain introduction does not include them.
 pub(in crate::command) fn resend(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
@@ -50,12 +64,51 @@ pub(in crate::command) fn resend(
     conversation: ConversationId,
 ) -> Result<(), Error> {
     let Some(view) = tables.settings_views.get(&SettingsViewKey { user, conversation })? else { return Ok(()) };
-    let SettingsView { mute_until, archived, .. } = *view;
-    if (mute_until, archived) != Default::default() {
-        let kind = MailboxKind::Arranged { conversation, mute_until, archived };
-        append(tables, effects, user, id, Arc::new(MailboxEntry { at: tables.position.log_time, kind }))?;
+    let own = OwnSettings { blocked: false, ..view.settings() };
+    if own == OwnSettings::default() {
+        Ok(())
+    } else {
+        notify(tables, effects, id, MemberKey { user, conversation }, own)
+    }
+}
+
+fn change(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    id: &UserId,
+    at: MemberKey,
+    change: impl FnOnce(&mut SettingsView),
+) -> Result<(), Error> {
+    let key = SettingsViewKey { user: at.user, conversation: at.conversation };
+    let known = tables.settings_views.get(&key)?.unwrap_or_default();
+    let mut view = SettingsView::clone(&known);
+    change(&mut view);
+    let own = view.settings();
+    if view != *known {
+        store_view(tables, key, view)?;
+    }
+    if own != known.settings() {
+        list::refile(tables, at)?;
+        notify(tables, effects, id, at, own)?;
     }
     Ok(())
+}
+
+fn notify(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    id: &UserId,
+    at: MemberKey,
+    own: OwnSettings,
+) -> Result<(), Error> {
+    let conversation = at.conversation;
+    let kind = match own {
+        OwnSettings { marked: false, notify: Notify::All, mute_until, archived, .. } => {
+            MailboxKind::Arranged { conversation, mute_until, archived }
+        }
+        own => MailboxKind::Marked { conversation, own },
+    };
+    append(tables, effects, at.user, id, Arc::new(MailboxEntry { at: tables.position.log_time, kind })).map(drop)
 }
 
 #[cfg(test)]

@@ -163,7 +163,7 @@ pub(in crate::command) fn filter_event(
     if is_new {
         let view = expect_row(tables.settings_views.get_mut(&at)?, "personal view")?;
         view.rewind(lineage);
-        if let (true, MailboxKind::Conversation { with, .. }) = (view.blocked.is_some(), introduction) {
+        if let (true, MailboxKind::Conversation { with, .. }) = (view.blocked.is_some(), introduction.unwrapped()) {
             // The introduction that was just appended does not include the block.
             notify_block(tables, effects, (id, key), with, true)?;
         }

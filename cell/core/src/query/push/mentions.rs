@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use cell_types::{ConversationKind, Cseq, Level, Timestamp, Useq, UserKey};
+use cell_types::{ConversationKind, Cseq, Level, Notify, Timestamp, Useq, UserKey};
 
 use crate::row::{MailboxBlockKey, MemberKey};
 use crate::scan::Mention;
@@ -68,6 +68,9 @@ impl State {
         let Some((newest, member)) = unread.and_then(|member| Some((member.newest()?, member))) else {
             return Ok(None);
         };
+        if self.tables.own_settings(at, &member)?.notify == Notify::None {
+            return Ok(None);
+        }
         let Some(entry) = self.walk_back(at, newest)?.next().transpose()? else { return Ok(None) };
         let (incarnation, read, head) = (member.incarnation, member.read, member.head);
         let group = MutedGroup { conversation, incarnation, read, head, notified };

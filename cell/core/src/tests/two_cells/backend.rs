@@ -77,7 +77,7 @@ impl Fixture {
 
     fn assert_all_see(&mut self, data: Option<&str>) {
         for name in FOUR {
-            assert_eq!(self.listed(name).unwrap().data, data.map(body), "{name}");
+            assert_eq!(self.listed(name).unwrap().labels.data, data.map(body), "{name}");
         }
     }
 }
@@ -130,7 +130,11 @@ fn the_data_does_not_travel_with_every_message() {
         fixture.apply(BroadcastHead { conversation });
         let (_, batch) = pending_batch(&fixture.home().state);
         assert!(!batch.records.is_empty());
-        assert_eq!(Command::from(batch).level(), Level::INITIAL);
+        for record in batch.records {
+            if let crate::record::DeliveryKind::Events { introduction, .. } = record.kind {
+                assert_eq!((introduction.data(), introduction.details()), (None, None));
+            }
+        }
     }
 }
 

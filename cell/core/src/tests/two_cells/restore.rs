@@ -34,7 +34,7 @@ fn begin_era(state: &mut State, cell: usize, era: Era, ranges: &[KeyRange]) {
 
 impl TwoCells {
     pub(super) fn activate(&mut self) {
-        self.cells.iter_mut().for_each(|cell| drop(cell.apply(Activate { level: Level::ERAS })));
+        self.cells.iter_mut().for_each(|cell| drop(cell.apply(Activate { level: Level::NEWEST })));
     }
 
     /// Restores the home of a key to this many log entries, up to the step at which it serves again.

@@ -83,7 +83,11 @@ fn pages_and_reads_go_to_their_homes() {
         (
             json!({"t": "convs"}),
             at.1,
-            HomeCommand::Client(cell_protocol::Command::Conversations { cursor: None, limit: None }),
+            HomeCommand::Client(cell_protocol::Command::Conversations {
+                cursor: None,
+                limit: None,
+                filter: Default::default(),
+            }),
         ),
         (
             json!({"t": "convs", "cursor": "17", "limit": 1_000_000_000_000_u64}),
@@ -91,6 +95,7 @@ fn pages_and_reads_go_to_their_homes() {
             HomeCommand::Client(cell_protocol::Command::Conversations {
                 cursor: Some("17".into()),
                 limit: Some(1_000_000_000_000),
+                filter: Default::default(),
             }),
         ),
         (
@@ -235,7 +240,8 @@ fn a_timer_goes_to_the_conversations_home_and_zero_disables_it() {
     for (millis, ttl) in [(5_000, Ttl::try_from(5_000).ok()), (0, None)] {
         let mut fixture = Fixture::live_at(0);
         fixture.text(&json!({"t": "timer", "id": 1, "conv": with_bob().to_string(), "ttl_ms": millis}).to_string());
-        let set = HomeCommand::Client(cell_protocol::Command::SetTimer { conversation: Ok(with_bob()), ttl });
+        let set =
+            HomeCommand::Client(cell_protocol::Command::SetTimer { conversation: Ok(with_bob()), ttl, mid: None });
         assert_eq!(commands(&mut fixture), [(with_bob().home(), set)]);
         fixture.home(FromHome::Response { session: ID, request: RequestId(1), result: Ok(Answer::Done) });
         assert_eq!(fixture.raw_frames(), [json!({"t": "ok", "id": 1})]);

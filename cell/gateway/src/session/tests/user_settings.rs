@@ -15,7 +15,7 @@ fn forwarded(fixture: &mut Fixture) -> Vec<(PlacementKey, HomeCommand)> {
 #[test]
 fn each_command_goes_to_the_home_that_decides_it() {
     let (conv, conversation) = (with_bob().to_string(), with_bob());
-    let block = |on| HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on });
+    let block = |on| HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on, mid: None });
     for (mut command, home, expected) in [
         (json!({"t": "block", "user": "bob"}), conversation.home(), block(true)),
         (json!({"t": "unblock", "user": "bob"}), conversation.home(), block(false)),
@@ -31,6 +31,9 @@ fn each_command_goes_to_the_home_that_decides_it() {
                 conversation: Ok(conversation),
                 mute_until: Some(START),
                 archived: None,
+                marked: None,
+                mid: None,
+                notify: None,
             }),
         ),
     ] {
@@ -64,7 +67,8 @@ fn only_the_conversations_home_can_reject_a_set_from_a_non_member() {
         assert!(fixture.frames().is_empty(), "that answers a repeat of the `set`");
         let wire_id = 1 | 1 << 63;
         if is_member {
-            let page = Answer::Page { conversation, messages: Vec::new(), more: PageMore::OneWay(false) };
+            let page =
+                Answer::Page { conversation, messages: Vec::new(), more: PageMore::OneWay(false), notices: Vec::new() };
             fixture.home(FromHome::Response { session: ID, request: RequestId(wire_id), result: Ok(page) });
             fixture.advance(100);
             assert_eq!(forwarded(&mut fixture), set);
@@ -91,5 +95,23 @@ fn a_send_or_a_change_waits_only_for_a_set_of_its_own_conversation() {
         assert_eq!(fixture.requests(), [1, 1 | 1 << 63], "the conversation's home is asked, and says nothing");
         fixture.text(later);
         assert_eq!(fixture.requests(), sent, "{later}");
+    }
+}
+
+#[test]
+fn a_read_and_a_mark_of_one_conversation_wait_for_each_other() {
+    let group = ConversationId::group(&user("alice"), cell_types::MessageId::from_u128(1)).to_string();
+    let mark = |id| json!({"t": "set", "id": id, "conv": group, "marked": true});
+    let read = |id, conv: &str| json!({"t": "read", "id": id, "conv": conv, "upto": 1});
+    let other = ConversationId::group(&user("alice"), cell_types::MessageId::from_u128(2)).to_string();
+    for (first, second, waits) in
+        [(mark(5), read(6, &group), true), (read(5, &group), mark(6), true), (mark(5), read(6, &other), false)]
+    {
+        let mut fixture = Fixture::live_at(0);
+        fixture.text(&first.to_string());
+        fixture.text(&second.to_string());
+        assert_eq!(fixture.requests(), if waits { vec![1] } else { vec![1, 2] }, "{first}");
+        fixture.home(failed(1, ErrorCode::BadRequest, false));
+        assert_eq!(fixture.requests(), if waits { vec![2] } else { vec![] }, "{first}");
     }
 }

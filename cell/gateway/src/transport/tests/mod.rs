@@ -64,6 +64,7 @@ impl Homes for FakeHome {
                             conversation,
                             messages: vec![message_of(self.page_len)],
                             more: PageMore::OneWay(false),
+                            notices: Vec::new(),
                         }
                     }
                     _ => Answer::Done,

@@ -105,6 +105,8 @@ mod tests {
             blocked: true,
             mute_until: at,
             archived: true,
+            marked: false,
+            notify: cell_types::Notify::All,
         };
         let person = UserDetails {
             devices: vec![("phone".parse().unwrap(), at)],

@@ -344,7 +344,7 @@ fn conversation(stored: cell_core::ConversationOverview) -> UserConversation {
         Some(cell_core::view::Counterpart::Group { name, members }) => Counterpart::Group { name, members },
         None => Counterpart::Left,
     };
-    let OwnSettings { blocked, mute_until, archived } = stored.own;
+    let OwnSettings { blocked, mute_until, archived, marked, notify } = stored.own;
     let (conversation, head, read) = (stored.id, stored.head, stored.read);
-    UserConversation { conversation, with, head, read, blocked, mute_until, archived }
+    UserConversation { conversation, with, head, read, blocked, mute_until, archived, marked, notify }
 }

@@ -11,11 +11,12 @@ use cell_gateway::home::parse_cursor;
 use cell_protocol::limits::SERVER_FRAME_LEN_MAX;
 use cell_protocol::{ErrorCode, Failure};
 use cell_raft::Unavailable;
-use cell_types::{Timestamp, UserId};
+use cell_types::{ListFilter, Timestamp, UserId};
 
 use super::Accounts;
 use super::data::{Error, render_profile};
 use crate::chat::home::backend::refusal;
+use crate::chat::home::convert::blocks_cursor;
 use crate::common::render;
 
 impl Accounts {
@@ -28,7 +29,17 @@ impl Accounts {
             }
             UserOp::Profile => self.profile(user).await,
             UserOp::Profiles { others } => self.profiles(user, others).await,
-            UserOp::Conversations { cursor, limit } => self.conversations(&user, cursor, limit).await,
+            UserOp::Conversations { cursor, limit } => {
+                self.conversations(&user, &ListFilter::default(), cursor, limit).await
+            }
+            UserOp::MatchingConversations { filter, cursor, limit } => {
+                self.conversations(&user, &filter, cursor, limit).await
+            }
+            UserOp::Blocks { cursor, limit } => {
+                let from = blocks_cursor(cursor)?;
+                let page = self.home.read_confirmed(|state| state.blocked_users(&user, from, limit as usize)).await?;
+                Ok(Json::of(&model::Blocks { users: page.users, next: page.next.map(|next| next.to_string()) }))
+            }
             UserOp::Unread => {
                 Ok(Json::of(&model::Unread { unread: self.home.read_confirmed(|state| state.unread_of(&user)).await? }))
             }
@@ -77,13 +88,18 @@ impl Accounts {
         Ok(Json::of(&self.home.read_confirmed(read).await?))
     }
 
-    async fn conversations(&self, user: &UserId, cursor: Option<String>, limit: u32) -> Outcome {
+    async fn conversations(&self, user: &UserId, filter: &ListFilter, cursor: Option<String>, limit: u32) -> Outcome {
         let invalid = || Failure::new(ErrorCode::BadRequest, "`cursor` must be the `next` of an earlier page");
         let after = parse_cursor(cursor.as_deref()).map_err(|_| invalid())?.map(cell_types::Useq::new);
-        let read = |state: &State| state.conversations(user, after, limit as usize, SERVER_FRAME_LEN_MAX);
+        let read =
+            |state: &State| state.matching_conversations(user, filter, after, limit as usize, SERVER_FRAME_LEN_MAX);
         let page = self.home.read_confirmed(read).await?;
         let convs = page.conversations.into_iter().map(render::conversation).collect();
-        Ok(Json::of(&model::UserConversations { convs, next: page.next.map(|next| next.to_string()) }))
+        Ok(Json::of(&model::UserConversations {
+            convs,
+            next: page.next.map(|next| next.to_string()),
+            unread: page.unread,
+        }))
     }
 
     async fn erasure(&self, user: &UserId) -> Outcome {

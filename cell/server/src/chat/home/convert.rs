@@ -5,13 +5,15 @@ use std::sync::Arc;
 
 use cell_api::model::{Profile, Raw};
 use cell_core::stored::{Amendment, MailboxEntry, MailboxKind, Message};
-use cell_core::view::{ConversationPage, FreshReason, History, HistoryPage};
+use cell_core::view::{ConversationPage, FreshReason, History, HistoryNotice, HistoryPage, OwnSettings};
 use cell_core::{Page, ReadUpto, SentMessages};
 use cell_protocol::server::{MemberView, PageMore, ReceiptView};
+use cell_protocol::write_server::write_page;
 use cell_protocol::{
-    Answer, Conversation, Event, EventKind, ProfileView, ServerFrame, Snapshot, WhyFresh, write_server,
+    Answer, Conversation, ErrorCode, Event, EventKind, Failure, PageNotice, ProfileView, ServerFrame, Snapshot,
+    WhyFresh, write_server,
 };
-use cell_types::{Audience, Body, ConversationId, Cseq, MemberRole, Reaction, Timestamp, Useq, UserId};
+use cell_types::{Audience, Body, ConversationId, Cseq, MemberRole, Notify, Reaction, Timestamp, Useq, UserId};
 
 use crate::common::render;
 
@@ -61,8 +63,20 @@ fn event_kind(kind: &MailboxKind) -> EventKind {
         }
         MailboxKind::Blocked { user, on } => EventKind::Blocked { user: user.clone(), on: *on },
         MailboxKind::Hidden { conversation, cseq } => EventKind::Hidden { conversation: *conversation, cseq: *cseq },
-        MailboxKind::Arranged { conversation, mute_until, archived } => {
-            EventKind::Arranged { conversation: *conversation, mute_until: *mute_until, archived: *archived }
+        MailboxKind::Arranged { conversation, mute_until, archived } => EventKind::Arranged {
+            conversation: *conversation,
+            mute_until: *mute_until,
+            archived: *archived,
+            marked: false,
+            notify: Notify::All,
+        },
+        MailboxKind::Marked { conversation, own } => {
+            let OwnSettings { mute_until, archived, marked, notify, blocked: _ } = *own;
+            EventKind::Arranged { conversation: *conversation, mute_until, archived, marked, notify }
+        }
+        MailboxKind::Summary { summary, is_new } => {
+            let view = render::conversation_view((**summary).clone());
+            if *is_new { EventKind::Conversation(view) } else { EventKind::State(view) }
         }
         MailboxKind::Timer { conversation, ttl, by, ts } => {
             EventKind::Timer { conversation: *conversation, ttl: *ttl, by: by.clone(), ts: *ts }
@@ -76,8 +90,8 @@ fn event_kind(kind: &MailboxKind) -> EventKind {
             }
             kind
         }
-        // This kind only travels between cells. A mailbox gets a `member` event instead.
-        MailboxKind::GroupDeleted { .. } => EventKind::Unknown,
+        // These kinds only travel between cells.
+        MailboxKind::GroupDeleted { .. } | MailboxKind::WithDetails { .. } => EventKind::Unknown,
     }
 }
 
@@ -104,6 +118,7 @@ pub(super) fn frame_len(entry: &MailboxEntry) -> usize {
         MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => ENVELOPE_LEN + body.as_bytes().len(),
         MailboxKind::Notice(notice) => ENVELOPE_LEN + notice.text_len(),
         MailboxKind::WithData { data: Some(data), .. } => ENVELOPE_LEN + data.as_bytes().len(),
+        MailboxKind::Summary { summary, .. } => 2 * ENVELOPE_LEN + summary.labels.frame_len(),
         _ => ENVELOPE_LEN,
     }
 }
@@ -119,11 +134,12 @@ fn view_len(message: &cell_protocol::Message) -> usize {
 }
 
 /// The [`frame_len`] of consecutive entries. It is 0 for an entry that a later one supersedes, which the client does
-/// not need: a large group's newest `head` implies all earlier ones.
+/// not need: a large group's newest `head` implies all earlier ones, and so does a conversation's newest `state`.
 pub(super) fn frame_lens(entries: &[(Useq, Arc<MailboxEntry>)]) -> Vec<usize> {
-    let mut groups = HashSet::new();
+    let (mut groups, mut states) = (HashSet::new(), HashSet::new());
     let len = |(_, entry): &(Useq, Arc<MailboxEntry>)| match &entry.kind {
         MailboxKind::Head { conversation, .. } if !groups.insert(*conversation) => 0,
+        MailboxKind::Summary { summary, is_new: false } if !states.insert(summary.id) => 0,
         _ => frame_len(entry),
     };
     let mut lens: Vec<usize> = entries.iter().rev().map(len).collect();
@@ -151,7 +167,10 @@ pub(super) fn message_bytes(message: &Message) -> usize {
 /// The approximate size of the messages or members in an answer.
 pub(super) fn body_bytes(answer: &Answer) -> usize {
     match answer {
-        Answer::Page { messages, .. } => messages.iter().map(view_len).sum(),
+        Answer::Page { messages, notices, .. } => {
+            messages.iter().map(view_len).sum::<usize>() + ENVELOPE_LEN * notices.len()
+        }
+        Answer::Blocks { users, .. } => ENVELOPE_LEN * users.len(),
         Answer::Conversations { conversations, .. } => {
             conversations.iter().flat_map(|conversation| &conversation.last).map(view_len).sum()
         }
@@ -169,6 +188,12 @@ fn conversations(page: ConversationPage) -> (Vec<Conversation>, Option<String>) 
 /// Positions in a group's member list are opaque text to clients.
 fn next(next: Option<u64>) -> Option<String> {
     next.map(|next| next.to_string())
+}
+
+/// The position in a list of blocks.
+pub(crate) fn blocks_cursor(cursor: Option<String>) -> Result<Option<ConversationId>, Failure> {
+    let position = cursor.map(|cursor| cursor.parse()).transpose();
+    position.map_err(|_| Failure::new(ErrorCode::BadRequest, "`cursor` must be the `next` of an earlier page"))
 }
 
 pub(crate) fn members(conversation: ConversationId, page: Page<(UserId, MemberRole)>) -> Answer {
@@ -205,7 +230,21 @@ pub(super) fn history_page(page: cell_protocol::Page) -> HistoryPage {
 /// The answer to a history command, which indicates whether more follows in the requested direction.
 pub(crate) fn history(conversation: ConversationId, page: HistoryPage, history: History) -> Answer {
     let more = render::more(page, &history);
-    self::page(conversation, history.messages, more)
+    let (messages, notices) = page_views(conversation, history);
+    Answer::Page { conversation, messages, more, notices }
+}
+
+/// The same without `t` and `id`, for the server API.
+pub(super) fn history_json(conversation: ConversationId, page: HistoryPage, history: History) -> Raw {
+    let more = render::more(page, &history);
+    let (messages, notices) = page_views(conversation, history);
+    render::raw(|out| write_page(conversation, &messages, more, &notices, out))
+}
+
+fn page_views(conversation: ConversationId, history: History) -> (Vec<cell_protocol::Message>, Vec<PageNotice>) {
+    let message = |message| render::counted_view(conversation, message, &history.replies);
+    let notice = |HistoryNotice { after, eseq, event }| PageNotice { after, eseq, event: event_kind(&event) };
+    (history.messages.into_iter().map(message).collect(), history.notices.into_iter().map(notice).collect())
 }
 
 /// A page of the messages that one user sent.
@@ -214,7 +253,7 @@ pub(crate) fn sent_messages(conversation: ConversationId, sent: &SentMessages) -
 }
 
 pub(super) fn page(conversation: ConversationId, messages: Vec<Message>, more: PageMore) -> Answer {
-    Answer::Page { conversation, messages: render::message_views(conversation, messages), more }
+    Answer::Page { conversation, messages: render::message_views(conversation, messages), more, notices: Vec::new() }
 }
 
 pub(super) fn profiles(profiles: Vec<Profile>) -> Answer {

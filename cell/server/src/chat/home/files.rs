@@ -201,7 +201,8 @@ fn link(
     info: FileInfo,
     now: Timestamp,
 ) -> Result<model::FileLink, Rejection> {
-    let (content, signed) = (info.content.ok_or(Rejection::NoSuchFile)?, files.urls.download(key, by, now));
+    let content = info.content.ok_or(Rejection::NoSuchFile)?;
+    let signed = files.urls.download(key, content.media_type, by, now);
     let FileInfo { name, size, .. } = info;
     Ok(model::FileLink { file: key.file, name, size, r#type: content.media_type, url: signed.url, exp: signed.exp })
 }

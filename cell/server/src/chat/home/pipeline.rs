@@ -35,6 +35,9 @@ use crate::common::traces;
 
 /// Bytes of the messages of one page. The frame around them must stay below the server's limit.
 pub(super) const PAGE_BYTES_MAX: usize = SERVER_FRAME_LEN_MAX - (128 << 10);
+/// The same for a page of history, which also has up to 256 notices.
+pub(super) const HISTORY_BYTES_MAX: usize = PAGE_BYTES_MAX - (128 << 10);
+
 /// Well below the three seconds after which a gateway considers a silent cell to be down.
 const WORKING_AFTER: Duration = Duration::from_secs(1);
 /// The error of a replica that has stopped. The gateway asks another one.

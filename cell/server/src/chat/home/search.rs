@@ -14,9 +14,9 @@ use cell_api::op::{ConversationOp, Request, Search, SearchStep};
 use cell_api::{Json, Outcome, model};
 use cell_core::Rejection;
 use cell_core::scan::{PageLimits, ScanResult};
-use cell_core::stored::Message;
+use cell_core::view::ReplyCounts;
 use cell_protocol::limits::{HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX};
-use cell_protocol::{Answer, ConversationRef, ErrorCode, Failure, SearchFilter};
+use cell_protocol::{Answer, ConversationRef, ErrorCode, Failure, Message, SearchFilter};
 use cell_raft::Unavailable;
 use cell_raft::runtime::spawn;
 use cell_types::{ConversationId, UserId};
@@ -52,7 +52,7 @@ pub(super) struct SearchRequest {
 
 #[derive(Default)]
 struct Page {
-    messages: Vec<(ConversationId, Message)>,
+    messages: Vec<Message>,
     next: Option<String>,
 }
 
@@ -101,8 +101,9 @@ impl Home {
         let newest = cursor.map_or(Ok(NEWEST), |text| cursor::read_within(id, &text))?;
         let query =
             Query { reader, filter, newest, room: PageLimits { count: limit, bytes: PAGE_BYTES }, work: WORK_MAX };
-        let matches = with_deadline(Instant::now(), self.find(id, query)).await?;
-        let messages = matches.messages.into_iter().map(|message| (id, message)).collect();
+        let (matches, replies) = with_deadline(Instant::now(), self.find(id, query)).await?;
+        let messages =
+            matches.messages.into_iter().map(|message| render::counted_view(id, message, &replies)).collect();
         Ok(Page { messages, next: matches.next.map(|next| cursor::within(id, next)) })
     }
 
@@ -119,15 +120,20 @@ impl Home {
             let Position { conversation, newest, .. } = position;
             let step = SearchStep::Messages { user: user.clone(), filter: filter.clone(), newest, count, bytes, work };
             let request = Request::Conversation(conversation, ConversationOp::SearchAs(step));
-            let matches: ScanResult = match with_deadline(began, self.router.call(conversation.home(), request)).await {
-                Ok(response) => response.unpack()?,
+            let (matches, replies) = match with_deadline(began, self.router.call(conversation.home(), request)).await {
+                // Release 0.2.0 sends no counts.
+                Ok(response) => response
+                    .unpack::<(ScanResult, ReplyCounts)>()
+                    .or_else(|_| Ok::<_, Failure>((response.unpack()?, ReplyCounts::new())))?,
                 // The user's list lags behind a removal.
                 Err(failure) if failure.code == ErrorCode::NotFound => continue,
                 Err(failure) if done == 0 => return Err(failure),
                 // The next request begins here, and reports the failure if it persists.
                 Err(_) => return Ok(page.continued_at(user, position)),
             };
-            page.messages.extend(matches.messages.into_iter().map(|message| (conversation, message)));
+            page.messages.extend(
+                matches.messages.into_iter().map(|message| render::counted_view(conversation, message, &replies)),
+            );
             if let Some(newest) = matches.next {
                 return Ok(page.continued_at(user, Position { newest, ..position }));
             }
@@ -158,12 +164,11 @@ impl Page {
     }
 
     fn into_answer(self) -> Answer {
-        let messages = self.messages.iter().map(|(id, one)| render::message_view(*id, one.clone())).collect();
-        Answer::Found { messages, next: self.next }
+        Answer::Found { messages: self.messages, next: self.next }
     }
 
     fn into_json(self) -> Json {
-        let msgs = self.messages.iter().map(|(id, message)| render::message(*id, message)).collect();
+        let msgs = self.messages.iter().map(|message| render::raw(|out| message.write_json(out))).collect();
         Json::of(&model::Found { msgs, next: self.next })
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use cell_core::record::Sweep;
 use cell_core::{Command, Reply};
 use cell_raft::Unavailable;
+use cell_types::Level;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use super::service::Home;
@@ -53,17 +54,26 @@ impl Home {
         ticks.tick().await;
         // Kept when a sweep is interrupted. Otherwise the last keys of a large cell might never be swept.
         let mut from = Vec::new();
+        let mut is_upgraded = false;
         loop {
             let requested = async {
                 let last = *self.sweeps.last.borrow();
                 sleep(last.map_or(Duration::ZERO, |(_, took)| took * REST_MULTIPLE)).await;
                 self.sweeps.requested.notified().await;
             };
+            // The sweep builds the indexes of level 7 for older rows.
+            let upgraded = async {
+                let mut changes = self.cell_changed.subscribe();
+                while is_upgraded || self.replica.level() < Level::VIEWS || !self.is_leader() {
+                    changes.changed().await.expect("the home keeps the sender");
+                }
+            };
             tokio::select! {
-                biased;
-                _ = ticks.tick() => {}
-                () = requested => {}
-            }
+                            biased;
+                            _ = ticks.tick() => {}
+                            () = requested => {}
+            () = upgraded => is_upgraded = true,
+                        }
             let began = Instant::now();
             if !self.is_leader() {
                 continue;

@@ -329,7 +329,7 @@ fn commands_for_a_frozen_range_stay_out_of_the_log() {
             let (session, request) = (SessionId(1), RequestId(1));
             let (trace, command) = (
                 TraceId(7, request),
-                HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on: true }),
+                HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on: true, mid: None }),
             );
             let block = ToHome::Command { session, trace, request, user: user("alice"), command, issued_at: None };
             process.home.handle(LinkId(1), &process.sink, block);

@@ -37,6 +37,8 @@ pub(crate) fn may_lower_unread(entry: &MailboxKind) -> bool {
             | MailboxKind::Amended { amendment: Deleted, .. }
             | MailboxKind::Hidden { .. }
             | MailboxKind::Arranged { .. }
+            | MailboxKind::Marked { .. }
+            | MailboxKind::Summary { is_new: false, .. }
             | MailboxKind::Notice(Notice::Clear { .. })
     )
 }

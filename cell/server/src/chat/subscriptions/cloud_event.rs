@@ -157,7 +157,7 @@ fn details(conversation: ConversationId, logged: &LoggedEvent) -> Details<'_> {
         LoggedEvent::TimerChanged { ttl, by, ts } => {
             Details::Timer { ttl_ms: ttl.map_or(0, Ttl::as_millis), by, ts: *ts }
         }
-        LoggedEvent::GroupDeleted | LoggedEvent::Imported => Details::None {},
+        LoggedEvent::GroupDeleted | LoggedEvent::Imported | LoggedEvent::Refreshed => Details::None {},
     }
 }
 

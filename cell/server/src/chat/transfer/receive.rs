@@ -6,6 +6,7 @@ use axum::body::{Body, BodyDataStream, HttpBody};
 use bytes::Bytes;
 use cell_protocol::{ErrorCode, Failure};
 use cell_types::{FileContent, MediaType};
+use file_format::FileFormat;
 use futures_util::StreamExt;
 use ring::digest::{Context, SHA256};
 use tokio::task::yield_now;
@@ -16,8 +17,8 @@ use super::pace::Pace;
 /// S3 closes an upload that is idle for about as long.
 const PAUSE_MAX: Duration = Duration::from_secs(20);
 
-/// The longest signature, which is WebP's.
-const SIGNATURE_LEN: usize = 12;
+/// Enough for the signatures of all served types, and for the document type of WebM.
+const SIGNATURE_LEN: usize = 512;
 
 pub(super) struct Receiver {
     body: BodyDataStream,
@@ -71,11 +72,21 @@ fn wrong_length(size: u64, actual: &str) -> Failure {
 
 /// Only formats that cannot contain scripts are recognized, by their signatures.
 fn detect(start: &[u8]) -> MediaType {
-    match start {
-        [0x89, b'P', b'N', b'G', b'\r', b'\n', 0x1a, b'\n', ..] => MediaType::Png,
-        [0xff, 0xd8, 0xff, ..] => MediaType::Jpeg,
-        [b'G', b'I', b'F', b'8', b'7' | b'9', b'a', ..] => MediaType::Gif,
-        [b'R', b'I', b'F', b'F', _, _, _, _, b'W', b'E', b'B', b'P', ..] => MediaType::Webp,
+    match FileFormat::from_bytes(start) {
+        FileFormat::PortableNetworkGraphics | FileFormat::AnimatedPortableNetworkGraphics => MediaType::Png,
+        FileFormat::JointPhotographicExpertsGroup => MediaType::Jpeg,
+        FileFormat::GraphicsInterchangeFormat => MediaType::Gif,
+        FileFormat::Webp => MediaType::Webp,
+        FileFormat::Av1ImageFileFormat => MediaType::Avif,
+        FileFormat::Mpeg4Part14 | FileFormat::AppleItunesVideo => MediaType::Mp4,
+        FileFormat::AppleQuicktime => MediaType::Quicktime,
+        FileFormat::Webm => MediaType::Webm,
+        FileFormat::Mpeg12AudioLayer3 | FileFormat::Id3v2 => MediaType::Mp3,
+        FileFormat::AppleItunesAudio => MediaType::M4a,
+        FileFormat::OggOpus | FileFormat::OggVorbis | FileFormat::OggFlac => MediaType::Ogg,
+        FileFormat::WaveformAudio => MediaType::Wav,
+        FileFormat::FreeLosslessAudioCodec => MediaType::Flac,
+        FileFormat::AdvancedAudioCoding => MediaType::Aac,
         _ => MediaType::Other,
     }
 }
@@ -112,7 +123,12 @@ mod tests {
             (b"GIF87a", MediaType::Gif),
             (b"GIF89a", MediaType::Gif),
             (b"RIFF\0\0\0\0WEBPVP8 ", MediaType::Webp),
-            (b"RIFF\0\0\0\0WAVEfmt ", MediaType::Other),
+            (b"RIFF\0\0\0\0WAVEfmt ", MediaType::Wav),
+            (b"\0\0\0\x18ftypisom\0\0\x02\0isomiso2", MediaType::Mp4),
+            (b"\0\0\0\x18ftypM4A \0\0\x02\0M4A isom", MediaType::M4a),
+            (b"\x1a\x45\xdf\xa3\x87\x42\x82\x84webm", MediaType::Webm),
+            (b"ID3\x04\0\0\0\0\0\0", MediaType::Mp3),
+            (b"GIF is a format", MediaType::Other),
             (b"\x89PNG", MediaType::Other),
             (b"<svg xmlns='http://www.w3.org/2000/svg'/>", MediaType::Other),
         ] {

@@ -164,7 +164,7 @@ fn owners(descriptors: &DescriptorSet, request: &[u8], response: &Response) -> V
     }
     let [Command::ApplyDeliveries(take)] = &decode_again(request)[..] else { return Vec::new() };
     let misrouted = take.records.iter().zip(receipts).filter(|(_, receipt)| **receipt == DeliveryAck::NotOwner);
-    descriptors.claims_of(misrouted.map(|(record, _)| record.to.placement()))
+    descriptors.claims_of(misrouted.map(|(record, _)| record.destination()))
 }
 
 /// The acks that were applied only in part. The user's former home cell sends them only once, and the devices may have

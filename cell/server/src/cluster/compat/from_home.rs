@@ -7,7 +7,7 @@ use cell_protocol::{
 };
 use cell_types::{
     Audience, Body, ConversationId as Id, Cseq, Eseq, FileId, FileName, HistoryEpoch, MemberChange, MemberRole, Notice,
-    Reaction, Timestamp, Ttl, Useq, UserId,
+    Notify, Reaction, Timestamp, Ttl, Useq, UserId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -48,7 +48,7 @@ frozen!(Event6 for EventKind {
     Unknown {},
     Blocked { user: UserId, on: bool },
     Hidden { conversation: Id, cseq: Cseq },
-    Arranged { conversation: Id, mute_until: Timestamp, archived: bool },
+    Arranged(Id, Timestamp, bool),
     Timer { conversation: Id, ttl: Option<Ttl>, by: UserId, ts: Timestamp },
     Shown { to: Audience },
     Notice(Notice),
@@ -181,6 +181,9 @@ fn downgrade_event(kind: EventKind) -> Event6 {
             Event6::InlineHead(conversation, cseq, eseq, since, extras.split_messages(messages), extras)
         }
         EventKind::Notice(notice) => Event6::Notice(notice),
+        EventKind::Arranged { conversation, mute_until, archived, .. } => {
+            Event6::Arranged(conversation, mute_until, archived)
+        }
         _ => Event6::Unknown {},
     })
 }
@@ -199,6 +202,9 @@ fn upgrade_event(old: Event6) -> EventKind {
             EventKind::InlineHead { conversation, cseq, eseq, since, messages: extras.join_messages(messages) }
         }
         Event6::Notice(notice) => EventKind::Notice(notice),
+        Event6::Arranged(conversation, mute_until, archived) => {
+            EventKind::Arranged { conversation, mute_until, archived, marked: false, notify: Notify::All }
+        }
         _ => unreachable!("{SAME}"),
     })
 }
@@ -206,7 +212,7 @@ fn upgrade_event(old: Event6) -> EventKind {
 fn downgrade_answer(answer: Answer) -> Answer6 {
     let mut extras = Extras::default();
     Answer6::from_same(answer, |answer| match answer {
-        Answer::Page { conversation, messages, more } => match extras.split_messages(messages) {
+        Answer::Page { conversation, messages, more, .. } => match extras.split_messages(messages) {
             messages if extras.is_empty() => Answer6::Page(conversation, messages, more),
             messages => Answer6::ExtendedPage(conversation, messages, more, extras),
         },
@@ -233,7 +239,7 @@ fn upgrade_answer(old: Answer6) -> Answer {
             upgrade_answer(Answer6::ExtendedConversations(list, next, Some(unread), none()))
         }
         Answer6::ExtendedPage(conversation, messages, more, extras) => {
-            Answer::Page { conversation, messages: extras.join_messages(messages), more }
+            Answer::Page { conversation, messages: extras.join_messages(messages), more, notices: Vec::new() }
         }
         Answer6::ExtendedFound(messages, next, extras) => {
             Answer::Found { messages: extras.join_messages(messages), next }

@@ -6,8 +6,8 @@ use cell_protocol::limits::{
 };
 use cell_protocol::{Command, Page, Target};
 use cell_types::{
-    Audience, Body, ConversationId as Id, Cseq, DeviceId, FileId, GroupHistory, MemberRole, MessageId as Mid,
-    PushRegistration, Reaction, Timestamp, Ttl, Useq, UserId,
+    Audience, Body, ConversationId as Id, Cseq, DeviceId, FileId, GroupHistory, ListFilter, MemberRole,
+    MessageId as Mid, PushRegistration, Reaction, Timestamp, Ttl, Useq, UserId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -111,7 +111,7 @@ fn downgrade(command: Command) -> Command6 {
         Command::History { conversation: Ok(id), page, limit } => {
             Command6::History(id, page, page_len(limit, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX))
         }
-        Command::Conversations { cursor, limit } => Command6::Conversations(
+        Command::Conversations { cursor, limit, .. } => Command6::Conversations(
             position(cursor),
             page_len(limit, CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX),
         ),
@@ -125,12 +125,14 @@ fn downgrade(command: Command) -> Command6 {
         Command::Receipts { conversation: Ok(id), cseq, cursor } => Command6::Receipts(id, cseq, position(cursor)),
         Command::Edit { conversation: Ok(id), cseq, mid, body } => Command6::Edit(id, cseq, mid, body),
         Command::Delete { conversation: Ok(id), cseq } => Command6::Delete(id, cseq),
-        Command::React { conversation: Ok(id), cseq, reaction, on } => Command6::React(id, cseq, reaction, on),
-        Command::Block { user, on } => Command6::Block(user, on),
+        Command::React { conversation: Ok(id), cseq, reaction, on, .. } => Command6::React(id, cseq, reaction, on),
+        Command::Block { user, on, .. } => Command6::Block(user, on),
         Command::Hide { conversation: Ok(id), cseq } => Command6::Hide(id, cseq),
-        Command::Arrange { conversation: Ok(id), mute_until, archived } => Command6::Arrange(id, mute_until, archived),
-        Command::SetTimer { conversation: Ok(id), ttl } => Command6::SetTimer(id, ttl),
-        Command::ShowPresence { to } => Command6::ShowPresence(to),
+        Command::Arrange { conversation: Ok(id), mute_until, archived, .. } => {
+            Command6::Arrange(id, mute_until, archived)
+        }
+        Command::SetTimer { conversation: Ok(id), ttl, .. } => Command6::SetTimer(id, ttl),
+        Command::ShowPresence { to, .. } => Command6::ShowPresence(to),
         other => Command6::Operation(Json(other)),
     }
 }
@@ -150,7 +152,7 @@ fn upgrade(command: Command6) -> Command {
             Command::History { conversation: Ok(id), page, limit: Some(limit.into()) }
         }
         Command6::Conversations(after, limit) => {
-            Command::Conversations { cursor: cursor(after), limit: Some(limit.into()) }
+            Command::Conversations { cursor: cursor(after), limit: Some(limit.into()), filter: ListFilter::default() }
         }
         Command6::Read(id, upto) => Command::Read { conversation: Ok(id), upto },
         Command6::MakeGroup(mid, name, users, history) => Command::MakeGroup { mid, name, users, history },
@@ -162,12 +164,16 @@ fn upgrade(command: Command6) -> Command {
         Command6::Receipts(id, cseq, after) => Command::Receipts { conversation: Ok(id), cseq, cursor: cursor(after) },
         Command6::Edit(id, cseq, mid, body) => Command::Edit { conversation: Ok(id), cseq, mid, body },
         Command6::Delete(id, cseq) => Command::Delete { conversation: Ok(id), cseq },
-        Command6::React(id, cseq, reaction, on) => Command::React { conversation: Ok(id), cseq, reaction, on },
-        Command6::Block(user, on) => Command::Block { user, on },
+        Command6::React(id, cseq, reaction, on) => {
+            Command::React { conversation: Ok(id), cseq, reaction, on, mid: None }
+        }
+        Command6::Block(user, on) => Command::Block { user, on, mid: None },
         Command6::Hide(id, cseq) => Command::Hide { conversation: Ok(id), cseq },
-        Command6::Arrange(id, mute_until, archived) => Command::Arrange { conversation: Ok(id), mute_until, archived },
-        Command6::SetTimer(id, ttl) => Command::SetTimer { conversation: Ok(id), ttl },
-        Command6::ShowPresence(to) => Command::ShowPresence { to },
+        Command6::Arrange(id, mute_until, archived) => {
+            Command::Arrange { conversation: Ok(id), mute_until, archived, mid: None, marked: None, notify: None }
+        }
+        Command6::SetTimer(id, ttl) => Command::SetTimer { conversation: Ok(id), ttl, mid: None },
+        Command6::ShowPresence(to) => Command::ShowPresence { to, mid: None },
         Command6::Operation(Json(command)) => command,
         Command6::Acknowledge { .. }
         | Command6::RegisterPush { .. }

@@ -24,6 +24,7 @@ impl Batch {
         let kind = match kind {
             PendingKind::Read { of, upto } => DeliveryKind::Read { of, upto },
             PendingKind::Delivered { of, upto } => DeliveryKind::Delivered { of, upto },
+            PendingKind::Own(kind) => kind,
             PendingKind::Settings(decided) => DeliveryKind::Settings(decided),
             PendingKind::Withdrawn { messages, upto } => DeliveryKind::Withdrawn { messages, upto },
             PendingKind::Events { introduction, prev, events, restored, imported } => {
@@ -47,8 +48,10 @@ impl Batch {
     /// event.
     pub(super) fn into_parts(mut self) -> (Vec<BacklogKey>, ApplyDeliveries) {
         let Self { keys, take: ApplyDeliveries { contents, records }, .. } = &mut self;
-        let is_own_receipt =
-            |record: &DeliveryRecord| matches!(&record.kind, DeliveryKind::Read { of, .. } if *of == record.to);
+        let is_own_receipt = |record: &DeliveryRecord| match &record.kind {
+            DeliveryKind::Read { of, .. } => *of == record.to,
+            kind => matches!(kind, DeliveryKind::OwnRead { .. }),
+        };
         if records.iter().any(is_own_receipt) {
             let address = |record: &DeliveryRecord| (record.conversation, record.to.key());
             let replied: HashSet<_> = records.iter().filter(|record| is_reply(record, contents)).map(address).collect();

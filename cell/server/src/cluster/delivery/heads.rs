@@ -86,8 +86,13 @@ impl Dispatcher {
                         continue;
                     }
                 }
-                let commands = replica.query(|state| state.heads_per_turn(conversation));
-                (0..commands.unwrap_or_default()).for_each(|_| self.announce_head(conversation, running.clone()));
+                match replica.query(|state| state.heads_per_turn(conversation, replica.time())) {
+                    Some(Some(commands)) => {
+                        (0..commands).for_each(|_| self.announce_head(conversation, running.clone()))
+                    }
+                    Some(None) if self.is_leader() => self.heads.insert(conversation),
+                    _ => {}
+                }
             }
             drop(running);
             tokio::select! {

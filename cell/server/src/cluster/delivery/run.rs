@@ -418,10 +418,10 @@ impl Dispatcher {
         let (mut results, mut overflow) = (results.into_iter(), Vec::new());
         for key in keys {
             match results.next() {
-                Some(Ok(Some(due))) if self.caller.descriptors.owns(cell, due.to.placement()) => batch.add(key, due),
+                Some(Ok(Some(due))) if self.caller.descriptors.owns(cell, due.destination()) => batch.add(key, due),
                 Some(Ok(Some(due))) => {
                     target.queue().release(key.clone(), false);
-                    self.queue(key, due.to.placement());
+                    self.queue(key, due.destination());
                 }
                 Some(Ok(None)) | None => target.queue().release(key, false),
                 Some(Err(())) => overflow.push(key),

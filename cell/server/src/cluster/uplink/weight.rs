@@ -114,7 +114,8 @@ mod tests {
         let command = HomeCommand::Client(Command::send(cell_protocol::Target::User(user.clone()), mid, body));
         let send = ToHome::Command { session, trace: TraceId(1, request), request, user, command, issued_at: None };
         let events = vec![Event { useq: Useq::ZERO, covers: 1, kind: EventKind::Message(view.clone()) }];
-        let result = Ok(Answer::Page { conversation, messages: vec![view], more: PageMore::OneWay(false) });
+        let result =
+            Ok(Answer::Page { conversation, messages: vec![view], more: PageMore::OneWay(false), notices: Vec::new() });
         let down = [FromHome::Events { session, events }, FromHome::Response { session, request, result }];
         assert_eq!([send.weight(), down[0].weight(), down[1].weight()].map(|weight| weight > LEN), [true; 3]);
     }

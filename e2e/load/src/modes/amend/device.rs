@@ -131,7 +131,7 @@ impl<'a> Device<'a> {
             }
         }
         // This is the user's only conversation.
-        match self.request(Command::Conversations { cursor: None, limit: Some(1) }).await? {
+        match self.request(Command::Conversations { cursor: None, limit: Some(1), filter: Default::default() }).await? {
             Answer::Conversations { conversations, .. } => {
                 pages.own = conversations.first().map(|view| view.own).unwrap_or_default();
                 Ok(pages)

@@ -89,7 +89,7 @@ async fn chat(config: &Config, index: u32, outcome: &mut Outcome) -> Result<(), 
         // A timer can only be set once the first message has created the conversation.
         writer.send(&SendTo::User(users[1].clone()), "first", None).await?;
         let ttl = Ttl::try_from(TIMER_MS).ok();
-        writer.request(Command::SetTimer { conversation: Ok(conversation), ttl }).await?;
+        writer.request(Command::SetTimer { conversation: Ok(conversation), ttl, mid: None }).await?;
     }
     let until = Instant::now() + Duration::from_secs_f64(config.seconds);
     let [second_a, second_b] = &mut others;
@@ -268,8 +268,16 @@ impl Actor<'_> {
     async fn mute_and_block(&mut self, other: &UserId) -> Result<OwnView, Failure> {
         let own = OwnView { blocked: true, mute_until: Timestamp::from_millis(unix_ms() + 3_600_000), archived: true };
         let (conversation, archived) = (Ok(self.conversation), Some(own.archived));
-        self.request(Command::Arrange { conversation, mute_until: Some(own.mute_until), archived }).await?;
-        self.request(Command::Block { user: other.clone(), on: own.blocked }).await?;
+        self.request(Command::Arrange {
+            conversation,
+            mute_until: Some(own.mute_until),
+            archived,
+            marked: None,
+            mid: None,
+            notify: None,
+        })
+        .await?;
+        self.request(Command::Block { user: other.clone(), on: own.blocked, mid: None }).await?;
         Ok(own)
     }
 
@@ -295,7 +303,8 @@ impl Actor<'_> {
 
     async fn react(&mut self, cseq: Cseq, reaction: &str, on: bool) -> Result<(), Failure> {
         let reaction: Reaction = reaction.parse().expect("an emoji is a reaction");
-        let command = Command::React { conversation: Ok(self.conversation), cseq, reaction: reaction.clone(), on };
+        let command =
+            Command::React { conversation: Ok(self.conversation), cseq, reaction: reaction.clone(), on, mid: None };
         self.request(command).await?;
         self.operations.push((cseq, Operation::Reacted { reaction, on }));
         Ok(())

@@ -14,7 +14,10 @@ fn a_deletion_in_the_history_of_a_left_out_group_is_reported() {
     );
     let more = PageMore::Since { more: false, eseq: Eseq::new(310) };
     let messages = vec![group_message(group(1), 298), deleted.clone()];
-    rig.server([ServerFrame::Answer { id: 1, answer: Answer::Page { conversation: group(1), messages, more } }]);
+    rig.server([ServerFrame::Answer {
+        id: 1,
+        answer: Answer::Page { conversation: group(1), messages, more, notices: Vec::new() },
+    }]);
     assert_eq!(rig.take_all().pop(), Some(Update::Changed(deleted)));
 }
 

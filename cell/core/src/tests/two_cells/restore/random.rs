@@ -338,8 +338,24 @@ fn play(rounds: &[Round]) {
     fixture.assert_new_messages_arrive();
 }
 
+#[test]
+fn a_resync_ends_although_a_mailbox_is_from_between_two_erasures() {
+    let (send, erase, other) = ((Action::Send, 5, 0), (Action::Erase, 0, 3), (Action::Send, 0, 0));
+    let before = vec![send, erase, send, other, erase, other];
+    for back in 0..before.len() {
+        let round =
+            Round { before: before.clone(), back: [Some(back), None], during: Vec::new(), interrupted_after: None };
+        play(&[round]);
+    }
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 40, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: if std::env::var_os("LONG").is_some() { 2_000 } else { 40 },
+        rng_seed: proptest::test_runner::RngSeed::Fixed(59),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn after_any_restores_lists_agree_with_histories_and_new_messages_arrive_once(rounds in prop::collection::vec(round(), 1..4)) {

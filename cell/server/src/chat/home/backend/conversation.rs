@@ -8,13 +8,17 @@ use cell_api::op::{ConversationOp, HistoryPage, Json, NewMessage};
 use cell_api::{Outcome, model};
 use cell_core::record::{AmendKind, Author, BackendCommand, MarkRead, Post, Recipient, SendMessage};
 use cell_core::view::{self, Description};
-use cell_core::{Command, Reply};
+use cell_core::{Command, Reply, State};
 use cell_protocol::{ErrorCode, Failure};
-use cell_types::{ConversationId, Cseq, FileId, Ttl, UserId};
+use cell_types::{ConversationId, Cseq, FileId, Tag, Ttl, UserId};
 
-use crate::chat::home::pipeline::PAGE_BYTES_MAX;
+use crate::chat::home::convert;
+use crate::chat::home::pipeline::HISTORY_BYTES_MAX;
 use crate::chat::home::service::Home;
 use crate::common::render;
+
+/// The reads of one page of all conversations. Each covers a range, or a thousand users and conversations.
+const LIST_STEPS_MAX: usize = 64;
 
 impl Home {
     pub(crate) async fn serve_conversation(self: &Arc<Self>, id: ConversationId, op: ConversationOp) -> Outcome {
@@ -24,11 +28,19 @@ impl Home {
         match op {
             ConversationOp::Send(message) => self.send_for_backend(id, message, Vec::new()).await,
             ConversationOp::OpenDirect(one, other) => self.perform(BackendCommand::OpenDirect(one, other)).await,
-            ConversationOp::CreateGroup(group) => self.create_group(id, group).await,
+            ConversationOp::CreateGroup(group) => self.create_group(id, group, None).await,
+            ConversationOp::CreateGroupWith(group, attributes) => self.create_group(id, group, Some(attributes)).await,
             ConversationOp::Describe => {
-                Ok(render_description(id, self.read_confirmed(|state| state.describe(id)).await?))
+                Ok(Json::of(&render_description(id, self.read_confirmed(|state| state.describe(id)).await?)))
             }
-            ConversationOp::Update { mid, name, data } => self.perform(groups::update(id, mid, name, data)).await,
+            ConversationOp::Update { mid, name, data } => {
+                self.perform(BackendCommand::UpdateGroup(groups::update(id, mid, name, data))).await
+            }
+            ConversationOp::UpdateWith { mid, name, data, attributes } => {
+                self.perform(BackendCommand::UpdateWith(groups::update(id, mid, name, data), attributes)).await
+            }
+            ConversationOp::Receipts { cseq, cursor, limit } => self.list_receipts(id, cseq, cursor, limit).await,
+            ConversationOp::List { tag, limit } => self.list_conversations(id, tag, limit as usize).await,
             ConversationOp::Delete(mid) => self.perform(BackendCommand::DeleteGroup { conversation: id, mid }).await,
             ConversationOp::Members { cursor, limit } => self.list_members(id, cursor, limit).await,
             ConversationOp::ChangeMembers { mid, change, users, role } => {
@@ -36,8 +48,12 @@ impl Home {
             }
             ConversationOp::History { page, limit } => self.list_messages(id, page, limit).await,
             ConversationOp::Message(cseq) => {
-                let message = self.read_confirmed(|state| state.retained_message(id, cseq)).await?;
-                Ok(Json::of(&render::message(id, &message)))
+                let read = |state: &State| match state.retained_message(id, cseq)? {
+                    Ok(message) => Ok(Ok((state.reply_counts(id, std::slice::from_ref(&message))?, message))),
+                    Err(rejection) => Ok(Err(rejection)),
+                };
+                let (replies, message) = self.read_confirmed(read).await?;
+                Ok(Json::of(&render::counted_message(id, &message, &replies)))
             }
             ConversationOp::Edit { cseq, mid, body } => {
                 self.perform(amend(id, cseq, None, AmendKind::Edit { mid, body })).await
@@ -102,8 +118,25 @@ impl Home {
             HistoryPage::Around(cseq) => view::HistoryPage::Around(cseq),
             HistoryPage::Since(eseq) => view::HistoryPage::Since(eseq),
         };
-        let history = self.read_confirmed(|state| state.retained_history(id, page, limit as usize, PAGE_BYTES_MAX));
-        Ok(Json::of(&render::page(id, page, &history.await?)))
+        let history = self.read_confirmed(|state| state.retained_history(id, page, limit as usize, HISTORY_BYTES_MAX));
+        Ok(Json::of(&convert::history_json(id, page, history.await?)))
+    }
+
+    /// Continues for as long as this cell has the next conversations, so that few pages are short.
+    async fn list_conversations(&self, from: ConversationId, tag: Option<Tag>, limit: usize) -> Outcome {
+        let (mut convs, mut next) = (Vec::new(), Some(from));
+        for step in 0..LIST_STEPS_MAX {
+            let Some(from) = next.filter(|_| convs.len() < limit) else { break };
+            let page = match self.read_confirmed(|state| state.directory(tag.as_ref(), from, limit - convs.len())).await
+            {
+                // The next request begins here, and reaches the owner.
+                Err(failure) if failure.is_misrouted && step > 0 => break,
+                page => page?,
+            };
+            convs.extend(page.conversations.into_iter().map(|(id, description)| render_description(id, description)));
+            next = page.next;
+        }
+        Ok(Json::of(&model::Conversations { convs, next: next.map(|next| next.to_string()) }))
     }
 }
 
@@ -116,6 +149,8 @@ fn adds_data(op: &ConversationOp) -> bool {
             | ConversationOp::OpenDirect(..)
             | ConversationOp::CreateGroup(_)
             | ConversationOp::Update { .. }
+            | ConversationOp::UpdateWith { .. }
+            | ConversationOp::CreateGroupWith(..)
             | ConversationOp::ChangeMembers { change: Add | Role, .. }
             | ConversationOp::Edit { .. }
             | ConversationOp::React { on: true, .. }
@@ -127,8 +162,8 @@ fn amend(conversation: ConversationId, cseq: Cseq, user: Option<UserId>, change:
     BackendCommand::Amend { conversation, cseq, user, change }
 }
 
-fn render_description(conv: ConversationId, description: Description) -> Json {
-    let Description { head, eseq, ttl, users, name, key, data, members, frozen, silenced } = description;
+fn render_description(conv: ConversationId, description: Description) -> model::Conversation {
+    let Description { head, eseq, ttl, users, name, key, data, members, tags, frozen, silenced } = description;
     let (kind, data, ttl_ms) = (conv.kind(), data.as_ref().map(model::raw), ttl.map(Ttl::as_millis));
-    Json::of(&model::Conversation { conv, kind, head, eseq, name, key, data, members, users, ttl_ms, frozen, silenced })
+    model::Conversation { conv, kind, head, eseq, name, key, data, members, users, ttl_ms, tags, frozen, silenced }
 }

@@ -49,11 +49,13 @@ impl Home {
             Command::RemoveMembers { users, .. } => {
                 members(users, mailboxes().map_or(LARGE_GROUP_COPIES, |size| size.saturating_sub(users.len() / 2)))
             }
+            Command::ReadAll { .. } => event(Some(INLINE_MEMBERS_MAX), 0),
             // No other member gets an event.
             Command::Clear { .. }
             | Command::Report { .. }
             | Command::Upload { .. }
             | Command::Read { .. }
+            | Command::Release { .. }
             | Command::Hide { .. }
             | Command::Arrange { .. } => event(Some(2), 0),
             _ => event(mailboxes(), 0),

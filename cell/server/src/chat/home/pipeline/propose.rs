@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use cell_core::record::{
-    Amend, AmendKind, Arrange, Block, ChangeMembers, Clear, Hide, MakeGroup, MarkRead, Moderated, Pin, Post, Recipient,
-    RegisterPush, Rename, Report, Screened, SendMessage, SetTimer, ShowPresence, Verdict,
+    self, Amend, AmendKind, Arrange, Block, ChangeMembers, Clear, FileCommand, Hide, Identified, MakeGroup, MarkRead,
+    Marks, Moderated, Pin, Post, ReadAll, Recipient, RegisterPush, Rename, Report, Screened, SendMessage, SetTimer,
+    ShowPresence, Verdict,
 };
 use cell_core::view::HistoryPage;
 use cell_core::{Command as Write, INLINE_MEMBERS_MAX, Reply, State};
@@ -26,6 +27,7 @@ use crate::chat::home::update_buffer::DeviceUpdate;
 pub(super) enum Change {
     /// One log command that needs nothing more.
     Plain(Write),
+    Identified(Identified),
     Post(Post),
     Edit(Amend),
     MakeGroup(MakeGroup),
@@ -69,6 +71,7 @@ impl Home {
     fn submit(self: &Arc<Self>, user: UserId, change: Change, verdict: Verdict, respond: Respond) {
         match change {
             Change::Plain(command) => self.write(command, respond),
+            Change::Identified(write) => self.write_whole(write.into_command(self.replica.level()), respond),
             Change::Post(post) => self.post(post, verdict, respond),
             Change::Edit(edit) => self.edit(edit, verdict, respond),
             Change::MakeGroup(make) => self.make_group_with(make, verdict, respond),
@@ -115,7 +118,19 @@ impl Home {
         });
     }
 
-    /// The same, if the rate limits and the disk allow its cost.
+    /// The same, and repeats a command that takes several log entries.
+    fn write_whole(self: &Arc<Self>, command: Write, respond: Respond) {
+        let (home, commit) = (self.clone(), self.meters.start_commit());
+        self.replica.submit(command.clone(), move |outcome| {
+            commit.finish();
+            match outcome {
+                Ok(Reply::InProgress) => home.write_whole(command, respond),
+                outcome => respond(written(outcome)),
+            }
+        });
+    }
+
+    /// Submits a command, if the rate limits and the disk allow its cost.
     fn write_paced(self: &Arc<Self>, command: Write, cost: Option<Cost>, respond: Respond) {
         let Some(cost) = cost else { return self.write(command, respond) };
         // The last space on a nearly full volume goes to the users who have added little.
@@ -175,6 +190,7 @@ pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, Failur
     };
     let amend = |conversation, cseq, change| Amend { by: caller.user.clone(), conversation, cseq, change };
     let plain = Change::Plain;
+    let identified = |mid, write| Change::Identified(Identified { mid, write });
     Ok(match command {
         Command::Send { to, mid, body, after, re, files } => Change::Post(Post {
             files,
@@ -184,8 +200,8 @@ pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, Failur
             Change::Edit(amend(conversation?, cseq, AmendKind::Edit { mid, body }))
         }
         Command::Delete { conversation, cseq } => plain(Write::Amend(amend(conversation?, cseq, AmendKind::Delete))),
-        Command::React { conversation, cseq, reaction, on } => {
-            plain(Write::Amend(amend(conversation?, cseq, AmendKind::React { reaction, on })))
+        Command::React { mid, conversation, cseq, reaction, on } => {
+            identified(mid, record::Write::React(amend(conversation?, cseq, AmendKind::React { reaction, on })))
         }
         Command::Read { conversation, upto } => {
             plain(Write::MarkRead(MarkRead { reader: by, conversation: conversation?, upto }))
@@ -203,16 +219,25 @@ pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, Failur
         Command::ChangeRole { conversation, mid, user, role } => {
             members(conversation?, mid, MemberChange::Role, vec![user], Some(role))
         }
-        Command::Block { user, on } => plain(Write::Block(Block { by, user, on })),
+        Command::Block { mid, user, on } => identified(mid, record::Write::Block(Block { by, user, on })),
         Command::Hide { conversation, cseq } => plain(Write::Hide(Hide { by, conversation: conversation?, cseq })),
-        Command::Arrange { conversation, mute_until, archived } => {
-            plain(Write::Arrange(Arrange { user: by, conversation: conversation?, mute_until, archived }))
+        Command::Arrange { mid, conversation, mute_until, archived, marked, notify } => {
+            let arrange = Arrange { user: by, conversation: conversation?, mute_until, archived };
+            identified(mid, record::Write::Arrange(arrange, Marks { marked, notify }))
         }
-        Command::SetTimer { conversation, ttl } => {
-            plain(Write::SetTimer(SetTimer { by, conversation: conversation?, ttl }))
+        Command::SetTimer { mid, conversation, ttl } => {
+            identified(mid, record::Write::SetTimer(SetTimer { by, conversation: conversation?, ttl }))
         }
-        Command::ShowPresence { to } => plain(Write::ShowPresence(ShowPresence { user: by, to })),
-        Command::Pin { conversation, cseq, on } => plain(Write::Pin(Pin { by, conversation: conversation?, cseq, on })),
+        Command::ShowPresence { mid, to } => {
+            identified(mid, record::Write::ShowPresence(ShowPresence { user: by, to }))
+        }
+        Command::Pin { mid, conversation, cseq, on } => {
+            identified(mid, record::Write::Pin(Pin { by, conversation: conversation?, cseq, on }))
+        }
+        Command::ReadAll { mid, tag } => identified(mid, record::Write::ReadAll(ReadAll { user: by, tag })),
+        Command::Release { conversation, file } => {
+            plain(FileCommand::Release { uploader: by, conversation: conversation?, file }.into())
+        }
         Command::Rename { conversation, mid, name } => {
             plain(Write::Rename(Rename { by, conversation: conversation?, mid, name }))
         }
@@ -228,6 +253,7 @@ pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, Failur
         | Command::Members { .. }
         | Command::Receipts { .. }
         | Command::Pins { .. }
+        | Command::Blocks { .. }
         | Command::Profiles { .. }
         | Command::Download { .. }
         | Command::Search { .. }

@@ -6,7 +6,8 @@ use cell_backup::files::FileKey;
 use cell_core::{Admission, State};
 use cell_gateway::home::parse_cursor;
 use cell_protocol::limits::{
-    CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX, page_len,
+    BLOCKS_PAGE_LEN, CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX,
+    page_len,
 };
 use cell_protocol::{Answer, Command, ErrorCode, Failure};
 use cell_raft::Unavailable;
@@ -14,7 +15,7 @@ use cell_raft::runtime::spawn;
 use cell_types::{DeviceId, Timestamp, Useq, UserId};
 
 use super::propose::misrouted;
-use super::{Caller, PAGE_BYTES_MAX, Respond, STOPPED};
+use super::{Caller, HISTORY_BYTES_MAX, PAGE_BYTES_MAX, Respond, STOPPED};
 use crate::chat::home::convert;
 use crate::chat::home::refusal::{banned, rejected, revoked, unavailable};
 use crate::chat::home::reply_sink::wait_for_capacity;
@@ -49,15 +50,16 @@ impl Home {
                 let (id, page) = (conversation?, convert::history_page(page));
                 let limit = page_len(limit, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX) as usize;
                 Box::new(move |state| {
-                    let history = state.history(&user, id, page, limit, PAGE_BYTES_MAX)?;
+                    let history = state.history(&user, id, page, limit, HISTORY_BYTES_MAX)?;
                     Ok(history.map(|history| convert::history(id, page, history)).map_err(rejected))
                 })
             }
-            Command::Conversations { cursor, limit } => {
+            Command::Conversations { cursor, limit, filter } => {
                 let (after, scheduler) = (parse_cursor(cursor.as_deref())?.map(Useq::new), self.scheduler.clone());
                 let limit = page_len(limit, CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX) as usize;
                 Box::new(move |state| {
-                    let page = scheduler.timed(&user, || state.conversations(&user, after, limit, PAGE_BYTES_MAX))?;
+                    let page = scheduler
+                        .timed(&user, || state.matching_conversations(&user, &filter, after, limit, PAGE_BYTES_MAX))?;
                     Ok(page.map(convert::conversation_list).map_err(rejected))
                 })
             }
@@ -74,6 +76,15 @@ impl Home {
                         .receipts(&user, id, cseq, after)?
                         .map(|page| convert::receipts(id, page))
                         .map_err(rejected))
+                })
+            }
+            Command::Blocks { cursor } => {
+                let (from, scheduler) = (convert::blocks_cursor(cursor)?, self.scheduler.clone());
+                Box::new(move |state| {
+                    let page =
+                        scheduler.timed(&user, || state.blocked_users(&user, from, BLOCKS_PAGE_LEN))?.map_err(rejected);
+                    Ok(page
+                        .map(|page| Answer::Blocks { users: page.users, next: page.next.map(|next| next.to_string()) }))
                 })
             }
             Command::Pins { conversation } => {

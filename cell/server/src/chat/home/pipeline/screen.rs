@@ -261,7 +261,7 @@ fn screened(job: &Job) -> Option<Screened> {
         Change::Edit(edit) => Some(Screened::Edit(edit)),
         Change::MakeGroup(make) => Some(Screened::MakeGroup(make, Vec::new())),
         Change::Members(add) if add.change == MemberChange::Add => Some(Screened::Add(add, Vec::new())),
-        Change::Members(_) | Change::Plain(_) | Change::Upload(_) => None,
+        Change::Members(_) | Change::Plain(_) | Change::Identified(_) | Change::Upload(_) => None,
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use cell_api::op::SearchStep;
 use cell_api::{Json, Outcome};
 use cell_core::scan::{Matcher, PageLimits, Scan, ScanResult, Span};
+use cell_core::view::ReplyCounts;
 use cell_core::{Error, State};
 use cell_protocol::{Failure, SearchFilter};
 use cell_raft::runtime::run_blocking;
@@ -38,6 +39,7 @@ impl Home {
         match step {
             SearchStep::Messages { user, filter, newest, count, bytes, work } => {
                 let (room, work) = (PageLimits { count, bytes }, work.min(WORK_MAX));
+                // Release 0.2.0 ignores the counts, which follow the result.
                 Ok(Json::pack(&self.find(id, Query { reader: Some(user), filter, newest, room, work }).await?))
             }
             // This step is not scheduled: each cell queries a message once, so the work is proportional to that of the
@@ -49,7 +51,7 @@ impl Home {
         }
     }
 
-    pub(super) async fn find(&self, id: ConversationId, query: Query) -> Result<ScanResult, Failure> {
+    pub(super) async fn find(&self, id: ConversationId, query: Query) -> Result<(ScanResult, ReplyCounts), Failure> {
         let Query { reader, filter, newest, room, work } = query;
         // The backend has a share for each conversation, as if that were a user.
         let payer = reader.clone().unwrap_or_else(|| id.to_string().parse().expect("an ID is short and printable"));
@@ -61,7 +63,8 @@ impl Home {
         let find = move |scan: Scan| scheduler.timed(&payer, || scan.find(&matcher, room));
         let matches = self.scan(reader.as_ref(), id, span, find).await?;
         turn.end(matches.bytes as usize);
-        Ok(matches)
+        let replies = self.replica.query(|state| state.reply_counts(id, &matches.messages));
+        Ok((matches, replies.ok_or_else(|| Failure::misrouted(STOPPED))?))
     }
 
     async fn scan<T: Send + 'static>(

@@ -75,7 +75,7 @@ fn a_write_with_a_token_from_before_an_erasure_is_refused() {
             let (session, request) = (SessionId(1), RequestId(1));
             let (trace, command) = (
                 TraceId(7, request),
-                HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on: true }),
+                HomeCommand::Client(cell_protocol::Command::Block { user: user("bob"), on: true, mid: None }),
             );
             let command =
                 ToHome::Command { session, trace, request, user: user("alice"), command, issued_at: Some(issued_at) };

@@ -8,26 +8,53 @@ use cell_api::{Outcome, model};
 use cell_core::Command;
 use cell_core::record::{BackendCommand, ChangeMembers, CreateGroup, DataChange, UpdateGroup};
 use cell_protocol::{ErrorCode, Failure};
-use cell_types::{Body, ConversationId, ConversationKind, MemberChange, MemberRole, MessageId, UserId};
+use cell_types::{
+    Attributes, Body, ConversationId, ConversationKind, Cseq, MemberChange, MemberRole, MessageId, UserId,
+};
 
 use crate::chat::home::service::Home;
 
 impl Home {
-    pub(super) async fn create_group(&self, id: ConversationId, group: NewGroup) -> Outcome {
+    pub(super) async fn create_group(
+        &self,
+        id: ConversationId,
+        group: NewGroup,
+        attributes: Option<Attributes>,
+    ) -> Outcome {
         let NewGroup { mid, name, users, owner, key, data, history } = group;
         let _growing = self.pacing.mark_growing(id);
         let excluded = self.blockers_of_owner(owner.as_ref(), &users).await?;
         let data = data.filter(|data| !is_null(data));
         let create = CreateGroup { mid, name, history, users, owner, key, data, left_out: excluded };
-        self.perform(BackendCommand::CreateGroup(create)).await
+        match attributes {
+            Some(attributes) => self.perform(BackendCommand::CreateGroupWith(create, attributes)).await,
+            None => self.perform(BackendCommand::CreateGroup(create)).await,
+        }
     }
 
     pub(super) async fn list_members(&self, id: ConversationId, cursor: Option<String>, limit: u32) -> Outcome {
-        let after = cursor.map(|cursor| cursor.parse()).transpose();
-        let after = after.map_err(|_| invalid("`cursor` must be the `next` of an earlier page"))?;
+        let after = position(cursor)?;
         let page = self.read_confirmed(|state| state.all_members(id, after, limit as usize)).await?;
         let members = page.items.into_iter().map(|(user, role)| model::Member { user, role }).collect();
         Ok(Json::of(&model::Members { members, next: page.next.map(|next| next.to_string()) }))
+    }
+
+    pub(super) async fn list_receipts(
+        &self,
+        conv: ConversationId,
+        cseq: Cseq,
+        cursor: Option<String>,
+        limit: u32,
+    ) -> Outcome {
+        let after = position(cursor)?;
+        let page = self.read_confirmed(|state| state.all_receipts(conv, cseq, after, limit as usize)).await?;
+        let receipts =
+            page.items.into_iter().map(|one| model::Receipt { user: one.user, read: one.read, dlvd: one.read });
+        Ok(Json::of(&model::Receipts {
+            conv,
+            receipts: receipts.collect(),
+            next: page.next.map(|next| next.to_string()),
+        }))
     }
 
     /// Commits the change in parts. A retry continues where an interrupted request stopped.
@@ -74,13 +101,20 @@ pub(super) fn update(
     mid: MessageId,
     name: Option<String>,
     data: Option<Body>,
-) -> BackendCommand {
+) -> UpdateGroup {
     let data = match data {
         None => DataChange::Keep,
         Some(data) if is_null(&data) => DataChange::Remove,
         Some(data) => DataChange::Set(data),
     };
-    BackendCommand::UpdateGroup(UpdateGroup { conversation, mid, name, data })
+    UpdateGroup { conversation, mid, name, data }
+}
+
+fn position(cursor: Option<String>) -> Result<Option<u64>, Failure> {
+    cursor
+        .map(|cursor| cursor.parse())
+        .transpose()
+        .map_err(|_| invalid("`cursor` must be the `next` of an earlier page"))
 }
 
 fn check_change(change: MemberChange, users: &[UserId], role: Option<MemberRole>) -> Result<(), Failure> {

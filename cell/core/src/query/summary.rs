@@ -1,0 +1,69 @@
+//! A member's view of one conversation, from the rows at the member's home.
+
+use std::sync::Arc;
+
+use cell_types::ConversationKind;
+
+use crate::hidden::HiddenMessages;
+use crate::row::{GroupView, GroupViewKey, LabelsKey, Member, MemberKey, SettingsView, SettingsViewKey};
+use crate::state::Error;
+use crate::stored::{ConversationSummary, Counterpart, Labels, OwnSettings};
+use crate::tables::{Tables, expect_row};
+
+impl Tables {
+    /// Its `last` is empty.
+    pub(crate) fn summary(&self, at: MemberKey) -> Result<ConversationSummary, Error> {
+        let member = expect_row(self.members.get(&at)?, "member")?;
+        let (group, view) = (self.group_view(at)?, self.settings_view(at, &member)?);
+        let Member { ref with, head, read, peer_read, peer_delivered, ttl, eseq, .. } = *member;
+        let has_peer = at.conversation.kind() == ConversationKind::Direct && with.key() != at.user;
+        let has_heads = group.as_ref().is_some_and(|group| group.first_head.is_some());
+        let standing = member.details.unwrap_or_default().standing;
+        let hidden = view.iter().map(|view| &view.hidden).flat_map(HiddenMessages::runs);
+        Ok(ConversationSummary {
+            id: at.conversation,
+            with: match &group {
+                Some(group) => Counterpart::Group { name: group.name.clone(), members: group.members },
+                None => Counterpart::User(with.clone()),
+            },
+            // The user's own message is marked as read at once, but the head that covers it arrives only with the next round.
+            head: if has_heads { head.max(read) } else { head },
+            read,
+            unread: self.unread(&member, view.as_deref()),
+            mentions: member.uncounted.count(read, head, hidden.chain(member.mentions.gaps()), self.position.log_time),
+            peer: has_peer.then(|| (peer_read, peer_delivered.max(peer_read))),
+            own: view.as_ref().map(|view| view.settings()).unwrap_or_default(),
+            ttl,
+            standing,
+            eseq: (has_heads || standing.is_large).then_some(eseq),
+            labels: match member.details {
+                Some(known) if known.has_labels => self.labels_of(at)?,
+                _ => Labels { data: group.and_then(|group| group.data.clone()), ..Labels::default() },
+            },
+            last: Vec::new(),
+        })
+    }
+
+    pub(super) fn labels_of(&self, MemberKey { user, conversation }: MemberKey) -> Result<Labels, Error> {
+        Ok(self.labels.get(&LabelsKey { user, conversation })?.map(Arc::unwrap_or_clone).unwrap_or_default())
+    }
+
+    pub(super) fn group_view(
+        &self,
+        MemberKey { user, conversation }: MemberKey,
+    ) -> Result<Option<Arc<GroupView>>, Error> {
+        match conversation.kind() {
+            ConversationKind::Direct => Ok(None),
+            ConversationKind::Group => self.group_views.get(&GroupViewKey { user, conversation }),
+        }
+    }
+
+    pub(super) fn settings_view(&self, at: MemberKey, member: &Member) -> Result<Option<Arc<SettingsView>>, Error> {
+        let key = SettingsViewKey { user: at.user, conversation: at.conversation };
+        if member.has_settings_view { self.settings_views.get(&key) } else { Ok(None) }
+    }
+
+    pub(crate) fn own_settings(&self, at: MemberKey, member: &Member) -> Result<OwnSettings, Error> {
+        Ok(self.settings_view(at, member)?.map(|view| view.settings()).unwrap_or_default())
+    }
+}

@@ -1,0 +1,79 @@
+//! A client's write whose opposite can follow it, with the `mid` that keeps a late retry from undoing that.
+
+use cell_types::{ConversationId, Level, MessageId, Notify, Tag, UserId};
+use serde::{Deserialize, Serialize};
+
+use super::{Amend, Arrange, Block, Command, Pin, SetTimer, ShowPresence};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identified {
+    pub mid: Option<MessageId>,
+    pub write: Write,
+}
+
+/// Variants are only appended.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Write {
+    React(Amend),
+    Pin(Pin),
+    SetTimer(SetTimer),
+    Block(Block),
+    Arrange(Arrange, Marks),
+    ShowPresence(ShowPresence),
+    ReadAll(ReadAll),
+}
+
+/// The settings of a conversation that [`Arrange`] lacks. `None` leaves one unchanged.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Marks {
+    pub marked: Option<bool>,
+    pub notify: Option<Notify>,
+}
+
+/// Reads a user's conversations, a part in each command. Runs at the user's home.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReadAll {
+    pub user: UserId,
+    pub tag: Option<Tag>,
+}
+
+impl Identified {
+    /// The log command for a cell at this level. Below [`Level::VIEWS`], the `mid` is ignored.
+    pub fn into_command(self, level: Level) -> Command {
+        match self.write {
+            _ if self.mid.is_some() && level >= Level::VIEWS => Command::Identified(Box::new(self)),
+            Write::React(react) => Command::Amend(react),
+            Write::Pin(pin) => Command::Pin(pin),
+            Write::SetTimer(set) => Command::SetTimer(set),
+            Write::Block(block) => Command::Block(block),
+            Write::Arrange(arrange, marks) if marks == Marks::default() => Command::Arrange(arrange),
+            Write::ShowPresence(show) => Command::ShowPresence(show),
+            Write::Arrange(..) | Write::ReadAll(_) => Command::Identified(Box::new(self)),
+        }
+    }
+}
+
+impl Write {
+    pub(crate) fn user(&self) -> &UserId {
+        match self {
+            Self::React(Amend { by: user, .. })
+            | Self::Pin(Pin { by: user, .. })
+            | Self::SetTimer(SetTimer { by: user, .. })
+            | Self::Block(Block { by: user, .. })
+            | Self::Arrange(Arrange { user, .. }, _)
+            | Self::ShowPresence(ShowPresence { user, .. })
+            | Self::ReadAll(ReadAll { user, .. }) => user,
+        }
+    }
+
+    /// The conversation whose home executes it. `None` if the user's home does.
+    pub(crate) fn conversation(&self) -> Option<ConversationId> {
+        match self {
+            Self::React(Amend { conversation, .. })
+            | Self::Pin(Pin { conversation, .. })
+            | Self::SetTimer(SetTimer { conversation, .. }) => Some(*conversation),
+            Self::Block(block) => Some(ConversationId::direct(&block.by, &block.user)),
+            Self::Arrange(..) | Self::ShowPresence(_) | Self::ReadAll(_) => None,
+        }
+    }
+}

@@ -1,0 +1,287 @@
+//! Each member's view of a conversation, across cells.
+
+mod random;
+
+use std::time::Duration;
+
+use cell_types::*;
+
+use super::TwoCells;
+use crate::record::*;
+use crate::stored::{ConversationSummary, MailboxKind};
+use crate::tests::test_cell::*;
+use crate::view::{History, HistoryPage, MailboxPage};
+use crate::{Command, Rejection, Reply};
+
+const FOUR: [&str; 4] = ["alice", "bob", "carol", "dave"];
+
+fn tag(text: &str) -> Tag {
+    text.parse().unwrap()
+}
+
+fn mentioning(name: &str) -> String {
+    format!(r#"{{"text":"hi","mentions":["{name}"]}}"#)
+}
+
+impl TwoCells {
+    fn at_level(level: Level) -> Self {
+        let mut two = Self::new();
+        two.raise_to(level);
+        two
+    }
+
+    fn raise_to(&mut self, level: Level) {
+        self.cells.iter_mut().for_each(|cell| assert_eq!(cell.apply(Activate { level }), Reply::Done));
+    }
+
+    fn pass(&mut self, millis: u64) {
+        for cell in &mut self.cells {
+            cell.wait(Duration::from_millis(millis));
+            cell.apply(Command::RemoveExpired);
+        }
+    }
+
+    /// A group of the four users and this many others, which Alice owns.
+    fn team(&mut self, key: &str, others: usize) -> ConversationId {
+        let users =
+            FOUR[1..].iter().map(|name| user(name)).chain((0..others).map(|n| user(&format!("u{n}")))).collect();
+        let create = CreateGroup {
+            mid: MessageId::from_u128(1),
+            name: key.to_owned(),
+            history: GroupHistory::Join,
+            users,
+            owner: Some(user("alice")),
+            key: Some(key.to_owned()),
+            data: None,
+            left_out: Vec::new(),
+        };
+        let id = create.conversation();
+        assert_eq!(
+            self.home(id.home()).apply(Command::from(BackendCommand::CreateGroup(create))),
+            Reply::Created { conversation: id }
+        );
+        id
+    }
+
+    fn reply_in(&mut self, id: ConversationId, from: &str, text: &str, re: Option<Cseq>) -> Reply {
+        let home = self.home(id.home());
+        let send = SendMessage { to: Recipient::Conversation(id), re, ..home.message(from, from, text) };
+        home.apply(Command::Send(send))
+    }
+
+    fn write(&mut self, mid: Option<u128>, write: Write) -> Reply {
+        let key = write.conversation().map_or(write.user().placement(), ConversationId::home);
+        let command = Identified { mid: mid.map(MessageId::from_u128), write }.into_command(Level::NEWEST);
+        std::iter::repeat_with(|| self.home(key).apply(command.clone()))
+            .find(|reply| *reply != Reply::InProgress)
+            .unwrap()
+    }
+
+    fn mark(&mut self, name: &str, conversation: ConversationId) -> Reply {
+        let arrange = Arrange { user: user(name), conversation, mute_until: None, archived: None };
+        self.write(None, Write::Arrange(arrange, Marks { marked: Some(true), notify: None }))
+    }
+
+    /// The user's list, read in pages of two.
+    fn matching(&mut self, name: &str, filter: &ListFilter) -> (Vec<ConversationSummary>, u64) {
+        let (state, mut all, mut after) = (&self.home(user(name).placement()).state, Vec::new(), None);
+        loop {
+            let page = state.matching_conversations(&user(name), filter, after, 2, usize::MAX).unwrap().unwrap();
+            all.extend(page.conversations);
+            after = page.next;
+            if after.is_none() {
+                return (all, page.unread);
+            }
+        }
+    }
+
+    fn view(&mut self, name: &str, id: ConversationId) -> Option<ConversationSummary> {
+        self.matching(name, &ListFilter { conversation: Some(id), ..ListFilter::default() }).0.pop()
+    }
+
+    fn history_of(
+        &mut self,
+        name: &str,
+        id: ConversationId,
+        page: HistoryPage,
+        limit: usize,
+    ) -> Result<History, Rejection> {
+        self.home(id.home()).state.history(&user(name), id, page, limit, usize::MAX).unwrap()
+    }
+
+    fn entries_of(&mut self, name: &str) -> Vec<crate::stored::MailboxEntry> {
+        let state = &self.home(user(name).placement()).state;
+        let MailboxPage::Entries(entries) = state.mailbox(&user(name), Useq::ZERO, usize::MAX, usize::MAX).unwrap()
+        else {
+            panic!("trimmed")
+        };
+        entries.into_iter().map(|(_, entry)| (*entry).clone()).collect()
+    }
+}
+
+#[test]
+fn a_late_retry_gets_its_first_answer_and_undoes_nothing() {
+    let mut two = TwoCells::at_level(Level::NEWEST);
+    two.send("alice", "bob", "1");
+    two.deliver(0);
+    let (by, conversation, cseq) = (user("alice"), direct("alice", "bob"), Cseq::new(1));
+    let writes = |on: bool| {
+        let change = AmendKind::React { reaction: "+1".parse().unwrap(), on };
+        [
+            Write::React(Amend { by: by.clone(), conversation, cseq, change }),
+            Write::Pin(Pin { by: by.clone(), conversation, cseq, on }),
+            Write::SetTimer(SetTimer { by: by.clone(), conversation, ttl: Ttl::try_from(u64::from(on) * 60_000).ok() }),
+            Write::Block(Block { by: by.clone(), user: user("bob"), on }),
+            Write::Arrange(
+                Arrange { user: by.clone(), conversation, mute_until: None, archived: Some(on) },
+                Marks::default(),
+            ),
+            Write::ShowPresence(ShowPresence {
+                user: by.clone(),
+                to: if on { Audience::Nobody } else { Audience::Everybody },
+            }),
+        ]
+    };
+    for (mid, (off, on)) in (1..).zip(writes(false).into_iter().zip(writes(true))) {
+        // The first one changes nothing, and is remembered all the same.
+        let first = two.write(Some(mid), off.clone());
+        two.write(Some(100 + mid), on.clone());
+        two.deliver(0);
+        let before = two.entries_of("alice");
+
+        assert_eq!(two.write(Some(mid), off), first);
+        assert_eq!(two.write(Some(mid), on), rejected(Rejection::MidReuse));
+        two.deliver(0);
+        assert_eq!(two.entries_of("alice"), before);
+    }
+}
+
+#[test]
+fn a_read_clears_an_earlier_mark_but_not_a_later_one() {
+    let mut two = TwoCells::at_level(Level::NEWEST);
+    let conversation = two.team("team", 0);
+    two.reply_in(conversation, "alice", "1", None);
+    two.deliver(0);
+    for name in FOUR {
+        let read = MarkRead { reader: user(name), conversation, upto: Cseq::new(1) };
+        two.home(conversation.home()).apply(read.clone());
+        two.pass(1);
+        two.mark(name, conversation);
+        two.deliver(1);
+        assert!(two.view(name, conversation).unwrap().own.marked, "{name}");
+
+        two.pass(1);
+        two.home(conversation.home()).apply(read);
+        two.deliver(1);
+        assert!(!two.view(name, conversation).unwrap().own.marked, "{name}");
+    }
+}
+
+#[test]
+fn reading_everything_reaches_the_peers() {
+    let mut two = TwoCells::at_level(Level::NEWEST);
+    let peers: Vec<String> = (0..10).map(|n| format!("u{n}")).collect();
+    for peer in &peers {
+        two.send(peer, "alice", "1");
+    }
+    two.deliver(0);
+
+    assert_eq!(two.write(Some(1), Write::ReadAll(ReadAll { user: user("alice"), tag: None })), Reply::Done);
+
+    assert_eq!(two.matching("alice", &ListFilter::default()).1, 0);
+    two.deliver(1);
+    for peer in &peers {
+        assert_eq!(two.view(peer, direct(peer, "alice")).unwrap().peer, Some((Cseq::new(1), Cseq::new(1))));
+    }
+}
+
+#[test]
+fn a_large_group_sends_one_state_in_five_seconds_and_the_last_one_is_current() {
+    let mut two = TwoCells::at_level(Level::NEWEST);
+    let id = two.team("town", 260);
+    two.deliver(0);
+    for n in 0..40 {
+        two.home(id.home()).apply(members("alice", id, MemberChange::Add, &[&format!("new{n}")]));
+        two.deliver_round(&mut 0);
+        two.pass(300);
+    }
+    two.deliver(0);
+
+    for name in FOUR {
+        let state = |entry: crate::stored::MailboxEntry| match entry.kind {
+            MailboxKind::Summary { summary, is_new: false } => Some((entry.at, summary.with)),
+            _ => None,
+        };
+        let states: Vec<_> = two.entries_of(name).into_iter().filter_map(state).collect();
+        assert!(
+            states.len() > 2 && states.is_sorted_by(|one, next| one.0.plus(Duration::from_secs(5)) <= next.0),
+            "{states:?}"
+        );
+        assert_eq!(
+            states.last().unwrap().1,
+            crate::stored::Counterpart::Group { name: "town".to_owned(), members: 304 }
+        );
+    }
+}
+
+#[test]
+fn each_notice_is_on_one_page_and_a_newcomer_sees_none_from_before() {
+    let mut two = TwoCells::at_level(Level::NEWEST);
+    let id = two.team("team", 0);
+    for name in ["u1", "u2", "u3"] {
+        two.home(id.home()).apply(members("alice", id, MemberChange::Add, &[name]));
+        two.reply_in(id, "alice", "1", None);
+    }
+    two.write(None, Write::SetTimer(SetTimer { by: user("alice"), conversation: id, ttl: Ttl::try_from(60_000).ok() }));
+
+    let mut places = |name, page, limit| -> Vec<u64> {
+        two.history_of(name, id, page, limit).unwrap().notices.iter().map(|notice| notice.after.get()).collect()
+    };
+    assert_eq!(places("bob", HistoryPage::Newest, 1), [2, 3]);
+    assert_eq!(places("bob", HistoryPage::Before(Cseq::new(3)), 2), [0, 1]);
+    assert_eq!(places("bob", HistoryPage::After(Cseq::new(3)), 2), [3]);
+    assert_eq!(places("bob", HistoryPage::Since(Eseq::new(2)), 1), [1]);
+    assert_eq!(places("u2", HistoryPage::Newest, 50), [1, 2, 3]);
+}
+
+#[test]
+fn an_empty_history_has_its_notices_until_it_is_cleared() {
+    let mut two = TwoCells::at_level(Level::NEWEST);
+    let id = two.team("team", 0);
+    let add = |two: &mut TwoCells, name| {
+        two.pass(1_000);
+        two.home(id.home()).apply(members("alice", id, MemberChange::Add, &[name]));
+    };
+    let count = |two: &mut TwoCells, page| two.history_of("bob", id, page, 50).unwrap().notices.len();
+    add(&mut two, "u1");
+    assert_eq!(count(&mut two, HistoryPage::Before(Cseq::new(1))), 1);
+
+    two.reply_in(id, "alice", "1", None);
+    add(&mut two, "u2");
+    two.home(id.home()).apply(Clear { by: user("bob"), conversation: id, upto: Cseq::new(1) });
+    assert_eq!(count(&mut two, HistoryPage::Newest), 0);
+    add(&mut two, "u3");
+    assert_eq!(count(&mut two, HistoryPage::Newest), 1);
+}
+
+#[test]
+fn a_change_to_a_message_from_when_the_group_was_small_reaches_the_devices() {
+    for name in &FOUR[1..] {
+        let mut two = TwoCells::at_level(Level::NEWEST);
+        let id = two.team("town", 250);
+        (0..3).for_each(|_| drop(two.reply_in(id, "alice", &mentioning(name), None)));
+        two.home(id.home()).apply(members("alice", id, MemberChange::Add, &["x", "y", "z"]));
+        two.deliver(0);
+
+        let edit = AmendKind::Edit { mid: MessageId::from_u128(99), body: body("1") };
+        for (cseq, change, counts) in [(1, edit, (3, 2)), (2, AmendKind::Delete, (2, 1))] {
+            two.home(id.home()).apply(Amend { by: user("alice"), conversation: id, cseq: Cseq::new(cseq), change });
+            two.deliver(0);
+            let state = |entry: crate::stored::MailboxEntry| match entry.kind {
+                MailboxKind::Summary { summary, .. } => Some((summary.unread, summary.mentions)),
+                _ => None,
+            };
+            assert_eq!(two.entries_of(name).into_iter().rev().find_map(state), Some(counts), "{name}");
+        }
+    }
+}
