@@ -44,8 +44,12 @@ impl Transfers {
         let content = info.content.ok_or_else(|| Failure::new(ErrorCode::NotFound, "the file is not uploaded"))?;
         let (object, content_type) = (Object { key, upload: content.upload }, content.media_type.as_str());
         let disposition = headers::disposition(content.media_type, &info.name);
+        // A player seeks at the URL to which it was redirected, and that would have expired.
+        let is_playback =
+            head.headers.contains_key(RANGE) && matches!(content_type.split_once('/'), Some(("audio" | "video", _)));
         // The store's URL would be valid only for GET.
         if self.files.redirect
+            && !is_playback
             && head.method == Method::GET
             && let Some(url) = self.presign(object, content_type, &disposition).await?
         {

@@ -244,6 +244,9 @@ async fn downloads_are_redirected(site: &FileCluster, endpoint: &str) -> anyhow:
         assert_eq!((reply.header("content-type"), reply.header("content-disposition")), (media_type, &*disposition));
         assert_eq!(reply.body, bytes);
     }
+    let song = site.download_url(&site.upload("a.flac", b"fLaC\0\0\0\x22").await?).await?;
+    curl(&format!("{}{song}", site.gateway), &[]).await?.expect(307)?;
+    assert_eq!(curl(&format!("{}{song}", site.gateway), &["--range", "0-3"]).await?.expect(206)?.body, b"fLaC");
     assert!(curl(&site.client, &[]).await?.header("content-security-policy").contains(endpoint));
     Ok(())
 }
