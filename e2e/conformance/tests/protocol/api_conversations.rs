@@ -114,6 +114,8 @@ async fn a_keyed_group_has_data_and_is_deleted(t: &ApiCluster) -> anyhow::Result
 
     t.api.patch(&path, json!({"data": "paid"})).await?.ok()?;
     t.api.patch(&path, json!({"name": "Paid"})).await?.ok()?;
+    let state = ann.event().await?;
+    assert_eq!((&state["k"], &state["data"]), (&json!("state"), &json!("paid")), "{state}");
     let renamed = ann.event().await?;
     assert_eq!((&renamed["k"], renamed.get("by")), (&json!("rename"), None), "{renamed}");
     await_listed(&t.api, &users, Some(&json!("paid"))).await?;

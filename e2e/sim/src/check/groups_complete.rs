@@ -107,6 +107,7 @@ fn by_group(mailbox: &Mailbox) -> BTreeMap<ConversationId, Vec<GroupEvent<'_>>> 
     for (_, entry) in &mailbox.entries {
         let (id, event) = match &entry.kind {
             MailboxKind::Group { conversation, .. } => (conversation, GroupEvent::Introduced),
+            MailboxKind::Summary { summary, is_new: true } => (&summary.id, GroupEvent::Introduced),
             MailboxKind::Message { conversation, message } => (conversation, GroupEvent::Message(message.cseq)),
             MailboxKind::Member { conversation, user, change, ts, .. } => {
                 (conversation, GroupEvent::Member(user, *change, *ts))

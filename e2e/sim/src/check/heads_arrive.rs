@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use cell_core::stored::MailboxKind;
-use cell_types::{ConversationId, Cseq, MemberChange, Timestamp, UserId};
+use cell_types::{ConversationId, ConversationKind, Cseq, MemberChange, Timestamp, UserId};
 
 use super::truth::{Conversation, Mailbox};
 use super::{Check, Truth, Violation, name};
@@ -97,6 +97,10 @@ fn group_views(user: &UserId, mailbox: &Mailbox) -> Result<BTreeMap<Conversation
             }
             MailboxKind::Group { conversation, .. } => {
                 groups.entry(*conversation).or_default().is_member = Some((true, Timestamp::from_millis(0)));
+                continue;
+            }
+            MailboxKind::Summary { summary, is_new: true } if summary.id.kind() == ConversationKind::Group => {
+                groups.entry(summary.id).or_default().is_member = Some((true, Timestamp::from_millis(0)));
                 continue;
             }
             MailboxKind::Member { conversation, user: member, change, ts, .. } if member == user => {

@@ -128,12 +128,13 @@ impl Check for SeenOnce {
             }
         }
         for (user, mailbox) in &truth.mailboxes {
-            let mut later_heads = BTreeSet::new();
+            let (mut later_heads, mut later_states) = (BTreeSet::new(), BTreeSet::new());
             for (useq, entry) in mailbox.entries.iter().rev() {
                 let stored = key_of_entry(&entry.kind);
-                let is_replaced = matches!(&stored, EntryKey::Head(of, _) | EntryKey::Message(of, _) | EntryKey::Amended(of, _) if later_heads.contains(of));
+                let is_replaced = matches!(&stored, EntryKey::Head(of, _) | EntryKey::Message(of, _) | EntryKey::Amended(of, _) if later_heads.contains(of))
+                    || matches!(stored, EntryKey::State(of) if !later_states.insert(of));
                 if !is_replaced && self.skipped.contains(&(user.clone(), useq.get())) {
-                    return Err(format!("{}'s entry {useq} was skipped, and no head replaces {stored:?}", name(user)));
+                    return Err(format!("{}'s entry {useq} was skipped, and nothing replaces {stored:?}", name(user)));
                 }
                 if let EntryKey::Head(group, _) = stored {
                     later_heads.insert(group);

@@ -27,19 +27,22 @@ fn messages_from_the_home_keep_the_bytes_of_level_6() {
 #[test]
 fn every_event_and_answer_of_the_protocol_crosses_both_kinds_of_link() {
     let (session, request) = (SessionId(1), RequestId(2));
-    let examples = include_str!("../../../../../protocol/golden/server_valid.jsonl").lines().filter_map(|line| {
+    let lines = include_str!("../../../../../protocol/golden/server_valid.jsonl").lines();
+    let example = |line| {
         let example: serde_json::Value = serde_json::from_str(line).unwrap();
         match parse_server(example["frame"].as_str().unwrap()).unwrap() {
             ServerFrame::Event(event) => Some(FromHome::Events { session, events: vec![event] }),
             ServerFrame::Answer { answer, .. } => Some(FromHome::Response { session, request, result: Ok(answer) }),
             _ => None,
         }
-    });
+    };
     let errors =
         ErrorCode::ALL.map(|code| FromHome::Response { session, request, result: Err(Failure::new(code, "why")) });
 
-    for message in examples.chain(errors).map(Downstream::Session) {
-        for peer in [Level::OLDEST, Level::NEWEST] {
+    // The later lines need level 7, which a cluster does not reach while it has an older peer.
+    for (peer, count) in [(Level::OLDEST, 90), (Level::NEWEST, usize::MAX)] {
+        let examples = lines.clone().take(count).filter_map(example);
+        for message in examples.chain(errors.clone()).map(Downstream::Session) {
             assert_eq!(
                 Downstream::take(&message.clone().append(Vec::new(), peer), peer).unwrap(),
                 (message.clone(), &[][..])
