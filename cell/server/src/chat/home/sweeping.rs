@@ -1,5 +1,6 @@
 //! The leader's retention sweep over all users and conversations, which removes old data.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use cell_core::record::Sweep;
 use cell_core::{Command, Reply};
 use cell_raft::Unavailable;
 use cell_types::Level;
+use futures_util::FutureExt;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 use super::service::Home;
@@ -26,6 +28,8 @@ const PAUSE_MIN: Duration = Duration::from_millis(25);
 /// shorter than `AWAITED_MAX`.
 const REST_MULTIPLE: u32 = 2;
 const AWAITED_MAX: Duration = Duration::from_secs(1);
+
+const LEVEL_CHECK: Duration = Duration::from_millis(250);
 
 /// Lets an erasure request a sweep before it is due.
 #[derive(Default)]
@@ -47,6 +51,22 @@ impl Home {
         drop(tokio::time::timeout(AWAITED_MAX * (REST_MULTIPLE + 1), is_over).await);
     }
 
+    /// Returns when the cell is raised to level 7, whose indexes a sweep builds for older rows. Never returns in a replica that has
+    /// started at that level, because a sweep would slow its start or a failover.
+    async fn upgraded(&self) {
+        // The level is lower until the volume is open.
+        while self.replica.level() < Level::OLDEST {
+            sleep(LEVEL_CHECK).await;
+        }
+        if self.replica.level() >= Level::VIEWS {
+            return std::future::pending().await;
+        }
+        let mut changes = self.cell_changed.subscribe();
+        while self.replica.level() < Level::VIEWS {
+            changes.changed().await.expect("the home keeps the sender");
+        }
+    }
+
     pub(super) async fn sweep(self: Arc<Self>) {
         let mut ticks = interval(PERIOD);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -54,26 +74,19 @@ impl Home {
         ticks.tick().await;
         // Kept when a sweep is interrupted. Otherwise the last keys of a large cell might never be swept.
         let mut from = Vec::new();
-        let mut is_upgraded = false;
+        let mut upgraded = pin!(self.upgraded().fuse());
         loop {
             let requested = async {
                 let last = *self.sweeps.last.borrow();
                 sleep(last.map_or(Duration::ZERO, |(_, took)| took * REST_MULTIPLE)).await;
                 self.sweeps.requested.notified().await;
             };
-            // The sweep builds the indexes of level 7 for older rows.
-            let upgraded = async {
-                let mut changes = self.cell_changed.subscribe();
-                while is_upgraded || self.replica.level() < Level::VIEWS || !self.is_leader() {
-                    changes.changed().await.expect("the home keeps the sender");
-                }
-            };
             tokio::select! {
-                            biased;
-                            _ = ticks.tick() => {}
-                            () = requested => {}
-            () = upgraded => is_upgraded = true,
-                        }
+                biased;
+                _ = ticks.tick() => {}
+                () = requested => {}
+                () = &mut upgraded => {}
+            }
             let began = Instant::now();
             if !self.is_leader() {
                 continue;
