@@ -172,7 +172,8 @@ async fn restrictions_stop_only_clients(t: &ApiCluster) -> anyhow::Result<()> {
     t.api.put(&restrictions, json!({})).await?.ok()?;
     assert_eq!(bob.request(to_conversation(&id, &mid(), "hi")).await?["cseq"], 2);
     bob.wait_event(|event| event["k"] == "msg" && event["cseq"] == 2).await?;
-    assert_eq!(t.api.get(&path).await?.ok()?["eseq"], 4);
+    let eseq = &t.api.get(&path).await?.ok()?["eseq"];
+    assert_eq!(eseq, 6, "the creation, two messages, a report and two changes of restrictions");
     Ok(())
 }
 

@@ -46,7 +46,12 @@ async fn check(name: &str) -> anyhow::Result<()> {
     api.wait_ready().await?;
 
     for (path, response) in &recorded.reads {
-        assert_includes(&api.get(path).await?.ok()?, response, path);
+        let mut actual = api.get(path).await?.ok()?;
+        // At level 7, a group takes one event to tell its members their roles.
+        if let Some(eseq) = response["eseq"].as_u64().filter(|eseq| actual["eseq"] == eseq + 1) {
+            actual["eseq"] = eseq.into();
+        }
+        assert_includes(&actual, response, path);
     }
     for (path, contents) in &recorded.files {
         let link = api.get(path).await?.ok()?;

@@ -113,11 +113,8 @@ async fn the_backup_of_0_2_0_is_verified_and_restored() -> anyhow::Result<()> {
         let device = Poller::new(&cluster.target().await?, user)?;
         let now_ms = device.welcome().await?["now"].as_u64().context("the welcome has no time")?;
         for Query { command, response } in queries.iter().filter(|query| query.command["t"] == "hist") {
-            assert_eq!(
-                stable(&device.request(command.clone()).await?["msgs"], now_ms),
-                stable(&response["msgs"], now_ms),
-                "{command} by {user}"
-            );
+            let actual = device.request(command.clone()).await?;
+            assert_same(&actual["msgs"], &response["msgs"], now_ms, &format!("{command} by {user}"));
         }
     }
     cluster.finish().await
@@ -173,7 +170,7 @@ async fn check_reads(target: &Target, expected: &User, written_ms: u64) -> anyho
             if field == "unread" {
                 continue;
             }
-            assert_eq!(stable(&actual[field], now_ms), stable(value, now_ms), "`{field}` of {command} by {user}");
+            assert_same(&actual[field], value, now_ms, &format!("`{field}` of {command} by {user}"));
         }
         for (listed, recorded) in conversations(&actual).zip(conversations(response)) {
             // A message that was deleted below level 3 still counts.
@@ -187,8 +184,8 @@ async fn check_reads(target: &Target, expected: &User, written_ms: u64) -> anyho
     if frames.iter().any(|frame| frame["why"] == "trimmed") {
         assert!(now_ms > written_ms + MAILBOX_AGE_MAX_MS, "the mailbox of {user} was trimmed early");
     } else {
-        let replayed: Vec<_> = frames.into_iter().filter(|frame| frame["t"] == "ev").collect();
-        assert_eq!(stable(&json!(replayed), now_ms), stable(&json!(events), now_ms), "the mailbox of {user}");
+        let replayed: Vec<_> = frames.into_iter().filter(|frame| frame["t"] == "ev" && frame["k"] != "state").collect();
+        assert_same(&json!(replayed), &json!(events), now_ms, &format!("the mailbox of {user}"));
     }
     Ok(())
 }
@@ -208,6 +205,26 @@ fn count_unread(listed: &Value, queries: &[Query], now_ms: u64) -> anyhow::Resul
             && message["exp"].as_u64().is_none_or(|exp| exp > now_ms)
     };
     Ok(messages.iter().filter(is_unread).count())
+}
+
+fn assert_same(actual: &Value, recorded: &Value, now_ms: u64, what: &str) {
+    let (mut actual, recorded) = (stable(actual, now_ms), stable(recorded, now_ms));
+    remove_additions(&mut actual, &recorded);
+    assert_eq!(actual, recorded, "{what}");
+}
+
+/// Removes the fields that level 7 adds, where the writing version has none.
+fn remove_additions(actual: &mut Value, recorded: &Value) {
+    const ADDED: [&str; 8] = ["eseq", "frozen", "key", "marked", "notify", "replies", "role", "silenced"];
+    match actual {
+        Value::Array(items) => {
+            items.iter_mut().enumerate().for_each(|(at, item)| remove_additions(item, &recorded[at]))
+        }
+        Value::Object(fields) => {
+            fields.retain(|name, _| recorded.get(name).is_some() || !ADDED.contains(&name.as_str()))
+        }
+        _ => {}
+    }
 }
 
 /// Omits what changes with age: message IDs, the mailbox's copies in `last`, the body of an expired message, and unread
