@@ -25,6 +25,11 @@ impl Conversation {
         Ok(Self { id: Value::Null, bodies: Vec::new(), features })
     }
 
+    /// From now on, `welcome` has the feature of the new level.
+    fn expect_new_level(&mut self) {
+        self.features.as_array_mut().into_iter().for_each(|features| features.push("views".into()));
+    }
+
     /// Sends and pins a message, and checks that the history, the pins and a search have it and all earlier ones.
     async fn append(&mut self, target: &Target, step: &str) -> anyhow::Result<()> {
         let (alice, bob) = (Poller::new(target, "alice")?, Poller::new(target, "bob")?);
