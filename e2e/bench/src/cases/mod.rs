@@ -11,6 +11,7 @@ mod operator;
 mod scaling;
 mod search;
 mod soak;
+mod sparse;
 mod tls;
 
 use clap::Subcommand;
@@ -40,6 +41,8 @@ pub(crate) enum Case {
     Search(search::Arguments),
     /// Kill the leader and a follower in turn, under load.
     Soak(soak::Arguments),
+    /// What a message costs with many users, cold rows and several cells. Needs root.
+    Sparse(sparse::Arguments),
     /// What mutual TLS costs.
     Tls(tls::Arguments),
 }
@@ -48,7 +51,7 @@ impl Case {
     pub(crate) fn run(self) -> anyhow::Result<()> {
         let mut runtime = match self {
             // The servers need the other core.
-            Self::Moving(_) | Self::Scaling(_) => Builder::new_current_thread(),
+            Self::Moving(_) | Self::Scaling(_) | Self::Sparse(_) => Builder::new_current_thread(),
             _ => Builder::new_multi_thread(),
         };
         if matches!(self, Self::Operator(_)) {
@@ -68,6 +71,7 @@ impl Case {
             Self::Scaling(arguments) => runtime.block_on(scaling::run(arguments)),
             Self::Search(arguments) => runtime.block_on(search::run(arguments)),
             Self::Soak(arguments) => runtime.block_on(soak::run(arguments)),
+            Self::Sparse(arguments) => runtime.block_on(sparse::run(arguments)),
             Self::Tls(arguments) => runtime.block_on(tls::run(arguments)),
         }
     }

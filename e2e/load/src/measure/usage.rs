@@ -27,7 +27,8 @@ const SECTOR_BYTES: u64 = 512;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Usage {
     pub cpu_ms: u64,
-    /// `write_bytes` of proc_pid_io(5).
+    /// `read_bytes` and `write_bytes` of proc_pid_io(5).
+    pub read_bytes: u64,
     pub written_bytes: u64,
     /// What all processes wrote to the folder's block device. `None` if it has none, as on tmpfs or overlayfs.
     pub device_bytes: Option<u64>,
@@ -45,8 +46,9 @@ impl Meter {
     pub fn start(descendants: &[u32], folder: &Path) -> anyhow::Result<Self> {
         let mut before = of_exited_children(folder)?;
         for pid in descendants {
-            let Counters { own_cpu_ms, children_cpu_ms, written_bytes } = Counters::read(&pid.to_string())?;
+            let Counters { own_cpu_ms, children_cpu_ms, read_bytes, written_bytes } = Counters::read(&pid.to_string())?;
             before.cpu_ms += own_cpu_ms + children_cpu_ms;
+            before.read_bytes += read_bytes;
             before.written_bytes += written_bytes;
         }
         Ok(Self { folder: folder.to_owned(), before })
@@ -58,6 +60,7 @@ impl Meter {
         let since = |after: u64, before| after.checked_sub(before).context("a server's parent did not wait for it");
         Ok(Usage {
             cpu_ms: since(after.cpu_ms, self.before.cpu_ms)?,
+            read_bytes: since(after.read_bytes, self.before.read_bytes)?,
             written_bytes: since(after.written_bytes, self.before.written_bytes)?,
             device_bytes: after.device_bytes.zip(self.before.device_bytes).map(|(after, before)| after - before),
         })
@@ -66,10 +69,10 @@ impl Meter {
 
 /// The bytes include this process's own, which are a few lines of output.
 fn of_exited_children(folder: &Path) -> anyhow::Result<Usage> {
-    let Counters { children_cpu_ms, written_bytes, .. } = Counters::read("self")?;
+    let Counters { children_cpu_ms, read_bytes, written_bytes, .. } = Counters::read("self")?;
     let device_bytes = device_bytes(folder);
     let device_bytes = device_bytes.with_context(|| format!("failed to measure the disk of {}", folder.display()))?;
-    Ok(Usage { cpu_ms: children_cpu_ms, written_bytes, device_bytes })
+    Ok(Usage { cpu_ms: children_cpu_ms, read_bytes, written_bytes, device_bytes })
 }
 
 /// The bytes written to the device since the machine started, including those that were still in the page cache.
@@ -90,6 +93,7 @@ fn device_bytes(folder: &Path) -> anyhow::Result<Option<u64>> {
 struct Counters {
     own_cpu_ms: u64,
     children_cpu_ms: u64,
+    read_bytes: u64,
     written_bytes: u64,
 }
 
@@ -106,10 +110,12 @@ impl Counters {
     fn parse(stat: &str, io: &str) -> Option<Self> {
         let mut fields = stat.rsplit_once(')')?.1.split_whitespace().skip(UTIME_AFTER_NAME);
         let mut next_ms = || Some(fields.next()?.parse::<u64>().ok()? * TICK_MS);
+        let bytes = |name| io.lines().find_map(|line| line.strip_prefix(name))?.parse().ok();
         Some(Self {
             own_cpu_ms: next_ms()? + next_ms()?,
             children_cpu_ms: next_ms()? + next_ms()?,
-            written_bytes: io.lines().find_map(|line| line.strip_prefix("write_bytes: "))?.parse().ok()?,
+            read_bytes: bytes("read_bytes: ")?,
+            written_bytes: bytes("write_bytes: ")?,
         })
     }
 }
@@ -132,8 +138,8 @@ mod tests {
     #[test]
     fn the_time_of_children_is_kept_apart_and_cancelled_writes_are_not_mistaken_for_writes() {
         let stat = "7 (a) b) S 1 7 7 0 -1 4194304 1 0 0 0 250 50 7 3 20 0 1 0 5 6 7";
-        let io = "wchar: 1\ncancelled_write_bytes: 2\nwrite_bytes: 4096\n";
-        let counters = Counters { own_cpu_ms: 3000, children_cpu_ms: 100, written_bytes: 4096 };
+        let io = "wchar: 1\nread_bytes: 512\ncancelled_write_bytes: 2\nwrite_bytes: 4096\n";
+        let counters = Counters { own_cpu_ms: 3000, children_cpu_ms: 100, read_bytes: 512, written_bytes: 4096 };
         assert_eq!(Counters::parse(stat, io), Some(counters));
     }
 }
