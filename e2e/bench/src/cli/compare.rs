@@ -46,7 +46,7 @@ pub(super) struct CompareArguments {
     #[command(flatten)]
     rounds: Rounds,
     /// Rows of the table, separated by commas
-    #[arg(long, value_delimiter = ',', default_value = "throughput,cpu,single,many,disk,group")]
+    #[arg(long, value_delimiter = ',', default_value = "throughput,cpu,single,many,durable,durable-many,disk,group")]
     rows: Vec<Measurement>,
     /// Compare with this other `chatctl` instead of NATS
     #[arg(long, value_name = "PATH")]
@@ -167,8 +167,16 @@ pub(super) async fn nats(arguments: NatsArguments) -> anyhow::Result<Verdict> {
     match workload {
         NatsWorkload::Chat { pairs, inflight, size } => {
             let (warmup, measured) = (Duration::from_secs(2), Duration::from_secs(seconds));
-            let config =
-                nats::chat::Config { servers, run, pairs, inflight, body_len: size as usize, warmup, measured };
+            let config = nats::chat::Config {
+                servers,
+                run,
+                pairs,
+                inflight,
+                is_durable: false,
+                body_len: size as usize,
+                warmup,
+                measured,
+            };
             let report = nats::chat::Run::connect(config).await?.finish().await?;
             print(&report, json)?;
             Ok(Verdict::of(&report.violations))

@@ -102,7 +102,7 @@ impl Config {
         let at_a_time = (FILL_WAVE_MESSAGES / per_sender).max(1);
         for first_pair in (0..self.conversations).step_by(at_a_time as usize) {
             let senders = at_a_time.min(self.conversations - first_pair);
-            let chat = Chat { senders, inflight: 16, measured: FILL_TIME_MAX };
+            let chat = Chat { senders, inflight: 16, is_durable: false, measured: FILL_TIME_MAX };
             let config = chat::Config {
                 first_pair,
                 messages_per_sender: Some(per_sender),
@@ -132,7 +132,7 @@ impl Config {
         let pages = Box::pin(history::run(&pages)).await?;
         Violated::check(pages.violations)?;
 
-        let chat = Chat { senders: 100, inflight: 8, measured: self.measured };
+        let chat = Chat { senders: 100, inflight: 8, is_durable: false, measured: self.measured };
         let chat = Box::pin(chat::run(chat.config(cluster.target().await?, &format!("round{round}")))).await?.summary();
         Violated::check(chat.violations)?;
 

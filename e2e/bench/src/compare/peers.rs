@@ -23,6 +23,10 @@ pub(crate) enum Measurement {
     Single,
     /// The same with many senders
     Many,
+    /// As `throughput`, with a durable consumer for each recipient in NATS
+    Durable,
+    /// As `many`, with durable consumers
+    DurableMany,
     /// Bytes written in the runs of `throughput`
     Disk,
     /// Time until the last member of a group has a message
@@ -48,6 +52,8 @@ enum Workload {
     Pipelined,
     Single,
     Many,
+    Durable,
+    DurableMany,
     Group,
 }
 
@@ -86,7 +92,14 @@ pub(crate) async fn run(config: &Config) -> anyhow::Result<Table> {
     let wanted: BTreeSet<Series> = definitions.iter().flat_map(|row| [row.ours, row.baseline]).collect();
     let (mut results, mut runs) = (BTreeMap::<Series, Vec<Figures>>::new(), Vec::new());
     for round in 0..config.rounds {
-        for workload in [Workload::Pipelined, Workload::Single, Workload::Many, Workload::Group] {
+        for workload in [
+            Workload::Pipelined,
+            Workload::Single,
+            Workload::Many,
+            Workload::Durable,
+            Workload::DurableMany,
+            Workload::Group,
+        ] {
             let pair = in_turn(round, [Side::Ours, Side::Other]).map(|side| Series { workload, side });
             for series in pair.into_iter().filter(|series| wanted.contains(series)) {
                 let (system, workload) = (&columns[series.side as usize], format!("{workload:?}").to_lowercase());
@@ -151,6 +164,14 @@ impl Config {
                 let label = format!("{}, against our own first row", row.label);
                 Definition { label, baseline: Series { workload: Workload::Pipelined, side: Side::Ours }, ..row }
             }
+            Measurement::Durable => {
+                let label = format!("Messages/s, {senders} durable recipients, 8 in flight each");
+                rate("durable", label, Workload::Durable, Goal::AtLeast(2.0))
+            }
+            Measurement::DurableMany => {
+                let label = format!("Messages/s, {many} durable recipients, 1 in flight each");
+                rate("durable-many", label, Workload::DurableMany, Goal::AtLeast(2.0))
+            }
             Measurement::Disk => {
                 let label = "KB written to disk per message, all replicas, 8 in flight".to_owned();
                 let row = rate("disk", label, Workload::Pipelined, Goal::AtMost(1.5));
@@ -171,11 +192,12 @@ impl Config {
         };
         let folder = super::temporary_folder(&self.folder)?;
         let (senders, inflight) = match workload {
-            Workload::Pipelined => (self.senders, 8),
+            Workload::Pipelined | Workload::Durable => (self.senders, 8),
             Workload::Single => (self.senders, 1),
-            Workload::Many => (self.many_senders, 1),
+            Workload::Many | Workload::DurableMany => (self.many_senders, 1),
             Workload::Group => return system.group(folder.path(), self.members, self.measured).await,
         };
-        system.chat(folder.path(), Chat { senders, inflight, measured: self.measured }).await
+        let is_durable = matches!(workload, Workload::Durable | Workload::DurableMany);
+        system.chat(folder.path(), Chat { senders, inflight, is_durable, measured: self.measured }).await
     }
 }

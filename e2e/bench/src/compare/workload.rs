@@ -36,6 +36,8 @@ pub(crate) enum System {
 pub(super) struct Chat {
     pub(super) senders: u32,
     pub(super) inflight: u32,
+    /// NATS keeps a cursor for each recipient, as Chatcells always does.
+    pub(super) is_durable: bool,
     pub(super) measured: Duration,
 }
 
@@ -91,6 +93,7 @@ impl System {
                     run: RUN.to_owned(),
                     pairs: chat.senders,
                     inflight: chat.inflight,
+                    is_durable: chat.is_durable,
                     body_len: BODY_LEN,
                     warmup: WARM_UP,
                     measured: chat.measured,

@@ -10,11 +10,12 @@ use std::time::Duration;
 use anyhow::Context;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::Serialize;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::client::{Client, await_routes};
+use super::protocol;
 use super::stream::{Publisher, Received, Stream};
 use super::{HANDSHAKES_MAX, WAIT_MAX};
 use crate::check::Violations;
@@ -27,7 +28,10 @@ pub struct Config {
     pub servers: Vec<SocketAddr>,
     pub run: String,
     pub pairs: u32,
+    /// Messages that are not yet both acknowledged and delivered.
     pub inflight: u32,
+    /// Each recipient has a durable consumer, and acknowledges each message. Otherwise it has a plain subscription.
+    pub is_durable: bool,
     pub body_len: usize,
     pub warmup: Duration,
     /// Follows the warm-up.
@@ -65,6 +69,13 @@ struct Shared {
 struct Progress {
     acked: AtomicU32,
     delivered: AtomicU32,
+    arrival: Notify,
+}
+
+impl Progress {
+    fn done(&self) -> u32 {
+        self.acked.load(Relaxed).min(self.delivered.load(Relaxed))
+    }
 }
 
 impl Run {
@@ -74,7 +85,12 @@ impl Run {
         let server = |index: u32| config.servers[index as usize % config.servers.len()];
         let connect = async |pair| {
             let publisher = Publisher::connect(server(pair), &stream, pair).await?;
-            anyhow::Ok((publisher, Client::subscribe(server(pair + 1), &stream.subject(pair)).await?))
+            let subject = if config.is_durable { stream.delivery_subject(pair) } else { stream.subject(pair) };
+            let recipient = Client::subscribe(server(pair + 1), &subject).await?;
+            if config.is_durable {
+                stream.create_consumer(pair).await?;
+            }
+            anyhow::Ok((publisher, recipient))
         };
         let pairs = stream::iter(0..config.pairs).map(connect).buffered(HANDSHAKES_MAX).try_collect().await?;
         await_routes(&config.servers, &stream.name).await?;
@@ -116,7 +132,7 @@ impl Run {
 
 impl Shared {
     fn done(&self) -> u64 {
-        self.progress.iter().map(|pair| u64::from(pair.acked.load(Relaxed).min(pair.delivered.load(Relaxed)))).sum()
+        self.progress.iter().map(|pair| u64::from(pair.done())).sum()
     }
 }
 
@@ -127,17 +143,23 @@ async fn send(
     mut publisher: Publisher,
     sent: oneshot::Sender<u32>,
 ) -> anyhow::Result<Violations> {
+    let progress = &shared.progress[pair as usize];
     loop {
-        while publisher.sent - publisher.acked < shared.config.inflight && !shared.is_stopping.load(Relaxed) {
+        while publisher.sent - progress.done() < shared.config.inflight && !shared.is_stopping.load(Relaxed) {
             publisher.publish(&shared.dataset, shared.config.body_len);
         }
-        if publisher.acked == publisher.sent {
+        if publisher.acked == publisher.sent && shared.is_stopping.load(Relaxed) {
             // A recipient that has failed reports its own error.
             sent.send(publisher.sent).unwrap_or_default();
             return Ok(Violations::default());
         }
-        publisher.exchange().await?;
-        shared.progress[pair as usize].acked.store(publisher.acked, Relaxed);
+        publisher.client.flush().await?;
+        tokio::select! {
+            biased;
+            exchanged = publisher.exchange() => exchanged?,
+            () = progress.arrival.notified() => {}
+        }
+        progress.acked.store(publisher.acked, Relaxed);
     }
 }
 
@@ -150,13 +172,24 @@ async fn receive(
     let (mut received, mut violations) = (Received::new(pair, shared.config.body_len), Violations::default());
     let mut expected = None;
     while expected.is_none_or(|count| received.count < count) {
+        let mut acks = Vec::new();
+        let on_message = |message: protocol::Message<'_>| {
+            received.check(&shared.dataset, message.payload, &mut violations);
+            if let Some(reply_to) = message.reply_to.filter(|_| shared.config.is_durable) {
+                protocol::publish(reply_to, "", "", &mut acks);
+            }
+        };
         tokio::select! {
             biased;
-            read = client.exchange(|message| received.check(&shared.dataset, message.payload, &mut violations)) => read?,
+            read = client.exchange(on_message) => read?,
             // A sender that has failed reports its own error.
             count = &mut all_sent, if expected.is_none() => expected = Some(count.unwrap_or(0)),
         }
-        shared.progress[pair as usize].delivered.store(received.count, Relaxed);
+        client.out.append(&mut acks);
+        client.flush().await?;
+        let progress = &shared.progress[pair as usize];
+        progress.delivered.store(received.count, Relaxed);
+        progress.arrival.notify_one();
     }
     Ok(violations)
 }

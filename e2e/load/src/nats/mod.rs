@@ -2,7 +2,8 @@
 //!
 //! A sender publishes to a subject of one replicated stream with a `Nats-Msg-Id`, and JetStream acknowledges the message once
 //! it is stored. Recipients use plain subscriptions to that subject. That is the cheapest delivery that NATS has: it does not
-//! wait for storage, and there are no consumers, cursors or receipts.
+//! wait for storage, and there are no consumers, cursors or receipts. In a durable chat, each recipient has a replicated consumer
+//! instead, as it has a mailbox in Chatcells.
 
 pub mod chat;
 pub mod group;

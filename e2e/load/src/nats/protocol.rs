@@ -24,6 +24,7 @@ pub(super) enum Operation<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Message<'a> {
     pub(super) subject: &'a str,
+    pub(super) reply_to: Option<&'a str>,
     pub(super) payload: &'a [u8],
 }
 
@@ -42,13 +43,22 @@ pub(super) fn parse(bytes: &[u8]) -> anyhow::Result<Option<(Operation<'_>, usize
     };
     let malformed = || format!("NATS sent the malformed line {line:?}");
     let subject = words.next().with_context(malformed)?;
+    words.next().with_context(malformed)?;
     let mut last_number = || words.next_back().and_then(|word| word.parse::<u32>().ok()).with_context(malformed);
     let total_len = last_number()? as usize;
     let headers_len = if has_headers { last_number()? as usize } else { 0 };
     ensure!(headers_len <= total_len, malformed());
     let len = end + 1 + total_len + 2;
-    Ok((bytes.len() >= len)
-        .then(|| (Operation::Message(Message { subject, payload: &bytes[end + 1 + headers_len..len - 2] }), len)))
+    Ok((bytes.len() >= len).then(|| {
+        (
+            Operation::Message(Message {
+                subject,
+                reply_to: words.next_back(),
+                payload: &bytes[end + 1 + headers_len..len - 2],
+            }),
+            len,
+        )
+    }))
 }
 
 /// A connection has one subscription.
@@ -78,9 +88,9 @@ mod tests {
     fn a_message_is_parsed_only_when_all_of_it_has_arrived() {
         let plain = &b"MSG a.b 1 4\r\nx\r\ny\r\n"[..];
         let with_headers = &b"HMSG a.b 1 reply 12 16\r\nNATS/1.0\r\n\r\nx\r\ny\r\n"[..];
-        for bytes in [plain, with_headers] {
+        for (bytes, reply_to) in [(plain, None), (with_headers, Some("reply"))] {
             assert!((0..bytes.len()).all(|len| parse(&bytes[..len]).unwrap().is_none()));
-            let message = Operation::Message(Message { subject: "a.b", payload: b"x\r\ny" });
+            let message = Operation::Message(Message { subject: "a.b", reply_to, payload: b"x\r\ny" });
             assert_eq!(parse(&[bytes, PING].concat()).unwrap(), Some((message, bytes.len())));
         }
     }

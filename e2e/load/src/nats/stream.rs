@@ -30,9 +30,15 @@ impl Stream {
         let server = *servers.first().context("no NATS server is given")?;
         let stream = Self { name: run.replace('.', "_"), server };
         let subjects = [format!("{}.*", stream.name)];
-        let config =
-            json!({"name": stream.name, "subjects": subjects, "storage": "file", "num_replicas": servers.len()});
-        stream.request("CREATE", &config.to_string()).await?;
+        let config = json!({
+            "name": stream.name,
+            "subjects": subjects,
+            "storage": "file",
+            "num_replicas": servers.len(),
+            // The default is 1,000.
+            "max_consumers": 100_000,
+        });
+        stream.request("STREAM.CREATE", &stream.name, &config.to_string()).await?;
         Ok(stream)
     }
 
@@ -40,9 +46,29 @@ impl Stream {
         format!("{}.{conversation}", self.name)
     }
 
+    /// Where the conversation's durable consumer delivers.
+    pub(super) fn delivery_subject(&self, conversation: u32) -> String {
+        format!("deliver.{}", self.subject(conversation))
+    }
+
+    /// Creates a consumer with as many replicas as the stream, which stores each acknowledgement.
+    pub(super) async fn create_consumer(&self, conversation: u32) -> anyhow::Result<()> {
+        let name = format!("c{conversation}");
+        let config = json!({
+            "durable_name": name,
+            "filter_subject": self.subject(conversation),
+            "deliver_subject": self.delivery_subject(conversation),
+            "ack_policy": "explicit",
+            // A redelivery would count as a duplicate.
+            "ack_wait": Duration::from_secs(600).as_nanos(),
+        });
+        let request = json!({"stream_name": self.name, "config": config}).to_string();
+        self.request("CONSUMER.CREATE", &format!("{}.{name}", self.name), &request).await.map(drop)
+    }
+
     /// The stream must hold exactly the acknowledged messages.
     pub(super) async fn check_count(&self, acked: u64, violations: &mut Violations) -> anyhow::Result<()> {
-        let info = self.request("INFO", "").await?;
+        let info = self.request("STREAM.INFO", &self.name, "").await?;
         let stored = info["state"]["messages"].as_u64().with_context(|| format!("no message count in {info}"))?;
         if stored != acked {
             let kind = if stored < acked { Kind::Lost } else { Kind::Duplicated };
@@ -51,8 +77,8 @@ impl Stream {
         Ok(())
     }
 
-    async fn request(&self, verb: &str, payload: &str) -> anyhow::Result<Value> {
-        let (subject, deadline) = (format!("$JS.API.STREAM.{verb}.{}", self.name), Instant::now() + WAIT_MAX);
+    async fn request(&self, verb: &str, object: &str, payload: &str) -> anyhow::Result<Value> {
+        let (subject, deadline) = (format!("$JS.API.{verb}.{object}"), Instant::now() + WAIT_MAX);
         loop {
             match self.request_once(&subject, payload).await {
                 Ok(answer) => return Ok(answer),
@@ -63,7 +89,7 @@ impl Stream {
     }
 
     async fn request_once(&self, subject: &str, payload: &str) -> anyhow::Result<Value> {
-        let inbox = format!("answer.{}", self.name);
+        let inbox = format!("answer.{subject}");
         let mut client = Client::subscribe(self.server, &inbox).await?;
         protocol::publish(subject, &inbox, payload, &mut client.out);
         let answer = timeout(REQUEST_WAIT_MAX, client.next_payload()).await.context("JetStream did not answer")??;
@@ -121,7 +147,7 @@ impl Publisher {
     pub(super) async fn exchange(&mut self) -> anyhow::Result<()> {
         let Self { client, acked, inbox, last_sequence, .. } = self;
         let mut unexpected = None;
-        let on_ack = |Message { subject, payload }: Message<'_>| {
+        let on_ack = |Message { subject, payload, .. }: Message<'_>| {
             let number = subject.strip_prefix(inbox.as_str()).and_then(|number| number.parse().ok());
             match serde_json::from_slice(payload) {
                 Ok(Ack { seq, duplicate: false }) if seq > *last_sequence && number == Some(*acked) => {
