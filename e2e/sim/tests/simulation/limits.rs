@@ -41,7 +41,7 @@ fn assert_aborted(plans: impl Iterator<Item = Plan>, why: &str) {
 #[test]
 fn a_move_is_aborted_when_its_digest_is_full() {
     // No copy round is fast enough for the freeze to follow, so the rounds continue for seconds.
-    let sizes = Sizes { changed_rows_max: Some(400), sends_ms: 300, link_quality: FAR, ..busy() };
+    let sizes = Sizes { changed_rows_max: Some(200), sends_ms: 300, link_quality: FAR, ..busy() };
     assert_aborted((1..7).map(|seed| Plan::without_faults(seed, sizes.clone())), "since the digest was computed");
 }
 
