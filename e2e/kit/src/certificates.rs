@@ -72,7 +72,9 @@ impl Edit for Secret {
 
     fn rotate_token(&mut self, desired: &str, steps: usize) -> anyhow::Result<&mut Self> {
         let mut state = Rotation::read(desired, Some(&rotation_in(self)?.to_json()))?;
-        (0..steps).for_each(|_| state.advance(Loaded::All, 0, 0));
+        // Replicas expire a replaced token by their own clocks.
+        let now = std::time::UNIX_EPOCH.elapsed()?.as_secs();
+        (0..steps).for_each(|_| state.advance(Loaded::All, 0, now));
         Ok(self.set(PEER_TOKEN, desired).set(&state_name(), state.to_json()))
     }
 }

@@ -21,6 +21,9 @@ const HALVES: [[&str; 3]; 2] = [["c0-0", "c1-1", "c1-2"], ["c0-1", "c0-2", "c1-0
 
 const NEW_TOKEN: &str = "the-peer-token-after-its-rotation";
 
+/// Longer than a replica takes to close a connection that it no longer trusts.
+const CLOSING: Duration = Duration::from_secs(4);
+
 /// About a second of load.
 const ACKS_PER_STEP: u64 = 240;
 
@@ -141,7 +144,7 @@ async fn only_a_certificate_of_this_cluster_opens_a_port_and_broken_files_change
 
     // The end of the rotation shuts out the old token, also on open connections.
     deliver(&mut cluster, &all, &secret).await?;
-    assert!(!with_old_token.closes_within(Duration::from_millis(100)).await, "the old token is still valid");
+    assert!(!with_old_token.closes_within(CLOSING).await, "the old token is still valid");
     deliver(&mut cluster, &all, secret.rotate_token(NEW_TOKEN, 1)?).await?;
     assert!(with_old_token.closes().await, "a connection with the old token stayed open");
     let refused = cluster.admin_with("c0-0", &before)?.status().await;
