@@ -7,6 +7,15 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::view::BlockList;
 
+/// The settings of a conversation that change.
+#[derive(Default)]
+struct Arrangement {
+    mute_until: Option<Timestamp>,
+    archived: Option<bool>,
+    marked: Option<bool>,
+    notify: Option<Notify>,
+}
+
 /// The changes are [writes](crate#other-writes), except for those of the push registration.
 impl Client {
     /// Blocks or unblocks `user` in the direct conversation with this user. Groups are not affected.
@@ -51,16 +60,7 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn mute(&self, conversation: ConversationId, until: Timestamp) -> Result<(), Error> {
-        let conversation = Ok(conversation);
-        self.execute(Command::Arrange {
-            mid: None,
-            conversation,
-            mute_until: Some(until),
-            archived: None,
-            marked: None,
-            notify: None,
-        })
-        .await
+        self.arrange(conversation, Arrangement { mute_until: Some(until), ..Arrangement::default() }).await
     }
 
     /// Archives or unarchives a conversation.
@@ -68,16 +68,7 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn archive(&self, conversation: ConversationId, on: bool) -> Result<(), Error> {
-        let conversation = Ok(conversation);
-        self.execute(Command::Arrange {
-            mid: None,
-            conversation,
-            mute_until: None,
-            archived: Some(on),
-            marked: None,
-            notify: None,
-        })
-        .await
+        self.arrange(conversation, Arrangement { archived: Some(on), ..Arrangement::default() }).await
     }
 
     /// Marks a conversation as unread until its next [`Self::mark_read`], or removes the mark. Needs the [feature](Self::features) `views`.
@@ -85,16 +76,7 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn mark_unread(&self, conversation: ConversationId, on: bool) -> Result<(), Error> {
-        let conversation = Ok(conversation);
-        self.execute(Command::Arrange {
-            mid: None,
-            conversation,
-            mute_until: None,
-            archived: None,
-            marked: Some(on),
-            notify: None,
-        })
-        .await
+        self.arrange(conversation, Arrangement { marked: Some(on), ..Arrangement::default() }).await
     }
 
     /// Sets which messages of a conversation cause a push notification. Needs the [feature](Self::features) `views`.
@@ -102,16 +84,12 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn set_notify(&self, conversation: ConversationId, notify: Notify) -> Result<(), Error> {
-        let conversation = Ok(conversation);
-        self.execute(Command::Arrange {
-            mid: None,
-            conversation,
-            mute_until: None,
-            archived: None,
-            marked: None,
-            notify: Some(notify),
-        })
-        .await
+        self.arrange(conversation, Arrangement { notify: Some(notify), ..Arrangement::default() }).await
+    }
+
+    async fn arrange(&self, conversation: ConversationId, change: Arrangement) -> Result<(), Error> {
+        let (conversation, Arrangement { mute_until, archived, marked, notify }) = (Ok(conversation), change);
+        self.execute(Command::Arrange { mid: None, conversation, mute_until, archived, marked, notify }).await
     }
 
     /// Sets who may see whether this user is online, and when they were last seen.

@@ -1,5 +1,5 @@
 /** Every route of the server API as a method. Request and response fields have the API's names. */
-import { randomUUID } from "node:crypto";
+import { randomUUIDv7 } from "node:crypto";
 import { upload } from "./files.ts";
 import { type Call, Http, type ServerOptions } from "./http.ts";
 import type * as m from "./models.ts";
@@ -329,7 +329,7 @@ export class ServerClient {
   }
 
   /** A call that is harmless to repeat only with an idempotency key. */
-  #once<T>(method: string, path: Path, body: object, { signal, idempotencyKey = randomUUID() }: WriteOptions = {}): Promise<T> {
+  #once<T>(method: string, path: Path, body: object, { signal, idempotencyKey = randomUUIDv7() }: WriteOptions = {}): Promise<T> {
     return this.#http.json({ method, path, body, signal, idempotencyKey });
   }
 

@@ -80,7 +80,7 @@ def present(**fields: Any) -> dict[str, Any]:
 
 def key_or_random(key: str | None) -> str:
     if key is None:
-        return str(uuid.uuid4())
+        return str(uuid.uuid7())
     if not VISIBLE_ASCII.fullmatch(key):
         raise ValueError("idempotency_key must be 1 to 255 visible ASCII characters")
     return key
