@@ -67,6 +67,11 @@ impl Meter {
     }
 }
 
+/// The CPU time of a running process.
+pub fn cpu_ms_of(pid: u32) -> anyhow::Result<u64> {
+    Ok(Counters::read(&pid.to_string())?.own_cpu_ms)
+}
+
 /// The bytes include this process's own, which are a few lines of output.
 fn of_exited_children(folder: &Path) -> anyhow::Result<Usage> {
     let Counters { children_cpu_ms, read_bytes, written_bytes, .. } = Counters::read("self")?;

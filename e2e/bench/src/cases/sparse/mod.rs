@@ -13,7 +13,7 @@ use anyhow::{Context, ensure};
 use e2e_kit::cluster::{LocalCluster, Options};
 use e2e_kit::metrics;
 use e2e_load::clock::unix_ms;
-use e2e_load::measure::usage::Meter;
+use e2e_load::measure::usage::{Meter, cpu_ms_of};
 use e2e_load::mix::mix;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::task::JoinSet;
@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use self::device::{Device, Pace};
 use self::memory::MemoryLimit;
 use self::population::Population;
-use self::report::Report;
+use self::report::{Leaders, Report};
 
 /// The state is this many times the memory of all replicas.
 const STATE_PER_MEMORY: u64 = 4;
@@ -79,14 +79,16 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     // Snapshots have read the rows of every user who is online.
     memory::evict(&data)?;
 
-    let entries_before = log_entries(&mut cluster).await?;
+    let before = leaders(&mut cluster).await?;
     let pids: Vec<u32> = cluster.pids().await?.into_iter().chain(cluster.up_pid()).map(u32::from).collect();
     let meter = Meter::start(&pids, &data)?;
     let pace =
         Pace { begin: Instant::now(), sending: Duration::from_secs(seconds), per_device: rate / f64::from(sessions) };
     let running: JoinSet<_> = devices.into_iter().map(|device| device.run(pace)).collect();
     let logs = running.join_all().await.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
-    let entries = log_entries(&mut cluster).await? - entries_before;
+    let after = leaders(&mut cluster).await?;
+    let cpu_ms = after.cpu_ms.checked_sub(before.cpu_ms).context("a leader has changed")?;
+    let led = Leaders { entries: after.entries - before.entries, cpu_ms };
     cluster.down().await?;
     let usage = meter.finish()?;
 
@@ -94,7 +96,7 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     cluster.up_again().await?;
     check::offline(&cluster.target().await?, &logs).await?;
     cluster.finish().await?;
-    let report = Report::new(&logs, pace, usage, entries, (state_bytes, memory_bytes))?;
+    let report = Report::new(&logs, pace, usage, led, (state_bytes, memory_bytes))?;
     println!("{}", if json { serde_json::to_string_pretty(&report)? } else { report.to_string() });
     Ok(())
 }
@@ -105,12 +107,12 @@ fn preloaded() -> anyhow::Result<(&'static str, &'static str)> {
     Ok(("LD_PRELOAD", Path::to_str(library.leak()).context("the path of `load` is not UTF-8")?))
 }
 
-/// The committed entries of all cells.
-async fn log_entries(cluster: &mut LocalCluster) -> anyhow::Result<u64> {
-    let (status, mut entries) = (cluster.status().await?, 0);
+async fn leaders(cluster: &mut LocalCluster) -> anyhow::Result<Leaders> {
+    let (status, mut sum) = (cluster.status().await?, Leaders::default());
     for cell in &status.cells {
         let leader = status.leader_of(&cell.name).with_context(|| format!("{} has no leader", cell.name))?;
-        entries += metrics::value(&leader.metrics, "chatcells_raft_committed_index").await?;
+        sum.entries += metrics::value(&leader.metrics, "chatcells_raft_committed_index").await?;
+        sum.cpu_ms += cpu_ms_of(leader.pid.context("a leader has no process")?.into())?;
     }
-    Ok(entries)
+    Ok(sum)
 }

@@ -11,6 +11,13 @@ use tokio::time::Instant;
 
 use super::device::{Log, Pace};
 
+/// The work of all leaders so far.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Leaders {
+    pub(super) entries: u64,
+    pub(super) cpu_ms: u64,
+}
+
 /// Costs are those of all replicas together.
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
@@ -20,6 +27,8 @@ pub(super) struct Report {
     conversations: usize,
     messages_per_s: f64,
     cpu_us_per_message: f64,
+    /// The leaders' share of that, without their last checkpoints.
+    leader_cpu_us_per_message: f64,
     read_bytes_per_message: f64,
     written_bytes_per_message: f64,
     log_entries_per_message: f64,
@@ -32,7 +41,7 @@ impl Report {
         logs: &[Log],
         pace: Pace,
         usage: Usage,
-        entries: u64,
+        leaders: Leaders,
         (state, memory): (u64, u64),
     ) -> anyhow::Result<Self> {
         let (mut to_ack, mut to_delivery, mut sent) = (Histogram::default(), Histogram::default(), BTreeMap::new());
@@ -59,7 +68,8 @@ impl Report {
             cpu_us_per_message: per_message(usage.cpu_ms * 1_000),
             read_bytes_per_message: per_message(usage.read_bytes),
             written_bytes_per_message: per_message(usage.device_bytes.unwrap_or(usage.written_bytes)),
-            log_entries_per_message: per_message(entries),
+            log_entries_per_message: per_message(leaders.entries),
+            leader_cpu_us_per_message: per_message(leaders.cpu_ms * 1_000),
             send_to_ack: to_ack.quantiles(),
             send_to_delivery: to_delivery.quantiles(),
         })
@@ -77,8 +87,9 @@ impl fmt::Display for Report {
         }
         write!(
             f,
-            "per message: {:.0} µs of CPU, {:.1} KB read, {:.1} KB written, {:.2} log entries",
+            "per message: {:.0} µs of CPU ({:.0} on leaders), {:.1} KB read, {:.1} KB written, {:.2} log entries",
             self.cpu_us_per_message,
+            self.leader_cpu_us_per_message,
             self.read_bytes_per_message / 1e3,
             self.written_bytes_per_message / 1e3,
             self.log_entries_per_message
