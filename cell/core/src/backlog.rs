@@ -78,7 +78,7 @@ pub(crate) struct BacklogIndex {
 }
 
 impl BacklogIndex {
-    pub(crate) fn open(disk: &Disk) -> Result<Self, Error> {
+    pub(crate) fn open(disk: Option<&Disk>) -> Result<Self, Error> {
         let (index, mut rows_by_part) = (Index::open(disk)?, vec![0; PARTS]);
         index.iter().filter_map(BacklogKey::part).for_each(|part| rows_by_part[part] += 1);
         Ok(Self { index, rows_by_part, limit: DEFAULT_LIMIT })

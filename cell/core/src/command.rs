@@ -22,7 +22,7 @@ pub(crate) use mailbox::fan_out::{blank_for, introduction, introduction_now};
 pub(crate) use mailbox::withdrawn::{WITHDRAWN_MAX, remove_body, withhold};
 pub(crate) use range::finish_move::end as end_move;
 pub(crate) use range::forget_rows::forget_rows;
-pub(crate) use removal::sweep::next_entity;
+pub(crate) use removal::sweep::{next_entity, would_sweep};
 
 use crate::digest::Recent;
 use crate::record::Marks;
@@ -47,6 +47,7 @@ pub(crate) fn run(
         Command::MarkRead(mark) => conversation::mark_read::mark_read(tables, effects, mark),
         Command::Acknowledge(acks) => mailbox::acknowledge::acknowledge(tables, effects, acks),
         Command::Sweep(sweep) => removal::sweep::sweep(tables, effects, sweep),
+        Command::SweepDue(found) => removal::sweep::sweep_due(tables, effects, found),
         Command::ChangeSetting(setting) => Ok(cell::change_setting::change_setting(tables, effects, *setting)),
         Command::Activate(activate) => cell::activate::activate(tables, effects, activate),
         Command::CompareDigest(compare) => cell::compare_digest::compare_digest(digests, compare),

@@ -1,11 +1,15 @@
-//! The deduplication table of a conversation. It is exact, and uses linear hashing with one bucket per row.
+//! The deduplication table of a conversation. It is exact, and has one bucket of about 192 entries per row.
 //!
-//! A bucket holds about 192 entries at any table size. When the table grows, the next bucket in turn is split, so no
-//! insertion rewrites more than one bucket. An entry is small, because a busy conversation writes all its buckets at
+//! IDs of version 7 go into buckets by their time, so a busy conversation changes only its newest one. All other IDs use linear
+//! hashing: when the table grows, the next bucket in turn is split, so no insertion rewrites more than one bucket.
+//!
+//! An entry is small, because a busy conversation writes all its buckets at
 //! every checkpoint. It only points to a message, whose row has the sender, the message ID, the time and the hash of
 //! the original body. A message's row must therefore stay as long as its entry does.
 
-use cell_types::{ConversationId, Cseq, Level, MessageId, UserId};
+use std::time::Duration;
+
+use cell_types::{ConversationId, Cseq, Level, MessageId, Timestamp, UserId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::Error;
@@ -31,6 +35,16 @@ const SENDER_ENTRIES_FEW: u64 = 1_024;
 /// transfer the bucket.
 const BUCKET_ENTRIES_OF_ALL_MAX: usize = 8 * BUCKET_ENTRIES_MAX;
 
+/// A bucket by time grows to this many entries while its newest second lasts. Further IDs are hashed.
+const TIMED_ENTRIES_MAX: usize = if cfg!(test) { 256 } else { 4_096 };
+
+/// An ID from a clock that is further ahead is hashed, because no bucket could begin until its time.
+const AHEAD_MAX: Duration = Duration::from_secs(10);
+
+/// 2020 in Unix time. Buckets by time have the upper half of the numbers, which lasts until 2088.
+const FIRST_SECOND: u64 = 1_577_836_800;
+const SECONDS_MAX: u32 = 1 << 31;
+
 type Dedupe = Table<BucketKey, Bucket>;
 
 /// The result of looking up a sender's message ID.
@@ -42,7 +56,7 @@ pub(crate) enum Lookup {
     Crowded,
 }
 
-/// Reads one bucket, and one message for each entry with the same fingerprint.
+/// Reads at most two buckets, and one message for each entry with the same fingerprint.
 pub(crate) fn find(
     tables: &Tables,
     id: ConversationId,
@@ -50,18 +64,24 @@ pub(crate) fn find(
     (sender, user): (usize, &UserId),
     mid: MessageId,
 ) -> Result<Lookup, Error> {
-    let hash = fingerprint(id, sender, mid);
-    let Some(bucket) = tables.dedupe.get(&bucket_key(id, conversation.buckets, hash))? else { return Ok(Lookup::New) };
-    let (sender, mut collisions) = (&conversation.participants[sender], 0);
-    for cseq in bucket.find(hash) {
-        let block = expect_row(tables.messages.peek(&MessageBlockKey::of(id, cseq))?, "message")?;
-        if is_sent_as(expect_row(block.message(cseq), "message")?, user, mid) {
-            return Ok(Lookup::Known(cseq));
+    let (hash, mut collisions) = (fingerprint(id, sender, mid), 0);
+    let timed = timed_key(&tables.dedupe, id, conversation, mid)?.filter(|_| conversation.timed.entries > 0);
+    let hashed =
+        (conversation.entries > conversation.timed.entries).then(|| bucket_key(id, conversation.buckets, hash));
+    let is_exempt = conversation.participants[sender].entries < SENDER_ENTRIES_FEW;
+    let (len_max, mut is_full) = (if is_exempt { BUCKET_ENTRIES_OF_ALL_MAX } else { BUCKET_ENTRIES_MAX }, false);
+    for key in timed.into_iter().chain(hashed) {
+        let Some(bucket) = tables.dedupe.get(&key)? else { continue };
+        for cseq in bucket.find(hash) {
+            let block = expect_row(tables.messages.peek(&MessageBlockKey::of(id, cseq))?, "message")?;
+            if is_sent_as(expect_row(block.message(cseq), "message")?, user, mid) {
+                return Ok(Lookup::Known(cseq));
+            }
+            collisions += 1;
         }
-        collisions += 1;
+        is_full |= bucket.len() >= len_max;
     }
-    let len_max = if sender.entries < SENDER_ENTRIES_FEW { BUCKET_ENTRIES_OF_ALL_MAX } else { BUCKET_ENTRIES_MAX };
-    Ok(if collisions >= COLLISIONS_MAX || bucket.len() >= len_max { Lookup::Crowded } else { Lookup::New })
+    Ok(if collisions >= COLLISIONS_MAX || is_full { Lookup::Crowded } else { Lookup::New })
 }
 
 /// Whether [`find`] would know this message because it is the conversation's newest. A send usually names that one as its predecessor,
@@ -86,6 +106,11 @@ fn is_sent_as(message: MessageRef<'_>, sender: &UserId, mid: MessageId) -> bool 
     message.mid == Some(mid) && message.sender == sender.as_str()
 }
 
+/// For [`insert`]: log time, if this level has buckets by time.
+pub(crate) fn clock(level: Level, now: Timestamp) -> Option<Timestamp> {
+    (level >= Level::VIEWS).then_some(now)
+}
+
 /// Inserts a message that is not in the table yet.
 pub(crate) fn insert(
     dedupe: &mut Dedupe,
@@ -93,17 +118,74 @@ pub(crate) fn insert(
     conversation: &mut Conversation,
     sender: usize,
     (mid, cseq): (MessageId, Cseq),
+    clock: Option<Timestamp>,
 ) -> Result<(), Error> {
-    let hash = fingerprint(id, sender, mid);
-    dedupe
-        .get_mut_or(&bucket_key(id, conversation.buckets, hash), Bucket::default)?
-        .push(BucketEntry { fingerprint: hash, cseq });
+    let entry = BucketEntry { fingerprint: fingerprint(id, sender, mid), cseq };
     conversation.entries += 1;
     conversation.participants[sender].entries += 1;
-    if conversation.entries > u64::from(conversation.buckets) * BUCKET_ENTRIES && conversation.buckets < u32::MAX {
+    let is_plausible = clock.is_some_and(|now| mid.millis().is_some_and(|at| at <= now.plus(AHEAD_MAX).as_millis()));
+    if is_plausible && insert_timed(dedupe, id, conversation, mid, entry)? {
+        return Ok(());
+    }
+    dedupe.get_mut_or(&bucket_key(id, conversation.buckets, entry.fingerprint), Bucket::default)?.push(entry);
+    let hashed = conversation.entries - conversation.timed.entries;
+    if hashed > u64::from(conversation.buckets) * BUCKET_ENTRIES && conversation.buckets < SECONDS_MAX {
         split(dedupe, id, conversation)?;
     }
     Ok(())
+}
+
+/// False if no bucket for this time has room. A bucket begins only after the time of every entry, so none ever has to move.
+fn insert_timed(
+    dedupe: &mut Dedupe,
+    id: ConversationId,
+    conversation: &mut Conversation,
+    mid: MessageId,
+    entry: BucketEntry,
+) -> Result<bool, Error> {
+    let Some((second, key)) = second_of(mid).zip(timed_key(dedupe, id, conversation, mid)?) else { return Ok(false) };
+    let (timed, len) = (&mut conversation.timed, dedupe.get(&key)?.map_or(0, |bucket| bucket.len()));
+    if len as u64 >= BUCKET_ENTRIES && second > timed.latest {
+        timed.start = second;
+    } else if len >= TIMED_ENTRIES_MAX {
+        return Ok(false);
+    }
+    let key = if second >= timed.start { key_of_second(id, timed.start) } else { key };
+    (timed.entries, timed.latest) = (timed.entries + 1, timed.latest.max(second));
+    dedupe.get_mut_or(&key, Bucket::default)?.push(entry);
+    Ok(true)
+}
+
+/// The bucket for an ID's time: the last one that begins at or before it.
+fn timed_key(
+    dedupe: &Dedupe,
+    id: ConversationId,
+    conversation: &Conversation,
+    mid: MessageId,
+) -> Result<Option<BucketKey>, Error> {
+    match second_of(mid) {
+        None => Ok(None),
+        Some(second) if second >= conversation.timed.start => Ok(Some(key_of_second(id, conversation.timed.start))),
+        Some(second) => {
+            let mut earlier = dedupe.range(key_of_second(id, second), key_of_second(id, 0))?;
+            Ok(earlier.next().transpose()?.map(|(key, _)| key))
+        }
+    }
+}
+
+/// The bucket that the next message probably goes into.
+pub(crate) fn newest_bucket(id: ConversationId, conversation: &Conversation) -> BucketKey {
+    let is_hashed = conversation.entries > 2 * conversation.timed.entries && conversation.buckets == 1;
+    if is_hashed { bucket_key(id, 1, 0) } else { key_of_second(id, conversation.timed.start) }
+}
+
+/// Later buckets sort first.
+fn key_of_second(conversation: ConversationId, start: u32) -> BucketKey {
+    BucketKey { conversation, bucket: u32::MAX - start }
+}
+
+fn second_of(mid: MessageId) -> Option<u32> {
+    u32::try_from((mid.millis()? / 1_000).checked_sub(FIRST_SECOND)?).ok().filter(|second| *second < SECONDS_MAX)
 }
 
 /// Removes a message's entry. The number of buckets never decreases, but an empty bucket has no row.
@@ -114,15 +196,19 @@ pub(crate) fn forget(
     sender: usize,
     (mid, cseq): (MessageId, Cseq),
 ) -> Result<(), Error> {
-    let hash = fingerprint(id, sender, mid);
-    let key = bucket_key(id, conversation.buckets, hash);
-    let Some(bucket) = dedupe.get_mut(&key)? else { return Ok(()) };
-    if bucket.remove(BucketEntry { fingerprint: hash, cseq }) {
-        conversation.entries -= 1;
-        conversation.participants[sender].entries -= 1;
-    }
-    if bucket.is_empty() {
-        dedupe.remove(&key);
+    let entry = BucketEntry { fingerprint: fingerprint(id, sender, mid), cseq };
+    let timed = if conversation.timed.entries > 0 { timed_key(dedupe, id, conversation, mid)? } else { None };
+    for key in timed.into_iter().chain([bucket_key(id, conversation.buckets, entry.fingerprint)]) {
+        let Some(bucket) = dedupe.get_mut(&key)? else { continue };
+        if bucket.remove(entry) {
+            if bucket.is_empty() {
+                dedupe.remove(&key);
+            }
+            conversation.entries -= 1;
+            conversation.participants[sender].entries -= 1;
+            conversation.timed.entries -= u64::from(timed == Some(key));
+            break;
+        }
     }
     Ok(())
 }
@@ -166,7 +252,7 @@ fn fingerprint(conversation: ConversationId, sender: usize, mid: MessageId) -> u
 
 #[cfg(test)]
 mod tests {
-    use cell_types::{Eseq, Timestamp, UserId};
+    use cell_types::{Eseq, UserId};
     use proptest::prelude::*;
     use std::sync::Arc;
 
@@ -175,7 +261,7 @@ mod tests {
     use crate::row::MessageBlock;
     use crate::store::Disk;
     use crate::stored::Message;
-    use crate::tests::test_cell::{Memory, TestCell, direct, sent, sent_again};
+    use crate::tests::test_cell::{Memory, START, TestCell, direct, sent, sent_again};
     use crate::{Command, Rejection, Reply};
 
     struct Known {
@@ -212,7 +298,7 @@ mod tests {
             };
             let key = MessageBlockKey::of(self.id, cseq);
             self.tables.messages.get_mut_or(&key, MessageBlock::default).unwrap().push(Arc::new(message), [7; 16]);
-            insert(&mut self.tables.dedupe, self.id, &mut self.conversation, sender, (mid, cseq)).unwrap();
+            insert(&mut self.tables.dedupe, self.id, &mut self.conversation, sender, (mid, cseq), Some(START)).unwrap();
             cseq
         }
 
@@ -241,12 +327,55 @@ mod tests {
     fn buckets_stay_small_however_many_entries_there_are() {
         let mut known = Known::new();
         for n in 0..10_000_u128 {
-            // Like the IDs of real clients, these have a time in the upper bits.
+            // These differ mostly in the upper bits.
             known.insert(0, ((1_790_000_000_000 + n) << 80) | (n * 7));
         }
         let lens = known.bucket_lens();
         assert_eq!(lens.iter().sum::<usize>(), 10_000);
         assert!(known.conversation.buckets >= 50 && *lens.iter().max().unwrap() < 500, "{lens:?}");
+    }
+
+    fn version_7(millis: u64, number: u64) -> u128 {
+        u128::from(millis) << 80 | 7 << 76 | u128::from(number)
+    }
+
+    #[test]
+    fn ids_with_a_time_change_only_the_newest_bucket() {
+        let mut known = Known::new();
+        let mid = |n: u64| version_7(START.as_millis() - 3_600_000 + n * 100, n);
+        (0..10_000).for_each(|n| _ = known.insert((n % 2) as usize, mid(n)));
+        drop(known.tables.dedupe.freeze());
+        (10_000..10_100).for_each(|n| _ = known.insert(0, mid(n)));
+        assert!(known.tables.dedupe.rows_in_memory().0 <= 2);
+        assert_eq!((known.find(1, mid(77)), known.find(0, mid(77))), (Some(Cseq::new(78)), None));
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(16))]
+
+        /// Clocks are right, behind, far ahead or stuck, and whole buckets are forgotten.
+        #[test]
+        fn ids_are_found_exactly_whatever_their_times(
+            bursts in prop::collection::vec((prop_oneof![4 => -40..12_i64, 1 => -9_000..9_000_i64], 1..300_u64, 0..400_usize), 1..12),
+        ) {
+            let (mut known, mut kept, mut forgotten) = (Known::new(), std::collections::VecDeque::new(), Vec::new());
+            for (seconds, count, to_forget) in bursts {
+                for n in 0..count {
+                    let mid = version_7(START.as_millis().saturating_add_signed(seconds * 1_000) + n * (count % 30), known.conversation.head.get());
+                    prop_assert!(matches!(known.look_up(0, mid), Lookup::New));
+                    kept.push_back((mid, known.insert(0, mid)));
+                }
+                for (mid, cseq) in kept.drain(..to_forget.min(kept.len()) * (to_forget % 2)) {
+                    known.forget(0, mid, cseq);
+                    forgotten.push(mid);
+                }
+            }
+            prop_assert!(kept.iter().all(|(mid, cseq)| known.find(0, *mid) == Some(*cseq)));
+            prop_assert!(forgotten.iter().all(|mid| known.find(0, *mid).is_none()));
+            kept.into_iter().for_each(|(mid, cseq)| known.forget(0, mid, cseq));
+            prop_assert_eq!((known.conversation.entries, known.conversation.timed.entries), (0, 0));
+            prop_assert_eq!(known.tables.dedupe.rows_in_memory().0, 0);
+        }
     }
 
     #[test]
@@ -289,6 +418,7 @@ mod tests {
         let bucket = known.tables.dedupe.get_mut_or(&key, Bucket::default).unwrap();
         (1..=131_072)
             .for_each(|number| bucket.push(BucketEntry { fingerprint: number, cseq: Cseq::new(number.into()) }));
+        known.conversation.entries = 131_072;
         assert!(matches!(known.look_up(0, 1), Lookup::Crowded));
     }
 

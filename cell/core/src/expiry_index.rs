@@ -36,7 +36,7 @@ impl IndexKey for NextExpiry {
 }
 
 impl ExpiryIndex {
-    pub(crate) fn open(disk: &Disk) -> Result<Self, Error> {
+    pub(crate) fn open(disk: Option<&Disk>) -> Result<Self, Error> {
         let mut by_time: Index<NextExpiry> = Index::open(disk)?;
         if is_planted(Planted::EndsForgottenAtStart) {
             let known: Vec<_> = by_time.iter().copied().collect();

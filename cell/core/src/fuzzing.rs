@@ -2,6 +2,7 @@
 
 use crate::row::*;
 use crate::store::codec::{self, Row};
+use crate::store::runs::chunk;
 use crate::{Batch, Chunk};
 
 /// The first byte chooses the kind of row. The rest gets a correct checksum, so that it reaches the parser.
@@ -39,6 +40,15 @@ fn reread<R: Row + PartialEq>(bytes: &[u8]) {
         codec::encode(b"key", &row, &mut bytes);
         assert!(codec::decode::<R>(b"key", &bytes).is_ok_and(|again| again == row), "a {} row changed", R::NAME);
     }
+}
+
+/// A chunk of a run, whose records must survive a round trip.
+pub fn run_chunk(input: &[u8]) {
+    let Ok(records) = chunk::records(input) else { return };
+    let mut builder = chunk::Builder::default();
+    records.iter().for_each(|(key, value)| builder.push(*key, *value));
+    let (_, again) = builder.take(0).expect("a chunk has a record");
+    assert!(chunk::records(&again).is_ok_and(|again| again == records), "a chunk changed");
 }
 
 /// The commands of a log entry, or a chunk of a snapshot.

@@ -18,6 +18,7 @@ mod files;
 pub mod fuzzing;
 mod hidden;
 mod long_bodies;
+mod prefetch;
 mod query;
 pub mod record;
 pub mod reply;
@@ -28,6 +29,7 @@ pub mod state;
 mod store;
 pub mod stored;
 mod subscriptions;
+mod sweep_scan;
 mod tables;
 #[cfg(test)]
 mod tests;
@@ -40,6 +42,7 @@ pub use command::{ACCEPTED_FOR_MS, INLINE_MEMBERS_MAX};
 pub use effect::Effect;
 pub use fences::FENCE_LIFETIME;
 pub use hidden::HiddenMessages;
+pub use prefetch::{Fetched, Prefetch, Reads, Subject};
 pub use query::scan;
 pub use query::{
     Admission, Attachment, AttachmentPage, BacklogReader, BatchLimits, BlockedUsers, ConversationOverview,
@@ -50,4 +53,5 @@ pub use record::{Batch, Command};
 pub use reply::{Erased, Rejection, Reply};
 pub use restore::{BacklogMark, NewEra};
 pub use snapshot::{Chunk, SnapshotHeader, SnapshotReader, SnapshotWriter};
-pub use state::{Checkpoint, Error, LogPosition, Rewrite, RewrittenFile, State, WrittenCheckpoint};
+pub use state::{Checkpoint, Error, LogPosition, ReadAhead, Rewrite, RewrittenFile, State, WrittenCheckpoint};
+pub use sweep_scan::{Scanned, SweepScan};

@@ -29,7 +29,7 @@ mod subscriptions;
 mod summary;
 mod tail;
 mod tokens;
-mod unread;
+pub(crate) mod unread;
 mod user_overview;
 
 use cell_types::{Reaction, UserId};

@@ -92,7 +92,31 @@ impl Batch {
     }
 }
 
+/// Who would notice if a command waited a few milliseconds for others to share its log entry.
+pub enum Waiter<'a> {
+    Nobody,
+    User(&'a UserId),
+    Unknown,
+}
+
+/// A background command of this weight is worth an entry, and its sender may be behind.
+const BACKGROUND_WEIGHT_MAX: u64 = 16 << 10;
+
 impl Command {
+    pub fn waiter(&self) -> Waiter<'_> {
+        match self {
+            Self::Send(send) => Waiter::User(&send.sender),
+            Self::Post(post) => Waiter::User(&post.message.sender),
+            Self::MarkRead(mark) => Waiter::User(&mark.reader),
+            Self::ApplyDeliveries(_) | Self::AckDeliveries(_) | Self::Acknowledge(_) | Self::SettlePushes(_)
+                if self.weight() < BACKGROUND_WEIGHT_MAX =>
+            {
+                Waiter::Nobody
+            }
+            _ => Waiter::Unknown,
+        }
+    }
+
     /// Returns an empty buffer that is nearly always large enough for the encoded commands. They take a little more
     /// than their [`Self::weight`], and growing a buffer would copy all of it.
     pub fn buffer_for(commands: &[Self]) -> Vec<u8> {
@@ -222,6 +246,9 @@ pub enum Command {
     /// Every send, from [`Level::TAGGED_RECORDS`] on. The other variants of a send remain for older log entries.
     Post(#[serde(with = "cell_types::tagged")] Box<Post>),
     Identified(Box<Identified>),
+    /// Sweeps the entities that a [`crate::SweepScan`] has found, or without any, those that are marked. Those that exceed the limit of
+    /// one log entry stay marked, and the reply is [`crate::Reply::InProgress`].
+    SweepDue(Vec<Bytes>),
 }
 
 /// Bootstraps a cell with its identity and ranges. It is the cell's first command, and a repeat changes nothing.

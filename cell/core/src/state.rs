@@ -17,7 +17,7 @@ use crate::view::Stats;
 use crate::{Effect, Reply, command, work};
 
 pub use crate::snapshot::SnapshotReader;
-pub use crate::store::{Checkpoint, Rewrite, RewrittenFile, WrittenCheckpoint};
+pub use crate::store::{Checkpoint, ReadAhead, Rewrite, RewrittenFile, WrittenCheckpoint};
 
 /// A position in the replicated log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -59,6 +59,7 @@ pub enum Error {
 /// A cell's replicated state. Reads see what was applied last, durable or not.
 pub struct State {
     pub(crate) tables: Tables,
+    pub(crate) paged_totals: crate::query::unread::PagedTotals,
     digests: Recent,
     digest_input: digest::Input,
     durable: Position,
@@ -68,6 +69,8 @@ pub struct State {
     /// (commands, bytes) since the last checkpoint began, and in the one before.
     changed: (u64, u64),
     clean: (u64, u64),
+    /// The commands of `changed` that imports account for.
+    imported: u64,
 }
 
 impl State {
@@ -86,6 +89,7 @@ impl State {
         let durable = tables.position.clone();
         Ok(Self {
             tables,
+            paged_totals: Default::default(),
             digests: Recent::default(),
             digest_input: digest::Input::default(),
             durable,
@@ -93,6 +97,7 @@ impl State {
             is_conversion_requested: false,
             changed: (0, 0),
             clean: (0, 0),
+            imported: 0,
         })
     }
 
@@ -110,6 +115,7 @@ impl State {
             let (before, rows) = (effects.len(), work::rows_before(command, &self.tables));
             replies.push(command::run(&mut self.tables, &self.digests, command, effects)?);
             let (commands, bytes) = work::of(command, &effects[before..], &mut self.tables, rows);
+            self.imported += if work::imported(command) > 0 { commands } else { 0 };
             self.changed = (self.changed.0 + commands, self.changed.1 + bytes);
         }
         self.tables.finish_entry(effects)?;
@@ -161,6 +167,7 @@ impl State {
         self.is_checkpointing = true;
         self.clean = std::mem::take(&mut self.changed);
         let mut checkpoint = self.tables.freeze();
+        checkpoint.is_import = 2 * std::mem::take(&mut self.imported) > self.clean.0;
         checkpoint.converts = std::mem::take(&mut self.is_conversion_requested);
         Some(checkpoint)
     }
@@ -237,6 +244,11 @@ impl State {
     /// Estimated bytes inside the state file that removed rows have left free for new ones. Reads nothing.
     pub fn reusable_bytes(&self) -> u64 {
         self.tables.disk().reusable_bytes()
+    }
+
+    /// The sorted runs in the state file. Differs between replicas.
+    pub fn runs(&self) -> usize {
+        self.tables.disk().runs()
     }
 
     /// Whether the cell serves a key at this moment.

@@ -17,8 +17,8 @@ use crate::row::{
     MailboxBlockKey, Member, MemberKey, MemberSettings, MemberSettingsKey, Mentioned, MentionedKey, MessageBlock,
     MessageBlockKey, Outbox, OutboxKey, OwnReadKey, OwnRequestsKey, Pending, PendingKey, PendingReceipt,
     PendingSettings, PendingSettingsKey, ProfileKey, PushKey, Pushes, ReadReceiptKey, Replies, RepliesKey, Requests,
-    RequestsKey, Restrictions, RestrictionsKey, SettingsView, SettingsViewKey, SigningKeyId, Tagged, TaggedKey,
-    Uploading, User, Withdrawal, WithdrawalKey,
+    RequestsKey, Restrictions, RestrictionsKey, SettingsView, SettingsViewKey, SigningKeyId, SweepMark, SweepMarkKey,
+    Tagged, TaggedKey, Uploading, User, Withdrawal, WithdrawalKey,
 };
 use crate::row::{Outsider, OutsiderIn, OutsiderKey, PushOwner, PushOwnerKey};
 use crate::store::LargeIndex;
@@ -44,6 +44,7 @@ pub(crate) struct Tables {
     pub(crate) uploading: Index<Uploading>,
     /// Files whose bytes wait for their deletion.
     pub(crate) discarded_index: Index<DiscardedKey>,
+    pub(crate) sweep_index: Index<SweepMarkKey>,
     pub(crate) fences: Index<Fence>,
     pub(crate) outsider_index: LargeIndex<OutsiderIn>,
     pub(crate) tag_index: LargeIndex<ByTag>,
@@ -98,6 +99,7 @@ pub(crate) struct Tables {
     pub(crate) own_requests: Table<OwnRequestsKey, Requests>,
     pub(crate) own_reads: Table<OwnReadKey, PendingReceipt>,
     pub(crate) tagged: Table<TaggedKey, Tagged>,
+    pub(crate) sweep_marks: Table<SweepMarkKey, SweepMark>,
 
     disk: Arc<Disk>,
 }
@@ -150,6 +152,8 @@ macro_rules! each_table {
             own_requests,
             own_reads,
             tagged,
+            sweep_marks,
+            sweep_index: _,
             fences: _,
             outsider_index: _,
             tag_index: _,
@@ -172,13 +176,22 @@ macro_rules! each_table {
         each_table!(@ $table => $do; mailboxes members activity messages events dedupe outboxes read_receipts delivered_receipts
             groups member_changes group_views head_broadcasts signing_keys pushes member_settings pending_settings settings_views
             withdrawals expiries pending profiles bans erasures group_details group_updates restrictions files held_files discarded_files outsiders push_owners
-            listed labels mentioned replies requests own_requests own_reads tagged long_bodies users conversations);
+            listed labels mentioned replies requests own_requests own_reads tagged sweep_marks long_bodies users conversations);
     }};
     (@ $table:ident => $do:expr; $($name:ident)*) => { $({ let $table = $name; $do; })* };
 }
 
 impl Tables {
     pub(crate) fn open(disk: Arc<Disk>) -> Result<Self, Error> {
+        Self::open_with(Arc::clone(&disk), Some(&disk))
+    }
+
+    /// Opens in constant time, for a trial whose changes are discarded.
+    pub(crate) fn without_indexes(disk: Arc<Disk>) -> Result<Self, Error> {
+        Self::open_with(disk, None)
+    }
+
+    fn open_with(disk: Arc<Disk>, indexes: Option<&Disk>) -> Result<Self, Error> {
         let position: Position = disk.get_cell(Position::KEY)?.unwrap_or_default();
         let transfers: Transfers = disk.get_cell(Transfers::KEY)?.unwrap_or_default();
         let index = position.applied.map_or(0, |at| at.index);
@@ -188,15 +201,16 @@ impl Tables {
             position,
             transfers,
             index,
-            backlog: BacklogIndex::open(&disk)?,
-            push_users: Index::open(&disk)?,
-            running_erasures: Index::open(&disk)?,
-            uploading: Index::open(&disk)?,
-            discarded_index: Index::open(&disk)?,
-            fences: Index::open(&disk)?,
+            backlog: BacklogIndex::open(indexes)?,
+            push_users: Index::open(indexes)?,
+            running_erasures: Index::open(indexes)?,
+            uploading: Index::open(indexes)?,
+            discarded_index: Index::open(indexes)?,
+            fences: Index::open(indexes)?,
+            sweep_index: Index::open(indexes)?,
             outsider_index: LargeIndex::new(),
             tag_index: LargeIndex::new(),
-            expiry_index: ExpiryIndex::open(&disk)?,
+            expiry_index: ExpiryIndex::open(indexes)?,
             pending_index: PendingIndex::default(),
             changes,
             rows_forgotten: 0,
@@ -244,6 +258,7 @@ impl Tables {
             own_requests: Table::new(Arc::clone(&disk)),
             own_reads: Table::new(Arc::clone(&disk)),
             tagged: Table::new(Arc::clone(&disk)),
+            sweep_marks: Table::new(Arc::clone(&disk)),
 
             disk,
         };
@@ -288,6 +303,7 @@ impl Tables {
             indexed.extend(table.is_indexed().then_some(key));
         });
         self.changes = changes;
+        each_table!(&mut *self, table => table.drop_fetched());
         let (mut pending, mut expiring) = (BTreeSet::new(), BTreeMap::new());
         for key in indexed {
             if let Some(user) = PushKey::from_bytes(key.as_slice()) {
@@ -337,6 +353,8 @@ impl Tables {
             self.outsider_index.set(OutsiderIn(key.member, key.conversation), self.outsiders.get(&key)?.is_some());
         } else if let Some(key) = TaggedKey::from_bytes(key) {
             self.tag_index.set(ByTag(key.1, key.0), self.tagged.get(&key)?.is_some());
+        } else if let Some(key) = SweepMarkKey::from_bytes(key) {
+            self.sweep_index.set(&key, self.sweep_marks.get(&key)?.is_some());
         } else if let Some(key) = DiscardedKey::from_bytes(key) {
             self.discarded_index.set(&key, self.discarded_files.get(&key)?.is_some());
         } else if let Some(key @ HolderKey(id, Holder::Uploader(user))) = HolderKey::from_bytes(key) {
@@ -408,6 +426,14 @@ impl Tables {
         self.users.get_mut_or(&key, || User::new(id.clone(), self.cell.first_ep(key.placement)))
     }
 
+    /// Has an entity that has its own row swept within minutes.
+    pub(crate) fn mark_for_sweep(&mut self, entity: Entity) -> Result<(), Error> {
+        if self.level() >= Level::VIEWS {
+            self.sweep_marks.get_mut_or(&SweepMarkKey(entity), || SweepMark)?;
+        }
+        Ok(())
+    }
+
     /// The keyring, by id.
     pub(crate) fn signing_keys(&self) -> Result<Vec<SigningKey>, Error> {
         let keys = self.signing_keys.range(SigningKeyId(0), SigningKeyId(u32::MAX))?;
@@ -418,7 +444,8 @@ impl Tables {
     pub(crate) fn freeze(&mut self) -> Checkpoint {
         let own = (self.cell.clone(), self.position.clone(), self.transfers.clone());
         let keys = self.backlog.freeze().chain(self.push_users.freeze()).chain(self.expiry_index.freeze());
-        let keys = keys.chain(self.uploading.freeze()).chain(self.discarded_index.freeze());
+        let keys =
+            keys.chain(self.uploading.freeze()).chain(self.discarded_index.freeze()).chain(self.sweep_index.freeze());
         let keys = keys.chain(self.fences.freeze()).chain(self.outsider_index.freeze()).chain(self.tag_index.freeze());
         let empty_rows =
             keys.chain(self.running_erasures.freeze()).map(|(key, is_present)| (key, is_present.then(Vec::new)));

@@ -28,7 +28,8 @@ const DECODED_MULTIPLE: u64 = 2;
 /// The number of changed rows before a command whose work is measured by the rows that it changes. `None` for other
 /// commands, because counting visits every table.
 pub(crate) fn rows_before(command: &Command, tables: &Tables) -> Option<usize> {
-    matches!(command, Command::Sweep(_) | Command::WalkRestored(_)).then(|| tables.rows_in_memory().0)
+    matches!(command, Command::Sweep(_) | Command::SweepDue(_) | Command::WalkRestored(_))
+        .then(|| tables.rows_in_memory().0)
 }
 
 /// The command's work, as the number and bytes of equivalent direct messages. A short command can count as many: it may
@@ -51,7 +52,8 @@ pub(crate) fn of(command: &Command, effects: &[Effect], tables: &mut Tables, row
     )
 }
 
-fn imported(command: &Command) -> usize {
+/// The number of messages that a command imports.
+pub(crate) fn imported(command: &Command) -> usize {
     match command {
         Command::Import(import) => import.messages.len(),
         Command::Erasure(command) => match &**command {

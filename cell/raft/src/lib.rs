@@ -8,6 +8,7 @@ pub mod check;
 mod codec;
 mod error;
 mod fault;
+mod gather;
 mod lifecycle;
 pub mod load;
 mod log;

@@ -1,7 +1,8 @@
 //! The proposer: packs queued commands into log entries and delivers their replies.
 //!
 //! A lone command is proposed immediately. Commands that arrive while an entry is in flight share the next one, which
-//! is proposed concurrently if it is large enough or urgent. On a busy machine a [`Pacer`] spaces out small entries.
+//! is proposed concurrently if it is large enough or urgent. A [`Gatherer`] spaces out the entries that no
+//! program waits for, and on a busy machine a [`Pacer`] spaces out all small ones.
 //!
 //! Commands are applied in submission order, except that cross-cell deliveries and the steps of a move bypass a long
 //! queue. A delivery is queued twice (in the target, then in the source to settle it) and a send only once, so an
@@ -29,6 +30,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until};
 
 use crate::error::Unavailable;
+use crate::gather::Gatherer;
 use crate::machine::Machine;
 use crate::pace::Pacer;
 use crate::pending::{ENTRY_BYTES_MAX, ENTRY_EFFORT_MAX, Pending};
@@ -235,6 +237,7 @@ pub(crate) async fn run(
     let mut pending = Pending::new();
     let mut is_urgent = false;
     let (mut pacer, mut next_at) = (Pacer::new(), Instant::now());
+    let (mut gatherer, mut is_hurried) = (Gatherer::new(Instant::now()), false);
     let mut bulk_ended = Instant::now();
     let mut in_flight = FuturesOrdered::new();
     // Entries that openraft refused because the lease had expired, in order. They are retried before anything else.
@@ -248,9 +251,11 @@ pub(crate) async fn run(
                 in_flight.push_back(write(&raft, entry).await);
             }
         }
+        is_hurried &= !pending.is_empty();
+        let due = if is_hurried { next_at } else { next_at.max(gatherer.due()) };
         let may_propose = refused.is_empty()
             && !pending.is_empty()
-            && (is_urgent || is_ready_to_propose(in_flight.len(), &pending, next_at));
+            && (is_urgent || is_ready_to_propose(in_flight.len(), &pending, due));
         tokio::select! {
             // Outcomes come first: after a stall one of them may be a refusal, which a new entry would overtake.
             biased;
@@ -275,6 +280,9 @@ pub(crate) async fn run(
                 refuse_stale(&mut pending);
                 if !pending.is_empty() {
                     let entry = pack(&mut pending, effort_limit.effort_max(), stamp);
+                    gatherer.record_entry(entry.first_try);
+                    // What did not fit has waited long enough.
+                    is_hurried = true;
                     next_at = entry.first_try + pacer.interval(entry.tickets.len());
                     in_flight.push_back(write(&raft, entry).await);
                 }
@@ -285,8 +293,10 @@ pub(crate) async fn run(
                     return;
                 }
                 is_urgent |= arrived.iter().any(|(command, _): &(Command, _)| command.is_urgent());
+                let now = Instant::now();
+                arrived.iter().for_each(|(command, _)| is_hurried |= gatherer.is_hurried(command, now));
                 if arrived.iter().any(|(command, _)| command.skips_pacing()) {
-                    next_at = next_at.min(Instant::now());
+                    next_at = next_at.min(now);
                 }
                 pending.extend(arrived.drain(..));
             }
@@ -294,7 +304,7 @@ pub(crate) async fn run(
                 is_urgent |= arrived.0.is_urgent();
                 pending.overtake(arrived);
             }
-            () = sleep_until(next_at), if in_flight.is_empty() && !pending.is_empty() => {}
+            () = sleep_until(due), if in_flight.is_empty() && !pending.is_empty() => {}
             // The replies then reach a sender's connection before it writes the sender's own event, and both share one write.
             () = machine.before_effects(), if !in_flight.is_empty() => {}
         }

@@ -21,6 +21,11 @@ impl MessageId {
         self.0.as_u128()
     }
 
+    /// The Unix time in an ID of version 7.
+    pub fn millis(self) -> Option<u64> {
+        (self.0.get_version_num() == 7).then(|| (self.as_u128() >> 80) as u64)
+    }
+
     /// The text form, without the cost of formatting.
     pub fn to_ascii(self) -> [u8; 36] {
         let mut text = [0; 36];

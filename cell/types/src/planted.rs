@@ -39,6 +39,8 @@ planted! {
     LogForgetsItsEnd = "log-forgets-its-end",
     /// The log is purged behind a checkpoint that was written and not synced.
     CheckpointNotSynced = "checkpoint-not-synced",
+    /// A checkpoint writes a row to the tree although a run has an older version of it.
+    RunHidesNewerRow = "run-hides-newer-row",
     /// Snapshots come without the message ids that make a repeat harmless.
     DedupeNotInSnapshot = "dedupe-not-in-snapshot",
     /// A snapshot claims one entry more than it holds.

@@ -19,6 +19,12 @@ pub enum Limit {
     DeliveryBytes,
     /// Bytes queued for a link before it applies backpressure to mailboxes.
     BackpressureBytes,
+    /// The fewest changed rows that a checkpoint writes as a run.
+    RunRows,
+    /// The smallest state file that gets runs.
+    RunFileBytes,
+    /// The checkpoints in which runs are folded once.
+    FoldSteps,
 }
 
 thread_local! {

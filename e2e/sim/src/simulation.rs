@@ -98,6 +98,13 @@ pub enum TraceMode {
     },
 }
 
+/// Lets the checkpoints of a dozen users write both runs and the tree.
+pub(crate) fn use_small_runs() {
+    Limit::RunRows.set(Some(40));
+    Limit::RunFileBytes.set(Some(0));
+    Limit::FoldSteps.set(Some(4));
+}
+
 /// Runs a plan to its end.
 pub fn run(plan: &Plan, trace_mode: &TraceMode) -> Outcome {
     machine::run(Seed(plan.seed), || {
@@ -107,6 +114,7 @@ pub fn run(plan: &Plan, trace_mode: &TraceMode) -> Outcome {
         Limit::LastBytes.set(plan.sizes.last_bytes_max);
         Limit::DeliveryBytes.set(plan.sizes.pack_bytes);
         Limit::BackpressureBytes.set(plan.sizes.congested_bytes);
+        use_small_runs();
         set_catch_up_period(Duration::from_millis(200));
         simulate(plan, trace_mode)
     })

@@ -182,10 +182,9 @@ pub enum PendingKind {
 impl PendingDelivery {
     /// The key whose owner applies it.
     pub fn destination(&self) -> PlacementKey {
-        if matches!(self.kind, PendingKind::Own(DeliveryKind::MarkRead { .. })) {
-            self.conversation.home()
-        } else {
-            self.to.placement()
+        match &self.kind {
+            PendingKind::Own(kind) => kind.destination(self.conversation, self.to.placement()),
+            _ => self.to.placement(),
         }
     }
 

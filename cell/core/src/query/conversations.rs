@@ -95,7 +95,9 @@ impl State {
             summary.last = reader.last(summary.id, reader.bytes_left / (len - index))?;
         }
         let next = last.filter(|_| listed.peek().is_some());
-        Ok(ConversationPage { conversations, next, unread: self.unread_matching(user, filter)? })
+        let unread =
+            if after.is_some() { self.unread_while_paging(user, filter) } else { self.unread_matching(user, filter) };
+        Ok(ConversationPage { conversations, next, unread: unread? })
     }
 }
 

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::frame_bytes;
 use super::history::Visibility;
 use crate::row::MessageRef;
-use crate::row::{Group, MessageBlock, MessageBlockKey};
+use crate::row::{Group, MessageBlock, MessageBlockKey, RepliesKey};
 use crate::store::table::Detached;
 use crate::store::{RowKey, codec};
 use crate::stored::Message;
@@ -80,6 +80,8 @@ pub struct Scan {
     visibility: Visibility,
     group: Option<Arc<Group>>,
     blocks: Detached<MessageBlockKey, MessageBlock>,
+    /// If only these messages can match, in ascending order.
+    only: Option<Vec<Cseq>>,
 }
 
 impl State {
@@ -102,8 +104,32 @@ impl State {
             let span = Span { newest, after: span.after.max(floor).max(visibility.cleared()), work };
             let oldest = Cseq::new(newest.get().saturating_sub(work.into()));
             let blocks = tables.messages.detach(MessageBlockKey::of(id, oldest)..=MessageBlockKey::of(id, newest));
-            Ok(Ok(Scan { id, span, visibility, group: tables.group(id)?, blocks }))
+            Ok(Ok(Scan { id, span, visibility, group: tables.group(id)?, blocks, only: None }))
         })
+    }
+
+    /// The same for a matcher that wants only replies to `parent`. It skips the other messages, if the replies are indexed.
+    pub fn scan_replies(
+        &self,
+        reader: Option<&UserId>,
+        id: ConversationId,
+        span: Span,
+        parent: Cseq,
+    ) -> Result<Result<Scan, Rejection>, Error> {
+        let mut scan = match self.scan(reader, id, Span { after: span.after.max(parent), ..span })? {
+            Ok(scan) => scan,
+            rejected => return Ok(rejected),
+        };
+        let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
+        if conversation.indexed == conversation.head && parent > conversation.floor.cseq {
+            let ((first, last), mut replies) = (RepliesKey::between(id, parent, parent), Vec::new());
+            for row in self.tables.replies.range(first, last)? {
+                replies.extend(row?.1.0.iter().map(|(reply, _)| *reply));
+            }
+            let blocks = MessageBlockKey::of(id, Cseq::ZERO)..=MessageBlockKey::of(id, scan.span.newest);
+            (scan.blocks, scan.only) = (self.tables.messages.detach(blocks), Some(replies));
+        }
+        Ok(Ok(scan))
     }
 }
 
@@ -152,7 +178,7 @@ impl Scan {
         mut is_wanted: impl FnMut(MessageRef<'_>) -> bool,
         mut visit: impl FnMut(&Message) -> ControlFlow<()>,
     ) -> Result<(Option<Cseq>, u32), Error> {
-        let (mut cseq, mut work) = (self.span.newest, 0);
+        let (mut cseq, mut work) = (self.candidate_upto(self.span.newest), 0);
         while cseq > self.span.after && work < self.span.work {
             let key = MessageBlockKey::of(self.id, cseq);
             let block = self.read(key, &mut is_wanted)?;
@@ -170,8 +196,15 @@ impl Scan {
                 work = work.saturating_add(u32::try_from(1 + len / BYTES_PER_WORK).unwrap_or(u32::MAX));
                 cseq = Cseq::new(cseq.get() - 1);
             }
+            cseq = self.candidate_upto(cseq);
         }
         Ok(((cseq > self.span.after).then_some(cseq), work))
+    }
+
+    /// The newest message up to this one that can match.
+    fn candidate_upto(&self, cseq: Cseq) -> Cseq {
+        let Some(only) = &self.only else { return cseq };
+        only[..only.partition_point(|reply| *reply <= cseq)].last().copied().unwrap_or(Cseq::ZERO)
     }
 
     fn read(&self, key: MessageBlockKey, is_wanted: impl FnMut(MessageRef<'_>) -> bool) -> Result<Block, Error> {

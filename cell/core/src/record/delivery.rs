@@ -78,6 +78,11 @@ pub enum DeliveryKind {
 }
 
 impl DeliveryKind {
+    /// The key whose owner applies it, given the recipient's.
+    pub(crate) fn destination(&self, conversation: ConversationId, to: PlacementKey) -> PlacementKey {
+        if matches!(self, Self::MarkRead { .. }) { conversation.home() } else { to }
+    }
+
     /// The oldest kind that can carry these events.
     pub fn events(
         introduction: MailboxKind,
@@ -118,7 +123,7 @@ pub struct ForkInfo {
 impl DeliveryRecord {
     /// The key whose owner applies it.
     pub fn destination(&self) -> PlacementKey {
-        if matches!(self.kind, DeliveryKind::MarkRead { .. }) { self.conversation.home() } else { self.to.placement() }
+        self.kind.destination(self.conversation, self.to.placement())
     }
 
     /// The introductions that the record carries. A restored group has two.

@@ -109,6 +109,7 @@ impl Command {
                 Profile { bytes, level: Level::ERAS, ..SMALL }
             }
             Self::WalkRestored(_) => Profile { effort: 32 * GROUP_EFFORT, level: Level::ERAS, ..SMALL },
+            Self::SweepDue(found) => Profile { level: Level::VIEWS, ..sized(SMALL.bytes + 32 * found.len()) },
             Self::EndResync(_) => Profile { level: Level::ERAS, ..SMALL },
             Self::Import(import) => Profile {
                 bytes: import.weight(),

@@ -61,11 +61,24 @@ pub(crate) struct Conversation {
     pub(crate) has_replies: bool,
     #[serde(skip)]
     pub(crate) publication: Publication,
+    #[serde(skip)]
+    pub(crate) timed: Timed,
 }
 postcard_row!(Conversation, "conversation", items: participants, added: [
     pins in 2, forks in 3, imported in 4, is_opened in 4, is_restricted in 4, is_deleted in 4, data_changed in 4,
-    mids_removed in 5, indexed in 6, has_replies in 6, publication in 6
+    mids_removed in 5, indexed in 6, has_replies in 6, publication in 6, timed in 6
 ]);
+
+/// The part of the deduplication table that is ordered by the time in message IDs, in seconds since 2020.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Timed {
+    /// Those of [`Conversation::entries`] that are in this part.
+    pub(crate) entries: u64,
+    /// Where the newest bucket begins.
+    pub(crate) start: u32,
+    /// No entry has a later time.
+    pub(crate) latest: u32,
+}
 
 /// A pinned message. Its expiry is kept here, so that listing pins reads no message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -142,6 +155,7 @@ impl Conversation {
             indexed: Cseq::ZERO,
             has_replies: false,
             publication: Publication::default(),
+            timed: Timed::default(),
         }
     }
 

@@ -35,7 +35,7 @@ impl ExpiryKey {
 
 impl RowKey for ExpiryKey {
     const KIND: u8 = 33;
-    const IS_DUE: bool = true;
+    const IS_INDEXED: bool = true;
 
     fn entity(&self) -> Entity {
         self.entity

@@ -1,17 +1,24 @@
 //! A frozen generation of every table, which another thread writes in one durable commit.
 
+use std::collections::VecDeque;
 use std::iter::Peekable;
 use std::sync::Arc;
 
 use super::Disk;
+use super::Entity;
 use super::codec::{self, Row};
-use super::disk::{Part, RowChange, format_at};
+use super::disk::{Changed, Part, ReadAhead, RowChange, format_at};
 use super::generation::Generation;
 use super::key::{KeyBytes, RowKey};
+use super::slot::{Origin, Slot};
 use super::table::Freeze;
 use crate::Error;
 use crate::cell::{Cell, Position};
 use crate::transfer::Transfers;
+
+/// An entity's changes of this weight are cheaper to write to the tree at once than to write twice. A small row weighs 1.
+const DENSE_WEIGHT: usize = 128;
+const BLOCK_WEIGHT: usize = 12;
 
 /// The changes that make the state durable as of the start of the checkpoint.
 ///
@@ -29,6 +36,8 @@ pub struct Checkpoint {
     old: Vec<Box<dyn Iterator<Item = ()> + Send>>,
     /// Whether it also takes a step of the file's conversion.
     pub(crate) converts: bool,
+    /// It mostly holds imported conversations. Those do not change again soon, so a run would only write them twice.
+    pub(crate) is_import: bool,
 }
 
 /// Keys and values of the indexes; `None` deletes. A backlog has a million, so they are made only when they are written.
@@ -48,7 +57,17 @@ impl Checkpoint {
         (cell, position, transfers): (Cell, Position, Transfers),
         indexed: IndexRows,
     ) -> Self {
-        Self { disk, frozen: Vec::new(), cell, position, transfers, indexed, old: Vec::new(), converts: false }
+        Self {
+            disk,
+            frozen: Vec::new(),
+            cell,
+            position,
+            transfers,
+            indexed,
+            old: Vec::new(),
+            converts: false,
+            is_import: false,
+        }
     }
 
     /// Adds a table's frozen generation, and the one before it.
@@ -60,6 +79,11 @@ impl Checkpoint {
         self.frozen.push(freeze.frozen);
         let freeing = Arc::into_inner(freeze.old).into_iter().flat_map(Generation::into_slots).map(drop);
         self.old.push(Box::new(freeing));
+    }
+
+    /// Reads that make [`Self::write`] faster on a slow disk, in at most this many parts.
+    pub fn read_ahead(&self, parts: usize) -> Vec<ReadAhead> {
+        self.disk.read_ahead(parts)
     }
 
     /// Writes everything in key order, and fsyncs; blocks.
@@ -79,11 +103,19 @@ impl Checkpoint {
                 self.disk.convert(writer, &between)?;
             }
             let mut tables: Vec<_> = self.frozen.iter().map(|table| table.rows().peekable()).collect();
-            writer.change_rows(|value| {
+            tables.retain_mut(|rows| rows.peek().is_some());
+            let (mut entity, mut is_dense) = (VecDeque::new(), false);
+            let next = |value: &mut Vec<u8>| {
                 between();
-                let (key, write) = next_row(&mut tables)?;
-                Some(if write(value) { RowChange::Put(key) } else { RowChange::Delete(key) })
-            })?;
+                if entity.is_empty() {
+                    is_dense = next_entity(&mut tables, &mut entity);
+                }
+                let (key, slot) = entity.pop_front()?;
+                let change = if slot.write(&key, value) { RowChange::Put(key) } else { RowChange::Delete(key) };
+                Some(Changed { change, is_dense, is_new: slot.is_new() })
+            };
+            let scattered = if self.is_import { 0 } else { self.frozen.iter().map(|table| table.len()).sum() };
+            self.disk.change_rows(writer, scattered, next, &between)?;
             let mut value = Vec::new();
             codec::encode(Cell::KEY, &self.cell, &mut value);
             writer.put(Part::Cell, Cell::KEY, &value)?;
@@ -103,34 +135,62 @@ impl Checkpoint {
     }
 }
 
-/// Writes a row's bytes into a buffer; false if the row is deleted.
-type WriteRow<'a> = Box<dyn Fn(&mut Vec<u8>) -> bool + 'a>;
-type Rows<'a> = Box<dyn Iterator<Item = (KeyBytes, WriteRow<'a>)> + 'a>;
+/// A type-erased slot.
+trait FrozenRow {
+    /// Writes the row's bytes into a buffer; false if the row is deleted.
+    fn write(&self, key: &KeyBytes, out: &mut Vec<u8>) -> bool;
+
+    fn is_new(&self) -> bool;
+
+    /// See [`DENSE_WEIGHT`].
+    fn weight(&self) -> usize;
+}
+
+impl<V: Row> FrozenRow for Slot<V> {
+    fn write(&self, key: &KeyBytes, out: &mut Vec<u8>) -> bool {
+        self.value.as_ref().map(|value| value.encode(key.as_slice(), out)).is_some()
+    }
+
+    fn is_new(&self) -> bool {
+        matches!(self.origin, Origin::Free | Origin::Unused)
+    }
+
+    fn weight(&self) -> usize {
+        match self.origin {
+            Origin::Moved => DENSE_WEIGHT,
+            _ if V::IS_BLOCK => BLOCK_WEIGHT,
+            _ => 1,
+        }
+    }
+}
+
+type KeyedRow<'a> = (KeyBytes, &'a dyn FrozenRow);
+type Rows<'a> = Box<dyn Iterator<Item = KeyedRow<'a>> + 'a>;
 
 /// A type-erased generation.
 trait Frozen: Send + Sync {
+    fn len(&self) -> usize;
+
     fn rows(&self) -> Rows<'_>;
 }
 
 impl<K: RowKey + Send + Sync, V: Row + Send + Sync> Frozen for Generation<K, V> {
+    fn len(&self) -> usize {
+        self.len()
+    }
+
     fn rows(&self) -> Rows<'_> {
-        Box::new(self.sorted().into_iter().map(|(key, slot)| {
-            let key = key.to_bytes();
-            let write: WriteRow<'_> = Box::new(move |out| match &slot.value {
-                Some(value) => {
-                    value.encode(key.as_slice(), out);
-                    true
-                }
-                None => false,
-            });
-            (key, write)
-        }))
+        Box::new(self.sorted().into_iter().map(|(key, slot)| (key.to_bytes(), slot as &dyn FrozenRow)))
     }
 }
 
-/// The smallest key of all tables. No two tables share one.
-fn next_row<'a>(tables: &mut [Peekable<Rows<'a>>]) -> Option<(KeyBytes, WriteRow<'a>)> {
-    let heads = tables.iter_mut().enumerate().filter_map(|(n, rows)| rows.peek().map(|(key, _)| (*key, n)));
-    let (_, n) = heads.min_by(|(one, _), (other, _)| one.as_slice().cmp(other.as_slice()))?;
-    tables[n].next()
+/// Takes the rows of the first entity out of all tables, in key order. Returns whether they are dense.
+fn next_entity<'a>(tables: &mut [Peekable<Rows<'a>>], rows: &mut VecDeque<KeyedRow<'a>>) -> bool {
+    let entity_of = |(key, _): &KeyedRow<'_>| Entity::of_key(key.as_slice());
+    let first = tables.iter_mut().filter_map(|table| entity_of(table.peek()?)).min();
+    for table in tables {
+        rows.extend(std::iter::from_fn(|| table.next_if(|row| entity_of(row) == first)));
+    }
+    rows.make_contiguous().sort_by_key(|(key, _)| *key);
+    rows.iter().map(|(_, row)| row.weight()).sum::<usize>() >= DENSE_WEIGHT
 }

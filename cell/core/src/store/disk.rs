@@ -1,14 +1,19 @@
 //! The state file: the only place that knows redb's tables. A [`Disk`] is the view of one durable checkpoint.
 //!
-//! Callers see canonical rows, which are the same bytes on every replica. How a row is stored (as it is, in parts or packed) is each
+//! Callers see canonical rows, which are the same bytes on every replica. How a row is stored (as it is, in parts or packed, in the tree or in a run)
+//! is each
 //! file's own matter: see [`Stub`].
 
 mod convert;
+mod fold;
 mod rewrite;
+mod rows;
+mod tally;
 mod values;
 mod writer;
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 use std::ops::Bound::{Excluded, Included};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
@@ -16,16 +21,22 @@ use cell_types::planted::{Planted, is_planted};
 use cell_types::{KeyRange, Level};
 use redb::{Database, Durability, ReadableDatabase, ReadableTable, TableDefinition};
 
+pub(crate) use self::fold::Changed;
+use self::fold::FoldPosition;
+pub use self::fold::ReadAhead;
 use self::rewrite::Journal;
 pub use self::rewrite::{Rewrite, RewrittenFile};
+pub(crate) use self::rows::StoredRow;
 pub(crate) use self::writer::{RowChange, Writer};
+use super::IndexKey;
 use super::codec::{self, Row};
-use super::guarded::{Guarded, Slice, storage};
-use super::heap::Heap;
-use super::key::{RowKey, hex};
+use super::guarded::{Guarded, storage};
+use super::heap::{Extent, Heap};
+use super::runs::{self, Runs};
 use super::sizes::Sizes;
 use super::stub::Stub;
 use super::{pack, parts};
+use crate::BacklogKey;
 use crate::Error;
 use crate::cell::Position;
 
@@ -51,11 +62,17 @@ const PEAK_KEY: &[u8] = b"peak";
 /// In [`LOCAL`]: the canonical bytes of all rows minus their stored bytes, as a big-endian `i64`. Missing means zero.
 const SAVED_KEY: &[u8] = b"saved";
 
+/// In [`LOCAL`]: the number of rows minus that of the tree's, as a big-endian `i64`. Missing means zero.
+const UNFOLDED_KEY: &[u8] = b"unfolded";
+/// In [`LOCAL`]: the [`FoldPosition`].
+const FOLD_KEY: &[u8] = b"fold";
 /// In [`LOCAL`] during the [conversion](convert) to [`PACKED_FORMAT`]: the last key of [`ROWS`] that it has passed.
 const CONVERTED_KEY: &[u8] = b"converted";
 
 /// The newest format of the whole file; rows have their own version besides. A file of an earlier format is a valid file of this one.
-pub(crate) const FILE_FORMAT: u32 = PACKED_FORMAT;
+pub(crate) const FILE_FORMAT: u32 = RUNS_FORMAT;
+/// From feature level 7 on: scattered changes are stored in [runs].
+const RUNS_FORMAT: u32 = 5;
 
 /// From feature level 6 on: blocks and deduplication buckets are packed.
 const PACKED_FORMAT: u32 = 4;
@@ -72,11 +89,16 @@ const FORMAT_KEY: &[u8] = b"format";
 /// Present while a snapshot is being received. Such a file cannot be opened as a state.
 const PROGRESS_KEY: &[u8] = b"receiving";
 
+/// See [`Disk::due`].
+const DUE_KEYS_MAX: usize = 4_096;
+
 type Bytes = &'static [u8];
 
 /// The format that every program which supports this level can read.
 pub(crate) fn format_at(level: Level) -> u32 {
-    if level >= Level::ATTACHMENTS {
+    if level >= Level::VIEWS {
+        RUNS_FORMAT
+    } else if level >= Level::ATTACHMENTS {
         PACKED_FORMAT
     } else if level >= Level::EXACT_COUNTS {
         SPLIT_FORMAT
@@ -102,31 +124,24 @@ impl Part {
     }
 }
 
-/// A row as it is stored in the file.
-pub(crate) struct StoredRow<'d> {
-    key: Slice<'d>,
-    value: Slice<'d>,
-    disk: &'d Disk,
-}
-
-impl StoredRow<'_> {
-    pub(crate) fn decode<R: Row>(&self) -> Result<R, Error> {
-        codec::decode(self.key.value(), &self.disk.canonical(self.key.value(), self.value.value())?)
-    }
-}
-
 /// A read view that does not change, and keeps the database open.
 pub(crate) struct Disk {
     rows: Guarded,
+    runs: Runs,
     parts: Option<Guarded>,
     heaps: [Option<Guarded>; Heap::ALL.len()],
     cell: Guarded,
+    /// The keys of all rows in the backlog, unless it is long. Each cross-cell message looks for several that do not exist.
+    due: Option<HashSet<Vec<u8>, foldhash::fast::RandomState>>,
     sizes: Sizes,
     format: u32,
     /// See [`PEAK_KEY`].
     peak_bytes: u64,
     /// See [`SAVED_KEY`].
     saved_bytes: i64,
+    /// See [`UNFOLDED_KEY`].
+    unfolded_rows: i64,
+    fold_position: FoldPosition,
     /// See [`CONVERTED_KEY`].
     converted_upto: Option<Vec<u8>>,
     file: Arc<File>,
@@ -162,10 +177,10 @@ impl Disk {
         if format < UNSPLIT_FORMAT || !is_counted {
             self::write(&database, |writer| writer.set_format(format.max(UNSPLIT_FORMAT)))?;
         }
-        Self::view(Arc::new(File { database, follower: Mutex::default() }))
+        Self::view(Arc::new(File { database, follower: Mutex::default() }), &Runs::default())
     }
 
-    fn view(file: Arc<File>) -> Result<Arc<Self>, Error> {
+    fn view(file: Arc<File>, before: &Runs) -> Result<Arc<Self>, Error> {
         let read = file.database.begin_read().map_err(storage)?;
         let rows = Guarded::with_checksums(read.open_table(ROWS).map_err(storage)?);
         let cell = read.open_table(CELL).map_err(storage)?;
@@ -184,7 +199,29 @@ impl Disk {
             Err(error) => Some(Err(storage(error))),
         });
         let sizes: Sizes = sizes.collect::<Result<_, _>>()?;
-        let mut disk = Self { rows, parts, heaps, cell, sizes, format, peak_bytes, saved_bytes, converted_upto, file };
+        let unfolded_rows = i64::from_be_bytes(number(local(UNFOLDED_KEY)?));
+        let fold_position = FoldPosition::read(number(local(FOLD_KEY)?));
+        let runs = match (open_if_exists(&read, runs::CHUNKS)?, open(runs::FILTERS)?) {
+            (Some(chunks), Some(filters)) => Runs::open(Guarded::with_checksums(chunks), &filters, before)?,
+            (None, None) => Runs::default(),
+            _ => return Err(Error::Corrupt("a table of the runs is missing".to_owned())),
+        };
+        let mut disk = Self {
+            rows,
+            runs,
+            parts,
+            heaps,
+            due: due_keys(&cell)?,
+            cell,
+            sizes,
+            format,
+            peak_bytes,
+            saved_bytes,
+            unfolded_rows,
+            fold_position,
+            converted_upto,
+            file,
+        };
         disk.peak_bytes = peak_bytes.max(disk.stored_bytes());
         Ok(Arc::new(disk))
     }
@@ -209,15 +246,20 @@ impl Disk {
         self.peak_bytes - self.stored_bytes()
     }
 
-    /// Reconstructs the canonical row from its value in [`ROWS`].
+    fn heap(&self, of: Extent) -> Option<&Guarded> {
+        self.heaps[of.heap as usize].as_ref()
+    }
+
+    /// Reconstructs the canonical row from its stored value.
     fn canonical<'a>(&self, key: &[u8], stored: &'a [u8]) -> Result<Cow<'a, [u8]>, Error> {
         let Some((stub, payload)) = Stub::read(key, stored)? else { return Ok(Cow::Borrowed(stored)) };
         let row = match stub {
             Stub::Parts { .. } => parts::join(self.parts.as_ref(), key, stub.row_len()),
             Stub::Bucket { .. } => pack::unpack_bucket(key, payload, stub.row_len()),
+            Stub::Inline { codec, .. } => pack::unpack_block(key, codec, payload, stub.row_len()),
             Stub::Block { codec, extent, .. } => {
                 let mut packed = Vec::with_capacity(extent.len as usize);
-                extent.read(self.heaps[extent.heap as usize].as_ref(), &mut packed)?;
+                extent.read(self.heap(extent), &mut packed)?;
                 pack::unpack_block(key, codec, &packed, stub.row_len())
             }
         };
@@ -227,12 +269,6 @@ impl Disk {
     /// Bytes of the keys and values in a range, which lies within those that the cell owns. Reads nothing.
     pub(crate) fn bytes(&self, range: KeyRange, owned: impl Iterator<Item = KeyRange> + Clone) -> u64 {
         self.sizes.of(range, owned)
-    }
-
-    pub(crate) fn get<K: RowKey, R: Row>(&self, key: &K) -> Result<Option<R>, Error> {
-        let key = key.to_bytes();
-        let found = self.rows.get(key.as_slice())?;
-        found.map(|bytes| codec::decode(key.as_slice(), &self.canonical(key.as_slice(), bytes.value())?)).transpose()
     }
 
     pub(crate) fn get_cell<R: Row>(&self, key: &[u8]) -> Result<Option<R>, Error> {
@@ -250,37 +286,9 @@ impl Disk {
         self.cell.get(key)?.map(|bytes| codec::decode(key, bytes.value())).transpose()
     }
 
-    /// The canonical bytes of a row in [`ROWS`].
-    pub(crate) fn raw(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        self.rows.get(key)?.map(|value| Ok(self.canonical(key, value.value())?.into_owned())).transpose()
-    }
-
-    /// Rows from `first` to `last`, both included, in key order. None is decoded yet.
-    pub(crate) fn range<K: RowKey>(
-        &self,
-        first: &K,
-        last: &K,
-    ) -> Result<impl Iterator<Item = Result<(K, StoredRow<'_>), Error>> + use<'_, K>, Error> {
-        let (first, last) = (first.to_bytes(), last.to_bytes());
-        let rows = self.rows.from(Included(first.as_slice()))?;
-        let rows = rows.take_while(move |row| !row.as_ref().is_ok_and(|(key, _)| key.value() > last.as_slice()));
-        Ok(rows.map(move |row| {
-            let (key, value) = row?;
-            let typed = K::from_bytes(key.value())
-                .ok_or_else(|| Error::Corrupt(format!("a row has a malformed key: {}", hex(key.value()))))?;
-            Ok((typed, StoredRow { key, value, disk: self }))
-        }))
-    }
-
-    /// The first key of `rows` at or after these bytes.
-    pub(crate) fn seek(&self, from: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        let first = self.rows.from(Included(from))?.next().transpose()?;
-        Ok(first.map(|(key, _)| key.value().to_vec()))
-    }
-
     /// Rows of both tables.
     pub(crate) fn len(&self) -> Result<u64, Error> {
-        Ok(self.rows.len()? + self.cell.len()?)
+        Ok((self.rows.len()? + self.cell.len()?).saturating_add_signed(self.unfolded_rows))
     }
 
     /// Passes the raw rows of one table after a key to `take`, until that returns false. Returns true at the end of the
@@ -291,13 +299,19 @@ impl Disk {
         after: &[u8],
         mut take: impl FnMut(&[u8], &[u8]) -> bool,
     ) -> Result<bool, Error> {
-        let table = if part == Part::Cell { &self.cell } else { &self.rows };
-        for row in table.from(Excluded(after))? {
-            let (key, value) = row?;
-            let (key, value) = (key.value(), value.value());
-            let value = if part == Part::Rows { self.canonical(key, value)? } else { Cow::Borrowed(value) };
-            if !take(key, &value) {
-                return Ok(false);
+        if part == Part::Cell {
+            for row in self.cell.from(Excluded(after))? {
+                let (key, value) = row?;
+                if !take(key.value(), value.value()) {
+                    return Ok(false);
+                }
+            }
+        } else {
+            for row in self.rows_from(Excluded(after), None)? {
+                let row = row?;
+                if !take(row.key(), &row.canonical()?) {
+                    return Ok(false);
+                }
             }
         }
         Ok(true)
@@ -307,13 +321,13 @@ impl Disk {
     pub(crate) fn write(&self, fill: impl FnOnce(&mut Writer<'_>) -> Result<(), Error>) -> Result<Arc<Self>, Error> {
         let (follower, mut changed) = (self.file.follower().upgrade(), Vec::new());
         write(&self.file.database, |writer| {
-            writer.changed = follower.as_ref().map(|_| Vec::new());
+            writer.tally.changed = follower.as_ref().map(|_| Vec::new());
             writer.set_peak(self.peak_bytes)?;
             fill(writer)?;
-            changed = writer.changed.take().unwrap_or_default();
+            changed = writer.tally.changed.take().unwrap_or_default();
             Ok(())
         })?;
-        let disk = Self::view(Arc::clone(&self.file))?;
+        let disk = Self::view(Arc::clone(&self.file), &self.runs)?;
         if let Some(journal) = follower {
             journal.note(changed, &disk);
         }
@@ -364,6 +378,19 @@ pub(crate) fn progress(database: &Database) -> Result<Option<Vec<u8>>, Error> {
     Ok(cell.get(PROGRESS_KEY).map_err(storage)?.map(|value| value.value().to_vec()))
 }
 
+fn due_keys<S: std::hash::BuildHasher + Default>(cell: &Guarded) -> Result<Option<HashSet<Vec<u8>, S>>, Error> {
+    let mut keys = HashSet::default();
+    for row in cell.from(Included(BacklogKey::PREFIX))? {
+        let (key, _) = row?;
+        let Some(key) = key.value().strip_prefix(BacklogKey::PREFIX) else { break };
+        if keys.len() == DUE_KEYS_MAX {
+            return Ok(None);
+        }
+        keys.insert(key.to_vec());
+    }
+    Ok(Some(keys))
+}
+
 fn open_if_exists(
     read: &redb::ReadTransaction,
     table: TableDefinition<'_, Bytes, Bytes>,
@@ -379,7 +406,7 @@ fn local_value(local: &impl ReadableTable<Bytes, Bytes>, key: &[u8]) -> Result<O
     Ok(local.get(key).map_err(storage)?.map(|value| value.value().to_vec()))
 }
 
-/// Decodes a number from [`LOCAL`]. These serve only estimates, so a missing or malformed one is zero.
+/// Decodes a number from [`LOCAL`]. A missing or malformed one is zero.
 fn number(value: Option<Vec<u8>>) -> [u8; 8] {
     value.and_then(|value| value.try_into().ok()).unwrap_or_default()
 }
@@ -406,5 +433,7 @@ fn format_of(cell: &impl ReadableTable<Bytes, Bytes>) -> Result<Option<u32>, Err
 
 #[cfg(test)]
 mod packed_tests;
+#[cfg(test)]
+mod run_tests;
 #[cfg(test)]
 mod tests;

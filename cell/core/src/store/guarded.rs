@@ -73,8 +73,19 @@ impl Guarded {
 
     /// Keys and values from there to the table's end, in key order.
     pub(super) fn from(&self, first: Bound<&[u8]>) -> Result<Rows<'_>, Error> {
+        self.rows_from_unless(first, |_, _| false)
+    }
+
+    /// The same, without a look at the row before if the key and the value of the first one prove that it `is_first`.
+    pub(super) fn rows_from_unless(
+        &self,
+        first: Bound<&[u8]>,
+        is_first: impl FnOnce(&[u8], &[u8]) -> bool,
+    ) -> Result<Rows<'_>, Error> {
         let mut cursor = guarded(|| self.table.lower_bound(first))?;
-        self.check_before(&mut cursor, first)?;
+        if !checked(|| cursor.peek_next())?.is_some_and(|(key, value)| is_first(key.value(), value.value())) {
+            self.check_before(&mut cursor, first)?;
+        }
         Ok(Rows { of: self, cursor, first: first.map(<[u8]>::to_vec) })
     }
 

@@ -22,9 +22,9 @@ const PAGE_LEN: u64 = 4_092;
 const PIECE_OVERHEAD: u64 = 16;
 
 /// Pieces of this many bytes are inserted together, which saves rebuilding a branch page for each leaf. A cursor leaves
-/// its last two leaves half full, so a run of only a few pages is inserted piece by piece.
-const RUN_LEN_MAX: usize = 128 << 10;
-const RUN_LEN_MIN: usize = 32 << 10;
+/// its last two leaves half full, so a series of only a few pages is inserted piece by piece.
+const BULK_LEN_MAX: usize = 128 << 10;
+const BULK_LEN_MIN: usize = 32 << 10;
 
 type Bytes = &'static [u8];
 
@@ -132,7 +132,7 @@ impl<'t> HeapWriter<'t> {
         self.pending.extend(extent.pieces());
         self.pending_bytes.extend_from_slice(block);
         self.end = self.pending.last().map(|piece| piece.end());
-        if self.pending_bytes.len() >= RUN_LEN_MAX {
+        if self.pending_bytes.len() >= BULK_LEN_MAX {
             self.flush()?;
         }
         Ok(extent)
@@ -152,7 +152,7 @@ impl<'t> HeapWriter<'t> {
     pub(super) fn flush(&mut self) -> Result<(), Error> {
         let mut rest = self.pending_bytes.as_slice();
         let pieces = self.pending.drain(..).map_while(|piece| Some((piece, rest.split_off(..piece.len)?)));
-        if self.pending_bytes.len() >= RUN_LEN_MIN {
+        if self.pending_bytes.len() >= BULK_LEN_MIN {
             let mut cursor = self.table.upper_bound_mut(Bound::<&[u8]>::Unbounded).map_err(storage)?;
             for (piece, bytes) in pieces {
                 cursor.insert_before(&piece.key()[..], bytes).map_err(storage)?;

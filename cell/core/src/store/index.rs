@@ -46,11 +46,11 @@ pub(crate) struct Index<K> {
 }
 
 impl<K: IndexKey> Index<K> {
-    pub(crate) fn open(disk: &Disk) -> Result<Self, Error> {
+    /// Empty without a disk.
+    pub(crate) fn open(disk: Option<&Disk>) -> Result<Self, Error> {
         let mut all = Vec::new();
-        disk.scan(Part::Cell, K::PREFIX, |key, _| {
-            key.strip_prefix(K::PREFIX).map(|key| all.push(K::read(key))).is_some()
-        })?;
+        let take = |key: &[u8], _: &[u8]| key.strip_prefix(K::PREFIX).map(|key| all.push(K::read(key))).is_some();
+        disk.map(|disk| disk.scan(Part::Cell, K::PREFIX, take)).transpose()?;
         let damaged = || Error::Corrupt(format!("a key of the index `{}` cannot be read", K::PREFIX.escape_ascii()));
         let all = all.into_iter().collect::<Option<_>>().ok_or_else(damaged)?;
         Ok(Self { all, changed: BTreeMap::new() })

@@ -118,8 +118,24 @@ impl KeyBytes {
         self
     }
 
+    /// Keeps the first `shared` bytes and appends `rest`. `None` if there are fewer, or the key would be too long.
+    pub(crate) fn replace_from(&mut self, shared: usize, rest: &[u8]) -> Option<()> {
+        let len = shared + rest.len();
+        self.bytes.get_mut(shared..len).filter(|_| shared <= self.len)?.copy_from_slice(rest);
+        // The order relies on zeros after the key.
+        self.bytes[len..len.max(self.len)].fill(0);
+        self.len = len;
+        Some(())
+    }
+
     pub(crate) fn as_slice(&self) -> &[u8] {
         &self.bytes[..self.len]
+    }
+}
+
+impl Default for KeyBytes {
+    fn default() -> Self {
+        Self { bytes: [0; _], len: 0 }
     }
 }
 
@@ -134,7 +150,7 @@ pub(crate) trait RowKey: Copy + Ord + Hash {
     /// Distinguishes the rows of one entity. It is unique across all kinds of entities.
     const KIND: u8;
 
-    /// Whether the row represents pending work, which an index always tracks.
+    /// Whether the row is part of the backlog.
     const IS_DUE: bool = false;
 
     /// Whether an index tracks which of these rows exist.
@@ -256,6 +272,11 @@ pub(crate) use per_member_key;
 /// The [`RowKey::KIND`] of a key.
 pub(super) fn kind_of(key: &[u8]) -> Option<u8> {
     key.get(ENTITY_LEN).copied()
+}
+
+/// The entity and the row kind with which a key begins.
+pub(super) fn head_of(key: &[u8]) -> &[u8] {
+    &key[..key.len().min(ENTITY_LEN + 1)]
 }
 
 /// Whether the row moves with this range. The cell's own rows never do.

@@ -48,6 +48,10 @@ impl<K: Ord + Copy, V: Row> LongRows<K, V> {
         Ok(loaded)
     }
 
+    pub(super) fn has(&self, key: &K) -> bool {
+        V::HAS_ITEMS && self.cache().rows.contains_key(key)
+    }
+
     /// Invalidates a row that is about to change.
     pub(super) fn forget(&mut self, key: &K) {
         self.0.get_mut().unwrap_or_else(PoisonError::into_inner).remove(key);

@@ -6,7 +6,7 @@
 mod huffman;
 mod layout;
 mod quick;
-mod varint;
+pub(super) mod varint;
 
 use std::cell::RefCell;
 
@@ -16,6 +16,7 @@ use zstd::zstd_safe::{self, CCtx, DCtx};
 use super::codec::{self, BLOCK_PAYLOAD_AT, CHECKSUM_LEN};
 use super::heap::Heap;
 use super::key::{RowKey, hex, kind_of, take};
+use super::stub::Stub;
 use crate::Error;
 use crate::row::{Bucket, BucketKey, LongBodyKey, MailboxBlock, MailboxBlockKey, MessageBlock, MessageBlockKey};
 
@@ -39,6 +40,8 @@ thread_local! {
 pub(super) enum Effort {
     /// For checkpoints and snapshots. A block that is still filling up is not compressed: the next checkpoint would do it again.
     Low,
+    /// For runs, whose rows are packed again when they are folded: every block, with the faster codec.
+    Interim,
     /// For background copies of rows that have not just changed: every block, with zstd.
     High,
 }
@@ -89,8 +92,9 @@ impl Packing {
             _ => return None,
         };
         // History stays for years, and only zstd finds what structured bodies repeat.
-        let codec = if effort == Effort::High || heap == Heap::History { Codec::Zstd } else { Codec::Quick };
-        (is_settled || effort == Effort::High).then_some(Self::Block(Block { heap, kind, codec, hashes_len }))
+        let is_kept = effort == Effort::High || (effort == Effort::Low && heap == Heap::History);
+        let codec = if is_kept { Codec::Zstd } else { Codec::Quick };
+        (is_settled || effort != Effort::Low).then_some(Self::Block(Block { heap, kind, codec, hashes_len }))
     }
 }
 
@@ -103,6 +107,20 @@ pub(super) struct Packer {
 }
 
 impl Packer {
+    /// The value that a run stores: the row, or a stub in `buffer` that contains it.
+    pub(super) fn inline<'a>(&mut self, key: &[u8], row: &'a [u8], buffer: &'a mut Vec<u8>) -> &'a [u8] {
+        let len = || u32::try_from(row.len()).expect("only rows of a limited length are packed");
+        match Packing::of(key, row, Effort::Interim) {
+            None => return row,
+            Some(Packing::Bucket) => Stub::Bucket { len: len() }.write(key, self.pack_bucket(row), buffer),
+            Some(Packing::Block(block)) => {
+                let (codec, packed) = self.pack_block(row, block);
+                Stub::Inline { len: len(), codec }.write(key, packed, buffer);
+            }
+        }
+        buffer
+    }
+
     pub(super) fn pack_block(&mut self, row: &[u8], block: Block) -> (Codec, &[u8]) {
         self.packed.clear();
         if block.codec == Codec::Quick

@@ -12,6 +12,12 @@ use super::codec::postcard_row;
 /// The first two bytes of a placement key. With 10,000 ranges each has six.
 type Slice = u16;
 
+pub(super) type Slices = std::ops::RangeInclusive<Slice>;
+
+pub(super) fn slice_of(key: &[u8]) -> Slice {
+    key.first_chunk().map_or(0, |bytes| Slice::from_be_bytes(*bytes))
+}
+
 /// The stored sizes of the non-empty slices that share their first byte, which is the row's key. A row for each slice
 /// would nearly double the rows of a checkpoint.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +75,13 @@ impl FromIterator<SizesRow> for Sizes {
 impl Sizes {
     pub(super) fn total(&self) -> u64 {
         self.total
+    }
+
+    /// The first of this many parts of some slices. Each has about as many slices that are not empty.
+    pub(super) fn first_part(&self, of: &Slices, parts: usize) -> Slices {
+        let from = &self.slices[self.slices.partition_point(|(slice, _)| slice < of.start())..];
+        let within = &from[..from.partition_point(|(slice, _)| slice <= of.end())];
+        *of.start()..=within.get(within.len().div_ceil(parts)).map_or(*of.end(), |(next, _)| next - 1)
     }
 
     /// The bytes in a range that the cell owns. If it owns several ranges in one slice, they share the slice's bytes in

@@ -18,6 +18,8 @@ pub(crate) struct Slot<V> {
 pub(super) enum Origin {
     /// A lower layer may have a row.
     Stored,
+    /// Like `Stored`, and the row arrives or leaves with its range.
+    Moved,
     /// No lower layer has a row, so deleting this one leaves nothing to write.
     Free,
     /// Like `Free`, and the key has never had a row.

@@ -22,6 +22,8 @@ pub(super) enum Stub {
     Bucket { len: u32 },
     /// File format 4: a compressed block in a [`super::heap`].
     Block { len: u32, codec: Codec, extent: Extent },
+    /// File format 5, only in runs: the payload is a compressed block.
+    Inline { len: u32, codec: Codec },
 }
 
 /// The size of a row's value.
@@ -59,7 +61,7 @@ impl Stub {
     pub(super) fn row_len(self) -> usize {
         match self {
             Self::Parts { len } => len.iter().fold(0, |len, byte| len << 8 | usize::from(*byte)),
-            Self::Bucket { len } | Self::Block { len, .. } => len as usize,
+            Self::Bucket { len } | Self::Block { len, .. } | Self::Inline { len, .. } => len as usize,
         }
     }
 }
@@ -70,15 +72,10 @@ impl Lengths {
         let canonical = stub.map_or(len, Stub::row_len);
         let stored = match stub {
             None | Some(Stub::Parts { .. }) => canonical,
-            Some(Stub::Bucket { .. }) => len,
+            Some(Stub::Bucket { .. } | Stub::Inline { .. }) => len,
             Some(Stub::Block { extent, .. }) => len + extent.len as usize,
         };
         Self { canonical, stored }
-    }
-
-    /// Negative for a block that does not compress.
-    pub(super) fn saved(self) -> i64 {
-        self.canonical as i64 - self.stored as i64
     }
 }
 

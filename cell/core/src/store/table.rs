@@ -1,7 +1,7 @@
 //! A table for one kind of row. It has three layers: the changes since the last checkpoint began, the generation that
 //! it froze, and the disk.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::Error;
 pub(crate) struct Table<K, V> {
     active: Generation<K, V>,
     base: Arc<Generation<K, V>>,
-    disk: Arc<Disk>,
+    stored: Stored<K, V>,
     long: LongRows<K, V>,
     /// The rows that may have changed since the list was last taken. `None` while changes are not tracked.
     touched: Option<Vec<(K, Touch)>>,
@@ -65,7 +65,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         Self {
             active: Generation::default(),
             base: Arc::default(),
-            disk,
+            stored: Stored { disk, fetched: HashMap::default() },
             long: LongRows::new(),
             touched,
             cleared: None,
@@ -120,10 +120,33 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     }
 
     pub(crate) fn get(&self, key: &K) -> Result<Option<Arc<V>>, Error> {
-        self.long.get_or(key, || match self.active.get(key) {
+        self.long.get_or(key, || match self.slot(key) {
             Some(slot) => slot.read(key),
-            None => below(&self.base, &self.disk, key),
+            None => self.stored.get(key),
         })
+    }
+
+    fn slot(&self, key: &K) -> Option<&Slot<V>> {
+        self.active.get(key).or_else(|| self.base.get(key))
+    }
+
+    /// Whether the row has changed since the checkpoint before the last one began.
+    pub(crate) fn is_recent(&self, key: &K) -> bool {
+        self.slot(key).is_some()
+    }
+
+    /// Whether [`Self::get`] needs no disk.
+    pub(crate) fn is_resident(&self, key: &K) -> bool {
+        self.is_recent(key) || self.stored.fetched.contains_key(key) || self.long.has(key)
+    }
+
+    /// Caches what the current checkpoint has under this key.
+    pub(crate) fn keep_fetched(&mut self, key: K, row: Option<Arc<V>>) {
+        self.stored.fetched.insert(key, row);
+    }
+
+    pub(crate) fn drop_fetched(&mut self) {
+        self.stored.fetched.clear();
     }
 
     /// As [`Self::get`], and reports a row that had to be `decoded` for this call. That differs between replicas, so `apply` must not
@@ -139,29 +162,29 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 
     /// As [`Self::get`], but a block that was only appended to is not decoded.
     pub(crate) fn peek(&self, key: &K) -> Result<Option<Peek<'_, V>>, Error> {
-        peek(self.active.get(key).or_else(|| self.base.get(key)), &self.disk, key)
+        peek(self.slot(key), &self.stored, key)
     }
 
     /// Looks up rows of this range as they are now, without a borrow of the table. It reads nothing yet, and keeps the present
     /// checkpoint open until it is dropped.
     pub(crate) fn detach(&self, keys: RangeInclusive<K>) -> Detached<K, V> {
         let changed = self.active.range(keys).map(|(key, slot)| (key, slot.value.clone())).collect();
-        Detached { changed, base: Arc::clone(&self.base), disk: Arc::clone(&self.disk) }
+        Detached { changed, base: Arc::clone(&self.base), disk: Arc::clone(&self.stored.disk) }
     }
 
     /// The row, to be changed; `None` if there is none.
     pub(crate) fn get_mut(&mut self, key: &K) -> Result<Option<&mut V>, Error> {
         self.touch(*key);
-        let slot = self.active.get_or_load(*key, || carry(&self.base, &self.disk, key, &mut self.carried))?;
+        let slot = self.active.get_or_load(*key, || carry(&self.base, &mut self.stored, key, &mut self.carried))?;
         slot.and_then(|slot| slot.value.as_mut()).map(|value| value.change(key)).transpose()
     }
 
     /// The row, to be changed, made if there is none.
     pub(crate) fn get_mut_or(&mut self, key: &K, make: impl FnOnce() -> V) -> Result<&mut V, Error> {
         self.touch(*key);
-        let Self { active, base, disk, carried, .. } = self;
+        let Self { active, base, stored, carried, .. } = self;
         let free = Slot { value: None, origin: Origin::Free };
-        let slot = active.get_or_load(*key, || Ok(Some(carry(base, disk, key, carried)?.unwrap_or(free))))?;
+        let slot = active.get_or_load(*key, || Ok(Some(carry(base, stored, key, carried)?.unwrap_or(free))))?;
         let slot = slot.expect("a slot was provided");
         slot.value.get_or_insert_with(|| Value::Decoded(Arc::new(make()))).change(key)
     }
@@ -172,8 +195,9 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
             self.insert(key, Value::Growing(Box::new(Growing::new::<V, I>())), Origin::Free);
         }
         self.touch(key);
-        let Self { active, base, disk, carried, scratch, .. } = self;
-        let value = active.get_or_load(key, || carry(base, disk, &key, carried))?.and_then(|slot| slot.value.as_mut());
+        let Self { active, base, stored, carried, scratch, .. } = self;
+        let value =
+            active.get_or_load(key, || carry(base, stored, &key, carried))?.and_then(|slot| slot.value.as_mut());
         value.map(|value| value.append(&key, item, scratch)).transpose()
     }
 
@@ -196,9 +220,13 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 
     /// Deletes a row, if it exists.
     pub(crate) fn remove(&mut self, key: &K) {
-        let slot = self.active.get_or_insert(*key, Slot { value: None, origin: Origin::Stored });
+        self.remove_as(key, Origin::Stored);
+    }
+
+    fn remove_as(&mut self, key: &K, origin: Origin) {
+        let slot = self.active.get_or_insert(*key, Slot { value: None, origin });
         let touch = if slot.origin == Origin::Unused { Touch::Transient } else { Touch::Changed };
-        if slot.origin == Origin::Stored {
+        if matches!(slot.origin, Origin::Stored | Origin::Moved) {
             slot.value = None;
         } else {
             self.active.remove(key);
@@ -212,7 +240,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     }
 
     fn merged(&self, first: K, last: K) -> Result<impl Iterator<Item = Result<(K, RowRef<'_, V>), Error>>, Error> {
-        let disk = self.disk.range(&first, &last)?;
+        let disk = self.stored.disk.range(&first, &last)?;
         Ok(Merged::new(self.active.range(first..=last), self.base.range(first..=last), disk))
     }
 
@@ -224,8 +252,8 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     /// A row's bytes as they are stored. The outer `None`: this table has no such keys.
     pub(crate) fn bytes(&self, key: &[u8]) -> Result<Option<Option<Vec<u8>>>, Error> {
         let Some(typed) = K::from_bytes(key) else { return Ok(None) };
-        let Some(slot) = self.active.get(&typed).or_else(|| self.base.get(&typed)) else {
-            let stored = self.disk.raw(key)?;
+        let Some(slot) = self.slot(&typed) else {
+            let stored = self.stored.disk.raw(key)?;
             stored.iter().try_for_each(|bytes| codec::check::<V>(key, bytes).map(drop))?;
             return Ok(Some(stored));
         };
@@ -242,7 +270,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
     pub(crate) fn put_bytes(&mut self, key: &[u8], value: Option<&[u8]>) -> Option<Result<(), Error>> {
         let typed = K::from_bytes(key)?;
         let Some(value) = value else {
-            self.remove(&typed);
+            self.remove_as(&typed, Origin::Moved);
             return Some(Ok(()));
         };
         if let Err(error) = codec::decode::<V>(key, value) {
@@ -250,7 +278,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         }
         self.touch(typed);
         // The caller knows that a new row has nothing in the lower layers, and has already read a row that it replaces.
-        let slot = self.active.get_or_insert(typed, Slot { value: None, origin: Origin::Stored });
+        let slot = self.active.get_or_insert(typed, Slot { value: None, origin: Origin::Moved });
         slot.value = Some(Value::Encoded(value.into()));
         Some(Ok(()))
     }
@@ -263,7 +291,7 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         let rows = self.merged(from, last)?.take(*rows_left as usize + 1).map(|row| row.map(|(key, _)| key));
         let keys = rows.collect::<Result<Vec<_>, _>>()?;
         for key in keys.iter().take(*rows_left as usize) {
-            self.remove(key);
+            self.remove_as(key, Origin::Moved);
         }
         let is_done = keys.len() <= *rows_left as usize;
         let upto = if is_done { Some(&last) } else { keys[..*rows_left as usize].last() };
@@ -294,7 +322,8 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
 
     /// Reads from another checkpoint from now on: the one that wrote the base.
     pub(crate) fn set_disk(&mut self, disk: Arc<Disk>) {
-        self.disk = disk;
+        self.stored.disk = disk;
+        self.drop_fetched();
     }
 
     /// Rows that are kept in memory: (changed, clean).
@@ -318,9 +347,9 @@ impl<K: RowKey, V: Row> Detached<K, V> {
     }
 
     pub(crate) fn get(&self, key: &K) -> Result<Option<Arc<V>>, Error> {
-        match self.changed.get(key) {
+        match self.changed.get(key).or_else(|| Some(&self.base.get(key)?.value)) {
             Some(value) => value.as_ref().map(|value| value.read(key)).transpose(),
-            None => below(&self.base, &self.disk, key),
+            None => Ok(self.disk.get(key)?.map(Arc::new)),
         }
     }
 }
@@ -328,11 +357,14 @@ impl<K: RowKey, V: Row> Detached<K, V> {
 /// Brings a row from the base or the disk into a slot of its own. `None` if there is no such row.
 fn carry<K: RowKey, V: Row>(
     base: &Generation<K, V>,
-    disk: &Disk,
+    stored: &mut Stored<K, V>,
     key: &K,
     carried: &mut Carried,
 ) -> Result<Option<Slot<V>>, Error> {
-    let (len, value) = match peek(base.get(key), disk, key)? {
+    let found = peek(base.get(key), stored, key)?;
+    // A second reference would make the change copy the row.
+    stored.fetched.remove(key);
+    let (len, value) = match found {
         None => return Ok(None),
         Some(Peek::Decoded(row)) => (row.decoded_len(), Value::Decoded(row)),
         Some(Peek::Growing(block)) => (block.content_len(), Value::Growing(Box::new(block.clone()))),
@@ -342,18 +374,28 @@ fn carry<K: RowKey, V: Row>(
     Ok(Some(Slot { value: Some(value), origin: Origin::Stored }))
 }
 
-fn peek<'a, K: RowKey, V: Row>(slot: Option<&'a Slot<V>>, disk: &Disk, key: &K) -> Result<Option<Peek<'a, V>>, Error> {
+fn peek<'a, K: RowKey, V: Row>(
+    slot: Option<&'a Slot<V>>,
+    stored: &Stored<K, V>,
+    key: &K,
+) -> Result<Option<Peek<'a, V>>, Error> {
     match slot {
         Some(Slot { value: Some(Value::Growing(block)), .. }) => Ok(Some(Peek::Growing(block))),
         Some(slot) => Ok(slot.read(key)?.map(Peek::Decoded)),
-        None => Ok(disk.get(key)?.map(|row| Peek::Decoded(Arc::new(row)))),
+        None => Ok(stored.get(key)?.map(Peek::Decoded)),
     }
 }
 
-fn below<K: RowKey, V: Row>(base: &Generation<K, V>, disk: &Disk, key: &K) -> Result<Option<Arc<V>>, Error> {
-    match base.get(key) {
-        Some(slot) => slot.read(key),
-        None => Ok(disk.get(key)?.map(Arc::new)),
+/// The lowest layer of a table.
+struct Stored<K, V> {
+    disk: Arc<Disk>,
+    /// What was read from that checkpoint ahead of the next log entry.
+    fetched: HashMap<K, Option<Arc<V>>, foldhash::fast::RandomState>,
+}
+
+impl<K: RowKey, V: Row> Stored<K, V> {
+    fn get(&self, key: &K) -> Result<Option<Arc<V>>, Error> {
+        self.fetched.get(key).map_or_else(|| Ok(self.disk.get(key)?.map(Arc::new)), |row| Ok(row.clone()))
     }
 }
 

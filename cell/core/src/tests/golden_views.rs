@@ -33,17 +33,20 @@ fn stored_formats_of_views_match_their_golden_vectors() {
     };
     let identified = |write| Identified { mid: Some(mid), write }.into_command(Level::VIEWS);
     let arrange = Arrange { user: alice.clone(), conversation, mute_until: None, archived: Some(true) };
-    let commands: [Command; 6] = [
+    let commands: [Command; 8] = [
         BackendCommand::CreateGroupWith(create, Attributes { tags }).into(),
         Post::new(send(1, None)).into_command(Level::VIEWS),
         identified(Write::ReadAll(ReadAll { user: alice.clone(), tag: None })),
-        Post::new(send(2, Some(cseq))).into_command(Level::VIEWS),
+        Post::new(send(u128::from(START.as_millis()) << 80 | 7 << 76, Some(cseq))).into_command(Level::VIEWS),
         identified(Write::Pin(Pin { by: alice, conversation, cseq, on: true })),
         identified(Write::Arrange(arrange, Marks { marked: Some(true), notify: Some(Notify::None) })),
+        Command::SweepDue(vec![vec![7; 25].into()]),
+        Command::Hide(Hide { by: user("bob"), conversation, cseq }),
     ];
     for command in commands {
         assert!(!matches!(cell.apply(command.clone()), crate::Reply::Rejected(_)), "{command:?}");
-        lines.command(command, Level::VIEWS);
+        let level = if matches!(command, Command::Hide(_)) { Level::INITIAL } else { Level::VIEWS };
+        lines.command(command, level);
     }
     cell.checkpoint();
     let (rows, _) = cell.state.range_reader().rows(KeyRange::ALL, &[], usize::MAX).unwrap();

@@ -35,7 +35,11 @@ impl RaftStateMachine<TypeConfig> for Machine {
         let mut since = Instant::now();
         while let Some((entry, responder)) = entries.try_next().await? {
             self.wait_for_checkpoint().await?;
-            let replies = self.apply_entry(&entry).map_err(|error| self.raise_core_error(error))?;
+            let batch = self.batch_of(&entry).map_err(|error| self.raise_core_error(error))?;
+            if let Some(batch) = &batch {
+                self.prefetch(batch).await?;
+            }
+            let replies = self.apply_entry(&entry, batch).map_err(|error| self.raise_core_error(error))?;
             if let Some(responder) = responder {
                 responder.send(replies);
             }
@@ -67,18 +71,16 @@ impl RaftStateMachine<TypeConfig> for Machine {
 }
 
 impl Machine {
-    fn apply_entry(&self, entry: &Entry) -> Result<Replies, cell_core::Error> {
+    fn batch_of(&self, entry: &Entry) -> Result<Option<Batch>, cell_core::Error> {
+        let EntryPayload::Normal(encoded) = &entry.payload else { return Ok(None) };
+        let batch = encoded.take_batch()?;
+        check_level(&batch, self.shared.limits.level).map(|()| Some(batch))
+    }
+
+    fn apply_entry(&self, entry: &Entry, batch: Option<Batch>) -> Result<Replies, cell_core::Error> {
         let at = position(&entry.log_id);
         let mut effects = Vec::new();
         let (replies, is_due_changed) = {
-            // Decoding needs no lock.
-            let batch = match &entry.payload {
-                EntryPayload::Normal(encoded) => Some(encoded.take_batch()?),
-                _ => None,
-            };
-            if let Some(batch) = &batch {
-                check_level(batch, self.shared.limits.level)?;
-            }
             let mut slot = self.slot();
             let replies = match (&entry.payload, batch) {
                 (EntryPayload::Membership(membership), _) => {

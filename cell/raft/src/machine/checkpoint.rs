@@ -5,18 +5,21 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use cell_types::Level;
+use futures_util::TryFutureExt;
 use openraft::alias::SnapshotOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{RaftSnapshotBuilder, ServerState};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::prefetch::READERS_MAX;
 use super::{Backpressure, Machine, Shared, Slot, Snapshot};
 use crate::log::Log;
 use crate::runtime::run_blocking;
 use crate::throttle::{pause_point, throttled};
 use crate::types::{LogId, Metrics, TypeConfig};
 use crate::volume::{core_error, guarded};
+use futures_util::future::try_join_all;
 
 /// As many commands again may be applied while such a checkpoint is written. Replaying both takes about half a second.
 const COMMANDS_MAX: u64 = 60_000;
@@ -309,8 +312,10 @@ impl Machine {
         let _writing = Writing::begin(&self.shared);
         let (is_awaited, until) = (self.shared.is_awaited.clone(), Instant::now() + throttle_budget);
         let may_pause = move || Instant::now() < until && !is_awaited.load(Ordering::Relaxed);
+        let reads = checkpoint.read_ahead(READERS_MAX / 2).into_iter();
+        let reads = try_join_all(reads.map(|read| run_blocking(move || guarded(|| read.run().map_err(core_error)))));
         let write = move || checkpoint.write_in_steps(pause_point).map_err(core_error);
-        let written = run_blocking(move || throttled(may_pause, || guarded(write))).await;
+        let written = reads.and_then(|_| run_blocking(move || throttled(may_pause, || guarded(write)))).await;
         let written = written.inspect_err(|e| self.shared.faults.raise_io("failed to write a checkpoint", e))?;
         let mut slot = self.slot();
         if slot.generation == generation {

@@ -5,6 +5,7 @@ mod apply;
 mod backpressure;
 mod checkpoint;
 mod pin;
+mod prefetch;
 mod rewrite;
 mod snapshot;
 mod trailing;

@@ -85,7 +85,7 @@ impl Machine {
         let replaced = {
             let mut slot = self.slot();
             let generation = slot.generation + 1;
-            std::mem::replace(&mut *slot, Slot::new(state, generation))
+            Box::new(std::mem::replace(&mut *slot, Slot::new(state, generation)))
         };
         self.unpin_all();
         self.take_unreadable();

@@ -3,18 +3,24 @@
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::{Stream, StreamExt};
 use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::frame::{Frame, decode, encode_append};
 use super::link::Multiplexer;
 use super::message::AppendResponse;
 use super::{APPEND_PROGRESS_TIMEOUT, APPENDS_IN_FLIGHT_BYTES_MAX, APPENDS_IN_FLIGHT_MAX, Error};
 use crate::machine::Machine;
+use crate::seams::Channel;
 use crate::types::TypeConfig;
+
+/// An append that only announces a commit waits this long for the next one, so that both wake the follower once. No client waits for a
+/// follower to apply an entry.
+const COMMIT_DELAY: Duration = Duration::from_millis(30);
 
 /// Sends append requests and yields their responses concurrently, until either side stops.
 pub(super) struct Pipeline<S> {
@@ -24,7 +30,10 @@ pub(super) struct Pipeline<S> {
     /// The ID of the target node.
     to: u64,
     machine: Machine,
+    channel: Channel,
     input: Option<S>,
+    /// See [`COMMIT_DELAY`].
+    held: Option<(AppendEntriesRequest<TypeConfig>, Instant)>,
     /// The sizes of the unacknowledged requests.
     in_flight: VecDeque<usize>,
     bytes_in_flight: usize,
@@ -39,7 +48,12 @@ impl<S> Pipeline<S>
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin,
 {
-    pub(super) fn open(mux: Arc<Multiplexer>, to: u64, machine: Machine, input: S) -> Result<Self, Error> {
+    pub(super) fn open(
+        mux: Arc<Multiplexer>,
+        (to, channel): (u64, Channel),
+        machine: Machine,
+        input: S,
+    ) -> Result<Self, Error> {
         let (session, responses) = mux.open_stream(APPENDS_IN_FLIGHT_MAX + 1)?;
         let (input, in_flight, bytes_in_flight) = (Some(input), VecDeque::new(), 0);
         let deadline = Instant::now() + APPEND_PROGRESS_TIMEOUT;
@@ -50,6 +64,8 @@ where
             responses,
             to,
             machine,
+            channel,
+            held: None,
             input,
             in_flight,
             bytes_in_flight,
@@ -61,31 +77,48 @@ where
     /// Returns the next response, or `None` after the response to the last request.
     pub(super) async fn next(&mut self) -> Option<Result<AppendResult<TypeConfig>, Error>> {
         loop {
-            let has_capacity = self.in_flight.len() < APPENDS_IN_FLIGHT_MAX
+            let has_capacity = self.in_flight.len() + usize::from(self.held.is_some()) < APPENDS_IN_FLIGHT_MAX
                 && (self.bytes_in_flight < self.bytes_in_flight_max || self.in_flight.is_empty());
             let is_waiting = !self.in_flight.is_empty();
             let has_input = self.input.is_some();
-            if !is_waiting && !has_input {
+            let held_until = self.held.as_ref().map(|(_, until)| *until);
+            if !is_waiting && !has_input && held_until.is_none() {
                 return None;
             }
             let input = &mut self.input;
             let next = poll_fn(|context| input.as_mut().expect("guarded").poll_next_unpin(context));
-            tokio::select! {
+            let sent = tokio::select! {
                 biased;
                 response = timeout_at(self.deadline, self.responses.recv()), if is_waiting => {
                     return Some(self.handle_response(response.map_err(|_| Error::TimedOut)));
                 }
-                request = next, if has_capacity && has_input => {
-                    match request {
-                        None => self.input = None,
-                        Some(request) => {
-                            if let Err(error) = self.send(&request).await {
-                                return Some(Err(error));
-                            }
-                        }
-                    }
-                }
+                request = next, if has_capacity && has_input => self.accept(request).await,
+                () = sleep_until(held_until.unwrap_or(self.deadline)), if held_until.is_some() => self.send_held().await,
+            };
+            if let Err(error) = sent {
+                return Some(Err(error));
             }
+        }
+    }
+
+    /// `None` ends the input.
+    async fn accept(&mut self, request: Option<AppendEntriesRequest<TypeConfig>>) -> Result<(), Error> {
+        self.send_held().await?;
+        let has_responded = self.bytes_in_flight_max > 0;
+        match request {
+            None => self.input = None,
+            Some(request) if request.entries.is_empty() && self.channel == Channel::Log && has_responded => {
+                self.held = Some((request, Instant::now() + COMMIT_DELAY));
+            }
+            Some(request) => self.send(&request).await?,
+        }
+        Ok(())
+    }
+
+    async fn send_held(&mut self) -> Result<(), Error> {
+        match self.held.take() {
+            Some((request, _)) => self.send(&request).await,
+            None => Ok(()),
         }
     }
 

@@ -66,6 +66,7 @@ impl Network {
         Client {
             target,
             appends: self.links.to(&member.replica, channel),
+            channel,
             small: self.links.to(&member.replica, Channel::Heartbeat),
             bulk: self.links.to(&member.replica, Channel::Bulk),
             machine: self.machine.clone(),
@@ -92,6 +93,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
 pub(crate) struct Client {
     target: u64,
+    /// The channel of `appends`.
+    channel: Channel,
     appends: Arc<Link>,
     /// Votes and transfers must not wait behind a large append.
     small: Arc<Link>,
@@ -126,7 +129,8 @@ impl RaftNetworkV2<TypeConfig> for Client {
     {
         Box::pin(async move {
             let mux = self.end.step(self.appends.connected()).await?;
-            let pipeline = Pipeline::open(mux, self.target, self.machine.clone(), input).map_err(rpc_error)?;
+            let pipeline =
+                Pipeline::open(mux, (self.target, self.channel), self.machine.clone(), input).map_err(rpc_error)?;
             let responses = stream::unfold(Some((pipeline, &mut self.end)), |state| async move {
                 let (mut pipeline, end) = state?;
                 let response = end.step(async { pipeline.next().await.transpose() }).await.transpose()?;

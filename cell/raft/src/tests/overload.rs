@@ -143,6 +143,8 @@ fn one_slow_disk_of_three_delays_no_write_though_it_is_the_leaders() {
         let slow_down = |fixture: &Fixture, n: usize| {
             fixture.slots[n % 3].process.as_ref().unwrap().0.set_disk_delay(Duration::from_millis(1_500));
         };
+        // A row that is not in memory has to wait for the disk.
+        fixture.send_many(50, 10).await;
         slow_down(&fixture, leader);
         let began = Instant::now();
         for _ in 0..20 {

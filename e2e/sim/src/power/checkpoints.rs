@@ -4,11 +4,13 @@
 use std::io;
 
 use bytes::Bytes;
-use cell_core::record::{Bootstrap, Recipient, SendMessage};
+use cell_core::record::{Activate, Bootstrap, Recipient, SendMessage};
 use cell_core::{Batch, Chunk, Command, Error, LogPosition, State};
 use cell_raft::open_database;
 use cell_raft::seams::Volume;
-use cell_types::{Body, Epoch, Incarnation, KeyRange, MessageId, NodeId, ReplicaName, Timestamp, UserId, VolumeId};
+use cell_types::{
+    Body, Epoch, Incarnation, KeyRange, Level, MessageId, NodeId, ReplicaName, Timestamp, UserId, VolumeId,
+};
 use rand::RngExt;
 use rand::rngs::StdRng;
 
@@ -36,6 +38,7 @@ struct Snapshot {
 
 impl Checkpoints {
     pub(super) fn new() -> Self {
+        crate::simulation::use_small_runs();
         let reference = open(&*Disk::new(0).mount()).expect("a disk without faults takes a new state");
         let mut expected = Expected::default();
         expected.create(Snapshot::of(&reference).expect("a disk without faults is readable"));
@@ -117,7 +120,10 @@ fn bootstrap_batch() -> Batch {
         initial_members: vec![member],
         voters: 1,
     };
-    Batch { stamp: Timestamp::from_millis(0), commands: vec![Command::Bootstrap(bootstrap)] }
+    Batch {
+        stamp: Timestamp::from_millis(0),
+        commands: vec![Command::Bootstrap(bootstrap), Command::Activate(Activate { level: Level::NEWEST })],
+    }
 }
 
 /// Generates messages between a few users.

@@ -1,6 +1,9 @@
 //! Costs that the benchmarks measured. `docs/reference/performance.md` has the commands and the machine.
 
-/// Mailbox entries per second on one core of a leader. At 5,000 direct messages per second, each cost it 46 µs.
+/// Mailbox entries per second on one core of a leader in a large cluster. In `load sparse`, a message cost the leaders 550 µs.
+pub const SPARSE_MESSAGES_PER_S: u32 = 3_600;
+
+/// The same in a few busy conversations, at 46 µs per message. A running cell starts from this, until it has measured its own load.
 pub const MESSAGES_PER_S: u32 = 40_000;
 
 /// A direct message is an entry in the sender's mailbox and one in the recipient's.

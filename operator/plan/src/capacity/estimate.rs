@@ -81,7 +81,7 @@ pub struct Disk {
 pub fn estimate(load: &Workload, servers: &Servers) -> Estimate {
     let connections = load.users * load.online;
     let rate = load.messages_per_day / SECONDS_PER_DAY * load.peak * costs::ENTRIES_PER_MESSAGE;
-    let messages = (Resource::Messages, rate, f64::from(costs::MESSAGES_PER_S));
+    let messages = (Resource::Messages, rate, f64::from(costs::SPARSE_MESSAGES_PER_S));
     let memory =
         |each: u64| (Resource::Memory, connections * each as f64, servers.memory_bytes * costs::SESSION_MEMORY_SHARE);
     let held = |limit: u32| (Resource::Connections, connections, f64::from(limit));
@@ -141,7 +141,7 @@ mod tests {
         assert_eq!(cells(LARGE, SERVERS).1, Resource::Disk);
         assert_eq!(cells(short, SERVERS), (834, Resource::Connections));
         assert_eq!(cells(short, Servers { memory_bytes: 3e8, ..SERVERS }).1, Resource::Memory);
-        assert_eq!(cells(Workload { online: 0.0, years: 0.0, ..LARGE }, SERVERS), (29, Resource::Messages));
+        assert_eq!(cells(Workload { online: 0.0, years: 0.0, ..LARGE }, SERVERS), (322, Resource::Messages));
         let gateways = estimate(&LARGE, &SERVERS).gateways;
         assert_eq!((gateways.count, gateways.bound_by), (2_500, Resource::Connections));
     }

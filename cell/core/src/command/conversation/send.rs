@@ -12,6 +12,7 @@ use super::mark_read::send_read_receipt;
 use super::restrict::restriction;
 use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_all, lacks_room};
 use crate::command::removal::remove_expired::append_expiring;
+use crate::command::removal::sweep::SURPLUS_STEP;
 use crate::dedupe::{self, Lookup};
 use crate::record::{Recipient, SendMessage};
 use crate::row::{BodyHash, Conversation, ERASED, Event, GroupKey, MessageBlockKey, NewMessage};
@@ -236,7 +237,8 @@ fn store(
         // Senders have read their own messages.
         conversation.participants[index].read = cseq;
     }
-    dedupe::insert(&mut tables.dedupe, id, conversation, index, (send.mid, cseq))?;
+    dedupe::insert(&mut tables.dedupe, id, conversation, index, (send.mid, cseq), dedupe::clock(level, ts))?;
+    let entries = conversation.participants[index].entries;
     let flags = MessageFlags { hidden: false, system: author == Author::System };
     let exp = conversation.ttl.map(|ttl| ts.plus(ttl.as_duration()));
     let message = Message { exp, flags, ..message(send, body, cseq, eseq, ts) };
@@ -246,6 +248,9 @@ fn store(
     let to = (key, key.block, MessageBlockKey::begins_with(cseq));
     append_expiring(&mut tables.messages, &mut tables.expiries, to, NewMessage(&message, hash), message.expiry())?;
     push_event(tables, id, eseq, Event::Message(cseq))?;
+    if entries > tables.cell.settings.dedupe_keep_entries && entries.is_multiple_of(SURPLUS_STEP) {
+        tables.mark_for_sweep(crate::store::Entity::conversation(id))?;
+    }
     if is_indexed {
         super::index::add(tables, id, &message)?;
     }

@@ -35,6 +35,8 @@ pub(in crate::command) fn acknowledge(
         let acked = raise_ack(user, ack, now);
         tables.decisions.push(acked);
         if send_receipts(tables, effects, key, &mut budget)? == Progress::Partial {
+            // A new leader would not know of the rest.
+            tables.mark_for_sweep(crate::store::Entity::user(key))?;
             again.push(index);
         }
     }

@@ -7,6 +7,7 @@ use cell_types::{Useq, UserId, UserKey};
 
 use super::withdrawn::remove_body;
 use crate::command::removal::remove_expired::append_expiring;
+use crate::command::removal::sweep::SURPLUS_STEP;
 use crate::row::MailboxBlockKey;
 use crate::stored::MailboxEntry;
 use crate::tables::Tables;
@@ -24,13 +25,16 @@ pub(in crate::command) fn append(
         // The message expired in transit.
         remove_body(&mut Arc::make_mut(&mut entry).kind);
     }
-    let in_memory = tables.mailboxes.rows_in_memory().0;
+    let (in_memory, entries_max) = (tables.mailboxes.rows_in_memory().0, tables.cell.settings.mailbox_entries_max);
     let user = tables.user_mut(key, id)?;
     let mut useq = user.head.next();
     if is_planted(Planted::UseqOutsideLog) && in_memory == 0 {
         useq = useq.next();
     }
     user.head = useq;
+    if useq.get() - user.floor.get() > entries_max && useq.get().is_multiple_of(SURPLUS_STEP) {
+        tables.mark_for_sweep(crate::store::Entity::user(key))?;
+    }
     let at = MailboxBlockKey::of(key, useq);
     let stored = tables.store_long_body(key, useq, &entry);
     let to = (at, at.block, MailboxBlockKey::begins_with(useq));

@@ -30,9 +30,7 @@ pub(in crate::command) fn apply_deliveries(
     let mut acks = Vec::with_capacity(batch.records.len());
     for record in &batch.records {
         let key = record.to.key();
-        let destination =
-            if matches!(record.kind, DeliveryKind::MarkRead { .. }) { record.destination() } else { key.placement };
-        acks.push(if tables.owns(destination) {
+        acks.push(if tables.owns(record.kind.destination(record.conversation, key.placement)) {
             DeliveryAck::Upto(apply_record(tables, effects, key, record, &entries)?)
         } else {
             DeliveryAck::NotOwner

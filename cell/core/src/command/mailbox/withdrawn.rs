@@ -126,6 +126,7 @@ pub(in crate::command) fn withdraw(
         member.details.iter_mut().for_each(|known| known.is_unannounced |= known.standing.is_large);
     }
     let level = tables.level();
+    tables.mark_for_sweep(crate::store::Entity::user(at.user))?;
     let user = expect_row(tables.users.get_mut(&at.user)?, "user")?;
     user.withdrawn.push((at.conversation, cseq, withdrawn));
     // A scrub reads the whole mailbox. Letting the list grow in proportion amortizes that to a few rows per deletion.

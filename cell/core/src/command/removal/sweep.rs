@@ -1,5 +1,6 @@
 //! Background maintenance as an explicit, bounded command. It walks the entities in key order, in batches.
 
+use bytes::Bytes;
 use cell_types::KeyRange;
 
 use super::budget::Budget;
@@ -8,6 +9,7 @@ use super::sweep_user::sweep_user;
 use super::upgrade;
 use crate::command::file::sweep_files;
 use crate::record::Sweep;
+use crate::row::SweepMarkKey;
 use crate::store::Entity;
 use crate::tables::Tables;
 use crate::{Effect, Error, Reply};
@@ -18,6 +20,12 @@ const ENTITIES_MAX: u32 = 256;
 /// Rows removed or read for removal per command, at about five microseconds each.
 const ROWS_MAX: u32 = 1_000;
 
+/// A mailbox or a sender beyond its limit of entries is marked after this many more.
+pub(in crate::command) const SURPLUS_STEP: u64 = 256;
+
+/// More than a sweep reads of an entity that has nothing to remove.
+const TRIAL_ROWS: u32 = 200;
+
 /// If an entity needs more than the budget allows, the next sweep visits it again.
 pub(in crate::command) fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, sweep: &Sweep) -> Result<Reply, Error> {
     let mut last = Entity::of_key(&sweep.from).unwrap_or(Entity::CLUSTER);
@@ -27,18 +35,7 @@ pub(in crate::command) fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, 
     let mut budget = Budget(ROWS_MAX);
     for _ in 0..sweep.entities_max.min(ENTITIES_MAX) {
         let Some(entity) = next_served(tables, last)? else { return Ok(Reply::Swept { next: Vec::new() }) };
-        let is_done = match (entity.as_user(), entity.as_conversation()) {
-            (Some(user), _) => {
-                sweep_user(tables, effects, user, &mut budget)? && upgrade::user(tables, user, &mut budget)?
-            }
-            (_, Some(id)) => {
-                sweep_files(tables, id, &mut budget)?
-                    && sweep_conversation(tables, id, &mut budget)?
-                    && upgrade::conversation(tables, effects, id, &mut budget)?
-            }
-            _ => true,
-        };
-        if !is_done {
+        if !sweep_entity(tables, effects, entity, &mut budget)? {
             break;
         }
         last = entity;
@@ -47,6 +44,71 @@ pub(in crate::command) fn sweep(tables: &mut Tables, effects: &mut Vec<Effect>, 
         }
     }
     Ok(Reply::Swept { next: last.as_bytes().to_vec() })
+}
+
+pub(in crate::command) fn sweep_due(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    found: &[Bytes],
+) -> Result<Reply, Error> {
+    let mut entities: Vec<_> = found.iter().filter_map(|key| Entity::of_key(key)).collect();
+    if found.is_empty() {
+        tables.expire_fences();
+        let marked = tables.sweep_index.iter().map(|mark| mark.0).filter(|entity| tables.owns(entity.placement()));
+        entities.extend(marked.take(ENTITIES_MAX as usize + 1));
+    }
+    let (mut budget, mut reply) = (Budget(ROWS_MAX), Reply::Done);
+    for (index, entity) in (0..).zip(entities) {
+        if !tables.owns(entity.placement()) || !has_rows(tables, entity)? {
+            continue;
+        }
+        if index >= ENTITIES_MAX || budget.is_spent() || !sweep_entity(tables, effects, entity, &mut budget)? {
+            tables.mark_for_sweep(entity)?;
+            reply = Reply::InProgress;
+        }
+    }
+    Ok(reply)
+}
+
+/// Sweeps an entity for a trial. A change to a conversation's own row alone is not worth a log entry: it only shortens later sweeps.
+pub(crate) fn would_sweep(tables: &mut Tables, entity: Entity) -> Result<bool, Error> {
+    let progress = |tables: &Tables| {
+        let conversation = entity.as_conversation().map(|id| tables.conversations.get(&id)).transpose()?.flatten();
+        let rows = tables.rows_in_memory().0 - tables.conversations.rows_in_memory().0;
+        Ok::<_, Error>((rows, conversation.map(|conversation| conversation.indexed)))
+    };
+    let before = progress(tables)?;
+    Ok(!sweep_entity(tables, &mut Vec::new(), entity, &mut Budget(TRIAL_ROWS))? || progress(tables)? != before)
+}
+
+/// False if the budget did not suffice.
+fn sweep_entity(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    entity: Entity,
+    budget: &mut Budget,
+) -> Result<bool, Error> {
+    let is_done = match (entity.as_user(), entity.as_conversation()) {
+        (Some(user), _) => sweep_user(tables, effects, user, budget)? && upgrade::user(tables, user, budget)?,
+        (_, Some(id)) => {
+            sweep_files(tables, id, budget)?
+                && sweep_conversation(tables, id, budget)?
+                && upgrade::conversation(tables, effects, id, budget)?
+        }
+        _ => true,
+    };
+    if is_done && tables.sweep_index.has(&SweepMarkKey(entity)) {
+        tables.sweep_marks.remove(&SweepMarkKey(entity));
+    }
+    Ok(is_done)
+}
+
+fn has_rows(tables: &Tables, entity: Entity) -> Result<bool, Error> {
+    Ok(match (entity.as_user(), entity.as_conversation()) {
+        (Some(user), _) => tables.users.get(&user)?.is_some(),
+        (_, Some(conversation)) => tables.conversations.get(&conversation)?.is_some(),
+        _ => false,
+    })
 }
 
 /// Skips ranges that are arriving, frozen or left over from a move.
@@ -75,12 +137,7 @@ pub(crate) fn next_entity(tables: &Tables, last: Entity, range: KeyRange) -> Res
         ];
         let next = candidates.into_iter().flatten().min().filter(|next| range.contains(next.placement()));
         let Some(next) = next else { return Ok(None) };
-        let has_rows = match (next.as_user(), next.as_conversation()) {
-            (Some(user), _) => tables.users.get(&user)?.is_some(),
-            (_, Some(conversation)) => tables.conversations.get(&conversation)?.is_some(),
-            _ => false,
-        };
-        if has_rows {
+        if has_rows(tables, next)? {
             return Ok(Some(next));
         }
         last = next;

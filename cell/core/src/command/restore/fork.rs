@@ -64,6 +64,7 @@ fn conversation_of(command: &Command) -> Option<ConversationId> {
         Command::Bootstrap(..)
         | Command::Acknowledge(..)
         | Command::Sweep(..)
+        | Command::SweepDue(..)
         | Command::ChangeSetting(..)
         | Command::Activate(..)
         | Command::CompareDigest(..)

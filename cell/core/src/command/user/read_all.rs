@@ -43,8 +43,9 @@ pub(in crate::command) fn read_all(
 }
 
 fn read(tables: &mut Tables, effects: &mut Vec<Effect>, user: &UserId, at: MemberKey) -> Result<(), Error> {
-    let (id, member) = (at.conversation, expect_row(tables.members.get_mut(&at)?, "member")?);
+    let (id, member) = (at.conversation, expect_row(tables.members.get(&at)?, "member")?);
     let (is_behind, head, incarnation) = (member.read < member.head, member.head, member.incarnation);
+    drop(member);
     if is_behind {
         let lineage = Lineage { incarnation, ..Lineage::FIRST };
         deliver_watermark(tables, effects, (user, at.user), (id, lineage), (user, Watermark::Read(head)))?;

@@ -228,3 +228,23 @@ fn long_bodies_use_up_the_work_sooner() {
     let result = scan.find(&Matcher::of_terms(["x"]), UNLIMITED).unwrap();
     assert_eq!(result, ScanResult { messages: Vec::new(), next: Some(Cseq::new(7)), bytes: 0, work: 300 });
 }
+
+#[test]
+fn an_old_thread_is_read_without_the_messages_between_its_replies() {
+    let mut cell = TestCell::at_newest_level();
+    for _ in 0..4 {
+        cell.send_many("alice", "bob", 500);
+        let reply = SendMessage { re: Some(Cseq::new(1)), ..cell.message("bob", "alice", "a reply") };
+        cell.apply(Command::Send(reply));
+    }
+    let (matcher, id) = (Matcher::of_terms([]).replying_to(Some(Cseq::new(1))), direct("alice", "bob"));
+    let all = cell.state.scan(None, id, ALL).unwrap().unwrap().find(&matcher, UNLIMITED).unwrap();
+    let find = |newest, count| {
+        let scan = cell.state.scan_replies(None, id, Span { newest, work: 100, ..ALL }, Cseq::new(1)).unwrap().unwrap();
+        scan.find(&matcher, PageLimits { count, ..UNLIMITED }).unwrap()
+    };
+    let first = find(ALL.newest, 3);
+    let rest = find(first.next.unwrap(), 3);
+    assert_eq!((all.messages.len(), rest.next), (4, None));
+    assert_eq!([first.messages, rest.messages].concat(), all.messages);
+}

@@ -55,7 +55,7 @@ fn moving_rows(state: &State) -> Vec<(Vec<u8>, Vec<u8>)> {
 }
 
 /// Asserts that the heaps hold exactly what stubs point to, and that the stored bytes were counted correctly.
-fn assert_consistent(state: &State) {
+pub(super) fn assert_consistent(state: &State) {
     let disk = state.tables.disk();
     let bytes = |table: &Guarded, key_bytes: usize| -> usize {
         let rows = table.from(Excluded(&[])).unwrap().map(Result::unwrap);

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::State;
+use crate::store::RowKey;
 use crate::store::sizes::SizesRow;
 use crate::tests::test_cell::{Memory, TestCell, user};
 
@@ -20,7 +21,7 @@ fn a_file_of_a_newer_format_is_refused_and_left_as_it_is() {
     drop(database);
     for _ in 0..2 {
         let refused = State::open(memory.database()).err().unwrap();
-        assert!(matches!(refused, Error::NewerFormat { found: 5, known: 4 }));
+        assert!(matches!(refused, Error::NewerFormat { found: 6, known: 5 }));
         assert!(refused.to_string().contains("run the newer version"));
     }
 }

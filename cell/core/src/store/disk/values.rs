@@ -66,7 +66,7 @@ impl<'t> Values<'t> {
         match stub {
             Some(stub @ Stub::Parts { .. }) => parts::remove(&mut self.parts, key, stub.row_len())?,
             Some(Stub::Block { extent, .. }) => self.heaps[extent.heap as usize].remove(extent)?,
-            Some(Stub::Bucket { .. }) | None => {}
+            Some(Stub::Bucket { .. } | Stub::Inline { .. }) | None => {}
         }
         Ok(Lengths::of(stub, stored.len()))
     }

@@ -4,11 +4,12 @@ use std::ops::Bound::Excluded;
 
 use redb::{ReadableTable, ReadableTableMetadata};
 
-use super::rewrite::Key;
+use super::fold::FoldPosition;
+use super::tally::Tally;
 use super::values::Values;
 use super::{
-    Bytes, CELL, CONVERTED_KEY, FORMAT_KEY, LOCAL, PACKED_FORMAT, PEAK_KEY, PROGRESS_KEY, Part, ROWS, SAVED_KEY, SIZES,
-    format_of, local_value, number,
+    Bytes, CELL, CONVERTED_KEY, FOLD_KEY, FORMAT_KEY, LOCAL, PACKED_FORMAT, PEAK_KEY, PROGRESS_KEY, Part, ROWS,
+    SAVED_KEY, SIZES, UNFOLDED_KEY, format_of, local_value, number,
 };
 use crate::Error;
 use crate::cell::Position;
@@ -16,7 +17,7 @@ use crate::store::codec;
 use crate::store::guarded::storage;
 use crate::store::key::KeyBytes;
 use crate::store::pack::Effort;
-use crate::store::sizes::{Growth, SizesRow};
+use crate::store::sizes::SizesRow;
 use crate::store::stub::{Lengths, Stub};
 
 /// Few such rows share a page, so nearly each new one splits a leaf and rewrites its branch page.
@@ -24,7 +25,7 @@ const LARGE_ROW_LEN: usize = 1 << 10;
 
 /// The limit of bytes that are inserted into the tree together. That takes a fraction of a millisecond, during which a
 /// checkpoint cannot pause.
-const RUN_LEN_MAX: usize = 128 << 10;
+const BULK_LEN_MAX: usize = 128 << 10;
 
 /// The change to the row with this key.
 #[derive(Clone, Copy)]
@@ -35,34 +36,17 @@ pub(crate) enum RowChange {
 
 /// The tables inside a transaction.
 pub(crate) struct Writer<'t> {
+    pub(super) transaction: &'t redb::WriteTransaction,
     rows: redb::Table<'t, Bytes, Bytes>,
     values: Values<'t>,
     local: redb::Table<'t, Bytes, Bytes>,
     cell: redb::Table<'t, Bytes, Bytes>,
     sizes: redb::Table<'t, Bytes, Bytes>,
-    tally: Tally,
+    pub(super) tally: Tally,
     /// For the stub of one row.
     buffer: Vec<u8>,
     /// See [`CONVERTED_KEY`].
     is_converting: bool,
-    /// The keys that change, if a rewrite needs them.
-    pub(super) changed: Option<Vec<Key>>,
-}
-
-/// What a transaction adds to the sizes.
-#[derive(Default)]
-struct Tally {
-    growth: Growth,
-    /// See [`SAVED_KEY`].
-    saved_bytes: i64,
-}
-
-impl Tally {
-    /// `None`: there is no such row.
-    fn note(&mut self, key: &[u8], before: Option<Lengths>, now: Option<Lengths>) {
-        self.growth.note(key, before.map(|before| before.canonical), now.map(|now| now.canonical));
-        self.saved_bytes += now.map_or(0, Lengths::saved) - before.map_or(0, Lengths::saved);
-    }
 }
 
 impl<'t> Writer<'t> {
@@ -71,8 +55,8 @@ impl<'t> Writer<'t> {
         let (rows, local, cell, sizes) = (open(ROWS)?, open(LOCAL)?, open(CELL)?, open(SIZES)?);
         let values = Values::open(write, format_of(&cell)?)?;
         let is_converting = local_value(&local, CONVERTED_KEY)?.is_some();
-        let (tally, buffer, changed) = Default::default();
-        Ok(Self { rows, values, local, cell, sizes, tally, buffer, is_converting, changed })
+        let (tally, buffer) = Default::default();
+        Ok(Self { transaction: write, rows, values, local, cell, sizes, tally, buffer, is_converting })
     }
 
     /// The file's format. `None` until it has one.
@@ -87,6 +71,18 @@ impl<'t> Writer<'t> {
     /// Records that the rows have had this many bytes.
     pub(super) fn set_peak(&mut self, bytes: u64) -> Result<(), Error> {
         self.local.insert(PEAK_KEY, bytes.to_be_bytes().as_slice()).map(drop).map_err(storage)
+    }
+
+    pub(super) fn set_fold_position(&mut self, position: FoldPosition) -> Result<(), Error> {
+        self.local.insert(FOLD_KEY, position.to_bytes().as_slice()).map(drop).map_err(storage)
+    }
+
+    /// Moves a record of a run into the tree, which changes nothing for readers.
+    pub(super) fn fold_row(&mut self, key: &[u8], row: Option<&[u8]>) -> Result<(), Error> {
+        match row {
+            Some(row) => self.put_row(key, row, false).map(drop),
+            None => self.remove_row(key, false).map(drop),
+        }
     }
 
     /// `None` ends the conversion.
@@ -107,17 +103,17 @@ impl<'t> Writer<'t> {
     pub(super) fn pack_row(&mut self, key: &[u8], row: &[u8]) -> Result<(), Error> {
         let effort = std::mem::replace(&mut self.values.effort, Effort::High);
         if self.values.packing(key, row).is_some() {
-            self.put_row(key, row)?;
+            self.put_row(key, row, false)?;
         }
         self.values.effort = effort;
         Ok(())
     }
 
     pub(crate) fn put(&mut self, part: Part, key: &[u8], value: &[u8]) -> Result<(), Error> {
-        note_change(&mut self.changed, part, key);
+        self.tally.note_key(part, key);
         match part {
             Part::Cell => drop(self.cell.insert(key, value).map_err(storage)?),
-            Part::Rows => drop(self.put_row(key, value)?),
+            Part::Rows => drop(self.put_row(key, value, true)?),
         }
         // A snapshot brings the format as one of its rows.
         if (part, key) == (Part::Cell, FORMAT_KEY) {
@@ -130,56 +126,59 @@ impl<'t> Writer<'t> {
         Ok(())
     }
 
-    /// Returns whether the row is new.
-    fn put_row(&mut self, key: &[u8], row: &[u8]) -> Result<bool, Error> {
+    /// Returns whether the row is new. For `is_news`, see [`Tally::note_tree`].
+    fn put_row(&mut self, key: &[u8], row: &[u8], is_news: bool) -> Result<bool, Error> {
         // redb merges leaves only when a key is removed. A stub that merely replaced an unpacked block would keep the block's page.
         let may_shrink = self.is_converting && self.values.packing(key, row).is_some();
-        let was_removed = (may_shrink || self.values.is_split(key, row)) && self.remove_row(key)?;
+        let was_removed = (may_shrink || self.values.is_split(key, row)) && self.remove_row(key, is_news)?;
         let (value, now) = self.values.store(key, row, &mut self.buffer)?;
         let replaced = self.rows.insert(key, value).map_err(storage)?;
         let before = replaced.map(|replaced| self.values.release(key, replaced.value())).transpose()?;
-        self.tally.note(key, before, Some(now));
+        self.tally.note_tree(key, before, Some(now), is_news);
         Ok(before.is_none() && !was_removed)
     }
 
     /// Returns whether the row existed.
-    fn remove_row(&mut self, key: &[u8]) -> Result<bool, Error> {
+    fn remove_row(&mut self, key: &[u8], is_news: bool) -> Result<bool, Error> {
         let removed = self.rows.remove(key).map_err(storage)?;
         let before = removed.map(|removed| self.values.release(key, removed.value())).transpose()?;
-        self.tally.note(key, before, None);
+        self.tally.note_tree(key, before, None, is_news);
         Ok(before.is_some())
     }
 
     /// Applies the changes that `next` yields to [`Part::Rows`]. `next` leaves each value in the buffer, and the keys
     /// ascend. New rows that follow a large one with no stored row in between are inserted together, which covers
     /// nearly all rows of an incoming range.
-    pub(crate) fn change_rows(&mut self, mut next: impl FnMut(&mut Vec<u8>) -> Option<RowChange>) -> Result<(), Error> {
+    pub(super) fn change_rows(
+        &mut self,
+        mut next: impl FnMut(&mut Vec<u8>, &mut Tally) -> Result<Option<RowChange>, Error>,
+    ) -> Result<(), Error> {
         let mut row = Vec::new();
-        let mut change = next(&mut row);
+        let mut change = next(&mut row, &mut self.tally)?;
         while let Some(first) = change {
-            let run_after = match first {
+            let bulk_after = match first {
                 RowChange::Put(key) => {
-                    note_change(&mut self.changed, Part::Rows, key.as_slice());
-                    (self.put_row(key.as_slice(), &row)? && row.len() >= LARGE_ROW_LEN).then_some(key)
+                    self.tally.note_key(Part::Rows, key.as_slice());
+                    (self.put_row(key.as_slice(), &row, true)? && row.len() >= LARGE_ROW_LEN).then_some(key)
                 }
                 RowChange::Delete(key) => self.delete(Part::Rows, key.as_slice()).map(|()| None)?,
             };
-            change = next(&mut row);
-            let Some(after) = run_after else { continue };
+            change = next(&mut row, &mut self.tally)?;
+            let Some(after) = bulk_after else { continue };
             let (mut cursor, mut len) = (self.rows.lower_bound_mut(Excluded(after.as_slice())).map_err(storage)?, 0);
             // Known beforehand, because a block is in its heap before the cursor could refuse its stub.
             let stored_next = cursor.peek_next().map_err(storage)?.map(|(key, _)| key.value().to_vec());
             while let Some(RowChange::Put(key)) = change
-                && len < RUN_LEN_MAX
+                && len < BULK_LEN_MAX
                 && stored_next.as_deref().is_none_or(|stored| key.as_slice() < stored)
             {
                 let key = key.as_slice();
                 let (value, now) = self.values.store(key, &row, &mut self.buffer)?;
                 cursor.insert_before(key, value).map_err(storage)?;
-                self.tally.note(key, None, Some(now));
-                note_change(&mut self.changed, Part::Rows, key);
+                self.tally.note_tree(key, None, Some(now), true);
+                self.tally.note_key(Part::Rows, key);
                 len += key.len() + value.len();
-                change = next(&mut row);
+                change = next(&mut row, &mut self.tally)?;
             }
             cursor.close().map_err(storage)?;
         }
@@ -187,10 +186,10 @@ impl<'t> Writer<'t> {
     }
 
     pub(crate) fn delete(&mut self, part: Part, key: &[u8]) -> Result<(), Error> {
-        note_change(&mut self.changed, part, key);
+        self.tally.note_key(part, key);
         match part {
             Part::Cell => self.cell.remove(key).map(drop).map_err(storage),
-            Part::Rows => self.remove_row(key).map(drop),
+            Part::Rows => self.remove_row(key, true).map(drop),
         }
     }
 
@@ -210,7 +209,7 @@ impl<'t> Writer<'t> {
         for row in self.rows.iter().map_err(storage)? {
             let (key, value) = row.map_err(storage)?;
             let stub = Stub::read(key.value(), value.value())?.map(|(stub, _)| stub);
-            self.tally.note(key.value(), None, Some(Lengths::of(stub, value.value().len())));
+            self.tally.note_tree(key.value(), None, Some(Lengths::of(stub, value.value().len())), true);
         }
         Ok(())
     }
@@ -232,10 +231,11 @@ impl<'t> Writer<'t> {
     /// Writes what is pending, and the sizes.
     pub(super) fn finish(mut self) -> Result<(), Error> {
         self.values.flush()?;
-        if self.tally.saved_bytes != 0 {
-            let saved = i64::from_be_bytes(number(local_value(&self.local, SAVED_KEY)?));
-            let saved = saved.saturating_add(self.tally.saved_bytes).to_be_bytes();
-            self.local.insert(SAVED_KEY, saved.as_slice()).map_err(storage)?;
+        for (key, more) in [(SAVED_KEY, self.tally.saved_bytes), (UNFOLDED_KEY, self.tally.unfolded_rows)] {
+            if more != 0 {
+                let sum = i64::from_be_bytes(number(local_value(&self.local, key)?)).saturating_add(more);
+                self.local.insert(key, sum.to_be_bytes().as_slice()).map_err(storage)?;
+            }
         }
         let mut value = Vec::new();
         for byte in self.tally.growth.keys() {
@@ -263,11 +263,5 @@ impl<'t> Writer<'t> {
             Some(progress) => self.put(Part::Cell, PROGRESS_KEY, progress),
             None => self.delete(Part::Cell, PROGRESS_KEY),
         }
-    }
-}
-
-fn note_change(changed: &mut Option<Vec<Key>>, part: Part, key: &[u8]) {
-    if let Some(changed) = changed {
-        changed.push((part, key.to_vec()));
     }
 }

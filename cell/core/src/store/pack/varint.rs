@@ -1,6 +1,6 @@
 //! LEB128, as postcard writes it, without a serializer for each number.
 
-pub(super) fn push(mut number: u64, out: &mut Vec<u8>) {
+pub(in crate::store) fn push(mut number: u64, out: &mut Vec<u8>) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);
         number >>= 7;
@@ -8,7 +8,7 @@ pub(super) fn push(mut number: u64, out: &mut Vec<u8>) {
     out.push(number as u8);
 }
 
-pub(super) fn take(bytes: &mut &[u8]) -> Option<u64> {
+pub(in crate::store) fn take(bytes: &mut &[u8]) -> Option<u64> {
     let (mut number, mut shift) = (0, 0);
     loop {
         let byte = bytes.split_off_first()?;
@@ -21,6 +21,6 @@ pub(super) fn take(bytes: &mut &[u8]) -> Option<u64> {
 }
 
 /// `None` if it exceeds `max`.
-pub(super) fn take_len(bytes: &mut &[u8], max: usize) -> Option<usize> {
+pub(in crate::store) fn take_len(bytes: &mut &[u8], max: usize) -> Option<usize> {
     usize::try_from(take(bytes)?).ok().filter(|len| *len <= max)
 }

@@ -6,7 +6,7 @@ use cell_types::{ConversationId, KeyRange, PlacementKey, UserKey};
 use proptest::prelude::*;
 
 use super::*;
-use crate::row::OutboxKey;
+use crate::row::MentionedKey;
 use crate::store::Checkpoint;
 use crate::tests::test_cell::Memory;
 
@@ -16,13 +16,13 @@ struct List(Vec<u8>);
 codec::postcard_row!(List, "list", items: 0);
 
 struct Fixture {
-    table: Table<OutboxKey, List>,
+    table: Table<MentionedKey, List>,
     in_progress: Option<Checkpoint>,
 }
 
-fn key(n: u8) -> OutboxKey {
+fn key(n: u8) -> MentionedKey {
     let conversation = ConversationId::direct(&"a".parse().unwrap(), &"b".parse().unwrap());
-    OutboxKey { conversation, member: UserKey { placement: PlacementKey::new(1), tag: n.into() } }
+    MentionedKey { conversation, member: UserKey { placement: PlacementKey::new(1), tag: n.into() } }
 }
 
 fn row(len: usize) -> List {
@@ -43,7 +43,10 @@ impl Fixture {
     fn begin(&mut self) {
         self.end();
         let indexed = Box::new(std::iter::empty());
-        let mut checkpoint = Checkpoint::new(Arc::clone(&self.table.disk), Default::default(), indexed);
+        let mut cell = crate::cell::Cell::default();
+        cell.settings.level = cell_types::Level::NEWEST;
+        let own = (cell, Default::default(), Default::default());
+        let mut checkpoint = Checkpoint::new(Arc::clone(&self.table.stored.disk), own, indexed);
         checkpoint.add(self.table.freeze());
         self.in_progress = Some(checkpoint);
     }
@@ -73,7 +76,7 @@ proptest! {
         let (mut fixture, mut model) = (Fixture::new(), BTreeMap::new());
         for changes in checkpoints {
             for (n, kind) in changes {
-                // Three of the largest end a run.
+                // Three of the largest end a bulk insertion.
                 if let Some(len) = [10, 2_000, 2_001, 50_000].get(kind) {
                     *fixture.table.get_mut_or(&key(n), || row(0)).unwrap() = row(*len);
                     model.insert(key(n).to_bytes().as_slice().to_vec(), encoded(n, *len));
@@ -84,7 +87,7 @@ proptest! {
             }
             fixture.begin();
             fixture.end();
-            let disk = &fixture.table.disk;
+            let disk = &fixture.table.stored.disk;
             for key in (0..24).map(|n| key(n).to_bytes()) {
                 prop_assert!(disk.raw(key.as_slice()).unwrap().as_ref() == model.get(key.as_slice()));
             }

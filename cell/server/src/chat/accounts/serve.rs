@@ -16,7 +16,7 @@ use cell_types::{ListFilter, Timestamp, UserId};
 use super::Accounts;
 use super::data::{Error, render_profile};
 use crate::chat::home::backend::refusal;
-use crate::chat::home::convert::blocks_cursor;
+use crate::chat::home::convert::parse_position;
 use crate::common::render;
 
 impl Accounts {
@@ -36,7 +36,7 @@ impl Accounts {
                 self.conversations(&user, &filter, cursor, limit).await
             }
             UserOp::Blocks { cursor, limit } => {
-                let from = blocks_cursor(cursor)?;
+                let from = parse_position(cursor)?;
                 let page = self.home.read_confirmed(|state| state.blocked_users(&user, from, limit as usize)).await?;
                 Ok(Json::of(&model::Blocks { users: page.users, next: page.next.map(|next| next.to_string()) }))
             }

@@ -19,13 +19,16 @@ const ROUND: Duration = Duration::from_millis(250);
 /// ms to 8 ms for a fifth more CPU. On saturated cores it made no measurable difference.
 const STEPS_MAX: usize = 10;
 
-/// The most devices in one round, and so in one entry: about 100 KiB.
-const DEVICES_PER_ROUND_MAX: usize = 2_000;
+/// The most devices in one entry: about 100 KiB.
+const DEVICES_PER_ENTRY_MAX: usize = 2_000;
+
+/// That is 80,000 acks per second. A slower log takes fewer, because the next entry waits for the last.
+const DEVICES_PER_ROUND_MAX: usize = STEPS_MAX * DEVICES_PER_ENTRY_MAX;
 
 /// The number of devices that justifies a separate entry.
 const DEVICES_PER_ENTRY_MIN: usize = 200;
 
-/// Half a minute of rounds. There are fewer connections, but a client that acks without a connection can name any
+/// There are fewer connections, but a client that acks without a connection can name any
 /// device.
 const DEVICES_MAX: usize = 240_000;
 
@@ -64,7 +67,7 @@ impl PendingAcks {
         let step = (1..steps).find(|step| now < end_of(*step)).unwrap_or(steps);
         let due = devices * step / steps;
         self.round = (step < steps).then_some(Round { began, devices, taken: due });
-        (self.take_next(due - taken), end_of(step))
+        (self.take_next((due - taken).min(DEVICES_PER_ENTRY_MAX)), end_of(step))
     }
 
     fn take_next(&mut self, count: usize) -> Vec<DeviceAck> {
@@ -128,17 +131,18 @@ mod tests {
             |devices, ms| entries(devices, 1, Duration::from_millis(ms)).iter().map(Vec::len).collect::<Vec<_>>();
         assert_eq!(sizes(399, 0), [399]);
         assert_eq!(sizes(1_000, 0), [200; 5]);
-        assert_eq!(sizes(5_000, 0), [200; 10]);
+        assert_eq!(sizes(5_000, 0), [500; 10]);
+        assert_eq!(sizes(30_000, 130), [2_000; 2]);
         assert_eq!(sizes(2_000, 80), [200, 600, 600, 600], "a slow log makes a round no longer");
     }
 
     #[test]
     fn no_device_starves_while_others_ack_continuously() {
         let mut counts = BTreeMap::new();
-        for ack in entries(3 * DEVICES_PER_ROUND_MAX, 6, Duration::ZERO).into_iter().flatten() {
+        for ack in entries(2 * DEVICES_PER_ROUND_MAX, 2, Duration::ZERO).into_iter().flatten() {
             *counts.entry(ack.user).or_insert(0) += 1;
         }
-        assert!(counts.len() == 3 * DEVICES_PER_ROUND_MAX && counts.values().all(|count| *count == 2));
+        assert!(counts.len() == 2 * DEVICES_PER_ROUND_MAX && counts.values().all(|count| *count == 1));
     }
 
     #[test]

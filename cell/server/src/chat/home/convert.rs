@@ -191,7 +191,7 @@ fn next(next: Option<u64>) -> Option<String> {
 }
 
 /// The position in a list of blocks.
-pub(crate) fn blocks_cursor(cursor: Option<String>) -> Result<Option<ConversationId>, Failure> {
+pub(crate) fn parse_position<T: std::str::FromStr>(cursor: Option<String>) -> Result<Option<T>, Failure> {
     let position = cursor.map(|cursor| cursor.parse()).transpose();
     position.map_err(|_| Failure::new(ErrorCode::BadRequest, "`cursor` must be the `next` of an earlier page"))
 }

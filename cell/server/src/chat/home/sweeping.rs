@@ -1,20 +1,23 @@
-//! The leader's retention sweep over all users and conversations, which removes old data.
+//! The leader's sweep, which removes old data (ADR 0064).
+//!
+//! Marked users and conversations are swept every period, and a slow scan finds the others that are due. All of them pass through the
+//! log only when the rules have changed, and in every period below level 7.
 
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cell_core::record::Sweep;
-use cell_core::{Command, Reply};
+use cell_core::stored::Settings;
+use cell_core::{Command, Reply, Scanned, State};
 use cell_raft::Unavailable;
-use cell_types::Level;
-use futures_util::FutureExt;
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+use cell_raft::runtime::run_blocking;
+use cell_types::{Level, PlacementKey};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::service::Home;
 
-/// The interval between sweeps of the whole key space. The data that they remove is days old.
 const PERIOD: Duration = Duration::from_secs(600);
+const SCAN_STEP: Duration = Duration::from_secs(5);
 
 /// The most users and conversations in one entry: a few milliseconds of work in `apply`, and far more if their rows
 /// come from disk.
@@ -29,7 +32,12 @@ const PAUSE_MIN: Duration = Duration::from_millis(25);
 const REST_MULTIPLE: u32 = 2;
 const AWAITED_MAX: Duration = Duration::from_secs(1);
 
-const LEVEL_CHECK: Duration = Duration::from_millis(250);
+/// What can make every entity due at once.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Rules {
+    level: Level,
+    keep_millis: [u64; 2],
+}
 
 /// Lets an erasure request a sweep before it is due.
 #[derive(Default)]
@@ -51,75 +59,117 @@ impl Home {
         drop(tokio::time::timeout(AWAITED_MAX * (REST_MULTIPLE + 1), is_over).await);
     }
 
-    /// Returns when the cell is raised to level 7, whose indexes a sweep builds for older rows. Never returns in a replica that has
-    /// started at that level, because a sweep would slow its start or a failover.
-    async fn upgraded(&self) {
-        // The level is lower until the volume is open.
-        while self.replica.level() < Level::OLDEST {
-            sleep(LEVEL_CHECK).await;
-        }
-        if self.replica.level() >= Level::VIEWS {
-            return std::future::pending().await;
-        }
-        let mut changes = self.cell_changed.subscribe();
-        while self.replica.level() < Level::VIEWS {
-            changes.changed().await.expect("the home keeps the sender");
-        }
-    }
-
     pub(super) async fn sweep(self: Arc<Self>) {
-        let mut ticks = interval(PERIOD);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        // Skips the first tick, which comes at once, while the cell is busy starting.
-        ticks.tick().await;
+        let (mut marks_at, mut scan_at, mut rested_at) =
+            (Instant::now() + PERIOD, Instant::now() + SCAN_STEP, Instant::now());
+        let (mut changes, mut rules) = (self.cell_changed.subscribe(), self.rules());
         // Kept when a sweep is interrupted. Otherwise the last keys of a large cell might never be swept.
-        let mut from = Vec::new();
-        let mut upgraded = pin!(self.upgraded().fuse());
+        let (mut from, mut scan_from) = (Vec::new(), None);
         loop {
             let requested = async {
-                let last = *self.sweeps.last.borrow();
-                sleep(last.map_or(Duration::ZERO, |(_, took)| took * REST_MULTIPLE)).await;
+                sleep_until(rested_at).await;
                 self.sweeps.requested.notified().await;
             };
-            tokio::select! {
+            let is_due = tokio::select! {
                 biased;
-                _ = ticks.tick() => {}
-                () = requested => {}
-                () = &mut upgraded => {}
-            }
-            let began = Instant::now();
-            if !self.is_leader() {
+                () = sleep_until(marks_at) => true,
+                () = requested => true,
+                () = sleep_until(scan_at) => false,
+                _ = changes.changed() => false,
+            };
+            let (began, before) = (Instant::now(), rules);
+            let is_scan_due = began >= scan_at;
+            scan_at = if is_scan_due { began + SCAN_STEP } else { scan_at };
+            marks_at = if began >= marks_at { began + PERIOD } else { marks_at };
+            rules = self.rules().or(rules);
+            let Some(Rules { level, .. }) = rules.filter(|_| self.is_leader()) else {
+                scan_from = None;
                 continue;
+            };
+            let has_changed = before.is_some() && before != rules;
+            if has_changed {
+                from.clear();
             }
-            match walk(&mut from, |sweep| self.replica.propose(Command::Sweep(sweep))).await {
-                Ok(()) => {
-                    self.meters.swept();
+            let swept = if has_changed || (is_due && level < Level::VIEWS) {
+                self.sweep_all(&mut from).await
+            } else if is_due {
+                self.sweep_marked().await
+            } else if is_scan_due && level >= Level::VIEWS {
+                self.sweep_scanned(&mut scan_from).await
+            } else {
+                continue;
+            };
+            match swept {
+                Ok(()) if is_due => {
                     self.sweeps.last.send_replace(Some((began, began.elapsed())));
+                    rested_at = Instant::now() + began.elapsed() * REST_MULTIPLE;
                 }
+                Ok(()) => {}
                 Err(error) => tracing::debug!(%error, "retention sweep interrupted"),
             }
         }
     }
+
+    /// `None` until the cell runs.
+    fn rules(&self) -> Option<Rules> {
+        let Settings { level, direct_keep_millis, group_keep_millis, .. } = self.replica.read(State::settings)?;
+        (level >= Level::OLDEST).then_some(Rules { level, keep_millis: [direct_keep_millis, group_keep_millis] })
+    }
+
+    async fn sweep_all(&self, from: &mut Vec<u8>) -> Result<(), Unavailable> {
+        loop {
+            let sweep = Command::Sweep(Sweep { from: from.clone(), entities_max: ENTITIES_MAX });
+            *from = match paced(|| self.replica.propose(sweep.clone())).await? {
+                Reply::Swept { next } => next,
+                _ => Vec::new(),
+            };
+            if from.is_empty() {
+                self.meters.swept();
+                return Ok(());
+            }
+        }
+    }
+
+    async fn sweep_marked(&self) -> Result<(), Unavailable> {
+        while self.replica.read(State::has_sweep_marks) == Some(true)
+            && paced(|| self.replica.propose(Command::SweepDue(Vec::new()))).await? == Reply::InProgress
+        {}
+        Ok(())
+    }
+
+    /// Takes one step of the scan, and sweeps what it finds.
+    async fn sweep_scanned(&self, position: &mut Option<PlacementKey>) -> Result<(), Unavailable> {
+        let (stopped, now) = (|| Unavailable::NotLeader { leader: None }, self.replica.time());
+        let begin = |state: &State| (state.sweep_scan(), position.unwrap_or_else(|| state.sweep_start(now)));
+        let (scan, from) = self.replica.read(begin).ok_or_else(stopped)?;
+        let scanned = run_blocking(move || scan.run(from, now, SCAN_STEP)).await;
+        let Scanned { due, next } = self.replica.query(|_| scanned).ok_or_else(stopped)?;
+        let mut is_unfinished = false;
+        for found in due.chunks(ENTITIES_MAX as usize) {
+            is_unfinished |=
+                paced(|| self.replica.propose(Command::SweepDue(found.to_vec()))).await? == Reply::InProgress;
+        }
+        *position = next.or(Some(PlacementKey::new(0)));
+        if next.is_none() {
+            self.meters.swept();
+        }
+        if is_unfinished { self.sweep_marked().await } else { Ok(()) }
+    }
 }
 
-/// Sweeps up to the last key, and leaves at least half of the time to users' messages.
-async fn walk<F>(from: &mut Vec<u8>, mut propose: impl FnMut(Sweep) -> F) -> Result<(), Unavailable>
+/// Proposes one command of a sweep, and leaves at least half of the time to users' messages.
+async fn paced<F>(mut propose: impl FnMut() -> F) -> Result<Reply, Unavailable>
 where
     F: Future<Output = Result<Reply, Unavailable>>,
 {
     loop {
         let began = Instant::now();
-        match propose(Sweep { from: from.clone(), entities_max: ENTITIES_MAX }).await {
-            Ok(Reply::Swept { next }) if !next.is_empty() => *from = next,
-            Ok(_) => {
-                from.clear();
-                return Ok(());
-            }
-            // Retries, because a cell that is occasionally overloaded would otherwise never complete a sweep.
-            Err(Unavailable::Overloaded) => {}
-            Err(error) => return Err(error),
-        }
+        let outcome = propose().await;
         sleep(began.elapsed().max(PAUSE_MIN)).await;
+        // Retries, because a cell that is occasionally overloaded would otherwise never complete a sweep.
+        if outcome != Err(Unavailable::Overloaded) {
+            return outcome;
+        }
     }
 }
 
@@ -129,18 +179,17 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_sweep_leaves_time_to_others_and_continues_after_an_overload() {
-        let swept = |next: &[u8]| Ok(Reply::Swept { next: next.to_vec() });
-        let answers = [(1, swept(&[1])), (200, swept(&[2])), (0, Err(Unavailable::Overloaded)), (1, swept(&[]))];
+        let answers = [(1, Err(Unavailable::Overloaded)), (200, Ok(Reply::Done))];
         let (mut answers, mut proposed, began) = (answers.into_iter(), Vec::new(), Instant::now());
-        let propose = |sweep: Sweep| {
-            proposed.push((began.elapsed().as_millis(), sweep.from));
+        let propose = || {
+            proposed.push(began.elapsed().as_millis());
             let (millis, answer) = answers.next().unwrap();
             async move {
                 sleep(Duration::from_millis(millis)).await;
                 answer
             }
         };
-        assert_eq!(walk(&mut Vec::new(), propose).await, Ok(()));
-        assert_eq!(proposed, [(0, vec![]), (26, vec![1]), (426, vec![2]), (451, vec![2])]);
+        assert_eq!(paced(propose).await, Ok(Reply::Done));
+        assert_eq!((proposed, began.elapsed().as_millis()), (vec![0, 26], 426));
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use cell_core::record::{AckDeliveries, ApplyDeliveries, DeliveryAck};
 use cell_core::{BacklogKey, BacklogReader, Command, PendingDelivery, State};
 use cell_raft::Role;
+use cell_raft::runtime::spawn;
 use cell_types::Backoff;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{CellName, KeyRange, PlacementKey};
@@ -367,24 +368,55 @@ impl Dispatcher {
         if keys.is_empty() {
             return None;
         }
-        let (outcome, refused, released) = match self.send(client, &keys, take).await {
-            None => (Accepted::NoResponse, Vec::new(), keys),
-            Some(receipts) => {
-                // A receipt for a conversation that the mailbox does not know yet has to wait for that conversation.
-                let mut receipts = receipts.into_iter();
-                let is_refused = |_: &BacklogKey| !matches!(receipts.next(), Some(DeliveryAck::Upto(1..)));
-                let (refused, accepted): (Vec<_>, Vec<_>) = keys.into_iter().partition(is_refused);
-                (if accepted.is_empty() { Accepted::Nothing } else { Accepted::Some }, refused, accepted)
-            }
+        let receipts = self.send(client, &keys, take).await;
+        let outcome = match &receipts {
+            None => Accepted::NoResponse,
+            Some(receipts) if receipts.iter().any(is_accepted) => Accepted::Some,
+            Some(_) => Accepted::Nothing,
         };
         target.queue().record_outcome(outcome == Accepted::Some, Instant::now());
+        match receipts {
+            // The pause before the next attempt begins when the keys are back in their lane.
+            Some(receipts) if lane == Lane::Refused => self.clone().settle(target.clone(), keys, receipts, lane).await,
+            Some(receipts) => drop(spawn(self.clone().settle(target.clone(), keys, receipts, lane))),
+            None => self.release(target, &keys),
+        }
+        Some(outcome)
+    }
+
+    /// Logs what the other cell has accepted. That only collects garbage, so it waits for an entry to share, and the next command does
+    /// not wait for it. The keys stay in flight meanwhile.
+    async fn settle(
+        self: Arc<Self>,
+        target: Arc<Target>,
+        keys: Vec<BacklogKey>,
+        receipts: Vec<DeliveryAck>,
+        lane: Lane,
+    ) {
+        let position = |(key, receipt): (&BacklogKey, &DeliveryAck)| match receipt {
+            DeliveryAck::Upto(upto) => Some((key.clone(), *upto)),
+            DeliveryAck::NotOwner => None,
+        };
+        let acked: Vec<_> = keys.iter().zip(&receipts).filter_map(position).collect();
+        if !acked.is_empty() {
+            // The outcome can be ignored: the next read of these keys shows whether they were settled.
+            drop(self.caller.replica.propose(Command::AckDeliveries(AckDeliveries { acked })).await);
+        }
+        let mut receipts = receipts.iter();
+        let (accepted, refused): (Vec<_>, Vec<_>) =
+            keys.into_iter().partition(|_| receipts.next().is_some_and(is_accepted));
         if !refused.is_empty() {
             refused.into_iter().for_each(|key| target.queue().refuse(key, lane));
             target.has_refused.notify_one();
         }
-        released.iter().for_each(|key| target.queue().release(key.clone(), false));
-        self.queue_due(&released);
-        Some(outcome)
+        self.release(&target, &accepted);
+    }
+
+    /// Queues each key again if it still has a backlog.
+    fn release(self: &Arc<Self>, target: &Target, keys: &[BacklogKey]) {
+        keys.iter().for_each(|key| target.queue().release(key.clone(), false));
+        self.queue_due(keys);
+        target.wake_worker();
     }
 
     /// Builds the command for these keys, which is empty if all were settled meanwhile. Keys for users who have moved
@@ -442,25 +474,17 @@ impl Dispatcher {
             let taken = keys.iter().map(|key| (key.clone(), u64::MAX)).collect();
             self.caller.replica.submit(Command::AckDeliveries(AckDeliveries { acked: taken }), |_| {});
         }
-        let receipts = match client.call(vec![Command::ApplyDeliveries(take)]).await.map(|mut results| results.pop()) {
-            Ok(Some(CommandResult::Taken(receipts))) => receipts,
+        match client.call(vec![Command::ApplyDeliveries(take)]).await.map(|mut results| results.pop()) {
+            Ok(Some(CommandResult::Taken(receipts))) => Some(receipts),
             other => {
                 tracing::debug!(?other, "another cell did not accept a cross-cell delivery");
-                return None;
+                None
             }
-        };
-        let taken: Vec<_> = keys
-            .iter()
-            .zip(&receipts)
-            .filter_map(|(key, receipt)| match receipt {
-                DeliveryAck::Upto(upto) => Some((key.clone(), *upto)),
-                DeliveryAck::NotOwner => None,
-            })
-            .collect();
-        if !taken.is_empty() {
-            // The outcome can be ignored: the next read of these keys shows whether they were settled.
-            drop(self.caller.replica.propose(Command::AckDeliveries(AckDeliveries { acked: taken })).await);
         }
-        Some(receipts)
     }
+}
+
+/// A receipt for a conversation that the mailbox does not know yet is not accepted, and has to wait for that conversation.
+fn is_accepted(receipt: &DeliveryAck) -> bool {
+    matches!(receipt, DeliveryAck::Upto(1..))
 }

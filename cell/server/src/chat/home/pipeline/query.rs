@@ -79,7 +79,7 @@ impl Home {
                 })
             }
             Command::Blocks { cursor } => {
-                let (from, scheduler) = (convert::blocks_cursor(cursor)?, self.scheduler.clone());
+                let (from, scheduler) = (convert::parse_position(cursor)?, self.scheduler.clone());
                 Box::new(move |state| {
                     let page =
                         scheduler.timed(&user, || state.blocked_users(&user, from, BLOCKS_PAGE_LEN))?.map_err(rejected);

@@ -46,7 +46,7 @@ impl Home {
             // sends.
             SearchStep::Mentions { after, since } => {
                 let span = Span { newest: NEWEST, after, work: WORK_MAX };
-                Ok(Json::pack(&self.scan(None, id, span, move |scan| scan.mentions(since)).await?))
+                Ok(Json::pack(&self.scan(|state| state.scan(None, id, span), move |scan| scan.mentions(since)).await?))
             }
         }
     }
@@ -56,12 +56,15 @@ impl Home {
         // The backend has a share for each conversation, as if that were a user.
         let payer = reader.clone().unwrap_or_else(|| id.to_string().parse().expect("an ID is short and printable"));
         let turn = self.scheduler.turn(&payer, READ).await?;
-        // A reply is newer than the message that it answers.
-        let span = Span { newest, after: filter.re.unwrap_or(Cseq::ZERO), work };
+        let (span, re) = (Span { newest, after: Cseq::ZERO, work }, filter.re);
+        let open = |state: &State| match re {
+            Some(parent) => state.scan_replies(reader.as_ref(), id, span, parent),
+            None => state.scan(reader.as_ref(), id, span),
+        };
         let matcher = Matcher::of_terms(filter.terms()).replying_to(filter.re);
         let (matcher, scheduler) = (matcher.sent_by(filter.from).mentioning(filter.mentions), self.scheduler.clone());
         let find = move |scan: Scan| scheduler.timed(&payer, || scan.find(&matcher, room));
-        let matches = self.scan(reader.as_ref(), id, span, find).await?;
+        let matches = self.scan(open, find).await?;
         turn.end(matches.bytes as usize);
         let replies = self.replica.query(|state| state.reply_counts(id, &matches.messages));
         Ok((matches, replies.ok_or_else(|| Failure::misrouted(STOPPED))?))
@@ -69,22 +72,20 @@ impl Home {
 
     async fn scan<T: Send + 'static>(
         &self,
-        reader: Option<&UserId>,
-        id: ConversationId,
-        span: Span,
+        open: impl Fn(&State) -> Result<Result<Scan, cell_core::Rejection>, Error>,
         work: impl Fn(Scan) -> Result<T, Error> + Send + Sync + 'static,
     ) -> Result<T, Failure> {
         self.confirm().await.map_err(|error| unavailable(&error))?;
         let permit = self.scheduler.scan_permit().await;
         let (stopped, work) = (|| Failure::misrouted(STOPPED), Arc::new(work));
-        let scan = self.replica.query(|state| state.scan(reader, id, span)).ok_or_else(stopped)?.map_err(refusal)?;
+        let scan = self.replica.query(&open).ok_or_else(stopped)?.map_err(refusal)?;
         let shared = work.clone();
         // The thread keeps the permit, because it continues if the caller is cancelled.
         let (outcome, _permit) = run_blocking(move || (shared(scan), permit)).await;
         outcome.or_else(|error| {
             // The file may have been replaced meanwhile. If it is damaged, the same error under the lock stops the replica.
             tracing::warn!(%error, "a search failed to read the state file, and is repeated");
-            let again = |state: &State| match state.scan(reader, id, span)? {
+            let again = |state: &State| match open(state)? {
                 Ok(scan) => work(scan).map(Ok),
                 Err(rejection) => Ok(Err(rejection)),
             };

@@ -12,6 +12,7 @@ use cell_types::{
     Attributes, Body, ConversationId, ConversationKind, Cseq, MemberChange, MemberRole, MessageId, UserId,
 };
 
+use crate::chat::home::convert::parse_position;
 use crate::chat::home::service::Home;
 
 impl Home {
@@ -33,7 +34,7 @@ impl Home {
     }
 
     pub(super) async fn list_members(&self, id: ConversationId, cursor: Option<String>, limit: u32) -> Outcome {
-        let after = position(cursor)?;
+        let after = parse_position(cursor)?;
         let page = self.read_confirmed(|state| state.all_members(id, after, limit as usize)).await?;
         let members = page.items.into_iter().map(|(user, role)| model::Member { user, role }).collect();
         Ok(Json::of(&model::Members { members, next: page.next.map(|next| next.to_string()) }))
@@ -46,7 +47,7 @@ impl Home {
         cursor: Option<String>,
         limit: u32,
     ) -> Outcome {
-        let after = position(cursor)?;
+        let after = parse_position(cursor)?;
         let page = self.read_confirmed(|state| state.all_receipts(conv, cseq, after, limit as usize)).await?;
         let receipts =
             page.items.into_iter().map(|one| model::Receipt { user: one.user, read: one.read, dlvd: one.read });
@@ -108,13 +109,6 @@ pub(super) fn update(
         Some(data) => DataChange::Set(data),
     };
     UpdateGroup { conversation, mid, name, data }
-}
-
-fn position(cursor: Option<String>) -> Result<Option<u64>, Failure> {
-    cursor
-        .map(|cursor| cursor.parse())
-        .transpose()
-        .map_err(|_| invalid("`cursor` must be the `next` of an earlier page"))
 }
 
 fn check_change(change: MemberChange, users: &[UserId], role: Option<MemberRole>) -> Result<(), Failure> {
