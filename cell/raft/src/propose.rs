@@ -1,8 +1,8 @@
 //! The proposer: packs queued commands into log entries and delivers their replies.
 //!
-//! A lone command is proposed immediately. Commands that arrive while an entry is in flight share the next one, which
-//! is proposed concurrently if it is large enough or urgent. A [`Gatherer`] spaces out the entries that no
-//! program waits for, and on a busy machine a [`Pacer`] spaces out all small ones.
+//! In a quiet cell, a lone send is proposed immediately. Commands that arrive while an entry is in flight share the
+//! next one, which is proposed concurrently if it is large enough or urgent. A [`Gatherer`] spaces out the entries
+//! that no program waits for, and on a busy machine a [`Pacer`] spaces out all small ones.
 //!
 //! Commands are applied in submission order, except that cross-cell deliveries and the steps of a move bypass a long
 //! queue. A delivery is queued twice (in the target, then in the source to settle it) and a send only once, so an

@@ -1,8 +1,7 @@
 //! The state file: the only place that knows redb's tables. A [`Disk`] is the view of one durable checkpoint.
 //!
-//! Callers see canonical rows, which are the same bytes on every replica. How a row is stored (as it is, in parts or packed, in the tree or in a run)
-//! is each
-//! file's own matter: see [`Stub`].
+//! Callers see canonical rows, which are the same bytes on every replica. How a row is stored (as it is, in parts or
+//! packed, in the tree or in a run) is each file's own matter: see [`Stub`].
 
 mod convert;
 mod fold;

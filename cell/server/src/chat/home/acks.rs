@@ -28,8 +28,7 @@ const DEVICES_PER_ROUND_MAX: usize = STEPS_MAX * DEVICES_PER_ENTRY_MAX;
 /// The number of devices that justifies a separate entry.
 const DEVICES_PER_ENTRY_MIN: usize = 200;
 
-/// There are fewer connections, but a client that acks without a connection can name any
-/// device.
+/// There are fewer connections, but a client that acks without a connection can name any device.
 const DEVICES_MAX: usize = 240_000;
 
 /// Cumulative acks that have not been proposed yet.

@@ -190,7 +190,7 @@ fn next(next: Option<u64>) -> Option<String> {
     next.map(|next| next.to_string())
 }
 
-/// The position in a list of blocks.
+/// The position that a page's `cursor` names.
 pub(crate) fn parse_position<T: std::str::FromStr>(cursor: Option<String>) -> Result<Option<T>, Failure> {
     let position = cursor.map(|cursor| cursor.parse()).transpose();
     position.map_err(|_| Failure::new(ErrorCode::BadRequest, "`cursor` must be the `next` of an earlier page"))
