@@ -1,6 +1,6 @@
 /** The log from which a screen reader announces incoming messages. An entry goes when its message is edited or gone. */
 import type { ChatClient, ClientMessage } from "chatcells";
-import { summaryOf } from "./body.ts";
+import { summaryOf } from "chatcells/ui";
 import { h } from "./dom.ts";
 import { storeOf } from "./message-store.ts";
 import { senderName } from "./people.ts";

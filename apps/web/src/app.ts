@@ -1,5 +1,6 @@
 /** The signed-in page: list and conversation side by side, or one of them on a narrow screen; each change goes to who shows it. */
 import type { ChatClient, Update } from "chatcells";
+import { directWith, placeOf, userOf } from "chatcells/ui";
 import { openBlockedUsers } from "./blocked-users.ts";
 import { ConnectionBar } from "./connection-bar.ts";
 import { ConversationList } from "./conversation-list.ts";
@@ -14,7 +15,7 @@ import { attempt } from "./notice.ts";
 import { notificationItems, notify, renewPushes, updateTitle } from "./notifications.ts";
 import { reportRefusal, updateUploadBars } from "./pending.ts";
 import { avatar } from "./people.ts";
-import { directWith, followPlace, goTo, goToList, hrefOf, placeOf, userOf } from "./place.ts";
+import { followPlace, goTo, goToList, hrefOf } from "./place.ts";
 import { openProfileEditor } from "./profile-editor.ts";
 import { appearance, displayName, onProfiles, startProfiles } from "./profiles.ts";
 import { Unsent } from "./unsent.ts";

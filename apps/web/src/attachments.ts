@@ -1,7 +1,6 @@
 /** The files of messages: images and players inline, at their final size from the start, and all others as cards. */
 import type { ChatClient, ClientMessage } from "chatcells";
-import { keyOf } from "./arrange.ts";
-import { type Attachment, attachmentsOf, fileSize, isImage, isVoice, mediaKind, splitName } from "./body.ts";
+import { type Attachment, attachmentsOf, fileSize, isImage, isVoice, keyOf, mediaKind, splitName } from "chatcells/ui";
 import { h, icon, spoken } from "./dom.ts";
 import { imageUrl, saveFile } from "./download.ts";
 import { openLightbox } from "./lightbox.ts";

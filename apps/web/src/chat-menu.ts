@@ -1,13 +1,11 @@
 /** What can be done with a whole conversation. */
 import type { ChatClient, NotifyLevel } from "chatcells";
+import { duration, isMuted, may, userOf } from "chatcells/ui";
 import { confirmed } from "./dialog.ts";
 import { openMenu, type Item } from "./menu.ts";
 import { attempt } from "./notice.ts";
-import { isMuted } from "./people.ts";
-import { may } from "./permissions.ts";
-import { goToList, userOf } from "./place.ts";
+import { goToList } from "./place.ts";
 import { displayName } from "./profiles.ts";
-import { duration } from "./time.ts";
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;

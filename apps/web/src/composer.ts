@@ -1,8 +1,7 @@
 /** Where a message is written, answered or edited, and where its files are attached. */
 import { bodyFiles, bodyMentions } from "chatcells";
 import type { ChatClient, ClientMessage } from "chatcells";
-import { makeBody, summaryOf, textOf } from "./body.ts";
-import { defined } from "./defined.ts";
+import { defined, duration, isOwn, makeBody, restrictionOf, summaryOf, textOf } from "chatcells/ui";
 import { h, icon, iconButton, setText } from "./dom.ts";
 import { draft, keepDraft, sendDraft } from "./drafts.ts";
 import type { DropTarget } from "./drop.ts";
@@ -11,9 +10,7 @@ import { Mentions } from "./mentions.ts";
 import { storeOf } from "./message-store.ts";
 import { attempt, notice } from "./notice.ts";
 import { formOptions, nextTimer } from "./pending.ts";
-import { isOwn, senderName } from "./people.ts";
-import { restrictionOf } from "./permissions.ts";
-import { duration } from "./time.ts";
+import { senderName } from "./people.ts";
 import { type TrayHost, trayFor, type UploadTray } from "./upload-tray.ts";
 import { VoiceRecorder } from "./voice-recorder.ts";
 

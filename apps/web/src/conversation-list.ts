@@ -1,14 +1,13 @@
 /** All conversations, newest activity first, below a field that finds one, starts another, or searches their messages. */
 import type { ChatClient, Connection, ClientConversation as Conversation } from "chatcells";
+import { bestFirst, directWith, exactMatch, isMuted, isOwn, placeOf, summaryOf } from "chatcells/ui";
 import { loadAllConversations } from "./all-conversations.ts";
-import { summaryOf } from "./body.ts";
 import { h, icon, iconButton, setText, spoken } from "./dom.ts";
 import { draft } from "./drafts.ts";
 import { MessageSearch, OWN_MENTIONS } from "./message-search.ts";
-import { avatar, describeTyping, isMuted, isOwn, nameOf, presenceDot, senderName } from "./people.ts";
-import { bestFirst, exactMatch } from "./people-match.ts";
+import { avatar, describeTyping, nameOf, presenceDot, senderName } from "./people.ts";
 import { type Choice, choicesFor, knownPeople, showChoice } from "./people-picker.ts";
-import { directWith, goTo, hrefOf, placeOf } from "./place.ts";
+import { goTo, hrefOf } from "./place.ts";
 import { appearance, displayName } from "./profiles.ts";
 import { Roving } from "./roving.ts";
 import { briefly, exactly } from "./time.ts";

@@ -1,5 +1,6 @@
 /** The open conversation: who it is with, its messages, and the field to write in. */
 import type { ChatClient, Connection, Refusal } from "chatcells";
+import { userOf } from "chatcells/ui";
 import { Announcer } from "./announcer.ts";
 import { chatItems, openChatMenu } from "./chat-menu.ts";
 import { Composer } from "./composer.ts";
@@ -14,7 +15,7 @@ import { notice } from "./notice.ts";
 import { PendingBar } from "./pending.ts";
 import { avatar, describe, nameOf, presenceDot } from "./people.ts";
 import { PinBar } from "./pin-bar.ts";
-import { goToList, userOf } from "./place.ts";
+import { goToList } from "./place.ts";
 import { appearance } from "./profiles.ts";
 import { rosterOf } from "./roster.ts";
 import { ThreadView } from "./thread-view.ts";

@@ -5,7 +5,7 @@
  * headers that keep them inert.
  */
 import type { ChatClient } from "chatcells";
-import { type Attachment, fileName, isImageType } from "./body.ts";
+import { type Attachment, fileName, isImageType } from "chatcells/ui";
 import { h } from "./dom.ts";
 import { attempt, notice } from "./notice.ts";
 

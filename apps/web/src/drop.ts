@@ -1,5 +1,5 @@
 /** Files that are dragged onto the page. */
-import { defined } from "./defined.ts";
+import { defined } from "chatcells/ui";
 
 const hasFiles = (event: DragEvent): boolean => event.dataTransfer?.types.includes("Files") === true;
 

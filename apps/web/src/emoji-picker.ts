@@ -1,5 +1,5 @@
 /** A popover with emoji: typing filters them, the arrow keys move in the grid, and Enter chooses. */
-import { defined } from "./defined.ts";
+import { defined } from "chatcells/ui";
 import { h } from "./dom.ts";
 import { EMOJI } from "./emoji.ts";
 import { showPopover } from "./menu.ts";

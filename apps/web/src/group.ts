@@ -1,13 +1,12 @@
 /** The dialogs that create a group and manage one. */
 import type { ChatClient, Member } from "chatcells";
-import { defined } from "./defined.ts";
+import { defined, may } from "chatcells/ui";
 import { confirmed, openDialog, retitle } from "./dialog.ts";
 import { batched, h } from "./dom.ts";
 import { MemberList } from "./member-list.ts";
 import { attempt, isQueued, notice } from "./notice.ts";
 import { formOptions } from "./pending.ts";
 import { PeopleField } from "./people-field.ts";
-import { may } from "./permissions.ts";
 import { goTo, goToList } from "./place.ts";
 import { onProfiles } from "./profiles.ts";
 import { invalidateRoster, onRoster, rosterOf } from "./roster.ts";

@@ -5,7 +5,7 @@
  * as the user scrolls, until it joins the client's messages.
  */
 import type { ChatClient, ClientMessage as Message } from "chatcells";
-import { indexOf } from "./arrange.ts";
+import { indexOf } from "chatcells/ui";
 import { storeOf } from "./message-store.ts";
 
 /** Up to this many messages back, the client's list is extended. That costs five requests. */

@@ -4,6 +4,7 @@
  * A local cluster, made for trying things, gives a token for any name: `?user=alice`. Everywhere else the application that people
  * sign in to opens this page with a token in the address: `#token=…`.
  */
+import { claimsOf } from "chatcells/ui";
 import { Admission } from "./admission.ts";
 import { read, TOKEN_KEY, userKey, write } from "./storage.ts";
 
@@ -80,17 +81,6 @@ function takeToken(): string | undefined {
   const others = fields.filter((field) => field !== token).join("&");
   history.replaceState(null, "", location.pathname + (others && `#${others}`));
   return token.slice("token=".length);
-}
-
-/** What a JWT says. Only the server can tell whether it is true. */
-function claimsOf(token: string): { readonly sub?: string; readonly exp?: number } {
-  try {
-    const claims = atob(token.split(".")[1]!.replaceAll("-", "+").replaceAll("_", "/"));
-    const bytes = Uint8Array.from(claims, (character) => character.charCodeAt(0));
-    return JSON.parse(new TextDecoder().decode(bytes)) as { sub?: string; exp?: number };
-  } catch {
-    return {};
-  }
 }
 
 function unexpired(token: string, exp = Infinity): string {

@@ -1,7 +1,6 @@
 /** The large view of a message's images. The arrow keys move between them. */
 import type { ChatClient } from "chatcells";
-import type { Attachment } from "./body.ts";
-import { defined } from "./defined.ts";
+import { type Attachment, defined } from "chatcells/ui";
 import { openDialog, retitle } from "./dialog.ts";
 import { h, iconButton } from "./dom.ts";
 import { imageUrl, saveFile } from "./download.ts";

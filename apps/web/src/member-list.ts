@@ -1,15 +1,12 @@
 /** The current members of a group with their roles, and what the user may do with each. */
 import type { ChatClient, Member } from "chatcells";
+import { bestFirst, describeFailure, directWith, outranks } from "chatcells/ui";
 import { confirmed } from "./dialog.ts";
 import { h, iconButton, setText } from "./dom.ts";
-import { describeFailure } from "./failure.ts";
 import { type Item, openMenu } from "./menu.ts";
 import { attempt } from "./notice.ts";
 import { avatar } from "./people.ts";
-import { bestFirst } from "./people-match.ts";
 import { personOf } from "./people-picker.ts";
-import { outranks } from "./permissions.ts";
-import { directWith } from "./place.ts";
 import { appearance, displayName } from "./profiles.ts";
 import { invalidateRoster, rosterOf } from "./roster.ts";
 

@@ -1,9 +1,7 @@
 /** Completes `@name` in a composer with the people picker, and finds the members that a text mentions. */
 import type { ChatClient } from "chatcells";
-import { defined } from "./defined.ts";
-import { bestFirst, mentionedIn, type Person } from "./people-match.ts";
+import { bestFirst, defined, mentionedIn, type Person, userOf } from "chatcells/ui";
 import { OFFERED_MAX, PeoplePicker, personOf } from "./people-picker.ts";
-import { userOf } from "./place.ts";
 import { onProfiles } from "./profiles.ts";
 import { onRoster, rosterOf } from "./roster.ts";
 

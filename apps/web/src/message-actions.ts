@@ -1,15 +1,11 @@
 /** What a user can do with the messages of a conversation or a thread. */
 import type { ChatClient, ClientMessage as Message } from "chatcells";
+import { defined, isOwn, isReadable, restrictionOf, userOf } from "chatcells/ui";
 import { Attachments } from "./attachments.ts";
-import { isReadable } from "./body.ts";
 import type { Composer } from "./composer.ts";
-import { defined } from "./defined.ts";
 import { openMessageMenu } from "./message-menu.ts";
 import type { Surroundings } from "./message-view.ts";
 import { attempt, notice } from "./notice.ts";
-import { isOwn } from "./people.ts";
-import { restrictionOf } from "./permissions.ts";
-import { userOf } from "./place.ts";
 
 /** The view that shows the messages. */
 export interface MessageHost {

@@ -5,7 +5,7 @@
  * while the screen has skipped the first unread one.
  */
 import type { ChatClient, ClientMessage as Message } from "chatcells";
-import { arrange, indexOf } from "./arrange.ts";
+import { arrange, indexOf } from "chatcells/ui";
 import { batched, h } from "./dom.ts";
 import type { History } from "./history.ts";
 import { MessageRows } from "./message-rows.ts";

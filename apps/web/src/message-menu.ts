@@ -1,7 +1,7 @@
 /** What can be done with a message. */
 import { hasReacted } from "chatcells";
 import type { ChatClient, ClientMessage as Message, ReportReason } from "chatcells";
-import { attachmentsOf, isImage, isReadable, shortName, textOf } from "./body.ts";
+import { attachmentsOf, isImage, isOwn, isReadable, may, restrictionOf, shortName, textOf } from "chatcells/ui";
 import type { Composer } from "./composer.ts";
 import { confirmed } from "./dialog.ts";
 import { openEmojiPicker } from "./emoji-picker.ts";
@@ -9,8 +9,6 @@ import { openMenu, type Item } from "./menu.ts";
 import { storeOf } from "./message-store.ts";
 import type { Surroundings } from "./message-view.ts";
 import { attempt, notice } from "./notice.ts";
-import { isOwn } from "./people.ts";
-import { may, restrictionOf } from "./permissions.ts";
 
 const REACTIONS = { "👍": "Thumbs up", "❤️": "Heart", "😂": "Laughing", "😮": "Surprised", "😢": "Sad", "🎉": "Celebrating" };
 

@@ -1,11 +1,11 @@
 /** A list of messages in the DOM, for a conversation or a thread. A change touches only the rows that it concerns. */
 import type { ClientMessage as Message } from "chatcells";
-import type { Row } from "./arrange.ts";
+import { describeNotices, type Row } from "chatcells/ui";
 import { h } from "./dom.ts";
 import { onLongPress } from "./gestures.ts";
-import { describeNotices } from "./group-notices.ts";
 import { looksOf, showMessage, type Surroundings } from "./message-view.ts";
 import { Roving } from "./roving.ts";
+import { displayName } from "./profiles.ts";
 import { dayName } from "./time.ts";
 
 interface Shown {
@@ -108,7 +108,7 @@ export class MessageRows {
 
   #words(row: Exclude<Row, { kind: "message" }>): string {
     if (row.kind === "new") return "New messages";
-    return row.kind === "day" ? dayName(row.ts, Date.now()) : describeNotices(row.notices, this.#around.user);
+    return row.kind === "day" ? dayName(row.ts, Date.now()) : describeNotices(row.notices, this.#around.user, displayName);
   }
 }
 

@@ -1,14 +1,12 @@
 /** The messages that match the search field, newest first, with their hits highlighted. */
 import { bodyMentions, bodyText } from "chatcells";
 import type { ChatClient, ClientMessage as Message } from "chatcells";
-import { summaryOf } from "./body.ts";
+import { cut, describeFailure, findTerms, fold, isOwn, placeOf, summaryOf } from "chatcells/ui";
 import { h, setText } from "./dom.ts";
-import { describeFailure } from "./failure.ts";
-import { cut, findTerms, fold } from "./highlight.ts";
 import { storeOf } from "./message-store.ts";
 import { type Hit, NewestFirst } from "./newest-first.ts";
-import { avatar, isOwn, nameOf, senderName } from "./people.ts";
-import { hrefOf, placeOf } from "./place.ts";
+import { avatar, nameOf, senderName } from "./people.ts";
+import { hrefOf } from "./place.ts";
 import { appearance, displayName } from "./profiles.ts";
 import { briefly, exactly } from "./time.ts";
 

@@ -5,8 +5,7 @@
  * copy again, or drops it, whenever it may have changed.
  */
 import type { ChatClient, ClientMessage as Message, FoundMessage, Update } from "chatcells";
-import { indexOf } from "./arrange.ts";
-import { defined } from "./defined.ts";
+import { defined, indexOf } from "chatcells/ui";
 import { batched } from "./dom.ts";
 
 /** The server's limit for one page. */

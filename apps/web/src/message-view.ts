@@ -1,13 +1,10 @@
 /** One message: its bubble, how far it has got, its reactions and the button for everything that can be done with it. */
 import { bodyMentions } from "chatcells";
 import type { ClientMessage as Message, MessageState } from "chatcells";
-import type { Row } from "./arrange.ts";
+import { attachmentsOf, describeUnsent, directWith, isOwn, isReadable, type Row, summaryOf, textOf } from "chatcells/ui";
 import type { Attachments } from "./attachments.ts";
-import { attachmentsOf, isReadable, summaryOf, textOf } from "./body.ts";
 import { h, icon, spoken } from "./dom.ts";
-import { describeUnsent } from "./failure.ts";
-import { avatar, isOwn, senderName, tint } from "./people.ts";
-import { directWith } from "./place.ts";
+import { avatar, senderName, tint } from "./people.ts";
 import { appearance, displayName } from "./profiles.ts";
 import { isEmojiOnly, showText } from "./text.ts";
 import { exactly, timeOfDay } from "./time.ts";

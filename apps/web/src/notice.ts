@@ -1,6 +1,6 @@
 /** Short sentences at the lower edge that go away by themselves, mostly about what did not work. */
+import { describeFailure } from "chatcells/ui";
 import { h } from "./dom.ts";
-import { describeFailure } from "./failure.ts";
 
 /** Enough to read two lines. */
 const SHOWN_MS = 6_000;

@@ -1,12 +1,12 @@
 /** Tells of new messages while nobody looks at the page: as a notification of the system, and in the page's title. */
 import { bodyMentions } from "chatcells";
 import type { ChatClient, ClientConversation, ClientMessage as Message } from "chatcells";
-import { summaryOf } from "./body.ts";
+import { isMuted, placeOf, summaryOf } from "chatcells/ui";
 import type { Item } from "./menu.ts";
 import { storeOf } from "./message-store.ts";
 import { attempt, notice } from "./notice.ts";
-import { isMuted, nameOf, senderName } from "./people.ts";
-import { hrefOf, placeOf } from "./place.ts";
+import { nameOf, senderName } from "./people.ts";
+import { hrefOf } from "./place.ts";
 import { displayName, loadProfile } from "./profiles.ts";
 import { startPushes, stopPushes } from "./push.ts";
 

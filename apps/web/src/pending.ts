@@ -1,11 +1,9 @@
 /** What the outbox holds beside the text of messages: changes that wait or have failed, and uploads. */
 import type { ChatClient, PendingChange, WriteOptions } from "chatcells";
+import { describeFailure, duration, userOf } from "chatcells/ui";
 import { h } from "./dom.ts";
-import { describeFailure } from "./failure.ts";
 import { notice } from "./notice.ts";
-import { userOf } from "./place.ts";
 import { displayName } from "./profiles.ts";
-import { duration } from "./time.ts";
 
 /** More would cover the conversation. */
 const LISTED_MAX = 3;

@@ -1,8 +1,8 @@
 /** A form field that collects several people with the people picker. */
 import type { ChatClient } from "chatcells";
+import { exactMatch, type Person } from "chatcells/ui";
 import { loadAllConversations } from "./all-conversations.ts";
 import { h, iconButton } from "./dom.ts";
-import { exactMatch, type Person } from "./people-match.ts";
 import { choicesFor, knownPeople, PeoplePicker } from "./people-picker.ts";
 import { onProfiles } from "./profiles.ts";
 

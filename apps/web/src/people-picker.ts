@@ -1,9 +1,8 @@
 /** Offers the people that a typed text may mean. An ID that the page does not know comes last, and is never chosen by Enter alone. */
 import type { ChatClient } from "chatcells";
+import { bestFirst, directWith, isUserId, type Person } from "chatcells/ui";
 import { h } from "./dom.ts";
 import { avatar } from "./people.ts";
-import { bestFirst, isUserId, type Person } from "./people-match.ts";
-import { directWith } from "./place.ts";
 import { displayName, namedUsers } from "./profiles.ts";
 import { recentMembers } from "./roster.ts";
 

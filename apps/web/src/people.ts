@@ -1,7 +1,7 @@
 /** How people and groups are shown: by name, a sign for each, and whether they are there. */
 import type { ChatClient, ClientConversation, ClientMessage } from "chatcells";
+import { initialsOf, tintOf, userOf } from "chatcells/ui";
 import { h, icon, spoken } from "./dom.ts";
-import { userOf } from "./place.ts";
 import { avatarUrl, displayName } from "./profiles.ts";
 import { lastSeen } from "./time.ts";
 
@@ -14,10 +14,6 @@ export function nameOf(place: string, conversation: ClientConversation | undefin
 /** The name above a message. A system message never appears as a user's own words. */
 export function senderName({ from, system }: ClientMessage, user: string | undefined): string {
   return system ? "System" : from === user ? "You" : displayName(from);
-}
-
-export function isOwn({ from, system }: ClientMessage, user: string | undefined): boolean {
-  return from === user && !system;
 }
 
 /** Avatars that failed to load are not requested again with every redraw. */
@@ -35,12 +31,9 @@ function picture(user: string): HTMLImageElement | undefined {
   return image;
 }
 
-/** As many as the style sheet defines. */
-const TINTS = 7;
-
 /** The class that gives a user or a group the same colour on every device. */
 export function tint(id: string): string {
-  return `tint-${[...id].reduce((hash, character) => (hash * 31 + character.codePointAt(0)!) % 65_521, 0) % TINTS}`;
+  return `tint-${tintOf(id)}`;
 }
 
 /** The picture, over the first letters of up to two words; a group has a sign of its own. Decoration: the name stands beside it. */
@@ -48,8 +41,7 @@ export function avatar(place: string): HTMLSpanElement {
   const user = userOf(place);
   const attributes = { class: `avatar ${tint(user ?? place)}`, "aria-hidden": "true" };
   if (user === undefined) return h("span", attributes, icon("group"));
-  const letters = displayName(user).split(/[\s._-]+/, 2).map((word) => [...word][0] ?? "");
-  return h("span", attributes, letters.join("").toUpperCase(), picture(user));
+  return h("span", attributes, initialsOf(displayName(user)), picture(user));
 }
 
 /** A dot on the avatar of who is online. */
@@ -74,10 +66,6 @@ export function describe(chat: ChatClient, place: string): string {
   const presence = chat.presence(user);
   if (presence?.online) return "online";
   return presence?.seen === undefined ? "" : lastSeen(presence.seen, Date.now());
-}
-
-export function isMuted(conversation: ClientConversation | undefined): boolean {
-  return (conversation?.mutedUntil ?? 0) > Date.now();
 }
 
 export function describeTyping(chat: ChatClient, place: string): string | undefined {

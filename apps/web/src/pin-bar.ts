@@ -1,11 +1,10 @@
 /** The bar of pinned messages above a conversation. It shows one at a time, the newest first, and jumps to it on a click. */
 import type { ChatClient, Connection } from "chatcells";
-import { summaryOf } from "./body.ts";
+import { may, summaryOf } from "chatcells/ui";
 import { confirmed } from "./dialog.ts";
 import { h, icon, iconButton, setText } from "./dom.ts";
 import { storeOf } from "./message-store.ts";
 import { attempt } from "./notice.ts";
-import { may } from "./permissions.ts";
 
 /** More than one line can show. */
 const PREVIEW_LEN_MAX = 200;

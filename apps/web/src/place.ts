@@ -3,21 +3,7 @@
  *
  * `#to=bob` is the direct conversation with bob, `#in=ID` a group, anything else the list alone.
  */
-import type { ClientConversation } from "chatcells";
-
-/** Names a conversation in every call of the client; unlike `id` it stays when the server gives one. */
-export function placeOf(conversation: ClientConversation): string {
-  return conversation.with === undefined ? conversation.id : directWith(conversation.with);
-}
-
-export function directWith(user: string): string {
-  return `user:${user}`;
-}
-
-/** The user of a direct conversation. */
-export function userOf(place: string): string | undefined {
-  return place.startsWith("user:") ? place.slice("user:".length) : undefined;
-}
+import { directWith, userOf } from "chatcells/ui";
 
 export function hrefOf(place: string): string {
   const user = userOf(place);

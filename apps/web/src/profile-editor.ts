@@ -1,10 +1,9 @@
 /** Edits the user's own name. Only the development sign-in allows this: elsewhere, the application's backend sets profiles. */
 import type { ChatClient } from "chatcells";
+import { describeFailure, directWith } from "chatcells/ui";
 import { openDialog } from "./dialog.ts";
 import { h } from "./dom.ts";
-import { describeFailure } from "./failure.ts";
 import { avatar } from "./people.ts";
-import { directWith } from "./place.ts";
 import { showProfile } from "./profiles.ts";
 
 const NAME_LEN_MAX = 128;

@@ -1,10 +1,9 @@
 /** A message and all that answer it, beside the conversation or, on a narrow screen, in front of it. */
 import type { ChatClient, ClientMessage as Message } from "chatcells";
-import { arrange } from "./arrange.ts";
+import { arrange, describeFailure } from "chatcells/ui";
 import { Composer } from "./composer.ts";
 import { h, iconButton, setText } from "./dom.ts";
 import { acceptDrops } from "./drop.ts";
-import { describeFailure } from "./failure.ts";
 import { MessageActions } from "./message-actions.ts";
 import { MessageRows } from "./message-rows.ts";
 import { storeOf } from "./message-store.ts";

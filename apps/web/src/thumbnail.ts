@@ -1,6 +1,5 @@
 /** Measures an image that is about to be sent, and makes its smaller copy. The server never alters or scales a file. */
-import { isImageType } from "./body.ts";
-import { defined } from "./defined.ts";
+import { defined, isImageType } from "chatcells/ui";
 
 /** Twice the size of an image in a message, for dense screens. */
 const EDGE_MAX_PX = 720;

@@ -1,4 +1,5 @@
 /** Points in time as people say them. */
+import { dayNumber } from "chatcells/ui";
 
 // The page speaks English; who prefers another language mostly also prefers 24 hours and the day before the month.
 const LOCALE = globalThis.navigator?.languages.find((language) => language.startsWith("en")) ?? "en-GB";
@@ -9,14 +10,6 @@ const dayOfYear = new Intl.DateTimeFormat(LOCALE, { day: "numeric", month: "long
 const day = new Intl.DateTimeFormat(LOCALE, { day: "numeric", month: "long", year: "numeric" });
 const short = new Intl.DateTimeFormat(LOCALE, { day: "2-digit", month: "2-digit", year: "2-digit" });
 const full = new Intl.DateTimeFormat(LOCALE, { dateStyle: "full", timeStyle: "medium" });
-
-const UNITS = [["week", 604_800_000], ["day", 86_400_000], ["hour", 3_600_000], ["minute", 60_000]] as const;
-
-/** A number that is the same for all points in time of one local day, and 1 more for the next day. */
-export function dayNumber(ts: number): number {
-  const date = new Date(ts);
-  return Math.round(Date.UTC(date.getFullYear(), date.getMonth(), date.getDate()) / 86_400_000);
-}
 
 /** `14:02` */
 export function timeOfDay(ts: number): string {
@@ -41,13 +34,6 @@ export function briefly(ts: number, now: number): string {
   const ago = dayNumber(now) - dayNumber(ts);
   if (ago <= 0) return clock.format(ts);
   return ago < 7 ? dayName(ts, now) : short.format(ts);
-}
-
-/** `5 minutes`, `1 day`: in the largest unit that fits. */
-export function duration(ms: number): string {
-  const [unit, length] = UNITS.find(([, length]) => ms % length === 0) ?? ["second", 1_000];
-  const count = Math.round(ms / length);
-  return `${count} ${unit}${count === 1 ? "" : "s"}`;
 }
 
 /** `last seen today at 14:02` */

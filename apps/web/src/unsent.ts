@@ -1,6 +1,6 @@
 /** Messages that were refused in a group which the user is no longer in. No conversation shows them, and they occupy the outbox. */
 import type { ChatClient } from "chatcells";
-import { summaryOf } from "./body.ts";
+import { summaryOf } from "chatcells/ui";
 import { openDialog } from "./dialog.ts";
 import { h, icon } from "./dom.ts";
 import { attempt } from "./notice.ts";

@@ -4,7 +4,7 @@
  * A tray outlives its composer, so its files stay while the user is in another conversation.
  */
 import type { ChatClient } from "chatcells";
-import { fileName, makeBody } from "./body.ts";
+import { fileName, makeBody } from "chatcells/ui";
 import { h } from "./dom.ts";
 import { attempt, notice } from "./notice.ts";
 import { type Prepared, Upload } from "./upload.ts";

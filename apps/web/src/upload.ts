@@ -1,7 +1,6 @@
 /** One file in the tray. It is prepared at once, and uploaded only with its message, so that removing it leaves nothing on the server. */
-import { type Attachment, fileName, fileSize } from "./body.ts";
+import { type Attachment, describeFailure, fileName, fileSize } from "chatcells/ui";
 import { h, icon, iconButton } from "./dom.ts";
-import { describeFailure } from "./failure.ts";
 import { withoutLocation } from "./metadata/index.ts";
 import { readPicture } from "./thumbnail.ts";
 

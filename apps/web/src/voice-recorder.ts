@@ -1,5 +1,5 @@
 /** Records a voice message, which becomes a file of the composer's message. */
-import { VOICE_NAME } from "./body.ts";
+import { VOICE_NAME } from "chatcells/ui";
 import { h, iconButton } from "./dom.ts";
 import { notice } from "./notice.ts";
 

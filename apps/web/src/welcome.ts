@@ -1,6 +1,7 @@
 /** What stands where nothing is yet: it says what to do next. */
+import { directWith } from "chatcells/ui";
 import { h } from "./dom.ts";
-import { directWith, hrefOf } from "./place.ts";
+import { hrefOf } from "./place.ts";
 
 /** For trying it alone, some other name. */
 function partner(user: string | undefined): string {

@@ -1,7 +1,7 @@
 /** Mentions, emoji, the profile editor and the lines about a group's changes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { defined } from "../src/defined.ts";
+import { defined } from "chatcells/ui";
 import { as, field, message, open, write } from "./browser.ts";
 import { backend, name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";

@@ -1,9 +1,9 @@
 /** Messages that lie far back: the page reaches them without loading all that follows, and marks nothing as read that it has skipped. */
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { defined } from "chatcells/ui";
 import type { Page } from "playwright-core";
 import type { ChatClient } from "chatcells";
-import { defined } from "../src/defined.ts";
 import { as, message, open } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";

@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
+import { attachmentsOf, defined } from "chatcells/ui";
 import type { Locator, Page } from "playwright-core";
-import { attachmentsOf } from "../src/body.ts";
-import { defined } from "../src/defined.ts";
 import { act, as, field, message, open, reached, write } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";

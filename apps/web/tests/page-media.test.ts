@@ -1,8 +1,8 @@
 /** Videos, audio files and voice messages, and files on a phone. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defined } from "chatcells/ui";
 import type { Locator } from "playwright-core";
-import { defined } from "../src/defined.ts";
 import { as, field, message, type Opening, open, reached, write } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";

@@ -1,8 +1,8 @@
 /** What the recipient of a photo or a video gets: the same picture, without its position. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { attachmentsOf } from "chatcells/ui";
 import type { Page } from "playwright-core";
-import { attachmentsOf } from "../src/body.ts";
 import { as, open, write } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";

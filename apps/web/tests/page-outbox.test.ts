@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { bodyMentions } from "chatcells";
+import { attachmentsOf, textOf } from "chatcells/ui";
 import type { Page } from "playwright-core";
-import { attachmentsOf, textOf } from "../src/body.ts";
 import { act, as, choose, field, message, open, reached, write } from "./browser.ts";
 import { address, name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";

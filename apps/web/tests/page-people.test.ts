@@ -1,7 +1,7 @@
 /** The people picker: a chat, a new member or a mention reaches the person that was meant. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bestFirst, exactMatch, mentionedIn } from "../src/people-match.ts";
+import { bestFirst, exactMatch, mentionedIn } from "chatcells/ui";
 import { as, field, message, open } from "./browser.ts";
 import { backend, name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";

@@ -1,9 +1,8 @@
 /** What each role is offered, what a slip of the finger cannot do, and how a failure is worded. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defined, describeFailure, describeUnsent } from "chatcells/ui";
 import type { Locator } from "playwright-core";
-import { defined } from "../src/defined.ts";
-import { describeFailure, describeUnsent } from "../src/failure.ts";
 import { act, as, message, open } from "./browser.ts";
 import { name, skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { connect } from "../../../sdk/typescript/tests/connect.ts";

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { defined } from "../src/defined.ts";
+import { defined } from "chatcells/ui";
 import { as, message, open, reached, write } from "./browser.ts";
 import { skip } from "../../../sdk/typescript/tests/cluster.ts";
 import { startCluster } from "../../../sdk/typescript/tests/local-cluster.mjs";

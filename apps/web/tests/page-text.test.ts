@@ -2,10 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientMessage, GroupNotice } from "chatcells";
-import { arrange } from "../src/arrange.ts";
-import { attachmentsOf, fileSize, makeBody, summaryOf } from "../src/body.ts";
-import { describeNotices } from "../src/group-notices.ts";
-import { findMentions, findTerms, type Span } from "../src/highlight.ts";
+import { arrange, attachmentsOf, describeNotices, fileSize, findMentions, findTerms, makeBody, type Span, summaryOf } from "chatcells/ui";
 
 const parts = (text: string, spans: readonly Span[]) => spans.map((span) => text.slice(...span));
 
@@ -39,7 +36,7 @@ test("changes of a group stand after their message, and several additions are on
   const member = (after: number, op: "add" | "leave" | "role", user: string, by: string): GroupNotice => ({ kind: "member", after, ts: 5, op, user, by, role: "admin" });
   const notices = [member(1, "add", "old", "anna"), member(5, "add", "ben", "anna"), member(5, "add", "me", "anna"), member(6, "role", "ben", "me"), member(6, "leave", "ben", "ben")];
   const lines = (isDetached: boolean) =>
-    arrange([5, 6].map(message), 0, 2, { notices, isDetached }).map((row) => (row.kind === "change" ? describeNotices(row.notices, "me") : row.kind));
+    arrange([5, 6].map(message), 0, 2, { notices, isDetached }).map((row) => (row.kind === "change" ? describeNotices(row.notices, "me", (user) => user) : row.kind));
   assert.deepEqual(lines(false), ["day", "message", "anna added ben and you", "message", "You made ben an admin", "ben left"]);
   assert.equal(lines(true).at(-1), "message");
 });

@@ -1,7 +1,7 @@
 /** Runs a scenario at desktop and phone width, by keyboard, and checks each of its screens in light and dark. */
 import assert from "node:assert/strict";
+import { defined } from "chatcells/ui";
 import type { Locator, Page } from "playwright-core";
-import { defined } from "../src/defined.ts";
 import { assertAccessible, type Opening } from "./browser.ts";
 
 /** axe would measure the contrast of a dialog that is still fading in. */

@@ -11,7 +11,7 @@ import type { State } from "./state.ts";
 
 export class Adoption {
   /** Set while one is in progress. */
-  running: Promise<void> | undefined;
+  declare running: Promise<void> | undefined;
   readonly #state: State;
   readonly #driver: Driver;
   readonly #owner: Owner;

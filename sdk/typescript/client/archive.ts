@@ -82,9 +82,9 @@ export class Archive {
   readonly #ranks = new Map<string, number>();
   #lastRank = 0;
   readonly #trackers: Set<string>[] = [];
-  readonly pins: Pins;
-  readonly notices: Notices;
-  readonly blocks: Blocks;
+  declare readonly pins: Pins;
+  declare readonly notices: Notices;
+  declare readonly blocks: Blocks;
 
   /** `entries` are those of the store. */
   constructor(effects: Effects, entries: readonly (readonly [string, unknown])[]) {

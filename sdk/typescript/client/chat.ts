@@ -77,6 +77,11 @@ export class Client implements ChatClient {
     this.#driver.run();
   }
 
+  /** For a subclass that adapts the client to a platform. */
+  protected get driver(): Driver {
+    return this.#driver;
+  }
+
   get user(): string | undefined {
     return this.#state.archive.user;
   }

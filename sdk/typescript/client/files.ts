@@ -1,5 +1,5 @@
 /** Uploads and downloads. A command yields a signed path, and the bytes travel over HTTP to the gateway that the session uses. */
-import { put, type Reply } from "./put.ts";
+import { type Payload, put, type Reply, sizeOf } from "./put.ts";
 import { abortable, isUnused, type Remote, refused } from "./remote.ts";
 import type { State } from "./state.ts";
 import type { Download, Refusal, UploadedFile, UploadOptions, UploadProgress } from "./types.ts";
@@ -18,12 +18,13 @@ export async function upload(remote: Remote, name: string, data: Blob | Uint8Arr
   if (!(data instanceof Blob || data instanceof ArrayBuffer || ArrayBuffer.isView(data))) {
     throw new TypeError("data must be a Blob, a Uint8Array or an ArrayBuffer");
   }
-  const blob = data instanceof Blob ? data : new Blob([data as ArrayBuffer]);
-  if (!blob.size) throw refused(400, "bad_request", "an empty file cannot be uploaded");
-  const file = { name: validName(options.name ?? (data as { name?: string }).name ?? ""), size: blob.size };
+  const payload = await payloadOf(data);
+  const size = sizeOf(payload);
+  if (!size) throw refused(400, "bad_request", "an empty file cannot be uploaded");
+  const file = { name: validName(options.name ?? (data as { name?: string }).name ?? ""), size };
   const reserved = await reserve(remote, name, file, options.signal);
   try {
-    return { id: reserved.file, conv: reserved.conv, ...file, ...(await transfer(remote, reserved, blob, options)) };
+    return { id: reserved.file, conv: reserved.conv, ...file, ...(await transfer(remote, reserved, payload, options)) };
   } catch (error) {
     remote.release(reserved.conv, reserved.file);
     throw error;
@@ -45,9 +46,10 @@ export async function uploadQueued(remote: Remote, { mid, to, uploads = [] }: Me
     if (file.reserved && file.reserved !== reserved) remote.release(file.reserved.conv, file.reserved.file);
     outbox.uploaded(mid, { ...file, reserved });
     // After the reservation, which refuses a file that is too large.
-    const bytes = await outbox.file(file.local)?.arrayBuffer().catch(() => undefined);
+    const blob = outbox.file(file.local);
+    const bytes = blob && (await bytesOf(blob).catch(() => undefined));
     if (!bytes) throw refused(400, "bad_request", `failed to read the file ${file.name}`);
-    const { type } = await transfer(remote, reserved, new Blob([bytes]), { signal, onProgress }).catch((error: Refusal) => {
+    const { type } = await transfer(remote, reserved, await payloadOf(bytes), { signal, onProgress }).catch((error: Refusal) => {
       // The URL has expired between two attempts.
       throw error.code === 403 && !isFresh(reserved) ? refused(503, "unavailable", error.message, true) : error;
     });
@@ -67,12 +69,12 @@ async function reserve(remote: Remote, name: string, about: { name: string; size
   return { conv, file, url, at: remote.state.clock.unix() };
 }
 
-async function transfer(remote: Remote, reserved: Reservation, blob: Blob, { signal, onProgress }: UploadOptions): Promise<Pick<UploadedFile, "type" | "sha256">> {
-  const progress = (sent: number) => onProgress?.({ sent, total: blob.size });
+async function transfer(remote: Remote, reserved: Reservation, payload: Payload, { signal, onProgress }: UploadOptions): Promise<Pick<UploadedFile, "type" | "sha256">> {
+  const progress = (sent: number) => onProgress?.({ sent, total: sizeOf(payload) });
   // The server accepts the same bytes again, so an attempt with an unknown outcome can be repeated.
   for (let attempt = 0; ; attempt++) {
     progress(0);
-    const reply = await abortable(signal, () => put(absolute(remote, reserved.url), blob, progress, signal));
+    const reply = await abortable(signal, () => put(absolute(remote, reserved.url), payload, progress, signal));
     if (reply.status === 200) {
       const { type, sha256 } = JSON.parse(reply.text) as Pick<UploadedFile, "type" | "sha256">;
       return { type, sha256 };
@@ -95,7 +97,19 @@ export async function download(remote: Remote, conv: string, id: string): Promis
 
 /** Keeps a proxy's path prefix: the endpoint `wss://host/chat/v1/ws` has its files below `https://host/chat/`. */
 function absolute({ state }: Remote, path: string): string {
-  return new URL(`..${path}`, state.session.url.replace(/^ws/, "http")).href;
+  // React Native's `URL` does not resolve relative paths.
+  return state.session.url.replace(/^ws/, "http").replace(/^(\w+:\/\/[^?#]+?)(\/[^/?#]*){1,2}([?#].*)?$/, "$1") + path;
+}
+
+/** React Native cannot make a `Blob` of bytes, and sends them as they are. */
+async function payloadOf(data: Blob | Uint8Array | ArrayBuffer): Promise<Payload> {
+  if (globalThis.navigator?.product !== "ReactNative") return data instanceof Blob ? data : new Blob([data as ArrayBuffer]);
+  if (data instanceof Blob) return bytesOf(data);
+  return ArrayBuffer.isView(data) ? new Uint8Array(data.buffer, data.byteOffset, data.byteLength).slice().buffer : data;
+}
+
+function bytesOf(blob: Blob): Promise<ArrayBuffer> {
+  return ("arrayBuffer" in blob ? blob : new Response(blob)).arrayBuffer();
 }
 
 /** Repairs a name that the server would refuse, because users cannot be asked to rename what they drop. */

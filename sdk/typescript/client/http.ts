@@ -49,7 +49,8 @@ abstract class HttpChannel implements Channel {
   #isPosting = false;
 
   constructor(url: string, events: Events) {
-    this.#url = url.replace(/^ws/, "http");
+    // The endpoint's folder. React Native's `URL` does not resolve relative paths.
+    this.#url = url.replace(/^ws/, "http").replace(/[^/?#]*([?#].*)?$/, "");
     this.#events = events;
     queueMicrotask(() => this.isOver || events.opened());
   }
@@ -107,7 +108,7 @@ abstract class HttpChannel implements Channel {
 
   /** The answer, if it is a good one; any other ends the channel. */
   protected async ask(path: string, options: RequestInit): Promise<Response> {
-    const response = await fetch(new URL(path, this.#url), { cache: "no-store", signal: this.#abort.signal, ...options });
+    const response = await fetch(new URL(this.#url + path), { cache: "no-store", signal: this.#abort.signal, ...options });
     if (response.ok) return response;
     const text = await response.text();
     const isOurs = text.startsWith('{"t":"err"');

@@ -5,6 +5,7 @@ import { indexedDbStore } from "./indexed-db.ts";
 import { Owner } from "./owner.ts";
 import { Slot } from "./slots.ts";
 import { State } from "./state.ts";
+import { tokenProvider } from "./token.ts";
 import { endpoint, transport } from "./transport.ts";
 import type { ChatClient, ClientOptions, Store } from "./types.ts";
 
@@ -17,8 +18,7 @@ const NAME = "chatcells";
 /** Loads the stored state, and connects in the background. */
 export async function openClient(options: ClientOptions): Promise<ChatClient> {
   const { token, database = NAME } = options;
-  const isTokenFixed = typeof token === "string";
-  if (isTokenFixed ? !token.trim() : typeof token !== "function") throw new TypeError("token must be a non-empty string or a function");
+  const provider = tokenProvider(token);
   const urls = (options.urls ?? [location.origin]).map(endpoint);
   const owner = encodeURIComponent(options.user ?? "");
   const persistent = options.store ?? (await browserStore(database));
@@ -35,7 +35,7 @@ export async function openClient(options: ClientOptions): Promise<ChatClient> {
     data = new Owner(store, { database, id: owner, slot: slot?.number ?? 0, isShared: !options.store && !!globalThis.indexedDB });
     const state = await data.load(async () => {
       const entries = (await store.list(prefix)).map(([key, value]) => [key.slice(prefix.length), value] as const);
-      const state = new State(CLOCK, { ...options, urls, isTokenFixed }, entries);
+      const state = new State(CLOCK, { ...options, urls, isTokenFixed: provider !== token }, entries);
       if (slot) state.outbox.restore(await slot.takeLeftovers(state.outbox.newest));
       return state;
     });
@@ -45,7 +45,7 @@ export async function openClient(options: ClientOptions): Promise<ChatClient> {
       slot?.release();
     };
     const connect = transport(options, () => state.archive.user);
-    return new Client(state, { store, prefix, connect, token: isTokenFixed ? () => token : token }, { owner: data, slot, end, isPersistent: !!persistent });
+    return new Client(state, { store, prefix, connect, token: provider }, { owner: data, slot, end, isPersistent: !!persistent });
   } catch (error) {
     data?.close();
     slot?.release();

@@ -27,7 +27,7 @@ export class Link {
   /** The last event that came here: an ack above it would be refused. */
   declare received: number;
   /** True from the first `head` event until {@link requestInline} has sent its command. */
-  wantsInline: boolean | undefined;
+  declare wantsInline: boolean | undefined;
   readonly #clock: Clock;
   readonly #write: (frame: object) => void;
   readonly #asked = new Map<number, Asked>();

@@ -40,7 +40,7 @@ export class Mailbox {
   wanted = 0;
   /** Events of conversations that no page has named yet: those must be asked for. */
   strange: Event[] = [];
-  readonly total: UnreadTotal;
+  declare readonly total: UnreadTotal;
   /** Unlisted conversations whose events were skipped. A page that is on its way may predate those. */
   readonly #skipped = new Set<string>();
   #amendments: Amendment[] = [];

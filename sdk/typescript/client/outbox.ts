@@ -50,7 +50,7 @@ interface Hold {
 }
 
 export class Outbox {
-  readonly releases: Releases;
+  declare readonly releases: Releases;
   readonly #archive: Archive;
   readonly #effects: Effects;
   readonly #clock: Clock;
@@ -78,7 +78,7 @@ export class Outbox {
   /** Each is called when a write has its outcome. It returns whether a caller receives that outcome. */
   readonly observers = new Set<(mid: string, outcome: Outcome) => boolean>();
   /** Why writes that were being sent are gone, after {@link discardAll}. */
-  discarded: Error | undefined;
+  declare discarded: Error | undefined;
   /** Nothing goes out. */
   isPaused = false;
   /** The writes that wait for the store, each with the value of {@link edits} that the store must reach. */
@@ -99,7 +99,7 @@ export class Outbox {
     const stored = queueOf(records);
     const locals = new Set(stored.flatMap((entry) => uploadsOf(entry).map(({ local }) => BYTES_KEY + local)));
     for (const [key, bytes] of records) {
-      if (locals.has(key)) this.#bytes.set(key.slice(BYTES_KEY.length), new Blob([bytes as ArrayBuffer]));
+      if (locals.has(key)) this.#bytes.set(key.slice(BYTES_KEY.length), bytes instanceof Blob ? bytes : new Blob([bytes as ArrayBuffer]));
       else if (key.startsWith(BYTES_KEY)) this.#effects.write(key, undefined);
     }
     for (const entry of stored) if ("isCancelled" in entry) this.#cancelled.set(entry.mid, entry);
@@ -173,7 +173,7 @@ export class Outbox {
     if (!entry || !isMessage(entry) || !isOpen(entry)) return false;
     this.#release(entry);
     this.remove(mid);
-    this.#finish(mid, new DOMException("the message was cancelled", "AbortError"));
+    this.#finish(mid, Object.assign(new Error("the message was cancelled"), { name: "AbortError" }));
     const cancelled: Cancelled = { n: entry.n, mid, to: entry.to, ts: this.#clock.unix(), isCancelled: true };
     this.#cancelled.set(mid, cancelled);
     this.#effects.write(entryKey(cancelled), cancelled);

@@ -9,10 +9,17 @@ export interface Reply {
   readonly text: string;
 }
 
+/** Bytes only on React Native. */
+export type Payload = Blob | ArrayBuffer;
+
+export function sizeOf(payload: Payload): number {
+  return payload instanceof Blob ? payload.size : payload.byteLength;
+}
+
 type Progress = (sent: number) => void;
 
 /** Never rejects. Aborting the signal ends the request. */
-export async function put(url: string, blob: Blob, progress: Progress, signal: AbortSignal | undefined): Promise<Reply> {
+export async function put(url: string, payload: Payload, progress: Progress, signal: AbortSignal | undefined): Promise<Reply> {
   const request = new AbortController();
   const abort = () => request.abort();
   let timer = setTimeout(abort, STALL_TIME_MAX_MS);
@@ -24,7 +31,8 @@ export async function put(url: string, blob: Blob, progress: Progress, signal: A
   };
   signal?.addEventListener("abort", abort);
   try {
-    return await ("XMLHttpRequest" in globalThis ? putByXhr : putByFetch)(url, blob, advance, request.signal);
+    const canFetch = payload instanceof Blob && !("XMLHttpRequest" in globalThis);
+    return await (canFetch ? putByFetch(url, payload, advance, request.signal) : putByXhr(url, payload, advance, request.signal));
   } catch (error) {
     const { message, cause } = error as Error;
     return { status: 0, text: request.signal.aborted ? "the transfer stalled" : ((cause as Error | undefined)?.message ?? message) };
@@ -36,7 +44,7 @@ export async function put(url: string, blob: Blob, progress: Progress, signal: A
   }
 }
 
-function putByXhr(url: string, blob: Blob, progress: Progress, signal: AbortSignal): Promise<Reply> {
+function putByXhr(url: string, payload: Payload, progress: Progress, signal: AbortSignal): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
     request.upload.onprogress = ({ loaded }) => progress(loaded);
@@ -45,7 +53,10 @@ function putByXhr(url: string, blob: Blob, progress: Progress, signal: AbortSign
     signal.addEventListener("abort", () => request.abort());
     request.open("PUT", url);
     // A slice has no type, so the request needs no `Content-Type` header.
-    request.send(blob.slice());
+    if (payload instanceof Blob) return request.send(payload.slice());
+    // Android sends no body without one.
+    request.setRequestHeader("Content-Type", "application/octet-stream");
+    request.send(payload);
   });
 }
 

@@ -36,7 +36,7 @@ const SIGN_OUTS: Record<SignOutReason, { readonly why: Stop; readonly message: s
 export class Session {
   connection: Connection = { state: "connecting" };
   /** Why the latest attempt or connection ended, until a connection is live again. */
-  lastFailure: string | undefined;
+  declare lastFailure: string | undefined;
   outputs: Output[] = [];
   /** When {@link step} is due at the latest. */
   deadline = 0;
@@ -47,7 +47,7 @@ export class Session {
   /** The same array until it changes. */
   features: readonly Feature[] = [];
   /** Why the user is signed out. Whoever drives the session then calls {@link signOut} and purges the store. */
-  signedOut: SignOutReason | undefined;
+  declare signedOut: SignOutReason | undefined;
   /** The endpoint of the latest attempt. */
   url = "";
   declare readonly calls: Calls;

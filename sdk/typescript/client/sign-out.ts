@@ -7,7 +7,7 @@ import type { SignOutReason, SignOutResult } from "./types.ts";
 
 export class SignOut {
   /** Set from the start of the sign-out. */
-  result: Promise<SignOutResult> | undefined;
+  declare result: Promise<SignOutResult> | undefined;
   readonly #state: State;
   readonly #driver: Driver;
   readonly #owner: Owner;

@@ -12,7 +12,7 @@ const SLOTS_MAX = 16;
 type Records = [key: string, value: unknown][];
 
 export class Slot {
-  readonly number: number;
+  declare readonly number: number;
   readonly #store: Store;
   /** Starts the names of the user's locks. */
   readonly #name: string;

@@ -108,7 +108,6 @@ function webSocketTransport(constructor: typeof WebSocket): Connect {
 
 /** The WebSocket endpoint for a base URL such as `https://example.org/chat/`. An address that names an endpoint stays as it is. */
 export function endpoint(address: string): string {
-  const url = new URL(address.replace(/^http/, "ws"));
-  if (url.pathname.endsWith("/")) url.pathname += "v1/ws";
-  return url.href;
+  // React Native's `URL` has no setters, and parses the parts only of HTTP addresses.
+  return new URL(address.replace(/^http/, "ws")).href.replace(/^[^?#]*\/(?![^?#])/, "$&v1/ws");
 }

@@ -56,7 +56,7 @@ const NOTHING: Share = { here: 0, atServer: 0 };
 /** The total over all conversations that are not muted: this device's own counts, plus the server's for those that are not listed here. */
 export class UnreadTotal {
   /** The share of the conversations that are not listed. `undefined`: all are listed. */
-  unlisted: number | undefined;
+  declare unlisted: number | undefined;
   #isStale = false;
   readonly #archive: Archive;
   readonly #clock: Clock;

@@ -1,1 +1,1 @@
-export function startCluster(chatctl: string, spec?: string): Promise<{ data: string; site: string; stop(): Promise<void> }>;
+export function startCluster(chatctl: string, spec?: string, flags?: readonly string[]): Promise<{ data: string; site: string; stop(): Promise<void> }>;

@@ -18,14 +18,14 @@ kind: ChatCluster
 metadata: { name: local }`;
 
 /** Resolves when everybody can chat. `stop` is to be called in every case: it ends what was started, and removes the folder. */
-export async function startCluster(chatctl, spec = SPEC) {
+export async function startCluster(chatctl, spec = SPEC, flags = []) {
   const folder = await mkdtemp(join(tmpdir(), "chatcells-web-"));
   const data = join(folder, "data");
   const log = join(folder, "up.log");
   const file = join(folder, "cluster.yaml");
   await writeFile(file, `${HEAD}\nspec: ${spec}\n`);
   const output = await open(log, "w");
-  const up = spawn(chatctl, ["up", "--file", file, "--data", data, "--listen", "127.0.0.1:0"], { stdio: ["ignore", output.fd, output.fd] });
+  const up = spawn(chatctl, ["up", "--file", file, "--data", data, "--listen", "127.0.0.1:0", ...flags], { stdio: ["ignore", output.fd, output.fd] });
   // Should this process end before it calls `stop`.
   process.once("exit", () => up.kill());
   const ended = once(up, "exit").catch((error) => error);

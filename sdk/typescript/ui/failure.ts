@@ -1,5 +1,5 @@
-/** Describes a failure in a user's words: the action, the cause and the limit. Pure: no DOM. */
-import type { Refusal } from "chatcells";
+/** Describes a failure in a user's words: the action, the cause and the limit. */
+import type { Refusal } from "../client/types.ts";
 import { type Attachment, fileSize, isImage, mediaKind } from "./body.ts";
 
 /** Messages of the server and the client, with their translations. A failed message keeps only this text of its refusal. */

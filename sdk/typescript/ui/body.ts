@@ -1,10 +1,10 @@
 /**
- * What the page reads from a message body, and how it writes one. A body comes from another user, so every field is checked.
+ * What a user interface reads from a message body, and how it writes one. A body comes from another user, so every field is checked.
  *
  * A plain message is a string. One with mentions or files is `{ text?, mentions?, files? }`.
  */
-import { bodyFiles, bodyText } from "chatcells";
-import type { Body } from "chatcells";
+import { bodyFiles, bodyText } from "../client/bodies.ts";
+import type { Body } from "../client/types.ts";
 
 /** An entry of a body's `files`. Other applications may give only `id` and `name`. */
 export interface Attachment {

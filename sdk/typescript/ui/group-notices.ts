@@ -1,15 +1,13 @@
 /** The words of lines such as "Anna added Ben". */
-import type { GroupNotice } from "chatcells";
+import type { GroupNotice } from "../client/types.ts";
 import { defined } from "./defined.ts";
-import { displayName } from "./profiles.ts";
 import { duration } from "./time.ts";
 
 const NAMED_MAX = 3;
 const ROLES: Readonly<Record<string, string>> = { owner: "the owner", admin: "an admin" };
-const list = new Intl.ListFormat("en-GB");
 
 /** `notices` differ only in the user that they concern. */
-export function describeNotices(notices: readonly GroupNotice[], own: string | undefined): string {
+export function describeNotices(notices: readonly GroupNotice[], own: string | undefined, displayName: (user: string) => string): string {
   const first = defined(notices[0]);
   const subject = (user: string | undefined): string => (user === undefined ? "Somebody" : user === own ? "You" : displayName(user));
   const actor = subject(first.by);
@@ -18,7 +16,7 @@ export function describeNotices(notices: readonly GroupNotice[], own: string | u
   const users = notices.flatMap((notice) => (notice.kind === "member" ? [notice.user] : []));
   const named = users.length > NAMED_MAX + 1 ? users.slice(0, NAMED_MAX) : users;
   const rest = users.length > named.length ? [`${users.length - named.length} others`] : [];
-  const whom = list.format([...named.map((user) => (user === own ? "you" : displayName(user))), ...rest]);
+  const whom = listed([...named.map((user) => (user === own ? "you" : displayName(user))), ...rest]);
   // In a group without an owner, the backend's changes name the affected user.
   const isAlone = first.by === undefined || first.by === first.user;
   const who = subject(first.user);
@@ -27,4 +25,9 @@ export function describeNotices(notices: readonly GroupNotice[], own: string | u
   if (first.op === "remove") return isAlone ? `${who} left` : `${actor} removed ${whom}`;
   if (first.op === "role") return isAlone ? `${who} became ${role}` : `${actor} made ${whom} ${role}`;
   return `${who} left`;
+}
+
+/** `a, b and c`. React Native has no `Intl.ListFormat`. */
+function listed(names: readonly string[]): string {
+  return [names.slice(0, -1).join(", "), ...names.slice(-1)].filter(Boolean).join(" and ");
 }

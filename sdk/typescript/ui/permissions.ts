@@ -1,5 +1,5 @@
-/** What the user's role and the backend's restrictions allow, by the server's rules. The page offers nothing else. */
-import type { ChatClient, Member } from "chatcells";
+/** What the user's role and the backend's restrictions allow, by the server's rules. A user interface offers nothing else. */
+import type { ChatClient, Member } from "../client/types.ts";
 
 export type Action = "pin" | "setTimer" | "deleteOthers" | "addMembers" | "rename";
 

@@ -1,9 +1,9 @@
-/** Decides which people a typed text means, for new chats, members and mentions alike. Pure: no DOM. */
+/** Decides which people a typed text means, for new chats, members and mentions alike. */
 import { findMentions, fold } from "./highlight.ts";
 
 export interface Person {
   readonly user: string;
-  /** As the page shows the user. */
+  /** As the user is shown. */
   readonly name: string;
 }
 

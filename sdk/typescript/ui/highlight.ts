@@ -1,10 +1,11 @@
-/** Finds search terms and mentions in a text. Pure: no DOM. */
+/** Finds search terms and mentions in a text. */
 import { defined } from "./defined.ts";
 
 /** `text.slice(from, to)` */
 export type Span = readonly [from: number, to: number];
 
-const graphemes = new Intl.Segmenter();
+/** Made on first use, because React Native has no `Intl.Segmenter`. */
+let graphemes: Intl.Segmenter | undefined;
 
 /** As the server compares. The two forms of sigma count as one, because a letter is lowercased here without its neighbours. */
 export function fold(text: string): string {
@@ -15,6 +16,7 @@ export function fold(text: string): string {
 export function findTerms(text: string, terms: readonly string[]): Span[] {
   let folded = "";
   const origins: Span[] = [];
+  graphemes ??= new Intl.Segmenter();
   for (const { segment, index } of graphemes.segment(text)) {
     folded += fold(segment);
     while (origins.length < folded.length) origins.push([index, index + segment.length]);

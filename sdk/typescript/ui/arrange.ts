@@ -1,5 +1,6 @@
-/** Decides what stands between messages and which of them belong together. Pure: no DOM, no clock. */
-import type { ClientMessage as Message, GroupNotice } from "chatcells";
+/** Decides what stands between messages and which of them belong together. */
+import type { ClientMessage as Message, GroupNotice } from "../client/types.ts";
+import { defined } from "./defined.ts";
 import { dayNumber } from "./time.ts";
 
 /** Messages of one sender no further apart than this look like one. */
@@ -49,9 +50,9 @@ export function arrange(messages: readonly Message[], from: number, to: number, 
   const followsRoot = (at: number): boolean => marks.root !== undefined && messages[at - 1]?.cseq === marks.root;
   const startsRun = (at: number): boolean => isFirstNew(at) || lines.has(at) || followsRoot(at) || !together(messages[at - 1], messages[at]);
   for (let at = from; at < to; at += 1) {
-    const message = messages[at]!;
+    const message = defined(messages[at]);
     // The topmost row says its day, too, as what says it may lie outside the window.
-    if (at === from || !sameDay(messages[at - 1]!, message)) rows.push({ kind: "day", key: `day ${keyOf(message)}`, ts: message.ts });
+    if (at === from || !sameDay(defined(messages[at - 1]), message)) rows.push({ kind: "day", key: `day ${keyOf(message)}`, ts: message.ts });
     rows.push(...(lines.get(at) ?? []));
     if (isFirstNew(at)) rows.push({ kind: "new", key: "new" });
     rows.push({ kind: "message", key: keyOf(message), message, first: startsRun(at), last: startsRun(at + 1) });
@@ -67,7 +68,7 @@ function placeLines(messages: readonly Message[], { notices = [], start = messag
     const at = indexOf(messages, notice.after + 1);
     const lines = placed.get(at) ?? [];
     const last = lines.at(-1);
-    if (last && isSameChange(last.notices[0]!, notice)) last.notices.push(notice);
+    if (last && isSameChange(defined(last.notices[0]), notice)) last.notices.push(notice);
     else lines.push({ kind: "change", key: `change ${JSON.stringify(notice)}`, notices: [notice] });
     placed.set(at, lines);
   }
@@ -100,7 +101,7 @@ function firstIndex(messages: readonly Message[], fits: (message: Message) => bo
   let high = messages.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (fits(messages[middle]!)) high = middle;
+    if (fits(defined(messages[middle]))) high = middle;
     else low = middle + 1;
   }
   return low;
