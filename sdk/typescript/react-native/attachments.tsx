@@ -1,0 +1,106 @@
+/** The files of a message: photos inline, sounds in the app's player, and all others as cards. */
+import { type ReactElement, useEffect, useState } from "react";
+import { Image, Linking, Pressable, StyleSheet, View } from "react-native";
+import { useChat } from "../react/index.ts";
+import { type Attachment, isImage, isImageType, mediaKind } from "../ui/body.ts";
+import { useUi } from "./context.ts";
+import { Hint, Icon, IconButton, Label } from "./controls.tsx";
+import { dataUri } from "./files.ts";
+import { useIsLive } from "./hooks.ts";
+
+const PHOTO_WIDTH = 240;
+/** Width by height. A taller or wider photo is cropped, and complete in the large view. */
+const RATIO_MIN = 0.7;
+const RATIO_MAX = 3;
+const RATIO_USUAL = 4 / 3;
+
+interface Props {
+  readonly conv: string;
+  readonly file: Attachment;
+  readonly onLongPress?: () => void;
+}
+
+export function AttachmentView(props: Props): ReactElement {
+  const { conv, file, onLongPress } = props;
+  const [chat, { theme, strings, renderAudio, attempt }] = [useChat(), useUi()];
+  // A URL expires, so each use asks for a new one.
+  const getUrl = async (): Promise<string> => {
+    if (chat.pendingFile(file.id)) throw new Error(strings.fileNotSent);
+    return (await chat.download(conv, file.id)).url;
+  };
+  if (isImage(file)) return <Photo {...props} />;
+  if (renderAudio && mediaKind(file) === "audio") return <View>{renderAudio(file, getUrl)}</View>;
+  return (
+    <Pressable role="button" aria-label={strings.openFile(file.name)} onPress={() => attempt(getUrl().then((url) => Linking.openURL(url)))} onLongPress={onLongPress} style={styles.card}>
+      <Icon name="file" color={theme.accent} size={30} />
+      <View style={styles.shrink}>
+        <Label bold scale={0.92} numberOfLines={1} ellipsizeMode="middle">
+          {file.name}
+        </Label>
+        {file.size !== undefined && (
+          <Label scale={0.8} color={theme.muted}>
+            {strings.fileSize(file.size)}
+          </Label>
+        )}
+      </View>
+    </Pressable>
+  );
+}
+
+function Photo({ conv, file, onLongPress }: Props): ReactElement {
+  const { theme, strings, showOverlay } = useUi();
+  const ratio = file.width && file.height ? Math.min(RATIO_MAX, Math.max(RATIO_MIN, file.width / file.height)) : RATIO_USUAL;
+  const large = (
+    <View role="dialog" aria-modal aria-label={strings.photo(file.name)} style={styles.large}>
+      <Picture conv={conv} id={file.id} resizeMode="contain" />
+      <View style={styles.close}>
+        <IconButton icon="close" isFilled label={strings.close} onPress={() => showOverlay(undefined)} />
+      </View>
+    </View>
+  );
+  return (
+    <Pressable
+      role="button"
+      aria-label={strings.photo(file.name)}
+      onPress={() => showOverlay(large)}
+      onLongPress={onLongPress}
+      style={[styles.photo, { height: PHOTO_WIDTH / ratio, backgroundColor: theme.field }]}
+    >
+      <Picture conv={conv} id={file.thumb ?? file.id} resizeMode="cover" />
+    </Pressable>
+  );
+}
+
+/** Loads only what the server has recognized as an image, because the type in the body is the sender's claim. */
+function Picture({ conv, id, resizeMode }: { conv: string; id: string; resizeMode: "cover" | "contain" }): ReactElement | null {
+  const [chat, isLive, { strings }] = [useChat(), useIsLive(), useUi()];
+  const [loaded, setLoaded] = useState<{ id: string; uri: string }>();
+  const [isFailed, setFailed] = useState(false);
+  const isLoaded = loaded?.id === id;
+  useEffect(() => {
+    const pending = chat.pendingFile(id);
+    if (isLoaded || (!pending && !isLive)) return;
+    let isCurrent = true;
+    // Decoders recognize the format by the content.
+    const source = pending ? dataUri(pending, "image/jpeg") : chat.download(conv, id).then(({ url, type }) => (isImageType(type) ? url : undefined));
+    const show = (uri: string | undefined): void => {
+      if (!isCurrent) return;
+      setFailed(uri === undefined);
+      if (uri !== undefined) setLoaded({ id, uri });
+    };
+    source.then(show, () => show(undefined));
+    return () => {
+      isCurrent = false;
+    };
+  }, [chat, conv, id, isLive, isLoaded]);
+  if (isFailed || (!loaded && !isLive && !chat.pendingFile(id))) return <Hint>{strings.photoUnavailable}</Hint>;
+  return loaded ? <Image source={{ uri: loaded.uri }} resizeMode={resizeMode} onError={() => setFailed(true)} style={StyleSheet.absoluteFill} /> : null;
+}
+
+const styles = StyleSheet.create({
+  card: { flexDirection: "row", alignItems: "center", gap: 10, minHeight: 48 },
+  shrink: { flexShrink: 1 },
+  photo: { width: PHOTO_WIDTH, maxWidth: "100%", marginVertical: 3, borderRadius: 12, overflow: "hidden", justifyContent: "center" },
+  large: { flex: 1, backgroundColor: "#000000", justifyContent: "center" },
+  close: { position: "absolute", top: 12, end: 12 },
+});

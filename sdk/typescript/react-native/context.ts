@@ -1,0 +1,48 @@
+/** What `ChatUi` gives the components below it. */
+import { createContext, type ReactNode, useContext, useSyncExternalStore } from "react";
+import { useChat } from "../react/index.ts";
+import type { Attachment } from "../ui/body.ts";
+import type { IconName } from "./controls.tsx";
+import { localOf } from "./local.ts";
+import type { SheetContent } from "./sheet.tsx";
+import type { Strings } from "./strings.ts";
+import type { Theme } from "./theme.ts";
+
+/** The parts that need a native module, which the app chooses. Each has a plain substitute. */
+export interface Extensions {
+  /** The default draws a character. */
+  readonly renderIcon?: (name: IconName, color: string, size: number) => ReactNode;
+  /** A player for a voice message or another sound. `getUrl` returns a URL that is valid now. The default is a card that opens the file. */
+  readonly renderAudio?: (file: Attachment, getUrl: () => Promise<string>) => ReactNode;
+  /** Without it, messages have no "Copy text". */
+  readonly copyText?: (text: string) => Promise<unknown>;
+  /** Whether to load a profile's picture from this URL. By default none is loaded, because its host would learn who looks at whom. */
+  readonly trustsAvatar?: (url: string) => boolean;
+}
+
+export interface Ui extends Extensions {
+  readonly theme: Theme;
+  readonly strings: Strings;
+  /** Shows a menu, in the place of the current one. */
+  showSheet(content: SheetContent): void;
+  /** Covers the components, for example with a photo. `undefined` closes it. */
+  showOverlay(content: ReactNode): void;
+  /** Shows a short message. */
+  notify(text: string): void;
+  /** Shows the cause if the work fails. */
+  attempt(work: Promise<unknown>): void;
+}
+
+export const UiContext = createContext<Ui | undefined>(undefined);
+
+export function useUi(): Ui {
+  const ui = useContext(UiContext);
+  if (!ui) throw new Error("chatcells components must be used inside <ChatUi>");
+  return ui;
+}
+
+/** Returns a function that gives a user's name, or the ID while the name is unknown. The component renders again when a name arrives. */
+export function useNames(): (user: string) => string {
+  const local = localOf(useChat());
+  return useSyncExternalStore(local.subscribe, () => local.nameOf);
+}

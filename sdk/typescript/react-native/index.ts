@@ -1,0 +1,27 @@
+/** Chatcells for React Native: `openNativeClient` with an SQLite store, and components on the hooks of `chatcells/react`. */
+export { Avatar, type AvatarProps } from "./avatar.tsx";
+export { ChatUi, type ChatUiProps } from "./chat-ui.tsx";
+export { ChatView, type ChatViewProps } from "./chat-view.tsx";
+export { Composer, type ComposerExtensions, type ComposerProps, type OutgoingFile } from "./composer.tsx";
+export { ConnectionBar } from "./connection-bar.tsx";
+export { type Extensions, type Ui, useNames, useUi } from "./context.ts";
+export { Button, Field, Hint, Icon, IconButton, type IconName, Label } from "./controls.tsx";
+export { ConversationList, type ConversationListProps, ConversationPreview } from "./conversation-list.tsx";
+export { conversationActions } from "./conversation-menu.ts";
+export { ConversationTitle } from "./conversation-title.tsx";
+export { Excerpt, type ExcerptProps } from "./excerpt.tsx";
+export { fileFromUri, LocalFile } from "./files.ts";
+export { QUEUED } from "./hooks.ts";
+export { MemberList, type MemberListProps } from "./member-list.tsx";
+export { MessageList, type MessageListProps } from "./message-list.tsx";
+export { MessageSearch, type MessageSearchProps } from "./message-search.tsx";
+export { type NativeClientOptions, openNativeClient } from "./open.ts";
+export { PeoplePicker, type PeoplePickerProps } from "./people-picker.tsx";
+export { PersonRow, type PersonRowProps } from "./person-row.tsx";
+export type { Preview } from "./preview.ts";
+export { conversationOfPush, keepRegistered } from "./push.ts";
+export type { SheetAction, SheetContent } from "./sheet.tsx";
+export { type SqliteDatabase, type SqliteStore, sqliteStore } from "./sqlite.ts";
+export { english, type Strings } from "./strings.ts";
+export { darkTheme, lightTheme, type Theme } from "./theme.ts";
+export { Thread, type ThreadProps } from "./thread.tsx";

@@ -1,0 +1,27 @@
+/** The names of conversations and senders, and a message in one line. */
+import type { ClientConversation, ClientMessage } from "../client/types.ts";
+import { isOwn } from "../ui/people.ts";
+import type { Strings } from "./strings.ts";
+
+/** What a text about users needs. */
+export interface Voice {
+  readonly user: string | undefined;
+  readonly nameOf: (user: string) => string;
+  readonly strings: Strings;
+}
+
+export function titleOf(conversation: ClientConversation | undefined, { nameOf, strings }: Voice): string {
+  return conversation?.with === undefined ? (conversation?.name ?? strings.group) : nameOf(conversation.with);
+}
+
+/** A system message never appears as a user's own words. */
+export function senderOf(message: ClientMessage, { user, nameOf, strings }: Voice): string {
+  return message.system ? strings.system : isOwn(message, user) ? strings.you : nameOf(message.from);
+}
+
+/** More than two lines show. */
+const LINE_LEN_MAX = 200;
+
+export function lineOf(message: ClientMessage, strings: Strings): string {
+  return message.deleted ? strings.deleted : strings.summary(message.body).slice(0, LINE_LEN_MAX).replace(/\s+/g, " ");
+}
