@@ -63,9 +63,11 @@ scenario(`a client catches up on ${CATCH_UP_EVENTS} events`, async (stage) => {
   // Starts the process, whose time does not count.
   await client.start();
   const times: number[] = [];
+  // A follower adds a delay to each window, which would make the time depend on the client's choice of an address.
+  const urls = [await cluster.leaderUrl()];
   for (const folder of folders) {
     const start = performance.now();
-    await stage.open({ ...options, folder });
+    await stage.open({ ...options, urls, folder });
     await client.ready();
     times.push(Math.round(performance.now() - start));
     // A snapshot would have only the last 15.

@@ -8,8 +8,8 @@ import dev.chatcells.core.Session
 import dev.chatcells.core.checkUser
 import dev.chatcells.core.command
 import dev.chatcells.core.type
-import dev.chatcells.shell.CLOSE_TIME_MAX_MS
 import dev.chatcells.shell.Engine
+import dev.chatcells.shell.Http
 import dev.chatcells.shell.SystemClock
 import dev.chatcells.shell.endpoint
 import dev.chatcells.store.Store
@@ -28,7 +28,6 @@ import kotlinx.coroutines.flow.map
 import kotlinx.coroutines.withContext
 import kotlinx.coroutines.withTimeoutOrNull
 import okhttp3.OkHttpClient
-import java.util.concurrent.TimeUnit
 
 /** How long [ChatClient.signOut] waits for the removal of the push registration. */
 private const val SIGN_OUT_TIME_MAX_MS = 3000L
@@ -54,7 +53,7 @@ public class Tokens private constructor(internal val isFixed: Boolean, internal 
  * Wherever `conv` is wanted, `user:NAME` names the direct conversation with that user. Each [Flow] emits the stored state first, also
  * offline, and then the latest state after each change. It completes when the client closes, signs out or loses its store.
  */
-public class ChatClient private constructor(public val user: String, internal val engine: Engine, private val ownsHttp: Boolean) {
+public class ChatClient private constructor(public val user: String, internal val engine: Engine) {
     public val connection: StateFlow<Connection> = engine.connection.asStateFlow()
 
     /** Updates from now on. A collector that falls 1,024 behind misses the oldest. */
@@ -136,16 +135,7 @@ public class ChatClient private constructor(public val user: String, internal va
     }
 
     /** Disconnects and closes the store. Unsent writes stay there for the next client; call [flush] first to send them now. */
-    public suspend fun close(): Unit = withContext(NonCancellable + Dispatchers.IO) {
-        try {
-            engine.close()
-        } finally {
-            if (ownsHttp) {
-                engine.http.dispatcher.executorService.shutdown()
-                engine.http.connectionPool.evictAll()
-            }
-        }
-    }
+    public suspend fun close(): Unit = withContext(NonCancellable + Dispatchers.IO) { engine.close() }
 
     private suspend fun tryUnregisterPush(): Boolean = try {
         withTimeoutOrNull(SIGN_OUT_TIME_MAX_MS) { query<Any>(command("push.unreg")) } != null
@@ -182,15 +172,9 @@ public class ChatClient private constructor(public val user: String, internal va
                     checkUser(user)
                     val clock = SystemClock()
                     val session = Session(Context(clock, user, store::read), Access(urls.map(::endpoint), tokens.isFixed, device))
-                    ChatClient(user, Engine(session, clock, store, configured(http), tokens.provide), ownsHttp = http == null)
+                    ChatClient(user, Engine(session, clock, store, Http(http), tokens.provide))
                 }
             }
         }
-
-        /** A redirect could lead the token to another host. */
-        private fun configured(http: OkHttpClient?) = (http?.newBuilder() ?: OkHttpClient.Builder())
-            .followRedirects(false)
-            .webSocketCloseTimeout(CLOSE_TIME_MAX_MS, TimeUnit.MILLISECONDS)
-            .build()
     }
 }

@@ -80,7 +80,7 @@ private suspend fun ChatClient.transfer(path: String, content: RequestBody): Sto
 }
 
 private suspend fun ChatClient.put(path: String, content: RequestBody): Stored {
-    val http = engine.http.newBuilder().readTimeout(
+    val http = engine.http.client.newBuilder().readTimeout(
         TRANSFER_PAUSE_MAX_S,
         TimeUnit.SECONDS,
     ).writeTimeout(TRANSFER_PAUSE_MAX_S, TimeUnit.SECONDS)

@@ -49,6 +49,8 @@ internal class Session(val context: Context, private val access: Access) {
     var url = access.urls[0]
         private set
 
+    val isReplaying: Boolean get() = phase == Phase.REPLAY
+
     fun checkRunning() {
         (connection as? Connection.Stopped)?.let { throw StoppedException(it.reason, it.message) }
     }

@@ -31,17 +31,21 @@ import kotlinx.coroutines.selects.onTimeout
 import kotlinx.coroutines.selects.select
 import kotlinx.coroutines.withTimeout
 import kotlinx.coroutines.withTimeoutOrNull
-import okhttp3.OkHttpClient
 import java.io.IOException
 import java.security.SecureRandom
 
 /** One write to the store covers up to so many inputs: the server's window, in case each event comes alone. */
 private const val INPUTS_MAX = 512
+
+/** During a replay, a write to the store waits so long for the rest of the window, so that one sync covers it. */
+private const val REPLAY_LINGER_MS = 3L
 private const val UPDATES_MAX = 1024
 private const val CLOSED = "the client was closed"
 
 /** How long `close` waits for the last acknowledgement to leave. */
 internal const val CLOSE_TIME_MAX_MS = 1000L
+
+internal typealias Input = Session.() -> Unit
 
 internal class SystemClock : Clock {
     private val origin = System.nanoTime()
@@ -58,11 +62,12 @@ internal class Engine(
     private val session: Session,
     private val clock: SystemClock,
     private val store: Store,
-    val http: OkHttpClient,
+    val http: Http,
     private val provideToken: suspend () -> String,
 ) {
     private val scope = CoroutineScope(SupervisorJob() + Dispatchers.IO)
-    private val inputs = Channel<Session.() -> Unit>(INPUTS_MAX)
+    private val inputs = Channel<Input>(INPUTS_MAX)
+    private val closing: Input = { stop(StopReason.CLOSED, CLOSED) }
     private val context = session.context
     private var socket: Socket? = null
     private var tokenRequest: Job? = null
@@ -89,7 +94,7 @@ internal class Engine(
     /** The same for a block that changes nothing. It also works after the session has stopped. */
     suspend fun <T> read(block: Session.() -> T): T {
         val result = CompletableDeferred<Result<T>>()
-        val input: Session.() -> Unit = {
+        val input: Input = {
             var outcome = Result.failure<T>(failure ?: closed())
             try {
                 if (failure == null) outcome = Result.success(block())
@@ -108,14 +113,14 @@ internal class Engine(
     }
 
     /** For inputs that need no result. They are void once the engine has closed. */
-    fun post(input: Session.() -> Unit) {
+    fun post(input: Input) {
         inputs.trySendBlocking {
             isChanged = true
             if (failure == null) input()
         }
     }
 
-    fun postLater(input: Session.() -> Unit) {
+    fun postLater(input: Input) {
         scope.launch { post(input) }
     }
 
@@ -126,31 +131,37 @@ internal class Engine(
         } finally {
             withTimeoutOrNull(CLOSE_TIME_MAX_MS) { socket?.ended?.join() }
             scope.cancel()
+            http.close()
         }
     }
 
-    @OptIn(ExperimentalCoroutinesApi::class)
     private suspend fun run() {
         var deadline = 0L
         var isOpen = true
         while (isOpen) {
-            val next = select<(Session.() -> Unit)?> {
-                inputs.onReceiveCatching { it.getOrNull() }
-                onTimeout(deadline - clock.tick()) { {} }
+            val batch = ArrayList<Input>()
+            var next = receive(deadline - clock.tick())
+            while (next != null) {
+                batch += next
+                isOpen = next !== closing
+                next = if (isOpen && batch.size < INPUTS_MAX) receive(if (session.isReplaying) REPLAY_LINGER_MS else 0) else null
             }
-            isOpen = next != null
             isChanged = clock.tick() >= deadline || !isOpen
-            val first = next ?: { stop(StopReason.CLOSED, CLOSED) }
-            deadline = turn(sequenceOf(first) + generateSequence { inputs.tryReceive().getOrNull() }.take(INPUTS_MAX))
+            deadline = turn(batch)
         }
     }
 
-    private fun turn(inputs: Sequence<Session.() -> Unit>): Long {
+    /** Null after the timeout. */
+    @OptIn(ExperimentalCoroutinesApi::class)
+    private suspend fun receive(timeoutMs: Long): Input? = select {
+        inputs.onReceiveCatching { it.getOrNull() ?: closing }
+        onTimeout(timeoutMs) { null }
+    }
+
+    private fun turn(batch: List<Input>): Long {
         var deadline = Long.MAX_VALUE
-        guarded {
-            for (input in inputs) session.input()
-            if (failure == null) deadline = session.step().also { save() }
-        }
+        for (input in batch) guarded { session.input() }
+        if (failure == null) guarded { deadline = session.step().also { save() } }
         val outputs = context.outputs.toList()
         context.outputs.clear()
         val state = failure?.let { Connection.Stopped(it.reason, it.message.orEmpty()) } ?: session.connection
@@ -196,13 +207,15 @@ internal class Engine(
 
     private fun connect(url: String) {
         val parsed = httpUrl(url) ?: return postLater { closed(null, "the server suggested an invalid URL") }
-        socket = Socket(::post).also { it.open(http, parsed) }
+        socket = Socket(::post).also { it.open(http.client, parsed) }
     }
 
     private fun fetchToken() {
         tokenRequest?.cancel()
         tokenRequest = scope.launch {
             val result = runCatching { withTimeout(TOKEN_TIME_MAX_MS) { provideToken() } }
+            // Builds it here, where it delays no read of the stored state.
+            if (result.isSuccess) http.client
             if (!coroutineContext.job.isActive) return@launch
             // The provider's message can contain a token, and applications log the connection's state.
             val why = result.exceptionOrNull()?.let { "the provider threw ${it.javaClass.name}" } ?: "the provider returned an empty string"

@@ -1,7 +1,6 @@
 // One WebSocket. It parses frames on OkHttp's thread, which overlaps with the engine's writes to the store.
 package dev.chatcells.shell
 
-import dev.chatcells.core.Session
 import dev.chatcells.core.parseFrames
 import kotlinx.coroutines.Job
 import okhttp3.HttpUrl
@@ -15,7 +14,7 @@ import okhttp3.WebSocketListener
 private const val NORMAL_CLOSURE = 1000
 
 /** [post] blocks while the engine is busy, so that TCP slows the server down. */
-internal class Socket(private val post: (Session.() -> Unit) -> Unit) : WebSocketListener() {
+internal class Socket(private val post: (Input) -> Unit) : WebSocketListener() {
     private var webSocket: WebSocket? = null
 
     @Volatile private var isOpen = false
@@ -60,7 +59,7 @@ internal class Socket(private val post: (Session.() -> Unit) -> Unit) : WebSocke
         report { closed(null, "no connection: $t") }
     }
 
-    private fun report(input: Session.() -> Unit) = post { if (!isDropped) input() }
+    private fun report(input: Input) = post { if (!isDropped) input() }
 }
 
 internal fun httpUrl(url: String): HttpUrl? = url.replaceFirst(Regex("^ws"), "http").toHttpUrlOrNull()
