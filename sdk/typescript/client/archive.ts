@@ -155,6 +155,12 @@ export class Archive {
     return this.#lists.get(id) ?? NONE;
   }
 
+  message(id: string, cseq: number): Placed | undefined {
+    const list = this.list(id);
+    // A list has no gaps.
+    return list[cseq - (list[0]?.cseq ?? 0)];
+  }
+
   put(conv: Kept): Kept {
     const before = this.#convs.get(conv.id);
     if (before && isSame(before, conv)) {
@@ -204,10 +210,12 @@ export class Archive {
   setList(id: string, list: readonly Placed[]): void {
     const before = this.list(id);
     if (list === before) return;
-    const stored = new Set(before.slice(-STORED_LEN_MAX));
-    const toStore = new Set(list.slice(-STORED_LEN_MAX));
-    for (const message of stored) if (!toStore.has(message)) this.#effects.write(key(id, message), undefined);
-    for (const message of toStore) if (!stored.has(message)) this.#effects.write(key(id, message), message);
+    const stored = before.slice(-STORED_LEN_MAX);
+    const toStore = list.slice(-STORED_LEN_MAX);
+    // Lists have no gaps, so a message that stays is this far from its old place.
+    const shift = (toStore[0]?.cseq ?? 0) - (stored[0]?.cseq ?? 0);
+    stored.forEach((message, at) => message === toStore[at - shift] || this.#effects.write(key(id, message), undefined));
+    toStore.forEach((message, at) => message === stored[at + shift] || this.#effects.write(key(id, message), message));
     this.#lists.set(id, list.length > LOADED_LEN_MAX ? list.slice(-LOADED_LEN_MAX) : list);
     this.touch(id);
     this.pins.prune(id);
@@ -215,12 +223,11 @@ export class Archive {
 
   /** Applies changes to messages of one conversation, which need not be loaded. */
   amend(id: string, changes: readonly Amendment[]): void {
-    const list = this.list(id);
     for (const { k, cseq } of changes) {
       if (k !== "react") this.recount(id, cseq);
-      if (k === "del" || k === "hide") this.repliesChanged(id, list[cseq - (list[0]?.cseq ?? 0)]?.re);
+      if (k === "del" || k === "hide") this.repliesChanged(id, this.message(id, cseq)?.re);
     }
-    this.setList(id, changes.reduce(amend, list));
+    this.setList(id, changes.reduce(amend, this.list(id)));
   }
 
   /** A reply to this message has come or gone. A `messages` update reports that for a loaded one. */
@@ -315,9 +322,7 @@ export class Archive {
 
   /** Whether a message is known to be deleted, expired, hidden or cleared. */
   isGone(id: string, cseq: number): boolean {
-    const list = this.list(id);
-    // A list has no gaps.
-    return cseq <= (this.get(id)?.cleared ?? 0) || !!list[cseq - (list[0]?.cseq ?? 0)]?.deleted;
+    return cseq <= (this.get(id)?.cleared ?? 0) || !!this.message(id, cseq)?.deleted;
   }
 
   #index(conv: Kept): void {

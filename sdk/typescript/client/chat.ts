@@ -107,7 +107,7 @@ export class Client implements ChatClient {
   }
 
   get banned(): boolean {
-    return this.#state.session.isBanned;
+    return this.signedOut === "banned";
   }
 
   get signedOut(): SignOutReason | undefined {

@@ -179,6 +179,6 @@ export class Driver {
 
 /** A file that cannot be read is not stored, and fails its message at the upload. */
 async function read(change: [key: string, value: unknown], blob: Blob): Promise<void> {
-  // React Native's `Blob` has no `arrayBuffer`.
-  change[1] = await ("arrayBuffer" in blob ? blob : new Response(blob)).arrayBuffer().catch(() => undefined);
+  // React Native's `Blob` has no `arrayBuffer`, unless `openNativeClient` adds it.
+  change[1] = await blob.arrayBuffer?.().catch(() => undefined);
 }

@@ -7,7 +7,7 @@ import { Slot } from "./slots.ts";
 import { State } from "./state.ts";
 import { tokenProvider } from "./token.ts";
 import { endpoint, transport } from "./transport.ts";
-import type { ChatClient, ClientOptions, Store } from "./types.ts";
+import type { ChatClient, ClientOptions } from "./types.ts";
 
 export { bodyFiles, bodyMentions, bodyText } from "./bodies.ts";
 export { hasReacted } from "./reactions.ts";
@@ -21,7 +21,8 @@ export async function openClient(options: ClientOptions): Promise<ChatClient> {
   const provider = tokenProvider(token);
   const urls = (options.urls ?? [location.origin]).map(endpoint);
   const owner = encodeURIComponent(options.user ?? "");
-  const persistent = options.store ?? (await browserStore(database));
+  // Some private windows have the name and refuse the thing.
+  const persistent = options.store ?? (globalThis.indexedDB && (await indexedDbStore(database).catch(() => undefined)));
   // Few browsers need this module.
   const store = persistent ?? (await import("./memory.ts")).memoryStore();
   // A store of the application's own is not shared between tabs.
@@ -52,9 +53,4 @@ export async function openClient(options: ClientOptions): Promise<ChatClient> {
     if (!options.store) store.close();
     throw error;
   }
-}
-
-async function browserStore(name: string): Promise<Store | undefined> {
-  // Some private windows have the name and refuse the thing.
-  return globalThis.indexedDB ? indexedDbStore(name).catch(() => undefined) : undefined;
 }

@@ -4,7 +4,7 @@ import type { Command } from "./calls.ts";
 import type { Clock } from "./clock.ts";
 import type { Effects } from "./effects.ts";
 import type { Amendment, Change, ConversationPage, Event, Head, Page, Snapshot, WireConversation, WireMessage } from "./frames.ts";
-import { amend, hideUpTo, merge, placed, type Placed } from "./messages.ts";
+import { amend, hideUpTo, indexFrom, merge, placed, type Placed } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 import { settingsOf, summaryOf } from "./summary.ts";
 import type { Member } from "./types.ts";
@@ -306,7 +306,7 @@ export class Mailbox {
   /** Everything that was missed is here: what is still unread is news. */
   live(): void {
     for (const { conv, cseq } of this.#news) {
-      const message = this.#archive.list(conv).find((message) => message.cseq === cseq);
+      const message = this.#archive.message(conv, cseq);
       const isNew = message && !message.deleted && cseq > (this.#archive.get(conv)?.read ?? cseq);
       if (isNew) this.#effects.tell({ kind: "incoming", conv, message });
     }
@@ -400,7 +400,9 @@ export class Mailbox {
       const state = this.#archive.state(after, message.from, message.cseq);
       return state === message.state ? message : { ...message, state };
     };
-    this.#archive.setList(conv.id, this.#archive.list(conv.id).map(restate));
+    const list = this.#archive.list(conv.id);
+    // Each message of the other user comes here, so only those above the old watermark are checked.
+    if (list.slice(indexFrom(list, conv.theirs[kind])).some((message) => restate(message) !== message)) this.#archive.setList(conv.id, list.map(restate));
   }
 
   #member(conv: Kept, event: Extract<Event, { k: "member" }>): void {

@@ -82,10 +82,6 @@ export class Session {
     return this.#phase === "stopped";
   }
 
-  get isBanned(): boolean {
-    return this.signedOut === "banned";
-  }
-
   /** Takes whatever the application's token provider returned. */
   token(token: unknown): void {
     if (this.#phase !== "token") return;

@@ -66,14 +66,11 @@ export class SignOut {
   /** Returns whether the server has confirmed it in time. */
   async #unregister(registrations: readonly Command[], timeoutMs: number): Promise<boolean> {
     if (globalThis.navigator?.onLine === false) return false;
-    const removeAll = async (): Promise<boolean> => {
-      await (await import("./unregister.ts")).unregister(this.#state, this.#driver, registrations);
-      return true;
-    };
+    const removed = import("./unregister.ts").then(({ unregister }) => unregister(this.#state, this.#driver, registrations));
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<boolean>((resolve) => {
       if (timeoutMs < Infinity) timer = setTimeout(resolve, timeoutMs, false);
     });
-    return Promise.race([removeAll().catch(() => false), late]).finally(() => clearTimeout(timer));
+    return Promise.race([removed.catch(() => false), late]).finally(() => clearTimeout(timer));
   }
 }

@@ -77,7 +77,7 @@ export class Slot {
     try {
       const [removed, queues, files]: [string[], Stored[][], Records] = [[], [], []];
       for (let number = 0; number < SLOTS_MAX; number++) {
-        if (number === this.number || !(await this.#hasWrites(number))) continue;
+        if (number === this.number || !(await this.#list(number, ENTRY_KEYS)).length) continue;
         const unlock = await lock(`${this.#name}/${number}`);
         if (!unlock) continue;
         unlocks.push(unlock);
@@ -105,11 +105,6 @@ export class Slot {
   #tabClosed(): void {
     this.#hasMissedClose = true;
     this.#listener?.();
-  }
-
-  /** Reads no files. */
-  async #hasWrites(number: number): Promise<boolean> {
-    return (await this.#list(number, ENTRY_KEYS)).length > 0;
   }
 
   async #list(number: number, kinds: readonly string[]): Promise<Records> {

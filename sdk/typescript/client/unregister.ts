@@ -4,7 +4,7 @@ import type { Driver } from "./driver.ts";
 import type { State } from "./state.ts";
 
 /** A device can remove only its own registration, so this one first takes over those of the other tabs. */
-export async function unregister({ session }: State, driver: Driver, registrations: readonly Command[]): Promise<void> {
+export async function unregister({ session }: State, driver: Driver, registrations: readonly Command[]): Promise<true> {
   const ask = (command: Command): Promise<unknown> => {
     if (session.isStopped) return Promise.reject(new Error("the client has stopped"));
     const answer = new Promise((resolve, reject) => session.calls.add(command, (ok, error) => (ok ? resolve(ok) : reject(error))));
@@ -16,4 +16,5 @@ export async function unregister({ session }: State, driver: Driver, registratio
     await ask(registration).catch((error) => error.code === 400 || Promise.reject(error));
   }
   await ask({ t: "push.unreg" });
+  return true;
 }

@@ -77,6 +77,8 @@ class NativeState extends State {
   /** The preview is written together with what it shows, so it never has a message that was deleted. */
   override changes(): ReturnType<State["changes"]> {
     if (this.local && this.effects.writes.size > 0) this.#writePreview(this.local.nameOf);
+    // The driver reads a file with this method, which React Native's own `Blob` lacks.
+    for (const value of this.effects.writes.values()) if (value instanceof Blob) value.arrayBuffer ??= () => new Response(value).arrayBuffer();
     return super.changes();
   }
 

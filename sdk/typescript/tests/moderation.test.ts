@@ -11,8 +11,8 @@ test("a banned client stops with the server's explanation, and never reconnects"
   bench.state.session.closed(1006);
   bench.state.session.wake();
   bench.pass(3_600_000);
-  const { connection, isBanned } = bench.state.session;
-  assert.deepEqual([connection, isBanned, bench.connects.length], [{ state: "stopped", why: "protocol", message: "the user is banned" }, true, 1]);
+  const { connection, signedOut } = bench.state.session;
+  assert.deepEqual([connection, signedOut === "banned", bench.connects.length], [{ state: "stopped", why: "protocol", message: "the user is banned" }, true, 1]);
 });
 
 test("a rejected message fails with the backend's reason, and is not sent again", async (t) => {
