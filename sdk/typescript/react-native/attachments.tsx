@@ -31,7 +31,7 @@ export function AttachmentView(props: Props): ReactElement {
   if (isImage(file)) return <Photo {...props} />;
   if (renderAudio && mediaKind(file) === "audio") return <View>{renderAudio(file, getUrl)}</View>;
   return (
-    <Pressable role="button" aria-label={strings.openFile(file.name)} onPress={() => attempt(getUrl().then((url) => Linking.openURL(url)))} onLongPress={onLongPress} style={styles.card}>
+    <Pressable role="button" onPress={() => attempt(getUrl().then((url) => Linking.openURL(url)))} onLongPress={onLongPress} style={styles.card}>
       <Icon name="file" color={theme.accent} size={30} />
       <View style={styles.shrink}>
         <Label bold scale={0.92} numberOfLines={1} ellipsizeMode="middle">

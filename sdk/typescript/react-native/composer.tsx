@@ -82,9 +82,9 @@ function Editor({ conv, thread, replyTo, editing, onDone, sources = [], renderId
     field.current?.focus();
   };
   const attach = async (pick: () => Promise<readonly OutgoingFile[]>): Promise<void> => {
-    const all = [...files, ...(await pick())];
-    if (all.length + all.filter(({ thumb }) => thumb).length > FILES_MAX) throw new RangeError(strings.tooManyFiles(FILES_MAX));
-    setFiles(all);
+    const picked = await pick();
+    // Another pick may have ended meanwhile.
+    setFiles((files) => [...files, ...picked]);
   };
   const post = async (body: unknown): Promise<void> => {
     await chat.send(conv, body, { re: replyTo?.cseq ?? thread });
@@ -96,6 +96,7 @@ function Editor({ conv, thread, replyTo, editing, onDone, sources = [], renderId
       await chat.edit(conv, editing.cseq, makeBody(text.trim(), mentions, editing.body), QUEUED);
       return onDone?.();
     }
+    if (files.length + files.filter(({ thumb }) => thumb).length > FILES_MAX) throw new RangeError(strings.tooManyFiles(FILES_MAX));
     // Cleared at once, so that a second tap sends nothing and further typing is not lost.
     change("");
     setFiles([]);

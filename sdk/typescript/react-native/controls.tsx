@@ -43,7 +43,7 @@ export function Icon({ name, color, size = 22, label }: { name: IconName; color:
   const icon = <View aria-hidden>{renderIcon?.(name, color, size) ?? <Text style={{ color, fontSize: size * 0.85 }}>{GLYPHS[name]}</Text>}</View>;
   if (label === undefined) return icon;
   return (
-    <View accessible role="img" aria-label={label}>
+    <View role="img" aria-label={label}>
       {icon}
     </View>
   );

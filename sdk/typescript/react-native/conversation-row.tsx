@@ -29,11 +29,9 @@ export function ConversationRow({ conversation, voice, avatar, typing = [], onPr
   const isFailed = last?.state === "failed";
   const time = last && briefly(last.ts, strings);
   const count = unread > 0 ? strings.unreadCount(unread) : marked && strings.markedUnread;
-  const label = [title, count, mentions && strings.mentioned, muted && strings.muted, isFailed && strings.states.failed, line, time].filter(Boolean).join(", ");
   return (
     <Pressable
       role="button"
-      aria-label={label}
       accessibilityActions={onLongPress && [{ name: "longpress" }]}
       onAccessibilityAction={onLongPress}
       onPress={onPress}
@@ -46,27 +44,27 @@ export function ConversationRow({ conversation, voice, avatar, typing = [], onPr
           <Label bold numberOfLines={1} style={styles.fill}>
             {title}
           </Label>
-          {muted && <Icon name="muted" color={theme.muted} size={16} />}
+          {muted && <Icon name="muted" color={theme.muted} size={16} label={strings.muted} />}
           <Label scale={0.8} color={count && !muted ? theme.accent : theme.muted}>
             {time}
           </Label>
         </View>
         <View style={styles.line}>
-          {isFailed && <Icon name="failed" color={theme.danger} size={16} />}
+          {isFailed && <Icon name="failed" color={theme.danger} size={16} label={strings.states.failed} />}
           <Label scale={0.92} color={typing.length > 0 ? theme.accent : theme.muted} numberOfLines={1} style={styles.fill}>
             {line}
           </Label>
-          {!!mentions && <Badge text="@" color={theme.accent} />}
-          {!!count && <Badge text={unread > COUNT_SHOWN_MAX ? `${COUNT_SHOWN_MAX}+` : `${unread || " "}`} color={muted ? theme.muted : theme.accent} />}
+          {!!mentions && <Badge label={strings.mentioned} text="@" color={theme.accent} />}
+          {!!count && <Badge label={count} text={unread > COUNT_SHOWN_MAX ? `${COUNT_SHOWN_MAX}+` : `${unread || " "}`} color={muted ? theme.muted : theme.accent} />}
         </View>
       </View>
     </Pressable>
   );
 }
 
-function Badge({ text, color }: { text: string; color: string }): ReactElement {
+function Badge({ label, text, color }: { label: string; text: string; color: string }): ReactElement {
   return (
-    <View style={[styles.badge, { backgroundColor: color }]}>
+    <View role="img" aria-label={label} style={[styles.badge, { backgroundColor: color }]}>
       <Label bold scale={0.78} color={useUi().theme.onAccent}>
         {text}
       </Label>

@@ -35,9 +35,8 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
   const isMine = isOwn(message, chat.user);
   const [text, files] = deleted ? ["", []] : [textOf(body), attachmentsOf(body)];
   const sender = senderOf(message, voice);
-  const time = timeOfDay(message.ts, strings);
-  const isEdited = message.rev > 0 && !deleted;
-  const details = [strings.messageActions, sender, time, isEdited && strings.edited, message.exp && strings.disappears, isMine && strings.states[state]];
+  const time = (message.rev > 0 && !deleted ? `${strings.edited} ` : "") + timeOfDay(message.ts, strings);
+  const details = [strings.messageActions, sender, time, message.exp && strings.disappears, isMine && strings.states[state]];
   const openMenu = (): void => ui.showSheet(messageMenu(chat, ui, conv, message, props));
   const look = { backgroundColor: isMine ? theme.ownBubble : theme.bubble, borderRadius: theme.radius };
   return (
@@ -71,7 +70,7 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
           <Pressable role="button" aria-label={details.filter(Boolean).join(", ")} hitSlop={12} onPress={openMenu} onLongPress={openMenu} style={styles.details}>
             {message.exp !== undefined && <Icon name="timer" color={theme.muted} size={13} />}
             <Label scale={0.72} color={theme.muted}>
-              {isEdited ? `${strings.edited} ${time}` : time}
+              {time}
             </Label>
             {isMine && <Icon name={state} color={state === "read" ? theme.accent : state === "failed" ? theme.danger : theme.muted} size={15} />}
           </Pressable>

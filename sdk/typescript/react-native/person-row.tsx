@@ -18,7 +18,7 @@ export function PersonRow({ user, note, isOnline, onPress }: PersonRowProps): Re
   const name = useNames()(user);
   const details = [name !== user && user, note, isOnline && strings.online].filter(Boolean).join(" · ");
   return (
-    <Pressable role="button" aria-label={details ? `${name}, ${details}` : name} onPress={onPress} style={({ pressed }) => [styles.row, pressed && { backgroundColor: theme.field }]}>
+    <Pressable role="button" onPress={onPress} style={({ pressed }) => [styles.row, pressed && { backgroundColor: theme.field }]}>
       <Avatar place={directWith(user)} size={40} isOnline={isOnline} />
       <View style={styles.lines}>
         <Label numberOfLines={1}>{name}</Label>

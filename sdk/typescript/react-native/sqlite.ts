@@ -31,7 +31,11 @@ CREATE TABLE IF NOT EXISTS chatcells (key TEXT PRIMARY KEY, json TEXT, bytes BLO
 
 /** The store owns the connection, and closes it. Values are JSON, or an `ArrayBuffer`. */
 export async function sqliteStore(db: SqliteDatabase): Promise<SqliteStore> {
-  await db.execAsync(SETUP);
+  await db.execAsync(SETUP).catch(async (error) => {
+    // An app cannot delete a damaged database that is still open.
+    await db.closeAsync();
+    throw error;
+  });
   let previous: Promise<unknown> = Promise.resolve();
   /** One at a time, because a connection has one transaction. */
   function inTurn<T>(work: () => Promise<T>): Promise<T> {

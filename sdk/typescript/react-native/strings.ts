@@ -70,7 +70,6 @@ export const english = {
   cancelSending: "Cancel sending",
   photo: (name: string): string => `Photo ${name}`,
   photoUnavailable: "The photo is not available.",
-  openFile: (name: string): string => `Open ${name}`,
   fileSize: (bytes: number): string => fileSize(bytes),
   fileNotSent: "The file has not been sent yet.",
 

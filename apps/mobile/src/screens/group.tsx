@@ -1,0 +1,29 @@
+/** A group's members, and what its admins can change. */
+import { useChat, useConversation } from "chatcells/react";
+import { Button, Field, MemberList, QUEUED, useUi } from "chatcells/react-native";
+import { may } from "chatcells/ui";
+import { type ReactElement, useState } from "react";
+import { View } from "react-native";
+import type { Navigation } from "../routes";
+import { GROUP_NAME_LEN_MAX } from "./people";
+import { Screen } from "./screen";
+
+export function GroupScreen({ conv, navigation }: { conv: string; navigation: Navigation }): ReactElement {
+  const [chat, { showSheet, attempt }, conversation] = [useChat(), useUi(), useConversation(conv)];
+  const [typed, setTyped] = useState<string>();
+  const name = typed?.trim();
+  const leave = { label: "Leave", isDestructive: true, run: () => chat.leave(conv, QUEUED).then(navigation.home) };
+  const header = (
+    <View style={{ gap: 8, padding: 16 }}>
+      {may(chat, conv, "rename") && <Field label="Group name" maxLength={GROUP_NAME_LEN_MAX} value={typed ?? conversation?.name ?? ""} onChangeText={setTyped} />}
+      {!!name && name !== conversation?.name && <Button label="Rename" onPress={() => attempt(chat.rename(conv, name, QUEUED))} />}
+      {may(chat, conv, "addMembers") && <Button kind="plain" label="Add members" onPress={() => navigation.push({ screen: "add-members", conv })} />}
+      <Button kind="danger" label="Leave the group" onPress={() => showSheet({ title: "Only an admin can add you again.", actions: [leave] })} />
+    </View>
+  );
+  return (
+    <Screen title={conversation?.name ?? "Group"} onBack={navigation.back}>
+      <MemberList conv={conv} header={header} onOpen={navigation.open} />
+    </Screen>
+  );
+}
