@@ -35,7 +35,7 @@ async function startPushes() {
 }
 
 async function runJest(report) {
-  const [code] = await once(spawn(process.execPath, ["node_modules/jest/bin/jest.js", "--runInBand", "--verbose", "--json", "--outputFile", report], { stdio: "inherit", signal: stopping.signal }), "exit");
+  const [code] = await once(spawn(process.execPath, ["node_modules/jest/bin/jest.js", "--runInBand", "--forceExit", "--verbose", "--json", "--outputFile", report], { stdio: "inherit", signal: stopping.signal }), "exit");
   const { numPassedTests, numFailedTests } = JSON.parse(await readFile(report, "utf8"));
   count.passed += numPassedTests;
   count.failed += numFailedTests || Number(code !== 0);

@@ -1,5 +1,5 @@
 /** Plays a video or an audio file in a message, with the browser's own controls. The browser seeks with range requests. */
-import { type Attachment, type MediaKind } from "chatcells/ui";
+import type { Attachment, MediaKind } from "chatcells/ui";
 import { h } from "./dom.ts";
 
 export class Player {

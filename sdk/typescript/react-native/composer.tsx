@@ -118,7 +118,7 @@ function Editor({ conv, thread, replyTo, editing, onDone, sources = [], renderId
         <Strip title={editing ? strings.editing : strings.replyingTo(senderOf(subject, voice))} text={lineOf(subject, strings)} closeLabel={strings.cancel} onClose={() => onDone?.()} />
       )}
       {files.map((file, at) => (
-        // Two files can have the same name, and a strip has no state.
+        // biome-ignore lint/suspicious/noArrayIndexKey: two files can have the same name, and a strip has no state
         <Strip key={at} title={file.name} text={strings.fileSize(file.id.size)} closeLabel={strings.removeFile(file.name)} onClose={() => setFiles(files.filter((one) => one !== file))} />
       ))}
       <View style={styles.bar}>

@@ -55,7 +55,7 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
           </Pressable>
         )}
         {files.map((file, at) => (
-          // A file's ID changes when it has been uploaded.
+          // biome-ignore lint/suspicious/noArrayIndexKey: a file's ID changes when it has been uploaded
           <AttachmentView key={at} conv={conv} file={file} onLongPress={openMenu} />
         ))}
         <View style={styles.body}>

@@ -37,7 +37,7 @@ function List({ conv, onReply, onEdit, onOpenThread }: MessageListProps): ReactE
   const [skips, setSkips] = useState(0);
   // After a snapshot or a skip, the list has only its newest messages again.
   useEffect(() => chat.listen(({ kind }) => (kind === "skipped" || kind === "connection") && setSkips((count) => count + 1)), [chat]);
-  // A new function restarts the pager.
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a new function restarts the pager
   const pager = usePager(useCallback(() => loadOlder(), [loadOlder, skips]));
   const { loadMore, error, state } = pager;
   const isShort = messages.length < MESSAGES_MIN;
