@@ -7,7 +7,9 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
+use icu_normalizer::ComposingNormalizerBorrowed;
 use operator_terminal::amount;
+use serde_json::value::RawValue;
 use zip::ZipArchive;
 
 use crate::Error;
@@ -28,7 +30,14 @@ const EXPANDED_LEN_FREE: u64 = 256 << 20;
 const FILES_MAX: usize = 2_000_000;
 
 /// Levels of folders that are searched. It also ends a loop of symbolic links.
-const DEPTH_MAX: usize = 4;
+const DEPTH_MAX: usize = 6;
+
+/// Messages, attached files and reactions. Each takes a few hundred bytes of memory.
+const RECORDS_MAX: usize = 100_000_000;
+
+/// A zip file may have this many, or one for every few of its bytes.
+const RECORDS_FREE: usize = 500_000;
+const ZIPPED_RECORD_LEN_MIN: u64 = 4;
 
 #[derive(Debug, Default)]
 pub(crate) struct Archive {
@@ -38,6 +47,8 @@ pub(crate) struct Archive {
     files: BTreeMap<String, Entry>,
     /// Files that can only be attachments.
     others: BTreeMap<String, Entry>,
+    /// A name that two files have after normalization.
+    ambiguous: Option<String>,
     /// Canonical paths. An attachment on disk must be in one of these folders, also after its symbolic links are resolved.
     roots: Vec<PathBuf>,
     /// The zip entries that are attached to a message, and the sum of their sizes.
@@ -46,6 +57,8 @@ pub(crate) struct Archive {
     expanded_len_max: u64,
     total_len_max: u64,
     total_len: u64,
+    records_max: usize,
+    records: usize,
 }
 
 #[derive(Debug)]
@@ -57,18 +70,20 @@ enum Entry {
 impl Archive {
     pub(crate) fn open(path: &Path) -> Result<Self, Error> {
         let failed = |error| Error::Read(path.to_owned(), error);
-        let mut archive = Self { path: path.to_owned(), total_len_max: TOTAL_LEN_MAX, ..Self::default() };
+        let mut archive =
+            Self { path: path.to_owned(), total_len_max: TOTAL_LEN_MAX, records_max: RECORDS_MAX, ..Self::default() };
         let metadata = fs::metadata(path).map_err(failed)?;
         if metadata.is_dir() {
             archive.roots.push(path.canonicalize().map_err(failed)?);
             archive.list_folder(path, "", DEPTH_MAX)?;
-        } else if metadata.is_file() && is_zip(path).map_err(failed)? {
+        } else if is_zip(path).map_err(failed)? {
             archive.list_zip().map_err(|error| Error::Zip(path.to_owned(), error))?;
+            archive.records_max = ((metadata.len() / ZIPPED_RECORD_LEN_MIN) as usize).clamp(RECORDS_FREE, RECORDS_MAX);
             archive.expanded_len_max = metadata.len().saturating_mul(EXPANSION_MAX).max(EXPANDED_LEN_FREE);
             archive.total_len_max = archive.expanded_len_max.min(TOTAL_LEN_MAX);
         } else {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            archive.files.insert(name, Entry::Plain(path.to_owned()));
+            archive.files.insert(normalized(&name), Entry::Plain(path.to_owned()));
         }
         archive.check_count()?;
         Ok(archive)
@@ -110,10 +125,18 @@ impl Archive {
 
     fn add(&mut self, name: String, entry: Entry) {
         let listing = if is_wanted(&name) { &mut self.files } else { &mut self.others };
-        listing.insert(name, entry);
+        if listing.insert(normalized(&name), entry).is_some() && !is_hidden(&name) {
+            self.ambiguous = Some(name);
+        }
     }
 
     fn check_count(&self) -> Result<(), Error> {
+        if let Some(file) = self.ambiguous.clone() {
+            return Err(Error::File {
+                file,
+                why: "two files have this name, in different forms of Unicode; remove one".to_owned(),
+            });
+        }
         if self.files.len().max(self.others.len()) > FILES_MAX {
             let why = format!("an export can have at most {FILES_MAX} JSON files, and as many other files");
             return Err(Error::File { file: self.path.display().to_string(), why });
@@ -157,9 +180,32 @@ impl Archive {
         Ok(read.map(|_| bytes).map_err(|error| error.to_string()))
     }
 
+    /// The elements of a list. Beyond the export's limit some are missing, and [`Self::check_records`] fails.
+    pub(crate) fn records<'a>(&mut self, list: &'a RawValue) -> Result<Vec<&'a RawValue>, String> {
+        let records = crate::json::elements(list, (self.records_max + 1).saturating_sub(self.records))?;
+        self.records += records.len();
+        Ok(records)
+    }
+
+    /// Counts the parts of a record.
+    pub(crate) fn count_records(&mut self, count: usize) -> Result<(), String> {
+        self.records += count;
+        self.check_records().map_err(|error| error.to_string())
+    }
+
+    pub(crate) fn check_records(&self) -> Result<(), Error> {
+        if self.records <= self.records_max {
+            return Ok(());
+        }
+        let advice =
+            if self.records_max < RECORDS_MAX { "if you trust it, unpack it" } else { "export a shorter period" };
+        let why = format!("this export can have at most {} messages, files and reactions; {advice}", self.records_max);
+        Err(Error::File { file: self.path.display().to_string(), why })
+    }
+
     fn reader(&mut self, name: &str) -> io::Result<(u64, Box<dyn Read + '_>)> {
         match (self.files.get(name).or(self.others.get(name)), &mut self.zip) {
-            (Some(Entry::Plain(path)), _) => Ok((fs::metadata(path)?.len(), Box::new(File::open(path)?))),
+            (Some(Entry::Plain(path)), _) => Ok((fs::metadata(path)?.len(), Box::new(open_regular(path)?))),
             (Some(Entry::Zipped(index)), Some(zip)) => {
                 let file = zip.by_index(*index)?;
                 Ok((file.size(), Box::new(file)))
@@ -189,9 +235,19 @@ pub(crate) fn split(name: &str) -> (&str, &str) {
     name.split_at(name.rfind('/').map_or(0, |slash| slash + 1))
 }
 
+/// macOS decomposes the names of files.
+pub(crate) fn normalized(name: &str) -> String {
+    ComposingNormalizerBorrowed::new_nfc().normalize(name).into_owned()
+}
+
+/// Opening or reading a pipe or a device might never end.
+pub(crate) fn open_regular(path: &Path) -> io::Result<File> {
+    if fs::metadata(path)?.is_file() { File::open(path) } else { Err(io::Error::other("it is not a regular file")) }
+}
+
 fn is_zip(path: &Path) -> io::Result<bool> {
     let mut start = Vec::new();
-    File::open(path)?.take(2).read_to_end(&mut start)?;
+    open_regular(path)?.take(2).read_to_end(&mut start)?;
     Ok(start == b"PK")
 }
 

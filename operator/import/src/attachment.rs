@@ -50,7 +50,10 @@ impl Attachment {
     }
 }
 
-/// Stands for a file that is not imported, in a message that has no text.
-pub(crate) fn placeholder(name: &str) -> String {
-    format!("[file: {name}]")
+/// Adds a line for each file that is not imported.
+pub(crate) fn with_placeholders<'a>(text: String, names: impl IntoIterator<Item = &'a str>) -> String {
+    let text = if text.trim().is_empty() { String::new() } else { text };
+    names
+        .into_iter()
+        .fold(text, |text, name| format!("{text}{}[file: {name}]", if text.is_empty() { "" } else { "\n" }))
 }

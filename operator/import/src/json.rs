@@ -1,8 +1,12 @@
 //! Parses the JSON of exports, with errors that name the field.
 
-use serde::Deserialize;
+use serde::de::{SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use serde_json::value::RawValue;
+
+/// Parsed, a record can take a hundred times as much.
+const RECORD_LEN_MAX: usize = 2 << 20;
 
 /// Parses a whole file, which may start with a byte order mark.
 pub(crate) fn file<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
@@ -13,8 +17,34 @@ pub(crate) fn file<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String>
     serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| error.to_string())
 }
 
+/// The first `len_max` elements of a list, unparsed.
+pub(crate) fn elements(list: &RawValue, len_max: usize) -> Result<Vec<&RawValue>, String> {
+    struct First(usize);
+    impl<'a> Visitor<'a> for First {
+        type Value = Vec<&'a RawValue>;
+
+        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("a list")
+        }
+
+        fn visit_seq<A: SeqAccess<'a>>(self, mut list: A) -> Result<Self::Value, A::Error> {
+            let mut first = Vec::new();
+            while let Some(element) = list.next_element::<&RawValue>()? {
+                first.extend((first.len() < self.0).then_some(element));
+            }
+            Ok(first)
+        }
+    }
+    serde_json::Deserializer::from_str(list.get()).deserialize_seq(First(len_max)).map_err(|error| error.to_string())
+}
+
 /// Parses one element of a list, so that a malformed one does not hide the others.
 pub(crate) fn record<'a, T: Deserialize<'a>>(raw: &'a RawValue) -> Result<T, String> {
+    if raw.get().len() > RECORD_LEN_MAX { Err("a record can have at most 2 MiB".to_owned()) } else { object(raw) }
+}
+
+/// Like [`record`], for an object of any size whose large fields stay unparsed.
+pub(crate) fn object<'a, T: Deserialize<'a>>(raw: &'a RawValue) -> Result<T, String> {
     if !raw.get().starts_with('{') {
         return Err("expected a JSON object".to_owned());
     }

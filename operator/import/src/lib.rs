@@ -23,6 +23,6 @@ mod user_ids;
 pub use api::{Api, read_key};
 pub use error::Error;
 pub use export::Export;
-pub use options::{Format, Options};
+pub use options::{Format, History, Options};
 pub use report::Report;
 pub use upload::{dry_run, upload};

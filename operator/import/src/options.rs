@@ -23,6 +23,12 @@ pub struct Options {
     /// Import conversations without their unreadable records, which cannot be added later [default: leave such conversations out]
     #[arg(long)]
     pub skip_unreadable: bool,
+    /// Exit with 0 even if history is left out, such as messages beyond retention
+    #[arg(long)]
+    pub accept_loss: bool,
+    /// What later members of a new group can read [default: as in the source]
+    #[arg(long, value_enum)]
+    pub history: Option<History>,
     /// Telegram: the id of the account that made the export, such as user123, if the export does not show it
     #[arg(long, value_name = "ID")]
     pub account: Option<String>,
@@ -37,6 +43,14 @@ pub enum Format {
     Slack,
     /// A JSON export of one chat or a whole account, from Telegram Desktop
     Telegram,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum History {
+    /// The messages since they joined
+    Join,
+    /// All messages
+    All,
 }
 
 fn utc_offset(text: &str) -> Result<Offset, String> {

@@ -8,8 +8,11 @@ use operator_terminal::amount::{bytes, counted};
 use operator_terminal::table::align;
 use serde::{Serialize, Serializer};
 
-/// Unreadable records that the text lists. The JSON has all of them.
+/// Unreadable records that the text lists.
 const UNREADABLE_SHOWN_MAX: usize = 50;
+
+/// Records that the JSON lists for each reason, and unreadable ones.
+const LISTED_MAX: usize = 10_000;
 
 /// A location in the export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -49,7 +52,11 @@ fn as_str<S: Serializer>(text: &Arc<str>, serializer: S) -> Result<S::Ok, S::Err
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Reason {
     BeyondRetention,
+    TooLate,
     Future,
+    Unsupported,
+    NotExported,
+    Pin,
     TooLong,
     ThirdParty,
     NoText,
@@ -66,12 +73,18 @@ pub(crate) enum Reason {
     EditHistory,
     Duplicate,
     Unlisted,
+    OtherFile,
 }
 
 impl Reason {
     const fn text(self) -> &'static str {
         match self {
             Self::BeyondRetention => "message is beyond the cluster's retention",
+            Self::TooLate => "message is older than what the conversation already has",
+            Self::Unsupported => "message has content of an unknown kind",
+            Self::NotExported => "the exporting program left out the message's content",
+            Self::Pin => "pin beyond the newest 50, or of a message that is gone",
+            Self::OtherFile => "file is not a day of messages, such as a canvas",
             Self::Future => "message is dated in the future",
             Self::TooLong => "message is too long (over 64 KiB)",
             Self::ThirdParty => "third sender in a direct conversation",
@@ -88,15 +101,29 @@ impl Reason {
             Self::Deleted => "deleted message",
             Self::EditHistory => "record of an edit",
             Self::Duplicate => "duplicate of another record",
-            Self::Unlisted => "file is not a day of a listed conversation",
+            Self::Unlisted => "day of messages whose folder matches no listed conversation",
+        }
+    }
+
+    /// Whether the export has history that the cluster then lacks.
+    const fn is_loss(self) -> bool {
+        use Reason::*;
+        match self {
+            BeyondRetention | TooLate | Future | Unsupported | TooLong | ThirdParty | Unlisted | FileTooLarge
+            | FileSurplus | FilesDisabled => true,
+            NotExported | Pin | NoText | File | FileOutside | FileEmpty | FileUnreadable | Reactions | Service
+            | Deleted | EditHistory | Duplicate | OtherFile => false,
         }
     }
 }
 
 #[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct Notes {
     pub(crate) skipped: BTreeMap<Reason, Vec<Location>>,
+    pub(crate) skipped_counts: BTreeMap<Reason, usize>,
     pub(crate) unreadable: Vec<Unreadable>,
+    pub(crate) unreadable_count: usize,
     pub(crate) warnings: Vec<String>,
 }
 
@@ -109,12 +136,21 @@ pub(crate) struct Unreadable {
 
 impl Notes {
     pub(crate) fn skip(&mut self, reason: Reason, location: &Location) {
-        self.skipped.entry(reason).or_default().push(location.clone());
+        let listed = self.skipped.entry(reason).or_default();
+        listed.extend((listed.len() < LISTED_MAX).then(|| location.clone()));
+        *self.skipped_counts.entry(reason).or_default() += 1;
     }
 
     /// Notes the error, if there is one.
     pub(crate) fn readable<T>(&mut self, location: &Location, read: Result<T, String>) -> Option<T> {
-        read.map_err(|error| self.unreadable.push(Unreadable { location: location.clone(), error })).ok()
+        let note = |mut error: String| {
+            // It can quote a value of any length.
+            error = error.chars().take(300).collect();
+            self.unreadable
+                .extend((self.unreadable_count < LISTED_MAX).then(|| Unreadable { location: location.clone(), error }));
+            self.unreadable_count += 1;
+        };
+        read.map_err(note).ok()
     }
 }
 
@@ -150,12 +186,11 @@ pub(crate) struct ChatReport {
     pub(crate) file_bytes: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) error: Option<String>,
-    /// The indexes of the messages that are beyond retention.
     #[serde(skip)]
-    pub(crate) too_old: Vec<usize>,
-    /// Files that are in the export but were not attached, each with the index of its message.
+    pub(crate) warning: Option<String>,
+    /// Messages, files and pins that the cluster did not get, each with the index of its message.
     #[serde(skip)]
-    pub(crate) skipped_files: Vec<(usize, Reason)>,
+    pub(crate) skipped: Vec<(usize, Reason)>,
 }
 
 impl ChatReport {
@@ -163,16 +198,21 @@ impl ChatReport {
     pub(crate) fn count_file(&mut self, index: usize, outcome: Result<u64, Reason>) {
         match outcome {
             Ok(size) => (self.files, self.file_bytes) = (self.files + 1, self.file_bytes + size),
-            Err(reason) => self.skipped_files.push((index, reason)),
+            Err(reason) => self.skipped.push((index, reason)),
         }
     }
 }
 
 impl Report {
-    /// Whether no conversation has failed and, unless that was waived, every record was readable.
+    /// Whether no conversation has failed and, unless that was waived, every record was readable and no history is left out.
     pub fn is_complete(&self, options: &crate::Options) -> bool {
         self.conversations.iter().all(|chat| chat.error.is_none())
             && (options.skip_unreadable || self.notes.unreadable.is_empty())
+            && (options.accept_loss || !self.has_loss())
+    }
+
+    fn has_loss(&self) -> bool {
+        self.notes.skipped.keys().any(|reason| reason.is_loss())
     }
 
     /// The text for a terminal. Control characters from the export are replaced.
@@ -198,23 +238,31 @@ impl Report {
             }
         };
         let skipped = |(reason, places): (&Reason, &Vec<Location>)| {
-            [places.len().to_string(), reason.text().to_owned(), format!("first: {}", places[0])]
+            let mark = if reason.is_loss() { "! " } else { "" };
+            [
+                self.notes.skipped_counts[reason].to_string(),
+                format!("{mark}{}", reason.text()),
+                format!("first: {}", places[0]),
+            ]
         };
-        section(
-            "Skipped (-o json lists every record):",
-            align(&Vec::from_iter(self.notes.skipped.iter().map(skipped))),
-        );
+        section("Skipped (-o json lists the records):", align(&Vec::from_iter(self.notes.skipped.iter().map(skipped))));
         section("Warnings:", self.notes.warnings.clone());
         section("Unreadable:", self.unreadable_lines());
         let failed = |chat: &ChatReport| Some(format!("{}: {}", chat.name, chat.error.as_ref()?));
         section("Failed:", self.conversations.iter().filter_map(failed).collect());
+        if self.has_loss() {
+            lines.extend([
+                String::new(),
+                "History marked with ! is left out. The exit code is 1 unless you pass --accept-loss.".to_owned(),
+            ]);
+        }
         lines
     }
 
     fn unreadable_lines(&self) -> Vec<String> {
         let all = &self.notes.unreadable;
         let shown = all.iter().take(UNREADABLE_SHOWN_MAX).map(|it| format!("{}: {}", it.location, it.error));
-        let rest = all.len().saturating_sub(UNREADABLE_SHOWN_MAX);
-        shown.chain((rest > 0).then(|| format!("and {rest} more, which -o json lists"))).collect()
+        let rest = self.notes.unreadable_count.saturating_sub(UNREADABLE_SHOWN_MAX);
+        shown.chain((rest > 0).then(|| format!("and {rest} more; see -o json"))).collect()
     }
 }

@@ -4,8 +4,9 @@ mod message;
 mod people;
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use cell_types::GroupHistory;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use uuid::Uuid;
@@ -13,7 +14,7 @@ use uuid::Uuid;
 use self::message::Record;
 use self::people::People;
 use crate::archive::{Archive, split};
-use crate::export::{Export, Group, Kind};
+use crate::export::{Draft, Export, Group, Kind};
 use crate::json::{self, Scalar};
 use crate::report::Location;
 use crate::user_ids::UserIds;
@@ -44,7 +45,7 @@ struct Owner {
 #[derive(Deserialize)]
 struct ChatList<'a> {
     #[serde(borrow)]
-    list: Vec<&'a RawValue>,
+    list: &'a RawValue,
 }
 
 #[derive(Deserialize)]
@@ -56,7 +57,17 @@ struct Chat<'a> {
     #[serde(rename = "type")]
     kind: Option<String>,
     #[serde(borrow)]
-    messages: Vec<&'a RawValue>,
+    messages: &'a RawValue,
+}
+
+/// A chat whose users are not settled yet, because a later chat may show who has made the export.
+struct Read<'a> {
+    location: Location,
+    chat: Chat<'a>,
+    membership: Membership,
+    people: People,
+    drafts: Vec<Draft>,
+    is_incomplete: bool,
 }
 
 struct Reader<'a> {
@@ -72,7 +83,7 @@ struct Reader<'a> {
     export: Export,
 }
 
-pub(crate) fn read(archive: &mut Archive, ids: &UserIds, options: &Options) -> Result<Export, Error> {
+pub(crate) fn read(archive: &mut Archive, ids: &UserIds, options: &Options, export: Export) -> Result<Export, Error> {
     let name = find_file(archive).ok_or_else(|| Error::NotAnExport {
         path: options.path.clone(),
         expected: "Telegram export: expected exactly one result.json; export as JSON, not as HTML",
@@ -85,22 +96,25 @@ pub(crate) fn read(archive: &mut Archive, ids: &UserIds, options: &Options) -> R
     let given = options.account.clone().map(|id| people::peer_id(&Scalar::Text(id)));
     archive.include_siblings(&MEDIA_FOLDERS)?;
     let folder = split(&name).0;
-    let mut reader =
-        Reader { archive, folder, ids, options, account: given.or(owner), local_times: 0, export: Export::default() };
-    let file = Location::of(&name);
+    let mut reader = Reader { archive, folder, ids, options, account: given.or(owner), local_times: 0, export };
+    let (file, mut all) = (Location::of(&name), Vec::new());
     if account.chats.is_none() && account.left_chats.is_none() {
-        reader.add_chat(&file, &json::file(&bytes).map_err(failed)?, Membership::Current);
+        all.push(reader.read_chat(&file, json::file(&bytes).map_err(failed)?, Membership::Current).map_err(failed)?);
     }
     let lists =
         [("chats.list", account.chats, Membership::Current), ("left_chats.list", account.left_chats, Membership::Left)];
     for (field, chats, membership) in lists {
-        for (index, raw) in chats.iter().flat_map(|chats| &chats.list).enumerate() {
+        let Some(chats) = chats else { continue };
+        for (index, raw) in reader.archive.records(chats.list).map_err(failed)?.into_iter().enumerate() {
             let location = file.at(field, index);
-            if let Some(chat) = reader.export.notes.readable(&location, json::record(raw)) {
-                reader.add_chat(&location, &chat, membership);
-            }
+            let read = json::object(raw).and_then(|chat| reader.read_chat(&location, chat, membership));
+            all.extend(reader.export.notes.readable(&location, read));
         }
     }
+    if reader.account.is_none() && all.len() > 1 {
+        reader.account = all.iter().find_map(|read| read.people.account(&read.chat));
+    }
+    all.into_iter().for_each(|read| reader.add_chat(read));
     if reader.local_times > 0 && options.utc_offset.is_none() {
         let count = reader.local_times;
         let warning = format!("{name}: UTC is assumed for messages without date_unixtime ({count}); see --utc-offset");
@@ -144,14 +158,23 @@ fn repair_escapes(bytes: &[u8]) -> Cow<'_, [u8]> {
 }
 
 impl Reader<'_> {
-    fn add_chat(&mut self, location: &Location, chat: &Chat<'_>, membership: Membership) {
-        let unreadable = self.export.notes.unreadable.len();
-        let mut records: Vec<(Location, Record)> = Vec::with_capacity(chat.messages.len());
-        for (index, raw) in chat.messages.iter().enumerate() {
+    fn read_chat<'c>(
+        &mut self,
+        location: &Location,
+        chat: Chat<'c>,
+        membership: Membership,
+    ) -> Result<Read<'c>, String> {
+        let unreadable = self.export.notes.unreadable_count;
+        let (messages, mut records) = (self.archive.records(chat.messages)?, Vec::<(Location, Record)>::new());
+        self.archive.count_records(0)?;
+        for (index, raw) in messages.into_iter().enumerate() {
             let location = location.at("messages", index);
-            records.extend(self.export.notes.readable(&location, json::record(raw)).map(|record| (location, record)));
+            let record = json::record::<Record>(raw)
+                .and_then(|record| self.archive.count_records(record.parts()).map(|()| record));
+            records.extend(self.export.notes.readable(&location, record).map(|record| (location, record)));
         }
-        let mut people = People::of(chat, records.iter().map(|(_, record)| record));
+        let pins: BTreeSet<_> = records.iter().filter_map(|(_, record)| record.pinned()).collect();
+        let mut people = People::of(&chat, records.iter().map(|(_, record)| record));
         if let (Some(name), Ok(user)) = (&chat.name, self.ids.user(&people.identify(None, None)))
             && (chat.peer().is_some() || chat.is_channel())
         {
@@ -162,9 +185,14 @@ impl Reader<'_> {
             let draft = self.draft(&location, record, &mut people);
             drafts.extend(self.export.notes.readable(&location, draft).flatten());
         }
-        let is_incomplete = self.export.notes.unreadable.len() > unreadable;
-        let kind = self.kind(chat, &people, membership);
-        if let Some(kind) = self.export.notes.readable(location, kind) {
+        drafts.iter_mut().for_each(|draft| draft.is_pinned = draft.id.as_ref().is_some_and(|id| pins.contains(id)));
+        let is_incomplete = self.export.notes.unreadable_count > unreadable;
+        Ok(Read { location: location.clone(), chat, membership, people, drafts, is_incomplete })
+    }
+
+    fn add_chat(&mut self, Read { location, chat, membership, people, drafts, is_incomplete }: Read<'_>) {
+        let kind = self.kind(&chat, &people, membership);
+        if let Some(kind) = self.export.notes.readable(&location, kind) {
             let name = json::first([&chat.name, &chat.kind]).unwrap_or_default();
             self.export.add_chat(name, kind, drafts, is_incomplete);
         }
@@ -189,7 +217,17 @@ impl Reader<'_> {
             }
             _ => chat.id(),
         };
-        Ok(Kind::Group(Group { key: self.ids.group_key("telegram", &id), owner: None, members }))
+        let creator = people.creator.as_ref().map(|id| self.ids.user(id)).transpose()?;
+        let shows_past = chat.is_channel() || chat.kind.as_deref().is_some_and(|kind| kind.ends_with("supergroup"));
+        Ok(Kind::Group(Group {
+            key: self.ids.group_key("telegram", &id),
+            owner: creator.filter(|creator| members.contains(creator)),
+            members,
+            is_closed: false,
+            history: if shows_past { GroupHistory::All } else { GroupHistory::Join },
+            is_archived: false,
+            data: BTreeMap::new(),
+        }))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Reads the exports in `fixtures/`, and damaged or repackaged copies of them.
 
+mod content;
 mod files;
 mod refusals;
 
@@ -13,6 +14,7 @@ use serde_json::{Value, json};
 use zip::write::SimpleFileOptions;
 
 use crate::export::Kind;
+use crate::upload::resume::Position;
 use crate::{Error, Export, Options, dry_run};
 
 /// A month after the fixtures' messages.
@@ -29,7 +31,7 @@ fn fixture(name: &str) -> PathBuf {
 }
 
 fn read(format: &str, path: &Path, flags: &[&str]) -> Result<Export, Error> {
-    Export::read(&Line::parse_from([&["import", format, path.to_str().unwrap()], flags].concat()).options)
+    Export::read(&Line::parse_from([&["import", format, path.to_str().unwrap()], flags].concat()).options, NOW)
 }
 
 /// Reads a zip file with these entries.
@@ -49,6 +51,11 @@ fn read_channel(day: &[u8], flags: &[&str]) -> Export {
     read_zip("slack", &[("channels.json", channels), ("c/2026-01-01.json", day)], flags).unwrap()
 }
 
+pub(crate) fn telegram_chat(messages: Value) -> Export {
+    let chat = json!({"id": 5, "name": "Club", "type": "private_supergroup", "messages": messages});
+    read_zip("telegram", &[("result.json", chat.to_string().as_bytes())], &[]).unwrap()
+}
+
 /// A line for each chat, and one for each of its messages.
 fn outline(export: &Export) -> Vec<String> {
     let mut lines = Vec::new();
@@ -62,8 +69,8 @@ fn outline(export: &Export) -> Vec<String> {
                 format!("{} ({}): {members} / {owner}", chat.name, group.key).trim_end().to_owned()
             }
         });
-        for message in &chat.messages {
-            let re = message.re.map(|index| format!(" re {index}")).unwrap_or_default();
+        for (message, re) in chat.messages.iter().zip(Position::default().replies(&chat.messages)) {
+            let re = re.map(|cseq| format!(" re {}", cseq - 1)).unwrap_or_default();
             let reactions = message.reactions.iter().map(|(user, key)| format!(" {key}{user}"));
             lines.push(format!("  {}{re}: {}{}", message.from, message.text, reactions.collect::<Vec<_>>().concat()));
         }
@@ -72,7 +79,7 @@ fn outline(export: &Export) -> Vec<String> {
 }
 
 fn report(export: Export) -> Value {
-    json!(dry_run(export, NOW))
+    json!(dry_run(export))
 }
 
 fn skipped(report: &Value) -> Value {
@@ -108,10 +115,8 @@ fn a_slack_export_yields_its_conversations_and_profiles() {
     });
     assert_eq!(json!(export.profiles), profiles);
     let report = report(export);
-    let expected =
-        json!({"service": 1, "deleted": 1, "editHistory": 1, "noText": 1, "file": 1, "thirdParty": 1, "unlisted": 2});
+    let expected = json!({"service": 1, "deleted": 1, "editHistory": 1, "noText": 1, "file": 1, "otherFile": 1});
     assert_eq!(skipped(&report), expected);
-    assert_eq!(report["skipped"]["thirdParty"], json!([{"file": "D1/2026-01-01.json", "record": ".[1]"}]));
 }
 
 #[test]
@@ -127,7 +132,8 @@ fn a_telegram_account_yields_its_chats() {
         "  user2 re 0: Schön",
         "  user2: No id and no Unix time",
         "  user4: [file: photo]",
-        "  user3: 🙂",
+        "  user3: 🙂\n[file: s.webp]",
+        "  user3: Location: 1.5, 2.5",
         "News (telegram-9): channel9 /",
         "  channel9: Tea?\n- Yes\n- No",
     ];
@@ -136,8 +142,8 @@ fn a_telegram_account_yields_its_chats() {
     let names = json!(export.profiles);
     assert_eq!([&names["user4"]["name"], &names["channel9"]["name"]], ["Deleted Account", "News"]);
     let report = report(export);
-    assert_eq!(skipped(&report), json!({"service": 2, "file": 2, "noText": 1, "reactions": 1}));
-    assert_eq!(report["skipped"]["noText"][0]["record"], ".chats.list[2].messages[6]");
+    assert_eq!(skipped(&report), json!({"service": 2, "file": 2, "reactions": 1}));
+    assert_eq!(report["skipped"]["service"][1]["record"], ".chats.list[2].messages[7]");
     assert_eq!(report["warnings"], json!([]));
 }
 
@@ -252,6 +258,6 @@ fn a_zip_that_expands_too_much_is_refused() {
 #[test]
 fn control_characters_of_an_export_do_not_reach_the_terminal() {
     let export = read_zip("slack", &[("channels.json", b"[]"), ("\x1b[2J/x.json", b"[]")], &[]).unwrap();
-    let text = dry_run(export, NOW).lines().concat();
+    let text = dry_run(export).lines().concat();
     assert!(text.contains("[2J/x.json") && !text.contains('\x1b'), "{text:?}");
 }

@@ -4,13 +4,14 @@ mod batch;
 mod chat;
 mod files;
 mod group;
-mod resume;
+pub(crate) mod resume;
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::time::Duration;
 
-use cell_types::{Timestamp, UserId};
+use cell_types::UserId;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::Method;
 use operator_terminal::amount::{bar, percent, share};
@@ -36,57 +37,57 @@ const DEFAULT_RETENTION: Duration = Duration::from_secs(1_826 * 24 * 60 * 60);
 /// A dry run also assumes the default of `spec.files.sizeMax`.
 const DEFAULT_FILE_SIZE_MAX: u64 = 25 << 20;
 
-const INCOMPLETE: &str = "left out because it has unreadable records; fix them, or pass --skip-unreadable";
-
 /// What an import into an empty cluster would do.
-pub fn dry_run(mut export: Export, now: Timestamp) -> Report {
-    drop_future(&mut export, now);
+pub fn dry_run(mut export: Export) -> Report {
     let plan = |chat: &Chat| {
-        let mut report = chat_report(chat);
-        if report.error.is_none() {
-            let too_old = chat.messages.partition_point(|message| message.ts < now.minus(DEFAULT_RETENTION));
-            (report.imported, report.too_old) = (chat.messages.len() - too_old, (0..too_old).collect());
-            for (index, message) in chat.messages.iter().enumerate().skip(too_old) {
-                for size in message.files.iter().map(|file| file.source.size) {
-                    report.count_file(
-                        index,
-                        if size > DEFAULT_FILE_SIZE_MAX { Err(Reason::FileTooLarge) } else { Ok(size) },
-                    );
-                }
-            }
-        }
-        report
+        plan(&export, chat).unwrap_or_else(|error| ChatReport { error: Some(error), ..chat_report(chat) })
     };
     let chats: Vec<_> = export.chats.iter().map(plan).collect();
-    if chats.iter().any(|chat| !chat.too_old.is_empty()) {
-        export.notes.warnings.push("a dry run assumes the default retention of 1826 days".to_owned());
-    }
-    if chats.iter().any(|chat| !chat.skipped_files.is_empty()) {
-        export.notes.warnings.push("a dry run assumes the default files.sizeMax of 25 MiB".to_owned());
+    for (reason, assumed) in
+        [(Reason::BeyondRetention, "retention of 1826 days"), (Reason::FileTooLarge, "files.sizeMax of 25 MiB")]
+    {
+        if chats.iter().flat_map(|chat| &chat.skipped).any(|(_, skipped)| *skipped == reason) {
+            export.notes.warnings.push(format!("a dry run assumes the default {assumed}"));
+        }
     }
     let profiles = export.profiles.len();
     Report { dry_run: true, ..report(export, profiles, chats) }
+}
+
+fn plan(export: &Export, chat: &Chat) -> Result<ChatReport, String> {
+    chat.error.clone().map_or(Ok(()), Err)?;
+    let too_old = chat.messages.partition_point(|message| message.ts < export.now.minus(DEFAULT_RETENTION));
+    let skipped = (0..too_old).map(|index| (index, Reason::BeyondRetention)).collect();
+    let mut report = ChatReport { imported: chat.messages.len() - too_old, skipped, ..chat_report(chat) };
+    for (index, message) in chat.messages.iter().enumerate().skip(too_old) {
+        for file in &message.files {
+            let read = if file.source.size > DEFAULT_FILE_SIZE_MAX {
+                Err(Reason::FileTooLarge)
+            } else {
+                files::read(export, file)?
+            };
+            report.count_file(index, read.map(|_| file.source.size));
+        }
+    }
+    Ok(report)
 }
 
 /// Adds what the cluster does not have yet.
 ///
 /// # Errors
 /// If the cluster is unavailable or refuses the key. The report lists the conversations that failed for another reason.
-pub async fn upload(
-    mut export: Export,
-    api: &Api,
-    now: Timestamp,
-    progress: &mut Progress<impl Write>,
-) -> Result<Report, Error> {
-    drop_future(&mut export, now);
+pub async fn upload(mut export: Export, api: &Api, progress: &mut Progress<impl Write>) -> Result<Report, Error> {
     let total = export.chats.iter().map(|chat| chat.messages.len()).sum();
     let done = Cell::new(0);
     let work = async {
         let uploader = Uploader::new(api, &export);
-        let profiles = stream::iter(&export.profiles).map(|(user, profile)| put_profile(api, user, profile));
+        let erased = &erased_users(api, &export).await?;
+        let profiles = stream::iter(export.profiles.iter().filter(|(user, _)| !erased.contains(*user)))
+            .map(|(user, profile)| put_profile(api, user, profile));
         let profiles: Vec<_> = profiles.buffer_unordered(CONCURRENT_PROFILES).try_collect().await?;
-        let chats = stream::iter(export.chats.iter().enumerate())
-            .map(async |(index, chat)| Ok::<_, Error>((index, upload_chat(api, &uploader, chat, &done).await?)));
+        let chats = stream::iter(export.chats.iter().enumerate()).map(async |(index, chat)| {
+            Ok::<_, Error>((index, upload_chat(api, &uploader, chat, erased, &done).await?))
+        });
         let mut chats: Vec<_> = chats.buffer_unordered(CONCURRENT_CHATS).try_collect().await?;
         chats.sort_by_key(|(index, _)| *index);
         Ok::<_, Error>((profiles, chats.into_iter().map(|(_, chat)| chat).collect()))
@@ -114,6 +115,26 @@ async fn draw(progress: &mut Progress<impl Write>, done: &Cell<usize>, total: us
     }
 }
 
+/// They get neither a profile nor a membership.
+async fn erased_users(api: &Api, export: &Export) -> Result<BTreeSet<UserId>, Error> {
+    #[derive(Deserialize)]
+    struct Erasure {
+        state: String,
+    }
+    let members = export
+        .chats
+        .iter()
+        .filter_map(|chat| if let Kind::Group(group) = &chat.kind { Some(&group.members) } else { None });
+    let users: BTreeSet<_> = members.flatten().chain(export.profiles.keys()).collect();
+    let erased = stream::iter(users).map(async |user| {
+        let erasure = unless_fatal(api.get::<Erasure>(&format!("/v1/users/{}/erasure", segment(user.as_str()))).await)?;
+        let erasure =
+            erasure.map_err(|why| Error::Usage(format!("failed to check whether {user} is erased: {why}")))?;
+        Ok(erasure.is_some_and(|erasure| erasure.state != "none").then(|| user.clone()))
+    });
+    erased.buffer_unordered(CONCURRENT_PROFILES).try_filter_map(async |user| Ok(user)).try_collect().await
+}
+
 /// Returns whether the profile was created, or a warning. An existing profile is never replaced.
 async fn put_profile(api: &Api, user: &UserId, profile: &Profile) -> Result<Result<bool, String>, Error> {
     #[derive(Deserialize)]
@@ -130,12 +151,19 @@ async fn put_profile(api: &Api, user: &UserId, profile: &Profile) -> Result<Resu
     Ok(unless_fatal(put.await)?.map_err(|why| format!("the profile of {user} was not imported: {why}")))
 }
 
-async fn upload_chat(api: &Api, uploader: &Uploader<'_>, chat: &Chat, done: &Cell<usize>) -> Result<ChatReport, Error> {
+async fn upload_chat(
+    api: &Api,
+    uploader: &Uploader<'_>,
+    chat: &Chat,
+    erased: &BTreeSet<UserId>,
+    done: &Cell<usize>,
+) -> Result<ChatReport, Error> {
     let mut report = chat_report(chat);
     let counted = Cell::new(0);
     let set_progress = |index: usize| done.set(done.get() - counted.replace(index) + index);
     if report.error.is_none() {
-        report.error = unless_fatal(chat::upload(api, uploader, chat, &mut report, set_progress).await)?.err();
+        report.error =
+            unless_fatal(chat::upload(api, uploader, (chat, erased), &mut report, set_progress).await)?.err();
     }
     set_progress(chat.messages.len());
     Ok(report)
@@ -149,26 +177,16 @@ fn unless_fatal<T>(outcome: Result<T, Failure>) -> Result<Result<T, String>, Err
     }
 }
 
-/// Skips messages that are dated in the future. They are the last of their conversations, so a later run can append
-/// them.
-fn drop_future(export: &mut Export, now: Timestamp) {
-    for chat in &mut export.chats {
-        let future = chat.messages.partition_point(|message| message.ts <= now);
-        chat.messages.drain(future..).for_each(|message| export.notes.skip(Reason::Future, &message.location));
-    }
-}
-
 fn chat_report(chat: &Chat) -> ChatReport {
     let key = if let Kind::Group(group) = &chat.kind { Some(group.key.clone()) } else { None };
-    let error = chat.is_incomplete.then(|| INCOMPLETE.to_owned());
-    ChatReport { name: chat.name.clone(), key, error, ..ChatReport::default() }
+    ChatReport { name: chat.name.clone(), key, error: chat.error.clone(), ..ChatReport::default() }
 }
 
 fn report(export: Export, profiles: usize, conversations: Vec<ChatReport>) -> Report {
     let Export { chats, mut notes, .. } = export;
     for (chat, report) in chats.iter().zip(&conversations) {
-        report.too_old.iter().for_each(|index| notes.skip(Reason::BeyondRetention, &chat.messages[*index].location));
-        report.skipped_files.iter().for_each(|(index, reason)| notes.skip(*reason, &chat.messages[*index].location));
+        notes.warnings.extend(report.warning.iter().map(|warning| format!("{}: {warning}", chat.name)));
+        report.skipped.iter().for_each(|(index, reason)| notes.skip(*reason, &chat.messages[*index].location));
     }
     let imported = conversations.iter().map(|chat| chat.imported).sum();
     let already_imported = conversations.iter().map(|chat| chat.already_imported).sum();

@@ -1,7 +1,7 @@
 //! Maps the user ids of an export to those of the cluster.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::Read;
 
 use cell_types::UserId;
@@ -16,7 +16,8 @@ const PREFIX_LEN_MAX: usize = 64;
 
 pub(crate) struct UserIds {
     prefix: String,
-    map: BTreeMap<String, UserId>,
+    /// Each with whether the export has it.
+    map: BTreeMap<String, (UserId, Cell<bool>)>,
 }
 
 impl UserIds {
@@ -29,13 +30,19 @@ impl UserIds {
         }
         let Some(path) = &options.user_map else { return Ok(Self { prefix, map: BTreeMap::new() }) };
         let mut bytes = Vec::new();
-        File::open(path)
+        crate::archive::open_regular(path)
             .and_then(|file| file.take(MAP_LEN_MAX + 1).read_to_end(&mut bytes))
             .map_err(|error| Error::Read(path.clone(), error))?;
         let map = if bytes.len() as u64 > MAP_LEN_MAX {
             Err("it has more than 64 MiB".to_owned())
         } else {
-            json::file(&bytes)
+            json::file(&bytes).and_then(|map: BTreeMap<String, String>| {
+                let entry = |(id, user): (&String, &String)| {
+                    let user = user.trim().parse().map_err(|error| format!("{id:?}: {error}"))?;
+                    Ok((id.trim().to_owned(), (user, Cell::new(false))))
+                };
+                map.iter().map(entry).collect()
+            })
         };
         let map = map.map_err(|why| Error::File {
             file: path.display().to_string(),
@@ -46,9 +53,29 @@ impl UserIds {
 
     pub(crate) fn user(&self, id: &str) -> Result<UserId, String> {
         match self.map.get(id) {
-            Some(user) => Ok(user.clone()),
+            Some((user, is_used)) => {
+                is_used.set(true);
+                Ok(user.clone())
+            }
             None if id.is_empty() => Err("a user id is empty".to_owned()),
             None => format!("{}{id}", self.prefix).parse().map_err(|error| format!("user {id:?}: {error}")),
+        }
+    }
+
+    pub(crate) fn is_mapped(&self, id: &str) -> bool {
+        self.map.contains_key(id)
+    }
+
+    /// After the export was read: a warning about the map's ids that it lacks, or an error if it lacks all.
+    pub(crate) fn check_map(&self) -> Result<Option<String>, Error> {
+        let unused: Vec<_> = self.map.iter().filter(|(_, (_, is_used))| !is_used.get()).map(|(id, _)| id).collect();
+        let shown = format!("{:?}", &unused[..unused.len().min(10)]);
+        match unused.len() {
+            0 => Ok(None),
+            all if all == self.map.len() => Err(Error::Usage(format!(
+                "--user-map matches no user of the export: its keys must be ids such as U012AB3CD or user123, and start with {shown}"
+            ))),
+            count => Ok(Some(format!("the export lacks {count} of the ids in --user-map, such as {shown}"))),
         }
     }
 

@@ -1,6 +1,7 @@
 //! `POST /v1/imports` and `chatctl import`, on two cells.
 
 mod files;
+mod readers;
 
 use std::fs;
 use std::path::Path;
@@ -90,7 +91,7 @@ async fn telegram_is_imported_once(t: &ApiCluster) -> anyhow::Result<()> {
     let (export, key) = (format!("{FIXTURES}/telegram/result.json"), t.folder.path().join("import.key"));
     fs::write(&key, format!("{}\n", t.api.key))?;
     let arguments = ["telegram", &export, "--prefix", "tg/", "--url", &t.api.url, "--key-file", text(&key)?];
-    assert_eq!(import_twice(t, &arguments).await?["imported"], 8);
+    assert_eq!(import_twice(t, &arguments).await?["imported"], 9);
     let hiking = t.api.get("/v1/groups/tg%2Ftelegram-500").await?.ok()?;
     assert_eq!(members(t, &hiking["conv"]).await?, ["tg/user1", "tg/user2", "tg/user4"]);
     Ok(())
@@ -107,15 +108,26 @@ async fn a_later_run_adds_what_is_missing(t: &ApiCluster) -> anyhow::Result<()> 
         };
         let messages: Vec<_> = (0..count).map(message).collect();
         fs::write(&file, json!({"name": "Long", "type": "private_group", "id": 7, "messages": messages}).to_string())?;
-        let arguments =
-            ["import", "telegram", text(&file)?, "--url", &t.api.url, "--key-file", text(&key)?, "-o", "json"];
+        let arguments = [
+            "import",
+            "telegram",
+            text(&file)?,
+            "--url",
+            &t.api.url,
+            "--key-file",
+            text(&key)?,
+            "-o",
+            "json",
+            "--accept-loss",
+        ];
         let output = t.cluster.command(&arguments).output().await?;
         anyhow::Ok((output.status.code(), serde_json::from_slice::<Value>(&output.stdout)?))
     };
-    assert_eq!(run(300).await?.1["imported"], 297);
+    let first = run(300).await?.1;
+    assert_eq!((&first["imported"], &first["skippedCounts"]), (&json!(297), &json!({"beyondRetention": 3})));
     let (code, report) = run(610).await?;
     assert_eq!((code, &report["imported"], &report["alreadyImported"]), (Some(0), &json!(310), &json!(297)));
-    assert_eq!(column(&report["skipped"]["beyondRetention"], "/record").len(), 3);
+    assert_eq!(column(&report["skipped"]["tooLate"], "/record").len(), 3);
     let conv = &report["conversations"][0]["conv"];
     assert_eq!(t.api.get(&format!("{}/messages/298", path(conv)?)).await?.ok()?["re"], 297);
 

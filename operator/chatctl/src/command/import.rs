@@ -28,7 +28,7 @@ pub(crate) struct ImportArgs {
     /// Address of a cluster's server API; needs --key-file or CHATCELLS_API_KEY [default: the local cluster]
     #[arg(long, value_name = "URL")]
     url: Option<String>,
-    /// File with an API key that has the scopes read, write, users and import
+    /// File with an API key that has the scopes read, write, users, moderate and import
     #[arg(long, value_name = "FILE", requires = "url")]
     key_file: Option<PathBuf>,
     /// Output format
@@ -40,7 +40,7 @@ pub(crate) struct ImportArgs {
 
 pub(crate) fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
     let report = if args.dry_run {
-        dry_run(Export::read(&args.options)?, now())
+        dry_run(Export::read(&args.options, now())?)
     } else if let Some(url) = &args.url {
         let key = match (&args.key_file, std::env::var(KEY_VARIABLE)) {
             (Some(file), _) => read_key(file)?,
@@ -48,7 +48,7 @@ pub(crate) fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
             (None, Err(_)) => return Ok(usage_error(format!("--url needs --key-file or {KEY_VARIABLE}"))),
         };
         let api = Api::new(std::slice::from_ref(url), &key)?;
-        send(args, Export::read(&args.options)?, &api)?
+        send(args, Export::read(&args.options, now())?, &api)?
     } else {
         let Some(report) = send_to_local(args)? else {
             print_not_running(&args.data);
@@ -65,23 +65,26 @@ pub(crate) fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
 
 /// None if no cluster is running.
 fn send_to_local(args: &ImportArgs) -> anyhow::Result<Option<Report>> {
-    let export = Export::read(&args.options)?;
+    let export = Export::read(&args.options, now())?;
     let Some((dir, cluster)) = super::existing(&args.data)? else { return Ok(None) };
     let urls = running_urls(&dir, &cluster)?;
     if urls.is_empty() {
         return Ok(None);
     }
-    let key = TemporaryKey::create(&dir, &cluster, &[Scope::Read, Scope::Write, Scope::Users, Scope::Import])?;
+    let key = TemporaryKey::create(
+        &dir,
+        &cluster,
+        &[Scope::Read, Scope::Write, Scope::Users, Scope::Moderate, Scope::Import],
+    )?;
     send(args, export, &Api::new(&urls, key.secret())?).map(Some)
 }
 
 /// Ctrl-C returns normally, so that a temporary key is revoked.
 fn send(args: &ImportArgs, export: Export, api: &Api) -> anyhow::Result<Report> {
-    let now = now();
     let import = Box::pin(async {
         match args.output {
-            Output::Table => upload(export, api, now, &mut Progress::to_stdout()).await,
-            Output::Json => upload(export, api, now, &mut Progress::hidden()).await,
+            Output::Table => upload(export, api, &mut Progress::to_stdout()).await,
+            Output::Json => upload(export, api, &mut Progress::hidden()).await,
         }
     });
     super::runtime()?.block_on(async {

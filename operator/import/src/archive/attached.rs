@@ -39,7 +39,7 @@ impl Archive {
         if path.starts_with('/') || has_drive || path.split('/').any(|part| part == "..") {
             return Err(Reason::FileOutside);
         }
-        let path = format!("{folder}{}", path.trim_start_matches("./"));
+        let path = super::normalized(&format!("{folder}{}", path.trim_start_matches("./")));
         let size = match (self.files.get(&path).or(self.others.get(&path)), &mut self.zip) {
             (Some(Entry::Plain(file)), _) => {
                 let file = file.canonicalize().map_err(|_| Reason::File)?;

@@ -9,10 +9,30 @@ use emojis::{Emoji, SkinTone};
 static BY_UNICODE_NAME: LazyLock<HashMap<String, &'static Emoji>> =
     LazyLock::new(|| emojis::iter().map(|emoji| (emoji.name().replace([' ', '-'], "_"), emoji)).collect());
 
+static BY_OWN_NAME: LazyLock<HashMap<&str, &'static Emoji>> = LazyLock::new(|| {
+    let pairs = include_str!("emoji_names.txt")
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+        .filter_map(|line| line.split_once(' '));
+    pairs.map(|(name, emoji)| (name, emojis::get(emoji).expect("the list has only emoji"))).collect()
+});
+
+/// `flag-de` stands for the regional indicators D and E.
+fn flag(name: &str) -> Option<&'static Emoji> {
+    let letters = name.strip_prefix("flag-")?.chars();
+    emojis::get(
+        &letters
+            .map(|letter| char::from_u32(0x1f1e6 + letter.to_digit(36)?.checked_sub(10)?))
+            .collect::<Option<String>>()?,
+    )
+}
+
 /// `None` for a workspace's custom emoji.
 pub(super) fn by_name(name: &str) -> Option<&'static str> {
     let (name, tone) = name.split_once("::skin-tone-").unwrap_or((name, ""));
-    let emoji = emojis::get_by_shortcode(name)
+    let emoji = (BY_OWN_NAME.get(name).copied())
+        .or_else(|| flag(name))
+        .or_else(|| emojis::get_by_shortcode(name))
         .or_else(|| BY_UNICODE_NAME.get(&name.replace('-', "_")).copied())
         .or_else(|| emojis::get_by_shortcode(name.strip_suffix("_face")?))?;
     let tone = match tone {

@@ -22,6 +22,11 @@ pub(super) fn plain(text: &str, names: &BTreeMap<String, String>) -> String {
     parts.collect::<Vec<_>>().join("`")
 }
 
+/// The ids of the users whom the text mentions.
+pub(super) fn mentions(text: &str) -> impl Iterator<Item = &str> {
+    text.split("<@").skip(1).filter_map(|rest| Some(rest.split_once(['|', '>'])?.0))
+}
+
 fn reference(inside: &str, names: &BTreeMap<String, String>) -> String {
     let (target, label) = inside.split_once('|').unwrap_or((inside, ""));
     let label = Some(label).filter(|label| !label.is_empty());
@@ -79,6 +84,10 @@ mod tests {
             ("<mailto:a@b.example|a@b.example>", "a@b.example"),
             ("1 &lt; 2 &amp;lt; <> <b> é<", "1 < 2 &lt; <> <b> é<"),
             (":tada::+1::skin-tone-3: :thinking_face: :custom: 10:100:5", "🎉👍🏼 🤔 :custom: 10:100:5"),
+            (
+                ":flag-de: :flag-zz: :man-raising-hand::skin-tone-2: :ok_woman: :satellite:",
+                "🇩🇪 :flag-zz: 🙋🏻\u{200d}♂\u{fe0f} 🙆 🛰\u{fe0f}",
+            ),
             ("`:tada:` ```:tada:``` note: :robot_face:", "`:tada:` ```:tada:``` note: 🤖"),
         ] {
             assert_eq!(plain(markup, &names), expected);

@@ -1,12 +1,12 @@
 //! One record of a Slack day file.
 
-use cell_types::{Reaction, UserId};
+use cell_types::{Reaction, Timestamp, UserId};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::{Reader, UserProfile, emoji, markup};
+use super::{Reader, UserProfile, blocks, emoji, markup};
 use crate::attachment::FileRef;
-use crate::export::Draft;
+use crate::export::{Draft, Kind, Parent, short_name};
 use crate::json::{self, Scalar};
 use crate::report::{Location, Reason};
 
@@ -25,12 +25,20 @@ pub(super) struct Record {
     comment: Option<Comment>,
     /// The text after the last edit.
     text: Option<String>,
-    attachments: Option<Vec<Attachment>>,
+    attachments: Option<Vec<Value>>,
     blocks: Option<Value>,
+    pinned_to: Option<Vec<String>>,
     /// Older exports have `file`, newer ones `files`.
     file: Option<File>,
     files: Option<Vec<File>>,
     reactions: Option<Vec<ReactionRecord>>,
+}
+
+/// A message whose text is still markup, and whose sender may turn out to be a bot with several names.
+pub(super) struct Post {
+    pub(super) draft: Draft,
+    /// The bot's id and the name under which it has posted this.
+    alias: Option<(String, String)>,
 }
 
 #[derive(Deserialize)]
@@ -50,15 +58,6 @@ struct Comment {
     user: Option<String>,
 }
 
-/// A link preview, or the content of a bot's message.
-#[derive(Deserialize)]
-struct Attachment {
-    pretext: Option<String>,
-    title: Option<String>,
-    text: Option<String>,
-    fallback: Option<String>,
-}
-
 #[derive(Deserialize)]
 struct ReactionRecord {
     name: String,
@@ -69,23 +68,62 @@ struct ReactionRecord {
 
 impl Reader<'_> {
     /// `None` for a record that is skipped.
-    pub(super) fn draft(&mut self, location: &Location, record: Record) -> Result<Option<Draft>, String> {
+    pub(super) fn post(&mut self, location: &Location, record: Record) -> Result<Option<Post>, String> {
         if let Some(reason) = record.subtype.as_deref().and_then(skipped_subtype) {
             self.export.notes.skip(reason, location);
             return Ok(None);
         }
         let ts = record.ts.as_ref().ok_or("ts is missing")?;
         let micros = ts.micros().ok_or_else(|| format!("ts: expected Unix seconds, found {:?}", ts.text()))?;
-        Ok(Some(Draft {
+        let root = record.thread_ts.as_ref().and_then(Scalar::micros).filter(|root| *root != micros);
+        let (all_blocks, attachments) =
+            (record.blocks.as_ref().map_or(&[][..], blocks::list), record.attachments.as_deref().unwrap_or_default());
+        let shared_files = attachments.iter().flat_map(|shared| blocks::list(&shared["files"])).map(File::deserialize);
+        let shared_files =
+            shared_files.collect::<Result<Vec<_>, _>>().map_err(|error| format!("attachments: {error}"))?;
+        let files: Vec<_> = record.files.iter().flatten().chain(&record.file).chain(&shared_files).collect();
+        let reactors = record.reactions.iter().flatten().map(|reaction| reaction.users.as_ref().map_or(0, Vec::len));
+        self.archive.count_records(files.len() + reactors.sum::<usize>())?;
+        let (from, alias) = self.sender(&record)?;
+        let draft = Draft {
             location: location.clone(),
             id: Some(micros.to_string()),
-            reply_to: record.thread_ts.as_ref().and_then(Scalar::micros).map(|root| root.to_string()),
-            from: self.sender(&record)?,
+            parent: root.map(|root| Parent { id: root.to_string(), sent: Some(Timestamp::from_millis(root / 1_000)) }),
+            from,
             micros,
-            text: markup::plain(&text(&record), &self.names),
-            files: record.files.iter().flatten().chain(&record.file).map(|file| self.file_ref(file)).collect(),
+            text: blocks::shown(
+                record.text.as_deref().unwrap_or_default(),
+                all_blocks,
+                attachments,
+                record.bot_id.is_some(),
+            ),
+            mentions: Vec::new(),
+            files: files.into_iter().map(|file| self.file_ref(file)).collect(),
+            is_pinned: record.pinned_to.is_some_and(|channels| !channels.is_empty()),
+            if_empty: if all_blocks.is_empty() && attachments.is_empty() {
+                Reason::NoText
+            } else {
+                Reason::Unsupported
+            },
             reactions: self.reactions(location, record.reactions.unwrap_or_default())?,
-        }))
+        };
+        Ok(Some(Post { draft, alias }))
+    }
+
+    /// Each name of a bot with several becomes a user. Where that cannot be, the name precedes the text.
+    pub(super) fn finish(&mut self, Post { mut draft, alias }: Post, kind: &Kind) -> Draft {
+        draft.mentions = markup::mentions(&draft.text).filter_map(|id| self.ids.user(id).ok()).collect();
+        draft.text = markup::plain(&draft.text, &self.names);
+        if let Some((bot, name)) = alias.filter(|(bot, _)| self.aliases[bot].len() > 1) {
+            match self.ids.user(&format!("{bot}:{name}")) {
+                Ok(user) if matches!(kind, Kind::Group(_)) && !self.ids.is_mapped(&bot) => {
+                    self.export.add_profile(&user, &name, None);
+                    draft.from = user;
+                }
+                _ => draft.text = format!("{name}:\n{}", draft.text),
+            }
+        }
+        draft
     }
 
     fn file_ref(&mut self, file: &File) -> FileRef {
@@ -95,17 +133,24 @@ impl Reader<'_> {
     }
 
     /// Bots and users of other workspaces are not in `users.json`, so their profiles come from their messages.
-    fn sender(&mut self, record: &Record) -> Result<UserId, String> {
+    fn sender(&mut self, record: &Record) -> Result<(UserId, Option<(String, String)>), String> {
         let commenter = record.comment.as_ref().map_or(&None, |comment| &comment.user);
         let id = json::first([&record.user, commenter, &record.bot_id, &record.username]);
-        let user = self.ids.user(id.ok_or("the message has no user, bot_id or username")?)?;
+        let id = id.ok_or("the message has no user, bot_id or username")?;
+        let user = self.ids.user(id)?;
         let profile = record.user_profile.as_ref();
         let names = profile.into_iter().flat_map(|profile| [&profile.display_name, &profile.real_name]);
         let bot_names = record.bot_profile.iter().map(|bot| &bot.name).chain([&record.username]);
-        if let Some(name) = json::first(names.chain(bot_names)) {
-            self.export.add_profile(&user, name, profile.and_then(|profile| profile.image_72.as_deref()));
+        if let Some(name) = json::first(names.chain(bot_names)).and_then(short_name) {
+            self.export.add_profile(&user, &name, profile.and_then(|profile| profile.image_72.as_deref()));
+            self.names.entry(id.to_owned()).or_insert(name);
         }
-        Ok(user)
+        // An app that posts for a person has that person's profile.
+        let own_names = [&record.username].into_iter().chain(record.bot_profile.iter().map(|bot| &bot.name));
+        let alias =
+            json::first(own_names).and_then(short_name).filter(|_| record.bot_id.is_some() && profile.is_none());
+        self.aliases.entry(id.to_owned()).or_default().extend(alias.clone());
+        Ok((user, alias.filter(|_| record.username.is_some()).map(|name| (id.to_owned(), name))))
     }
 
     fn reactions(&mut self, location: &Location, all: Vec<ReactionRecord>) -> Result<Vec<(UserId, Reaction)>, String> {
@@ -135,19 +180,4 @@ fn skipped_subtype(subtype: &str) -> Option<Reason> {
         | "huddle_thread" => Some(Reason::Service),
         _ => (subtype.starts_with("channel_") || subtype.starts_with("group_")).then_some(Reason::Service),
     }
-}
-
-/// Bots often leave `text` empty, and write into attachments or blocks.
-fn text(record: &Record) -> String {
-    if let Some(text) = json::first([&record.text]) {
-        return text.to_owned();
-    }
-    let mut lines = Vec::from_iter(record.blocks.as_ref().map(json::text_of_blocks));
-    for Attachment { pretext, title, text, fallback } in record.attachments.iter().flatten() {
-        let parts =
-            if json::first([title, text]).is_some() { [pretext, title, text] } else { [pretext, fallback, &None] };
-        lines.extend(parts.into_iter().flatten().cloned());
-    }
-    lines.retain(|line| !line.trim().is_empty());
-    lines.join("\n")
 }

@@ -7,9 +7,9 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::Reader;
-use super::people::People;
+use super::people::{People, peer_id};
 use crate::attachment::FileRef;
-use crate::export::Draft;
+use crate::export::{Draft, Parent, forwarded};
 use crate::json::{self, Scalar};
 use crate::report::{Location, Reason};
 
@@ -32,11 +32,25 @@ pub(super) struct Record {
     reply_to_message_id: Option<Scalar>,
     /// Present if the reply is to a message in another chat.
     reply_to_peer_id: Option<IgnoredAny>,
-    forwarded_from: Option<String>,
+    /// Of a pin.
+    message_id: Option<Scalar>,
+    /// Of a forum's topic.
+    title: Option<String>,
+    /// Null for a deleted account.
+    #[serde(default, deserialize_with = "present")]
+    forwarded_from: Option<Value>,
     text: Option<Text>,
     rich_message: Option<Value>,
     sticker_emoji: Option<String>,
     poll: Option<Poll>,
+    todo_list: Option<Poll>,
+    place_name: Option<String>,
+    address: Option<String>,
+    location_information: Option<Coordinates>,
+    contact_information: Option<Contact>,
+    game_title: Option<String>,
+    game_link: Option<String>,
+    invoice_information: Option<Invoice>,
     /// Paths, or notes in parentheses if the files were not exported.
     photo: Option<String>,
     file: Option<String>,
@@ -50,13 +64,34 @@ pub(super) struct Record {
 enum Text {
     Plain(String),
     Parts(Vec<Text>),
-    Formatted { text: String, href: Option<String> },
+    Formatted { text: String, href: Option<String>, user_id: Option<Scalar> },
 }
 
 #[derive(Deserialize)]
+struct Coordinates {
+    latitude: Scalar,
+    longitude: Scalar,
+}
+
+#[derive(Deserialize)]
+struct Contact {
+    first_name: Option<String>,
+    last_name: Option<String>,
+    phone_number: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Invoice {
+    title: Option<String>,
+    description: Option<String>,
+}
+
+/// Or a checklist.
+#[derive(Deserialize)]
 struct Poll {
+    #[serde(alias = "title")]
     question: Text,
-    #[serde(default)]
+    #[serde(default, alias = "items")]
     answers: Vec<Answer>,
 }
 
@@ -84,10 +119,26 @@ impl Text {
     fn plain(&self) -> String {
         match self {
             Self::Parts(parts) => parts.iter().map(Self::plain).collect(),
-            Self::Formatted { text, href: Some(href) } if href != text => format!("{text} ({href})"),
+            Self::Formatted { text, href: Some(href), .. } if href != text => format!("{text} ({href})"),
             Self::Plain(text) | Self::Formatted { text, .. } => text.clone(),
         }
     }
+
+    fn mentions(&self) -> Vec<String> {
+        match self {
+            Self::Parts(parts) => parts.iter().flat_map(Self::mentions).collect(),
+            Self::Formatted { user_id, .. } => user_id.iter().map(peer_id).collect(),
+            Self::Plain(_) => Vec::new(),
+        }
+    }
+
+    fn parts(&self) -> usize {
+        if let Self::Parts(parts) = self { parts.iter().map(Self::parts).sum::<usize>() + parts.len() } else { 0 }
+    }
+}
+
+fn present<'a, D: serde::Deserializer<'a>>(deserializer: D) -> Result<Option<Value>, D::Error> {
+    Value::deserialize(deserializer).map(Some)
 }
 
 impl Record {
@@ -96,15 +147,46 @@ impl Record {
         (self.from.as_ref().or(self.actor.as_ref()), self.from_id.as_ref().or(self.actor_id.as_ref()))
     }
 
+    /// The ID of the message that this one pins.
+    pub(super) fn pinned(&self) -> Option<String> {
+        self.message_id.as_ref().filter(|_| self.action.as_deref() == Some("pin_message")).map(Scalar::text)
+    }
+
+    /// The reactions and pieces of text that it keeps in memory.
+    pub(super) fn parts(&self) -> usize {
+        let reactions =
+            self.reactions.iter().flatten().map(|reaction| 1 + reaction.recent.as_ref().map_or(0, Vec::len));
+        reactions.sum::<usize>() + self.text.as_ref().map_or(0, Text::parts) + self.members.as_ref().map_or(0, Vec::len)
+    }
+
+    fn is_topic(&self) -> bool {
+        self.action.as_deref() == Some("topic_created")
+    }
+
     fn text(&self) -> String {
-        let poll = self.poll.as_ref().map(|poll| {
+        let lists = self.poll.iter().chain(&self.todo_list).map(|poll| {
             let answers = poll.answers.iter().map(|answer| format!("\n- {}", answer.text.plain()));
-            poll.question.plain() + &answers.collect::<String>()
+            Some(poll.question.plain() + &answers.collect::<String>())
         });
+        let contact = self.contact_information.as_ref().map(|Contact { first_name, last_name, phone_number }| {
+            let parts = [first_name, last_name, phone_number].into_iter().filter_map(|part| json::first([part]));
+            format!("Contact: {}", Vec::from_iter(parts).join(" "))
+        });
+        let place = self
+            .location_information
+            .as_ref()
+            .map(|at| format!("Location: {}, {}", at.latitude.text(), at.longitude.text()));
+        let topic = self.title.as_ref().filter(|_| self.is_topic()).map(|title| format!("Topic: {title}"));
         let (text, rich) = (self.text.as_ref().map(Text::plain), self.rich_message.as_ref().map(json::text_of_blocks));
-        match (json::first([&text, &rich, &poll, &self.sticker_emoji]), &self.forwarded_from) {
-            (Some(text), Some(origin)) => format!("Forwarded from {origin}:\n{text}"),
-            (text, _) => text.unwrap_or_default().to_owned(),
+        let own = json::first([&text, &rich, &self.sticker_emoji]).map(str::to_owned);
+        let invoice = self.invoice_information.iter().flat_map(|invoice| [&invoice.title, &invoice.description]);
+        let named =
+            [&self.place_name, &self.address, &self.game_title, &self.game_link].into_iter().chain(invoice).cloned();
+        let parts = [own, topic, contact].into_iter().chain(lists).chain(named).chain([place]).flatten();
+        let text = Vec::from_iter(parts.filter(|part| !part.trim().is_empty())).join("\n");
+        match &self.forwarded_from {
+            Some(origin) if !text.is_empty() || self.file_path().is_some() => forwarded(origin.as_str(), &text),
+            _ => text,
         }
     }
 
@@ -130,9 +212,14 @@ impl Reader<'_> {
         let (name, id) = record.author();
         let author = people.identify(name, id);
         match record.kind.as_deref() {
-            Some("service") => {
+            Some("service") if !record.is_topic() => {
                 if name.is_some() || id.is_some() {
                     self.user(&author, name)?;
+                    if matches!(record.action.as_deref(), Some("create_group" | "create_channel"))
+                        && author.starts_with("user")
+                    {
+                        people.creator = Some(author.clone());
+                    }
                     people.members.insert(author);
                 }
                 follow_members(&record, people);
@@ -141,7 +228,7 @@ impl Reader<'_> {
             }
             // The exporting program did not understand it, and wrote only its id.
             Some("unsupported") => {
-                self.export.notes.skip(Reason::NoText, location);
+                self.export.notes.skip(Reason::NotExported, location);
                 return Ok(None);
             }
             _ => {}
@@ -154,11 +241,19 @@ impl Reader<'_> {
         Ok(Some(Draft {
             location: location.clone(),
             id: record.id.as_ref().map(Scalar::text),
-            reply_to: reply_to.map(Scalar::text),
+            parent: reply_to.map(|id| Parent { id: id.text(), sent: None }),
             from,
             micros,
             text: record.text(),
+            mentions: record
+                .text
+                .iter()
+                .flat_map(Text::mentions)
+                .map(|id| self.ids.user(&id))
+                .collect::<Result<_, _>>()?,
             files,
+            is_pinned: false,
+            if_empty: Reason::Unsupported,
             reactions: self.reactions(location, record.reactions.unwrap_or_default(), people)?,
         }))
     }

@@ -17,6 +17,7 @@ pub(super) struct People {
     senders: BTreeSet<String>,
     /// The users who have appeared in the records so far, and have not left since.
     pub(super) members: BTreeSet<String>,
+    pub(super) creator: Option<String>,
 }
 
 /// Older exports write a user's id as a bare number.
@@ -36,7 +37,7 @@ impl People {
         }
         let anonymous = if chat.is_channel() { Some(format!("channel{}", chat.id())) } else { chat.peer() };
         let anonymous = anonymous.unwrap_or_else(|| DELETED_ACCOUNT.to_owned());
-        Self { by_name, anonymous, senders: BTreeSet::new(), members: BTreeSet::new() }
+        Self { by_name, anonymous, senders: BTreeSet::new(), members: BTreeSet::new(), creator: None }
     }
 
     /// Without an id, the name stands for the only user in the chat who has it, or else becomes the id.
@@ -65,6 +66,19 @@ impl People {
         for id in self.by_name.get(name).into_iter().flatten() {
             self.members.remove(id);
         }
+    }
+
+    /// The user who has made the export, if this chat shows it.
+    pub(super) fn account(&self, chat: &Chat<'_>) -> Option<String> {
+        let peer = chat.peer()?;
+        if chat.kind.as_deref() == Some("saved_messages") {
+            return Some(peer);
+        }
+        self.senders
+            .iter()
+            .find(|sender| **sender != peer)
+            .filter(|_| self.senders.len() == 1 + usize::from(self.senders.contains(&peer)))
+            .cloned()
     }
 
     /// The two users of a personal chat.

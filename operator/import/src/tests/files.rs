@@ -126,7 +126,7 @@ fn a_dry_run_counts_files_up_to_the_default_size_limit() {
     for (name, size) in [("fits", 25 << 20), ("large", (25 << 20) + 1)] {
         fs::File::create(folder.path().join(name)).unwrap().set_len(size).unwrap();
     }
-    let report = dry_run(read("telegram", folder.path(), &[]).unwrap(), NOW);
+    let report = dry_run(read("telegram", folder.path(), &[]).unwrap());
     assert_eq!(report.lines()[1], "Would import 1 file (26.2 MB).");
     assert_eq!(skipped(&json!(report)), json!({"fileTooLarge": 1}));
 }

@@ -37,7 +37,7 @@ async fn import_with(status: u16, detail: &str) -> (Value, Value) {
         listener.incoming().map_while(|stream| serve(&stream.unwrap(), &refusal)).collect::<Vec<_>>()
     });
     let api = Api::new(&[format!("http://{address}")], "key").unwrap();
-    let report = Box::pin(upload(export.unwrap(), &api, NOW, &mut Progress::hidden())).await;
+    let report = Box::pin(upload(export.unwrap(), &api, &mut Progress::hidden())).await;
     drop(TcpStream::connect(address).unwrap());
     let (_, mut last) = server.await.unwrap().pop().unwrap();
     (json!(report.unwrap()), last.pointer_mut("/msgs/0/body").map(Value::take).unwrap_or_default())

@@ -8,8 +8,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::files::{Outcome, Uploaded};
-use super::resume::Position;
-use crate::attachment::{Attachment, placeholder};
+use crate::attachment::{Attachment, with_placeholders};
 use crate::export::Message;
 
 /// Limits of the server API. The bytes leave room for the fields around the messages.
@@ -37,16 +36,23 @@ struct Wire<'a> {
 #[serde(untagged)]
 enum Body<'a> {
     Text(String),
-    WithFiles { text: String, files: Vec<&'a Uploaded> },
+    Object {
+        text: String,
+        #[serde(skip_serializing_if = "<[_]>::is_empty")]
+        mentions: &'a [UserId],
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        files: Vec<&'a Uploaded>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        sent: Option<u64>,
+    },
 }
 
-/// The messages of the next request: at least one.
-pub(super) fn next<'a>(messages: &'a [Message], position: &Position) -> &'a [Message] {
-    let pending = &messages[position.next..];
+/// The messages of the next request: at least one. `replies` has the `re` of each.
+pub(super) fn next<'a>(pending: &'a [Message], replies: &[Option<u64>]) -> &'a [Message] {
     let (mut len, mut files_of) = (0, HashMap::new());
-    let fitting = pending.iter().take(MESSAGES_MAX).take_while(|message| {
+    let fitting = pending.iter().zip(replies).take(MESSAGES_MAX).take_while(|(message, re)| {
         let references = message.files.iter().map(|file| Attachment::json_len_max(file.name.as_str()));
-        len += encode(message, &[], position).len() + 1 + references.sum::<usize>();
+        len += encode(message, &[], **re).len() + 1 + references.sum::<usize>();
         let files = files_of.entry(&message.from).or_insert(0);
         *files += message.files.len();
         len <= MESSAGES_LEN_MAX && *files <= SENDER_FILES_MAX
@@ -55,33 +61,39 @@ pub(super) fn next<'a>(messages: &'a [Message], position: &Position) -> &'a [Mes
 }
 
 /// `target` is the JSON field that names the conversation. `files` has the outcomes of each message's uploads.
-pub(super) fn request(target: &str, batch: &[Message], files: &[Vec<Outcome>], position: &Position) -> String {
-    let encoded: Vec<_> = batch.iter().zip(files).map(|(message, files)| encode(message, files, position)).collect();
-    format!(r#"{{{target},"after":{},"msgs":[{}]}}"#, position.head, encoded.join(","))
+pub(super) fn request(
+    target: &str,
+    head: u64,
+    batch: &[Message],
+    files: &[Vec<Outcome>],
+    replies: &[Option<u64>],
+) -> String {
+    let encoded: Vec<_> =
+        batch.iter().zip(files).zip(replies).map(|((message, files), re)| encode(message, files, *re)).collect();
+    format!(r#"{{{target},"after":{head},"msgs":[{}]}}"#, encoded.join(","))
 }
 
 /// A request that is always refused, because its message replies to itself. The server checks that after position and time.
-pub(super) fn probe(target: &str, first: &Message, position: &Position) -> String {
-    let message = json!({"from": first.from, "ts": first.ts.as_millis(), "body": "-", "re": position.head + 1});
-    format!(r#"{{{target},"after":{},"msgs":[{message}]}}"#, position.head)
+pub(super) fn probe(target: &str, first: &Message, head: u64) -> String {
+    let message = json!({"from": first.from, "ts": first.ts.as_millis(), "body": "-", "re": head + 1});
+    format!(r#"{{{target},"after":{head},"msgs":[{message}]}}"#)
 }
 
-fn encode(message: &Message, outcomes: &[Outcome], position: &Position) -> String {
+fn encode(message: &Message, outcomes: &[Outcome], re: Option<u64>) -> String {
     let mut reacts: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for (user, key) in &message.reactions {
         reacts.entry(key.as_str()).or_default().push(user);
     }
-    let re = message.re.and_then(|index| position.cseq_of(index));
-    let (text, uploaded) = (text(message, outcomes), Vec::from_iter(outcomes.iter().flatten()));
+    let skipped = message.files.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_err());
+    let text = with_placeholders(message.text.clone(), skipped.map(|(file, _)| file.name.as_str()));
+    let (uploaded, mentions) = (Vec::from_iter(outcomes.iter().flatten()), &message.mentions);
+    let sent = (message.sent != message.ts).then(|| message.sent.as_millis());
     let files = uploaded.iter().map(|file| file.id.as_str()).collect();
-    let body = if uploaded.is_empty() { Body::Text(text) } else { Body::WithFiles { text, files: uploaded } };
+    let body = if uploaded.is_empty() && mentions.is_empty() && sent.is_none() {
+        Body::Text(text)
+    } else {
+        Body::Object { text, mentions, files: uploaded, sent }
+    };
     let wire = Wire { from: &message.from, ts: message.ts.as_millis(), body, re, reacts, files };
     serde_json::to_string(&wire).expect("a message is plain data with string keys")
-}
-
-/// A message without a text of its own names the files that were skipped.
-fn text(message: &Message, outcomes: &[Outcome]) -> String {
-    let skipped = message.files.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_err() && !message.has_own_text);
-    let lines = std::iter::once(message.text.clone()).chain(skipped.map(|(file, _)| placeholder(file.name.as_str())));
-    lines.filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
 }

@@ -119,19 +119,21 @@ impl<'a> Uploader<'a> {
                 }
             };
         // The file is read only now, because the reservation has shown that its size is within the cluster's limit.
-        let read = self.export.archive.borrow_mut().read_attached(&file.source);
-        let bytes = match read {
+        let bytes = match read(self.export, file).map_err(Failure::Conflict)? {
             Ok(bytes) => Bytes::from(bytes),
-            Err(_) if self.export.skip_unreadable => return Ok(Err(Reason::FileUnreadable)),
-            Err(error) => {
-                let path = &file.source.path;
-                return Err(Failure::Conflict(format!(
-                    "failed to read {path}: {error}; fix it, or pass --skip-unreadable"
-                )));
-            }
+            Err(reason) => return Ok(Err(reason)),
         };
         let Stored { media_type } = self.api.put_file(&url, bytes).await?;
         Ok(Ok(Uploaded { id, name: file.name.clone(), size: file.source.size, media_type }))
+    }
+}
+
+/// The outer error holds back the conversation.
+pub(super) fn read(export: &Export, file: &Attachment) -> Result<Result<Vec<u8>, Reason>, String> {
+    match export.archive.borrow_mut().read_attached(&file.source) {
+        Ok(bytes) => Ok(Ok(bytes)),
+        Err(_) if export.skip_unreadable => Ok(Err(Reason::FileUnreadable)),
+        Err(error) => Err(format!("failed to read {}: {error}; fix it, or pass --skip-unreadable", file.source.path)),
     }
 }
 

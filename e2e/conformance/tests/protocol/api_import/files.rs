@@ -70,7 +70,7 @@ async fn files_are_imported_once_despite_interruptions() -> anyhow::Result<()> {
     let (export, key) = (t.folder.path().join("export"), t.folder.path().join("import.key"));
     write_export(&export)?;
     fs::write(&key, &t.api.key)?;
-    let arguments = ["telegram", text(&export)?, "--account", "1"];
+    let arguments = ["telegram", text(&export)?, "--account", "1", "--accept-loss"];
 
     let interrupter = Interrupter { api: t.api.clone(), reserved: Arc::default() };
     let listener = TcpListener::bind("127.0.0.1:0").await?;
