@@ -19,3 +19,12 @@ jobs:
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" ./test check unit sim processes web
       - name: Make the cache readable
         run: sudo chown -R "$USER" ~/.cargo ~/.cache/chatcells
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install 1.100.1 --profile minimal && rustup default 1.100.1
+      - run: cargo install --path operator/chatctl --locked --debug
+      - name: Run the local quick start
+        run: python3 e2e/manual/run_page.py --in-empty-directory docs/quickstart-local.md

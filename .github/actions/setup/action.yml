@@ -1,5 +1,5 @@
 name: Set up
-description: Installs Rust, Node.js, Python and micromamba, and restores the build cache of ./test.
+description: Installs Rust, Node.js, Python, Java and micromamba, and restores the build cache of ./test.
 runs:
   using: composite
   steps:
@@ -11,6 +11,10 @@ runs:
     - uses: actions/setup-python@v6
       with:
         python-version-file: .python-version
+    - uses: actions/setup-java@v5
+      with:
+        distribution: temurin
+        java-version: 25
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none

@@ -26,6 +26,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// All connections to a dead machine, including idle ones, close after about this long. Otherwise each would fail one
 /// request.
+#[cfg(target_os = "linux")]
 const SILENCE_MAX: Duration = Duration::from_secs(7);
 const PROBE_INTERVAL: Duration = Duration::from_secs(4);
 

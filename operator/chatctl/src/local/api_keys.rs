@@ -2,7 +2,6 @@
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -112,7 +111,7 @@ impl Drop for TemporaryKey {
 
 fn is_abandoned(name: &str) -> bool {
     let pid = name.strip_prefix(TEMPORARY_PREFIX).and_then(|pid| pid.parse::<u32>().ok());
-    pid.is_some_and(|pid| !Path::new(&format!("/proc/{pid}")).exists())
+    pid.is_some_and(|pid| !super::other_process::exists(pid))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -96,7 +96,7 @@ pub(crate) fn holder_of(dir: &DataDir) -> Result<Holder, Error> {
     match file.try_lock_shared() {
         Ok(()) => Ok(Holder::Unlocked),
         Err(TryLockError::WouldBlock) => {
-            let pid = read_pid(&mut file).filter(|pid| has_open(*pid, &file));
+            let pid = read_pid(&mut file).filter(|pid| super::other_process::is_up_with(*pid, &file));
             Ok(pid.map_or(Holder::Unknown, Holder::Process))
         }
         Err(TryLockError::Error(source)) => Err(file::Error::new("lock", &path, source).into()),
@@ -108,14 +108,6 @@ fn read_pid(file: &mut File) -> Option<u32> {
     file.rewind().ok()?;
     file.take(PID_LEN_MAX).read_to_string(&mut text).ok()?;
     text.trim().parse().ok()
-}
-
-/// Guards against PID reuse: an unrelated process does not have this file open.
-fn has_open(pid: u32, file: &File) -> bool {
-    let Ok(ours) = file.metadata() else { return false };
-    let Ok(descriptors) = std::fs::read_dir(format!("/proc/{pid}/fd")) else { return false };
-    let same = |theirs: std::fs::Metadata| (theirs.dev(), theirs.ino()) == (ours.dev(), ours.ino());
-    descriptors.flatten().any(|entry| std::fs::metadata(entry.path()).is_ok_and(same))
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! Handles the replicas and gateways of an `up` that was killed. They normally exit by themselves. One that does not is
 //! killed before its successor starts.
 
-use std::os::unix::ffi::OsStrExt;
 use std::time::Duration;
 
 use cell_server::process::os::volume::is_in_use;
@@ -9,9 +8,10 @@ use cell_types::ReplicaName;
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::data_dir::DataDir;
+use super::other_process::has_arguments;
 use super::run_file::RunFile;
 
-/// The kernel terminates them when their parent dies. This limit allows for a slow machine.
+/// They exit when their parent dies. This limit allows for a slow machine.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -45,11 +45,9 @@ pub(crate) async fn wait_for_exit(dir: &DataDir) -> Vec<String> {
 
 /// Checks the command line, because the PID may have been reused by an unrelated process.
 fn is_process_of(pid: u32, dir: &DataDir, name: &ReplicaName) -> bool {
-    let Ok(command_line) = std::fs::read(format!("/proc/{pid}/cmdline")) else { return false };
-    let has = |wanted: &[u8]| command_line.split(|byte| *byte == 0).any(|argument| argument == wanted);
     if name.is_gateway() {
-        has(b"gateway") && has(name.as_str().as_bytes()) && has(dir.peer_token().as_os_str().as_bytes())
+        has_arguments(pid, &["gateway", name.as_str(), &dir.peer_token().to_string_lossy()])
     } else {
-        has(b"cell") && has(dir.volume(name).as_os_str().as_bytes())
+        has_arguments(pid, &["cell", &dir.volume(name).to_string_lossy()])
     }
 }

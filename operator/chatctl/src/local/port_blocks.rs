@@ -5,22 +5,20 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::net::{Ipv4Addr, UdpSocket};
 
 /// Enough for ten replicas.
 const BLOCK_PORTS: u16 = 50;
 
-/// Each reservation is an abstract socket (`unix(7)`). Like a port, it has one holder per network namespace, and is
+/// Each reservation is the UDP port with the number of the block. It has one holder per network namespace, and is
 /// released when that holder exits.
 #[derive(Debug, Default)]
-pub(crate) struct PortBlocks(BTreeMap<u16, UnixDatagram>);
+pub(crate) struct PortBlocks(BTreeMap<u16, UdpSocket>);
 
 impl PortBlocks {
     /// Reserves the block of this port until `self` is dropped. Returns whether this cluster holds the block.
     pub(crate) fn hold(&mut self, port: u16) -> bool {
         let Entry::Vacant(block) = self.0.entry(port - port % BLOCK_PORTS) else { return true };
-        let name = SocketAddr::from_abstract_name(format!("chatcells-ports-{}", block.key()));
-        name.and_then(|name| UnixDatagram::bind_addr(&name)).map(|socket| block.insert(socket)).is_ok()
+        UdpSocket::bind((Ipv4Addr::LOCALHOST, *block.key())).map(|socket| block.insert(socket)).is_ok()
     }
 }

@@ -11,9 +11,6 @@ use super::cluster_file::{Addresses, ClusterFile};
 use super::data_dir::DataDir;
 use super::{api, backup, file, logs, sign_in};
 
-/// The executable of this process, even after a build has replaced the file.
-const OWN_BINARY: &str = "/proc/self/exe";
-
 /// How long the allocator keeps freed memory, in milliseconds: from one checkpoint of a busy cell to the next. With the
 /// default of one second, the kernel zeroes the same hundred megabytes again for each checkpoint, on cores that all
 /// replicas share.
@@ -41,7 +38,8 @@ pub(crate) fn build(
 ) -> Result<Command, file::Error> {
     let output = logs::open(dir, replica)?;
     let errors = output.try_clone().map_err(|source| file::Error::new("open", &dir.log(replica), source))?;
-    let mut command = Command::new(OWN_BINARY);
+    let mut command =
+        Command::new(own_binary().map_err(|source| file::Error::new("find", "chatctl".as_ref(), source))?);
     for (variable, value) in allocator_options(replica) {
         command.env(variable, std::env::var_os(variable).unwrap_or_else(|| value.into()));
     }
@@ -61,6 +59,11 @@ pub(crate) fn build(
         // gracefully.
         .process_group(0);
     Ok(command)
+}
+
+/// On Linux, it stays the same even after a build has replaced the file.
+fn own_binary() -> std::io::Result<std::path::PathBuf> {
+    if cfg!(target_os = "linux") { Ok("/proc/self/exe".into()) } else { std::env::current_exe() }
 }
 
 /// The client ports of the first cell, which a scale-in removes last. The chat page reconnects there.

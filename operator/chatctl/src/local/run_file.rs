@@ -23,9 +23,9 @@ pub(crate) struct RunFile {
 }
 
 impl RunFile {
-    /// Whether `up` is stopped by a signal, as after Ctrl-Z (`proc_pid_status(5)`). Its replicas keep serving.
+    /// Whether `up` is stopped by a signal, as after Ctrl-Z. Its replicas keep serving.
     pub(crate) fn is_suspended(&self) -> bool {
-        std::fs::read_to_string(format!("/proc/{}/status", self.up)).is_ok_and(|status| status.contains("\nState:\tT"))
+        super::other_process::is_suspended(self.up)
     }
 
     /// Returns `None` if the file is missing or invalid. Nothing essential depends on this file alone.

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use cell_gateway::Gateway;
 use cell_gateway::session::limits::IDLE_MS;
-use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::net::TcpListener;
 use tokio::task::yield_now;
 use tokio::time::sleep;
@@ -37,7 +36,8 @@ pub async fn accept(listener: TcpListener, tls: Option<Acceptor>, gateway: Arc<G
         match listener.accept().await {
             Ok((stream, peer)) => {
                 // Frames are coalesced already, so waiting for more would only add delay.
-                let ready = stream.set_nodelay(true).and_then(|()| Ok(set_tcp_user_timeout(&stream, USER_TIMEOUT_MS)?));
+                let ready =
+                    stream.set_nodelay(true).and_then(|()| super::listen::set_user_timeout(&stream, USER_TIMEOUT_MS));
                 if let Err(error) = ready {
                     tracing::debug!(%error, "client disconnected before it was served");
                     continue;

@@ -4,7 +4,7 @@ use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use rustix::net::sockopt;
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 /// The listen backlog. All clients of another replica may arrive at once, and a client that does not fit retries only
 /// after seconds. The kernel caps it (`net.core.somaxconn`, usually 4,096).
@@ -23,6 +23,17 @@ pub fn listen(what: &str, address: SocketAddr) -> io::Result<TcpListener> {
     listener.map_err(|error| {
         io::Error::new(error.kind(), format!("failed to listen on {address} for {what}: {error}; is it in use?"))
     })
+}
+
+/// Closes the connection once its data is unacknowledged for this long. Only Linux can; elsewhere, pings find a dead peer.
+pub(super) fn set_user_timeout(stream: &TcpStream, millis: u32) -> io::Result<()> {
+    cfg_select! {
+        target_os = "linux" => Ok(sockopt::set_tcp_user_timeout(stream, millis)?),
+        _ => {
+            let _ = (stream, millis);
+            Ok(())
+        }
+    }
 }
 
 fn open(address: SocketAddr) -> io::Result<TcpListener> {

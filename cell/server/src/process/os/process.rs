@@ -8,16 +8,18 @@ use std::time::Duration;
 use cell_admin::input::{self, SECRET_LEN_MAX};
 use rustix::io::Errno;
 use rustix::process::{
-    Pid, Resource, Rlimit, Signal, getpriority_process, getrlimit, set_parent_process_death_signal,
-    setpriority_process, setrlimit,
+    Pid, Resource, Rlimit, Signal, getpid, getpriority_process, getrlimit, kill_process, setpriority_process, setrlimit,
 };
+use rustix::time::{ClockId, clock_gettime};
 
 /// A thread then gets a third of another thread's share of a busy core (`sched(7)`). So three replicas count as one,
 /// and none starves.
 const NICER_BY: i32 = 5;
 
-/// The unit of CPU times in `/proc`. Linux fixes it at a hundredth of a second on x86-64 and AArch64.
-const TICK_MS: u64 = 10;
+const PARENT_CHECK_EVERY: Duration = Duration::from_millis(100);
+
+/// macOS reports no hard limit of open files, but may refuse more than this (`setrlimit(2)`).
+const OPEN_MAX: u64 = 10_240;
 
 /// Where a container finds its own control group.
 pub const CGROUP: &str = "/sys/fs/cgroup";
@@ -52,45 +54,52 @@ pub fn cpu_limit(cgroup: &Path) -> io::Result<Option<f64>> {
     }
 }
 
-/// The user and system time of all threads so far: fields 14 and 15 of `proc_pid_stat(5)`.
+/// The user and system time of all threads so far.
 pub fn cpu_time() -> io::Result<Duration> {
-    let stat = std::fs::read_to_string("/proc/self/stat")?;
-    // The second field is the command's name, which may contain spaces.
-    let (_, from_third) =
-        stat.rsplit_once(')').ok_or_else(|| io::Error::other("/proc/self/stat has no command name"))?;
-    let ticks: Result<u64, _> = from_third.split_whitespace().skip(11).take(2).map(str::parse::<u64>).sum();
-    Ok(Duration::from_millis(ticks.map_err(io::Error::other)? * TICK_MS))
+    clock_gettime(ClockId::ProcessCPUTime).try_into().map_err(io::Error::other)
 }
 
 /// The machine's memory in bytes.
 pub fn machine_memory() -> io::Result<u64> {
+    if cfg!(target_os = "macos") {
+        let printed = std::process::Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]).output()?.stdout;
+        return String::from_utf8_lossy(&printed).trim().parse().map_err(io::Error::other);
+    }
     let text = std::fs::read_to_string("/proc/meminfo")?;
     let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:")?.strip_suffix("kB")?.trim().parse().ok());
     total.map(|kib: u64| kib << 10).ok_or_else(|| io::Error::other("/proc/meminfo has no MemTotal"))
 }
 
-/// Requests SIGKILL when the parent exits. Call it from the main thread before others start, because the kernel ties
-/// the request to the calling thread. Fails if the parent has already exited.
+/// Kills this process soon after the parent exits, which gives it another parent.
+#[expect(clippy::disallowed_methods, reason = "the thread must work while the runtime is stuck")]
 pub fn die_with_parent(parent: u32) -> io::Result<()> {
-    set_parent_process_death_signal(Some(Signal::KILL))?;
-    // The parent may have exited before the request, in which case this process has a different parent.
     if parent_id() != parent {
         return Err(io::Error::other("the parent process has already exited"));
     }
-    Ok(())
+    let watch = move || {
+        while parent_id() == parent {
+            std::thread::sleep(PARENT_CHECK_EVERY);
+        }
+        kill_process(getpid(), Signal::KILL).expect("a process may signal itself");
+    };
+    std::thread::Builder::new().name("parent".into()).spawn(watch).map(drop)
 }
 
 /// Raises the soft limit of open files to the hard limit, and returns it.
 pub fn raise_open_files() -> io::Result<u64> {
-    let limit = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, maximum: limit.maximum })?;
-    Ok(limit.maximum.unwrap_or(u64::MAX))
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let current = maximum.unwrap_or(OPEN_MAX);
+    setrlimit(Resource::Nofile, Rlimit { current: Some(current), maximum })?;
+    Ok(current)
 }
 
 /// Irreversibly lowers the priority of this process. Linux keeps a priority for each thread, and new threads inherit
 /// it.
 pub fn lower_priority() -> io::Result<()> {
     let nice = getpriority_process(None)? + NICER_BY;
+    if !cfg!(target_os = "linux") {
+        return Ok(setpriority_process(None, nice)?);
+    }
     for thread in std::fs::read_dir("/proc/self/task")? {
         let id = thread?.file_name().to_string_lossy().parse().map_err(io::Error::other)?;
         match setpriority_process(Pid::from_raw(id), nice) {

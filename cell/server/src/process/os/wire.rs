@@ -194,7 +194,7 @@ async fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
 fn configure(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let millis = u32::try_from(USER_TIMEOUT.as_millis()).expect("some seconds");
-    sockopt::set_tcp_user_timeout(stream, millis)?;
+    super::listen::set_user_timeout(stream, millis)?;
     sockopt::set_socket_keepalive(stream, true)?;
     sockopt::set_tcp_keepidle(stream, PROBE_EVERY)?;
     sockopt::set_tcp_keepintvl(stream, PROBE_EVERY)?;

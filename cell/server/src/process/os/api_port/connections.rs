@@ -18,7 +18,6 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -27,6 +26,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use crate::process::os::clients::ACCEPT_PAUSE;
+use crate::process::os::listen::set_user_timeout;
 use crate::process::os::tls::Acceptor;
 
 /// Bytes of a request line and its headers. More are answered with 431.
@@ -121,7 +121,7 @@ impl Connections {
         tls: Option<&Acceptor>,
         slot: OwnedSemaphorePermit,
     ) -> Option<Candidate> {
-        let configured = socket.set_nodelay(true).and_then(|()| Ok(set_tcp_user_timeout(&socket, WRITE_TIMEOUT_MS)?));
+        let configured = socket.set_nodelay(true).and_then(|()| set_user_timeout(&socket, WRITE_TIMEOUT_MS));
         configured
             .inspect_err(|error| tracing::debug!(%error, "an API connection closed before it was served"))
             .ok()?;
