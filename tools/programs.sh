@@ -83,6 +83,8 @@ need_rust() {
 
 need_node() { command -v npm >/dev/null || fail_with "install Node.js 26 or later (https://nodejs.org)"; }
 
+need_java() { { command -v java && command -v mvn; } >/dev/null || fail_with "install Java 25 and Maven 3.10 or later (https://maven.apache.org)"; }
+
 # from_pypi NAME REQUIREMENTS: installs the pinned packages once, into the virtual environment $CHATCELLS_CACHE/programs/NAME.
 from_pypi() {
     local prefix=$CHATCELLS_CACHE/programs/$1 requirements=$2

@@ -146,10 +146,13 @@ stage_processes() {
 stage_web() {
     build
     step_with "web: Python SDK and example" need_python sdk/python/test.sh
+    step_with "web: Kotlin client" need_java sdk/kotlin/test.sh
+    step_with "web: client conformance" "need_node && need_java" env RUST_DRIVER="$BINARIES/conformance_driver" sdk/conformance/test.sh
     if ! need_node; then
         skip web "$missing"
     elif from_debian chromium=chromium openssl=openssl; then
         step "web" tools/web/test.sh
+        step "web: mobile app" apps/mobile/test.sh
     else
         skip "web: tests with a browser or a cluster" "$missing"
         step "web: client" env -u CHATCTL bash -c 'npm ci --ignore-scripts --loglevel=error && npm run check && node tools/web/run.mjs'
@@ -221,7 +224,7 @@ need_podman() {
 as_user() { env -u RUSTC_WORKSPACE_WRAPPER -u CHATCTL "$@"; }
 
 stage_release() {
-    if ! { need_node && need_python && from_conda jq kubernetes-helm syft; }; then
+    if ! { need_node && need_python && need_java && from_conda jq kubernetes-helm syft; }; then
         skip release "$missing"
         return
     fi

@@ -12,7 +12,7 @@ need_program() {
     export "$1=$(realpath "${!1}")"
 }
 need_program CHATCTL "the chatctl binary"
-if [[ $CLIENTS == *rust* ]]; then need_program RUST_DRIVER "the example conformance_driver of cell-client"; fi
+if [[ $CLIENTS == *rust* ]]; then need_program RUST_DRIVER "the binary conformance_driver of e2e-load"; fi
 export CLIENTS
 cd "$(dirname "${BASH_SOURCE[0]}")"
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 /// Never part of the repository: git's own, build output, a local cluster's data, installed packages.
-const SKIPPED: [&str; 5] = [".git", "target", "dist", ".chatcells", "node_modules"];
+const SKIPPED: [&str; 6] = [".git", ".expo", "target", "dist", ".chatcells", "node_modules"];
 
 /// In the path of every file that a program wrote.
 pub(crate) const GENERATED: &str = "/generated/";
