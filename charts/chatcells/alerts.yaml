@@ -205,6 +205,18 @@
   labels: { severity: warning }
   annotations:
     summary: "Cell {{ $labels.chatcells_dev_cell }} of cluster {{ $labels.chatcells_dev_cluster }} has stored no base backup for two days. Check the BackedUp condition"
+- alert: ChatcellsColdStorageFails
+  expr: max by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_cold_failing) > 0
+  for: 5m
+  labels: { severity: critical }
+  annotations:
+    summary: "Cell {{ $labels.chatcells_dev_cell }} of cluster {{ $labels.chatcells_dev_cluster }} cannot read or write sealed history. Check the ColdStorageHealthy condition"
+- alert: ChatcellsSegmentsDegraded
+  expr: max by (namespace, chatcells_dev_cluster, chatcells_dev_cell) (chatcells_cold_segments_degraded) > 0
+  for: 30m
+  labels: { severity: warning }
+  annotations:
+    summary: "Segments of cell {{ $labels.chatcells_dev_cell }} of cluster {{ $labels.chatcells_dev_cluster }} have lacked a piece for 30 minutes"
 - alert: ChatcellsOperatorIdle
   expr: sum by (namespace) (chatcells_operator_leads) < 1 or absent(chatcells_operator_leads)
   for: 5m

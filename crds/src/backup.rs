@@ -10,6 +10,7 @@ use operator_plan::RestoreFrom;
 use serde::{Deserialize, Serialize};
 
 use crate::chat_cluster::Spec;
+use crate::cold_storage::AFTER_DAYS;
 
 const INTERVAL_S: RangeInclusive<u32> = 1..=300;
 const INTERVAL_S_DEFAULT: u32 = 1;
@@ -18,7 +19,7 @@ const INTERVAL_S_DEFAULT: u32 = 1;
 const KEEP_DAYS: RangeInclusive<u32> = 1..=28;
 const KEEP_DAYS_DEFAULT: u32 = 7;
 
-/// Backup or restore settings that cannot work. `group` is `backup` or `restore`.
+/// Settings of a store that cannot work. `group` is `backup`, `restore` or `coldStorage`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("spec.{group}.store is required")]
@@ -35,6 +36,12 @@ pub enum Error {
     Interval,
     #[error("spec.backup.keepDays must be between {} and {}", KEEP_DAYS.start(), KEEP_DAYS.end())]
     KeepDays,
+    #[error("spec.coldStorage.afterDays must be between {} and {}", AFTER_DAYS.start(), AFTER_DAYS.end())]
+    AfterDays,
+    #[error(
+        "spec.coldStorage.store and spec.backup.store need separate folders or prefixes, of which neither contains the other"
+    )]
+    SharedStore,
     #[error("spec.restore.store must be a bucket or a folder; the store `cells` is lost with its cluster")]
     NotExternal,
 
@@ -118,12 +125,13 @@ pub struct Restore {
     pub at: Option<String>,
 }
 
-/// Checks the backup and restore settings of a complete spec, which inherits nothing from an earlier one.
+/// Checks the stores of a complete spec, which inherits nothing from an earlier one.
 ///
 /// # Errors
 /// For the first setting that cannot work.
 pub fn check(spec: &Spec, platform: Platform) -> Result<(), Error> {
-    spec.backup.iter().try_for_each(|backup| backup.check(platform).map(drop))?;
+    let backup = spec.backup.as_ref().map(|backup| backup.check(platform)).transpose()?;
+    spec.cold_storage.iter().try_for_each(|cold| cold.check(platform, backup.as_ref()))?;
     spec.restore.iter().try_for_each(|restore| restore.check(platform))
 }
 
@@ -216,14 +224,8 @@ struct Access<'a> {
 impl Access<'_> {
     fn check(self, platform: Platform) -> Result<Location, Error> {
         let group = self.group;
-        let invalid = |field| move |source| Error::Location { group, field, source };
-        let location: Location =
-            self.store.as_ref().ok_or(Error::NoStore { group })?.parse().map_err(invalid("store"))?;
-        if location == Location::None {
-            return Ok(location);
-        }
-        let location = location.with_endpoint(self.endpoint.as_deref()).map_err(invalid("endpoint"))?;
-        let location = location.with_region(self.region.as_deref()).map_err(invalid("region"))?;
+        let location =
+            locate(group, self.store.as_ref().ok_or(Error::NoStore { group })?, [self.endpoint, self.region])?;
         let (field, key) = match platform {
             Platform::Local => ("keyFile", self.key_file),
             Platform::Kubernetes => ("secret", self.secret),
@@ -234,6 +236,23 @@ impl Access<'_> {
             location => Ok(location),
         }
     }
+}
+
+pub(crate) fn locate(
+    group: &'static str,
+    store: &str,
+    [endpoint, region]: [&Option<String>; 2],
+) -> Result<Location, Error> {
+    let invalid = |field| move |source| Error::Location { group, field, source };
+    let location: Location = store.parse().map_err(invalid("store"))?;
+    if location == Location::None {
+        return Ok(location);
+    }
+    location
+        .with_endpoint(endpoint.as_deref())
+        .map_err(invalid("endpoint"))?
+        .with_region(region.as_deref())
+        .map_err(invalid("region"))
 }
 
 fn parse_time(text: &str) -> Result<Timestamp, Error> {
@@ -274,6 +293,9 @@ mod tests {
             (json!({"backup": folder}), Platform::Kubernetes, "cannot be a folder"),
             (json!({"backup": {"store": "cells", "intervalS": 301}}), Platform::Local, "between 1 and 300"),
             (json!({"backup": {"store": "cells", "keepDays": 0}}), Platform::Local, "between 1 and 28"),
+            (json!({"coldStorage": {"store": "file:///c"}}), Platform::Kubernetes, "cannot be a folder"),
+            (json!({"coldStorage": {"store": "cells", "afterDays": 0}}), Platform::Local, "between 1 and 36500"),
+            (json!({"coldStorage": {"store": "file:///b/c"}, "backup": folder}), Platform::Local, "separate folders"),
             (json!({"restore": {"store": "cells"}}), Platform::Local, "a bucket or a folder"),
         ] {
             let error = check(&spec(fields), platform).unwrap_err().to_string();

@@ -31,7 +31,7 @@ const NOT_RESTORED: [&str; 19] = [
     "tracing",
 ];
 /// Groups whose fields depend on each other, so a spec that has the group takes nothing of it from a backup.
-const INDIVISIBLE: [&str; 6] = ["tokens", "push", "beforeSend", "s3", "resources", "autoscaling"];
+const INDIVISIBLE: [&str; 7] = ["coldStorage", "tokens", "push", "beforeSend", "s3", "resources", "autoscaling"];
 const TOKEN_KEY: &str = "the token key";
 
 /// Something that a cluster needs, and that its backup does not contain.
@@ -70,6 +70,7 @@ pub fn dependencies(spec: &Spec) -> Vec<Dependency> {
     let push = spec.push.as_ref().and_then(|push| place(&push.secret, "push.json", &push.file));
     let files = spec.files.as_ref().and_then(|files| files.credentials());
     let files = files.and_then(|of| place(&of.secret, crate::files::CREDENTIALS_ENTRY, &of.file));
+    let cold = spec.cold_storage.as_ref().and_then(|cold| place(&cold.secret, "AWS_ACCESS_KEY_ID", &None));
     let tls = spec
         .api
         .as_ref()
@@ -87,6 +88,7 @@ pub fn dependencies(spec: &Spec) -> Vec<Dependency> {
             Some("registered devices get no notifications unless the providers' accounts and keys are the same"),
         ),
         ("spec.files.s3.credentials", files, None),
+        ("spec.coldStorage.secret", cold, None),
         ("spec.api.tlsSecret", tls, None),
         ("spec.tokens.jwksConfigMap", tokens.jwks_config_map.map(Place::ConfigMap), None),
         ("spec.authoritiesConfigMap", spec.authorities_config_map.clone().map(Place::ConfigMap), None),

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backend::{self, Api, BeforeSend, Permissions, Subscription};
 use crate::backup::{Backup, Restore};
+use crate::cold_storage::ColdStorage;
 use crate::files::Files;
 use crate::http::Http;
 use crate::key_rotation::KeyRotation;
@@ -75,6 +76,9 @@ pub const KIND: &str = "ChatCluster";
         validation = Rule::new(crate::pods::class_stays())
             .message("the storage class is immutable; create a new ChatCluster to use another class")
             .field_path(".spec.storage.class"),
+        validation = Rule::new(crate::cold_storage::STORE_STAYS)
+            .message("the cold store cannot be changed or removed, because segments with sealed history exist in it")
+            .field_path(".spec.coldStorage"),
         validation = crate::autoscaling::removal_rule(),
     )
 )]
@@ -212,6 +216,8 @@ pub struct Spec {
     pub retention: Option<Retention>,
     /// Continuous, encrypted backup of every cell. Changing it starts a rolling update. Default: off.
     pub backup: Option<Backup>,
+    /// Seals old history into a bucket, a folder or pieces on other cells. Changing it starts a rolling update. Default: off.
+    pub cold_storage: Option<ColdStorage>,
     /// Creates the cluster from a backup, with its cells, API keys and attachments. Application settings that this spec
     /// omits, such as `permissions` and `retention`, are added from the backup. A cluster that has other data is blocked
     /// until the field is removed. Default: an empty cluster.
@@ -256,6 +262,7 @@ impl Spec {
             ("push.secret", push.as_ref().is_some_and(|push| push.secret.is_some())),
             ("api.tlsSecret", self.api.as_ref().is_some_and(|api| api.tls_secret.is_some())),
             ("backup.secret", self.backup.as_ref().is_some_and(|backup| backup.secret.is_some())),
+            ("coldStorage.secret", self.cold_storage.as_ref().is_some_and(|cold| cold.secret.is_some())),
             ("restore.secret", self.restore.as_ref().is_some_and(|restore| restore.secret.is_some())),
             ("image", image.is_some()),
             ("imagePullSecrets", self.image_pull_secrets.is_some()),
@@ -315,6 +322,7 @@ impl Spec {
             group_days: group_days.unwrap_or(earlier.retention.group_days),
         };
         desired.backup = self.backup.clone().unwrap_or_default().over(earlier.backup.as_ref());
+        desired.cold_storage = self.cold_storage.clone().unwrap_or_default().over(earlier.cold_storage.as_ref());
         desired.restore = self.restore.clone().unwrap_or_default().over(earlier.restore.as_ref());
         Ok(desired)
     }
@@ -350,6 +358,7 @@ impl From<&Desired> for Spec {
             }),
             files: Files::of(desired),
             backup: desired.backup.as_ref().map(Backup::from),
+            cold_storage: desired.cold_storage.as_ref().map(ColdStorage::from),
             restore: desired.restore.as_ref().map(Restore::from),
             ..backend::spec_of(desired)
         }

@@ -10,6 +10,7 @@ pub mod capacity;
 #[cfg(feature = "kube")]
 pub mod chat_cell;
 pub mod chat_cluster;
+pub mod cold_storage;
 #[cfg(feature = "kube")]
 mod definitions;
 pub mod files;

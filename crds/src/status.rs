@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use backup::{BackupStatus, CellBackup, RestoreStatus};
+pub use backup::{BackupStatus, CellBackup, ColdStatus, RestoreStatus};
 pub use capacity::{Amount, CapacityStatus, CellCapacity};
 pub use capacity_updates::next_capacity;
 
@@ -191,6 +191,7 @@ pub struct Status {
     pub level: Option<Level>,
     pub upgrade: Option<UpgradeStatus>,
     pub backup: Option<BackupStatus>,
+    pub cold: Option<ColdStatus>,
     pub restore: Option<RestoreStatus>,
     pub mutual_tls: Option<crate::mutual_tls::MutualTlsStatus>,
     pub heartbeat: Option<Heartbeat>,

@@ -1,7 +1,7 @@
 /** The messages that match the search field, newest first, with their hits highlighted. */
 import { bodyMentions, bodyText } from "chatcells";
 import type { ChatClient, ClientMessage as Message } from "chatcells";
-import { cut, describeFailure, findTerms, fold, isOwn, placeOf, summaryOf } from "chatcells/ui";
+import { cut, describeFailure, findTerms, isOwn, placeOf, summaryOf } from "chatcells/ui";
 import { h, setText } from "./dom.ts";
 import { storeOf } from "./message-store.ts";
 import { type Hit, NewestFirst } from "./newest-first.ts";
@@ -129,7 +129,7 @@ export class MessageSearch {
   /** After an edit, by the server's rules. */
   #stillMatches({ body }: Message): boolean {
     if (this.#query === OWN_MENTIONS) return bodyMentions(body).includes(this.#chat.user ?? "");
-    return this.#terms.every((term) => fold(bodyText(body) ?? "").includes(fold(term)));
+    return this.#terms.every((term) => findTerms(bodyText(body) ?? "", [term]).length > 0);
   }
 
   #show(row: Row, message: Message | undefined): void {

@@ -9,6 +9,7 @@ const parts = (text: string, spans: readonly Span[]) => spans.map((span) => text
 test("hits are found as the server compares, and marked in the original text", () => {
   const text = "İ ﬁne Cafe\u0301 ＬＡＫＥ ΟΔΟΣ";
   assert.deepEqual(parts(text, findTerms(text, ["lake", "café", "fi", "οδος"])), ["ﬁ", "Cafe\u0301", "ＬＡＫＥ", "ΟΔΟΣ"]);
+  assert.deepEqual(parts("Die Straße, Café", findTerms("Die Straße, Café", ['"strasse', "cafe"])), ["Straße", "Café"]);
   assert.deepEqual(parts("abcd", findTerms("abcd", ["abc", "bcd", ""])), ["abcd"]);
 });
 

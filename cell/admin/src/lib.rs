@@ -5,6 +5,7 @@
 pub mod backup;
 mod capacity;
 pub mod client;
+mod cold;
 mod compaction;
 mod convert;
 mod field;

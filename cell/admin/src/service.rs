@@ -4,6 +4,7 @@
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use cell_types::cold::ColdTask;
 use cell_types::compaction::Compaction;
 use cell_types::restore::{LoadSource, Loaded, RestoreStep};
 use cell_types::{CellIdentity, Era, KeyRange, Level, OperatorTerm, PlacementKey, ReplicaStatus};
@@ -68,6 +69,11 @@ pub trait Admin: Send + Sync + 'static {
 
     /// Starts verifying the newest chain. The outcome is the first `verification` with the returned number or a higher one.
     fn backup_verify(&self) -> impl Future<Output = Result<u64, Refusal>> + Send;
+
+    /// Starts a task of cold storage. The outcome is the first finished run with the returned number or a higher one.
+    fn cold(&self, _task: ColdTask) -> impl Future<Output = Result<u64, Refusal>> + Send {
+        std::future::ready(Err(Refusal::Conflict("this process has no cold storage".to_owned())))
+    }
 
     /// Requests a compaction of this replica's state file, or joins the one that is under way. See [`Compaction::ended`].
     fn compact(&self) -> impl Future<Output = Result<Compaction, Refusal>> + Send;
@@ -239,6 +245,13 @@ impl<A: Admin> WireAdmin for Checked<A> {
     ) -> Result<Response<wire::BackupResponse>, Rpc> {
         self.check_any_term(request.into_inner().fence)?;
         Ok(Response::new(wire::BackupResponse { number: self.admin.backup_verify().await.map_err(Refusal::into_rpc)? }))
+    }
+
+    async fn cold(&self, request: Request<wire::ColdRequest>) -> Result<Response<wire::BackupResponse>, Rpc> {
+        let wire::ColdRequest { fence, verify } = request.into_inner();
+        self.check_any_term(fence)?;
+        let task = if verify { ColdTask::Verify } else { ColdTask::Seal };
+        Ok(Response::new(wire::BackupResponse { number: self.admin.cold(task).await.map_err(Refusal::into_rpc)? }))
     }
 
     async fn compact(

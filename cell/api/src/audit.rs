@@ -109,7 +109,7 @@ impl Record<'_> {
                 self.conversation = Some(import.conversation);
                 self.users = import.users.clone().map(|(one, other)| vec![one, other]);
             }
-            Action::Call(Request::User(..) | Request::Events(_) | Request::Tail(_))
+            Action::Call(Request::User(..) | Request::Events(_) | Request::Tail(_) | Request::Cold(_))
             | Action::Export(_)
             | Action::Describe => {}
         }

@@ -35,6 +35,8 @@ pub enum Request {
     /// An import with the files of each message. At least one message has some.
     ImportFiles(Import, Vec<Vec<FileId>>),
     Tail(Tail),
+    /// One leader's request about cold storage to another. No route makes it.
+    Cold(Bytes),
 }
 
 impl Request {
@@ -50,6 +52,7 @@ impl Request {
                 | ConversationOp::Receipts { .. }
                 | ConversationOp::List { .. },
             ) => Level::VIEWS,
+            Self::Cold(_) => Level::COLD,
             Self::File(_, FileOp::Complete(_, content)) => content.media_type.level(),
             Self::Conversation(..)
             | Self::File(..)

@@ -1,12 +1,13 @@
 //! The store `cells`: each object is kept as Reed-Solomon pieces on the volumes of other cells.
 //!
-//! Pieces are never repaired or moved. The owner calls [`CellsStore::check`] on its chain, and writes a new base if the
-//! report shows a lasting problem, a retiring holder or a better code.
+//! The owner calls [`CellsStore::check`] on its chain, and [`CellsStore::repair`] for missing and damaged pieces. It writes a new
+//! base if that fails, and for a retiring holder or a better code.
 //!
 //! Notes are not coded. The restore of any cell needs them, so they must survive the loss of their holders' cell too.
 
 mod check;
 pub mod code;
+mod coded;
 mod holders;
 pub mod piece;
 mod survey;
@@ -21,7 +22,8 @@ use futures_util::future::join_all;
 
 pub use check::{Depth, Problem, Report};
 pub use code::{Code, PIECES_MAX, decode, encode};
-pub use holders::{Holder, HolderState, Holders, ListedPiece, preference_list};
+pub use coded::{Coded, assign};
+pub use holders::{Holder, HolderState, Holders, ListedPiece, Work, preference_list};
 
 use crate::NOTES_PREFIX;
 use crate::store::{Call, Cause, Error, Listed, Store, check_put};

@@ -30,6 +30,12 @@ pub trait Store: Send + Sync {
 
     async fn get(&self, name: &str) -> Result<Bytes, Error>;
 
+    /// A part of an object. It is shorter than asked if the object is.
+    async fn get_range(&self, name: &str, range: std::ops::Range<usize>) -> Result<Bytes, Error> {
+        let whole = self.get(name).await?;
+        Ok(whole.slice(range.start.min(whole.len())..range.end.min(whole.len())))
+    }
+
     /// The objects whose names start with `prefix`, sorted by name.
     async fn list(&self, prefix: &str) -> Result<Vec<Listed>, Error>;
 

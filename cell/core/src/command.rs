@@ -1,6 +1,7 @@
 //! Dispatches commands. Each command has its own file, in folders by subject.
 
 mod cell;
+mod cold;
 mod conversation;
 mod file;
 mod group;
@@ -40,6 +41,17 @@ pub(crate) fn run(
         return Ok(Reply::Rejected(Rejection::NotBootstrapped));
     }
     restore::fork::fork_before(tables, command)?;
+    // Every command reads the blocks that it needs before its first change.
+    Ok(crate::cold::faulted(dispatch(tables, digests, command, effects))?
+        .unwrap_or_else(|need| Reply::Sealed(need.span)))
+}
+
+fn dispatch(
+    tables: &mut Tables,
+    digests: &Recent,
+    command: &Command,
+    effects: &mut Vec<Effect>,
+) -> Result<Reply, Error> {
     match command {
         Command::Bootstrap(request) => Ok(cell::bootstrap::bootstrap(tables, effects, request)),
         Command::Send(send) => conversation::send::send(tables, effects, send),
@@ -105,6 +117,7 @@ pub(crate) fn run(
         Command::Subscription(command) => subscription::apply(tables, command),
         Command::Account(account) => user::account::change(tables, effects, account),
         Command::Conversation(command) => conversation::run(tables, effects, command),
+        Command::Cold(command) => cold::run(tables, command),
         Command::File(command) => file::run(tables, effects, command),
         Command::Erasure(command) => removal::run(tables, effects, command),
     }

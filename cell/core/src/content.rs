@@ -1,4 +1,4 @@
-//! The two conventions for bodies, which are otherwise opaque: a body's text, and the users whom it mentions. Pure.
+//! The conventions for bodies, which are otherwise opaque: a body's text, its file names, and the users whom it mentions. Pure.
 //!
 //! No body is read into a tree, and none is refused for its shape. If a field appears twice, the last one counts, as in JavaScript.
 
@@ -25,6 +25,13 @@ pub fn mentions(body: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
     let array = str::from_utf8(body).ok().and_then(|json| field(json, "mentions"));
     let items = array.and_then(|array| serde_json::from_str::<Vec<&RawValue>>(array).ok());
     items.into_iter().flatten().filter_map(|item| string(item.get())).take(MENTIONS_MAX)
+}
+
+/// The `name`s of the objects in the body's array field `files`.
+pub(crate) fn file_names(body: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
+    let array = str::from_utf8(body).ok().and_then(|json| field(json, "files"));
+    let items = array.and_then(|array| serde_json::from_str::<Vec<&RawValue>>(array).ok());
+    items.into_iter().flatten().filter_map(|item| string(field(item.get(), "name")?))
 }
 
 /// False if the body certainly has no mentions, which most bodies show without being parsed.

@@ -73,7 +73,11 @@ pub(crate) fn find(
     for key in timed.into_iter().chain(hashed) {
         let Some(bucket) = tables.dedupe.get(&key)? else { continue };
         for cseq in bucket.find(hash) {
-            let block = expect_row(tables.messages.peek(&MessageBlockKey::of(id, cseq))?, "message")?;
+            let key = MessageBlockKey::of(id, cseq);
+            let block = match tables.messages.peek(&key)? {
+                Some(hot) => hot,
+                None => crate::store::Peek::Decoded(expect_row(tables.block(key)?, "message")?),
+            };
             if is_sent_as(expect_row(block.message(cseq), "message")?, user, mid) {
                 return Ok(Lookup::Known(cseq));
             }

@@ -137,6 +137,9 @@ impl Input {
             Reply::Reserved { again } => {
                 self.number(60).number((*again).into());
             }
+            Reply::Sealed(span) => {
+                self.number(70).number(span.blocks.start).number(span.blocks.end);
+            }
             Reply::InProgress => {
                 self.number(21);
             }

@@ -5,7 +5,7 @@
 //! whatever removed that.
 //!
 //! [`Tables::review_files`] turns a holder's files that no longer exist into [`Discarded`] rows. All code that removes
-//! bodies calls it for their block. The leader deletes the bytes of discarded files from the store, and only then
+//! bodies calls it or [`Tables::discard_held`] for their block. The leader deletes the bytes of discarded files from the store, and only then
 //! removes those rows.
 
 use std::sync::Arc;
@@ -25,14 +25,16 @@ impl Tables {
     }
 
     pub(crate) fn file_exists(&self, id: ConversationId, file: &File, now: Timestamp) -> Result<bool, Error> {
-        if expect_row(self.conversations.get(&id)?, "conversation")?.is_deleted {
+        let conversation = expect_row(self.conversations.get(&id)?, "conversation")?;
+        if conversation.is_deleted {
             return Ok(false);
         }
         let Some(cseq) = file.message else { return Ok(now < file.info.reserved_at.plus(ATTACH_WITHIN)) };
         // Retention removes the block, or at least its bodies.
-        let block = self.messages.get(&MessageBlockKey::of(id, cseq))?;
-        let message = block.as_ref().and_then(|block| block.get(cseq));
-        Ok(message.is_some_and(|message| message.body.is_some() && !message.has_expired(now)))
+        let key = MessageBlockKey::of(id, cseq);
+        // The files of a sealed block were reviewed when it last changed, and it has no timer.
+        let Some(block) = self.messages.get(&key)? else { return Ok(conversation.is_sealed(key.block)) };
+        Ok(block.get(cseq).is_some_and(|message| message.body.is_some() && !message.has_expired(now)))
     }
 
     /// Whether each of these files is uploaded, unattached, reserved by this sender, and named once.
@@ -71,6 +73,13 @@ impl Tables {
             }
         }
         self.discard(holder, &gone)?;
+        Ok(u32::try_from(held.files.len()).unwrap_or(u32::MAX))
+    }
+
+    /// Discards all files of a block whose bodies are removed. Returns their number.
+    pub(crate) fn discard_held(&mut self, block: MessageBlockKey) -> Result<u32, Error> {
+        let Some(held) = self.held_files.get(&block.into())? else { return Ok(0) };
+        self.discard(block.into(), &held.files)?;
         Ok(u32::try_from(held.files.len()).unwrap_or(u32::MAX))
     }
 

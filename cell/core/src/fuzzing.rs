@@ -7,11 +7,13 @@ use crate::{Batch, Chunk};
 
 /// The first byte chooses the kind of row. The rest gets a correct checksum, so that it reaches the parser.
 pub fn row(input: &[u8]) {
-    const KINDS: [fn(&[u8]); 18] = [
+    const KINDS: [fn(&[u8]); 20] = [
         reread::<Bucket>,
         reread::<Change>,
         reread::<Conversation>,
         reread::<EventBlock>,
+        reread::<crate::row::Extent>,
+        reread::<crate::row::Segment>,
         reread::<Group>,
         reread::<GroupView>,
         reread::<LongBody>,
@@ -49,6 +51,23 @@ pub fn run_chunk(input: &[u8]) {
     records.iter().for_each(|(key, value)| builder.push(*key, *value));
     let (_, again) = builder.take(0).expect("a chunk has a record");
     assert!(chunk::records(&again).is_ok_and(|again| again == records), "a chunk changed");
+}
+
+/// A decrypted part of a segment: a frame, which must survive a round trip, or postings.
+pub fn segment_part(input: &[u8]) {
+    use crate::cold::frame::{self, Frame};
+
+    let input = bytes::Bytes::copy_from_slice(input);
+    let whole = |frame: Frame| {
+        (0..frame.blocks.len() as u64).map(|block| frame.whole(block).map(Into::into)).collect::<Option<Vec<_>>>()
+    };
+    if let Some(blocks) = Frame::decode(0, &input).and_then(whole) {
+        assert!(Frame::decode(0, &frame::encode(&blocks).into()).and_then(whole) == Some(blocks), "a frame changed");
+    }
+    if let Some(postings) = crate::cold::postings::Postings::decode(&input) {
+        let [one, both] = [&["a"][..], &["a", "b"]].map(|terms| postings.candidates(terms.iter().copied()));
+        assert!(both & !one == 0, "another term added candidates");
+    }
 }
 
 /// The commands of a log entry, or a chunk of a snapshot.

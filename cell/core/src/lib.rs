@@ -6,6 +6,7 @@
 
 mod backlog;
 mod cell;
+pub mod cold;
 mod command;
 pub mod content;
 mod dedupe;

@@ -25,6 +25,7 @@ enum Kind {
     Receipt(ConversationId),
     Mailbox(MemberKey),
     User(UserKey),
+    Block(MessageBlockKey),
 }
 
 type Keep = Box<dyn FnOnce(&mut Tables) + Send>;
@@ -67,6 +68,7 @@ impl State {
                     add(Kind::Mailbox(MemberKey { user: record.to.key(), conversation: record.conversation }))
                 }),
                 Command::Acknowledge(acks) => acks.devices.iter().try_for_each(|ack| add(Kind::User(ack.user.key()))),
+                Command::Cold(command) => command.released().try_for_each(|key| add(Kind::Block(key))),
                 _ => Ok::<_, Error>(()),
             }?;
         }
@@ -102,6 +104,7 @@ fn is_warm(tables: &Tables, kind: Kind) -> Result<bool, Error> {
         Kind::Message(id) => !tables.owns(id.home()),
         Kind::Receipt(id) => tables.conversations.is_recent(&id) || !tables.owns(id.home()),
         Kind::Mailbox(at) => tables.members.is_recent(&at) || !tables.owns(at.user.placement),
+        Kind::Block(key) => tables.messages.is_recent(&key),
         Kind::User(user) => tables.users.is_recent(&user) || !tables.owns(user.placement),
     })
 }
@@ -146,6 +149,7 @@ impl Plan<'_> {
                     self.want(|tables| &mut tables.mailboxes, MailboxBlockKey::of(at.user, next));
                 }
             }
+            Kind::Block(key) => drop(self.want(|tables| &mut tables.messages, key)),
             Kind::User(user) => drop(self.want(|tables| &mut tables.users, user)),
         }
         Ok(())

@@ -3,6 +3,7 @@
 mod account;
 mod amend;
 mod backend;
+mod cold;
 mod conversation;
 mod delivery;
 mod erasure;
@@ -36,6 +37,8 @@ use crate::stored::{MailboxKind, Setting, SigningKey};
 pub use account::{Account, AccountChange};
 pub use amend::{Amend, AmendKind};
 pub use backend::{BackendCommand, ConversationCommand, CreateGroup, DataChange, UpdateGroup};
+pub(crate) use cold::BlockDigest;
+pub use cold::{ColdCommand, SealStep};
 pub use conversation::{Pin, Rename};
 pub use delivery::{
     AckDeliveries, ApplyDeliveries, DeliveryAck, DeliveryKind, DeliveryRecord, ForkInfo, ImportedPrefix,
@@ -249,6 +252,7 @@ pub enum Command {
     /// Sweeps the entities that a [`crate::SweepScan`] has found, or without any, those that are marked. Those that exceed the limit of
     /// one log entry stay marked, and the reply is [`crate::Reply::InProgress`].
     SweepDue(Vec<Bytes>),
+    Cold(Box<ColdCommand>),
 }
 
 /// Bootstraps a cell with its identity and ranges. It is the cell's first command, and a repeat changes nothing.

@@ -64,6 +64,8 @@ pub enum Reply {
         again: bool,
     },
     Rejected(Rejection),
+    /// Nothing has changed. The command must be repeated once these blocks are thawed ([`crate::State::thaw`]).
+    Sealed(crate::cold::Span),
 }
 
 /// The result of one batch of a conversation's erasure.

@@ -27,7 +27,7 @@ pub struct LogPosition {
     pub index: u64,
 }
 
-/// This replica is broken: it must stop.
+/// This replica is broken: it must stop. The exception is [`Self::Sealed`].
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
     #[error("failed to read or write the state file")]
@@ -54,6 +54,9 @@ pub enum Error {
     /// The original file is unaffected.
     #[error("failed to rewrite the state file: {0}")]
     Rewrite(&'static str),
+    /// Only reads fail with it. See [`crate::cold::faulted`].
+    #[error("the read needs history from cold storage")]
+    Sealed(Box<crate::cold::Need>),
 }
 
 /// A cell's replicated state. Reads see what was applied last, durable or not.
@@ -106,6 +109,8 @@ impl State {
     /// After an error the state is half-way through the entry: the process must stop.
     pub fn apply(&mut self, at: LogPosition, batch: &Batch, effects: &mut Vec<Effect>) -> Result<Vec<Reply>, Error> {
         self.check_order(at)?;
+        // Replicas differ in what they have fetched.
+        let cache = self.tables.cache.take();
         self.tables.index = at.index;
         let log_time = &mut self.tables.position.log_time;
         *log_time = batch.stamp.max(*log_time);
@@ -119,6 +124,7 @@ impl State {
             self.changed = (self.changed.0 + commands, self.changed.1 + bytes);
         }
         self.tables.finish_entry(effects)?;
+        self.tables.cache = cache;
         self.advance(at, &replies, &effects[first_effect..]);
         Ok(replies)
     }

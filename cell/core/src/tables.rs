@@ -1,9 +1,11 @@
 //! Everything that commands read and write, and nothing else.
 
+mod lookups;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use cell_types::{ConversationId, ConversationKind, Level, PlacementKey, Timestamp, UserId, UserKey};
+use cell_types::{ConversationId, Level, PlacementKey, Timestamp, UserKey};
 
 use crate::backlog::{BacklogIndex, BacklogKey};
 use crate::cell::{Cell, Position};
@@ -11,14 +13,15 @@ use crate::expiry_index::ExpiryIndex;
 use crate::fences::Fence;
 use crate::row::{
     ActivityKey, Ban, BanKey, Bucket, BucketKey, ByTag, Change, ChangeKey, Conversation, DeliveredReceiptKey,
-    Discarded, DiscardedKey, Erasure, ErasureKey, EventBlock, EventBlockKey, Expiry, ExpiryKey, File, FileKey, Group,
-    GroupDetails, GroupDetailsKey, GroupKey, GroupUpdate, GroupUpdateKey, GroupView, GroupViewKey, HeadBroadcast,
-    HeadBroadcastKey, Held, Holder, HolderKey, LabelsKey, ListedKey, LongBody, LongBodyKey, MailboxBlock,
-    MailboxBlockKey, Member, MemberKey, MemberSettings, MemberSettingsKey, Mentioned, MentionedKey, MessageBlock,
-    MessageBlockKey, Outbox, OutboxKey, OwnReadKey, OwnRequestsKey, Pending, PendingKey, PendingReceipt,
-    PendingSettings, PendingSettingsKey, ProfileKey, PushKey, Pushes, ReadReceiptKey, Replies, RepliesKey, Requests,
-    RequestsKey, Restrictions, RestrictionsKey, SettingsView, SettingsViewKey, SigningKeyId, SweepMark, SweepMarkKey,
-    Tagged, TaggedKey, Uploading, User, Withdrawal, WithdrawalKey,
+    Discarded, DiscardedKey, Erasure, ErasureKey, EventBlock, EventBlockKey, Expiry, ExpiryKey, Extent, ExtentKey,
+    File, FileKey, Group, GroupDetails, GroupDetailsKey, GroupKey, GroupUpdate, GroupUpdateKey, GroupView,
+    GroupViewKey, HeadBroadcast, HeadBroadcastKey, Held, Holder, HolderKey, LabelsKey, ListedKey, LongBody,
+    LongBodyKey, MailboxBlock, MailboxBlockKey, Member, MemberKey, MemberSettings, MemberSettingsKey, Mentioned,
+    MentionedKey, MessageBlock, MessageBlockKey, Outbox, OutboxKey, OwnReadKey, OwnRequestsKey, Pending, PendingKey,
+    PendingReceipt, PendingSettings, PendingSettingsKey, ProfileKey, PushKey, Pushes, ReadReceiptKey, Replies,
+    RepliesKey, Requests, RequestsKey, Restrictions, RestrictionsKey, Segment, SegmentId, SettingsView,
+    SettingsViewKey, SigningKeyId, SweepMark, SweepMarkKey, Tagged, TaggedKey, Uploading, User, Withdrawal,
+    WithdrawalKey,
 };
 use crate::row::{Outsider, OutsiderIn, OutsiderKey, PushOwner, PushOwnerKey};
 use crate::store::LargeIndex;
@@ -46,6 +49,9 @@ pub(crate) struct Tables {
     pub(crate) discarded_index: Index<DiscardedKey>,
     pub(crate) sweep_index: Index<SweepMarkKey>,
     pub(crate) fences: Index<Fence>,
+    pub(crate) segment_index: Index<SegmentId>,
+    /// Absent during `apply`.
+    pub(crate) cache: Option<Arc<crate::cold::Cache>>,
     pub(crate) outsider_index: LargeIndex<OutsiderIn>,
     pub(crate) tag_index: LargeIndex<ByTag>,
     pub(crate) expiry_index: ExpiryIndex,
@@ -101,6 +107,8 @@ pub(crate) struct Tables {
     pub(crate) tagged: Table<TaggedKey, Tagged>,
     pub(crate) sweep_marks: Table<SweepMarkKey, SweepMark>,
 
+    pub(crate) extents: Table<ExtentKey, Extent>,
+    pub(crate) segments: Table<SegmentId, Segment>,
     disk: Arc<Disk>,
 }
 
@@ -153,6 +161,10 @@ macro_rules! each_table {
             own_reads,
             tagged,
             sweep_marks,
+            extents,
+            segments,
+            segment_index: _,
+            cache: _,
             sweep_index: _,
             fences: _,
             outsider_index: _,
@@ -176,7 +188,7 @@ macro_rules! each_table {
         each_table!(@ $table => $do; mailboxes members activity messages events dedupe outboxes read_receipts delivered_receipts
             groups member_changes group_views head_broadcasts signing_keys pushes member_settings pending_settings settings_views
             withdrawals expiries pending profiles bans erasures group_details group_updates restrictions files held_files discarded_files outsiders push_owners
-            listed labels mentioned replies requests own_requests own_reads tagged sweep_marks long_bodies users conversations);
+            listed labels mentioned replies requests own_requests own_reads tagged sweep_marks extents segments long_bodies users conversations);
     }};
     (@ $table:ident => $do:expr; $($name:ident)*) => { $({ let $table = $name; $do; })* };
 }
@@ -208,6 +220,8 @@ impl Tables {
             discarded_index: Index::open(indexes)?,
             fences: Index::open(indexes)?,
             sweep_index: Index::open(indexes)?,
+            segment_index: Index::open(indexes)?,
+            cache: indexes.map(|_| Arc::default()),
             outsider_index: LargeIndex::new(),
             tag_index: LargeIndex::new(),
             expiry_index: ExpiryIndex::open(indexes)?,
@@ -259,6 +273,8 @@ impl Tables {
             own_reads: Table::new(Arc::clone(&disk)),
             tagged: Table::new(Arc::clone(&disk)),
             sweep_marks: Table::new(Arc::clone(&disk)),
+            extents: Table::new(Arc::clone(&disk)),
+            segments: Table::new(Arc::clone(&disk)),
 
             disk,
         };
@@ -355,6 +371,8 @@ impl Tables {
             self.tag_index.set(ByTag(key.1, key.0), self.tagged.get(&key)?.is_some());
         } else if let Some(key) = SweepMarkKey::from_bytes(key) {
             self.sweep_index.set(&key, self.sweep_marks.get(&key)?.is_some());
+        } else if let Some(key) = SegmentId::from_bytes(key) {
+            self.segment_index.set(&key, self.segments.get(&key)?.is_some());
         } else if let Some(key) = DiscardedKey::from_bytes(key) {
             self.discarded_index.set(&key, self.discarded_files.get(&key)?.is_some());
         } else if let Some(key @ HolderKey(id, Holder::Uploader(user))) = HolderKey::from_bytes(key) {
@@ -413,27 +431,6 @@ impl Tables {
         }
     }
 
-    /// The conversation's group row. `None`, without a lookup, for a direct conversation.
-    pub(crate) fn group(&self, id: ConversationId) -> Result<Option<Arc<Group>>, Error> {
-        match id.kind() {
-            ConversationKind::Direct => Ok(None),
-            ConversationKind::Group => expect_row(self.groups.get(&GroupKey(id))?, "group").map(Some),
-        }
-    }
-
-    /// The user's row, which is created on first use, because every user ID exists implicitly.
-    pub(crate) fn user_mut(&mut self, key: UserKey, id: &UserId) -> Result<&mut User, Error> {
-        self.users.get_mut_or(&key, || User::new(id.clone(), self.cell.first_ep(key.placement)))
-    }
-
-    /// Has an entity that has its own row swept within minutes.
-    pub(crate) fn mark_for_sweep(&mut self, entity: Entity) -> Result<(), Error> {
-        if self.level() >= Level::VIEWS {
-            self.sweep_marks.get_mut_or(&SweepMarkKey(entity), || SweepMark)?;
-        }
-        Ok(())
-    }
-
     /// The keyring, by id.
     pub(crate) fn signing_keys(&self) -> Result<Vec<SigningKey>, Error> {
         let keys = self.signing_keys.range(SigningKeyId(0), SigningKeyId(u32::MAX))?;
@@ -446,7 +443,11 @@ impl Tables {
         let keys = self.backlog.freeze().chain(self.push_users.freeze()).chain(self.expiry_index.freeze());
         let keys =
             keys.chain(self.uploading.freeze()).chain(self.discarded_index.freeze()).chain(self.sweep_index.freeze());
-        let keys = keys.chain(self.fences.freeze()).chain(self.outsider_index.freeze()).chain(self.tag_index.freeze());
+        let keys = keys
+            .chain(self.segment_index.freeze())
+            .chain(self.fences.freeze())
+            .chain(self.outsider_index.freeze())
+            .chain(self.tag_index.freeze());
         let empty_rows =
             keys.chain(self.running_erasures.freeze()).map(|(key, is_present)| (key, is_present.then(Vec::new)));
         let indexes = Box::new(empty_rows.chain(self.pending_index.freeze()));

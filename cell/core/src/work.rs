@@ -28,7 +28,7 @@ const DECODED_MULTIPLE: u64 = 2;
 /// The number of changed rows before a command whose work is measured by the rows that it changes. `None` for other
 /// commands, because counting visits every table.
 pub(crate) fn rows_before(command: &Command, tables: &Tables) -> Option<usize> {
-    matches!(command, Command::Sweep(_) | Command::SweepDue(_) | Command::WalkRestored(_))
+    matches!(command, Command::Sweep(_) | Command::SweepDue(_) | Command::WalkRestored(_) | Command::Cold(_))
         .then(|| tables.rows_in_memory().0)
 }
 

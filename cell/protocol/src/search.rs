@@ -9,7 +9,7 @@ use crate::limits::{SEARCH_TERMS_MAX, SEARCH_TEXT_LEN_MAX};
 /// A message must match every filter that is set. It travels between replicas, so it gains no fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SearchFilter {
-    /// Terms, separated by white space. Each must occur in the message's text.
+    /// Words, and phrases in quotation marks. Each must occur in the message's text or file names.
     pub q: Option<String>,
     pub from: Option<UserId>,
     pub mentions: Option<UserId>,
@@ -48,9 +48,18 @@ impl InvalidFilter {
 }
 
 impl SearchFilter {
-    /// The terms of `q`, not normalized.
+    /// The terms of `q`, not normalized. A phrase in quotation marks is one term.
     pub fn terms(&self) -> impl Iterator<Item = &str> {
-        self.q.as_deref().unwrap_or_default().split_whitespace()
+        const QUOTES: [char; 6] = ['"', '“', '”', '„', '«', '»'];
+        let mut rest = self.q.as_deref().unwrap_or_default();
+        std::iter::from_fn(move || {
+            rest = rest.trim_start();
+            let phrase = rest.strip_prefix(QUOTES).and_then(|rest| rest.split_once(QUOTES));
+            let word = || rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+            let term;
+            (term, rest) = phrase.filter(|(phrase, _)| !phrase.trim().is_empty()).unwrap_or_else(word);
+            (!term.is_empty()).then_some(term)
+        })
     }
 
     /// A `q` without a term counts as absent.
@@ -66,6 +75,24 @@ impl SearchFilter {
             Err(InvalidFilter::Empty)
         } else {
             Ok(())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_phrase_needs_both_quotation_marks() {
+        for (q, terms) in [
+            (r#"at "the café" now"#, &["at", "the café", "now"][..]),
+            ("“a b” „c d“", &["a b", "c d"]),
+            (r#""a b"#, &[r#""a"#, "b"]),
+            (r#"5" disk"#, &[r#"5""#, "disk"]),
+        ] {
+            let filter = SearchFilter { q: Some(q.into()), ..SearchFilter::default() };
+            assert_eq!(filter.terms().collect::<Vec<_>>(), terms);
         }
     }
 }

@@ -1,6 +1,7 @@
-//! Backups and restores.
+//! Backups, restores and cold storage.
 
 pub mod backup;
+pub mod cold;
 pub mod offline;
 pub mod pieces;
 pub mod restore;

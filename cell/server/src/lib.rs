@@ -15,17 +15,18 @@
 //! 3. `gossip`, `halt`: the cell descriptors, and stopping a cell that is fenced or rolled back.
 //! 4. `rpc`: calls to a cell's leader, and routing of server API requests.
 //! 5. `calls`, `ranges`, `tokens`, `pieces`, `grant`: commands to other cells, range administration, keys for resume tokens, the pieces of the store `cells`, and what replicas give to gateways without storage.
-//! 6. `delivery`, `pushes`: the background services to which the leader passes work.
-//! 7. `home`, `restore`: the leader's service for sessions, and a replica's part in a restore.
-//! 8. `backup`, `mover`, `uplink`, `cut_off`, `stop`, `transfer`: continuous backup, range moves, routing of sessions, disconnecting clients, and uploads and downloads.
-//! 9. `accounts`, `subscriptions`: the server API's operations on users, and the delivery of events to the backend.
-//! 10. `backend`: which service executes a server API request.
-//! 11. `assembly`, `os`: the assembled replica, and the production implementations of the seams.
-//! 12. `token_key`, `capacity_monitor`: the token key in use, and the sampling of CPU time and growth.
-//! 13. `admin`, `gateway_admin`, `site`: the admin API of a replica and of a gateway, and the chat page.
-//! 14. `options`: the flags.
-//! 15. `ops`, `users`, `offline`: the metrics port and logs, user data, and backups without a cluster.
-//! 16. `run`: the process.
+//! 6. `cold`: sealing old history, and reading it.
+//! 7. `delivery`, `pushes`: the background services to which the leader passes work.
+//! 8. `home`, `restore`: the leader's service for sessions, and a replica's part in a restore.
+//! 9. `backup`, `mover`, `uplink`, `cut_off`, `stop`, `transfer`: continuous backup, range moves, routing of sessions, disconnecting clients, and uploads and downloads.
+//! 10. `accounts`, `subscriptions`: the server API's operations on users, and the delivery of events to the backend.
+//! 11. `backend`: which service executes a server API request.
+//! 12. `assembly`, `os`: the assembled replica, and the production implementations of the seams.
+//! 13. `token_key`, `capacity_monitor`: the token key in use, and the sampling of CPU time and growth.
+//! 14. `admin`, `gateway_admin`, `site`: the admin API of a replica and of a gateway, and the chat page.
+//! 15. `options`: the flags.
+//! 16. `ops`, `users`, `offline`: the metrics port and logs, user data, and backups without a cluster.
+//! 17. `run`: the process.
 
 pub mod chat;
 pub mod cluster;

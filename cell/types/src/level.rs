@@ -43,6 +43,9 @@ impl Level {
     /// Audio and video files have their real types, and a reservation can be released.
     pub const MEDIA: Self = Self(7);
 
+    /// Old blocks can be sealed into segments, and blocks of events have runs.
+    pub const COLD: Self = Self(7);
+
     /// The highest level that this program supports.
     pub const NEWEST: Self = Self(7);
 

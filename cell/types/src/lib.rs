@@ -7,6 +7,7 @@ pub mod backend;
 mod backoff;
 pub mod body;
 pub mod capacity;
+pub mod cold;
 pub mod compaction;
 pub mod conversation;
 pub mod device;

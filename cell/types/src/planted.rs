@@ -151,6 +151,10 @@ planted! {
     RejectedMessageStored = "rejected-message-stored",
     /// A repeated import appends its messages again.
     ImportRepeated = "import-repeated",
+    /// Sealing removes the row of a block that has changed since it was read.
+    SealDropsChangedBlock = "seal-drops-changed-block",
+    /// A segment's owner counts only its own references, and deletes what other cells still read.
+    GarbageIgnoresOtherCells = "garbage-ignores-other-cells",
 }
 
 thread_local! {

@@ -200,6 +200,8 @@ pub struct Durability {
     pub store_use: Option<StoreUse>,
     /// Leader only: why the cluster may not delete attachments.
     pub foreign_files: Option<String>,
+    /// Reported by the leader while cold storage is enabled.
+    pub cold: Option<crate::cold::ColdStatus>,
 }
 
 /// What a replica has loaded from its key files.

@@ -1,4 +1,4 @@
-//! The parts of a `ChatCluster`'s status that describe its backup and its last restore.
+//! The parts of a `ChatCluster`'s status that describe its backup, its cold storage and its last restore.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +21,22 @@ pub struct BackupStatus {
     /// Time at which these values and `members[].backup` last changed. They are updated at most every 15 seconds, and
     /// whenever the condition `BackedUp` changes. `kubectl chat backup list` shows current values.
     pub updated_at: Time,
+}
+
+/// What is sealed in cold storage. Absent while that is off.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ColdStatus {
+    /// The store that has the segments.
+    #[schemars(length(max = 1024))]
+    pub store: String,
+    /// Number of sealed messages.
+    pub messages: i64,
+    /// Bytes in the store, including parity and segments that wait for their deletion.
+    pub bytes: i64,
+    /// Number of segments.
+    pub segments: i64,
+    /// Number of segments that lack a piece. Only the store `cells` has pieces.
+    pub degraded: i64,
 }
 
 /// State of one cell's backup. Absent while backups are off or the cell has no leader.

@@ -47,6 +47,8 @@ impl ApiCluster {
             spec["balance"] = "manual".into();
         }
         let cells = spec["cells"].as_u64();
+        // A backup has the key of the original cluster.
+        let key_name = if spec["restore"].is_null() { "test" } else { "restored" };
         let metadata = json!({"name": "local"});
         let document =
             json!({"apiVersion": "chatcells.dev/v1alpha1", "kind": "ChatCluster", "metadata": metadata, "spec": spec});
@@ -57,7 +59,7 @@ impl ApiCluster {
         if let Some(cells) = cells {
             cluster.scale(cells.try_into()?).await?;
         }
-        let api = Api::of(&cluster, &create_key(&cluster, "test", &[]).await?).await?;
+        let api = Api::of(&cluster, &create_key(&cluster, key_name, &[]).await?).await?;
         api.wait_ready().await?;
         Ok(Self { fixture: Fixture::of(&mut cluster).await?, cluster, api, folder })
     }

@@ -131,6 +131,11 @@ pub(crate) enum Command {
   chatctl compact
   chatctl compact c0 -o json")]
     Compact(Local<operator_commands::compact::CompactOptions>),
+    /// Seal old history into cold storage, or verify what is sealed
+    #[command(after_help = "Examples:
+  chatctl cold seal
+  chatctl cold verify")]
+    Cold(crate::command::cold::ColdArgs),
     /// Check the attachment store for orphaned and missing objects
     #[command(after_help = "Examples:
   chatctl files check")]
@@ -242,6 +247,9 @@ pub(crate) struct UpArgs {
     /// File with the backup's encryption key, as made by `openssl rand -hex 32`; without the key the backup is lost
     #[arg(long, value_name = "FILE")]
     pub(crate) backup_key_file: Option<PathBuf>,
+    /// Seal old history into s3://BUCKET/PREFIX, file:///FOLDER or `cells` (pieces on other cells' volumes) [default: none]
+    #[arg(long, value_name = "STORE")]
+    pub(crate) cold_storage: Option<Location>,
     /// Turn off the development sign-in, which lets anyone sign in as any user (sets `tokens.signIn: false`)
     #[arg(long)]
     pub(crate) no_sign_in: bool,

@@ -60,6 +60,7 @@ fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::Keys(args) => command::keys::run(args),
         Command::Rotate(Local { args, data }) => command::rotate::run(&args, &data),
         Command::Compact(Local { args, data }) => command::compact::run(&args, &data),
+        Command::Cold(args) => command::cold::run(&args),
         Command::Top(args) => command::top::run(&args),
         Command::Users(command) => command::users::run(command),
         Command::Files(args) => command::files::run(args),

@@ -1,4 +1,4 @@
-//! What `chatctl` and `kubectl chat` share. The commands that call the replicas themselves are here whole: `users`, `backup`, `files`,
+//! What `chatctl` and `kubectl chat` share. The commands that call the replicas themselves are here whole: `users`, `backup`, `cold`, `files`,
 //! `compact` and the checks of `restore`. For the others, this crate has the arguments and the waiting, and each program submits the
 //! request to its own planner.
 
@@ -9,6 +9,7 @@ pub mod api_keys;
 pub mod args;
 pub mod backup;
 mod cli;
+pub mod cold;
 pub mod compact;
 mod erase;
 mod export;

@@ -125,6 +125,14 @@ pub(crate) enum Command {
   kubectl chat compact -n chat
   kubectl chat compact c0 -o json -n chat")]
     Compact(operator_commands::compact::CompactOptions),
+    /// Seal old history into cold storage, or verify what is sealed
+    #[command(
+        subcommand,
+        after_help = "Examples:
+  kubectl chat cold seal -n chat
+  kubectl chat cold verify -n chat"
+    )]
+    Cold(operator_commands::cold::ColdCommand),
     /// Check the attachment store for orphaned and missing objects
     #[command(
         subcommand,

@@ -1,5 +1,8 @@
 //! Backups in the planner: their settings, the condition `BackedUp`, and the actions that they delay.
 
+use std::collections::BTreeSet;
+
+use cell_types::ReplicaName;
 use cell_types::restore::{BackupProblem, StoreUse};
 use cell_types::{CellName, Level, MovePhase, MoveStatus, Timestamp};
 
@@ -51,7 +54,7 @@ impl Backup {
 }
 
 impl Desired {
-    /// The replicas' variables for [`Self::backup`] and [`Self::restore`]. An executor adds those that name files.
+    /// The replicas' variables for [`Self::backup`], [`Self::restore`] and [`Self::cold_storage`]. An executor adds those that name files.
     pub fn backup_variables(&self) -> Vec<(&'static str, String)> {
         let (backup, restore) = (self.backup.as_ref(), self.restore.as_ref());
         let variables = [
@@ -64,7 +67,8 @@ impl Desired {
             ("CHATCELLS_RESTORE_ENDPOINT", restore.and_then(|restore| restore.endpoint.clone())),
             ("CHATCELLS_RESTORE_REGION", restore.and_then(|restore| restore.region.clone())),
         ];
-        variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+        let of_cold = self.cold_storage.iter().flat_map(crate::ColdStorage::variables);
+        variables.into_iter().chain(of_cold).filter_map(|(name, value)| Some((name, value?))).collect()
     }
 }
 
@@ -145,25 +149,25 @@ pub(crate) fn is_copy_kept(in_flight: &MoveStatus) -> bool {
     in_flight.phase == MovePhase::CleaningUp && in_flight.permille == 0
 }
 
-/// Keeps the replicas of a decommissioned cell running until the owners of its pieces have written a base elsewhere.
+/// Keeps the replicas of a decommissioned cell running until the owners of its pieces have rebuilt them elsewhere.
 pub(crate) fn keep_pieces(cells: &Cells<'_>, cell: &Cell<'_>) -> Option<Vec<Action>> {
     let live = || cells.all.iter().filter(|other| other.observed.is_live());
-    let is_in_cells = cell.desired.backup.as_ref().is_some_and(Backup::is_in_cells);
-    // The last cell has no other place for its pieces.
-    if !is_in_cells || !cell.observed.is_decommissioned() || cell.observed.has_no_data() || live().count() < 2 {
+    if !cell.observed.is_decommissioned() || cell.observed.has_no_data() {
         return None;
     }
-    let needs = |owner: &&Cell<'_>| {
-        owner
-            .observed
-            .backup()
-            .is_some_and(|backup| backup.holders.iter().any(|holder| cell.observed.slots.contains_key(holder)))
-    };
-    let why = format!(
-        "{} is decommissioned, and is kept until the backup of {} no longer needs its pieces",
-        cell.name,
-        live().find(needs)?.name
-    );
+    let is_here =
+        |holders: &BTreeSet<ReplicaName>| holders.iter().any(|holder| cell.observed.slots.contains_key(holder));
+    // The last cell has no other place for the pieces of its backup.
+    let has_backups = cell.desired.backup.as_ref().is_some_and(Backup::is_in_cells) && live().count() >= 2;
+    let has_segments = cell.desired.cold_storage.as_ref().is_some_and(crate::ColdStorage::is_in_cells);
+    let (user, owner) = live().find_map(|owner| {
+        let of_backup = has_backups && owner.observed.backup().is_some_and(|backup| is_here(&backup.holders));
+        // Segments have no other copy, so an owner that does not report is assumed to have pieces here.
+        let of_cold = has_segments && owner.observed.cold().is_none_or(|cold| is_here(&cold.holders));
+        (of_backup || of_cold).then_some((if of_backup { "backup" } else { "cold storage" }, &owner.name))
+    })?;
+    let why =
+        format!("{} is decommissioned, and is kept until the {user} of {owner} no longer needs its pieces", cell.name);
     Some(decommission::keep_running(cell, &why))
 }
 

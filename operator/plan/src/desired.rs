@@ -71,6 +71,8 @@ pub struct Desired {
     pub backend: Settings,
     /// None: backups are off.
     pub backup: Option<Backup>,
+    /// None: cold storage is off.
+    pub cold_storage: Option<crate::ColdStorage>,
     /// The store that the whole cluster is restored from. It counts only while no cell was ever bootstrapped.
     pub restore: Option<RestoreFrom>,
     /// `spec.restore` once no replica reads it any more. The cluster must have started from it.
@@ -164,6 +166,7 @@ impl Desired {
             api_enabled: None,
             backend: Settings::default(),
             backup: None,
+            cold_storage: None,
             restore: None,
             past_restore: None,
         })

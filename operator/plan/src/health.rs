@@ -55,6 +55,8 @@ pub enum ConditionKind {
     BackendActive,
     /// Present, and false, while another cluster owns the attachment store. It does not affect `Ready`.
     AttachmentsOwned,
+    /// Present while cold storage is in use: its store works, and every segment is whole. It does not affect `Ready`.
+    ColdStorageHealthy,
 }
 
 impl Health {
@@ -90,6 +92,7 @@ fn assess_except(desired: &Desired, observed: &Observed, is_exempt: fn(&Cell<'_>
     ];
     conditions.extend(backend::condition(desired, observed));
     conditions.extend(backup::foreign_files(observed));
+    conditions.extend(crate::cold::condition(desired, observed));
     Health { conditions }
 }
 

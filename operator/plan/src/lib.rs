@@ -14,6 +14,7 @@ mod busy_cells;
 pub mod capacity;
 mod cell;
 mod cells;
+mod cold;
 mod decommission;
 mod deleting;
 pub mod desired;
@@ -44,6 +45,7 @@ mod weight;
 
 pub use action::{Action, Object, Restart, Verb};
 pub use backup::{Backup, RestoreFrom};
+pub use cold::ColdStorage;
 pub use desired::{Desired, Error, Limits, Policy, Retention, Tokens};
 pub use health::{Condition, ConditionKind, Health, assess, assess_every_cell};
 pub use level::{Levels, levels};

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use cell_types::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use crate::cold::{ClusterCold, cold};
 use crate::{Desired, Observed, ObservedCell};
 
 /// `backup` of the cluster. A time is absent unless every cell reports one.

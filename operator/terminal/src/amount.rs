@@ -60,6 +60,11 @@ pub fn counted<N: Display + PartialEq + From<u8>>(count: N, what: &str) -> Strin
     format!("{count} {what}{plural}")
 }
 
+/// The line of a status about cold storage.
+pub fn sealed(messages: u64, len: u64, store: &str) -> String {
+    format!("sealed: {} in {store}, {}", counted(messages, "message"), bytes(len))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,9 +7,14 @@ export type Span = readonly [from: number, to: number];
 /** Made on first use, because React Native has no `Intl.Segmenter`. */
 let graphemes: Intl.Segmenter | undefined;
 
-/** As the server compares. The two forms of sigma count as one, because a letter is lowercased here without its neighbours. */
+/** The two forms of sigma count as one, because a letter is lowercased here without its neighbours. */
 export function fold(text: string): string {
   return text.normalize("NFKC").toLowerCase().replaceAll("ς", "σ");
+}
+
+/** Close to how the server's search compares: also without accents and quotation marks. */
+function foldForSearch(text: string): string {
+  return fold(text).normalize("NFD").replace(/[\u0300-\u036f"“”„«»]/g, "").replaceAll("’", "'").toUpperCase();
 }
 
 /** Where the terms occur, ascending and without overlaps. Folding changes lengths, so each folded unit remembers its origin. */
@@ -18,10 +23,10 @@ export function findTerms(text: string, terms: readonly string[]): Span[] {
   const origins: Span[] = [];
   graphemes ??= new Intl.Segmenter();
   for (const { segment, index } of graphemes.segment(text)) {
-    folded += fold(segment);
+    folded += foldForSearch(segment);
     while (origins.length < folded.length) origins.push([index, index + segment.length]);
   }
-  const spans = terms.map(fold).flatMap((term) => occurrences(folded, term).map(([from, to]): Span => [defined(origins[from])[0], defined(origins[to - 1])[1]]));
+  const spans = terms.map(foldForSearch).flatMap((term) => occurrences(folded, term).map(([from, to]): Span => [defined(origins[from])[0], defined(origins[to - 1])[1]]));
   return merged(spans);
 }
 

@@ -152,11 +152,11 @@ pub(super) fn copies(copies: Vec<wire::OwnedRange>) -> Result<Vec<(KeyRange, Epo
     copies.into_iter().map(OwnedRange::try_from).collect()
 }
 
-pub(super) fn texts<'a, T: ToString + 'a>(all: impl IntoIterator<Item = &'a T>) -> Vec<String> {
+pub(crate) fn texts<'a, T: ToString + 'a>(all: impl IntoIterator<Item = &'a T>) -> Vec<String> {
     all.into_iter().map(T::to_string).collect()
 }
 
-pub(super) fn parse_all<T: FromStr<Err: ToString>, C: FromIterator<T>>(
+pub(crate) fn parse_all<T: FromStr<Err: ToString>, C: FromIterator<T>>(
     field: &'static str,
     texts: &[String],
 ) -> Result<C, Error> {

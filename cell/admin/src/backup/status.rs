@@ -17,6 +17,7 @@ impl From<Durability> for wire::Durability {
             restore: durability.restore.map(Into::into),
             load: durability.load.map(Into::into),
             backup: durability.backup.map(Into::into),
+            cold: durability.cold.map(Into::into),
             log_term: durability.log_term,
             copied: durability.copied.map(|CopiedVolume { is_foreign, now, backup_end }| wire::CopiedVolume {
                 foreign: is_foreign,
@@ -43,6 +44,7 @@ impl TryFrom<wire::Durability> for Durability {
             restore: durability.restore.map(TryInto::try_into).transpose()?,
             load: durability.load.map(TryInto::try_into).transpose()?,
             backup: durability.backup.map(TryInto::try_into).transpose()?,
+            cold: durability.cold.map(TryInto::try_into).transpose()?,
             log_term: durability.log_term,
             copied: durability.copied.map(|copied| CopiedVolume {
                 is_foreign: copied.foreign,

@@ -575,6 +575,9 @@ pub struct Durability {
     /// From the leader: why the cluster may not delete attachments.
     #[prost(string, optional, tag = "10")]
     pub foreign_files: ::core::option::Option<::prost::alloc::string::String>,
+    /// From the leader, while cold storage is on.
+    #[prost(message, optional, tag = "11")]
+    pub cold: ::core::option::Option<ColdStatus>,
     /// From an empty replica whose backup store is a folder or a bucket.
     #[prost(oneof = "durability::StoreUse", tags = "7, 8, 9")]
     pub store_use: ::core::option::Option<durability::StoreUse>,
@@ -593,6 +596,67 @@ pub mod durability {
         #[prost(string, tag = "9")]
         Unknown(::prost::alloc::string::String),
     }
+}
+/// The figures cover the segments that the cell owns.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ColdStatus {
+    #[prost(string, tag = "1")]
+    pub store: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub messages: u64,
+    #[prost(uint64, tag = "3")]
+    pub bytes: u64,
+    #[prost(uint64, tag = "4")]
+    pub segments: u64,
+    #[prost(uint64, tag = "5")]
+    pub degraded: u64,
+    /// The replicas whose volumes may hold pieces.
+    #[prost(string, repeated, tag = "6")]
+    pub holders: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(message, optional, tag = "11")]
+    pub seal: ::core::option::Option<ColdRun>,
+    #[prost(message, optional, tag = "12")]
+    pub verify: ::core::option::Option<ColdRun>,
+    #[prost(oneof = "cold_status::Problem", tags = "7, 8, 9, 10")]
+    pub problem: ::core::option::Option<cold_status::Problem>,
+}
+/// Nested message and enum types in `ColdStatus`.
+pub mod cold_status {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Problem {
+        #[prost(string, tag = "7")]
+        StoreUnreachable(::prost::alloc::string::String),
+        #[prost(string, tag = "8")]
+        StoreFull(::prost::alloc::string::String),
+        #[prost(string, tag = "9")]
+        Damaged(::prost::alloc::string::String),
+        #[prost(string, tag = "10")]
+        StoreChanged(::prost::alloc::string::String),
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ColdRun {
+    #[prost(uint64, tag = "1")]
+    pub number: u64,
+    #[prost(uint32, tag = "2")]
+    pub permille: u32,
+    /// The messages that were sealed, or the segments that were verified.
+    #[prost(uint64, tag = "3")]
+    pub count: u64,
+    #[prost(uint64, tag = "4")]
+    pub repaired: u64,
+    #[prost(string, repeated, tag = "5")]
+    pub problems: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(bool, tag = "6")]
+    pub finished: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ColdRequest {
+    #[prost(message, optional, tag = "1")]
+    pub fence: ::core::option::Option<Fence>,
+    /// Otherwise the cell seals what is due.
+    #[prost(bool, tag = "2")]
+    pub verify: bool,
 }
 /// A volume that is not the one on which the replica last ran.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1579,6 +1643,28 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("chatcells.admin.v1.Admin", "BackupVerify"));
             self.inner.unary(req, path, codec).await
         }
+        /// Starts a task of cold storage at the leader. The status has its run, with the returned number or a higher one.
+        pub async fn cold(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ColdRequest>,
+        ) -> std::result::Result<tonic::Response<super::BackupResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/chatcells.admin.v1.Admin/Cold",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("chatcells.admin.v1.Admin", "Cold"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Requests one, or joins the one that is under way.
         pub async fn compact(
             &mut self,
@@ -1727,6 +1813,11 @@ pub mod admin_server {
         async fn backup_verify(
             &self,
             request: tonic::Request<super::BackupRequest>,
+        ) -> std::result::Result<tonic::Response<super::BackupResponse>, tonic::Status>;
+        /// Starts a task of cold storage at the leader. The status has its run, with the returned number or a higher one.
+        async fn cold(
+            &self,
+            request: tonic::Request<super::ColdRequest>,
         ) -> std::result::Result<tonic::Response<super::BackupResponse>, tonic::Status>;
         /// Requests one, or joins the one that is under way.
         async fn compact(
@@ -2494,6 +2585,49 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = BackupVerifySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/chatcells.admin.v1.Admin/Cold" => {
+                    #[allow(non_camel_case_types)]
+                    struct ColdSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::ColdRequest>
+                    for ColdSvc<T> {
+                        type Response = super::BackupResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ColdRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::cold(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ColdSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -7,6 +7,7 @@ use cell_admin::client::Error;
 use cell_admin::{
     Admin, Bootstrap, Client, Fence, MoveRange, Refusal, SetVoters, StoredCluster, Token, TransferLeadership,
 };
+use cell_types::cold::{ColdProblem, ColdRun, ColdStatus};
 use cell_types::compaction::Compaction;
 use cell_types::restore::{
     BackupProblem, BackupProgress, BackupStatus, CellRestore, CopiedVolume, Load, LoadSource, LoadState, Loaded,
@@ -210,6 +211,24 @@ fn durability() -> Durability {
         restore: Some(CellRestore { era: ERA, cells, stage: RestoreStage::Delivering, copies: loaded().copies }),
         load: Some(Load { era: ERA, state: LoadState::Loaded(loaded()) }),
         backup: Some(backup),
+        cold: Some(ColdStatus {
+            store: "cells".into(),
+            messages: 1,
+            bytes: 2,
+            segments: 3,
+            degraded: 4,
+            holders: ["c1-1".parse().unwrap()].into(),
+            problem: Some((ColdProblem::Damaged, "a segment".into())),
+            seal: Some(ColdRun {
+                number: 5,
+                permille: 6,
+                count: 7,
+                repaired: 8,
+                problems: vec!["full".into()],
+                is_finished: true,
+            }),
+            verify: None,
+        }),
         rolled_back: Some("the store has a longer log".into()),
         log_term: 4,
         copied: Some(CopiedVolume { is_foreign: true, now: Timestamp::from_millis(3), backup_end: Ok(8) }),

@@ -49,8 +49,8 @@ pub(super) struct Since {
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(super) struct Filters {
-    /// Up to 8 terms, separated by white space, of 256 bytes in all. Each must be a substring of the message's text, after NFKC
-    /// normalization and lowercasing of both.
+    /// Up to 8 words or phrases in quotation marks, of 256 bytes in all. Each must be a substring of the message's text or of a file's
+    /// name. Case, accents, width, the kind of kana or apostrophe, and invisible characters are ignored.
     #[param(max_length = 256)]
     q: Option<String>,
     /// The sender.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use cell_types::ReplicaName;
 use futures_util::future::join_all;
 
+use super::coded::{Coded, assign};
 use super::piece::{Defect, Header, file_name};
 use super::survey::Pieces;
 use super::{CellsStore, Code};
@@ -52,6 +53,42 @@ impl CellsStore {
             report.add(object, &pieces);
         }
         Ok(report)
+    }
+
+    /// Rebuilds the missing and damaged pieces of the owner's objects in their present code, weakest objects first. Returns false if
+    /// an object cannot be made whole, because too few of its pieces are left or too few holders are free.
+    pub async fn repair(&self, objects: &[String]) -> Result<bool, Error> {
+        let (mut survey, all) = (self.survey(&cell_prefix(&self.owner)).await?, self.holders.holders());
+        let (mut repairs, mut is_whole) = (Vec::new(), true);
+        for object in objects {
+            let pieces = survey.objects.remove(object).unwrap_or_default();
+            let Some((encoding, intact)) = pieces.best() else { return Ok(false) };
+            let index_at = |holder: &ReplicaName| {
+                Some(usize::from(pieces.0.get(holder)?.as_ref().ok().filter(|it| it.encoding == encoding)?.index))
+            };
+            let sources: Vec<_> =
+                pieces.0.keys().filter_map(|holder| Some((holder.clone(), index_at(holder)?))).collect();
+            let free = self
+                .writable(&all)
+                .into_iter()
+                .map(|holder| holder.replica.clone())
+                .filter(|holder| index_at(holder).is_none());
+            let mut free: Vec<_> = free.collect();
+            // A damaged piece must be overwritten.
+            free.sort_by_key(|holder| !pieces.0.contains_key(holder));
+            let missing = (0..encoding.code.pieces()).filter(|index| !intact.contains(&(*index as u8)));
+            let targets = assign(missing, free, |_| None);
+            is_whole &=
+                intact.len() >= encoding.code.k.into() && intact.len() + targets.len() == encoding.code.pieces();
+            let coded = Coded { holders: &*self.holders, object: object.clone(), sources };
+            repairs.extend((!targets.is_empty()).then_some((intact.len(), coded, encoding.code.pieces(), targets)));
+        }
+        repairs.sort_by_key(|(intact, ..)| *intact);
+        for (_, coded, pieces, targets) in repairs.iter().filter(|_| is_whole) {
+            let repair = async { coded.write(coded.whole().await?, *pieces, targets).await };
+            repair.await.map_err(|cause| crate::store::Call::Put.failed(&coded.object, cause))?;
+        }
+        Ok(is_whole)
     }
 
     /// A piece that cannot be fetched counts as missing.

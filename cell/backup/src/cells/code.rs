@@ -15,7 +15,7 @@ use crate::store::{OBJECT_LEN_MAX, is_valid_name};
 /// Three cells of three replicas.
 pub const PIECES_MAX: usize = 9;
 
-const SHARD_LEN: usize = 64 << 10;
+pub(super) const SHARD_LEN: usize = 64 << 10;
 
 /// Any `k` of the `k + m` pieces rebuild the object. A code that tolerates more losses, or as many with less space, is
 /// greater.
@@ -127,6 +127,19 @@ pub fn decode(object: &str, pieces: &[Bytes]) -> Result<Decoded, Error> {
         }
         None => Err(Error::TooFew { found: 0, needed: 1, rejected }),
     }
+}
+
+/// Rebuilds one data shard of a stripe from at least `k` others, by their indexes.
+pub(super) fn rebuild_shard(code: Code, index: usize, shards: &BTreeMap<usize, Bytes>) -> Result<Bytes, Error> {
+    let (k, len) = (usize::from(code.k), shards.values().next().ok_or(Error::Input)?.len());
+    let mut decoder = ReedSolomonDecoder::new(k, code.m.into(), len)?;
+    for (&of, shard) in shards.iter().take(k) {
+        match of.checked_sub(k) {
+            None => decoder.add_original_shard(of, shard)?,
+            Some(parity) => decoder.add_recovery_shard(parity, shard)?,
+        }
+    }
+    decoder.decode()?.restored_original(index).map(Bytes::copy_from_slice).ok_or(Error::Input)
 }
 
 /// Ranks the encodings of one object. The best has all its pieces, or else the most spare ones.

@@ -11,6 +11,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::piece::{Defect, Header};
 use crate::store::Cause;
 
+pub type Work = Box<dyn FnOnce() -> Result<Vec<Bytes>, super::code::Error> + Send>;
+
 /// Access to the pieces on other replicas. A holder keeps at most one piece of an object, in the file
 /// [`super::piece::file_name`]. Every call must have a timeout.
 #[async_trait]
@@ -23,6 +25,19 @@ pub trait Holders: Send + Sync {
 
     /// Fails with [`Cause::NotFound`] if the holder has no piece of the object.
     async fn get(&self, holder: &ReplicaName, object: &str) -> Result<Bytes, Cause>;
+
+    /// A part of a piece's file, which is not verified. Fails with [`Cause::Damaged`] if the file is too short.
+    async fn get_range(
+        &self,
+        holder: &ReplicaName,
+        object: &str,
+        range: std::ops::Range<usize>,
+    ) -> Result<Bytes, Cause>;
+
+    /// Runs coding where it delays no other task.
+    async fn compute(&self, work: Work) -> Result<Vec<Bytes>, super::code::Error> {
+        work()
+    }
 
     /// The pieces of the objects whose names start with `prefix`, in any order.
     async fn list(&self, holder: &ReplicaName, prefix: &str) -> Result<Vec<ListedPiece>, Cause>;

@@ -116,6 +116,6 @@ pub(super) fn shards<'a>(object: &str, piece: &'a [u8]) -> &'a [u8] {
     &piece[header_len(object)..]
 }
 
-fn header_len(object: &str) -> usize {
+pub(super) fn header_len(object: &str) -> usize {
     FIXED_LEN + object.len() + 8
 }

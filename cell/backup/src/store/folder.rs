@@ -76,6 +76,15 @@ impl Store for FolderStore {
         self.call(Call::Get, name, Folder::get).await
     }
 
+    async fn get_range(&self, name: &str, range: std::ops::Range<usize>) -> Result<Bytes, Error> {
+        let read = move |folder: &Folder, name: &str| {
+            let (mut file, mut bytes) = (File::open(folder.root.join(name))?, Vec::with_capacity(range.len()));
+            io::Seek::seek(&mut file, io::SeekFrom::Start(range.start as u64))?;
+            io::Read::read_to_end(&mut io::Read::take(file, range.len() as u64), &mut bytes).map(|_| bytes.into())
+        };
+        self.call(Call::Get, name, read).await
+    }
+
     async fn list(&self, prefix: &str) -> Result<Vec<Listed>, Error> {
         self.call(Call::List, prefix, Folder::list).await
     }

@@ -151,6 +151,7 @@ impl S3Store {
             }
             // S3 itself has no quotas. Compatible servers report theirs with status 400, 403 or 507.
             _ if code.ends_with("QuotaExceeded") => Cause::Full(detail),
+            StatusCode::RANGE_NOT_SATISFIABLE => Cause::Damaged(detail),
             StatusCode::INSUFFICIENT_STORAGE => Cause::Full(detail),
             StatusCode::NOT_FOUND if is_about_object => Cause::NotFound,
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Cause::Denied(detail),
@@ -171,6 +172,12 @@ impl Store for S3Store {
     async fn get(&self, name: &str) -> Result<Bytes, Error> {
         Call::Get.check(name)?;
         let result = async { self.client.get(&self.path(name)).await?.bytes().await }.await;
+        result.map_err(|error| self.error(Call::Get, name, &error))
+    }
+
+    async fn get_range(&self, name: &str, range: std::ops::Range<usize>) -> Result<Bytes, Error> {
+        Call::Get.check(name)?;
+        let result = self.client.get_range(&self.path(name), range.start as u64..range.end as u64).await;
         result.map_err(|error| self.error(Call::Get, name, &error))
     }
 

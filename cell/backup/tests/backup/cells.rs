@@ -65,6 +65,15 @@ impl Holders for Cluster {
         self.volumes[holder].get(object).await.map_err(|error| error.cause)
     }
 
+    async fn get_range(
+        &self,
+        holder: &ReplicaName,
+        object: &str,
+        range: std::ops::Range<usize>,
+    ) -> Result<Bytes, Cause> {
+        self.volumes[holder].get_range(object, range).await.map_err(|error| error.cause)
+    }
+
     async fn list(&self, holder: &ReplicaName, prefix: &str) -> Result<Vec<ListedPiece>, Cause> {
         let listed = self.volumes[holder].list(prefix).await.map_err(|error| error.cause)?;
         let pieces = self.volumes[holder].objects();

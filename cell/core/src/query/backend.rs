@@ -82,7 +82,7 @@ impl Tables {
         if cseq <= conversation.floor.cseq || cseq > conversation.head {
             return Ok(None);
         }
-        let block = expect_row(self.messages.get(&MessageBlockKey::of(id, cseq))?, "message")?;
+        let block = expect_row(self.block(MessageBlockKey::of(id, cseq))?, "message")?;
         Ok(Some(Arc::clone(expect_row(block.get(cseq), "message")?)))
     }
 }

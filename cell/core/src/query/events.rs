@@ -1,14 +1,17 @@
 //! A conversation's events as its members' mailboxes and subscriptions get them, read back from its rows.
 
+use std::sync::Arc;
+
 use cell_types::{ConversationId, Cseq, Eseq, Notice, UserId};
 
 use crate::Error;
+use crate::cold::MessageBlocks;
 use crate::command::{introduction, shown_change};
 use crate::row::{
     Change, ChangeKey, Conversation, Event, EventBlock, EventBlockKey, Group, GroupDetailsKey, GroupUpdate,
     GroupUpdateKey, MessageBlock, MessageBlockKey,
 };
-use crate::store::{Blocks, Row};
+use crate::store::Blocks;
 use crate::stored::{Amendment, MailboxKind, Message};
 use crate::tables::{Tables, expect_row};
 use crate::view::LoggedEvent;
@@ -20,7 +23,9 @@ pub(super) struct Events<'a> {
     conversation: &'a Conversation,
     group: Option<&'a Group>,
     events: Blocks<'a, EventBlockKey, EventBlock>,
-    messages: Blocks<'a, MessageBlockKey, MessageBlock>,
+    messages: MessageBlocks<'a>,
+    /// The block that was read last.
+    block: Option<(u64, Arc<MessageBlock>)>,
     /// The bytes of the messages read from disk so far. One short event can load a block of a mebibyte.
     pub(super) decoded_bytes: usize,
 }
@@ -40,8 +45,8 @@ impl<'a> Events<'a> {
         conversation: &'a Conversation,
         group: Option<&'a Group>,
     ) -> Self {
-        let (events, messages) = (Blocks::of(&tables.events), Blocks::of(&tables.messages));
-        Self { tables, id, conversation, group, events, messages, decoded_bytes: 0 }
+        let (events, messages) = (Blocks::of(&tables.events), MessageBlocks::of(tables, id));
+        Self { tables, id, conversation, group, events, messages, block: None, decoded_bytes: 0 }
     }
 
     pub(super) fn get(&mut self, eseq: Eseq) -> Result<MailboxKind, Error> {
@@ -182,8 +187,12 @@ impl<'a> Events<'a> {
 
     /// `None` if retention has removed the message.
     fn message(&mut self, cseq: Cseq) -> Result<Option<Message>, Error> {
-        let count = |block: &MessageBlock| self.decoded_bytes += block.decoded_len();
-        let Some(block) = self.messages.get_noting(MessageBlockKey::of(self.id, cseq), count)? else {
+        let number = MessageBlockKey::of(self.id, cseq).block;
+        if self.block.as_ref().is_none_or(|(last, _)| *last != number) {
+            self.block = self.messages.get(number, 0..0)?.map(|block| (number, block));
+            self.decoded_bytes += std::mem::take(&mut self.messages.decoded_bytes);
+        }
+        let Some((_, block)) = &self.block else {
             return expect_row((cseq <= self.conversation.floor.cseq).then_some(None), "message");
         };
         let mut message = Message::clone(expect_row(block.get(cseq), "message")?);

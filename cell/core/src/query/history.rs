@@ -1,6 +1,7 @@
 //! Pages of a conversation's history, at its home: in both directions, around a message, and by what changed.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
@@ -8,10 +9,12 @@ use cell_types::{ConversationId, Cseq, Eseq, GroupHistory, Timestamp, UserId};
 
 use super::former::PastMembership;
 use super::{DECODED_BYTES_MAX, frame_bytes};
+use crate::cold::MessageBlocks;
 use crate::row::{
-    Conversation, Event, EventBlockKey, GroupMember, MemberSettings, MemberSettingsKey, MessageBlockKey, Messages,
+    Conversation, Event, EventBlockKey, GroupMember, MemberSettings, MemberSettingsKey, MessageBlock, MessageBlockKey,
+    Messages,
 };
-use crate::store::{Blocks, Row};
+use crate::store::Blocks;
 use crate::stored::Message;
 use crate::tables::{Tables, expect_row};
 use crate::view::{History, HistoryPage};
@@ -169,8 +172,9 @@ struct Pager<'a> {
     taken: usize,
     limit: usize,
     bytes_left: usize,
-    /// The bytes of the blocks that were decoded for this page.
-    decoded_bytes: usize,
+    blocks: MessageBlocks<'a>,
+    /// The messages that the page will probably have. Sealed ones are fetched together.
+    expected: Range<u64>,
 }
 
 impl<'a> Pager<'a> {
@@ -191,12 +195,21 @@ impl<'a> Pager<'a> {
             taken: 0,
             limit: limit.max(1),
             bytes_left,
-            decoded_bytes: 0,
+            blocks: MessageBlocks::of(&state.tables, id),
+            expected: 0..0,
         })
     }
 
     fn page(mut self, conversation: &Conversation, page: HistoryPage) -> Result<History, Error> {
-        let (head, floor) = (conversation.head, self.floor);
+        let (head, floor, limit) = (conversation.head, self.floor, self.limit as u64);
+        let ending = |end: u64| end.saturating_sub(limit)..end;
+        self.expected = match page {
+            HistoryPage::Newest => ending(head.get()),
+            HistoryPage::Before(before) => ending(head.get().min(before.get().saturating_sub(1))),
+            HistoryPage::After(after) => ending(after.max(floor).get().saturating_add(limit)),
+            HistoryPage::Around(around) => ending(around.min(head).get().saturating_add(limit / 2)),
+            HistoryPage::Since(_) => 0..0,
+        };
         let messages = match page {
             HistoryPage::Newest => self.backward(head)?,
             HistoryPage::Before(before) => self.backward(head.min(Cseq::new(before.get().saturating_sub(1))))?,
@@ -260,7 +273,7 @@ impl<'a> Pager<'a> {
         let mut eseq = since.min(newest);
         let last = newest.min(Eseq::new(eseq.get() + EVENTS_SCANNED_MAX));
         // Each of these messages may be a short one in a block of long ones.
-        while eseq < last && self.decoded_bytes <= DECODED_BYTES_MAX {
+        while eseq < last && self.blocks.decoded_bytes <= DECODED_BYTES_MAX {
             let events = expect_row(blocks.get(EventBlockKey::of(self.id, eseq.next()))?, "event")?;
             let changed_now = match expect_row(events.get(eseq.next()), "event")? {
                 Event::Message(cseq) | Event::Revised(cseq, _) | Event::Reacted { cseq, .. } => Some(*cseq),
@@ -298,8 +311,8 @@ impl<'a> Pager<'a> {
         if let Some(message) = last.and_then(|(_, messages)| messages.take(cseq)) {
             return Ok(message);
         }
-        let block = self.state.tables.messages.get_noting(&key, |block| self.decoded_bytes += block.decoded_len())?;
-        let block = expect_row(block, "message")?;
+        let ahead = self.expected.start / MessageBlock::LEN..self.expected.end.div_ceil(MessageBlock::LEN);
+        let block = expect_row(self.blocks.get(key.block, ahead)?, "message")?;
         expect_row(self.block.insert((key, block.into_messages())).1.take(cseq), "message")
     }
 

@@ -1,9 +1,11 @@
-//! Searching a conversation's messages, newest first, without an index.
+//! Searching a conversation's messages, newest first. Only sealed extents have an index.
 //!
 //! [`State::scan`] runs under the state's lock and reads no message. The [`Scan`] that it returns is a consistent view of that moment,
 //! and does the work while commands are applied.
 
+pub(crate) mod fold;
 mod matcher;
+mod sealed;
 #[cfg(test)]
 mod tests;
 
@@ -14,8 +16,10 @@ use std::sync::Arc;
 use cell_types::{ConversationId, Cseq, Timestamp, UserId, UserKey};
 use serde::{Deserialize, Serialize};
 
+use self::sealed::{Found, SealedBlocks};
 use super::frame_bytes;
 use super::history::Visibility;
+use crate::cold::{Need, faulted};
 use crate::row::MessageRef;
 use crate::row::{Group, MessageBlock, MessageBlockKey, RepliesKey};
 use crate::store::table::Detached;
@@ -27,6 +31,9 @@ pub use matcher::Matcher;
 
 /// A message counts as one unit of work, and so do this many bytes of its body.
 const BYTES_PER_WORK: usize = 128;
+
+/// So do this many blocks that postings rule out.
+const RULED_OUT_PER_WORK: u64 = 4;
 
 /// The messages that a scan may read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,6 +87,7 @@ pub struct Scan {
     visibility: Visibility,
     group: Option<Arc<Group>>,
     blocks: Detached<MessageBlockKey, MessageBlock>,
+    sealed: Option<SealedBlocks>,
     /// If only these messages can match, in ascending order.
     only: Option<Vec<Cseq>>,
 }
@@ -102,9 +110,13 @@ impl State {
             let visibility = Visibility::new(tables, reader, id)?;
             let (newest, work) = (span.newest.min(conversation.head), span.work.max(1));
             let span = Span { newest, after: span.after.max(floor).max(visibility.cleared()), work };
-            let oldest = Cseq::new(newest.get().saturating_sub(work.into()));
-            let blocks = tables.messages.detach(MessageBlockKey::of(id, oldest)..=MessageBlockKey::of(id, newest));
-            Ok(Ok(Scan { id, span, visibility, group: tables.group(id)?, blocks, only: None }))
+            let (oldest, newest) = (
+                MessageBlockKey::of(id, Cseq::new(span.after.get().saturating_add(1)).min(newest)),
+                MessageBlockKey::of(id, newest),
+            );
+            let blocks = tables.messages.detach(oldest..=newest);
+            let sealed = SealedBlocks::open(tables, (id, &conversation), oldest.block, newest.block)?;
+            Ok(Ok(Scan { id, span, visibility, group: tables.group(id)?, blocks, sealed, only: None }))
         })
     }
 
@@ -126,18 +138,23 @@ impl State {
             for row in self.tables.replies.range(first, last)? {
                 replies.extend(row?.1.0.iter().map(|(reply, _)| *reply));
             }
-            let blocks = MessageBlockKey::of(id, Cseq::ZERO)..=MessageBlockKey::of(id, scan.span.newest);
-            (scan.blocks, scan.only) = (self.tables.messages.detach(blocks), Some(replies));
+            scan.only = Some(replies);
         }
         Ok(Ok(scan))
     }
 }
 
 impl Scan {
-    pub fn find(self, matcher: &Matcher, limits: PageLimits) -> Result<ScanResult, Error> {
-        let (mut messages, mut bytes, mut scratch) = (Vec::new(), 0, Vec::new());
-        let is_wanted = |message_ref: MessageRef<'_>| matcher.matches(message_ref, &mut scratch);
-        let (next, work) = self.walk(is_wanted, |stored| {
+    /// Adds to the result of earlier scans for the same page. If it lacks sealed data, the caller fetches that and scans on from `next`.
+    pub fn find(
+        mut self,
+        matcher: &Matcher,
+        limits: PageLimits,
+        earlier: ScanResult,
+    ) -> Result<(ScanResult, Option<Need>), Error> {
+        let ScanResult { mut messages, mut bytes, .. } = earlier;
+        let mut sealed = self.sealed.take();
+        let end = self.walk(matcher, &mut sealed, |stored| {
             let message = self.visibility.show(Message::clone(stored));
             if message.body.is_none() {
                 return ControlFlow::Continue(());
@@ -150,12 +167,12 @@ impl Scan {
             messages.push(message);
             ControlFlow::Continue(())
         })?;
-        Ok(ScanResult { messages, next, bytes, work })
+        Ok((ScanResult { messages, next: end.next, bytes, work: earlier.work.saturating_add(end.work) }, end.need))
     }
 
-    /// Ends at the first message from before `since`, or when its work is used up.
-    pub fn mentions(self, since: Timestamp) -> Result<Mentions, Error> {
-        let mut newest = BTreeMap::new();
+    /// Ends at the first message from before `since`, at a sealed one that was not fetched, or when its work is used up.
+    pub fn mentions(mut self, since: Timestamp) -> Result<Mentions, Error> {
+        let (mut newest, mut sealed) = (BTreeMap::new(), self.sealed.take());
         let is_member = |user: &UserKey| self.group.as_ref().is_some_and(|group| group.member(*user).is_some());
         let note = |message: &Message| {
             if message.ts < since {
@@ -167,28 +184,40 @@ impl Scan {
             }
             ControlFlow::Continue(())
         };
-        self.walk(|_| true, note)?;
+        self.walk(&Matcher::default(), &mut sealed, note)?;
         Ok(Mentions { upto: self.span.newest, newest })
     }
 
-    /// Visits the wanted messages, newest first. Returns the first message that `visit` has refused or that was not reached, and the
-    /// work done.
+    /// Visits the matching messages, newest first.
     fn walk(
         &self,
-        mut is_wanted: impl FnMut(MessageRef<'_>) -> bool,
+        matcher: &Matcher,
+        sealed: &mut Option<SealedBlocks>,
         mut visit: impl FnMut(&Message) -> ControlFlow<()>,
-    ) -> Result<(Option<Cseq>, u32), Error> {
-        let (mut cseq, mut work) = (self.candidate_upto(self.span.newest), 0);
+    ) -> Result<End, Error> {
+        let (mut cseq, mut work, mut scratch) = (self.candidate_upto(self.span.newest), 0_u32, Vec::new());
+        let mut is_wanted = |message: MessageRef<'_>| matcher.matches(message, &mut scratch);
         while cseq > self.span.after && work < self.span.work {
             let key = MessageBlockKey::of(self.id, cseq);
-            let block = self.read(key, &mut is_wanted)?;
+            let found =
+                sealed.as_mut().map_or(Ok(Found::Hot), |sealed| sealed.get(key.block, matcher, self.only.is_none()));
+            let block = match faulted(found)? {
+                Ok(Found::Hot) => self.read(key, &mut is_wanted)?,
+                Ok(Found::Sealed(block)) => Block::Decoded(block),
+                Ok(Found::RuledOut) => {
+                    work += u32::from(key.block.is_multiple_of(RULED_OUT_PER_WORK));
+                    cseq = self.candidate_upto(Cseq::new(key.block * MessageBlock::LEN));
+                    continue;
+                }
+                Err(need) => return Ok(End { next: Some(cseq), work, need: Some(need) }),
+            };
             while cseq > self.span.after && work < self.span.work && MessageBlockKey::of(self.id, cseq) == key {
                 let len = match &block {
                     Block::Unwanted(lens) => expect_row(lens.iter().find(|(of, _)| *of == cseq), "message")?.1,
                     Block::Decoded(block) => {
                         let message: &Message = expect_row(block.get(cseq), "message")?;
                         if is_wanted(message.into()) && visit(message).is_break() {
-                            return Ok((Some(cseq), work));
+                            return Ok(End { next: Some(cseq), work, need: None });
                         }
                         MessageRef::from(message).body_len()
                     }
@@ -198,7 +227,7 @@ impl Scan {
             }
             cseq = self.candidate_upto(cseq);
         }
-        Ok(((cseq > self.span.after).then_some(cseq), work))
+        Ok(End { next: (cseq > self.span.after).then_some(cseq), work, need: None })
     }
 
     /// The newest message up to this one that can match.
@@ -225,4 +254,12 @@ enum Block {
     Decoded(Arc<MessageBlock>),
     /// Each message with the length of its body.
     Unwanted(Vec<(Cseq, usize)>),
+}
+
+/// Where a walk has ended.
+struct End {
+    /// The first message that the visitor has refused or that was not reached.
+    next: Option<Cseq>,
+    work: u32,
+    need: Option<Need>,
 }

@@ -4,6 +4,7 @@
 use cell_types::{ConversationId, Cseq, UserId};
 
 use super::frame_bytes;
+use crate::cold::MessageBlocks;
 use crate::row::MessageBlockKey;
 use crate::stored::Message;
 use crate::tables::expect_row;
@@ -40,8 +41,10 @@ impl State {
         let (after, now) = (after.max(conversation.floor.cseq), self.tables.position.log_time);
         let last = Cseq::new(after.get().saturating_add(SCANNED_MAX)).min(conversation.head);
         let (mut messages, mut bytes, mut upto) = (Vec::new(), 0, after);
+        let (mut blocks, end) = (MessageBlocks::of(&self.tables, id), MessageBlockKey::of(id, last).block + 1);
         while upto < last {
-            let block = expect_row(self.tables.messages.get(&MessageBlockKey::of(id, upto.next()))?, "message")?;
+            let number = MessageBlockKey::of(id, upto.next()).block;
+            let block = expect_row(blocks.get(number, number..end)?, "message")?;
             expect_row(block.get(upto.next()), "message")?;
             for message in block.from(upto.next()) {
                 if message.sender == *user && message.body.is_some() && !message.has_expired(now) {

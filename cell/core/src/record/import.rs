@@ -2,6 +2,7 @@
 
 use cell_types::{Body, ConversationId, Cseq, Reaction, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 /// Appends all of its messages or none. Runs at the conversation's home.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +22,15 @@ pub struct ImportedMessage {
     pub body: Body,
     pub re: Option<Cseq>,
     pub reactions: Vec<(UserId, Reaction)>,
+}
+
+impl ImportedMessage {
+    /// Covers every field of the message in the request. Later edits and reactions do not change it.
+    pub(crate) fn hash(&self, files: &[cell_types::FileId]) -> crate::row::BodyHash {
+        let mut bytes = postcard::to_vec(self).expect("writing to memory cannot fail");
+        bytes.extend(files.iter().flat_map(|file| file.to_bytes()));
+        crate::store::key::take(&Sha256::digest(bytes)[..16])
+    }
 }
 
 impl Import {

@@ -110,6 +110,10 @@ impl Command {
             }
             Self::WalkRestored(_) => Profile { effort: 32 * GROUP_EFFORT, level: Level::ERAS, ..SMALL },
             Self::SweepDue(found) => Profile { level: Level::VIEWS, ..sized(SMALL.bytes + 32 * found.len()) },
+            Self::Cold(command) => {
+                let (bytes, rows) = command.cost();
+                Profile { bytes: SMALL.bytes + bytes, effort: 1 + 2 * rows, level: Level::COLD }
+            }
             Self::EndResync(_) => Profile { level: Level::ERAS, ..SMALL },
             Self::Import(import) => Profile {
                 bytes: import.weight(),

@@ -63,10 +63,13 @@ pub(crate) struct Conversation {
     pub(crate) publication: Publication,
     #[serde(skip)]
     pub(crate) timed: Timed,
+    /// The messages from the floor up to this one are in [`super::Extent`]s.
+    #[serde(skip)]
+    pub(crate) sealed: Cseq,
 }
 postcard_row!(Conversation, "conversation", items: participants, added: [
     pins in 2, forks in 3, imported in 4, is_opened in 4, is_restricted in 4, is_deleted in 4, data_changed in 4,
-    mids_removed in 5, indexed in 6, has_replies in 6, publication in 6, timed in 6
+    mids_removed in 5, indexed in 6, has_replies in 6, publication in 6, timed in 6, sealed in 6
 ]);
 
 /// The part of the deduplication table that is ordered by the time in message IDs, in seconds since 2020.
@@ -156,6 +159,7 @@ impl Conversation {
             has_replies: false,
             publication: Publication::default(),
             timed: Timed::default(),
+            sealed: Cseq::ZERO,
         }
     }
 

@@ -1,9 +1,9 @@
 //! A block of 64 consecutive events of a conversation's log. Each event refers to the data that it changed.
 
-use cell_types::{ConversationId, Cseq, Eseq, Notice, Reaction, ReportReason, Timestamp, Ttl, UserId};
+use cell_types::{ConversationId, Cseq, Eseq, Level, Notice, Reaction, ReportReason, Timestamp, Ttl, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::store::codec::postcard_row;
+use crate::store::codec::{Row, read_postcard, write_postcard};
 use crate::store::{Entity, KeyBytes, RowKey};
 
 /// Events per row: a reference has three to five bytes, so that a row still is small.
@@ -52,13 +52,55 @@ pub(crate) enum Event {
 }
 
 /// Consecutive events, starting with the block's first number.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EventBlock {
     pub(crate) events: Vec<Event>,
+    /// It is stored in format 2: each event with the number of consecutive messages that follow it.
+    pub(crate) has_runs: bool,
 }
-postcard_row!(EventBlock, "event");
+
+impl Row for EventBlock {
+    const NAME: &'static str = "event";
+    const FORMAT_MAX: u8 = 2;
+
+    fn format(&self) -> u8 {
+        1 + u8::from(self.has_runs)
+    }
+
+    fn write(&self, out: &mut Vec<u8>) {
+        if !self.has_runs {
+            return write_postcard(&self.events, out);
+        }
+        let runs = self
+            .events
+            .chunk_by(|one, next| matches!((one, next), (Event::Message(a), Event::Message(b)) if a.next() == *b));
+        write_postcard(&runs.map(|run| (&run[0], (run.len() - 1) as u8)).collect::<Vec<_>>(), out);
+    }
+
+    fn read(format: u8, payload: &[u8]) -> Option<Self> {
+        if format < 2 {
+            return Some(Self { events: read_postcard(payload)?, has_runs: false });
+        }
+        let mut events = Vec::with_capacity(EVENTS as usize);
+        for (event, more) in read_postcard::<Vec<(Event, u8)>>(payload)? {
+            let first = if let Event::Message(cseq) = event { Some(cseq.get()) } else { None };
+            events.push(event);
+            for step in 1..=u64::from(more) {
+                events.push(Event::Message(Cseq::new(first?.checked_add(step)?)));
+            }
+            if events.len() as u64 > EVENTS || first.is_some_and(|first| first > u64::MAX - EVENTS) {
+                return None;
+            }
+        }
+        Some(Self { events, has_runs: true })
+    }
+}
 
 impl EventBlock {
+    pub(crate) fn new(level: Level, events: Vec<Event>) -> Self {
+        Self { events, has_runs: level >= Level::COLD }
+    }
+
     pub(crate) fn get(&self, eseq: Eseq) -> Option<&Event> {
         self.events.get(index(eseq))
     }

@@ -51,6 +51,33 @@ pub(crate) struct Outline {
 }
 
 impl MessageBlock {
+    /// The messages of a full block.
+    pub(crate) const LEN: u64 = MESSAGES;
+
+    pub(crate) fn with_edits(edits: Vec<(MessageId, u32)>) -> Self {
+        Self { messages: Vec::with_capacity(MESSAGES as usize), hashes: Vec::with_capacity(MESSAGES as usize), edits }
+    }
+
+    pub(crate) fn edits(&self) -> &[(MessageId, u32)] {
+        &self.edits
+    }
+
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (&Arc<Message>, &BodyHash)> {
+        self.messages.iter().zip(&self.hashes)
+    }
+
+    pub(crate) fn last(&self) -> Option<&Arc<Message>> {
+        self.messages.last()
+    }
+
+    /// Whether the user's erasure would change it.
+    pub(crate) fn has_data_of(&self, user: &cell_types::UserId) -> bool {
+        self.entries().any(|(message, hash)| {
+            let is_own = message.sender == *user && (message.body.is_some() || *hash != ERASED);
+            is_own || message.reactions.iter().any(|(by, _)| by == user)
+        })
+    }
+
     /// Inspects a payload without decoding its messages. `None` if it is not a message block.
     pub(crate) fn outline(payload: &[u8]) -> Option<Outline> {
         // The number of messages, and the fields of the first one up to the tag of its `mid`.

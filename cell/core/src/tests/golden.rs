@@ -110,7 +110,10 @@ fn second_level(lines: &mut Lines) {
     }
     let pins = vec![Pinned { cseq, exp: Some(START) }];
     lines.value(&[16], Conversation { pins, ..Conversation::of_group(Lineage::FIRST) });
-    lines.value(&[18], EventBlock { events: notices.map(|notice| Event::Notice(Box::new(notice))).into() });
+    lines.value(
+        &[18],
+        EventBlock { events: notices.map(|notice| Event::Notice(Box::new(notice))).into(), has_runs: false },
+    );
     let withdrawn = vec![(conv, cseq, Withdrawn::Cleared)];
     lines.value(&[1], User { withdrawn, ..User::new(by, HistoryEpoch::new(1)) });
 }
@@ -227,7 +230,7 @@ fn conversation_rows(lines: &mut Lines) {
     let reacted = Event::Reacted { cseq, by: 1, reaction, on: true };
     let timer = Event::Timer { ttl: Ttl::try_from(60_000).ok(), by: 1, ts: START };
     let events = vec![Event::Message(cseq), Event::Revised(cseq, START), reacted, timer];
-    lines.row(EventBlockKey { conversation: id, block: 2 }, EventBlock { events });
+    lines.row(EventBlockKey { conversation: id, block: 2 }, EventBlock { events, has_runs: false });
     let mut bucket = Bucket::default();
     bucket.push(BucketEntry { fingerprint: 0x0102_0304, cseq: Cseq::new(5) });
     lines.row(BucketKey { conversation: id, bucket: 3 }, bucket);

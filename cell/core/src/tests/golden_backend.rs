@@ -111,5 +111,5 @@ fn rows(lines: &mut Lines, id: ConversationId) {
     lines.row(GroupViewKey { user: user("bob").key(), conversation: id }, view);
     let reported = Event::Reported { cseq: CSEQ, by: 1, reason: ReportReason::Abuse };
     let events = vec![reported, Event::Updated, Event::Deleted { by: Some(user("alice")), ts: START }];
-    lines.row(EventBlockKey::of(id, ESEQ), EventBlock { events });
+    lines.row(EventBlockKey::of(id, ESEQ), EventBlock { events, has_runs: false });
 }

@@ -147,7 +147,14 @@ impl Machine {
 
     /// Reads data that may be damaged. Damage raises a fault, which stops this replica, and the result is `None`.
     pub(crate) fn query<T>(&self, query: impl FnOnce(&State) -> Result<T, cell_core::Error>) -> Option<T> {
-        self.read(query).map_err(|error| self.raise_core_error(error)).ok()
+        match self.read(query) {
+            // The replica is intact. A caller that can meet sealed history uses `cell_core::cold::faulted`.
+            Err(error @ cell_core::Error::Sealed(_)) => {
+                tracing::error!(%error, "a read was abandoned");
+                None
+            }
+            result => result.map_err(|error| self.raise_core_error(error)).ok(),
+        }
     }
 
     /// Raises the fault for an error of the core, which always means that this replica is broken.

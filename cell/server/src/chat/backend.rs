@@ -40,6 +40,7 @@ impl Backend for Services {
             }
             Request::User(user, op) => Box::pin(self.accounts.call(user, op)),
             Request::Events(op) => Box::pin(self.subscriptions.call(op)),
+            Request::Cold(_) => Box::pin(async { Err(Failure::misrouted("this request is for a leader")) }),
             Request::Tail(ref tail) => Box::pin(self.router.call(tail.conversation.home(), request)),
         }
     }
@@ -62,6 +63,7 @@ impl Host for Services {
             Request::File(id, op) => Box::pin(self.home.serve_file(id, op)),
             Request::User(user, op) => Box::pin(self.accounts.serve(user, op)),
             Request::Events(op) => Box::pin(self.subscriptions.serve(op)),
+            Request::Cold(request) => Box::pin(self.home.cold.serve(request)),
             Request::Tail(tail) => Box::pin(self.home.serve_tail(tail)),
         }
     }

@@ -95,7 +95,7 @@ impl Users for ReplicaUsers {
 fn refusal(error: Error) -> Refusal {
     match &error {
         Error::Unavailable(error) => unavailable(error),
-        Error::Stopped
+        Error::Cold(_)
         | Error::Home(_)
         | Error::Rejected(Rejection::NotOwner | Rejection::NotBootstrapped | Rejection::Backlog) => {
             Refusal::Unavailable(error.to_string())

@@ -8,6 +8,7 @@ use cell_core::stored::Setting;
 use cell_core::{Command, Rejection, Reply};
 use cell_gateway::token::JwtKeys;
 use cell_raft::{BootstrapRecord, Provenance, RaiseLevelError, Replica, Unavailable};
+use cell_types::cold::ColdTask;
 use cell_types::compaction::Compaction;
 use cell_types::restore::{CopiedVolume, LoadSource, Loaded, RestoreStep};
 use cell_types::{
@@ -104,6 +105,7 @@ impl ReplicaAdmin {
             log_term: status.last_log_term,
             copied: (is_foreign || status.provenance == Provenance::Copy).then(copied),
             store_use: self.backups.store_use(),
+            cold: self.home.cold.status(),
             foreign_files: self.home.why_files_are_foreign(),
             restore: self.restorer.restore_status(),
             load: self.restorer.load_status(),
@@ -260,6 +262,13 @@ impl Admin for ReplicaAdmin {
 
     async fn backup_verify(&self) -> Result<u64, Refusal> {
         self.backups.request_verification().map_err(not_started)
+    }
+
+    async fn cold(&self, task: ColdTask) -> Result<u64, Refusal> {
+        self.home.cold.request(task).map_err(|error| match error {
+            crate::durability::cold::Error::Unavailable(error) => unavailable(&error),
+            error => Refusal::Conflict(error.to_string()),
+        })
     }
 
     async fn compact(&self) -> Result<Compaction, Refusal> {

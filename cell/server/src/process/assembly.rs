@@ -35,6 +35,7 @@ use crate::common::health::ReplicaHealth;
 use crate::common::meters::Meters;
 use crate::common::vital;
 use crate::durability::backup::{self, Backups, Stores};
+use crate::durability::cold::{self, Cold};
 use crate::durability::pieces::Pieces;
 use crate::durability::restore::Restorer;
 use crate::process::stop;
@@ -84,6 +85,7 @@ pub struct Assembly {
     /// The progress of ranges that move out of this cell.
     pub moves: Arc<Progress>,
     pub backups: Arc<Backups>,
+    pub cold: Arc<Cold>,
     pub restorer: Arc<Restorer>,
     /// Whether this cell is fenced or rolled back.
     pub fencing: Arc<FencingState>,
@@ -141,6 +143,20 @@ impl Assembly {
         let restorer =
             Restorer::start(replica.clone(), stores.sources(&parts), pieces.clone(), application.subscriptions.clone());
         let backups = Backups::start(stores.backup, parts);
+        let parts = cold::Parts {
+            cell: cell.clone(),
+            replica: replica.clone(),
+            router: router.clone(),
+            descriptors: descriptors.clone(),
+            pieces: pieces.clone(),
+            entropy: entropy.clone(),
+            fencing: fencing.clone(),
+            is_backup_within: Arc::new({
+                let backups = backups.clone();
+                move |lag| backups.is_within(lag)
+            }),
+        };
+        let cold = Cold::new(stores.cold, parts);
         let transfers = application.files.clone().map(|files| {
             let (router, view, entropy) = (router.clone(), Arc::new(replica.clone()), entropy.clone());
             Transfers::new(transfer::Parts { files, router, view, entropy })
@@ -150,10 +166,13 @@ impl Assembly {
             meters: meters.clone(),
             router: router.clone(),
             application: application.clone(),
+            cold: cold.clone(),
         };
         let home = Home::new(parts, limits.home, &slot);
         let caller = Caller { replica: replica.clone(), descriptors: descriptors.clone(), mesh: mesh.clone() };
-        let dispatcher = Dispatcher::start(caller.clone(), home.cell_changes());
+        let dispatcher = Dispatcher::start(caller.clone(), cold.clone(), home.cell_changes());
+        let measured = Arc::downgrade(&home);
+        cold.start(volume.clone(), move || measured.upgrade().is_some_and(|home| home.is_idle()));
         home.set_dispatcher(dispatcher.clone());
         if let Some(push_transport) = push_transport {
             home.set_pushes(Pushes::start(replica.clone(), push_transport, meters.clone(), router.clone()));
@@ -242,6 +261,7 @@ impl Assembly {
             ranges,
             moves,
             backups,
+            cold,
             restorer,
             fencing,
             pieces,

@@ -3,6 +3,7 @@
 mod api;
 mod application;
 mod backup;
+mod cold;
 mod files;
 mod gateway;
 mod http;
@@ -18,6 +19,7 @@ use clap::Args;
 use self::api::ApiOptions;
 use self::application::ApplicationOptions;
 use self::backup::BackupOptions;
+use self::cold::ColdOptions;
 use self::files::FileOptions;
 pub use self::gateway::GatewayOptions;
 use self::http::HttpOptions;
@@ -66,6 +68,9 @@ pub struct Options {
     pub common: CommonOptions,
     #[command(flatten)]
     pub backup: BackupOptions,
+
+    #[command(flatten)]
+    pub cold: ColdOptions,
     #[command(flatten)]
     pub application: ApplicationOptions,
     #[command(flatten)]

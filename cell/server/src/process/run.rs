@@ -149,7 +149,9 @@ async fn serve(options: Options, files_max: u64, logs: &logs::Logs) -> anyhow::R
         ClusterSettings { attachments: files.as_ref().map(Files::attachments), ..ClusterSettings::default() };
     let settings =
         stores::follow_settings(settings, &beside_token(SETTINGS_FILE), options.api.api_keys.as_deref(), key_files);
-    let stores = options.backup.stores(key_files, uid, settings)?;
+    let mut stores = options.backup.stores(key_files, uid, settings)?;
+    let cold = options.cold.settings(key_files, &options.common.cluster, uid, &options.backup);
+    stores.cold = cold.context("invalid cold storage settings")?;
     let application = Application { files, ..options.application.application(key_files, issuer)? };
     vital::spawn(key_files.clone().watch());
     let volume = Arc::new(FolderVolume::open(&options.data)?);

@@ -3,6 +3,7 @@
 mod api;
 mod attachments;
 mod backup;
+mod cold;
 mod connections;
 mod disk;
 mod elections;
@@ -25,6 +26,8 @@ pub(crate) enum Case {
     Attachments(attachments::Arguments),
     /// What backups and restores cost.
     Backup(backup::Arguments),
+    /// What sealed history costs, against hot history.
+    Cold(cold::Arguments),
     /// Many idle sessions on gateways; kills a gateway and the leader.
     Connections(connections::Arguments),
     /// What a message takes on one replica's disk.
@@ -63,6 +66,7 @@ impl Case {
             Self::Api(arguments) => runtime.block_on(api::run(arguments)),
             Self::Attachments(arguments) => runtime.block_on(attachments::run(arguments)),
             Self::Backup(arguments) => runtime.block_on(backup::run(arguments)),
+            Self::Cold(arguments) => runtime.block_on(cold::run(arguments)),
             Self::Connections(arguments) => runtime.block_on(connections::run(arguments)),
             Self::Disk(arguments) => disk::run(arguments),
             Self::Elections(arguments) => runtime.block_on(elections::run(arguments)),

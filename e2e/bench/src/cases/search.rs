@@ -18,7 +18,7 @@ const BATCH_LEN: usize = 256;
 const WARMUP_SECONDS: f64 = 2.0;
 
 /// The search term. Only the oldest message contains it.
-const TERM: &str = "needle";
+pub(super) const TERM: &str = "needle";
 
 const WORDS: &str = "the be to of and a in that have I it for not on with he as you do at this but his by from they we say her she or an \
     will my one all would there their what so up out if about who get which go me when make can like time no just him know take people \
@@ -93,7 +93,7 @@ async fn greps_per_cpu_second(file: &Path) -> anyhow::Result<f64> {
 }
 
 /// Counts the CPU time of all replicas.
-async fn searches_per_cpu_second(cluster: &mut ApiCluster, conv: &str, seconds: f64) -> anyhow::Result<f64> {
+pub(super) async fn searches_per_cpu_second(cluster: &mut ApiCluster, conv: &str, seconds: f64) -> anyhow::Result<f64> {
     let status = cluster.cluster.status().await?;
     let pids: Vec<u32> = status.replicas().filter_map(|replica| replica.pid).map(Into::into).collect();
     let cpu_ms = || ProcessSample::take_all(&pids).iter().map(|sample| sample.cpu_ms).sum::<u64>();

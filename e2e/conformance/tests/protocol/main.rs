@@ -11,6 +11,7 @@ mod api_stored;
 mod api_users;
 mod attachments;
 mod clearing;
+mod cold_storage;
 mod counting;
 mod devices;
 mod expiry;

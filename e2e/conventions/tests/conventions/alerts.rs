@@ -285,6 +285,18 @@ fn cases() -> Vec<Case> {
             summary: "Cell c0 of cluster demo has stored no base backup for two days. Check the BackedUp condition",
         },
         Case {
+            alert: "ChatcellsColdStorageFails",
+            series: vec![(cell("chatcells_cold_failing", ""), "1x200")],
+            labels: merged(&cell_labels, critical.clone()),
+            summary: "Cell c0 of cluster demo cannot read or write sealed history. Check the ColdStorageHealthy condition",
+        },
+        Case {
+            alert: "ChatcellsSegmentsDegraded",
+            series: vec![(cell("chatcells_cold_segments_degraded", ""), "3x200")],
+            labels: merged(&cell_labels, warning.clone()),
+            summary: "Segments of cell c0 of cluster demo have lacked a piece for 30 minutes",
+        },
+        Case {
             alert: "ChatcellsOperatorIdle",
             series: vec![(r#"chatcells_operator_leads{namespace="chat"}"#.to_owned(), "0x200")],
             labels: merged(&json!({ "namespace": "chat" }), warning.clone()),

@@ -79,18 +79,20 @@ async fn a_wrong_key_a_missing_object_and_a_flipped_byte_are_reported() -> anyho
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
-async fn a_damaged_piece_is_reported_and_its_chain_is_replaced() -> anyhow::Result<()> {
+async fn a_damaged_piece_is_reported_and_rebuilt() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::with_pieces().await?;
     cluster.run("backup now").await?;
     let is_of_c1 =
         |path: &PathBuf| path.to_string_lossy().contains("piece.c1+") && path.to_string_lossy().ends_with("+done");
     let piece = folder::pieces(&cluster.folder_of("c0-1"))?.into_iter().rfind(is_of_c1).context("c0-1 has no piece")?;
+    let intact = std::fs::read(&piece)?;
     folder::flip_last_byte(&piece)?;
 
     let refused = cluster.refusal("backup verify --cell c1").await?;
     assert!(refused.contains("c0-1") && refused.contains("done"), "{refused}");
-    let is_replaced = |status: &e2e_kit::Status| (!piece.exists() && status.is_true("BackedUp")).then_some(());
-    cluster.wait_for("the chain is replaced", e2e_kit::HEAL_LIMIT, is_replaced).await?;
+    let is_intact = || std::fs::read(&piece).is_ok_and(|bytes| bytes == intact);
+    let is_rebuilt = |status: &e2e_kit::Status| (is_intact() && status.is_true("BackedUp")).then_some(());
+    cluster.wait_for("the piece is rebuilt", e2e_kit::HEAL_LIMIT, is_rebuilt).await?;
     cluster.run("backup verify").await?;
     cluster.finish().await
 }

@@ -3,6 +3,7 @@
 
 mod backend;
 mod chart;
+mod cold_storage;
 mod custom_pods;
 mod data_protection;
 mod deletion;
@@ -116,6 +117,8 @@ const EXCLUSIVE: &[Scenario] = scenarios![
     runbook::a_lost_cell_restarts_empty,
     runbook::most_pvcs_are_deleted,
     runbook::most_volumes_are_lost,
+    cold_storage::on_other_cells,
+    cold_storage::in_s3,
     restore::cell_from_other_cells,
     restore::cluster_from_s3,
     restore::deleted_namespace,
@@ -162,6 +165,7 @@ const LONG: &[Scenario] = scenarios![
     data_protection::when_all_pvcs_are_deleted,
     data_protection::when_the_namespace_is_deleted,
     mutual_tls::from_a_secret,
+    cold_storage::in_s3,
     restore::cluster_from_s3,
     restore::deleted_namespace,
 ];

@@ -55,6 +55,7 @@ const NEW: &[(&str, &str, &str)] = &[
     ("new", r#"{"backup":{"store":"cells","keyFile":"key"}}"#, "use backup.secret"),
     ("new", r#"{"backup":{"store":"file:///backups"}}"#, "backup.store must be"),
     ("new", r#"{"backup":{"store":"s3://bucket/chat"}}"#, "requires backup.secret"),
+    ("new", r#"{"coldStorage":{"store":"file:///cold"}}"#, "coldStorage.store must be"),
     ("new", r#"{"restore":{"store":"cells","secret":"backup"}}"#, "restore.store must be"),
     ("new", r#"{"restore":{"store":"s3://bucket/chat","keyFile":"key"}}"#, "use restore.secret"),
     ("new", r#"{"restore":{"store":"s3://bucket/chat"}}"#, "restore.secret is required"),
@@ -88,6 +89,7 @@ pub(crate) async fn every_validation_rule(cluster: &Cluster) -> anyhow::Result<(
     }
     cluster.kubectl("delete rangemove/held").await?;
     errors += &implicit_scale_down(cluster).await?;
+    errors += &removal_of_a_cold_store(cluster).await?;
 
     let definitions = cluster.get("-f crds/generated/chatcells.yaml").await?;
     let (tried, untried): (Vec<_>, Vec<_>) =
@@ -106,6 +108,24 @@ async fn implicit_scale_down(cluster: &Cluster) -> anyhow::Result<String> {
     cluster.kubectl(&patch(r#"{"autoscaling":null,"cells":2}"#)).await?;
     cluster.kubectl("delete chatcluster/sized secret/sized-keys --ignore-not-found").await?;
     Ok(errors)
+}
+
+/// The rule reads the status, which the operator may rewrite between the two patches.
+async fn removal_of_a_cold_store(cluster: &Cluster) -> anyhow::Result<String> {
+    cluster
+        .kubectl_with("create -f -", &chat_cluster("sealed", r#"{"paused":true,"coldStorage":{"store":"cells"}}"#))
+        .await?;
+    let status = r#"{"status":{"cold":{"store":"cells","messages":16,"bytes":1,"segments":1,"degraded":0}}}"#;
+    let errors = std::cell::RefCell::default();
+    e2e_kube::until("the removal is refused", crate::HEAL_LIMIT, async || {
+        cluster.kubectl(&format!("patch chatcluster/sealed --subresource=status --type=merge -p {status}")).await?;
+        let removal = r#"patch chatcluster/sealed --dry-run=server --type=merge -p {"spec":{"coldStorage":null}}"#;
+        errors.replace(refusal(cluster.kubectl(removal).await, "cannot be changed or removed")?);
+        Ok(true)
+    })
+    .await?;
+    cluster.kubectl("delete chatcluster/sealed secret/sealed-keys --ignore-not-found").await?;
+    Ok(errors.take())
 }
 
 pub(crate) fn chat_cluster(name: &str, spec: &str) -> String {

@@ -104,7 +104,7 @@ pub(crate) async fn deleted_namespace(cluster: &Cluster) -> anyhow::Result<()> {
     crate::deletion::remove_team(new).await
 }
 
-async fn create_secret(cluster: &Cluster) -> anyhow::Result<()> {
+pub(crate) async fn create_secret(cluster: &Cluster) -> anyhow::Result<()> {
     let secret = format!(
         "create secret generic backup --from-literal=backup.key={} --from-literal=AWS_ACCESS_KEY_ID={} \
          --from-literal=AWS_SECRET_ACCESS_KEY={}",
@@ -121,13 +121,13 @@ async fn apply(cluster: &Cluster, chat: &str, mut spec: Value) -> anyhow::Result
     cluster.kubectl_with("apply -f -", &chat_cluster(chat, &spec.to_string())).await.map(drop)
 }
 
-async fn create(cluster: &Cluster, chat: &str, spec: Value) -> anyhow::Result<()> {
+pub(crate) async fn create(cluster: &Cluster, chat: &str, spec: Value) -> anyhow::Result<()> {
     apply(cluster, chat, spec).await?;
     wait_ready(cluster, chat).await
 }
 
 /// Both cells own ranges, and nothing is left to do.
-async fn wait_ready(cluster: &Cluster, chat: &str) -> anyhow::Result<()> {
+pub(crate) async fn wait_ready(cluster: &Cluster, chat: &str) -> anyhow::Result<()> {
     until("the cluster is ready", HEAL_LIMIT * 2, async || {
         let status = status(cluster, chat).await?;
         let owners =
@@ -184,12 +184,12 @@ async fn send(cluster: &Cluster, chat: &str) -> anyhow::Result<Vec<Value>> {
     Ok(responses)
 }
 
-async fn plugin(cluster: &Cluster, chat: &str, line: &str) -> anyhow::Result<String> {
+pub(crate) async fn plugin(cluster: &Cluster, chat: &str, line: &str) -> anyhow::Result<String> {
     let ran = timeout(HEAL_LIMIT * 2, cluster.kubectl(&format!("chat {line} -c {chat}"))).await;
     ran.with_context(|| format!("`kubectl chat {line}` did not return"))?
 }
 
-async fn status(cluster: &Cluster, chat: &str) -> anyhow::Result<Value> {
+pub(crate) async fn status(cluster: &Cluster, chat: &str) -> anyhow::Result<Value> {
     Ok(cluster.get(&format!("chatcluster {chat}")).await?["status"].take())
 }
 

@@ -29,6 +29,9 @@ pub(super) struct Options {
     /// Add an application's backend to each run
     #[arg(long)]
     backend: bool,
+    /// Add cold storage to each run
+    #[arg(long)]
+    cold: bool,
     /// Plant this bug
     #[arg(long)]
     bug: Option<String>,
@@ -45,6 +48,8 @@ pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
     let mut flag = bug.map(|bug| format!(" --bug {}", bug.name())).unwrap_or_default();
     let scenarios = options.seeds.clone().map(|seed| bug.into_iter().fold(Scenario::of(seed), Scenario::with_bug));
     let scenarios = scenarios.map(|scenario| if options.backend { scenario.with_backend() } else { scenario });
+    let scenarios = scenarios.map(|scenario| if options.cold { scenario.with_cold() } else { scenario });
+    flag += if options.cold { " --cold" } else { "" };
     flag += if options.backend { " --backend" } else { "" };
     let trace_mode = if options.trace { TraceMode::Verbose { logs: options.logs.clone() } } else { TraceMode::Silent };
     let (began, mut happened) = (Stopwatch::start(), BTreeMap::<_, u64>::new());

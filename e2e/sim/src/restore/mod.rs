@@ -4,6 +4,7 @@
 //! A seed determines a [`Scenario`]. `script` executes it with the real planner, `ledger` records what clients were
 //! sent and what the cells had backed up, and `guarantees` compares that with the cells' final state.
 
+mod archive;
 mod fixture;
 mod guarantees;
 mod ledger;
@@ -23,7 +24,7 @@ use crate::machine::{self, EPOCH_MS, Seed};
 use crate::simulation::{Outcome, TraceMode};
 use crate::{logs, trace};
 use fixture::Fixture;
-pub use scenario::{Loss, RESTORE_BUGS, Scenario};
+pub use scenario::{COLD_BUGS, Loss, RESTORE_BUGS, Scenario};
 
 /// Longer than all waits of a run together.
 const ENDS_WITHIN: Duration = Duration::from_secs(900);

@@ -10,7 +10,9 @@ use rand::seq::IndexedRandom;
 use crate::machine::Seed;
 use crate::plan::{GatewayPlan, Moves, Scale, Sizes, Step};
 
-pub const RESTORE_BUGS: [Planted; 6] = [
+pub const RESTORE_BUGS: [Planted; 8] = [
+    COLD_BUGS[0],
+    COLD_BUGS[1],
     Planted::NoFence,
     Planted::EraNotRaised,
     Planted::NoResync,
@@ -18,6 +20,9 @@ pub const RESTORE_BUGS: [Planted; 6] = [
     Planted::ErasureNotRepeated,
     Planted::PieceNotChecked,
 ];
+
+/// Those that need cold storage.
+pub const COLD_BUGS: [Planted; 2] = [Planted::SealDropsChangedBlock, Planted::GarbageIgnoresOtherCells];
 
 /// The phases of a restore, in order.
 pub(super) const PHASES: [Phase; 5] = [Phase::Fencing, Phase::Loading, Phase::Starting, Phase::Resyncing, Phase::Done];
@@ -62,6 +67,8 @@ pub struct Scenario {
     pub(super) has_backend: bool,
     /// Some users connect through gateways without storage.
     pub(super) has_gateways: bool,
+    /// Old history is sealed.
+    pub(super) has_cold: bool,
     pub(super) bug: Option<Planted>,
 }
 
@@ -142,6 +149,7 @@ impl Scenario {
             volume_returns: replicas == 3 && random.random_bool(0.3),
             has_backend: false,
             has_gateways: false,
+            has_cold: false,
             bug: None,
         }
     }
@@ -158,10 +166,16 @@ impl Scenario {
         Self { has_gateways: self.loss != Loss::StaleVolume, ..self }
     }
 
+    /// The same with cold storage, unless the run ends with a stopped cell.
+    #[must_use]
+    pub fn with_cold(self) -> Self {
+        Self { has_cold: self.loss != Loss::StaleVolume, ..self }
+    }
+
     /// The same seed with a planted bug, and only the events in which that bug can show.
     #[must_use]
     pub fn with_bug(self, bug: Planted) -> Self {
-        let step = Move { from: 1, to: 0, step: Step::RowsForgotten, after_us: 0 };
+        let step = Move::between(1, 0);
         Self {
             loss: if bug == Planted::NoFence { Loss::Partition } else { Loss::Volumes },
             cells: 3,
@@ -177,6 +191,7 @@ impl Scenario {
             kills: Vec::new(),
             second_loss: None,
             volume_returns: false,
+            has_cold: COLD_BUGS.contains(&bug),
             bug: Some(bug),
             ..self
         }
@@ -191,6 +206,13 @@ impl Scenario {
             (vec![Scale { at_ms: 0, cells: self.cells }], Moves { interval_ms: 0, rate_kib: Some(20_000) });
         let gateways = vec![GatewayPlan::default(); if self.has_gateways { 2 } else { 0 }];
         Sizes { cells: self.cells, scales, moves: Some(moves), groups: self.has_groups, gateways, ..sizes }
+    }
+}
+
+impl Move {
+    /// A move that no loss interrupts.
+    pub(super) const fn between(from: u32, to: u32) -> Self {
+        Self { from, to, step: Step::RowsForgotten, after_us: 0 }
     }
 }
 

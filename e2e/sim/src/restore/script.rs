@@ -13,6 +13,7 @@ use futures_util::future::join_all;
 use operator_plan::restore::{Order, Phase, Source};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::archive::Archive;
 use super::fixture::{Fixture, RunningDevice, expect, user};
 use super::scenario::{Moment, Move, PHASES};
 use super::{Failure, Loss, fail, now};
@@ -46,8 +47,16 @@ const QUIET: Duration = Duration::from_secs(2);
 
 impl Fixture<'_> {
     pub(super) async fn run_script(&self) -> Result<(), Failure> {
-        let scenario = self.scenario;
+        let archive = self.scenario.has_cold.then(|| Archive::attach(self));
         self.bootstrap().await?;
+        let Some(mut archive) = archive else { return self.run_events().await };
+        archive.prepare().await?;
+        tokio::try_join!(biased; Box::pin(self.run_events()), archive.edit_while_active())?;
+        archive.finish().await
+    }
+
+    async fn run_events(&self) -> Result<(), Failure> {
+        let scenario = self.scenario;
         if let Some(backend) = &self.backend {
             backend.start(&self.run_phase.subscribe()).await;
         }
@@ -157,7 +166,7 @@ impl Fixture<'_> {
     }
 
     /// Moves half of a range.
-    async fn start_move(&self, Move { from, to, .. }: Move) {
+    pub(super) async fn start_move(&self, Move { from, to, .. }: Move) {
         let source = self.cell(from);
         let Some((assembly, range)) = source.leader().and_then(|it| it.assembly()).zip(settled_ranges(source).pop())
         else {

@@ -2,6 +2,7 @@
 #![cfg(simulation)]
 
 mod backend;
+mod cold;
 mod every_step;
 mod gateways;
 mod kept_plans;

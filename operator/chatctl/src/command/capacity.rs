@@ -2,10 +2,11 @@
 
 use std::process::ExitCode;
 
+use cell_backup::Location;
 use cell_types::ReplicaCount;
 use clap::Args;
 use crds::quantity::thousandths;
-use operator_plan::capacity::estimate::{Count, Estimate, Servers, Workload, estimate};
+use operator_plan::capacity::estimate::{Cold, Count, Estimate, Servers, Workload, estimate};
 use operator_plan::capacity::{Resource, costs};
 use operator_plan::desired::CELLS_MAX;
 use operator_terminal::amount::bytes;
@@ -35,6 +36,12 @@ pub(crate) struct CapacityArgs {
     /// Message rate at the peak, as a multiple of the daily mean, from 1 to 1k
     #[arg(long, value_name = "N", default_value = "2", value_parser = |text: &str| number(text, "1", "1k"))]
     peak: f64,
+    /// Seal old history into a `bucket` or a store's URL, or into pieces on the `cells` [default: none]
+    #[arg(long, value_name = "STORE", value_parser = cold_store)]
+    cold_storage: Option<Location>,
+    /// Age in days at which messages are sealed, from 1 to 36500
+    #[arg(long, value_name = "N", default_value = "35", value_parser = |text: &str| number(text, "1", "36500"))]
+    after_days: f64,
     /// Replicas per cell
     #[arg(long, value_name = "1|3|5", default_value = "3", value_parser = replica_count)]
     replicas: ReplicaCount,
@@ -55,12 +62,19 @@ pub(crate) struct CapacityArgs {
 pub(crate) fn run(args: &CapacityArgs) -> anyhow::Result<ExitCode> {
     let &CapacityArgs { users, online, messages_per_day, peak, years, replicas, target, .. } = args;
     let cell_bytes = args.cell_size.unwrap_or(costs::CELL_BYTES as f64);
-    let workload = Workload { users, online, messages_per_day, peak, body_bytes: args.bytes, years };
-    let needed = estimate(&workload, &Servers { replicas, memory_bytes: args.memory, cell_bytes, target });
+    let in_store = |store: &Location| Cold { after_days: args.after_days, is_in_cells: *store == Location::Cells };
+    let cold = args.cold_storage.as_ref().filter(|store| **store != Location::None).map(in_store);
+    let workload = Workload { users, online, messages_per_day, peak, body_bytes: args.bytes, years, cold };
+    let servers = Servers { replicas, memory_bytes: args.memory, cell_bytes, target };
+    let needed = estimate(&workload, &servers);
+    let with_bucket = estimate(
+        &Workload { cold: Some(Cold { after_days: args.after_days, is_in_cells: false }), ..workload },
+        &servers,
+    );
     anyhow::ensure!(needed.disk.volume_bytes < u64::MAX, "the volumes would exceed 18 EB; check the units");
     print_sections(&match args.output {
         Output::Json => vec![vec![serde_json::to_string(&needed)?]],
-        Output::Table => table(&needed, args),
+        Output::Table => [table(&needed, args), cold_lines(&needed, &with_bucket)].concat(),
     })?;
     if needed.cells.count > CELLS_MAX.into() {
         eprintln!(
@@ -71,6 +85,29 @@ pub(crate) fn run(args: &CapacityArgs) -> anyhow::Result<ExitCode> {
         eprintln!("warning: cells larger than {} are not supported", bytes(costs::CELL_BYTES));
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// The cold store's bytes, or what one would save.
+fn cold_lines(needed: &Estimate, with_bucket: &Estimate) -> Vec<Vec<String>> {
+    let sizes = |Estimate { disk, cells, .. }: &Estimate| {
+        let (hot, cold) = (bytes(disk.data_bytes / cells.count), bytes(disk.cold_bytes / cells.count));
+        format!(
+            "{} in the cold store and {} in all; each cell has {hot} hot and {cold} sealed",
+            bytes(disk.cold_bytes),
+            bytes(disk.total_bytes)
+        )
+    };
+    if needed.disk.cold_bytes > 0 {
+        vec![vec![format!("cold storage: {}", sizes(needed))]]
+    } else if with_bucket.cells.count < needed.cells.count {
+        vec![vec![format!("with --cold-storage bucket: {} cells, {}", with_bucket.cells.count, sizes(with_bucket))]]
+    } else {
+        Vec::new()
+    }
+}
+
+fn cold_store(text: &str) -> Result<Location, cell_backup::location::Error> {
+    if text == "bucket" { "s3://bucket" } else { text }.parse()
 }
 
 fn table(Estimate { cells, gateways, disk }: &Estimate, args: &CapacityArgs) -> Vec<Vec<String>> {

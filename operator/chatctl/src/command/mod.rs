@@ -4,6 +4,7 @@ pub(crate) mod about;
 pub(crate) mod backup;
 pub(crate) mod capacity;
 pub(crate) mod chat;
+pub(crate) mod cold;
 pub(crate) mod compact;
 pub(crate) mod down;
 pub(crate) mod drain;

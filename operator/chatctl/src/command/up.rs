@@ -8,6 +8,7 @@ use cell_types::{ReplicaCount, ReplicaName};
 use crds::ChatCluster;
 use crds::backup::Backup;
 use crds::chat_cluster::{Limits, Push, Spec, Tokens};
+use crds::cold_storage::ColdStorage;
 use crds::network::Gateway;
 use futures_util::future::OptionFuture;
 use operator_plan::key_set::KeySet;
@@ -61,6 +62,9 @@ async fn up(args: UpArgs) -> anyhow::Result<ExitCode> {
         origins: args.origins.map(|origins| origins.into_iter().collect()),
         push: args.push.as_deref().map(absolute).transpose()?.map(|file| Push { file: Some(file), secret: None }),
         backup,
+        cold_storage: args
+            .cold_storage
+            .map(|store| ColdStorage { store: Some(store.to_string()), ..ColdStorage::default() }),
         ..Spec::default()
     };
     let options = StartOptions { file, flags, listen: args.listen, log: args.log, ..StartOptions::default() };
@@ -264,7 +268,10 @@ impl StopSignals {
 
 /// Whether SIGHUP is ignored, as under `nohup`. It is the lowest bit of the `SigIgn` mask (`proc_pid_status(5)`).
 fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    // Without `/proc`, the sign of `nohup` is that it redirects the output.
+    let Ok(status) = std::fs::read_to_string("/proc/self/status") else {
+        return !std::io::IsTerminal::is_terminal(&std::io::stdout());
+    };
     let mask = status.lines().find_map(|line| u128::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
     mask.is_some_and(|mask| mask & 1 == 1)
 }

@@ -14,6 +14,7 @@ pub(crate) mod capacity;
 pub(crate) mod cells;
 pub(crate) mod clock;
 pub(crate) mod cluster_file;
+mod cold;
 pub(crate) mod control;
 pub(crate) mod data_dir;
 #[cfg(test)]
@@ -30,6 +31,7 @@ pub(crate) mod logs;
 pub(crate) mod move_list;
 pub(crate) mod observe;
 pub(crate) mod orphans;
+mod other_process;
 pub(crate) mod port_blocks;
 pub(crate) mod prepare;
 pub(crate) mod processes;

@@ -117,6 +117,7 @@ pub(crate) fn prepare(
     api::check_signing_files(&desired).map_err(Error::KeyFile)?;
     super::files::check_credentials(&desired).map_err(Error::KeyFile)?;
     backup::check(&desired).map_err(Error::Backup)?;
+    super::cold::check(&dir, &desired).map_err(Error::Backup)?;
     backup::ensure_secrets(&dir, &desired)?;
     let key = Key::TokenKey.prepare(&dir)?;
     sign_in::check_key(&desired, key.desired())?;
@@ -178,6 +179,12 @@ pub(crate) fn resolve_desired(
     // Without a store, the file's other backup settings would be dropped before the flag names one.
     if let Some(backup) = file.as_mut().and_then(|file| file.spec.backup.as_mut()) {
         backup.store = options.flags.backup.as_ref().and_then(|flags| flags.store.clone()).or(backup.store.take());
+    }
+    if let Some(cold) = file.as_mut().and_then(|file| file.spec.cold_storage.as_mut()) {
+        cold.store = options.flags.cold_storage.as_ref().and_then(|flags| flags.store.clone()).or(cold.store.take());
+        if cold.store.is_none() && base.cold_storage.is_none() && *cold != crds::cold_storage::ColdStorage::default() {
+            return Err(Error::Backup(crds::backup::Error::NoStore { group: "coldStorage" }.into()));
+        }
     }
     let base = match file {
         Some(file) => file.over(&base)?,

@@ -128,7 +128,7 @@ fn lines(problems: &Problems) -> Vec<String> {
     problems.iter().flat_map(|(cell, lines)| lines.iter().map(move |line| format!("  {cell}: {line}"))).collect()
 }
 
-fn leader_of<'a>(
+pub(crate) fn leader_of<'a>(
     cell: &CellName,
     statuses: &'a BTreeMap<ReplicaName, ReplicaStatus>,
 ) -> Option<(&'a ReplicaName, &'a ReplicaStatus)> {

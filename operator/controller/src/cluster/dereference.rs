@@ -193,9 +193,12 @@ async fn secret_defects(secrets: &Api<Secret>, cluster: &Guarded) -> kube::Resul
     let mut defects = BTreeMap::new();
     let Ok(ChatClusterObject { spec, .. }) = &cluster.0 else { return Ok(defects) };
     let of_backup = spec.backup.iter().filter_map(|backup| backup.secret.as_ref());
-    for name in of_backup.chain(spec.restore.iter().filter_map(|restore| restore.secret.as_ref())) {
+    let with_keys =
+        of_backup.chain(spec.restore.iter().filter_map(|restore| restore.secret.as_ref())).map(|name| (name, true));
+    let of_cold = spec.cold_storage.iter().filter_map(|cold| Some((cold.secret.as_ref()?, false)));
+    for (name, needs_key) in with_keys.chain(of_cold) {
         let defect = if stores::is_object_name(name) {
-            stores::defect(secrets.get_opt(name).await?.as_ref())
+            stores::defect(secrets.get_opt(name).await?.as_ref(), needs_key)
         } else {
             Some("does not have a valid name".to_owned())
         };

@@ -192,6 +192,7 @@ fn check_store_secrets(desired: &Desired, existing: &ClusterObjects, cluster_sta
     let is_restoring = cluster_state.restore.as_ref().is_none_or(Restore::is_open);
     let needed = [
         ("backup", stores::backup_secret(desired)),
+        ("coldStorage", stores::cold_secret(desired)),
         ("restore", stores::restore_secret(desired).filter(|_| is_restoring)),
     ];
     let defect = needed.into_iter().find_map(|(field, name)| {

@@ -3,6 +3,7 @@
 pub(crate) mod backup;
 pub(crate) mod bundle;
 mod certificates;
+pub(crate) mod cold;
 pub(crate) mod compact;
 pub(crate) mod drain;
 pub(crate) mod files;

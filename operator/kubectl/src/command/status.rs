@@ -127,12 +127,13 @@ fn sections(cluster: &ChatClusterObject, cells: &[ChatCellObject], moves: &[Rang
 
 /// The state of the keys, of mutual TLS and of the backend settings, unless it is normal or already shown.
 fn keys(cluster: &ChatClusterObject) -> impl Iterator<Item = String> {
-    let is_normal = |reason: &str| matches!(reason, "KeysLoaded" | "TlsRequired" | "BackendSupported");
+    let is_normal = |reason: &str| matches!(reason, "KeysLoaded" | "TlsRequired" | "BackendSupported" | "Healthy");
     [
         ("KeysInSync", "keys"),
         ("MutualTls", "mutual TLS"),
         ("BackendActive", "backend"),
         ("AttachmentsOwned", "attachments"),
+        ("ColdStorageHealthy", "cold storage"),
     ]
     .into_iter()
     .filter_map(move |(kind, label)| {

@@ -27,6 +27,15 @@ pub struct Workload {
     pub body_bytes: f64,
     /// The years of history that are kept.
     pub years: f64,
+    pub cold: Option<Cold>,
+}
+
+/// Cold storage for the workload.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Cold {
+    pub after_days: f64,
+    /// Whether segments are pieces on the cells' volumes, and not objects in a bucket.
+    pub is_in_cells: bool,
 }
 
 /// The servers that the cluster is built from. Every number is above zero.
@@ -76,6 +85,10 @@ pub struct Disk {
     pub data_bytes: u64,
     /// The volumes of all replicas, so that the files fill them up to the target.
     pub volume_bytes: u64,
+    /// What the cold store holds. Pieces are part of `volume_bytes`.
+    pub cold_bytes: u64,
+    /// The state files and the cold store.
+    pub total_bytes: u64,
 }
 
 pub fn estimate(load: &Workload, servers: &Servers) -> Estimate {
@@ -85,7 +98,11 @@ pub fn estimate(load: &Workload, servers: &Servers) -> Estimate {
     let memory =
         |each: u64| (Resource::Memory, connections * each as f64, servers.memory_bytes * costs::SESSION_MEMORY_SHARE);
     let held = |limit: u32| (Resource::Connections, connections, f64::from(limit));
-    let data = data_bytes(load);
+    let sealed =
+        load.cold.map_or(0.0, |cold| load.messages_per_day * (load.years * DAYS_PER_YEAR - cold.after_days).max(0.0));
+    let segments = sealed * (load.body_bytes * costs::COLD_BODY_SHARE + costs::COLD_BYTES);
+    let pieces = load.cold.is_some_and(|cold| cold.is_in_cells).then_some(segments * costs::PIECES_OVERHEAD);
+    let (data, cold) = (data_bytes(load, sealed), pieces.unwrap_or(segments));
     let disk = (Resource::Disk, data, servers.cell_bytes);
     let files = data * costs::FILE_OVERHEAD * f64::from(servers.replicas.get());
     // A gateway gets the leader's message rate: a leader does a gateway's work too.
@@ -93,19 +110,28 @@ pub fn estimate(load: &Workload, servers: &Servers) -> Estimate {
     Estimate {
         cells: count(&[messages, held(costs::SESSIONS_PER_CELL), memory(costs::SESSION_BYTES), disk], servers.target),
         gateways: count(&per_gateway, servers.target),
-        disk: Disk { bytes: files as u64, data_bytes: data as u64, volume_bytes: (files / servers.target) as u64 },
+        disk: Disk {
+            bytes: files as u64,
+            data_bytes: data as u64,
+            volume_bytes: ((files + pieces.unwrap_or(0.0)) / servers.target) as u64,
+            cold_bytes: cold as u64,
+            total_bytes: (files + cold) as u64,
+        },
     }
 }
 
-/// Conversations keep every message, and mailboxes only the recent ones.
-fn data_bytes(load: &Workload) -> f64 {
+/// Conversations keep every message that is not `sealed`, and mailboxes only the recent ones.
+fn data_bytes(load: &Workload, sealed: f64) -> f64 {
     let days = load.years * DAYS_PER_YEAR;
     let entries_per_day = load.messages_per_day * costs::ENTRIES_PER_MESSAGE;
     let kept = (load.users * MAILBOX_ENTRIES).clamp(entries_per_day, entries_per_day * MAILBOX_DAYS_MAX);
     let body = load.body_bytes * costs::BODY_SHARE;
     let mailboxes = kept.min(entries_per_day * days) * (body + costs::MAILBOX_BYTES);
     let dedupe = load.messages_per_day * days.min(DEDUPE_DAYS) * costs::DEDUPE_BYTES;
-    load.messages_per_day * days * (body + costs::HISTORY_BYTES) + dedupe + mailboxes
+    (load.messages_per_day * days - sealed) * (body + costs::HISTORY_BYTES)
+        + sealed * costs::SEALED_HOT_BYTES
+        + dedupe
+        + mailboxes
 }
 
 /// From the total load and one server's limit for each resource.
@@ -127,8 +153,15 @@ mod tests {
 
     const SERVERS: Servers =
         Servers { replicas: ReplicaCount::Three, memory_bytes: 4e9, cell_bytes: 5e11, target: 0.8 };
-    const LARGE: Workload =
-        Workload { users: 5e8, online: 0.2, messages_per_day: 2e10, peak: 2.0, body_bytes: 100.0, years: 5.0 };
+    const LARGE: Workload = Workload {
+        users: 5e8,
+        online: 0.2,
+        messages_per_day: 2e10,
+        peak: 2.0,
+        body_bytes: 100.0,
+        years: 5.0,
+        cold: None,
+    };
 
     fn cells(load: Workload, servers: Servers) -> (u64, Resource) {
         let Count { count, bound_by, .. } = estimate(&load, &servers).cells;
@@ -149,11 +182,22 @@ mod tests {
     #[test]
     fn a_body_is_stored_three_times_at_first_and_once_in_the_long_run() {
         let copies = |years: f64| {
-            let bytes = |body_bytes| data_bytes(&Workload { years, body_bytes, ..LARGE });
+            let bytes = |body_bytes| data_bytes(&Workload { years, body_bytes, ..LARGE }, 0.0);
             let stored = (bytes(101.0) - bytes(100.0)) / costs::BODY_SHARE;
             (stored / (LARGE.messages_per_day * years * DAYS_PER_YEAR) * 10.0).round()
         };
         assert_eq!([copies(0.001), copies(5.0)], [30.0, 10.0]);
+    }
+
+    #[test]
+    fn with_a_bucket_the_model_is_bound_by_its_sessions_and_pieces_add_a_half() {
+        let with =
+            |is_in_cells| estimate(&Workload { cold: Some(Cold { after_days: 35.0, is_in_cells }), ..LARGE }, &SERVERS);
+        let (bucket, pieces) = (with(false), with(true));
+
+        assert_eq!((bucket.cells.count, bucket.cells.bound_by), (834, Resource::Connections));
+        assert!(bucket.disk.total_bytes < 3_000_000_000_000_000, "{:?}", bucket.disk);
+        assert_eq!(pieces.disk.cold_bytes * 100 / bucket.disk.cold_bytes / 5, 150 / 5);
     }
 
     #[test]

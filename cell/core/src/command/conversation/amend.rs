@@ -73,7 +73,7 @@ pub(super) fn decide(tables: &Tables, amend: &Amend, actor: Actor) -> Result<Res
         return refuse(Rejection::NoSuchMessage);
     }
     let role = role_of(tables, id, &amend.by)?;
-    let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, amend.cseq))?, "message")?;
+    let block = expect_row(tables.block(MessageBlockKey::of(id, amend.cseq))?, "message")?;
     let is_system = expect_row(block.get(amend.cseq), "message")?.flags.system;
     if is_system && actor == Actor::Client && matches!(amend.change, AmendKind::Edit { .. }) {
         return refuse(Rejection::Denied("a system message cannot be edited"));

@@ -12,7 +12,6 @@ use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{ConversationId, Cseq, Eseq, FileId, Level, Reaction, UserId};
-use sha2::{Digest, Sha256};
 
 use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_all, head, lacks_room};
 use crate::record::{Import, ImportOutcome, ImportedMessage};
@@ -47,7 +46,7 @@ pub(in crate::command) fn import_with(
     };
     let hashes: Vec<BodyHash> = {
         let files = files.iter().map(Vec::as_slice).chain(std::iter::repeat(&[][..]));
-        import.messages.iter().zip(files).map(|(message, files)| hash(message, files)).collect()
+        import.messages.iter().zip(files).map(|(message, files)| message.hash(files)).collect()
     };
     let is_repeat = is_repeat(tables, import, &before, &hashes)?;
     if is_repeat && !is_planted(Planted::ImportRepeated) {
@@ -90,13 +89,6 @@ fn conversation_of(tables: &Tables, import: &Import) -> Result<Option<Arc<Conver
     Ok(stored.or_else(|| Some(Arc::new(Conversation::direct(one, other, tables.cell.first_lineage(id))))))
 }
 
-/// Covers every field of the message in the request. Later edits and reactions do not change it.
-fn hash(message: &ImportedMessage, files: &[FileId]) -> BodyHash {
-    let mut bytes = postcard::to_vec(message).expect("writing to memory cannot fail");
-    bytes.extend(files.iter().flat_map(|file| file.to_bytes()));
-    crate::store::key::take(&Sha256::digest(bytes)[..16])
-}
-
 /// Whether each message was imported at its position, in whichever batch. Erasure and retention destroy the hashes.
 fn is_repeat(
     tables: &Tables,
@@ -108,6 +100,7 @@ fn is_repeat(
     if import.after < conversation.floor.cseq || last > conversation.imported.get() {
         return Ok(false);
     }
+    tables.require_hot(import.conversation, import.after.next(), Cseq::new(last))?;
     let mut blocks = Blocks::of(&tables.messages);
     for (cseq, hash) in (import.after.get() + 1..).map(Cseq::new).zip(hashes) {
         let block = expect_row(blocks.get(MessageBlockKey::of(import.conversation, cseq))?, "message")?;
@@ -163,7 +156,7 @@ fn append(
         // Not by `push_event`: subscriptions do not receive imported messages.
         let key = EventBlockKey::of(id, eseq);
         if EventBlockKey::begins_with(eseq) {
-            tables.events.insert_new(key, EventBlock::default());
+            tables.events.insert_new(key, EventBlock::new(tables.level(), Vec::new()));
         }
         expect_row(tables.events.get_mut(&key)?, "event")?.events.push(Event::Message(cseq));
     }

@@ -20,7 +20,7 @@ pub(in crate::command) fn push_event(
     tables.note_event(id, eseq, &event)?;
     let key = EventBlockKey::of(id, eseq);
     if EventBlockKey::begins_with(eseq) {
-        tables.events.insert_new(key, EventBlock { events: vec![event] });
+        tables.events.insert_new(key, EventBlock::new(tables.level(), vec![event]));
     } else {
         expect_row(tables.events.get_mut(&key)?, "event")?.events.push(event);
     }

@@ -32,6 +32,8 @@ pub(super) fn set_pin(
     if cseq > conversation.head {
         return Ok(Reply::Rejected(Rejection::NoSuchMessage));
     }
+    // Delivering the event reads the message too.
+    tables.require_hot(id, cseq, cseq)?;
     let now = tables.position.log_time;
     let mut pins: Vec<Pinned> = conversation.current_pins(now).collect();
     drop(conversation);
@@ -39,7 +41,7 @@ pub(super) fn set_pin(
         (Ok(_), true) | (Err(_), false) => return Ok(Reply::Done),
         (Ok(index), false) => drop(pins.remove(index)),
         (Err(index), true) => {
-            let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, cseq))?, "message")?;
+            let block = expect_row(tables.block(MessageBlockKey::of(id, cseq))?, "message")?;
             let message = expect_row(block.get(cseq), "message")?;
             if message.body.is_none() || message.has_expired(now) {
                 return Ok(Reply::Rejected(Rejection::NoSuchMessage));

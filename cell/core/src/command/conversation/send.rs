@@ -124,7 +124,7 @@ fn refuse_or_repeat(
     if let Lookup::Known(cseq) = own
         && !(is_planted(Planted::RepeatStoredAgain) && send.after.is_some())
     {
-        let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, cseq))?, "message")?;
+        let block = expect_row(tables.block(MessageBlockKey::of(id, cseq))?, "message")?;
         let (first, first_hash) = expect_row(block.get(cseq).zip(block.hash(cseq)), "message")?;
         return Ok(Some(if first_hash == hash || *first_hash == ERASED {
             Reply::Sent { conversation: id, cseq, ts: first.ts, again: true }

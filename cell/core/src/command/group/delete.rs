@@ -116,11 +116,14 @@ fn purge(tables: &mut Tables, id: ConversationId, deletion: Deletion) -> Result<
     let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
     let (mut purged, mut budget) = (deletion.purged.max(conversation.floor.cseq), Budget(BLOCKS_MAX));
     while purged < conversation.head && budget.spend() {
-        let block = expect_row(tables.messages.get_mut(&MessageBlockKey::of(id, purged.next()))?, "message")?;
-        budget.charge(block.content_len());
-        block.remove_bodies();
-        purged = expect_row(block.from(purged.next()).last(), "message")?.cseq;
-        budget.charge_rows(tables.review_files(MessageBlockKey::of(id, purged))?);
+        let key = MessageBlockKey::of(id, purged.next());
+        // Reads hide the bodies of a sealed block until its extent is sealed again without them.
+        if let Some(block) = tables.messages.get_mut(&key)? {
+            budget.charge(block.content_len());
+            block.remove_bodies();
+        }
+        purged = MessageBlockKey::end_of(purged.next()).min(conversation.head);
+        budget.charge_rows(tables.discard_held(key)?);
     }
     let details = expect_row(tables.group_details.get_mut(&GroupDetailsKey(id))?, "group details")?;
     details.deletion = Some(Deletion { purged, ..deletion });

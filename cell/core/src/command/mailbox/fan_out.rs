@@ -198,7 +198,7 @@ pub(crate) fn blank_for(
         return Ok(None);
     }
     // Retention has removed the message, so the event cannot reveal anything.
-    let Some(block) = tables.messages.get(&MessageBlockKey::of(conversation, cseq))? else { return Ok(None) };
+    let Some(block) = tables.block(MessageBlockKey::of(conversation, cseq))? else { return Ok(None) };
     let period = member.period_at(expect_row(block.get(cseq), "message")?.eseq);
     // The mailbox may hold the body from an earlier membership period.
     let is_visible = if event.is_deletion() { period.is_some() } else { period == member.period_at(eseq) };

@@ -20,6 +20,9 @@ use crate::{Effect, Error, HiddenMessages, Rejection, Reply};
 /// Messages that one command scans: a few hundred rows.
 const SCANNED_MAX: u64 = 4_096;
 
+/// Messages of a direct conversation that are thawed at once.
+const THAWED_MAX: u64 = 256;
+
 /// Mailbox entries that one command creates, at a few microseconds each.
 const DELIVERIES_MAX: usize = 512;
 
@@ -60,6 +63,16 @@ pub(in crate::command) fn erase_conversation(
     let last = Cseq::new(from.get().saturating_add(SCANNED_MAX)).min(head);
     let mut cseq = from;
     while cseq < last {
+        if cseq == from || MessageBlockKey::begins_with(cseq.next()) {
+            // Most blocks of a group have nothing of this user, and the leader skips those.
+            let ahead = if id.kind() == ConversationKind::Direct { last } else { cseq.next() };
+            let is_sealed = tables.messages.get(&MessageBlockKey::of(*id, cseq.next()))?.is_none();
+            if is_sealed && cseq > from {
+                break;
+            } else if is_sealed {
+                tables.require_hot(*id, cseq.next(), ahead.min(Cseq::new(cseq.get() + THAWED_MAX)))?;
+            }
+        }
         let mut changes = changes_of(tables, *id, cseq.next(), user)?;
         // Reactions have no time, and a new member of a group may have placed them.
         changes.retain(|(change, _)| {
@@ -100,7 +113,7 @@ fn last_before(
     let mut newer = newest.next();
     while older.next() < newer {
         let middle = Cseq::new(older.get().midpoint(newer.get()));
-        let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, middle))?, "message")?;
+        let block = expect_row(tables.block(MessageBlockKey::of(id, middle))?, "message")?;
         *if expect_row(block.get(middle), "message")?.ts < before { &mut older } else { &mut newer } = middle;
     }
     Ok(older)

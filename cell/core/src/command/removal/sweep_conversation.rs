@@ -54,7 +54,7 @@ fn forget_old(
         if !budget.spend() {
             break false;
         }
-        let block = block_with(tables, id, reached.next())?;
+        let Some(block) = block_with(tables, id, conversation, reached.next())? else { break true };
         for message in block.from(reached.next()) {
             if message.ts >= time {
                 budget.charge(block.content_len());
@@ -101,7 +101,7 @@ fn forget_surplus(
             if !budget.spend() {
                 return Ok(false);
             }
-            let block = block_with(tables, id, forgotten.next())?;
+            let Some(block) = block_with(tables, id, conversation, forgotten.next())? else { break };
             budget.charge(block.content_len());
             for message in block.from(forgotten.next()) {
                 let sender = &conversation.participants[index];
@@ -121,9 +121,19 @@ fn forget_surplus(
 }
 
 /// The block that holds a message. Fails if the message is missing, because the walk would otherwise never end.
-pub(super) fn block_with(tables: &Tables, id: ConversationId, cseq: Cseq) -> Result<Arc<MessageBlock>, Error> {
-    let block = tables.messages.get(&MessageBlockKey::of(id, cseq))?;
-    expect_row(block.filter(|block| block.get(cseq).is_some()), "message")
+///
+/// `None` if it is sealed. The leader thaws it when its messages have left the deduplication window.
+pub(super) fn block_with(
+    tables: &Tables,
+    id: ConversationId,
+    conversation: &Conversation,
+    cseq: Cseq,
+) -> Result<Option<Arc<MessageBlock>>, Error> {
+    let key = MessageBlockKey::of(id, cseq);
+    match tables.messages.get(&key)? {
+        None if conversation.is_sealed(key.block) => Ok(None),
+        block => expect_row(block.filter(|block| block.get(cseq).is_some()), "message").map(Some),
+    }
 }
 
 /// Removes a message's deduplication entry, unless it is already removed.

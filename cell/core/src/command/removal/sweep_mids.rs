@@ -36,7 +36,7 @@ pub(super) fn sweep_mids(
         if !budget.spend() {
             return Ok(false);
         }
-        let block = block_with(tables, id, last)?;
+        let Some(block) = block_with(tables, id, conversation, last)? else { return Ok(true) };
         budget.charge(block.content_len());
         // Deduplication forgets a busy sender's messages sooner, but clients still recognize their own by `mid`.
         if expect_row(block.get(last), "message")?.ts >= time {

@@ -1,8 +1,6 @@
 //! Retention: removes a conversation's oldest messages, in whole blocks, together with their events.
 
-use std::time::Duration;
-
-use cell_types::{ConversationId, ConversationKind, Eseq};
+use cell_types::{ConversationId, Eseq};
 
 use super::budget::Budget;
 use crate::Error;
@@ -18,12 +16,7 @@ pub(in crate::command) fn sweep_retention(
     conversation: &mut Conversation,
     budget: &mut Budget,
 ) -> Result<bool, Error> {
-    let settings = tables.cell.settings;
-    let keep = match id.kind() {
-        ConversationKind::Direct => settings.direct_keep_millis,
-        ConversationKind::Group => settings.group_keep_millis,
-    };
-    let time = tables.position.log_time.minus(Duration::from_millis(keep));
+    let time = tables.position.log_time.minus(tables.retention(id));
     // Messages that deduplication still refers to must stay, whatever the settings are.
     let forgotten = conversation.participants.iter().map(|participant| participant.forgotten).min();
     let forgotten = forgotten.unwrap_or(conversation.head);
@@ -33,11 +26,18 @@ pub(in crate::command) fn sweep_retention(
         }
         let first = conversation.floor.cseq.next();
         let key = MessageBlockKey::of(id, first);
-        let block = expect_row(tables.messages.get(&key)?, "message")?;
-        budget.charge(block.content_len());
-        let newest = expect_row(block.from(first).last(), "message")?;
-        if newest.ts >= time {
-            conversation.floor.oldest = newest.ts;
+        let extent = conversation.is_sealed(key.block).then(|| tables.extent_of(id, key.block)).transpose()?;
+        let newest = if let Some(extent) = &extent {
+            let mark = expect_row(extent.mark(key.block), "extent")?;
+            Floor { cseq: MessageBlockKey::end_of(first), eseq: mark.eseq, oldest: mark.ts }
+        } else {
+            let block = expect_row(tables.messages.get(&key)?, "message")?;
+            budget.charge(block.content_len());
+            let newest = expect_row(block.from(first).last(), "message")?;
+            Floor { cseq: newest.cseq, eseq: newest.eseq, oldest: newest.ts }
+        };
+        if newest.oldest >= time {
+            conversation.floor.oldest = newest.oldest;
         } else if newest.cseq > forgotten {
             break;
         } else {
@@ -47,13 +47,16 @@ pub(in crate::command) fn sweep_retention(
             } else {
                 tables.messages.remove(&key);
             }
-            budget.charge_rows(tables.review_files(key)?);
+            if let Some(extent) = extent.filter(|extent| extent.end() == key.block + 1) {
+                tables.extents.remove(&extent.key(id));
+            }
+            budget.charge_rows(tables.discard_held(key)?);
             if conversation.has_replies {
                 budget.charge_rows(remove_replies(tables, id, first, newest.cseq)?);
             }
             remove_events(tables, id, conversation.floor.eseq, newest.eseq);
             tables.remove_group_updates(id, conversation, newest.eseq)?;
-            conversation.floor = Floor { cseq: newest.cseq, eseq: newest.eseq, oldest: newest.ts };
+            conversation.floor = newest;
         }
     }
     Ok(true)

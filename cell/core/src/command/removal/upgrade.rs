@@ -54,9 +54,9 @@ fn index_messages(tables: &mut Tables, id: ConversationId, budget: &mut Budget) 
     let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
     let (before, head) = (conversation.indexed, conversation.head);
     let mut indexed = before.max(conversation.floor.cseq);
-    drop(conversation);
     while indexed < head && budget.spend() {
-        let block = block_with(tables, id, indexed.next())?;
+        // Only indexed messages are sealed.
+        let block = expect_row(block_with(tables, id, &conversation, indexed.next())?, "message")?;
         budget.charge(block.content_len());
         for message in block.from(indexed.next()) {
             index::add(tables, id, message)?;

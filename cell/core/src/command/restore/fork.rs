@@ -65,6 +65,7 @@ fn conversation_of(command: &Command) -> Option<ConversationId> {
         | Command::Acknowledge(..)
         | Command::Sweep(..)
         | Command::SweepDue(..)
+        | Command::Cold(..)
         | Command::ChangeSetting(..)
         | Command::Activate(..)
         | Command::CompareDigest(..)

@@ -1,27 +1,31 @@
 //! Whether a message matches the filters of a search. Pure.
 
 use cell_types::{Cseq, UserId};
-use icu_normalizer::ComposingNormalizerBorrowed;
 use memchr::memchr;
 use memchr::memmem::Finder;
 
+use super::fold::{fold, searchable};
 use crate::content;
 use crate::row::MessageRef;
 
 /// A message matches if it has a body and meets every filter that is set.
 #[derive(Debug, Clone, Default)]
 pub struct Matcher {
-    /// The terms, normalized and lowercased.
-    terms: Vec<Finder<'static>>,
+    /// Folded.
+    terms: Vec<String>,
+    /// The words of the terms.
+    words: Vec<Finder<'static>>,
     from: Option<UserId>,
     mentions: Option<UserId>,
     re: Option<Cseq>,
 }
 
 impl Matcher {
-    /// Each term must be a substring of the text, after NFKC normalization and lowercasing of both.
+    /// Each term must be a substring of the text or of a file name, after both are folded.
     pub fn of_terms<'a>(terms: impl IntoIterator<Item = &'a str>) -> Self {
-        Self { terms: terms.into_iter().map(|term| Finder::new(&fold(term)).into_owned()).collect(), ..Self::default() }
+        let terms: Vec<_> = terms.into_iter().map(fold).collect();
+        let words = terms.iter().flat_map(|term| term.split(' ')).map(|word| Finder::new(word).into_owned()).collect();
+        Self { terms, words, ..Self::default() }
     }
 
     #[must_use]
@@ -48,38 +52,25 @@ impl Matcher {
             && self.mentions.as_ref().is_none_or(|user| content::mentions(body).any(|id| id == user.as_str()))
     }
 
+    pub(super) fn terms(&self) -> impl Iterator<Item = &str> {
+        self.terms.iter().map(String::as_str)
+    }
+
     fn has_terms(&self, json: &[u8], scratch: &mut Vec<u8>) -> bool {
         if self.terms.is_empty() {
             return true;
         }
         // Without escapes, the text is a part of the JSON. So most messages are ruled out without being parsed.
-        if json.is_ascii() && memchr(b'\\', json).is_none() && !self.occur_in_ascii(json, scratch) {
-            return false;
-        }
-        content::text(json).is_some_and(|text| {
-            if text.is_ascii() {
-                self.occur_in_ascii(text.as_bytes(), scratch)
-            } else {
-                self.occur_in(fold(&text).as_bytes())
+        if json.is_ascii() && memchr(b'\\', json).is_none() {
+            scratch.clear();
+            scratch.extend(json.iter().map(u8::to_ascii_lowercase));
+            if !self.words.iter().all(|word| word.find(scratch).is_some()) {
+                return false;
             }
-        })
+        }
+        let text = searchable(json);
+        !text.is_empty() && self.terms().all(|term| text.contains(term))
     }
-
-    /// NFKC leaves ASCII unchanged.
-    fn occur_in_ascii(&self, text: &[u8], scratch: &mut Vec<u8>) -> bool {
-        scratch.clear();
-        scratch.extend(text.iter().map(u8::to_ascii_lowercase));
-        self.occur_in(scratch)
-    }
-
-    fn occur_in(&self, folded: &[u8]) -> bool {
-        self.terms.iter().all(|term| term.find(folded).is_some())
-    }
-}
-
-fn fold(text: &str) -> String {
-    const NFKC: ComposingNormalizerBorrowed<'static> = ComposingNormalizerBorrowed::new_nfkc();
-    NFKC.normalize(text).to_lowercase()
 }
 
 #[cfg(test)]
@@ -93,13 +84,15 @@ mod tests {
     }
 
     #[test]
-    fn every_term_is_a_substring_after_normalization_and_lowercasing() {
+    fn every_term_is_a_substring_after_folding() {
         for (json, q) in [
             (r#""Hello World""#, "WOR ell"),
             (r#"{"text":"\u0048ello"}"#, "hello"),
             (r#""ＦＵＬＬ ﬁle ①""#, "full file 1"),
             (r#""full file""#, "ＦＵＬＬ ﬁ"),
             (r#""Cafe\u0301""#, "CAFÉ"),
+            (r#""café""#, "cafe"),
+            (r#""Straße""#, "strasse"),
             (r#""ПРИВЕТ 東京都 \ud83d\ude00""#, "привет 京 😀"),
             (r#""a \"quoted\" .*""#, r#""quoted" .*"#),
         ] {
@@ -107,8 +100,6 @@ mod tests {
         }
         for (json, q) in [
             (r#""Hello World""#, "hello moon"),
-            (r#""café""#, "cafe"),
-            (r#""Straße""#, "strasse"),
             (r#"{"text":"hi","note":"hello"}"#, "hello"),
             (r#"{"text":"hi"}"#, "text"),
             (r#""a\nb""#, "nb"),

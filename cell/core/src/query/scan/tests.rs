@@ -164,7 +164,7 @@ fn search(
 ) -> Result<Vec<Message>, Rejection> {
     let mut all = Vec::new();
     loop {
-        let result = state.scan(reader, id, span).unwrap()?.find(matcher, limits).unwrap();
+        let result = state.scan(reader, id, span).unwrap()?.find(matcher, limits, ScanResult::default()).unwrap().0;
         assert!(result.messages.len() <= limits.count as usize && result.work <= span.work);
         assert!(result.messages.len() <= 1 || result.bytes <= limits.bytes);
         all.extend(result.messages);
@@ -214,7 +214,7 @@ fn a_scan_is_unaffected_by_what_is_applied_after_it_began() {
         perform(&mut cell, id, "alice", Step::Delete(cseq));
         cell.checkpoint();
     }
-    let count = |scan: Scan| scan.find(&Matcher::default(), UNLIMITED).unwrap().messages.len();
+    let count = |scan: Scan| scan.find(&Matcher::default(), UNLIMITED, ScanResult::default()).unwrap().0.messages.len();
     assert_eq!([scan, cell.state.scan(None, id, ALL).unwrap().unwrap()].map(count), [60, 57]);
 }
 
@@ -225,7 +225,7 @@ fn long_bodies_use_up_the_work_sooner() {
         cell.send("alice", "bob", &"1".repeat(99 * BYTES_PER_WORK));
     }
     let scan = cell.state.scan(None, id, Span { work: 250, ..ALL }).unwrap().unwrap();
-    let result = scan.find(&Matcher::of_terms(["x"]), UNLIMITED).unwrap();
+    let result = scan.find(&Matcher::of_terms(["x"]), UNLIMITED, ScanResult::default()).unwrap().0;
     assert_eq!(result, ScanResult { messages: Vec::new(), next: Some(Cseq::new(7)), bytes: 0, work: 300 });
 }
 
@@ -238,10 +238,11 @@ fn an_old_thread_is_read_without_the_messages_between_its_replies() {
         cell.apply(Command::Send(reply));
     }
     let (matcher, id) = (Matcher::of_terms([]).replying_to(Some(Cseq::new(1))), direct("alice", "bob"));
-    let all = cell.state.scan(None, id, ALL).unwrap().unwrap().find(&matcher, UNLIMITED).unwrap();
+    let all =
+        cell.state.scan(None, id, ALL).unwrap().unwrap().find(&matcher, UNLIMITED, ScanResult::default()).unwrap().0;
     let find = |newest, count| {
         let scan = cell.state.scan_replies(None, id, Span { newest, work: 100, ..ALL }, Cseq::new(1)).unwrap().unwrap();
-        scan.find(&matcher, PageLimits { count, ..UNLIMITED }).unwrap()
+        scan.find(&matcher, PageLimits { count, ..UNLIMITED }, ScanResult::default()).unwrap().0
     };
     let first = find(ALL.newest, 3);
     let rest = find(first.next.unwrap(), 3);

@@ -22,6 +22,7 @@ use serde_json::{Value, json};
 
 use crate::chat::home::{Home, convert};
 use crate::durability::backup::{Backups, Refused};
+use crate::durability::cold;
 
 /// Messages per page, the same as for clients.
 const PAGE_LEN: usize = cell_protocol::limits::HISTORY_LIMIT_MAX as usize;
@@ -33,8 +34,8 @@ const PAGE_BYTES_MAX: usize = 512 << 10;
 pub(crate) enum Error {
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
-    #[error("this replica has stopped")]
-    Stopped,
+    #[error(transparent)]
+    Cold(cold::Error),
     #[error(transparent)]
     Rejected(#[from] Rejection),
     /// `chatctl` recognizes this by its first four words.
@@ -44,6 +45,12 @@ pub(crate) enum Error {
     Home(cell_protocol::Failure),
     #[error("unexpected reply from the cell: {0:?}")]
     Unexpected(Box<Reply>),
+}
+
+impl From<cold::Error> for Error {
+    fn from(error: cold::Error) -> Self {
+        if let cold::Error::Unavailable(error) = error { Self::Unavailable(error) } else { Self::Cold(error) }
+    }
 }
 
 impl Error {
@@ -157,6 +164,10 @@ impl UserData {
         after: Cseq,
         before: Option<Timestamp>,
     ) -> Result<ErasedPart, Error> {
+        let (after, is_skipping) = self.home.cold.query(|state| state.skip_sealed(&user, of, after)).await?;
+        if is_skipping {
+            return Ok(ErasedPart { messages: 0, reactions: 0, rest: Remainder::After(after) });
+        }
         let erase = EraseConversation { user, conversation: of, after };
         let command = match self.repeat_cutoff(before).await? {
             Some(before) => ErasureCommand::RepeatInConversation(erase, before).into(),
@@ -228,16 +239,16 @@ impl UserData {
     }
 
     async fn propose(&self, command: Command) -> Result<Reply, Error> {
-        into_result(self.replica.propose(command).await)
+        into_result(Ok(self.home.cold.propose(command).await?))
     }
 
     /// Performs a linearizable read.
     async fn read<T>(
         &self,
-        query: impl FnOnce(&State) -> Result<Result<T, Rejection>, cell_core::Error>,
+        query: impl FnMut(&State) -> Result<Result<T, Rejection>, cell_core::Error>,
     ) -> Result<T, Error> {
         self.replica.read_index().await?;
-        Ok(self.replica.query(query).ok_or(Error::Stopped)??)
+        Ok(self.home.cold.query(query).await??)
     }
 }
 

@@ -76,10 +76,10 @@ impl Accounts {
     async fn profiles(&self, first: UserId, others: Vec<UserId>) -> Outcome {
         let read = |state: &State| {
             let mut profiles = match state.profile(&first)? {
-                Ok(stored) => vec![render_profile(first, stored)],
+                Ok(stored) => vec![render_profile(first.clone(), stored)],
                 Err(rejection) => return Ok(Err(rejection)),
             };
-            for user in others {
+            for user in others.iter().cloned() {
                 // The caller asks another cell for a user who is not served here.
                 profiles.extend(state.profile(&user)?.ok().map(|stored| render_profile(user, stored)));
             }
@@ -104,6 +104,12 @@ impl Accounts {
 
     async fn erasure(&self, user: &UserId) -> Outcome {
         let state = match self.home.read_confirmed(|state| state.erasure(user)).await? {
+            // `chatctl users erase` requests no job, but records its end.
+            cell_core::ErasureState::NotRequested
+                if self.home.read_confirmed(|state| state.erased_before(user)).await?.as_millis() > 0 =>
+            {
+                ErasureState::Done
+            }
             cell_core::ErasureState::NotRequested => ErasureState::None,
             cell_core::ErasureState::Running { .. } => ErasureState::Running,
             cell_core::ErasureState::Done => ErasureState::Done,
@@ -145,7 +151,8 @@ impl From<Error> for Failure {
             Error::Rejected(rejection) => refusal(rejection),
             Error::Home(failure) => Self { is_misrouted: false, ..failure },
             Error::Unavailable(Unavailable::Overloaded) => Self::new(ErrorCode::SlowDown, error.to_string()),
-            Error::Unavailable(_) | Error::Stopped => Self::misrouted(error.to_string()),
+            Error::Cold(error) => error.into(),
+            Error::Unavailable(_) => Self::misrouted(error.to_string()),
             Error::NoteMissing(_) | Error::Unexpected(_) => {
                 Self::new(ErrorCode::Unavailable, format!("{error}; repeat the request"))
             }

@@ -13,21 +13,21 @@ impl Home {
     /// Performs a linearizable read.
     pub(crate) async fn read_confirmed<T>(
         &self,
-        query: impl FnOnce(&State) -> Result<Result<T, Rejection>, cell_core::Error>,
+        query: impl FnMut(&State) -> Result<Result<T, Rejection>, cell_core::Error>,
     ) -> Result<T, Failure> {
         self.confirm().await.map_err(|error| unavailable(&error))?;
-        self.replica.query(query).ok_or_else(|| Failure::misrouted("this replica has stopped"))?.map_err(refusal)
+        self.cold.query(query).await?.map_err(refusal)
     }
 
     /// Returns once the command is durable and applied. The reply is never [`Reply::Rejected`].
     pub(crate) async fn commit(&self, command: Command) -> Result<Reply, Failure> {
         let commit = self.meters.start_commit();
-        let outcome = self.replica.propose(command).await;
+        let outcome = self.cold.propose(command).await;
         commit.finish();
         match outcome {
             Ok(Reply::Rejected(rejection)) => Err(refusal(rejection)),
             Ok(reply) => Ok(reply),
-            Err(error) => Err(unavailable(&error)),
+            Err(error) => Err(error.into()),
         }
     }
 

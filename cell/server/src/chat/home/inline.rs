@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use cell_api::Outcome;
 use cell_api::op::{Json, Request, Tail};
+use cell_core::cold::faulted;
 use cell_gateway::home::FromHome;
 use cell_protocol::server::PageMore;
 use cell_protocol::{Answer, Event, EventKind, Message, ServerFrame, parse_server};
@@ -107,7 +108,8 @@ impl Home {
 
     /// `None` unless this cell is the group's home. The read needs no confirmation: the messages precede the `head` in this replica's log.
     fn read_own_tail(&self, Tail { conversation, readers, after, upto }: &Tail) -> Option<Answer> {
-        let messages = self.replica.query(|state| state.tail(*conversation, readers, *after, *upto))?.ok()?;
+        let messages =
+            self.replica.query(|state| faulted(state.tail(*conversation, readers, *after, *upto)))?.ok()?.ok()?;
         Some(convert::page(*conversation, messages, PageMore::OneWay(false)))
     }
 

@@ -4,6 +4,11 @@ use cell_core::Rejection;
 use cell_protocol::{ErrorCode, Failure};
 use cell_raft::Unavailable;
 
+use crate::durability::cold;
+
+/// A store seldom recovers sooner.
+const COLD_RETRY_MS: u64 = 2_000;
+
 /// A client whose message was out of order sends its predecessor first, which is already in flight.
 const OUT_OF_ORDER_RETRY_MS: u64 = 100;
 
@@ -76,6 +81,21 @@ pub(super) fn rejected(rejection: Rejection) -> Failure {
         _ => (ErrorCode::Denied, None, false),
     };
     Failure { retry_ms, is_misrouted, ..Failure::new(code, rejection.to_string()) }
+}
+
+/// Clients learn neither the store's address nor its response.
+impl From<cold::Error> for Failure {
+    fn from(error: cold::Error) -> Self {
+        let why = match (&error, error.problem()) {
+            (cold::Error::Unavailable(error), _) => return unavailable(error),
+            (cold::Error::Rejected(Rejection::NotOwner), _) => return Self::misrouted(error.to_string()),
+            (cold::Error::Off, _) => "is not configured",
+            (_, Some((cell_types::cold::ColdProblem::Damaged, _))) => "has lost a part of it",
+            _ => "is unavailable",
+        };
+        Self::new(ErrorCode::Unavailable, format!("this needs old history, and cold storage {why}; retry later"))
+            .retry_after(COLD_RETRY_MS)
+    }
 }
 
 #[cfg(test)]

@@ -36,6 +36,7 @@ use crate::cluster::delivery::Dispatcher;
 use crate::cluster::rpc::Router;
 use crate::common::application::Application;
 use crate::common::meters::Meters;
+use crate::durability::cold::Cold;
 
 /// The most entries in one read of a mailbox. A whole window takes a few reads.
 const ENTRIES_PER_READ_MAX: usize = 128;
@@ -52,6 +53,7 @@ pub struct Home {
     pub(crate) replica: Replica,
     pub(crate) meters: Arc<Meters>,
     pub(crate) router: Arc<Router>,
+    pub(crate) cold: Arc<Cold>,
     pub(super) application: Application,
     inner: Mutex<Inner>,
     pub(super) keyring_changed: watch::Sender<u64>,
@@ -85,6 +87,7 @@ pub(crate) struct Parts {
     pub(crate) meters: Arc<Meters>,
     pub(crate) router: Arc<Router>,
     pub(crate) application: Application,
+    pub(crate) cold: Arc<Cold>,
 }
 
 #[derive(Default)]
@@ -144,12 +147,13 @@ impl EffectSink for HomeSlot {
 
 impl Home {
     pub(crate) fn new(parts: Parts, limits: Limits, slot: &HomeSlot) -> Arc<Self> {
-        let Parts { replica, meters, router, application } = parts;
+        let Parts { replica, meters, router, application, cold } = parts;
         let user_max = limits.user_connections_max.map(|max| max.get() as usize);
         let home = Arc::new(Self {
             replica,
             meters,
             router,
+            cold,
             application,
             inner: Mutex::new(Inner { table: Table::new(user_max), ..Inner::default() }),
             keyring_changed: watch::Sender::new(0),

@@ -85,7 +85,8 @@ impl Process {
         let slot = Arc::new(HomeSlot::default());
         let replica = Replica::start(options.clone(), seams, slot.clone()).await.unwrap();
         let router = Router::new(replica.clone(), Arc::default(), mesh);
-        let parts = Parts { replica, meters: Arc::default(), router, application: Default::default() };
+        let cold = crate::durability::cold::Cold::off(replica.clone());
+        let parts = Parts { replica, cold, meters: Arc::default(), router, application: Default::default() };
         let home = Home::new(parts, Limits::default(), &slot);
         home.start_background_tasks(KeyGenerator::new(entropy, false));
         let (sink, replies) = mpsc::unbounded_channel();

@@ -64,15 +64,24 @@ impl Subscriptions {
     }
 
     pub(super) async fn lease(&self, name: &SubscriptionName, limit: u32, duration: Duration) -> Outcome {
-        let (mut runs, mut limits) = (Vec::new(), batch_limits(limit));
-        let visit = |state: &State, subscribed: &Subscribed, leases: &mut Leases, conversation| {
-            if let Some(run) = state.pending_events(subscribed, conversation, &mut limits)? {
-                leases.grant(&run.position, Instant::now() + duration);
-                runs.push(run);
+        let (mut runs, mut limits, mut fetched) = (Vec::new(), batch_limits(limit), Vec::new());
+        loop {
+            let mut lacking = Vec::new();
+            let visit = |state: &State, subscribed: &Subscribed, leases: &mut Leases, conversation| {
+                if let Some(run) = Self::events_of(state, (subscribed, conversation), &mut limits, &mut lacking)? {
+                    leases.grant(&run.position, Instant::now() + duration);
+                    runs.push(run);
+                }
+                Ok(if limits.is_spent() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+            };
+            let _: ControlFlow<()> = self.visit_unleased(name, visit).await?;
+            if lacking.is_empty() || !runs.is_empty() {
+                break lacking.into_iter().for_each(|need| self.home.cold.prefetch(need));
             }
-            Ok(if limits.is_spent() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
-        };
-        let _: ControlFlow<()> = self.visit_unleased(name, visit).await?;
+            fetched.push(
+                futures_util::future::try_join_all(lacking.into_iter().map(|need| self.home.cold.fetch(need))).await?,
+            );
+        }
         let (skipped, runs): (Vec<_>, Vec<_>) = runs.into_iter().partition(|run| run.events.is_empty());
         if !skipped.is_empty() {
             self.commit_positions(name, skipped.iter().map(|run| run.position).collect()).await?;

@@ -28,6 +28,8 @@ use std::time::Duration;
 use cell_api::model::EventPage;
 use cell_api::op::{CellEventsOp, EventsOp, Request};
 use cell_api::{Json, Outcome};
+use cell_core::EventRun;
+use cell_core::cold::{Need, faulted};
 use cell_core::record::{Subscribed, SubscriptionKey};
 use cell_core::{BatchLimits, State};
 use cell_protocol::Failure;
@@ -47,6 +49,9 @@ use crate::cluster::peers::FencingState;
 use crate::cluster::rpc::Router;
 use crate::common::application::Subscription;
 use crate::common::vital;
+
+/// The conversations of one batch whose sealed events are fetched at once.
+const LACKING_MAX: usize = 16;
 
 /// The limits of a webhook request. They also apply to one cell's part of a pull, and to a page of a replay.
 const BATCH_EVENTS_MAX: usize = 100;
@@ -153,8 +158,10 @@ impl Subscriptions {
     }
 
     async fn replay(&self, conversation: ConversationId, since: Eseq, limit: u32) -> Outcome {
-        let mut limits = batch_limits(limit);
-        let run = self.home.read_confirmed(|state| state.replay_events(conversation, since, &mut limits)).await?;
+        let run = self
+            .home
+            .read_confirmed(|state| state.replay_events(conversation, since, &mut batch_limits(limit)))
+            .await?;
         let events = self.renderer.each(&run).collect();
         Ok(Json::of(&EventPage { events, eseq: run.position.eseq, more: run.has_more }))
     }
@@ -166,6 +173,21 @@ impl Subscriptions {
 
     fn query<T>(&self, query: impl FnOnce(&State) -> Result<T, cell_core::Error>) -> Result<T, Failure> {
         self.replica.query(query).ok_or_else(|| Failure::misrouted("this replica has stopped"))
+    }
+
+    /// A conversation whose next events are sealed is passed over, so that it delays no other. Its `lacking` parts are to be fetched.
+    fn events_of(
+        state: &State,
+        (subscribed, conversation): (&Subscribed, ConversationId),
+        limits: &mut BatchLimits,
+        lacking: &mut Vec<Need>,
+    ) -> Result<Option<EventRun>, cell_core::Error> {
+        let before = limits.clone();
+        Ok(faulted(state.pending_events(subscribed, conversation, limits))?.unwrap_or_else(|need| {
+            *limits = before;
+            lacking.extend((lacking.len() < LACKING_MAX).then_some(need));
+            None
+        }))
     }
 
     fn tracked<T>(&self, subscription: SubscriptionKey, action: impl FnOnce(&mut Tracked) -> T) -> T {

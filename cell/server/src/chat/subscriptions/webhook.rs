@@ -99,11 +99,17 @@ impl Webhook {
         self.service.query(|state| {
             let Some(subscribed) = recorded(state, &self.name) else { return Ok((Vec::new(), conversations.len())) };
             let (mut runs, mut limits) = (Vec::new(), BatchLimits::new(BATCH_EVENTS_MAX, bytes_max));
-            let mut len = 0;
+            let (mut len, mut lacking) = (0, Vec::new());
             while len < conversations.len() && !limits.is_spent() {
-                runs.extend(state.pending_events(subscribed, conversations[len], &mut limits)?);
+                runs.extend(Subscriptions::events_of(
+                    state,
+                    (subscribed, conversations[len]),
+                    &mut limits,
+                    &mut lacking,
+                )?);
                 len += 1;
             }
+            lacking.into_iter().for_each(|need| self.service.home.cold.prefetch(need));
             Ok((runs, len))
         })
     }

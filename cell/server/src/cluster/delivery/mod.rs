@@ -12,5 +12,6 @@ mod heads;
 mod queue;
 mod rescan;
 mod run;
+mod target;
 
 pub(crate) use run::Dispatcher;

@@ -14,7 +14,8 @@ use cell_types::{Era, KeyRange};
 use tokio::sync::watch;
 use tokio::task::yield_now;
 
-use super::run::{Dispatcher, KEYS_PER_LOCK, Target};
+use super::run::{Dispatcher, KEYS_PER_LOCK};
+use super::target::Target;
 use crate::cluster::gossip::unserved_era;
 
 /// The leadership and the ranges as of the last update of the queues.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use cell_core::cold::{Need, faulted};
 use cell_core::record::{AckDeliveries, ApplyDeliveries, DeliveryAck};
 use cell_core::{BacklogKey, BacklogReader, Command, PendingDelivery, State};
 use cell_raft::Role;
@@ -18,9 +19,14 @@ use tokio::time::{Instant, sleep, timeout};
 use super::batch::Batch;
 use super::byte_budget::ByteBudget;
 use super::heads::PendingHeads;
-use super::queue::{Lane, Queue, RECORDS_MAX, WORKERS};
+use super::queue::{Lane, RECORDS_MAX, WORKERS};
+use super::target::Target;
 use crate::cluster::calls::{Caller, CellClient, ClientPool, CommandResult};
 use crate::common::vital;
+use crate::durability::cold::Cold;
+
+/// The pause before a delivery fetches its sealed events again.
+const FETCH_RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// Keys per command while a cell does not respond. Packing all of them would delay `apply` needlessly for as long as
 /// the cell is down.
@@ -44,6 +50,7 @@ const IDLE_MAX: Duration = Duration::from_secs(60);
 /// Every replica has a dispatcher, but only the leader's is active.
 pub(crate) struct Dispatcher {
     pub(super) caller: Caller,
+    cold: Arc<Cold>,
     /// New keys that have not been routed yet.
     unrouted: Mutex<Vec<BacklogKey>>,
     has_unrouted: Notify,
@@ -77,42 +84,13 @@ enum Accepted {
     NoResponse,
 }
 
-#[derive(Default)]
-pub(super) struct Target {
-    queue: Mutex<Queue>,
-    /// The slices of all recipients for whom this queue has had keys.
-    slices: Mutex<BTreeSet<u16>>,
-    has_more: Notify,
-    has_refused: Notify,
-}
-
-impl Target {
-    fn slices(&self) -> MutexGuard<'_, BTreeSet<u16>> {
-        self.slices.lock().expect("no panic happens under this lock")
-    }
-
-    pub(super) fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().expect("no panic happens under this lock")
-    }
-
-    fn push(&self, key: BacklogKey) {
-        self.queue().push(key);
-        self.wake_worker();
-    }
-
-    fn wake_worker(&self) {
-        if self.queue().may_send() {
-            self.has_more.notify_one();
-        }
-    }
-}
-
 impl Dispatcher {
     /// `changes` signals changes of the cell's ranges, among other things.
-    pub(crate) fn start(caller: Caller, changes: watch::Receiver<u64>) -> Arc<Self> {
+    pub(crate) fn start(caller: Caller, cold: Arc<Cold>, changes: watch::Receiver<u64>) -> Arc<Self> {
         let (unrouted, has_unrouted, targets) = (Mutex::default(), Notify::new(), Mutex::default());
         let (unroutable, moved, clients, heads) = Default::default();
-        let dispatcher = Arc::new(Self { caller, unrouted, has_unrouted, targets, unroutable, moved, clients, heads });
+        let dispatcher =
+            Arc::new(Self { caller, cold, unrouted, has_unrouted, targets, unroutable, moved, clients, heads });
         let weak = Arc::downgrade(&dispatcher);
         dispatcher.caller.descriptors.listen(move |moved| {
             if let Some(dispatcher) = weak.upgrade() {
@@ -419,6 +397,22 @@ impl Dispatcher {
         target.wake_worker();
     }
 
+    /// For a delivery of sealed events, which waits without delaying the others.
+    fn release_when_fetched(self: &Arc<Self>, cell: &CellName, key: BacklogKey, need: Need) {
+        let (dispatcher, target) =
+            (self.clone(), self.targets.lock().expect("no panic happens under this lock").get(cell).cloned());
+        spawn(async move {
+            if let Err(error) = dispatcher.cold.fetch(need).await {
+                tracing::debug!(%error, "failed to fetch sealed events for a delivery; will retry");
+                tokio::time::sleep(FETCH_RETRY_PAUSE).await;
+            }
+            match target {
+                Some(target) => dispatcher.release(&target, &[key]),
+                None => dispatcher.submit(key),
+            }
+        });
+    }
+
     /// Builds the command for these keys, which is empty if all were settled meanwhile. Keys for users who have moved
     /// are put into their new cell's queue, because [`Self::rescan`] may take seconds to reach them.
     fn build_batch(self: &Arc<Self>, cell: &CellName, target: &Target, keys: Vec<BacklogKey>, lane: Lane) -> Batch {
@@ -431,15 +425,15 @@ impl Dispatcher {
                 for key in keys {
                     // Keys that do not fit are left for the next command.
                     let Some(bytes_max) = budget.for_record(|| key.is_direct_outbox()) else {
-                        results.push(Err(()));
+                        results.push(Err(None));
                         continue;
                     };
-                    let due = state.pending_delivery(key, bytes_max, &mut reads)?;
-                    budget.take(due.as_ref().map_or(0, PendingDelivery::weight));
+                    let due = faulted(state.pending_delivery(key, bytes_max, &mut reads))?;
+                    budget.take(due.iter().flatten().map(PendingDelivery::weight).sum());
                     if reads.has_read_enough() {
                         budget.close();
                     }
-                    results.push(Ok(due));
+                    results.push(due.map_err(Some));
                 }
                 Ok(())
             });
@@ -456,7 +450,8 @@ impl Dispatcher {
                     self.queue(key, due.destination());
                 }
                 Some(Ok(None)) | None => target.queue().release(key, false),
-                Some(Err(())) => overflow.push(key),
+                Some(Err(None)) => overflow.push(key),
+                Some(Err(Some(need))) => self.release_when_fetched(cell, key, need),
             }
         }
         target.queue().requeue_front(overflow, lane);

@@ -72,6 +72,7 @@ pub struct Stores {
     pub restore: Option<OpenSource>,
     /// Whether the restore source and the backup store are the same store.
     pub takes_over: bool,
+    pub cold: Option<super::cold::Settings>,
 }
 
 #[derive(Clone)]
@@ -83,7 +84,7 @@ pub struct Settings {
     /// The interval between two log objects.
     pub interval: Duration,
     pub keep_days: u32,
-    /// For the store `cells`: a piece that is missing for this long causes a new base.
+    /// For the store `cells`: a piece that is missing for this long is rebuilt.
     pub replace_after: Duration,
 }
 
@@ -157,6 +158,14 @@ impl Backups {
         let status = leader.ledger().status(Instant::now());
         let copies_lag = copies::oldest_uncopied(&leader).map_or(0, |since| since.elapsed().as_millis() as u64);
         Some(BackupStatus { holders, lag_ms: status.lag_ms.max(copies_lag), ..status })
+    }
+
+    /// Whether backups are off, or this leader's backup reaches to within this time of the present.
+    pub(crate) fn is_within(&self, lag: Duration) -> bool {
+        let is_recent = |status: BackupStatus| {
+            status.stored_until.is_some_and(|until| until.plus(lag) >= self.parts.replica.time())
+        };
+        self.settings.is_none() || self.status().is_some_and(is_recent)
     }
 
     /// What the folder or bucket holds, if this replica is empty and has read it.
@@ -264,7 +273,8 @@ impl Stores {
         let (own, process_parts) = (self.backup.clone(), parts.clone());
         let backup = Arc::new(move || own.as_ref().map(|settings| settings.source(&process_parts)).transpose());
         let other = self.restore.clone().unwrap_or_else(|| Arc::new(|| Ok(None)));
-        Sources { backup, other, takes_over: self.takes_over, files: parts.files.clone() }
+        let cold = self.cold.as_ref().map(|cold| cold.store.clone());
+        Sources { backup, other, takes_over: self.takes_over, files: parts.files.clone(), cold }
     }
 }
 

@@ -8,7 +8,7 @@ mod attachments;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use cell_backup::cells::{Depth, Problem};
+use cell_backup::cells::Depth;
 use cell_backup::{Chain, ClusterSettings, LogName, NOTES_PREFIX, Target, cell_prefix, chain};
 use cell_raft::load::Loader;
 use cell_types::restore::{BackupProgress, Verification};
@@ -89,8 +89,8 @@ async fn verify_own(leader: &Leader, session: &Session, is_requested: bool) -> F
     match cells.check(&chain.names(), Depth::Contents).await {
         Ok(report) => {
             for problem in report.problems {
-                let is_damaged = matches!(problem, Problem::Damaged { .. });
-                findings.add(problem.to_string(), is_damaged.then_some(Defect::DamagedPiece));
+                // Its holder now lists it as damaged, so the next survey repairs it.
+                findings.add(problem.to_string(), None);
             }
         }
         Err(error) => findings.add(error.to_string(), None),

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use cell_backup::cells::ListedPiece;
+use cell_backup::cells::piece::Header;
+use cell_backup::cells::{ListedPiece, Work};
 use cell_backup::store::Cause;
 use cell_backup::{Holder, HolderState, Holders};
 use cell_raft::runtime::spawn;
@@ -77,6 +78,27 @@ impl Pieces {
         }
     }
 
+    pub(crate) fn is_holder_down(&self, holder: &ReplicaName) -> bool {
+        self.is_down(holder, PROBE_INTERVAL)
+    }
+
+    /// The headers of the holder's pieces of these objects, except those that are known to be damaged.
+    pub(crate) async fn headers(
+        &self,
+        holder: &ReplicaName,
+        objects: Vec<String>,
+    ) -> Result<BTreeMap<String, Header>, Cause> {
+        if self.is_holder_down(holder) {
+            return Err(Cause::Unreachable(format!("{holder} is down")));
+        }
+        let (Response::Listed { pieces, .. }, _) =
+            self.request(holder, Request::Headers { objects }, Bytes::new()).await?
+        else {
+            return Err(Cause::Invalid(format!("{holder} did not respond with a listing")));
+        };
+        Ok(pieces.into_iter().filter_map(|piece| Some((piece.object, piece.header.ok()?))).collect())
+    }
+
     async fn probe(&self, holder: &ReplicaName) {
         if let Err(error) = self.request(holder, Request::Ping, Bytes::new()).await {
             tracing::debug!(%error, "a holder of pieces is down");
@@ -128,6 +150,20 @@ impl Holders for Pieces {
 
     async fn get(&self, holder: &ReplicaName, object: &str) -> Result<Bytes, Cause> {
         Ok(self.request(holder, Request::Get { object: object.to_owned() }, Bytes::new()).await?.1)
+    }
+
+    async fn get_range(
+        &self,
+        holder: &ReplicaName,
+        object: &str,
+        range: std::ops::Range<usize>,
+    ) -> Result<Bytes, Cause> {
+        let request = Request::Read { object: object.to_owned(), start: range.start, len: range.len() };
+        Ok(self.request(holder, request, Bytes::new()).await?.1)
+    }
+
+    async fn compute(&self, work: Work) -> Result<Vec<Bytes>, cell_backup::cells::code::Error> {
+        cell_raft::runtime::run_blocking(work).await
     }
 
     async fn list(&self, holder: &ReplicaName, prefix: &str) -> Result<Vec<ListedPiece>, Cause> {

@@ -79,7 +79,7 @@ impl LocalPieces {
             if let Err(defect) = &header
                 && before.is_none_or(|before| before.is_ok())
             {
-                tracing::warn!(object, %defect, "a piece of another cell's backup is damaged; that cell will write a new base");
+                tracing::warn!(object, %defect, "a piece is damaged; the cell that owns it will rebuild it");
             }
             headers.insert(object.to_owned(), header);
         }
@@ -97,15 +97,34 @@ impl LocalPieces {
         objects.retain(|object| object.starts_with(prefix) && object.as_str() > after);
         objects.sort();
         let next = (objects.len() > count).then(|| objects[count - 1].clone());
+        objects.truncate(count);
+        Ok((self.headers_of(objects)?, next))
+    }
+
+    pub(super) fn read(&self, object: &str, start: usize, len: usize) -> Result<Bytes, Cause> {
+        let file = {
+            let _headers = self.headers();
+            self.open(object)?
+        };
+        if start.saturating_add(len) as u64 > file.len().map_err(failed)? {
+            return Err(Cause::Damaged("a piece is too short".into()));
+        }
+        let mut bytes = vec![0; len];
+        file.read(start as u64, &mut bytes).map_err(failed)?;
+        Ok(bytes.into())
+    }
+
+    /// Leaves out the objects of which this volume has no piece.
+    pub(super) fn headers_of(&self, objects: Vec<String>) -> Result<Vec<ListedPiece>, Cause> {
         let mut pieces = Vec::new();
-        for object in objects.into_iter().take(count) {
+        for object in objects {
             match self.header(&object) {
                 Ok(header) => pieces.push(ListedPiece { object, header }),
                 Err(Cause::NotFound) => {}
                 Err(cause) => return Err(cause),
             }
         }
-        Ok((pieces, next))
+        Ok(pieces)
     }
 
     pub(super) fn delete(&self, object: &str) -> Result<(), Cause> {
@@ -149,7 +168,8 @@ impl LocalPieces {
     fn header(&self, object: &str) -> Result<Result<Header, Defect>, Cause> {
         let mut headers = self.headers();
         if let Some(cached) = headers.get(object) {
-            return Ok(cached.clone());
+            let exists = self.volume.exists(&name_of(object)?).map_err(failed)?;
+            return if exists { Ok(cached.clone()) } else { Err(Cause::NotFound) };
         }
         let start = read(&*self.open(object)?, HEADER_LEN_MAX).map_err(failed)?;
         Ok(headers.entry(object.to_owned()).or_insert(Header::read(object, &start)).clone())

@@ -1,4 +1,4 @@
-//! How cells support each other's backups. Every replica holds pieces of the store `cells` on its volume, and accesses
+//! How cells support each other's backups and cold storage. Every replica holds pieces of the store `cells` on its volume, and accesses
 //! those of the others. With any store, a leader reports which of its ranges are stored, so that their former owners
 //! can delete their copies.
 //!
@@ -103,6 +103,12 @@ impl Pieces {
             Request::Stored if self.mesh.fencing().is_halted() => bare(Response::Stored(Vec::new())),
             Request::Stored => bare(Response::Stored(self.stored.settled())),
             Request::Get { object } => (Response::Done, run_blocking(move || local.get(&object)).await?),
+            Request::Read { object, start, len } => {
+                (Response::Done, run_blocking(move || local.read(&object, start, len)).await?)
+            }
+            Request::Headers { objects } => {
+                bare(Response::Listed { pieces: run_blocking(move || local.headers_of(objects)).await?, next: None })
+            }
             Request::Put { object } => {
                 run_blocking(move || local.put(&object, &body)).await?;
                 bare(Response::Done)

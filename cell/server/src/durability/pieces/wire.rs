@@ -45,6 +45,16 @@ pub(super) enum Request {
         object: String,
     },
     Stored,
+    /// A part of a piece's file.
+    Read {
+        object: String,
+        start: usize,
+        len: usize,
+    },
+    /// The pieces of these objects that exist, as a listing.
+    Headers {
+        objects: Vec<String>,
+    },
 }
 
 /// Append variants only.
@@ -68,7 +78,7 @@ pub(super) async fn exchange(
     body: Bytes,
 ) -> io::Result<(Response, Bytes)> {
     let time_limit = match request {
-        Request::List { .. } => PAGE_WITHIN,
+        Request::List { .. } | Request::Headers { .. } => PAGE_WITHIN,
         _ => FRAME_WITHIN + Duration::from_secs((body.len() / BODY_FRAME_LEN) as u64),
     };
     send(&connection, request, body).await?;

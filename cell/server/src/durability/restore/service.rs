@@ -22,6 +22,7 @@ use super::{Error, OpenSource, Source, SourceKind, Sources, StoreContents, attac
 use crate::cluster::calls::records_all;
 use crate::common::application::Subscription;
 use crate::common::vital;
+use crate::durability::cold::Destination;
 use crate::durability::pieces::Pieces;
 
 /// A load fails when the store has been unreachable for this long.
@@ -192,6 +193,16 @@ impl Restorer {
         if let Some(files) = &self.sources.files {
             let predecessor = ClusterFile::read(&*source.source.store).await?;
             attachments::assign_owner(files, &predecessor, attachments, self.sources.takes_over).await?;
+        }
+        if let Some(Destination::External { store, cluster }) =
+            self.sources.cold.as_ref().filter(|_| self.sources.takes_over)
+        {
+            // The lost cluster may itself have been a copy, which must not delete the segments of its original.
+            match ClusterFile::read(&*source.source.store).await?.check(&**store).await {
+                Ok(()) => cluster.take_over(&**store).await?,
+                Err(cell_backup::cluster::Error::StoreInUse(_) | cell_backup::cluster::Error::NoBackup) => {}
+                Err(error) => return Err(error.into()),
+            }
         }
         let own = self.open(&self.sources.backup, Duration::ZERO).await?.filter(|_| self.sources.takes_over);
         if let Some(Source { store, kind: SourceKind::Own(cluster), .. }) = own.map(|reader| reader.source) {

@@ -42,11 +42,12 @@ pub struct Sources {
     /// Both are the same store, which a restore takes from the cluster that it replaces.
     pub takes_over: bool,
     pub files: Option<Files>,
+    pub cold: Option<crate::durability::cold::Destination>,
 }
 
 impl Default for Sources {
     fn default() -> Self {
-        Self { backup: Arc::new(|| Ok(None)), other: Arc::new(|| Ok(None)), takes_over: false, files: None }
+        Self { backup: Arc::new(|| Ok(None)), other: Arc::new(|| Ok(None)), takes_over: false, files: None, cold: None }
     }
 }
 

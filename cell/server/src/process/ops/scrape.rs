@@ -8,6 +8,7 @@ use cell_gateway::token::JwtKeys;
 use cell_gateway::{CountersSnapshot, Gateway};
 use cell_raft::seams::Volume;
 use cell_raft::{Replica, Role, Status};
+use cell_types::cold::ColdStatus;
 use cell_types::compaction::{Compaction, Phase};
 use cell_types::restore::BackupStatus;
 use cell_types::{CellName, Timestamp};
@@ -169,6 +170,9 @@ impl Collector for Live {
         if let Some(backup) = self.backups.status() {
             write.backup(&backup, now)?;
         }
+        if let Some(cold) = self.home.cold.status() {
+            write.cold(&cold)?;
+        }
         let off = self.replica.clock_offset().as_secs();
         write.gauge(
             "clock_offset_seconds",
@@ -329,6 +333,28 @@ impl MetricWriter<'_> {
             "Compactions of the state file since the replica started. `outcome` is `completed` or `failed`.",
             [([("outcome", "completed")], compaction.completed), ([("outcome", "failed")], compaction.failed)],
         )
+    }
+
+    fn cold(&mut self, cold: &ColdStatus) -> fmt::Result {
+        let gauges = [
+            ("cold_messages", "Number of sealed messages in the segments that the cell owns.", cold.messages),
+            (
+                "cold_bytes",
+                "Bytes that the cold store holds for the cell's segments, with parity and garbage.",
+                cold.bytes,
+            ),
+            ("cold_segments", "Number of segments that the cell owns.", cold.segments),
+            ("cold_segments_degraded", "Number of the cell's segments that lack a piece.", cold.degraded),
+            (
+                "cold_failing",
+                "1 if the cold store is unreachable or full, or a segment is damaged, else 0.",
+                cold.problem.is_some().into(),
+            ),
+        ];
+        let mut gauges = gauges.into_iter();
+        gauges.try_for_each(|(name, help, value)| {
+            self.gauge(name, &format!("{help} Present only at the leader, while cold storage is on."), value)
+        })
     }
 
     fn backup(&mut self, backup: &BackupStatus, now: Timestamp) -> fmt::Result {

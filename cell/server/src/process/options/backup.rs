@@ -45,7 +45,7 @@ pub struct BackupOptions {
     #[arg(long, env = "CHATCELLS_BACKUP_KEEP_DAYS", value_name = "DAYS", default_value_t = 7)]
     #[arg(value_parser = value_parser!(u32).range(1..=28))]
     pub backup_keep_days: u32,
-    /// With the store `cells`: seconds for which a piece may be missing before a new base replaces it.
+    /// With the store `cells`: seconds for which a piece may be missing before it is rebuilt.
     #[arg(long, env = "CHATCELLS_BACKUP_REPLACE_AFTER_S", value_name = "SECONDS", default_value_t = 10)]
     pub backup_replace_after_s: u32,
     /// The backup store from which this cluster is restored. If it is also the backup store, the restore takes it over.
@@ -92,6 +92,7 @@ impl BackupOptions {
             backup: backup.context("invalid backup settings")?,
             restore: restore.context("invalid restore settings")?,
             takes_over,
+            cold: None,
         })
     }
 
@@ -130,11 +131,15 @@ impl BackupOptions {
     }
 }
 
-fn locate(store: Location, endpoint: &Option<String>, region: &Option<String>) -> anyhow::Result<Location> {
+pub(super) fn locate(store: Location, endpoint: &Option<String>, region: &Option<String>) -> anyhow::Result<Location> {
     Ok(store.with_endpoint(endpoint.as_deref())?.with_region(region.as_deref())?)
 }
 
-fn open(location: &Location, credentials: Option<&Path>, key_files: &KeyFiles) -> anyhow::Result<Arc<dyn Store>> {
+pub(super) fn open(
+    location: &Location,
+    credentials: Option<&Path>,
+    key_files: &KeyFiles,
+) -> anyhow::Result<Arc<dyn Store>> {
     let file = credentials.map(|folder| folder.join(AccessKey::JSON_ENTRY));
     Ok(location.open(&follow_credentials(file.as_deref(), key_files)?)?)
 }

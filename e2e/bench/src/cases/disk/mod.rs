@@ -1,6 +1,6 @@
 //! What a message takes on one replica's disk. It runs the state machine alone, without a server.
 
-mod text;
+pub(super) mod text;
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};

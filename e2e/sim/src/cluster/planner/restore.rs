@@ -36,6 +36,19 @@ impl Cluster {
         self.replicas().for_each(|replica| replica.set_backup(settings.clone()));
     }
 
+    /// Turns cold storage on, for the processes that start from now on.
+    pub fn seal_into(&self, settings: &cell_server::durability::cold::Settings) {
+        let cold = operator_plan::ColdStorage {
+            store: settings.name.clone(),
+            endpoint: None,
+            region: None,
+            secret: None,
+            after_days: 1,
+        };
+        self.planner().inner().desired.cold_storage = Some(cold);
+        self.replicas().for_each(|replica| replica.set_cold(settings.clone()));
+    }
+
     /// The record of the newest order.
     pub fn restore(&self) -> Option<Restore> {
         self.planner().inner().restores.record.clone()

@@ -11,6 +11,7 @@ use crate::network::cell_name;
 #[derive(Default)]
 pub(super) struct Settings {
     backup: Option<backup::Settings>,
+    cold: Option<cell_server::durability::cold::Settings>,
     /// The executor's record, and the flags of the last process that started.
     recorded: Option<Recovery>,
     started_with: Option<Recovery>,
@@ -52,6 +53,10 @@ impl Replica {
         self.inner().restore.backup = Some(backup);
     }
 
+    pub(in crate::cluster) fn set_cold(&self, cold: cell_server::durability::cold::Settings) {
+        self.inner().restore.cold = Some(cold);
+    }
+
     pub(in crate::cluster) fn set_recovery(&self, recovery: Recovery) {
         self.inner().restore.recorded = Some(recovery);
     }
@@ -66,6 +71,7 @@ impl Replica {
     }
 
     pub(super) fn stores(&self) -> Stores {
-        Stores { backup: self.inner().restore.backup.clone(), ..Stores::default() }
+        let settings = &self.inner().restore;
+        Stores { backup: settings.backup.clone(), cold: settings.cold.clone(), ..Stores::default() }
     }
 }

@@ -37,6 +37,9 @@ pub(super) struct Report {
     /// Only if backups are on.
     #[serde(skip_serializing_if = "Option::is_none")]
     backup: Option<ClusterBackup>,
+    /// Only if cold storage is on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cold: Option<view::ClusterCold>,
     /// The most recent restore, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     restore: Option<RestoreStatus>,
@@ -128,6 +131,7 @@ impl Report {
             gateways: view.gateways_json(),
             moves: in_progress.chain(waiting).collect(),
             backup: view::backup(&view.desired, &view.observed),
+            cold: view::cold(&view.desired, &view.observed),
             restore: view::restore(&view.observed),
         }
     }
@@ -152,6 +156,7 @@ impl Report {
             gateways: Vec::new(),
             moves: Vec::new(),
             backup: None,
+            cold: None,
             restore: None,
         }
     }

@@ -15,7 +15,9 @@ fn is_noteworthy(condition: &Condition, view: &View) -> bool {
     match condition.kind {
         ConditionKind::Ready => true,
         ConditionKind::BackedUp => view.desired.backup.is_some(),
-        ConditionKind::BackendActive | ConditionKind::AttachmentsOwned => !condition.holds,
+        ConditionKind::BackendActive | ConditionKind::AttachmentsOwned | ConditionKind::ColdStorageHealthy => {
+            !condition.holds
+        }
         _ => condition.holds,
     }
 }
@@ -28,6 +30,10 @@ pub(super) fn render(view: &View) -> Vec<Vec<String>> {
         lines.push(format!("  {}{}: {}", if condition.holds { "" } else { "Not " }, condition.kind, condition.message));
     }
     lines.extend(backups::summary(view).iter().map(|line| format!("  {line}")));
+    lines.extend(
+        operator_plan::view::cold(&view.desired, &view.observed)
+            .map(|cold| format!("  {}", operator_terminal::amount::sealed(cold.messages, cold.bytes, &cold.store))),
+    );
     let api = view.pids.keys().find_map(|replica| api::url(&view.cluster, replica));
     lines.extend(api.map(|url| format!("  server API at {url}")));
     lines.extend(capacity(view));

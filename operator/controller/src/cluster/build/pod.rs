@@ -246,6 +246,7 @@ fn volumes(spec: &ValidatedSpec, role: Role<'_>) -> Vec<Volume> {
         return volumes;
     }
     volumes.extend(stores::backup_secret(&spec.desired).map(|source_name| secret_volume("backup", source_name)));
+    volumes.extend(stores::cold_secret(&spec.desired).map(|source_name| secret_volume("cold", source_name)));
     // An administrator may delete it once the cluster is restored.
     volumes.extend(
         stores::restore_secret(&spec.desired).map(|source_name| optional_secret_volume("restore", source_name)),

@@ -1,10 +1,11 @@
-//! The `backup` and `restore` fields of a `ChatCluster`'s status. Pure.
+//! The `backup`, `cold` and `restore` fields of a `ChatCluster`'s status. Pure.
 
 use std::collections::BTreeMap;
 
-use crds::status::{BackupStatus, CellBackup, RestoreStatus, Status};
+use crds::status::{BackupStatus, CellBackup, ColdStatus, RestoreStatus, Status};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
+use operator_plan::view::ClusterCold;
 use operator_plan::{Desired, Observed, ObservedCell, view};
 
 /// `storedUntil` changes every second, and each write of the status makes the operator read all of a cluster's objects.
@@ -25,6 +26,14 @@ pub(crate) fn of_cell(cell_state: &ObservedCell) -> Option<CellBackup> {
     let backup = view::cell_backup(cell_state)?;
     let lag_s = signed(backup.lag_s);
     Some(CellBackup { stored_until: backup.stored_until, lag_s, base_at: backup.base_at, code: backup.code })
+}
+
+/// The figures stay while a cell does not report, because they keep the store from being changed.
+pub(crate) fn of_cold(desired: &Desired, observed: &Observed, before: Option<&ColdStatus>) -> Option<ColdStatus> {
+    let ClusterCold { store, messages, bytes, segments, degraded, is_complete } = view::cold(desired, observed)?;
+    let [messages, bytes, segments, degraded] = [messages, bytes, segments, degraded].map(signed);
+    let kept = before.filter(|before| !is_complete && before.segments > segments).cloned();
+    kept.or(Some(ColdStatus { store, messages, bytes, segments, degraded }))
 }
 
 pub(crate) fn of_restore(observed: &Observed) -> Option<RestoreStatus> {

@@ -125,6 +125,7 @@ pub(crate) fn status(scope: Scope<'_>, plan: &Plan, existing: &ClusterObjects, o
         level: plan.levels.level,
         upgrade: plan.levels.upgrade.clone(),
         backup: backup_status::of_cluster(desired, observed, plan.now),
+        cold: backup_status::of_cold(desired, observed, before.cold.as_ref()),
         restore: backup_status::of_restore(observed),
         mutual_tls: plan.tls.status.clone(),
         heartbeat: before.heartbeat.clone(),
@@ -175,6 +176,7 @@ fn warnings(health: &Health) -> impl Iterator<Item = Finding> {
         ConditionKind::StorageLow => Some(Finding::from_planner("StorageLow", condition)),
         ConditionKind::BackedUp => Some(Finding::from_planner("BackedUp", condition)),
         ConditionKind::BackendActive => Some(Finding::from_planner("BackendActive", condition)),
+        ConditionKind::ColdStorageHealthy => Some(Finding::from_planner("ColdStorageHealthy", condition)),
         ConditionKind::AttachmentsOwned => Some(Finding::from_planner("AttachmentsOwned", condition)),
         _ => None,
     })

@@ -1,4 +1,4 @@
-//! What replicas need to reach the stores of `spec.backup` and `spec.restore`: the administrator's Secrets, and the
+//! What replicas need to reach the stores of `spec.backup`, `spec.restore` and `spec.coldStorage`: the administrator's Secrets, and the
 //! entries that the operator generates in the keys Secret. Pure.
 
 use std::time::Duration;
@@ -51,11 +51,16 @@ pub(crate) fn restore_secret(desired: &Desired) -> Option<&str> {
     desired.restore.as_ref()?.secret.as_deref()
 }
 
+/// The Secret that is mounted at `/cold`. Without one, replicas use workload identity.
+pub(crate) fn cold_secret(desired: &Desired) -> Option<&str> {
+    desired.cold_storage.as_ref().filter(|cold| !cold.is_in_cells())?.secret.as_deref()
+}
+
 fn is_in_cells(desired: &Desired) -> bool {
     desired.backup.as_ref().is_some_and(Backup::is_in_cells)
 }
 
-/// The replicas' environment variables for both stores. None while the spec names no store.
+/// The replicas' environment variables for the stores. None while the spec names no store.
 pub(crate) fn variables(desired: &Desired, replace_after: Duration) -> Vec<(&'static str, String)> {
     let mut variables = desired.backup_variables();
     if desired.backup.is_some() {
@@ -69,6 +74,7 @@ pub(crate) fn variables(desired: &Desired, replace_after: Duration) -> Vec<(&'st
         variables.push(("CHATCELLS_BACKUP_KEY_FILE", format!("/backup/{KEY}")));
         variables.push(("CHATCELLS_BACKUP_CREDENTIALS_DIR", "/backup".to_owned()));
     }
+    variables.extend(cold_secret(desired).map(|_| ("CHATCELLS_COLD_CREDENTIALS_DIR", "/cold".to_owned())));
     if restore_secret(desired).is_some() {
         variables.push(("CHATCELLS_RESTORE_KEY_FILE", format!("/restore/{KEY}")));
         variables.push(("CHATCELLS_RESTORE_CREDENTIALS_DIR", "/restore".to_owned()));
@@ -77,11 +83,13 @@ pub(crate) fn variables(desired: &Desired, replace_after: Duration) -> Vec<(&'st
 }
 
 /// Why replicas could not use a store's Secret. The text completes "the Secret NAME", and quotes no value.
-pub(crate) fn defect(secret: Option<&Secret>) -> Option<String> {
+pub(crate) fn defect(secret: Option<&Secret>, needs_key: bool) -> Option<String> {
     let Some(secret) = secret else { return Some("does not exist".to_owned()) };
-    let Some(key) = entry(secret, KEY) else { return Some(format!("has no entry {KEY}")) };
-    if key.len() != KEY_DIGITS || !key.iter().all(u8::is_ascii_hexdigit) {
-        return Some(format!("has a {KEY} that is not {KEY_DIGITS} hexadecimal digits"));
+    match entry(secret, KEY) {
+        _ if !needs_key => {}
+        None => return Some(format!("has no entry {KEY}")),
+        Some(key) if key.len() == KEY_DIGITS && key.iter().all(u8::is_ascii_hexdigit) => {}
+        Some(_) => return Some(format!("has a {KEY} that is not {KEY_DIGITS} hexadecimal digits")),
     }
     let [id, access_key, _] = AccessKey::ENTRIES;
     let is_partial = entry(secret, id).is_some() != entry(secret, access_key).is_some();
@@ -104,7 +112,7 @@ mod tests {
 
     fn defect_of(entries: &[(&str, &str)]) -> Option<String> {
         let data = entries.iter().map(|(name, value)| ((*name).to_owned(), ByteString(value.as_bytes().to_vec())));
-        defect(Some(&Secret { data: Some(data.collect()), ..Secret::default() }))
+        defect(Some(&Secret { data: Some(data.collect()), ..Secret::default() }), true)
     }
 
     #[test]

@@ -1,9 +1,8 @@
 //! The checks of a batch that is not a repeat: its position first, its validity last.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use cell_types::{ConversationId, ConversationKind, Cseq, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, Timestamp, UserId};
 
 use crate::command::conversation::amend::{OWN_REACTIONS_MAX, REACTIONS_MAX};
 use crate::record::{Import, ImportOutcome, ImportedMessage, Violation};
@@ -30,7 +29,7 @@ pub(super) fn refusal(tables: &Tables, import: &Import, conversation: &Conversat
         group: group.as_deref(),
         members: BTreeSet::new(),
         now,
-        retained_from: now.minus(retention(tables, id)),
+        retained_from: now.minus(tables.retention(id)),
         previous_cseq: head,
         previous_ts: newest_ts(tables, id, conversation)?,
     };
@@ -39,18 +38,11 @@ pub(super) fn refusal(tables: &Tables, import: &Import, conversation: &Conversat
     Ok(invalid.map(|(index, violation)| Reply::Import(ImportOutcome::Invalid { index, violation })))
 }
 
-fn retention(tables: &Tables, id: ConversationId) -> Duration {
-    Duration::from_millis(match id.kind() {
-        ConversationKind::Direct => tables.cell.settings.direct_keep_millis,
-        ConversationKind::Group => tables.cell.settings.group_keep_millis,
-    })
-}
-
 fn newest_ts(tables: &Tables, id: ConversationId, conversation: &Conversation) -> Result<Timestamp, Error> {
     if conversation.head == conversation.floor.cseq {
         return Ok(conversation.floor.oldest);
     }
-    let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, conversation.head))?, "message")?;
+    let block = expect_row(tables.block(MessageBlockKey::of(id, conversation.head))?, "message")?;
     Ok(expect_row(block.get(conversation.head), "message")?.ts)
 }
 

@@ -11,7 +11,7 @@ use cell_core::view::HistoryPage;
 use cell_core::{Command as Write, INLINE_MEMBERS_MAX, Reply, State};
 use cell_gateway::home::HomeCommand;
 use cell_protocol::{Answer, Command, ErrorCode, Failure, Order, Target};
-use cell_raft::Unavailable;
+use cell_raft::runtime::spawn;
 use cell_types::planted::{Planted, is_planted};
 use cell_types::{Body, ConversationKind, MemberChange, UserId};
 
@@ -111,22 +111,31 @@ impl Home {
         command: Write,
         respond: impl FnOnce(Result<Answer, Failure>) + Send + 'static,
     ) {
-        let commit = self.meters.start_commit();
+        self.submit_thawing(command, move |outcome| respond(written(outcome)));
+    }
+
+    /// Repeats a command that needs sealed blocks once they are thawed. Gateways wait for a change before they send the next one.
+    fn submit_thawing(&self, command: Write, respond: impl FnOnce(Result<Reply, Failure>) + Send + 'static) {
+        let (commit, again) =
+            (self.meters.start_commit(), self.cold.is_enabled().then(|| (self.cold.clone(), command.clone())));
         self.replica.submit(command, move |outcome| {
             commit.finish();
-            respond(written(outcome));
+            match (outcome, again) {
+                (Ok(Reply::Sealed(span)), Some((cold, command))) => {
+                    spawn(async move { respond(cold.repeat_thawed(command, span).await.map_err(Failure::from)) });
+                }
+                (Ok(Reply::Sealed(_)), None) => respond(Err(crate::durability::cold::Error::Off.into())),
+                (outcome, _) => respond(outcome.map_err(|error| unavailable(&error))),
+            }
         });
     }
 
     /// The same, and repeats a command that takes several log entries.
     fn write_whole(self: &Arc<Self>, command: Write, respond: Respond) {
-        let (home, commit) = (self.clone(), self.meters.start_commit());
-        self.replica.submit(command.clone(), move |outcome| {
-            commit.finish();
-            match outcome {
-                Ok(Reply::InProgress) => home.write_whole(command, respond),
-                outcome => respond(written(outcome)),
-            }
+        let home = self.clone();
+        self.submit_thawing(command.clone(), move |outcome| match outcome {
+            Ok(Reply::InProgress) => home.write_whole(command, respond),
+            outcome => respond(written(outcome)),
         });
     }
 
@@ -286,13 +295,12 @@ fn stored<'a>(body: &'a Body, verdict: &'a Verdict) -> Option<&'a Body> {
     }
 }
 
-fn written(outcome: Result<Reply, Unavailable>) -> Result<Answer, Failure> {
-    match outcome {
-        Ok(Reply::Sent { conversation, cseq, ts, again }) => Ok(Answer::Sent { conversation, cseq, ts, again }),
-        Ok(Reply::Amended { revision }) => Ok(Answer::Amended { rev: revision }),
-        Ok(Reply::Created { conversation }) => Ok(Answer::Made { conversation }),
-        Ok(Reply::Rejected(rejection)) => Err(rejected(rejection)),
-        Ok(_) => Ok(Answer::Done),
-        Err(error) => Err(unavailable(&error)),
+fn written(outcome: Result<Reply, Failure>) -> Result<Answer, Failure> {
+    match outcome? {
+        Reply::Sent { conversation, cseq, ts, again } => Ok(Answer::Sent { conversation, cseq, ts, again }),
+        Reply::Amended { revision } => Ok(Answer::Amended { rev: revision }),
+        Reply::Created { conversation } => Ok(Answer::Made { conversation }),
+        Reply::Rejected(rejection) => Err(rejected(rejection)),
+        _ => Ok(Answer::Done),
     }
 }

@@ -15,7 +15,7 @@ use cell_raft::runtime::spawn;
 use cell_types::{DeviceId, Timestamp, Useq, UserId};
 
 use super::propose::misrouted;
-use super::{Caller, HISTORY_BYTES_MAX, PAGE_BYTES_MAX, Respond, STOPPED};
+use super::{Caller, HISTORY_BYTES_MAX, PAGE_BYTES_MAX, Respond};
 use crate::chat::home::convert;
 use crate::chat::home::refusal::{banned, rejected, revoked, unavailable};
 use crate::chat::home::reply_sink::wait_for_capacity;
@@ -24,7 +24,7 @@ use crate::chat::home::service::Home;
 
 /// The outer error means that this replica is broken.
 type Queried = Result<Result<Answer, Failure>, cell_core::Error>;
-type Query = Box<dyn FnOnce(&State) -> Queried + Send>;
+type Query = Box<dyn FnMut(&State) -> Queried + Send>;
 
 impl Home {
     pub(super) fn query(self: &Arc<Self>, caller: Caller, command: Command, respond: Respond) {
@@ -129,7 +129,7 @@ impl Home {
             if !wait_for_capacity(&*caller.sink).await {
                 return respond(Err(unavailable(&Unavailable::Overloaded)));
             }
-            respond(home.replica.query(query).unwrap_or_else(|| Err(Failure::misrouted(STOPPED))));
+            respond(home.cold.query(query).await.unwrap_or_else(|error| Err(error.into())));
         });
     }
 

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cell_core::Rejection;
+use cell_core::cold::faulted;
 use cell_core::record::{Screened, Screening, Verdict};
 use cell_gateway::home::HomeCommand;
 use cell_gateway::session::limits::COMMAND_TIMEOUT_MS;
@@ -120,15 +121,12 @@ impl Home {
         let id = screened.conversation();
         // An edit that changes nothing counts as a repeat, and may change something after the commands before it.
         let may_overtake = || !matches!(screened, Screened::Edit(_)) || !self.moderation.lanes.is_busy(id, user);
-        match self.screening(&screened)? {
-            Screening::Repeat if may_overtake() => Ok(Gate::Open(Verdict::Refuse)),
-            screening => self.hold(user, id, Some((screened, screening))),
+        let screening = self.replica.query(|state| faulted(state.screen(&screened, permissions.start_direct)));
+        match screening.ok_or_else(|| Failure::misrouted(STOPPED))? {
+            Ok(Screening::Repeat) if may_overtake() => Ok(Gate::Open(Verdict::Refuse)),
+            // It concerns a sealed message. A held repeat is screened again, and that fetches the message.
+            screening => self.hold(user, id, Some((screened, screening.unwrap_or(Screening::Repeat)))),
         }
-    }
-
-    fn screening(&self, command: &Screened) -> Result<Screening, Failure> {
-        let screening = self.replica.query(|state| state.screen(command, self.application.permissions.start_direct));
-        screening.ok_or_else(|| Failure::misrouted(STOPPED))
     }
 
     /// Puts a command into its lane.
@@ -190,7 +188,8 @@ impl Home {
         };
         ticket.earlier_answered().await;
         self.confirm().await.map_err(|error| unavailable(&error))?;
-        match (self.screening(&command)?, refusal) {
+        let may_start_direct = self.application.permissions.start_direct;
+        match (self.cold.query(|state| state.screen(&command, may_start_direct)).await?, refusal) {
             (Screening::Repeat, _) => Ok(Cleared::REPEAT),
             (Screening::Refused(rejection), _) => Err(rejected(rejection)),
             (Screening::Permitted { .. }, Some(refusal)) => Err(refusal),

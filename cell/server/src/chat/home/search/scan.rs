@@ -1,6 +1,7 @@
 //! One scan of a conversation at its leader. It runs outside the state's lock and off the reactor, and is charged to
 //! its requester.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use cell_api::op::SearchStep;
@@ -56,15 +57,26 @@ impl Home {
         // The backend has a share for each conversation, as if that were a user.
         let payer = reader.clone().unwrap_or_else(|| id.to_string().parse().expect("an ID is short and printable"));
         let turn = self.scheduler.turn(&payer, READ).await?;
-        let (span, re) = (Span { newest, after: Cseq::ZERO, work }, filter.re);
-        let open = |state: &State| match re {
-            Some(parent) => state.scan_replies(reader.as_ref(), id, span, parent),
-            None => state.scan(reader.as_ref(), id, span),
-        };
-        let matcher = Matcher::of_terms(filter.terms()).replying_to(filter.re);
-        let (matcher, scheduler) = (matcher.sent_by(filter.from).mentioning(filter.mentions), self.scheduler.clone());
-        let find = move |scan: Scan| scheduler.timed(&payer, || scan.find(&matcher, room));
-        let matches = self.scan(open, find).await?;
+        let (re, matcher) = (filter.re, Matcher::of_terms(filter.terms()).replying_to(filter.re));
+        let matcher = Arc::new(matcher.sent_by(filter.from).mentioning(filter.mentions));
+        let (mut matches, mut fetched) = (ScanResult { next: Some(newest), ..ScanResult::default() }, VecDeque::new());
+        while let Some(newest) = matches.next {
+            let span = Span { newest, after: Cseq::ZERO, work: work.saturating_sub(matches.work) };
+            let open = |state: &State| match re {
+                Some(parent) => state.scan_replies(reader.as_ref(), id, span, parent),
+                None => state.scan(reader.as_ref(), id, span),
+            };
+            let (scheduler, payer, matcher, earlier) =
+                (self.scheduler.clone(), payer.clone(), matcher.clone(), matches);
+            let need;
+            (matches, need) = self
+                .scan(open, move |scan| scheduler.timed(&payer, || scan.find(&matcher, room, earlier.clone())))
+                .await?;
+            let Some(need) = need else { break };
+            // The next scan needs at most the postings and the frames of the last two fetches.
+            fetched.truncate(1);
+            fetched.push_front(self.cold.fetch(need).await?);
+        }
         turn.end(matches.bytes as usize);
         let replies = self.replica.query(|state| state.reply_counts(id, &matches.messages));
         Ok((matches, replies.ok_or_else(|| Failure::misrouted(STOPPED))?))

@@ -1,4 +1,4 @@
-//! For the store `cells`: decides whether the pieces of the newest chain are good enough. They are never repaired or moved.
+//! For the store `cells`: decides whether the pieces of the newest chain are good enough. It repairs missing and damaged ones.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,7 +20,7 @@ const BETTER_CODE_DELAY: Duration = Duration::from_secs(3);
 /// Tracks the conditions that matter only if they persist.
 #[derive(Default)]
 pub(super) struct PieceWatch {
-    /// When missing pieces cause a new base.
+    /// When missing pieces are rebuilt.
     missing_until: Option<Instant>,
     weak_until: Option<Instant>,
     checked_at: Option<Instant>,
@@ -48,7 +48,18 @@ impl PieceWatch {
     ) -> Result<Option<Defect>, Error> {
         let Some(cells) = &session.cells else { return Ok(None) };
         let holders = leader.parts.pieces.holders();
-        let report = cells.check(&chain.names(), Depth::Listing).await?;
+        let mut report = cells.check(&chain.names(), Depth::Listing).await?;
+        let is_damaged = report.problems.iter().any(|problem| matches!(problem, Problem::Damaged { .. }));
+        // A better code needs a new base anyway.
+        let is_due = is_damaged || self.missing_until.is_some_and(|until| until <= Instant::now());
+        if is_due
+            && !report.problems.is_empty()
+            && cells.best_code() <= report.code
+            && cells.repair(&chain.names()).await?
+        {
+            tracing::info!(problem = %report.problems[0], "rebuilt pieces of the backup");
+            report = cells.check(&chain.names(), Depth::Listing).await?;
+        }
         let volumes =
             Volumes { holders: &holders, best_code: cells.best_code(), replace_after: leader.settings.replace_after };
         let defect = self.evaluate(&report, &volumes, Instant::now());
