@@ -319,6 +319,51 @@ spec:
                 minimum: 1.0
                 nullable: true
                 type: integer
+              coldStorage:
+                description: "Seals old history into a bucket, a folder or pieces on other cells. Changing it starts a rolling update. Default: off."
+                nullable: true
+                properties:
+                  afterDays:
+                    description: "Age in days at which messages are sealed, from 1 to 36500. Default: 35."
+                    format: int32
+                    maximum: 36500.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  endpoint:
+                    description: "URL of an S3-compatible server. Default: Amazon S3."
+                    maxLength: 1024
+                    nullable: true
+                    pattern: ^https?://[^@?#]+$
+                    type: string
+                  region:
+                    description: "Region of the bucket. Default: the variable `AWS_REGION`, or `us-east-1`."
+                    nullable: true
+                    pattern: ^[A-Za-z0-9_-]{1,63}$
+                    type: string
+                  secret:
+                    description: |-
+                      Name of a Secret with `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`. Kubernetes only. Default: workload identity, and for a
+                      local cluster the environment.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  store:
+                    description: |-
+                      `s3://BUCKET/PREFIX`, `file:///FOLDER` (local clusters only), `cells` for Reed-Solomon pieces on the volumes of other cells, or
+                      `none`. Backups do not contain sealed history, so this store must be as durable as they are. It cannot be changed or removed
+                      while it has segments. Required.
+                    maxLength: 1024
+                    minLength: 1
+                    nullable: true
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: coldStorage.store must be s3://BUCKET/PREFIX, cells or none
+                  rule: >-
+                    has(self.store) && (self.store in ['cells', 'none'] ||
+                    self.store.startsWith('s3://'))
               deletionProtection:
                 description: |-
                   Makes the API server reject deletion of this ChatCluster, its PVCs, its keys, its cluster-state ConfigMap and its
@@ -2322,6 +2367,37 @@ spec:
                 format: int32
                 nullable: true
                 type: integer
+              cold:
+                description: What is sealed in cold storage. Absent while that is off.
+                nullable: true
+                properties:
+                  bytes:
+                    description: Bytes in the store, including parity and segments that wait for their deletion.
+                    format: int64
+                    type: integer
+                  degraded:
+                    description: Number of segments that lack a piece. Only the store `cells` has pieces.
+                    format: int64
+                    type: integer
+                  messages:
+                    description: Number of sealed messages.
+                    format: int64
+                    type: integer
+                  segments:
+                    description: Number of segments.
+                    format: int64
+                    type: integer
+                  store:
+                    description: The store that has the segments.
+                    maxLength: 1024
+                    type: string
+                required:
+                - bytes
+                - degraded
+                - messages
+                - segments
+                - store
+                type: object
               conditions:
                 default: []
                 description: |-
@@ -2663,6 +2739,11 @@ spec:
         - fieldPath: .spec.storage.class
           message: the storage class is immutable; create a new ChatCluster to use another class
           rule: "(has(self.spec.storage) && has(self.spec.storage.class) ? self.spec.storage.class : '') == (has(oldSelf.spec.storage) && has(oldSelf.spec.storage.class) ? oldSelf.spec.storage.class : '')"
+        - fieldPath: .spec.coldStorage
+          message: >-
+            the cold store cannot be changed or removed, because segments with sealed
+            history exist in it
+          rule: "!has(oldSelf.status) || !has(oldSelf.status.cold) || oldSelf.status.cold.segments == 0 || !has(oldSelf.spec.coldStorage) || (has(self.spec.coldStorage) && self.spec.coldStorage.store in [oldSelf.spec.coldStorage.store, oldSelf.status.cold.store])"
         - fieldPath: .spec.cells
           message: >-
             removing spec.autoscaling would shrink the cluster to its initial size; set

@@ -99,6 +99,12 @@ impl Bench {
         Ok(Self { cluster, backups, conversations: 0 })
     }
 
+    async fn run_without_limit(&self, arguments: &[&str]) -> anyhow::Result<()> {
+        let output = self.cluster.cluster.command(arguments).output().await?;
+        anyhow::ensure!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+        Ok(())
+    }
+
     async fn switch_on(&mut self) -> anyhow::Result<()> {
         let store = format!("file://{}", self.backups.path("cold").display());
         self.cluster.cluster.restart_with(&["--cold-storage", &store]).await?;
@@ -135,7 +141,7 @@ impl Bench {
     /// Returns the number of sealed messages.
     async fn seal(&mut self) -> anyhow::Result<f64> {
         let began = Instant::now();
-        self.cluster.cluster.run("cold seal").await?;
+        self.run_without_limit(&["cold", "seal"]).await?;
         let status: Value = serde_json::from_str(&self.cluster.cluster.run("status -o json").await?)?;
         let figure = |name: &str| status["cold"][name].as_f64().context("the status has no `cold`");
         let (messages, seconds) = (figure("messages")?, began.elapsed().as_secs_f64());
@@ -148,7 +154,7 @@ impl Bench {
 
     /// After a compaction.
     async fn state_bytes(&mut self) -> anyhow::Result<f64> {
-        self.cluster.cluster.run("compact").await?;
+        self.run_without_limit(&["compact"]).await?;
         Ok((Store::State.path(&self.cluster.cluster.folder_of("c0-0")).metadata()?.blocks() * 512) as f64)
     }
 

@@ -167,7 +167,10 @@ async fn a_copy_that_is_restored_from_a_backup_reads_the_segments_in_seaweedfs()
     let restore = json!({"restore": {"store": url(&backups.folder()), "keyFile": backups.key_file()}});
     let copy = ApiCluster::start(restore, options()).await?;
     assert_eq!(reads(&copy.api, &conversations).await?, before);
-    copy.cluster.run("cold seal").await?;
+    // The first run finds the foreign segments, and the second rewrites them.
+    for _ in 0..2 {
+        copy.cluster.run("cold seal").await?;
+    }
     assert_eq!(
         (&cold(&copy).await?["segments"], &cold(&copy).await?["messages"]),
         (&json!(2), &json!(SEALED)),

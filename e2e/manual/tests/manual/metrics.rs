@@ -35,12 +35,13 @@ async fn the_metrics_reference_is_what_the_programs_expose() -> anyhow::Result<(
     crate::compare_page("metrics.md", &page)
 }
 
-/// Some metrics exist only with TLS, a backup, a file store, a webhook or the hook, and some only once the replica has loaded its state.
+/// Some metrics exist only with TLS, a backup, cold storage, a file store, a webhook or the hook, and some only once the replica has loaded its state.
 async fn replica_exposition() -> anyhow::Result<String> {
     let folder = tempfile::tempdir()?;
     let certificate = Certificate::new()?;
     let mut flags = vec![format!("--backup-store=file://{}", folder.path().join("store").display())];
     flags.push(format!("--files-dir={}", folder.path().join("files").display()));
+    flags.push(format!("--cold-store=file://{}", folder.path().join("cold").display()));
     let signing = folder.path().join("signing.key");
     std::fs::write(&signing, SECRET)?;
     let endpoint = json!({"url": Receiver::start().await?.url, "signingFile": signing});
@@ -60,7 +61,11 @@ async fn replica_exposition() -> anyhow::Result<String> {
     let replica = StandaloneReplica::start(&flags.iter().map(String::as_str).collect::<Vec<_>>()).await?;
     let exposition = await_condition("the replica is the leader and has a backup", START_TIMEOUT, async || {
         let text = metrics::scrape(&replica.metrics).await.map_err(|error| format!("{error:#}"))?;
-        if text.contains("chatcells_backup_base_age_seconds") { Ok(text) } else { Err(text) }
+        if text.contains("chatcells_backup_base_age_seconds") && text.contains("chatcells_cold_bytes") {
+            Ok(text)
+        } else {
+            Err(text)
+        }
     })
     .await?;
     replica.finish();

@@ -40,13 +40,13 @@ pub const DEDUPE_BYTES: f64 = 40.0;
 pub const MAILBOX_BYTES: f64 = 45.0;
 
 /// The share of a body that is left in a segment, with the postings of a long conversation.
-pub const COLD_BODY_SHARE: f64 = 0.53;
+pub const COLD_BODY_SHARE: f64 = 0.47;
 
-/// What a message takes in a segment, in addition to its body.
+/// What a message takes in a segment, in addition to its body. `load cold` measures the sum of both for 100 bytes.
 pub const COLD_BYTES: f64 = 5.0;
 
 /// What a sealed message leaves in the state: its share of the events, of an extent's row and of the last block.
-pub const SEALED_HOT_BYTES: f64 = 4.0;
+pub const SEALED_HOT_BYTES: f64 = 3.6;
 
 /// Bytes of pieces for each byte of a segment, at 6+3.
 pub const PIECES_OVERHEAD: f64 = 1.5;
