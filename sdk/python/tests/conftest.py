@@ -2,6 +2,7 @@
 
 import asyncio
 import inspect
+from contextlib import AbstractAsyncContextManager
 
 import chatcells
 import pytest
@@ -9,17 +10,26 @@ from support import mock_server
 
 
 class Awaited:
-    """Gives an `AsyncClient` the interface of a `Client`."""
+    """Gives an `AsyncClient` the interface of a `Client`, and likewise its streams."""
 
-    def __init__(self, client, runner):
-        self._http, self._client, self._runner = client._http, client, runner
+    def __init__(self, target, runner):
+        self._target, self._runner = target, runner
 
     def __getattr__(self, name):
         def call(*args, **kwargs):
-            result = getattr(self._client, name)(*args, **kwargs)
+            result = attribute(*args, **kwargs)
+            if isinstance(result, AbstractAsyncContextManager):
+                return Awaited(result, self._runner)
             return self._items(result) if inspect.isasyncgen(result) else self._runner.run(result)
 
-        return call
+        attribute = getattr(self._target, name)
+        return call if callable(attribute) else attribute
+
+    def __enter__(self):
+        return Awaited(self._runner.run(self._target.__aenter__()), self._runner)
+
+    def __exit__(self, *error):
+        return self._runner.run(self._target.__aexit__(*error))
 
     def _items(self, items):
         async def advance():

@@ -1,16 +1,18 @@
-"""What the tests of the SDK and of the example share: a scripted HTTP server and a local cluster, both on loopback."""
+"""What the tests of the SDK and of the examples share: a scripted HTTP server, and a local cluster with its clients, all on loopback."""
 
 import json
 import os
 import subprocess
 import threading
 import time
+import uuid
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import chatcells
+import httpx
 import pytest
 
 SECRET = "whsec_" + "c2VjcmV0" * 4
@@ -33,6 +35,10 @@ class Reply:
     status: int = 200
     body: object = field(default_factory=dict)
     headers: dict[str, str] = field(default_factory=dict)
+
+
+def problem(status, name, headers=None, **fields):
+    return Reply(status, {"status": status, "name": name, "detail": "why", "temp": status in (429, 503)} | fields, headers or {})
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -86,12 +92,64 @@ class Cluster:
     key: str
     token_key: str
 
+    def authorization(self, user):
+        return {"Authorization": f"Bearer {chatcells.sign_token(self.token_key, user)}"}
+
+    def run(self, user, command):
+        """Sends one frame of the client protocol as this user, and returns the responses."""
+        response = httpx.post(f"{self.client}/v1/cmd?dev=test", headers=self.authorization(user), json={"cmds": [command]}, timeout=30)
+        return response.json()["frames"]
+
+    def ask(self, user, /, **command):
+        return self.run(user, {"id": 1, "mid": str(uuid.uuid4()), **command})[0]
+
+
+class Device:
+    def __init__(self, lines):
+        self._frames = (json.loads(line.removeprefix("data:")) for line in lines if line.startswith("data:"))
+
+    def frames_until(self, is_last):
+        frames = []
+        while not (frames and is_last(frames[-1])):
+            frames.append(next(self._frames))
+        return frames
+
 
 @contextmanager
-def local_cluster(folder, manifest):
+def device(cluster, user):
+    """A connected device of this user, which has caught up."""
+
+    def lines():
+        # Keepalives would let a read wait without end.
+        deadline = time.monotonic() + 120
+        for line in response.iter_lines():
+            assert time.monotonic() < deadline, "the device has waited too long"
+            yield line
+
+    with httpx.stream("GET", f"{cluster.client}/v1/sse?dev=reader", headers=cluster.authorization(user), timeout=60) as response:
+        connected = Device(lines())
+        connected.frames_until(lambda frame: frame["t"] == "live")
+        yield connected
+
+
+def shown_text(deltas):
+    """What a client displays after these frames, which can overlap."""
+    text = b""
+    for delta in deltas:
+        if delta["at"] <= len(text):
+            text += delta["text"].encode()[len(text) - delta["at"] :]
+    return text.decode()
+
+
+@contextmanager
+def local_cluster(folder, manifest, pushes=None):
+    """`pushes` is a `mock_server` that receives the notifications of the provider `webhook`."""
     chatctl = os.environ.get("CHATCTL") or pytest.skip("CHATCTL is not set")
     (folder / "cluster.yaml").write_text(manifest)
     command = [chatctl, "up", "--file", "cluster.yaml", "--listen", "127.0.0.1:0"]
+    if pushes:
+        (folder / "push.json").write_text(json.dumps({"webhook": {"url": pushes.url, "secret": SECRET}}))
+        command += ["--push", "push.json"]
 
     def status():
         assert up.poll() is None, (folder / "up.log").read_text()

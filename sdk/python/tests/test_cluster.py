@@ -9,7 +9,7 @@ import uuid
 import chatcells
 import httpx
 import pytest
-from support import local_cluster, until
+from support import device, local_cluster, until
 
 MANIFEST = """
 apiVersion: chatcells.dev/v1alpha1
@@ -164,6 +164,83 @@ def use_summaries_and_receipts(chat, cluster, alice, bob, carol):
     assert len(chat.list_blocks(carol, cursor=chat.list_blocks(carol, limit=1)["next"])["users"]) == 1
 
 
+def use_keys_and_rules(chat, cluster, alice, bob, carol):
+    conv = chat.open_direct(alice, bob, key="bicycle", data={"price": 250}, tags=["selling"], rules={"slow_ms": 1000})["conv"]
+    assert chat.open_direct(bob, alice, key="bicycle", data="ignored") == {"conv": conv}
+    assert len({conv, chat.open_direct(alice, bob, key="lamp")["conv"], chat.open_direct(alice, bob)["conv"]}) == 3
+    chat.send(alice, "hi", conv=conv, push=False)
+    [row] = until("the chat is listed", lambda: list(chat.iter_conversations(bob)))
+    assert (row.get("with"), row["other"], row["key"]) == (None, alice, "bicycle")
+    assert (row["data"], row["rules"]["slow_ms"]) == ({"price": 250}, 1000)
+    chat.update_conversation(conv, data={"price": 200})
+    event = list(chat.iter_events(conv))[-1]
+    assert event["type"] == "dev.chatcells.conversation.updated"
+    assert [event["data"][name] for name in ("key", "data", "tags")] == ["bicycle", {"price": 200}, ["selling"]]
+
+    room = chat.create_group("News", [bob], owner=alice, rules={"send": "admin"})["conv"]
+    chat.update_conversation(room, rules={"join": "open"})
+    rules = chat.get_conversation(room)["rules"]
+    assert (set(rules), rules["send"], rules["join"]) == (set(chatcells.models.Rules.__annotations__), "admin", "open")
+    assert cluster.ask(carol, t="join", conv=room)["t"] == "ok"
+    assert cluster.ask(carol, t="send", to={"conv": room}, body="hi")["name"] == "denied"
+    with pytest.raises(chatcells.BadRequest):
+        chat.update_conversation(room, rules={"slow": 1})
+
+
+def use_streams_signals_and_meta(chat, cluster, alice, bob, carol):
+    with device(cluster, bob) as reader:
+        with chat.open_stream(alice, user=bob) as stream:
+            stream.write("See example.org")
+        conv = stream.sent["conv"]
+        chat.send_signal(conv, alice, {"step": "done"})
+        signal = reader.frames_until(lambda frame: frame["t"] == "signal")[-1]
+    assert signal == {"t": "signal", "conv": conv, "from": alice, "data": {"step": "done"}}
+    assert chat.set_meta(conv, 1, {"title": "Example"}, rev=1) == {"rev": 1}
+    with pytest.raises(chatcells.Conflict):
+        chat.set_meta(conv, 1, "stale", rev=0)
+    assert chat.get_message(conv, 1)["meta"] == {"title": "Example"}
+    chat.set_meta(conv, 1, None)
+    assert "meta" not in chat.get_message(conv, 1)
+
+
+def use_moderation(chat, cluster, alice, bob, carol):
+    conv, later = chat.create_group("Reported", [alice, bob])["conv"], int(time.time() * 1000) + 600_000
+    file = chat.upload_file(alice, "proof", b"evidence", conv=conv)["file"]
+    for body, files in (("rude", [file]), ("ruder", None)):
+        cseq = chat.send(alice, body, conv=conv, files=files)["cseq"]
+        assert cluster.ask(bob, t="report", conv=conv, cseq=cseq, reason="abuse", comment="Look")["t"] == "ok"
+    chat.delete_message(conv, 1)
+
+    def reports(**filters):
+        return {one["cseq"]: one for one in chat.iter_reports(**filters) if one["conv"] == conv}
+
+    report = reports()[1]
+    assert (report["by"], report["comment"], report["msg"]["body"], report["files"][0]["name"]) == (bob, "Look", "rude", "proof")
+    assert report["id"] in [event["data"].get("report") for event in chat.iter_events(conv)]
+    assert b"".join(chat.download_report_file(report["id"], file)) == b"evidence"
+    assert len(chat.list_reports(cursor=chat.list_reports(limit=1)["next"], limit=1)["reports"]) == 1
+    chat.resolve_report(report["id"], note="Deleted")
+    assert (list(reports()), reports(state="resolved")[1]["note"]) == ([2], "Deleted")
+
+    chat.silence(conv, alice, until=later)
+    assert cluster.ask(alice, t="send", to={"conv": conv}, body="again")["name"] == "denied"
+    chat.unsilence(conv, alice)
+    assert cluster.ask(alice, t="send", to={"conv": conv}, body="sorry")["t"] == "ok"
+    chat.ban(alice, until=later)
+    chat.ban(carol)
+    assert {one["user"]: one.get("until") for one in chat.iter_bans() if one["user"] in (alice, bob, carol)} == {alice: later, carol: None}
+    assert len(chat.list_bans(cursor=chat.list_bans(limit=1)["next"], limit=1)["bans"]) == 1
+
+
+def use_bulk_profiles_and_cells(chat, cluster, alice, bob, carol):
+    profiles = [{"user": f"{bob} &+,ü", "name": "Bob"}, {"user": alice, "avatar": "https://example.org/a.png", "data": [1]}]
+    stored = chat.set_profiles(profiles)["profiles"]
+    assert stored == [profile | {"rev": 1} for profile in profiles]
+    assert chat.get_profiles([carol, *(one["user"] for one in profiles)])["profiles"] == [{"user": carol, "rev": 0}, *stored]
+    [cell] = chat.list_cells()["cells"]
+    assert (cell["cell"], cell["load"]["share"]) == ("c0", 1)
+
+
 def as_client(chat, cluster, user, *commands):
     """Runs commands that only a client has."""
     headers = {"Authorization": f"Bearer {chat.create_token(user)['tok']}"}
@@ -182,6 +259,8 @@ def test_the_sdk_uses_every_route_and_field_of_the_openapi_document(connect, clu
     use_files_and_search(chat, *(f"{user}2" for user in users))
     use_tags_and_filters(chat, cluster, *(f"{user}3" for user in users))
     use_summaries_and_receipts(chat, cluster, *(f"{user}4" for user in users))
+    for use in (use_keys_and_rules, use_streams_signals_and_meta, use_moderation, use_bulk_profiles_and_cells):
+        use(chat, cluster, *(f"{user}/{use.__name__}" for user in users))
 
     document = httpx.get(f"{cluster.api}/v1/openapi.json").json()
     del document["paths"]["/v1/openapi.json"]

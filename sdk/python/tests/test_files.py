@@ -80,6 +80,13 @@ def test_a_download_follows_a_redirect_without_the_key(connect, server):
     assert (store.requests[0].path, store.requests[0].headers["range"]) == ("/object?signed", "bytes=2-")
 
 
+def test_a_reported_file_needs_the_key_but_the_file_store_does_not_get_it(connect, server):
+    with mock_server() as store:
+        server.replies, store.replies = [Reply(307, b"", {"Location": f"{store.url}/object?signed"})], [Reply(200, b"hello")]
+        assert b"".join(connect(server.url).download_report_file("r", "f")) == b"hello"
+    assert ["authorization" in request.headers for request in server.requests + store.requests] == [True, False]
+
+
 def test_a_download_fails_if_it_breaks_off_or_starts_elsewhere(connect, server):
     chat = connect(server.url)
     for start, reply in [(0, Reply(200, b"hel", {"Content-Length": "5"})), (2, Reply(200, b"hello"))]:

@@ -7,16 +7,12 @@ import time
 import chatcells
 import pytest
 import trustme
-from support import Reply, mock_server
+from support import Reply, mock_server, problem
 
 
 @pytest.fixture(autouse=True)
 def short_backoff(monkeypatch):
     monkeypatch.setattr(chatcells._call, "BACKOFF_FIRST_S", 0.001)
-
-
-def problem(status, name, headers=None, **fields):
-    return Reply(status, {"status": status, "name": name, "detail": "why", "temp": status in (429, 503)} | fields, headers or {})
 
 
 def test_retries_send_the_same_key_and_bytes_and_wait_as_requested(connect, server):
@@ -82,6 +78,7 @@ def test_invalid_arguments_are_refused_before_a_request(connect, server):
         (lambda: chat.ban(None), "NoneType"),
         (lambda: chat.add_members("c", "bob"), "list of user IDs"),
         (lambda: chat.set_tags("c", "vip"), "list of tags"),
+        (lambda: chat.get_profiles("bob"), "list of user IDs"),
         (lambda: chat.send("alice", "hi"), "conv or user"),
         (lambda: chat.send("alice", float("nan"), user="bob"), "JSON"),
         (lambda: chat.send("alice", "hi", user="bob", idempotency_key="a\r\nb"), "idempotency_key"),
@@ -113,6 +110,7 @@ def test_filters_are_repeated_on_every_page(connect, server):
         ("convs", lambda: chat.iter_conversations("u", tag="a&b", archived=False), "users/u/conversations?tag=a%26b&archived=false"),
         ("convs", lambda: chat.iter_conversations("u", unread=True, kind="group"), "users/u/conversations?unread=true&kind=group"),
         ("convs", lambda: chat.iter_find_conversations(tag="t"), "conversations?tag=t"),
+        ("reports", lambda: chat.iter_reports(state="resolved"), "reports?state=resolved"),
         ("receipts", lambda: chat.iter_receipts("c", 7), "conversations/c/receipts?cseq=7"),
     ]:
         server.replies, server.requests = [Reply(200, {field: [], "next": "x"}), Reply(200, {field: ["last"], "next": None})], []

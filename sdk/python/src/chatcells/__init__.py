@@ -2,6 +2,7 @@
 
 from . import models
 from ._client import AsyncClient, Client
+from ._streams import AsyncMessageStream, MessageStream
 from ._tokens import sign_token
 from ._webhooks import Verifier, allow, reject, replace
 from .errors import (
@@ -22,11 +23,13 @@ from .errors import (
 __all__ = [
     "ApiError",
     "AsyncClient",
+    "AsyncMessageStream",
     "BadRequest",
     "ChatcellsError",
     "Client",
     "Conflict",
     "Forbidden",
+    "MessageStream",
     "NotFound",
     "RateLimited",
     "TooLarge",

@@ -3,7 +3,8 @@
 import os
 import ssl
 import time
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator, Mapping
+from contextlib import aclosing, asynccontextmanager, contextmanager
 from typing import Any, Self
 
 import anyio
@@ -13,7 +14,10 @@ from . import models as m
 from ._binding import Awaiting, Blocking
 from ._call import VISIBLE_ASCII, Attempts, Call, Lines
 from ._files import AsyncBody, AsyncContent, Content, Source, check_range, download_call
-from ._routes import Routes, export_call
+from ._routes import Routes
+from ._routes.moderation import report_file_call
+from ._routes.users import export_call
+from ._streams import AsyncMessageStream, MessageStream, placeholder
 from .errors import ChatcellsError
 
 # The server responds within 15 s.
@@ -35,6 +39,36 @@ class Client(Routes, Blocking):
         self._http = httpx.Client(**_http_options(url, key, ca_file))
         self._timeout = timeout
         self._retries = retries
+
+    @contextmanager
+    def open_stream(
+        self,
+        sender: str,
+        body: Mapping[str, Any] | None = None,
+        *,
+        conv: str | None = None,
+        user: str | None = None,
+        re: int | None = None,
+        system: bool = False,
+        files: Iterable[str] | None = None,
+        push: m.Push | None = None,
+        idempotency_key: str | None = None,
+    ) -> Iterator[MessageStream]:
+        """Sends `body` as a placeholder, whose `text` the stream then writes piece by piece. Use it in a `with` statement.
+
+        The end of the block stores the text, unless you have called `finish`. An exception stores the text so far.
+        """
+        body = placeholder(body)
+        sent = self.send(
+            sender, body, conv=conv, user=user, re=re, system=system, files=files, push=push, stream=True, idempotency_key=idempotency_key
+        )
+        stream = MessageStream(self, sent, body)
+        try:
+            yield stream
+        except BaseException:
+            stream._abandon()
+            raise
+        stream._close()
 
     def export_user(self, user: str) -> Iterator[dict[str, Any]]:
         """Streams the records of a user's export. It raises `TransportError` if the export breaks off; start again in that case."""
@@ -66,15 +100,11 @@ class Client(Routes, Blocking):
 
     def download_file(self, conv: str, file: str, *, start: int = 0) -> Iterator[bytes]:
         """Streams a file from the offset `start`. It raises `TransportError` if the download breaks off; continue with `start`."""
-        attempts = Attempts(download_call(self.get_file(conv, file), start), self._http, self._timeout, self._retries)
-        response = self._open(attempts, follow_redirects=True)
-        try:
-            check_range(response, start)
-            yield from response.iter_bytes()
-        except httpx.RequestError as cause:
-            raise attempts.error(cause) from cause
-        finally:
-            response.close()
+        yield from self._download(download_call(self.get_file(conv, file), start), start)
+
+    def download_report_file(self, report: str, file: str) -> Iterator[bytes]:
+        """Streams one of a report's `files`, even if the message has been deleted. It raises `TransportError` if that breaks off."""
+        return self._download(report_file_call(report, file))
 
     def close(self) -> None:
         self._http.close()
@@ -92,6 +122,17 @@ class Client(Routes, Blocking):
                 return attempts.result(self._http.send(attempts.request))
             except (ChatcellsError, httpx.RequestError) as cause:
                 time.sleep(attempts.pause_after(cause))
+
+    def _download(self, call: Call[None], start: int = 0) -> Iterator[bytes]:
+        attempts = Attempts(call, self._http, self._timeout, self._retries)
+        response = self._open(attempts, follow_redirects=True)
+        try:
+            check_range(response, start)
+            yield from response.iter_bytes()
+        except httpx.RequestError as cause:
+            raise attempts.error(cause) from cause
+        finally:
+            response.close()
 
     def _open(self, attempts: Attempts, *, follow_redirects: bool = False) -> httpx.Response:
         while True:
@@ -112,6 +153,33 @@ class AsyncClient(Routes, Awaiting):
         self._http = httpx.AsyncClient(**_http_options(url, key, ca_file))
         self._timeout = timeout
         self._retries = retries
+
+    @asynccontextmanager
+    async def open_stream(
+        self,
+        sender: str,
+        body: Mapping[str, Any] | None = None,
+        *,
+        conv: str | None = None,
+        user: str | None = None,
+        re: int | None = None,
+        system: bool = False,
+        files: Iterable[str] | None = None,
+        push: m.Push | None = None,
+        idempotency_key: str | None = None,
+    ) -> AsyncIterator[AsyncMessageStream]:
+        """Like `Client.open_stream`, for `async with`. A cancellation also stores the text so far."""
+        body = placeholder(body)
+        sent = await self.send(
+            sender, body, conv=conv, user=user, re=re, system=system, files=files, push=push, stream=True, idempotency_key=idempotency_key
+        )
+        stream = AsyncMessageStream(self, sent, body)
+        try:
+            yield stream
+        except BaseException:
+            await stream._abandon()
+            raise
+        await stream._close()
 
     async def export_user(self, user: str) -> AsyncIterator[dict[str, Any]]:
         """Streams the records of a user's export. It raises `TransportError` if the export breaks off; start again in that case."""
@@ -144,16 +212,13 @@ class AsyncClient(Routes, Awaiting):
 
     async def download_file(self, conv: str, file: str, *, start: int = 0) -> AsyncIterator[bytes]:
         """Streams a file from the offset `start`. It raises `TransportError` if the download breaks off; continue with `start`."""
-        attempts = Attempts(download_call(await self.get_file(conv, file), start), self._http, self._timeout, self._retries)
-        response = await self._open(attempts, follow_redirects=True)
-        try:
-            check_range(response, start)
-            async for chunk in response.aiter_bytes():
+        async with aclosing(self._download(download_call(await self.get_file(conv, file), start), start)) as chunks:
+            async for chunk in chunks:
                 yield chunk
-        except httpx.RequestError as cause:
-            raise attempts.error(cause) from cause
-        finally:
-            await response.aclose()
+
+    def download_report_file(self, report: str, file: str) -> AsyncIterator[bytes]:
+        """Streams one of a report's `files`, even if the message has been deleted. It raises `TransportError` if that breaks off."""
+        return self._download(report_file_call(report, file))
 
     async def aclose(self) -> None:
         await self._http.aclose()
@@ -171,6 +236,18 @@ class AsyncClient(Routes, Awaiting):
                 return attempts.result(await self._http.send(attempts.request))
             except (ChatcellsError, httpx.RequestError) as cause:
                 await anyio.sleep(attempts.pause_after(cause))
+
+    async def _download(self, call: Call[None], start: int = 0) -> AsyncGenerator[bytes]:
+        attempts = Attempts(call, self._http, self._timeout, self._retries)
+        response = await self._open(attempts, follow_redirects=True)
+        try:
+            check_range(response, start)
+            async for chunk in response.aiter_bytes():
+                yield chunk
+        except httpx.RequestError as cause:
+            raise attempts.error(cause) from cause
+        finally:
+            await response.aclose()
 
     async def _open(self, attempts: Attempts, *, follow_redirects: bool = False) -> httpx.Response:
         while True:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from typing import Any, Protocol, cast
 
 from .errors import VerificationError
-from .models import Event, HookRequest, Verdict
+from .models import Event, HookRequest, Push, Verdict
 
 PREFIX = "whsec_"
 
@@ -62,13 +62,14 @@ class Verifier:
         return value
 
 
-def allow() -> Verdict:
-    return {"action": "allow"}
+def allow(*, push: Push | None = None) -> Verdict:
+    """Lets the command proceed. `push` suppresses or overrides the notification of a `send`."""
+    return {"action": "allow"} if push is None else {"action": "allow", "push": push}
 
 
-def replace(body: Any) -> Verdict:
+def replace(body: Any, *, push: Push | None = None) -> Verdict:
     """Stores and delivers this body in place of the sender's. It applies only to `send` and `edit`."""
-    return {"action": "replace", "body": body}
+    return {**allow(push=push), "action": "replace", "body": body}
 
 
 def reject(reason: str | None = None) -> Verdict:

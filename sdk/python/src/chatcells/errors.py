@@ -62,6 +62,11 @@ class Conflict(ApiError):
         """The conversation's newest `cseq`, after a refused import."""
         return self.problem.get("head")
 
+    @property
+    def at(self) -> int | None:
+        """The bytes of a stream that the server has, after a delta that would leave a gap. `None` if the stream has ended."""
+        return self.problem.get("at")
+
 
 class TooLarge(ApiError):
     """413: a size limit was exceeded."""

@@ -5,13 +5,52 @@ from typing import Any, Literal, NotRequired, TypedDict
 Kind = Literal["direct", "group"]
 Role = Literal["owner", "admin", "member"]
 MemberOp = Literal["add", "remove", "leave", "role"]
+ReportReason = Literal["spam", "abuse", "other"]
+ReportState = Literal["open", "resolved"]
 
 # `from` and `with` are keywords, so these keys need the functional syntax.
 _From = TypedDict("_From", {"from": str})
 _With = TypedDict("_With", {"with": str}, total=False)
 
 
+class Rules(TypedDict):
+    """What clients may do. The first value of each is its default. Only `slow_ms` applies to a direct conversation."""
+
+    send: Literal["member", "admin"]
+    add: Literal["admin", "member", "nobody"]
+    leave: bool
+    members: Literal["member", "admin"]
+    history: Literal["join", "all"]
+    join: Literal["invited", "open"]
+    slow_ms: int
+
+
+class RuleChanges(TypedDict, total=False):
+    """The `Rules` to set. The others keep their values."""
+
+    send: Literal["member", "admin"]
+    add: Literal["admin", "member", "nobody"]
+    leave: bool
+    members: Literal["member", "admin"]
+    history: Literal["join", "all"]
+    join: Literal["invited", "open"]
+    slow_ms: int
+
+
+class PushOverride(TypedDict, total=False):
+    """For devices that asked for text. `title` has up to 128 characters, and `body` and the JSON of `data` up to 1,024 bytes each."""
+
+    title: str
+    body: str
+    data: Any
+
+
+Push = PushOverride | Literal[False]
+
+
 class Message(_From):
+    """Beyond 256 reactions, `reacts` has the first 256, and `counts` the total of each key."""
+
     conv: str
     cseq: int
     ts: int
@@ -25,6 +64,9 @@ class Message(_From):
     reacts: NotRequired[dict[str, list[str]]]
     exp: NotRequired[int]
     replies: NotRequired[int]
+    streaming: NotRequired[bool]
+    meta: NotRequired[Any]
+    counts: NotRequired[dict[str, int]]
 
 
 class _Notice(TypedDict):
@@ -112,6 +154,12 @@ class Sent(TypedDict):
     dup: NotRequired[bool]
 
 
+class Streamed(TypedDict):
+    """`at` is the number of bytes that the server has."""
+
+    at: int
+
+
 class Created(TypedDict):
     conv: str
 
@@ -125,6 +173,8 @@ class Pins(TypedDict):
 
 
 class Conversation(TypedDict):
+    """`rules` is absent while all of them have their defaults."""
+
     conv: str
     kind: Kind
     head: int
@@ -138,6 +188,7 @@ class Conversation(TypedDict):
     users: NotRequired[list[str]]
     ttl_ms: NotRequired[int]
     tags: NotRequired[list[str]]
+    rules: NotRequired[Rules]
 
 
 class FoundPage(TypedDict):
@@ -171,7 +222,7 @@ class ReceiptPage(TypedDict):
 
 
 class UserConversation(_With):
-    """A conversation as one user sees it."""
+    """A conversation as one user sees it. A direct one with a `key` has `other` in place of `with`."""
 
     conv: str
     kind: Kind
@@ -179,6 +230,7 @@ class UserConversation(_With):
     read: int
     unread: int
     last: list[Message]
+    other: NotRequired[str]
     name: NotRequired[str]
     data: NotRequired[Any]
     members: NotRequired[int]
@@ -195,6 +247,7 @@ class UserConversation(_With):
     silenced: NotRequired[bool]
     key: NotRequired[str]
     tags: NotRequired[list[str]]
+    rules: NotRequired[Rules]
     eseq: NotRequired[int]
 
 
@@ -211,12 +264,19 @@ class BlockPage(TypedDict):
     next: str | None
 
 
-class Profile(TypedDict):
+class NewProfile(TypedDict):
     user: str
-    rev: int
     name: NotRequired[str]
     avatar: NotRequired[str]
     data: NotRequired[Any]
+
+
+class Profile(NewProfile):
+    rev: int
+
+
+class Profiles(TypedDict):
+    profiles: list[Profile]
 
 
 class Unread(TypedDict):
@@ -236,6 +296,65 @@ class Erasure(TypedDict):
     state: Literal["none", "running", "done"]
 
 
+class Ban(TypedDict):
+    user: str
+    until: NotRequired[int]
+
+
+class BanPage(TypedDict):
+    bans: list[Ban]
+    next: str | None
+
+
+class ReportFile(TypedDict):
+    file: str
+    name: str
+    size: int
+    type: str
+
+
+class Report(TypedDict):
+    """`msg` and `files` are the message as it was when the user `by` reported it."""
+
+    id: str
+    conv: str
+    cseq: int
+    by: str
+    reason: ReportReason
+    ts: int
+    state: ReportState
+    msg: Message
+    comment: NotRequired[str]
+    note: NotRequired[str]
+    files: NotRequired[list[ReportFile]]
+
+
+class ReportPage(TypedDict):
+    reports: list[Report]
+    next: str | None
+
+
+class CellLoad(TypedDict):
+    """`share` is the cell's part of the key space, from 0 to 1, and `rate` its mailbox entries per second."""
+
+    share: float
+    sessions: int
+    rate: float
+    used_bytes: NotRequired[int]
+    total_bytes: NotRequired[int]
+
+
+class Cell(TypedDict):
+    """`load` is absent if the cell's leader did not answer."""
+
+    cell: str
+    load: NotRequired[CellLoad]
+
+
+class Cells(TypedDict):
+    cells: list[Cell]
+
+
 class EventData(TypedDict):
     """The event's type decides which optional keys are present."""
 
@@ -248,7 +367,10 @@ class EventData(TypedDict):
     user: NotRequired[str]
     by: NotRequired[str]
     reason: NotRequired[str]
+    report: NotRequired[str]
     key: NotRequired[str]
+    tags: NotRequired[list[str]]
+    rules: NotRequired[Rules]
     on: NotRequired[bool]
     name: NotRequired[str]
     data: NotRequired[Any]
@@ -305,11 +427,22 @@ class Imported(TypedDict):
     dup: NotRequired[bool]
 
 
-class HookRequest(_From):
-    """A command that awaits the before-send hook. `send` and `edit` have `body`; `mk` and `add` have `users`."""
+class HookConversation(TypedDict):
+    key: str | None
+    tags: list[str]
+    data: Any
 
-    type: Literal["send", "edit", "mk", "add"]
-    mid: str
+
+class HookRequest(_From):
+    """A command that awaits the before-send hook. Every type except `mk` has `conv` and `conversation`.
+
+    `send` and `edit` have `body`, and `mk` and `add` have `users`. The other types arrive only if `beforeSend.types` lists them:
+    `react` has `cseq` and `key`, `rename` has `name`, `upload` has `name` and `size`, and `signal` has `data`.
+    """
+
+    type: Literal["send", "edit", "mk", "add", "react", "rename", "upload", "signal", "join"]
+    mid: NotRequired[str]
+    conversation: NotRequired[HookConversation]
     conv: NotRequired[str]
     kind: NotRequired[Kind]
     users: NotRequired[list[str]]
@@ -318,6 +451,9 @@ class HookRequest(_From):
     files: NotRequired[list[str]]
     body: NotRequired[Any]
     name: NotRequired[str]
+    key: NotRequired[str]
+    size: NotRequired[int]
+    data: NotRequired[Any]
 
 
 class Verdict(TypedDict):
@@ -326,3 +462,4 @@ class Verdict(TypedDict):
     action: Literal["allow", "replace", "reject"]
     body: NotRequired[Any]
     reason: NotRequired[str]
+    push: NotRequired[Push]
