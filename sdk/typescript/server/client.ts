@@ -4,6 +4,7 @@ import { upload } from "./files.ts";
 import { type Call, Http, type ServerOptions } from "./http.ts";
 import type * as m from "./models.ts";
 import type { CallOptions, WriteOptions } from "./models.ts";
+import { MessageStream, placeholder } from "./stream.ts";
 
 const PAGE_LEN_MAX = 100;
 const PULL_WAIT_MAX_MS = 25_000;
@@ -24,9 +25,9 @@ export class ServerClient {
 
   // Conversations
 
-  /** Opens the direct conversation of two users without a message. */
-  openDirect(user: string, other: string, options?: CallOptions): Promise<{ conv: string }> {
-    return this.#call("POST", ["directs"], { users: [user, other] }, options);
+  /** Opens a direct conversation without a message. Each `key` gives the two users a separate one. A repeat changes nothing. */
+  openDirect(user: string, other: string, { signal, key, data, tags, rules }: m.NewDirect & CallOptions = {}): Promise<{ conv: string }> {
+    return this.#call("POST", ["directs"], { users: [user, other], key, data, tags, rules }, { signal });
   }
 
   createGroup(group: m.NewGroup, options?: WriteOptions): Promise<{ conv: string }> {
@@ -51,14 +52,19 @@ export class ServerClient {
     for await (const { convs } of pages((page) => this.findConversations({ ...filter, ...page }, options))) yield* convs;
   }
 
-  /** Changes the fields that you pass. `data: null` removes the data, and `tags` replaces all tags. */
-  async updateGroup(conv: string, fields: { name?: string; data?: unknown; tags?: readonly string[] }, options?: WriteOptions): Promise<void> {
+  /** Changes the fields and rules that you pass. `data: null` removes the data, and `tags` replaces all. Only a group has a `name`. */
+  async updateConversation(conv: string, fields: m.ConversationFields & { name?: string }, options?: WriteOptions): Promise<void> {
     await this.#once("PATCH", ["conversations", conv], fields, options);
+  }
+
+  /** Another name for `updateConversation`. */
+  updateGroup(conv: string, fields: m.ConversationFields & { name?: string }, options?: WriteOptions): Promise<void> {
+    return this.updateConversation(conv, fields, options);
   }
 
   /** Replaces all tags of a group or a direct conversation. Its members can see them. */
   setTags(conv: string, tags: readonly string[], options?: WriteOptions): Promise<void> {
-    return this.updateGroup(conv, { tags }, options);
+    return this.updateConversation(conv, { tags }, options);
   }
 
   /** Removes all members and messages. The group's key stays taken. */
@@ -91,15 +97,31 @@ export class ServerClient {
     return this.#changeMembers(conv, { op: "leave", users: [user] }, options);
   }
 
-  /** Replaces both restrictions. They apply to clients, not to the backend. */
-  async setRestrictions(conv: string, restrictions: { frozen?: boolean; silenced?: readonly string[] }, options?: CallOptions): Promise<void> {
-    await this.#call("PUT", ["conversations", conv, "restrictions"], restrictions, options);
-  }
-
   // Messages
 
   send(message: m.NewMessage, options?: WriteOptions): Promise<m.Sent> {
     return this.#once("POST", ["messages"], message, options);
+  }
+
+  /** Sends a placeholder, whose `text` the result writes piece by piece. `signal` applies to its writes too. */
+  async openStream({ body: given, ...fields }: m.NewStream, options?: WriteOptions): Promise<MessageStream> {
+    const body = placeholder(given);
+    return new MessageStream(this, await this.send({ ...fields, body, stream: true }, options), body, options?.signal);
+  }
+
+  /** Adds to a streaming message, after `at` bytes of UTF-8. A gap throws a `Conflict` whose `problem` has the expected `at`. */
+  sendDelta(conv: string, cseq: number, delta: { at: number; text: string }, options?: CallOptions): Promise<{ at: number }> {
+    return this.#call("POST", message(conv, cseq, "deltas"), delta, options);
+  }
+
+  /** Annotates a message without editing it. `null` removes the annotation. Another revision than `rev` throws a `Conflict`. */
+  setMeta(conv: string, cseq: number, meta: unknown, { rev, signal }: CallOptions & { rev?: number } = {}): Promise<{ rev: number }> {
+    return this.#call("PUT", message(conv, cseq, "meta"), { meta, rev }, { signal });
+  }
+
+  /** Sends data to the connected members and viewers, without storing it. A retry can deliver it twice. */
+  async sendSignal(conv: string, from: string, data: unknown, options?: CallOptions): Promise<void> {
+    await this.#call("POST", ["conversations", conv, "signals"], { from, data }, options);
   }
 
   /** Returns one page in ascending order. */
@@ -228,6 +250,16 @@ export class ServerClient {
     return this.#get(["users", user, "profile"], undefined, options);
   }
 
+  /** Like `setProfile`, for 1 to 100 users. The result has the same order. */
+  setProfiles(profiles: readonly m.NewProfile[], options?: CallOptions): Promise<{ profiles: m.Profile[] }> {
+    return this.#call("PUT", ["profiles"], { profiles }, options);
+  }
+
+  /** Returns the profiles of 1 to 100 users, in the same order. */
+  getProfiles(users: readonly string[], options?: CallOptions): Promise<{ profiles: m.Profile[] }> {
+    return this.#get(["profiles"], { user: users }, options);
+  }
+
   /** Returns one page of the user's conversations that match all filters. */
   listConversations(user: string, query?: m.ListFilters & m.PageQuery, options?: CallOptions): Promise<m.ConversationPage> {
     return this.#get(["users", user, "conversations"], query, options);
@@ -259,15 +291,6 @@ export class ServerClient {
     return this.#call("POST", ["users", user, "revocations"], request, options);
   }
 
-  /** Ends the user's connections and refuses new ones, until this time in Unix milliseconds or indefinitely. */
-  async ban(user: string, request: { until?: number } = {}, options?: CallOptions): Promise<void> {
-    await this.#call("PUT", ["users", user, "ban"], request, options);
-  }
-
-  async unban(user: string, options?: CallOptions): Promise<void> {
-    await this.#call("DELETE", ["users", user, "ban"], undefined, options);
-  }
-
   /** Streams the records of a user's export. It throws a `TransportError` if the export breaks off; start again in that case. */
   exportUser(user: string, options?: CallOptions): AsyncGenerator<Record<string, unknown>, void> {
     return this.#http.lines({ method: "GET", path: ["users", user, "export"], signal: options?.signal });
@@ -280,6 +303,66 @@ export class ServerClient {
 
   getErasure(user: string, options?: CallOptions): Promise<m.Erasure> {
     return this.#get(["users", user, "erasure"], undefined, options);
+  }
+
+  // Moderation
+
+  /** Replaces both restrictions. They apply to clients, not to the backend. */
+  async setRestrictions(conv: string, restrictions: { frozen?: boolean; silenced?: readonly string[] }, options?: CallOptions): Promise<void> {
+    await this.#call("PUT", ["conversations", conv, "restrictions"], restrictions, options);
+  }
+
+  /** Silences one user, until this time in Unix milliseconds or indefinitely. `setRestrictions` does not change it. */
+  async silence(conv: string, user: string, request: { until?: number } = {}, options?: CallOptions): Promise<void> {
+    await this.#call("PUT", ["conversations", conv, "silenced", user], request, options);
+  }
+
+  async unsilence(conv: string, user: string, options?: CallOptions): Promise<void> {
+    await this.#call("DELETE", ["conversations", conv, "silenced", user], undefined, options);
+  }
+
+  /** Ends the user's connections and refuses new ones, until this time in Unix milliseconds or indefinitely. */
+  async ban(user: string, request: { until?: number } = {}, options?: CallOptions): Promise<void> {
+    await this.#call("PUT", ["users", user, "ban"], request, options);
+  }
+
+  async unban(user: string, options?: CallOptions): Promise<void> {
+    await this.#call("DELETE", ["users", user, "ban"], undefined, options);
+  }
+
+  /** Returns one page of the bans, in no order. A page can be empty and still have a `next`. */
+  listBans(query?: m.PageQuery, options?: CallOptions): Promise<{ bans: m.Ban[]; next: string | null }> {
+    return this.#get(["bans"], query, options);
+  }
+
+  async *iterBans(options?: CallOptions): AsyncGenerator<m.Ban, void> {
+    for await (const { bans } of pages((page) => this.listBans(page, options))) yield* bans;
+  }
+
+  /** Returns one page of the reports, in no order. A page can be empty and still have a `next`. */
+  listReports(query?: m.ReportFilter & m.PageQuery, options?: CallOptions): Promise<{ reports: m.Report[]; next: string | null }> {
+    return this.#get(["reports"], query, options);
+  }
+
+  async *iterReports(filter?: m.ReportFilter, options?: CallOptions): AsyncGenerator<m.Report, void> {
+    for await (const { reports } of pages((page) => this.listReports({ ...filter, ...page }, options))) yield* reports;
+  }
+
+  /** Closes the report with this `id`. Its evidence is removed 30 days later. */
+  async resolveReport(report: string, request: { note?: string } = {}, options?: CallOptions): Promise<void> {
+    await this.#call("POST", ["reports", report, "resolution"], request, options);
+  }
+
+  /** Streams one of a report's `files`, even if the message has been deleted. It throws a `TransportError` if that breaks off. */
+  downloadReportFile(report: string, file: string, options?: CallOptions): AsyncGenerator<Uint8Array, void> {
+    return this.#http.bytes({ method: "GET", path: ["reports", report, "files", file], start: 0, signal: options?.signal });
+  }
+
+  // Cells
+
+  /** Returns the load and fullness of each cell. */
+  listCells(options?: CallOptions): Promise<{ cells: m.Cell[] }> {
+    return this.#get(["cells"], undefined, options);
   }
 
   // Events

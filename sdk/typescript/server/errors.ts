@@ -25,6 +25,8 @@ export interface Problem {
   readonly temp?: boolean;
   /** The conversation's newest `cseq`, after a refused import. */
   readonly head?: number;
+  /** The bytes of a stream that the server has, after a delta that would leave a gap. Absent if the stream has ended. */
+  readonly at?: number;
 }
 
 /** An error response. */

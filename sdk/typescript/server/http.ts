@@ -46,6 +46,7 @@ export interface Call {
   readonly method: string;
   /** The segments after `/v1`, not yet encoded. Or a signed path and query from the server, which does not get the API key. */
   readonly path: readonly (string | number)[] | string;
+  /** An array repeats its parameter. */
   readonly query?: object | undefined;
   readonly body?: object | undefined;
   /** Bytes in place of a JSON `body`. */
@@ -147,7 +148,7 @@ export class Http {
   #options({ method, path, query = {}, body, upload, start, idempotencyKey, signal, waitMs = 0 }: Call): http.RequestOptions {
     if (idempotencyKey !== undefined && !VISIBLE_ASCII.test(idempotencyKey)) throw new TypeError("idempotencyKey must be 1 to 255 visible ASCII characters");
     if (typeof path === "string" && !/^\/[!-~]*$/.test(path)) throw new TypeError("url must be the path and query that the server returned");
-    const parameters = Object.entries(query).flatMap(([name, value]) => (value == null ? [] : [`${name}=${encodeURIComponent(value)}`]));
+    const parameters = Object.entries(query).flatMap(([name, value]) => [value ?? []].flat().map((one) => `${name}=${encodeURIComponent(one)}`));
     return {
       method,
       path: `${this.#base.pathname.replace(/\/$/, "")}${encoded(path)}${parameters.length ? "?" : ""}${parameters.join("&")}`,
@@ -165,7 +166,9 @@ export class Http {
 
   #follow(redirect: http.IncomingMessage, options: http.RequestOptions): Promise<http.IncomingMessage> {
     const url = new URL(redirect.resume().headers.location ?? "", this.#base);
-    return this.#request(url, { ...options, path: url.pathname + url.search }, undefined);
+    // The address has its own signature, and the file store must not learn the API key.
+    const { Authorization: _, ...headers } = options.headers as http.OutgoingHttpHeaders;
+    return this.#request(url, { ...options, headers, path: url.pathname + url.search }, undefined);
   }
 
   #request(url: URL, options: http.RequestOptions, body: Buffer | Upload | undefined): Promise<http.IncomingMessage> {

@@ -3,5 +3,6 @@ export { ServerClient } from "./client.ts";
 export * from "./errors.ts";
 export type { ServerOptions } from "./http.ts";
 export type * from "./models.ts";
+export type { MessageStream } from "./stream.ts";
 export { signToken, type TokenOptions } from "./tokens.ts";
 export { type RequestHeaders, Verifier } from "./webhooks.ts";

@@ -3,6 +3,24 @@
 export type Kind = "direct" | "group";
 export type Role = "owner" | "admin" | "member";
 export type MemberOp = "add" | "remove" | "leave" | "role";
+export type ReportReason = "spam" | "abuse" | "other";
+export type ReportState = "open" | "resolved";
+
+/** What clients may do. The first value of each is its default. Only `slow_ms` applies to a direct conversation. */
+export interface Rules {
+  send: "member" | "admin";
+  add: "admin" | "member" | "nobody";
+  leave: boolean;
+  /** Who may list members and receipts. */
+  members: "member" | "admin";
+  history: "join" | "all";
+  join: "invited" | "open";
+  /** The least time between two messages of a `member`, up to an hour. */
+  slow_ms: number;
+}
+
+/** `false` suppresses a message's notification. Overrides reach devices that asked for text: 128 characters of `title`, 1,024 bytes of the others. */
+export type Push = false | { title?: string; body?: string; data?: unknown };
 
 export interface Message {
   conv: string;
@@ -20,6 +38,11 @@ export interface Message {
   exp?: number;
   /** The replies that are not deleted or expired. Absent if 0, and in events and `last`. */
   replies?: number;
+  /** The body is a placeholder, whose `text` arrives in deltas. */
+  streaming?: true;
+  meta?: unknown;
+  /** The total of each key, beyond 256 reactions. `reacts` then has the first 256. */
+  counts?: Record<string, number>;
 }
 
 /** A change that followed the message `after`. `eseq` identifies it within its conversation. Later releases add kinds. */
@@ -38,6 +61,14 @@ export interface NewMessage {
   system?: boolean;
   /** Up to 10 uploaded files. Recipients learn of them from the body, by convention `files: [{ id, name }]`. */
   files?: readonly string[];
+  push?: Push;
+  /** Stores a placeholder for `sendDelta`, as `openStream` does. */
+  stream?: boolean;
+}
+
+export interface NewStream extends Omit<NewMessage, "body" | "stream"> {
+  /** The placeholder, whose `text` the stream replaces. */
+  body?: Record<string, unknown>;
 }
 
 export interface NewFile {
@@ -129,16 +160,27 @@ export interface MessagePage {
   notices?: Notice[];
 }
 
-export interface NewGroup {
+/** What the backend attaches to a conversation of either kind. Members can see all of it, and the key. */
+export interface ConversationFields {
+  data?: unknown;
+  /** Up to 16, of 1 to 64 bytes. */
+  tags?: readonly string[];
+  /** The rules that you omit keep their values. */
+  rules?: Partial<Rules>;
+}
+
+export interface NewDirect extends ConversationFields {
+  /** Each key gives the two users a separate conversation, which you address by its `conv`. */
+  key?: string;
+}
+
+export interface NewGroup extends ConversationFields {
   name: string;
   users: readonly string[];
   owner?: string;
   /** Your own name for the group: the same key and arguments return the same group. */
   key?: string;
-  data?: unknown;
   history?: "join" | "all";
-  /** Up to 16, of 1 to 64 bytes. Members can see them, and the key. */
-  tags?: readonly string[];
 }
 
 export interface Conversation {
@@ -155,6 +197,8 @@ export interface Conversation {
   users?: string[];
   ttl_ms?: number;
   tags?: string[];
+  /** Absent while all of them have their defaults. */
+  rules?: Rules;
 }
 
 /** A conversation as one user sees it. */
@@ -166,6 +210,8 @@ export interface UserConversation {
   unread: number;
   last: Message[];
   with?: string;
+  /** In place of `with`, in a direct conversation with a `key`. */
+  other?: string;
   name?: string;
   data?: unknown;
   members?: number;
@@ -183,6 +229,7 @@ export interface UserConversation {
   silenced?: true;
   key?: string;
   tags?: string[];
+  rules?: Rules;
   eseq?: number;
 }
 
@@ -227,13 +274,47 @@ export interface ProfileFields {
   data?: unknown;
 }
 
-export interface Profile extends ProfileFields {
+export interface NewProfile extends ProfileFields {
   user: string;
+}
+
+export interface Profile extends NewProfile {
   rev: number;
 }
 
 export interface Erasure {
   state: "none" | "running" | "done";
+}
+
+export interface Ban {
+  user: string;
+  until?: number;
+}
+
+export interface Report {
+  id: string;
+  conv: string;
+  cseq: number;
+  by: string;
+  reason: ReportReason;
+  comment?: string;
+  ts: number;
+  state: ReportState;
+  note?: string;
+  /** The message as it was when it was reported. */
+  msg: Message;
+  files?: { file: string; name: string; size: number; type: string }[];
+}
+
+export interface ReportFilter {
+  /** The default is `open`. */
+  state?: ReportState;
+}
+
+export interface Cell {
+  cell: string;
+  /** Absent if the cell's leader did not answer. `share` is its part of the key space, and `rate` its mailbox entries per second. */
+  load?: { share: number; sessions: number; rate: number; used_bytes?: number; total_bytes?: number };
 }
 
 interface EventOf<Type extends string, Data> {
@@ -249,11 +330,12 @@ interface EventOf<Type extends string, Data> {
 /** A CloudEvent. Later releases add types: ignore those that you do not know. */
 export type ChatEvent =
   | EventOf<"message.created" | "message.updated", { msg: Message }>
-  | EventOf<"message.reported", { cseq: number; by: string; reason: "spam" | "abuse" | "other" }>
+  | EventOf<"message.reported", { cseq: number; by: string; reason: ReportReason; report?: string }>
   | EventOf<"reaction.changed", { cseq: number; user: string; key: string; on: boolean }>
   | EventOf<"pin.changed", { cseq: number; on: boolean; by?: string }>
   | EventOf<"group.created", { name: string; users: string[]; key?: string }>
   | EventOf<"group.updated", { name: string; data?: unknown }>
+  | EventOf<"conversation.updated", { key?: string; name?: string; data?: unknown; tags: string[]; rules: Rules }>
   | EventOf<"member.changed", { user: string; op: MemberOp; role?: Role; by: string; ts: number }>
   | EventOf<"timer.changed", { ttl_ms: number; by: string; ts: number }>
   | EventOf<"group.deleted" | "conversation.trimmed" | `future:${string}`, unknown>;
@@ -283,13 +365,26 @@ export interface ImportMessage {
 /** 1 to 256 messages, numbered from `after` + 1, for a group or for the direct conversation of two users. */
 export type ImportBatch = ({ conv: string } | { users: readonly [string, string] }) & { after: number; msgs: readonly ImportMessage[] };
 
-/** A command that awaits the before-send hook. */
-export type HookRequest =
-  | { type: "send" | "edit"; conv: string; kind: Kind; users?: string[]; from: string; mid: string; cseq?: number; re?: number; files?: string[]; body: unknown }
-  | { type: "mk" | "add"; conv?: string; from: string; mid: string; name?: string; users: string[] };
+export interface HookConversation {
+  key: string | null;
+  tags: string[];
+  data: unknown;
+}
 
-/** The before-send hook's response. `replace` applies only to `send` and `edit`. */
-export type Verdict = { action: "allow" } | { action: "replace"; body: unknown } | { action: "reject"; reason?: string };
+type HookCall<Type extends string, Fields = unknown> = { type: Type; conv: string; conversation: HookConversation; from: string } & Fields;
+
+/** A command that awaits the before-send hook. The types after `add` arrive only if `beforeSend.types` lists them. */
+export type HookRequest =
+  | HookCall<"send" | "edit", { kind: Kind; users?: string[]; mid: string; cseq?: number; re?: number; files?: string[]; body: unknown }>
+  | { type: "mk" | "add"; conv?: string; conversation?: HookConversation; from: string; mid: string; name?: string; users: string[] }
+  | HookCall<"react", { mid?: string; cseq: number; key: string }>
+  | HookCall<"rename", { mid?: string; name: string }>
+  | HookCall<"upload", { mid?: string; name: string; size: number }>
+  | HookCall<"signal", { mid?: string; data: unknown }>
+  | HookCall<"join", { mid?: string }>;
+
+/** The before-send hook's response. `replace` applies only to `send` and `edit`, and `push` only to `send`. */
+export type Verdict = { action: "allow"; push?: Push } | { action: "replace"; body: unknown; push?: Push } | { action: "reject"; reason?: string };
 
 export interface CallOptions {
   /** Ends the call and its retries. */

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { openClient } from "../client/index.ts";
-import { Conflict, type ListFilters, NotFound, type ServerClient, signToken } from "../server/index.ts";
+import { Conflict, type ListFilters, NotFound, type ReportFilter, type Rules, type ServerClient, signToken } from "../server/index.ts";
 import { address, apiUrl, backend, name, skip, tokenKey } from "./cluster.ts";
 import { connect } from "./connect.ts";
 import { until } from "./until.ts";
@@ -141,6 +141,73 @@ async function useSummariesAndReceipts(chat: ServerClient, alice: string, bob: s
   await eventually(() => all(chat.iterBlocks(bob)), [alice]);
 }
 
+async function useKeysAndRules(chat: ServerClient, alice: string, bob: string): Promise<void> {
+  const { conv } = await chat.openDirect(alice, bob, { key: "bicycle", data: { price: 250 }, tags: ["selling"], rules: { slow_ms: 1000 } });
+  assert.deepEqual(await chat.openDirect(bob, alice, { key: "bicycle", data: "ignored" }), { conv });
+  assert.notEqual((await chat.openDirect(alice, bob)).conv, conv);
+  await chat.send({ from: alice, to: { conv }, body: "hi", push: false });
+  const rows = async () => (await all(chat.iterConversations(bob))).map((one) => [one.with, one.other, one.key, one.data, one.rules?.slow_ms]);
+  await eventually(rows, [[undefined, alice, "bicycle", { price: 250 }, 1000]]);
+  await chat.updateConversation(conv, { data: { price: 200 } });
+  const event = (await all(chat.iterEvents(conv))).at(-1);
+  assert.ok(event?.type === "dev.chatcells.conversation.updated");
+  assert.deepEqual([event.data.key, event.data.data, event.data.tags, event.data.rules.slow_ms], ["bicycle", { price: 200 }, ["selling"], 1000]);
+
+  const { conv: room } = await chat.createGroup({ name: "News", users: [], owner: alice, rules: { send: "admin" } });
+  await chat.updateConversation(room, { rules: { join: "open" } });
+  const rules: Rules = { send: "admin", add: "admin", leave: true, members: "member", history: "join", join: "open", slow_ms: 0 };
+  assert.deepEqual((await chat.getConversation(room)).rules, rules);
+}
+
+async function useStreamsAndMeta(chat: ServerClient, alice: string, bob: string): Promise<void> {
+  const stream = await chat.openStream({ from: alice, to: { user: bob } });
+  const { conv, cseq } = stream.sent;
+  await stream.write("See ü.example");
+  await chat.sendSignal(conv, alice, { step: "done" });
+  assert.equal((await chat.getMessage(conv, cseq)).streaming, true);
+  const { rev } = await stream.finish();
+  assert.equal(await chat.sendDelta(conv, cseq, { at: 0, text: "late" }).catch((error) => error instanceof Conflict && error.problem.at), undefined);
+  assert.deepEqual(await chat.setMeta(conv, cseq, { title: "Example" }, { rev }), { rev });
+  await assert.rejects(chat.setMeta(conv, cseq, "stale", { rev: 0 }), Conflict);
+  const { body, meta, streaming } = await chat.getMessage(conv, cseq);
+  assert.deepEqual([body, meta, streaming], [{ text: "See ü.example" }, { title: "Example" }, undefined]);
+  await chat.setMeta(conv, cseq, null);
+  assert.equal((await chat.getMessage(conv, cseq)).meta, undefined);
+}
+
+async function useModeration(chat: ServerClient, alice: string, bob: string): Promise<void> {
+  const { conv, file } = await chat.uploadFile({ from: alice, to: { user: bob }, name: "proof", content: Buffer.from("evidence") });
+  await chat.send({ from: alice, to: { conv }, body: "rude", files: [file] });
+  await asClient(bob, { t: "report", conv, cseq: 1, reason: "abuse", comment: "Look" });
+  await chat.deleteMessage(conv, 1);
+  const reports = async (filter?: ReportFilter) => (await all(chat.iterReports(filter))).filter((report) => report.conv === conv);
+  const [report] = await reports();
+  assert.ok(report);
+  assert.deepEqual([report.by, report.comment, report.msg.body, report.files?.[0]?.name], [bob, "Look", "rude", "proof"]);
+  assert.equal(Buffer.concat(await all(chat.downloadReportFile(report.id, file))).toString(), "evidence");
+  await chat.resolveReport(report.id, { note: "Deleted" });
+  assert.deepEqual([await reports(), (await reports({ state: "resolved" })).map(({ note }) => note)], [[], ["Deleted"]]);
+
+  const silenced = async () => (await all(chat.iterConversations(alice))).map((one) => one.silenced);
+  const later = Date.now() + 600_000;
+  await chat.silence(conv, alice, { until: later });
+  await eventually(silenced, [true]);
+  await chat.unsilence(conv, alice);
+  await eventually(silenced, [undefined]);
+  await chat.ban(alice, { until: later });
+  assert.deepEqual((await all(chat.iterBans())).filter(({ user }) => user === alice), [{ user: alice, until: later }]);
+}
+
+async function useBulkProfilesAndCells(chat: ServerClient): Promise<void> {
+  const profiles = Array.from({ length: 100 }, (_, at) => ({ user: name(" &+,ü"), name: `User ${at}` }));
+  const stored = profiles.map((profile) => ({ ...profile, rev: 1 }));
+  assert.deepEqual(await chat.setProfiles(profiles), { profiles: stored });
+  assert.deepEqual(await chat.getProfiles(profiles.map(({ user }) => user).reverse()), { profiles: stored.reverse() });
+  const { cells } = await chat.listCells();
+  assert.deepEqual(cells.map(({ cell }) => cell), ["c0", "c1"]);
+  assert.ok(Math.abs(cells.reduce((sum, { load }) => sum + (load?.share ?? 0), 0) - 1) < 0.001);
+}
+
 test("the SDK uses every route of the OpenAPI document, with an idempotency key where it takes one", { skip }, async () => {
   const [chat, alice, bob] = [await backend(), name("a/lice"), name("bob")];
   const requests: ClientRequest[] = [];
@@ -152,6 +219,8 @@ test("the SDK uses every route of the OpenAPI document, with an idempotency key 
   await useFilesAndSearch(chat, name("carol"), name("dave"));
   await useTagsAndFilters(chat, name("erin"), name("frank"));
   await useSummariesAndReceipts(chat, name("grace"), name("heidi"));
+  for (const use of [useKeysAndRules, useStreamsAndMeta, useModeration]) await use(chat, name("ivan"), name("judy"));
+  await useBulkProfilesAndCells(chat);
   unsubscribe("http.client.request.start", record);
 
   type Paths = Record<string, Record<string, { parameters?: { name: string }[] }>>;

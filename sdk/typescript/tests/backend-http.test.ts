@@ -112,6 +112,7 @@ test("filters are repeated on every page", async (t) => {
   const cases: [string, (chat: ServerClient) => AsyncIterable<unknown>, string][] = [
     ["convs", (chat) => chat.iterConversations("u", { tag: "a&b", archived: false, signal }), "users/u/conversations?tag=a%26b&archived=false"],
     ["convs", (chat) => chat.iterFindConversations({ tag: "t" }), "conversations?tag=t"],
+    ["reports", (chat) => chat.iterReports({ state: "resolved" }), "reports?state=resolved"],
     ["receipts", (chat) => chat.iterReceipts("c", 7), "conversations/c/receipts?cseq=7"],
   ];
   for (const [field, items, query] of cases) {
@@ -254,6 +255,13 @@ test("a download follows a redirect without the key", async (t) => {
   assert.deepEqual(store.requests.map(({ url, headers }) => [url, headers.range]), [["/object?signed", "bytes=2-"]]);
 });
 
+test("a reported file needs the key, but the file store does not get it", async (t) => {
+  const store = await scripted(t, [reply("hello")]);
+  const { chat, requests } = await scripted(t, [reply("", 307, { Location: `${store.url}/object?signed` })]);
+  assert.equal(await text(chat.downloadReportFile("r", "f")), "hello");
+  assert.deepEqual([...requests, ...store.requests].map(({ headers }) => !!headers.authorization), [true, false]);
+});
+
 test("a download fails if it breaks off or starts elsewhere", async (t) => {
   const cut: Reply = (response) => response.writeHead(200, { "Content-Length": 5 }).write("hel", () => response.destroy());
   const { chat } = await scripted(t, [link, cut, link, reply("hello")]);
@@ -264,4 +272,66 @@ test("a search keeps its filters, and continues after an empty page", async (t) 
   const { chat, requests } = await scripted(t, [reply({ msgs: [], next: "x" }), reply({ msgs: [{ cseq: 1 }], next: null })]);
   assert.deepEqual(await all(chat.iterSearchUser("bob", { q: "a&b", from: "alice" })), [{ cseq: 1 }]);
   assert.equal(requests[1]?.url, "/v1/users/bob/search?q=a%26b&from=alice&cursor=x&limit=100");
+});
+
+const ANSWER = { from: "bot", to: { conv: "c" } };
+const placeholder = reply({ conv: "c", cseq: 7 });
+const accepted = reply({ at: 0 });
+const gap = (at?: number) => problem(409, "conflict", {}, { at });
+
+/** The `at` and `text` of each delta, and the body of each edit. */
+function afterPlaceholder(requests: readonly { body: string }[]): unknown[] {
+  return requests.slice(1).map((request) => JSON.parse(request.body)).map(({ body, at, text }) => body ?? [at, text]);
+}
+
+test("a stream's offsets count bytes, and a gap is filled from the expected one", async (t) => {
+  const { chat, requests } = await scripted(t, [placeholder, accepted, accepted, gap(2), gap(0)]);
+  const message = { ...ANSWER, body: { text: "…", model: "m" }, push: { title: "Done" } };
+  const stream = await chat.openStream(message);
+  for (const piece of ["ü", "", "\ud83d", "\udc4b", "a", "b\ud83d"]) assert.ok(await stream.write(piece));
+  await stream.finish();
+  assert.deepEqual(JSON.parse(requests[0]?.body ?? ""), { ...message, stream: true });
+  assert.deepEqual(afterPlaceholder(requests), [[0, "ü"], [2, "👋"], [6, "a"], [2, "👋a"], [0, "ü👋a"], [7, "b"], { text: "ü👋ab\ufffd", model: "m" }]);
+});
+
+test("pieces that wait for a request share the next one, and the final edit follows them", async (t) => {
+  const later: Promise<unknown>[] = [];
+  const writeMeanwhile: Reply = (response) => {
+    later.push(stream.write("b"), stream.write("c"), stream.finish());
+    accepted(response);
+  };
+  const { chat, requests } = await scripted(t, [placeholder, writeMeanwhile]);
+  const stream = await chat.openStream(ANSWER);
+  await stream.write("a");
+  await Promise.all(later);
+  assert.deepEqual(afterPlaceholder(requests), [[0, "a"], [1, "bc"], { text: "abc" }]);
+});
+
+test("a piece that failed is sent with the next", async (t) => {
+  // A conflict that asks for the same offset would repeat without end.
+  const { chat, requests } = await scripted(t, [placeholder, problem(503, "unavailable"), gap(0)], { retries: 0 });
+  await assert.rejects(chat.openStream({ ...ANSWER, body: "…" as never }), /must be an object/);
+  const stream = await chat.openStream(ANSWER);
+  await assert.rejects(stream.write("a"), Unavailable);
+  await assert.rejects(stream.write("b"), Conflict);
+  await assert.rejects(stream.write(undefined as never), /takes text/);
+  await stream.write("c");
+  await stream.finish("own body");
+  await assert.rejects(stream.write("d"), /finished/);
+  assert.deepEqual(afterPlaceholder(requests), [[0, "a"], [0, "ab"], [0, "abc"], "own body"]);
+});
+
+test("a stream that has ended or was aborted still stores its text", async (t) => {
+  const ended = await scripted(t, [placeholder, gap()]);
+  let stream = await ended.chat.openStream(ANSWER);
+  assert.deepEqual([await stream.write("a"), await stream.write("b")], [false, false]);
+  await stream.finish();
+  assert.deepEqual(afterPlaceholder(ended.requests), [[0, "a"], { text: "ab" }]);
+
+  const [aborted, stop] = [await scripted(t, [placeholder]), new AbortController()];
+  stream = await aborted.chat.openStream(ANSWER, { signal: stop.signal });
+  stop.abort();
+  await assert.rejects(stream.write("a"), { name: "AbortError" });
+  await stream.finish();
+  assert.deepEqual(afterPlaceholder(aborted.requests), [{ text: "a" }]);
 });
