@@ -8,6 +8,7 @@ spec:
   beforeSend:
     url: http://127.0.0.1:8000/check
     signing: {file: signing.key}
+    types: [send, edit, react]
     onFailure: deny
   subscriptions:
     - name: records

@@ -1,8 +1,10 @@
 """The chat backend of a marketplace. docs/guides/backend.md explains how to run it.
 
-marketplace.py order ID BUYER SELLER ITEM   open the order's conversation
-marketplace.py serve [PORT]                 check and record messages
-marketplace.py transcript ID                print the recorded messages
+marketplace.py contact LISTING ITEM BUYER SELLER   open a buyer's chat about a listing
+marketplace.py tab USER buying|selling             print one tab of a user's inbox
+marketplace.py sold LISTING                        inform all buyers of a listing
+marketplace.py serve [PORT]                        check and record messages
+marketplace.py transcript CONV                     print the recorded messages
 """
 
 import json
@@ -10,6 +12,7 @@ import os
 import re
 import sqlite3
 import sys
+from collections.abc import Iterator
 from contextlib import closing
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -22,16 +25,33 @@ PAYMENT_DETAILS = re.compile(r"(?:\d[ -]?){13,19}|\b[A-Z]{2}\d{2}(?: ?[A-Z0-9]){
 REQUEST_LEN_MAX = 1024 * 1024
 
 
-def open_order(chat: chatcells.Client, order: str, buyer: str, seller: str, item: str) -> str:
-    """Calling this again for the same order changes nothing."""
-    conv = chat.create_group(item, [buyer, seller], key=f"order-{order}", data={"order": order})["conv"]
-    chat.send("marketplace", f"Order {order} was placed.", conv=conv, system=True, idempotency_key="order-placed")
+def contact(chat: chatcells.Client, listing: str, item: str, buyer: str, seller: str) -> str:
+    """Calling this again changes nothing. Both users see the same tags, so the tag of a tab names its user."""
+    tags = [f"listing:{listing}", f"buying:{buyer}", f"selling:{seller}"]
+    conv = chat.open_direct(buyer, seller, key=f"listing-{listing}", data={"item": item, "sold": False}, tags=tags)["conv"]
+    # A direct conversation enters its users' lists with its first message.
+    chat.send("marketplace", f"This chat is about listing {listing}.", conv=conv, system=True, push=False, idempotency_key="opened")
     return conv
 
 
+def tab(chat: chatcells.Client, user: str, name: str) -> Iterator[str]:
+    """An app gets the same list from its client library, with the same tag."""
+    for row in chat.iter_conversations(user, tag=f"{name}:{user}"):
+        yield f"{row['data']['item']}{' (sold)' if row['data']['sold'] else ''}, with {row['other']}: {row['unread']} unread"
+
+
+def mark_sold(chat: chatcells.Client, listing: str) -> None:
+    for found in chat.iter_find_conversations(tag=f"listing:{listing}"):
+        chat.update_conversation(found["conv"], data=found["data"] | {"sold": True})
+        chat.send("marketplace", "This item has been sold.", conv=found["conv"], system=True, idempotency_key="sold")
+
+
 def check(command: HookRequest) -> Verdict:
-    if PAYMENT_DETAILS.search(json.dumps(command.get("body"), ensure_ascii=False)):
+    """The `key` of a reaction is text that the other user sees, like a `body`."""
+    if PAYMENT_DETAILS.search(json.dumps([command.get("body"), command.get("key")], ensure_ascii=False)):
         return chatcells.reject("Pay through the marketplace. Do not share payment details.")
+    if command["type"] == "send" and (listing := command["conversation"]["data"]):
+        return chatcells.allow(push={"title": listing["item"][:128]})
     return chatcells.allow()
 
 
@@ -81,15 +101,19 @@ class Handler(BaseHTTPRequestHandler):
 def main() -> None:
     with chatcells.Client(os.environ["CHAT_API"], os.environ["CHAT_API_KEY"]) as chat:
         match sys.argv[1:]:
-            case ["order", order, buyer, seller, item]:
-                print(open_order(chat, order, buyer, seller, item))
+            case ["contact", listing, item, buyer, seller]:
+                print(contact(chat, listing, item, buyer, seller))
+            case ["tab", user, "buying" | "selling" as name]:
+                for line in tab(chat, user, name):
+                    print(line)
+            case ["sold", listing]:
+                mark_sold(chat, listing)
             case ["serve", *port]:
                 Handler.verifier = chatcells.Verifier(Path("signing.key").read_text())
                 server = ThreadingHTTPServer(("127.0.0.1", int(port[0]) if port else 8000), Handler)
                 print(f"listening on port {server.server_port}", flush=True)
                 server.serve_forever()
-            case ["transcript", order]:
-                conv = chat.get_group(f"order-{order}")["conv"]
+            case ["transcript", conv]:
                 for sender, body in database().execute("SELECT sender, body FROM messages WHERE conv = ? ORDER BY cseq", (conv,)):
                     print(f"{sender}: {body}")
             case _:

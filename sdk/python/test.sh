@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Tests the Python SDK and the marketplace example. Arguments go to pytest.
+# Tests the Python SDK and the examples. Arguments go to pytest.
 # PYTHON is an interpreter with requirements-test.txt installed. Without CHATCTL, the tests that need a cluster are skipped.
 set -euo pipefail
 if [ -n "${CHATCTL:-}" ]; then CHATCTL=$(realpath "$CHATCTL"); fi
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 export PYTHONPATH=$PWD/sdk/python/src:$PWD/sdk/python/tests PYTHONDONTWRITEBYTECODE=1
-exec "${PYTHON:-python3}" -m pytest --quiet -p no:cacheprovider --rootdir . sdk/python/tests examples/marketplace/tests "$@"
+exec "${PYTHON:-python3}" -m pytest --quiet -p no:cacheprovider --rootdir . sdk/python/tests examples/*/tests "$@"
