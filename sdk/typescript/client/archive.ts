@@ -1,8 +1,8 @@
 /** The conversations and messages that are known here, in memory and, the newest of them, in the store. */
 import { Blocks } from "./blocks.ts";
 import type { Effects } from "./effects.ts";
-import type { Amendment } from "./frames.ts";
-import { amend, type Placed } from "./messages.ts";
+import type { Amendment, WireMessage } from "./frames.ts";
+import { amend, placed, type Placed } from "./messages.ts";
 import { Notices } from "./notices.ts";
 import { Pins } from "./pins.ts";
 import type { ClientConversation, GroupNotice, MessageState } from "./types.ts";
@@ -41,7 +41,7 @@ export interface Kept extends Omit<ClientConversation, "unread" | "mentions" | "
   readonly ts: number;
 }
 
-/** `user:NAME` for a direct conversation: it has this name also before the server knows it. */
+/** `user:NAME` for a direct conversation without a key: it has this name also before the server knows it. */
 export function nameOf({ id, with: user }: Pick<Kept, "id" | "with">): string {
   return user ? `user:${user}` : id;
 }
@@ -91,7 +91,10 @@ export class Archive {
     this.#effects = effects;
     this.pins = new Pins(effects, (id, cseq) => this.isGone(id, cseq));
     this.notices = new Notices(effects, (id) => this.#touchSummary(id));
-    this.blocks = new Blocks(effects, (name) => this.#touchSummary(name));
+    this.blocks = new Blocks(effects, (user) => {
+      this.#touchSummary(`user:${user}`);
+      for (const conv of this.#convs.values()) if (conv.other === user) this.#mark(conv);
+    });
     const lists = new Map<string, Placed[]>();
     for (const [key, value] of entries) {
       const [kind, id = ""] = key.split("/");
@@ -224,7 +227,7 @@ export class Archive {
   /** Applies changes to messages of one conversation, which need not be loaded. */
   amend(id: string, changes: readonly Amendment[]): void {
     for (const { k, cseq } of changes) {
-      if (k !== "react") this.recount(id, cseq);
+      if (k !== "react" && k !== "meta") this.recount(id, cseq);
       if (k === "del" || k === "hide") this.repliesChanged(id, this.message(id, cseq)?.re);
     }
     this.setList(id, changes.reduce(amend, this.list(id)));
@@ -297,9 +300,14 @@ export class Archive {
     this.touchAll();
   }
 
+  /** Converts a message, whose conversation need not be listed. */
+  read(conv: Kept | undefined, wire: WireMessage): Placed {
+    return placed(wire, conv ? this.state(conv, wire.from, wire.cseq) : "sent", this.ahead);
+  }
+
   /** How far a message of this conversation has got. */
   state(conv: Kept, from: string, cseq: number): MessageState {
-    if (from !== this.user || conv.with === this.user) return "sent";
+    if (from !== this.user || (conv.with ?? conv.other) === this.user) return "sent";
     return cseq <= conv.theirs.read ? "read" : cseq <= conv.theirs.dlvd ? "delivered" : "sent";
   }
 

@@ -10,12 +10,11 @@ export class Blocks {
   version = 0;
   isComplete = false;
   readonly #effects: Effects;
-  readonly #changed: (name: string) => void;
+  readonly #changed: (user: string) => void;
   readonly #users = new Set<string>();
   #list: readonly string[] | undefined;
 
-  /** `changed` gets the name of the direct conversation. */
-  constructor(effects: Effects, changed: (name: string) => void) {
+  constructor(effects: Effects, changed: (user: string) => void) {
     this.#effects = effects;
     this.#changed = changed;
   }
@@ -42,7 +41,7 @@ export class Blocks {
     else this.#users.delete(user);
     this.#list = undefined;
     this.#effects.write(`own/${USER}${user}`, on || undefined);
-    this.#changed(USER + user);
+    this.#changed(user);
   }
 
   /** Applies a `block` event. */

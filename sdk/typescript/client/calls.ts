@@ -105,7 +105,7 @@ export function isDisabled(command: Command, { name, retry_ms }: Failure, featur
 function requiredFeature({ t, role, all, marked, notify }: Command): Feature | undefined {
   if ((all ?? marked ?? notify) !== undefined) return "views";
   if (t === "role") return role === "owner" ? "rename" : undefined;
-  return { pin: "pins", pins: "pins", rename: "rename", clear: "clear", profiles: "profiles", report: "reports", upload: "files", download: "files", search: "search" }[t];
+  return { join: "apps", view: "apps", pin: "pins", pins: "pins", rename: "rename", clear: "clear", profiles: "profiles", report: "reports", upload: "files", download: "files", search: "search" }[t];
 }
 
 export function refusal(failure: Pick<Failure, "code" | "name" | "temp" | "msg">): Refusal {

@@ -4,7 +4,7 @@ import { encodeBody } from "./encode.ts";
 import type { ChatClient, WriteOptions } from "./types.ts";
 import { OWN } from "./writes.ts";
 
-type Name = "addMembers" | "removeMembers" | "leave" | "changeRole" | "rename" | "setTimer" | "edit" | "delete" | "react" | "pin" | "hide" | "clear" | "report" | "mute" | "setArchived" | "markUnread" | "setNotify" | "markAllRead" | "block" | "showPresence";
+type Name = "addMembers" | "removeMembers" | "join" | "leave" | "changeRole" | "rename" | "setTimer" | "edit" | "delete" | "react" | "pin" | "hide" | "clear" | "report" | "mute" | "setArchived" | "markUnread" | "setNotify" | "markAllRead" | "block" | "showPresence";
 
 export type ChangeCalls = Pick<ChatClient, Name>;
 
@@ -16,6 +16,7 @@ export function changeCalls(enqueue: Enqueue): ChangeCalls {
   return {
     addMembers: (conv, users, options) => inside(conv, { t: "add", users }, options),
     removeMembers: (conv, users, options) => inside(conv, { t: "remove", users }, options),
+    join: (conv, options) => inside(conv, { t: "join" }, options),
     leave: (conv, options) => inside(conv, { t: "leave" }, options),
     changeRole: (conv, user, role, options) => inside(conv, { t: "role", user, role }, options),
     rename: (conv, name, options) => inside(conv, { t: "rename", name }, options),
@@ -26,7 +27,7 @@ export function changeCalls(enqueue: Enqueue): ChangeCalls {
     pin: (conv, cseq, on, options) => inside(conv, { t: "pin", cseq, on }, options),
     hide: (conv, cseq, options) => inside(conv, { t: "hide", cseq }, options),
     clear: async (conv, upto, options) => (upto === 0 ? undefined : inside(conv, { t: "clear", upto }, options)),
-    report: (conv, cseq, reason, options) => inside(conv, { t: "report", cseq, reason }, options),
+    report: (conv, cseq, reason, options) => inside(conv, { t: "report", cseq, reason, comment: options?.comment }, options),
     mute: (conv, until, options) => inside(conv, { t: "set", mute_until: until }, options),
     setArchived: (conv, on, options) => inside(conv, { t: "set", archived: on }, options),
     markUnread: (conv, options) => inside(conv, { t: "set", marked: true }, options),

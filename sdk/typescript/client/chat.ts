@@ -4,14 +4,15 @@ import { nameOf } from "./archive.ts";
 import type { Command } from "./calls.ts";
 import { type ChangeCalls, changeCalls } from "./changes.ts";
 import { Driver, type Surroundings } from "./driver.ts";
-import { encodeCommand, encodeMessage } from "./encode.ts";
+import { encodeBody, encodeCommand, encodeMessage } from "./encode.ts";
 import type { Online, OnlineCalls } from "./online.ts";
 import type { Outcome, Receipt } from "./outbox.ts";
 import type { Owner } from "./owner.ts";
 import { SignOut } from "./sign-out.ts";
 import type { Slot } from "./slots.ts";
 import type { State } from "./state.ts";
-import type { Audience, Body, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, PendingChange, Refusal, SendDelay, SendOptions, SignOutOptions, SignOutReason, SignOutResult, StoredMessage, Update, UploadedFile, UploadProgress, WaitOptions, WriteOptions } from "./types.ts";
+import type { Transients } from "./transient.ts";
+import type { Audience, Body, ChatClient, ClientConversation, ClientMessage, Connection, Feature, GroupNotice, Member, PendingChange, SendDelay, SendOptions, SignOutOptions, SignOutReason, SignOutResult, StoredMessage, Update, UploadedFile, UploadProgress, WaitOptions, WriteOptions } from "./types.ts";
 import { timeoutOf, Waits } from "./waits.ts";
 import { type MessageEntry, OWN } from "./writes.ts";
 
@@ -25,7 +26,12 @@ const SIGN_OUT_TIMEOUT_MS = 3000;
 /** A new group is usable without its event; it only does not show yet. */
 const EVENT_TIMEOUT_MS = 5000;
 
-const ONLINE = "loadOlder loadConversation loadConversations findConversations members registerPush pins loadMessage profiles upload download search thread history registerDevice";
+/** The server drops a larger signal without a response. */
+const SIGNAL_LEN_MAX = 1024;
+
+const NOBODY: readonly string[] = [];
+
+const ONLINE = "loadOlder loadConversation loadConversations findConversations members registerPush pins loadMessage profiles upload download search thread history registerDevice viewRoom";
 
 export interface Storage {
   readonly owner: Owner;
@@ -50,11 +56,16 @@ export class Client implements ChatClient {
   readonly #end: () => void;
   #closing: Promise<void> | undefined;
 
-  constructor(state: State, around: Omit<Surroundings, "changed" | "upload">, { owner, slot, isPersistent, end }: Storage) {
+  constructor(state: State, around: Omit<Surroundings, "changed" | "upload" | "transient">, { owner, slot, isPersistent, end }: Storage) {
     this.#state = state;
     this.#waits = new Waits(state);
     this.#isPersistent = isPersistent;
-    this.#driver = new Driver(state, { ...around, upload: (mid) => void this.#upload(mid), changed: (changes) => this.#changed(changes) });
+    this.#driver = new Driver(state, {
+      ...around,
+      upload: (mid) => void this.#upload(mid),
+      transient: () => void this.#online("attachTransients", []).catch(console.warn),
+      changed: (changes) => this.#changed(changes),
+    });
     this.#signOut = new SignOut(state, this.#driver, owner);
     const wake = () => {
       if (globalThis.document?.hidden) return;
@@ -212,7 +223,7 @@ export class Client implements ChatClient {
   }
 
   sendProgress(mid: string): UploadProgress | undefined {
-    return this.#state.outbox.progress(mid);
+    return this.#state.outbox.upload(mid)?.progress;
   }
 
   markRead(name: string, upto: number): void {
@@ -234,24 +245,31 @@ export class Client implements ChatClient {
     return this.#state.session.pushKey;
   }
 
+  get pushKeys(): ChatClient["pushKeys"] {
+    return this.#state.session.pushKeys;
+  }
+
+  signal(conv: string, data: unknown): void {
+    const text = encodeBody(data, undefined, SIGNAL_LEN_MAX);
+    this.#transient((transients) => transients.signal(conv, text));
+  }
+
   typing(conv: string): void {
-    const id = this.#id(conv);
-    // Nobody is told of a conversation that does not exist yet.
-    if (this.#state.archive.get(id)) this.#state.session.typing(id);
-    this.#driver.run();
+    this.#transient((transients) => transients.typing(conv));
   }
 
   whoTypes(conv: string): readonly string[] {
-    return this.#state.session.company.whoTypes(this.#id(conv));
+    return this.#state.session.transients?.company.whoTypes(this.#id(conv)) ?? NOBODY;
   }
 
   watch(users: readonly string[]): void {
-    this.#state.session.company.watch(users);
+    const copy = [...users];
+    this.#state.session.withTransients(({ company }) => company.watch(copy));
     this.#driver.run();
   }
 
   presence(user: string): { readonly online: boolean; readonly seen?: number } | undefined {
-    return this.#state.session.company.presence(user);
+    return this.#state.session.transients?.company.presence(user);
   }
 
   get visibleTo(): Audience {
@@ -328,7 +346,13 @@ export class Client implements ChatClient {
     }
   }
 
-  async #online(name: keyof OnlineCalls, args: readonly unknown[]): Promise<unknown> {
+  /** What is transient is not worth sending later. */
+  #transient(work: (transients: Transients) => void): void {
+    if (this.connection.state === "live") this.#state.session.withTransients(work);
+    this.#driver.run();
+  }
+
+  async #online(name: keyof Online, args: readonly unknown[]): Promise<unknown> {
     if (this.#signOut.result) throw new Error(this.#state.session.signOutMessage("user"));
     const calls = await this.#load();
     return (calls[name] as (...args: readonly unknown[]) => unknown)(...args);
@@ -343,13 +367,13 @@ export class Client implements ChatClient {
 
   async #upload(mid: string): Promise<void> {
     const { outbox } = this.#state;
-    const signal = outbox.uploadSignal(mid);
+    const signal = outbox.upload(mid)?.ending.signal;
+    if (!signal) return;
     try {
       await (await this.#load()).uploadQueued(mid, signal);
     } catch (error) {
-      // Only the server's refusal is final. Without an answer, the outbox tries again.
-      const { code = 503, reason = "unavailable", temporary = true, message } = error as Partial<Refusal>;
-      if (!signal.aborted) outbox.refused(mid, { code, name: reason, temp: temporary, msg: message });
+      // The module did not load.
+      if (!signal.aborted) outbox.refused(mid, { code: 503, name: "unavailable", temp: true, msg: (error as Error).message });
     }
     this.#driver.run();
   }
@@ -357,7 +381,7 @@ export class Client implements ChatClient {
   #post(conv: string, body: Body, options: SendOptions): MessageEntry {
     const { message, blobs } = encodeMessage(body, options, () => this.#state.mid());
     const entry = this.#state.outbox.add({ ...this.#envelope(conv), ...message }, blobs);
-    this.#state.session.company.sent(this.#id(conv));
+    this.#state.session.transients?.company.sent(this.#id(conv));
     return entry;
   }
 

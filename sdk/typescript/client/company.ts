@@ -13,8 +13,6 @@ const WATCHED_MAX = 200;
 /** After a refusal that names no time. */
 const WATCH_AGAIN_MS = 1000;
 
-const NOBODY: readonly string[] = [];
-
 export class Company {
   #watched: readonly string[] = [];
   /** When the server is to be told whom. */
@@ -62,8 +60,8 @@ export class Company {
     this.#effects.tell({ kind: "typing", conv });
   }
 
-  whoTypes(conv: string): readonly string[] {
-    return this.#typists.get(conv) ?? NOBODY;
+  whoTypes(conv: string): readonly string[] | undefined {
+    return this.#typists.get(conv);
   }
 
   present(users: readonly Presence[]): void {

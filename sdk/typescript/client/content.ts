@@ -112,14 +112,21 @@ export type GroupNotice = {
   | { readonly kind: "timer"; readonly ms: number }
 );
 
+export interface PushOptions {
+  /** One of the cluster's named apps. Without it, the cluster's top-level providers apply. */
+  readonly app?: string | undefined;
+  /** Whether notifications contain the message's text. It is the default only for Web Push, whose provider cannot read it. */
+  readonly text?: boolean;
+  /** Quiet hours, as minutes of the day in `tz`. */
+  readonly quiet?: { readonly from: number; readonly to: number };
+  /** An IANA time zone such as `Europe/Berlin`. The default is UTC. */
+  readonly tz?: string | undefined;
+}
+
 /** A native app's registration for push notifications. */
-export interface DeviceRegistration {
+export interface DeviceRegistration extends PushOptions {
   /** It must be configured on the cluster. */
   readonly provider: "fcm" | "apns" | "sns" | "azure" | "onesignal" | "webhook" | (string & Record<never, never>);
   /** How the provider identifies this device. */
   readonly token: string;
-  /** Whether notifications contain the message's text, which the provider can then read. */
-  readonly text?: boolean;
-  /** Quiet hours, as minutes of the day in UTC. */
-  readonly quiet?: { readonly from: number; readonly to: number };
 }

@@ -5,18 +5,22 @@ export interface ClientConversation {
   /** The server's id. A direct conversation that nobody has written to yet has `user:NAME`, which every call takes, too. */
   readonly id: string;
   readonly kind: "direct" | "group";
-  /** The other user of a direct conversation; oneself in a chat with oneself. */
+  /** The other user of a direct conversation without a key; oneself in a chat with oneself. */
   readonly with?: string | undefined;
+  /** The other user of a direct conversation with a {@link key}. Address it by its `id`, because `user:NAME` names the one without a key. */
+  readonly other?: string | undefined;
   /** Of a group. */
   readonly name?: string | undefined;
   /** Of a group: how many belong to it. */
   readonly members?: number | undefined;
-  /** Any JSON that the application's backend attached to a group. */
+  /** Any JSON that the application's backend attached. */
   readonly data?: unknown;
-  /** The key with which the backend created a group. */
+  /** The key with which the backend created it. */
   readonly key?: string | undefined;
   /** The backend sets them. */
   readonly tags?: readonly string[] | undefined;
+  /** Absent while every rule has its default. */
+  readonly rules?: ConversationRules | undefined;
   /** The newest message's `cseq`. */
   readonly head: number;
   /** Read up to here by this user. */
@@ -39,7 +43,7 @@ export interface ClientConversation {
   readonly timer?: Timer | undefined;
   /** The changes of `timer` among the conversation's notices, the oldest first. */
   readonly timers?: readonly Timer[] | undefined;
-  /** This user wants to hear nothing of the one in `with`. */
+  /** This user wants to hear nothing of the one in `with` or `other`. */
   readonly blocked?: boolean | undefined;
   /** This user wants no notifications until then: Unix milliseconds. */
   readonly mutedUntil?: number | undefined;
@@ -47,6 +51,24 @@ export interface ClientConversation {
   readonly archived?: boolean | undefined;
   /** The newest message, those in the outbox included. */
   readonly last?: ClientMessage;
+}
+
+/** What the backend allows the members. The defaults come first. A direct conversation ignores all but `slow_ms`. */
+export interface ConversationRules {
+  /** Who may send. Everyone may react. */
+  readonly send: "member" | "admin";
+  /** Who may add members. */
+  readonly add: "admin" | "member" | "nobody";
+  /** Whether members may leave. They may by default. */
+  readonly leave: boolean;
+  /** Who may list members and receipts. */
+  readonly members: "member" | "admin";
+  /** Whether a member sees the messages from before joining. */
+  readonly history: "join" | "all";
+  /** Any user may join an `open` group, and view it if `history` is `all`. */
+  readonly join: "invited" | "open";
+  /** The least time between two messages of a user with the role `member`, in milliseconds. 0 by default. */
+  readonly slow_ms: number;
 }
 
 export interface Timer {

@@ -11,6 +11,8 @@ export interface Surroundings {
   readonly token: TokenProvider;
   /** Uploads the files of a message in the outbox. */
   readonly upload: (mid: string) => void;
+  /** Loads the module that {@link Session.withTransients} waits for. */
+  readonly transient: () => void;
   readonly changed: (changes: readonly Update[]) => void;
 }
 
@@ -139,6 +141,7 @@ export class Driver {
       else if (output.do === "connect") this.#connect(output.url);
       else if (output.do === "token") this.#fetchToken();
       else if (output.do === "upload") this.#around.upload(output.mid);
+      else if (output.do === "transient") this.#around.transient();
       else {
         this.#channel?.close();
         this.#channel = undefined;

@@ -16,11 +16,11 @@ export class Effects {
     this.writes.set(key, value);
   }
 
-  /** The same change is told once for each step. */
+  /** The same change is told once for each step. No signal is the same as another. */
   tell(change: Update): void {
     this.#outdated(change);
     const { kind, mid, to = mid, conv = to, message, cseq } = change as { kind: string; mid?: string; to?: string; conv?: string; message?: ClientMessage; cseq?: number };
-    this.#changes.set(`${kind} ${conv} ${message?.cseq ?? cseq}`, change);
+    this.#changes.set(`${kind} ${conv} ${kind === "signal" ? this.#changes.size : (message?.cseq ?? cseq)}`, change);
   }
 
   changes(): readonly Update[] {

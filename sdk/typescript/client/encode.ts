@@ -33,10 +33,10 @@ export function encodeMessage(body: Body, { re, files = [] }: SendOptions, newId
 }
 
 /** A body as the server will see it. */
-export function encodeBody(body: Body, replace: (blob: Blob) => string = refuseBlob): string {
+export function encodeBody(body: Body, replace: (blob: Blob) => string = refuseBlob, max = BODY_LEN_MAX): string {
   const text = JSON.stringify(body, (_, value) => (value instanceof Blob ? replace(value) : value));
   if (text === undefined) throw new TypeError("body must be a JSON value");
-  if (byteLength(text) > BODY_LEN_MAX) throw tooLarge(`body exceeds ${BODY_LEN_MAX} bytes`);
+  if (byteLength(text) > max) throw tooLarge(`body exceeds ${max} bytes`);
   return text;
 }
 

@@ -33,18 +33,25 @@ export async function upload(remote: Remote, name: string, data: Blob | Uint8Arr
 
 /** Uploads the files of a message in the outbox, and records each step there, so that a later attempt continues where this one ended. */
 export async function uploadQueued(remote: Remote, { mid, to, uploads = [] }: MessageEntry, signal: AbortSignal, changed: () => void): Promise<void> {
-  const { outbox, clock } = remote.state;
+  const { outbox, clock, effects } = remote.state;
   const sum = (files: readonly Upload[]): number => files.reduce((sum, { size }) => sum + size, 0);
   const isFresh = ({ at }: Reservation): boolean => clock.unix() - at < RESERVATION_AGE_MAX_MS;
   let done = sum(uploads.filter(({ type }) => type));
   const onProgress = ({ sent }: UploadProgress): void => {
-    outbox.progressed(mid, { sent: done + sent, total: sum(uploads) });
+    const upload = outbox.upload(mid);
+    if (!upload) return;
+    upload.progress = { sent: done + sent, total: sum(uploads) };
+    effects.tell({ kind: "progress", mid });
     changed();
+  };
+  const record = (file: Upload): void => {
+    const entry = outbox.get(mid);
+    if (entry && "body" in entry) outbox.uploaded({ ...entry, uploads: entry.uploads?.map((other) => (other.local === file.local ? file : other)) });
   };
   for (const file of uploads.filter(({ type }) => !type)) {
     const reserved = file.reserved && isFresh(file.reserved) ? file.reserved : await reserve(remote, to, { name: validName(file.name), size: file.size }, signal);
     if (file.reserved && file.reserved !== reserved) remote.release(file.reserved.conv, file.reserved.file);
-    outbox.uploaded(mid, { ...file, reserved });
+    record({ ...file, reserved });
     // After the reservation, which refuses a file that is too large.
     const blob = outbox.file(file.local);
     const bytes = blob && (await bytesOf(blob).catch(() => undefined));
@@ -53,7 +60,7 @@ export async function uploadQueued(remote: Remote, { mid, to, uploads = [] }: Me
       // The URL has expired between two attempts.
       throw error.code === 403 && !isFresh(reserved) ? refused(503, "unavailable", error.message, true) : error;
     });
-    outbox.uploaded(mid, { ...file, reserved, type });
+    record({ ...file, reserved, type });
     done += file.size;
   }
 }

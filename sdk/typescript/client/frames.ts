@@ -1,5 +1,5 @@
 /** The frames of the protocol, version 1, as a client sees them (`docs/reference/protocol.md`). */
-import type { Member, NotifyLevel } from "./types.ts";
+import type { ConversationRules, Member, NotifyLevel } from "./types.ts";
 
 export interface WireMessage {
   readonly conv: string;
@@ -16,7 +16,11 @@ export interface WireMessage {
   readonly exp?: number | null;
   readonly re?: number | null;
   readonly reacts?: Record<string, string[]> | null;
+  /** The totals, once `reacts` is incomplete. */
+  readonly counts?: Record<string, number> | null;
   readonly system?: boolean | null;
+  readonly streaming?: boolean | null;
+  readonly meta?: unknown;
   /** Only in pages and search results. */
   readonly replies?: number | null;
 }
@@ -33,6 +37,8 @@ export interface WireConversation {
   readonly conv: string;
   readonly kind: "direct" | "group";
   readonly with?: string | null;
+  /** Replaces `with` in a direct conversation that has a key. */
+  readonly other?: string | null;
   readonly name?: string | null;
   readonly members?: number | null;
   readonly head: number;
@@ -53,6 +59,7 @@ export interface WireConversation {
   readonly silenced?: boolean | null;
   readonly key?: string | null;
   readonly tags?: readonly string[] | null;
+  readonly rules?: ConversationRules | null;
   readonly notify?: NotifyLevel | null;
   /** Where messages come as `head`: the event up to which the mailbox is current. */
   readonly eseq?: number | null;
@@ -99,6 +106,7 @@ export type Amendment =
   | { readonly k: "edit"; readonly conv: string; readonly cseq: number; readonly rev: number; readonly body: unknown }
   | { readonly k: "del"; readonly conv: string; readonly cseq: number; readonly rev: number }
   | { readonly k: "hide"; readonly conv: string; readonly cseq: number }
+  | { readonly k: "meta"; readonly conv: string; readonly cseq: number; readonly meta?: unknown }
   | { readonly k: "react"; readonly conv: string; readonly cseq: number; readonly user: string; readonly key: string; readonly on: boolean };
 
 export interface Welcome {
@@ -113,6 +121,8 @@ export interface Welcome {
   readonly now?: number;
   /** The key for push subscriptions of browsers. */
   readonly vapid?: string | null;
+  /** The same for each named app. */
+  readonly vapids?: Readonly<Record<string, string>> | null;
   /** Absent from the substitute that the client makes for a poll that resumes. */
   readonly features?: readonly string[] | null;
   readonly limits?: { readonly inflight?: number };
@@ -176,7 +186,35 @@ export type Answer =
 
 export type Answered<T extends Answer["t"]> = Extract<Answer, { t: T }>;
 
+/** A piece of a streamed message's text, after `at` bytes of UTF-8. */
+export interface Delta {
+  readonly t: "delta";
+  readonly conv: string;
+  readonly cseq: number;
+  readonly at: number;
+  readonly text: string;
+}
+
+/** The messages of a viewed room that the events after `since` and up to `eseq` have added or changed. */
+export interface Viewed {
+  readonly t: "viewed";
+  readonly conv: string;
+  readonly since: number;
+  readonly eseq: number;
+  readonly msgs: readonly WireMessage[];
+}
+
+/** The frames that are in no mailbox, and that `transient.ts` handles. */
+export type Transient =
+  | { readonly t: "typing"; readonly conv: string; readonly from: string }
+  | Answered<"pres">
+  | Delta
+  | Viewed
+  | { readonly t: "unviewed"; readonly conv: string }
+  | { readonly t: "signal"; readonly conv: string; readonly from: string; readonly data?: unknown };
+
 export type ServerFrame =
+  | Transient
   | Welcome
   | Snapshot
   | Failure
@@ -184,7 +222,6 @@ export type ServerFrame =
   | ({ readonly t: "ev" } & Event)
   | { readonly t: "live"; readonly u: number }
   | { readonly t: "goaway"; readonly after_ms: number; readonly url?: string | null }
-  | { readonly t: "typing"; readonly conv: string; readonly from: string }
   /** The server is there, and nothing else. */
   | { readonly t?: undefined };
 
@@ -208,6 +245,10 @@ const NEEDED: Record<string, string> = {
   err: "code name",
   goaway: "after_ms",
   typing: "conv from",
+  signal: "conv from",
+  delta: "conv cseq at text",
+  viewed: "conv since eseq msgs",
+  unviewed: "conv",
   msg: "conv cseq from ts",
   conv: "conv kind head read",
   state: "conv kind head read",
@@ -218,6 +259,7 @@ const NEEDED: Record<string, string> = {
   edit: "conv cseq rev",
   del: "conv cseq rev",
   react: "conv cseq user key",
+  meta: "conv cseq",
   timer: "conv ttl_ms",
   block: "user",
   show: "presence",

@@ -4,7 +4,7 @@ import type { Command } from "./calls.ts";
 import type { Clock } from "./clock.ts";
 import type { Effects } from "./effects.ts";
 import type { Amendment, Change, ConversationPage, Event, Head, Page, Snapshot, WireConversation, WireMessage } from "./frames.ts";
-import { amend, hideUpTo, indexFrom, merge, placed, type Placed } from "./messages.ts";
+import { amend, hideUpTo, indexFrom, merge, type Placed } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 import { settingsOf, summaryOf } from "./summary.ts";
 import type { Member } from "./types.ts";
@@ -133,11 +133,7 @@ export class Mailbox {
     this.#updatePins(event);
     this.#outdate(event);
     // Also of what is not here yet: its page may be on the way.
-    if (event.k === "edit" || event.k === "del" || event.k === "react" || event.k === "hide") {
-      this.#amendments = [...this.#amendments.slice(1 - AMENDMENTS_MAX), event];
-      this.#effects.tell({ kind: "amended", conv: event.conv, cseq: event.cseq });
-      return this.#archive.amend(event.conv, [event]);
-    }
+    if (event.k === "edit" || event.k === "del" || event.k === "react" || event.k === "hide" || event.k === "meta") return this.#amend(event);
     if (event.k === "show") return this.#archive.setOwn("show", event.presence);
     if (event.k === "block") return this.#archive.blocks.observe(event.user, event.on);
     const conv = this.#archive.get(event.conv);
@@ -156,10 +152,10 @@ export class Mailbox {
         // A summary can be past a change of this message, which only a page then has.
         if (event.cseq <= conv.head && (conv.eseq || !this.#archive.list(conv.id).length)) return;
         if (event.cseq > conv.head + 1) return this.#behind(conv, event.cseq, 0);
-        return this.#merge(conv, [event], 0);
+        return this.merge(conv, [event], 0);
       case "head":
         // Nothing tells any more when one of these is taken back.
-        this.#amendments = this.#amendments.filter((change) => change.k !== "react" || change.conv !== event.conv);
+        this.#amendments = this.#amendments.filter((change) => (change.k !== "react" && change.k !== "meta") || change.conv !== event.conv);
         if (conv.behind || event.cseq > conv.head || event.eseq > conv.eseq) this.#behind(conv, event.cseq, event.eseq);
         return;
       case "read":
@@ -200,6 +196,16 @@ export class Mailbox {
     if (t === "timer" && conv?.eseq) archive.put({ ...conv, timer: { ms } });
   }
 
+  #amend(event: Amendment): void {
+    const { k, conv, cseq } = event;
+    // An edit removes the annotation, even if a page has brought that edit already.
+    if (k === "edit") this.#amend({ k: "meta", conv, cseq });
+    const kept = this.#amendments.filter((change) => k !== "meta" || change.k !== k || change.conv !== conv || change.cseq !== cseq);
+    this.#amendments = [...kept.slice(1 - AMENDMENTS_MAX), event];
+    this.#effects.tell({ kind: "amended", conv, cseq });
+    this.#archive.amend(conv, [event]);
+  }
+
   /** Asks for another page of the list. Returns whether there is one. */
   wantMore(): boolean {
     if (this.next) this.wanted = Math.max(this.wanted, this.#archive.size + 1);
@@ -213,7 +219,7 @@ export class Mailbox {
     if (!conv?.eseq || conv.behind || since == null || !msgs || conv.eseq < since) return false;
     // The list can have a later state of the others.
     const unseen = msgs.filter(({ cseq }) => cseq > conv.head);
-    this.#merge(this.#archive.put({ ...conv, eseq: Math.max(conv.eseq, eseq) }), unseen, 0);
+    this.merge(this.#archive.put({ ...conv, eseq: Math.max(conv.eseq, eseq) }), unseen, 0);
     return true;
   }
 
@@ -230,6 +236,7 @@ export class Mailbox {
   #state(before: Kept, wire: WireConversation): void {
     const [read, told] = [Math.max(before.read, wire.read), Math.max(before.told, wire.read)];
     const conv = this.#archive.put({ ...before, ...summaryOf(wire, this.#clock.unix(), before), read, told });
+    if (conv.rules !== before.rules || conv.role !== before.role) this.#outbox.resume(nameOf(conv));
     if (wire.eseq && (wire.head > conv.head || wire.eseq > conv.eseq)) {
       this.#archive.pins.invalidate(conv.id);
       this.#behind(conv, wire.head, wire.eseq);
@@ -269,7 +276,7 @@ export class Mailbox {
     const first = since ? (oldest?.cseq ?? conv.head + 1) : (page.msgs[0]?.cseq ?? 0);
     this.#archive.notices.add(id, page.notices);
     // What was written after the request comes by an event of its own, as news.
-    this.#merge(conv, page.msgs.filter(({ cseq }) => cseq >= first && (since || cseq <= asked.cseq)), newsFrom);
+    this.merge(conv, page.msgs.filter(({ cseq }) => cseq >= first && (since || cseq <= asked.cseq)), newsFrom);
     for (const { cseq, re, deleted } of since ? page.msgs : []) {
       if (cseq <= conv.head) this.#effects.tell({ kind: "amended", conv: id, cseq });
       if (deleted) this.#archive.repliesChanged(id, re);
@@ -284,33 +291,15 @@ export class Mailbox {
     if (!since && hasUncounted(after, this.#archive.list(id))) this.#archive.recount(id);
   }
 
-  /** A page of what is before the list that began with `first`. */
-  older(id: string, page: Page, first: number | undefined): void {
-    const conv = this.#archive.get(id);
-    const list = this.#archive.list(id);
-    if (!conv || list[0]?.cseq !== first) return;
-    this.#archive.notices.add(id, page.notices);
-    if (!first) return this.#merge(conv, page.msgs);
-    const older = page.msgs.filter((message) => message.cseq < first).map((message) => this.#placed(conv, message));
-    this.#archive.setList(id, this.#amended(id, older.concat(list)));
-  }
-
-  /** A message that was fetched on its own and joins no list. `undefined`: it is not shown. */
-  single(id: string, wire: WireMessage): Placed | undefined {
-    const conv = this.#archive.get(id);
-    const state = conv ? this.#archive.state(conv, wire.from, wire.cseq) : "sent";
-    const [message] = this.#amended(id, [placed(wire, state, this.#archive.ahead)]);
-    return message?.hidden || (message?.exp ?? Infinity) <= this.#clock.unix() ? undefined : message;
-  }
-
   /** Everything that was missed is here: what is still unread is news. */
   live(): void {
-    for (const { conv, cseq } of this.#news) {
+    this.#news = this.#news.filter(({ conv, cseq }) => {
       const message = this.#archive.message(conv, cseq);
       const isNew = message && !message.deleted && cseq > (this.#archive.get(conv)?.read ?? cseq);
-      if (isNew) this.#effects.tell({ kind: "incoming", conv, message });
-    }
-    this.#news = [];
+      if (isNew && !message.streaming) this.#effects.tell({ kind: "incoming", conv, message });
+      // Like its push, it waits for its final text.
+      return isNew && message.streaming;
+    });
   }
 
   #introduce(wire: WireConversation, ts: number, before?: Kept): void {
@@ -324,6 +313,7 @@ export class Mailbox {
       id,
       kind,
       with: wire.with ?? undefined,
+      other: wire.other ?? undefined,
       ...summaryOf(wire, this.#clock.unix()),
       head: shown ?? head,
       read,
@@ -339,17 +329,18 @@ export class Mailbox {
       lacksNotices: head,
     });
     // The complete list follows the events, which a page can predate.
-    if (conv.with && !this.#archive.blocks.isComplete) this.#archive.blocks.set(conv.with, !!wire.blocked);
+    const user = conv.with ?? conv.other;
+    if (user && !this.#archive.blocks.isComplete) this.#archive.blocks.set(user, !!wire.blocked);
     // What the server confirmed is among the messages up to the head, or before those that are here.
     this.#outbox.settle(nameOf(conv), conv.head);
-    this.#merge(conv, last);
+    this.merge(conv, last);
   }
 
   /** Unread messages are news from this number on. */
-  #merge(conv: Kept, page: readonly WireMessage[], newsFrom = Infinity): void {
+  merge(conv: Kept, page: readonly WireMessage[], newsFrom = Infinity): void {
     if (!page.length) return;
-    const list = merge(this.#archive.list(conv.id), page.map((message) => this.#placed(conv, message)));
-    this.#archive.setList(conv.id, this.#amended(conv.id, list));
+    const list = merge(this.#archive.list(conv.id), page.map((message) => this.placed(conv, message)));
+    this.#archive.setList(conv.id, this.amended(conv.id, list));
     let { head, read, told } = conv;
     for (const message of page) {
       if (message.cseq > conv.head) this.#archive.repliesChanged(conv.id, message.re);
@@ -370,14 +361,15 @@ export class Mailbox {
   }
 
   /** One's own message is in its place now, and in the outbox no more. */
-  #placed(conv: Kept, message: WireMessage): Placed {
+  placed(conv: Kept, message: WireMessage): Placed {
     if (message.from === this.#archive.user && message.mid) this.#outbox.arrived(message.mid, { conv: conv.id, cseq: message.cseq, ts: message.ts });
-    const here = placed(message, this.#archive.state(conv, message.from, message.cseq), this.#archive.ahead);
+    const here = this.#archive.read(conv, message);
     this.#archive.watch(conv.id, here);
     return here;
   }
 
-  #amended(id: string, list: readonly Placed[]): readonly Placed[] {
+  /** Applies the changes that a page may predate. */
+  amended(id: string, list: readonly Placed[]): readonly Placed[] {
     const visible = hideUpTo(list, this.#archive.get(id)?.cleared ?? 0);
     return this.#amendments.reduce((list, change) => (change.conv === id ? amend(list, change) : list), visible);
   }

@@ -12,7 +12,7 @@ export type Placed = ClientMessage & {
 
 /** `ahead`: {@link Archive.ahead}. */
 export function placed(wire: WireMessage, state: MessageState, ahead: number): Placed {
-  const { cseq, from, ts, mid, re, rev, deleted, hidden, exp, reacts, system, replies } = wire;
+  const { cseq, from, ts, mid, re, rev, deleted, hidden, exp, reacts, counts, system, replies, streaming, meta } = wire;
   return {
     ...(mid && { mid }),
     cseq,
@@ -26,6 +26,9 @@ export function placed(wire: WireMessage, state: MessageState, ahead: number): P
     ...(hidden && { hidden }),
     ...(system && { system }),
     ...(replies && { replies }),
+    ...(streaming && { streaming }),
+    ...(meta != null && { meta }),
+    ...(counts && { counts }),
     reactions: reacts ?? {},
     state,
   };
@@ -49,7 +52,7 @@ export function merge(list: readonly Placed[], page: readonly Placed[]): readonl
   return [...all.values()].sort((a, b) => a.cseq - b.cseq);
 }
 
-/** Edits, deletes, also for oneself, and reactions. The same list when there is nothing to change. */
+/** Edits, deletes, also for oneself, reactions and annotations. The same list when there is nothing to change. */
 export function amend(list: readonly Placed[], change: Amendment): readonly Placed[] {
   const before = list[indexFrom(list, change.cseq)];
   const after = before?.cseq === change.cseq ? amended(before, change) : before;
@@ -64,12 +67,14 @@ export function hideUpTo(list: readonly Placed[], upto: number): readonly Placed
 }
 
 function hide(message: Placed): Placed {
-  const { body: _, ...rest } = message;
-  return message.hidden ? message : { ...rest, deleted: true, hidden: true, reactions: {} };
+  return message.hidden ? message : { ...emptied(message), hidden: true };
+}
+
+function emptied({ body, meta, counts, streaming, ...rest }: Placed): Placed {
+  return { ...rest, deleted: true, reactions: {} };
 }
 
 function amended(message: Placed, change: Amendment): Placed {
-  const { body: _, ...rest } = message;
   if (change.k === "hide") return hide(message);
   if (message.deleted) return message;
   if (change.k === "react") {
@@ -77,9 +82,14 @@ function amended(message: Placed, change: Amendment): Placed {
     if (hasReacted(message, user, key) === on) return message;
     return { ...message, reactions: (on ? addReaction : removeReaction)(message.reactions, user, key) };
   }
+  if (change.k === "meta") {
+    const { meta = null, ...rest } = message;
+    if (meta === (change.meta ?? null)) return message;
+    return change.meta == null ? rest : { ...rest, meta: change.meta };
+  }
   if (change.rev <= message.rev) return message;
-  if (change.k === "edit") return { ...message, rev: change.rev, body: change.body };
-  return { ...rest, rev: change.rev, deleted: true, reactions: {} };
+  const { streaming, ...rest } = message;
+  return change.k === "edit" ? { ...rest, rev: change.rev, body: change.body } : { ...emptied(message), rev: change.rev };
 }
 
 /** Where the messages begin whose number is at least this. Lists are long, and most of what happens concerns their end. */

@@ -7,10 +7,12 @@ import type { Command } from "./calls.ts";
 import type { Driver } from "./driver.ts";
 import { download, upload, uploadedTo, uploadQueued } from "./files.ts";
 import type { Answer, Answered } from "./frames.ts";
+import { single, takeOlder } from "./pages.ts";
 import { isUnused, type Remote, refused } from "./remote.ts";
 import { history, search, thread } from "./search.ts";
 import type { State } from "./state.ts";
-import type { AbortOptions, ChatClient, ClientConversation, ClientMessage, ConversationQuery, DeviceRegistration, Download, FoundConversations, FoundMessage, HistoryPage, HistoryPosition, Member, Profile, PushSubscriptionData, SearchPage, SearchQuery, UploadedFile, UploadOptions } from "./types.ts";
+import { Transients } from "./transient.ts";
+import type { AbortOptions, ChatClient, ClientConversation, ClientMessage, ConversationQuery, DeviceRegistration, Download, FoundConversations, FoundMessage, HistoryPage, HistoryPosition, Member, Profile, PushOptions, PushSubscriptionData, Refusal, SearchPage, SearchQuery, UploadedFile, UploadOptions, ViewedRoom } from "./types.ts";
 
 /** The server's limit for one `profiles` command. */
 const PROFILES_MAX = 50;
@@ -37,6 +39,7 @@ export type OnlineCalls = Pick<
   | "thread"
   | "history"
   | "registerDevice"
+  | "viewRoom"
 >;
 
 export class Online implements OnlineCalls {
@@ -58,7 +61,7 @@ export class Online implements OnlineCalls {
     // Nothing is visible before the first message, or among the cleared ones.
     if ((before ? before - 1 : head) <= cleared) return false;
     const page = await this.#ask<"page">({ t: "hist", conv, limit: 50, ...(before && { before }) });
-    this.#state.session.mailbox.older(conv, page, before);
+    takeOlder(this.#state, conv, page, before);
     this.#driver.run();
     // A list that is full takes no more in.
     return !!page.more && archive.list(conv)[0]?.cseq !== before;
@@ -166,12 +169,11 @@ export class Online implements OnlineCalls {
   }
 
   async loadMessage(name: string, cseq: number): Promise<ClientMessage | undefined> {
-    const { session } = this.#state;
     const conv = await this.#id(name);
     if (isUnused(conv)) return undefined;
     const { msgs } = await this.#ask<"page">({ t: "hist", conv, before: cseq + 1, limit: 1 });
     const wire = msgs.find((message) => message.cseq === cseq);
-    return wire && session.mailbox.single(conv, wire);
+    return wire && single(this.#state, conv, wire);
   }
 
   async profiles(users: readonly string[]): Promise<readonly Profile[]> {
@@ -185,13 +187,13 @@ export class Online implements OnlineCalls {
     return all;
   }
 
-  async registerPush(subscription: PushSubscriptionData | undefined): Promise<void> {
-    const registration = { t: "push.reg", provider: "webpush", token: JSON.stringify(subscription), text: true };
+  async registerPush(subscription: PushSubscriptionData | undefined, { app, text = true, quiet, tz }: PushOptions = {}): Promise<void> {
+    const registration = { t: "push.reg", provider: "webpush", token: JSON.stringify(subscription), text, app, quiet, tz };
     await this.#register(subscription && registration);
   }
 
-  async registerDevice({ provider, token, text, quiet }: DeviceRegistration): Promise<void> {
-    await this.#register({ t: "push.reg", provider, token, text, quiet });
+  async registerDevice({ provider, token, text, app, quiet, tz }: DeviceRegistration): Promise<void> {
+    await this.#register({ t: "push.reg", provider, token, text, app, quiet, tz });
   }
 
   /** The store has a registration before the server does, so that a sign-out in any tab can remove it. */
@@ -213,8 +215,14 @@ export class Online implements OnlineCalls {
   }
 
   async uploadQueued(mid: string, signal: AbortSignal): Promise<void> {
-    const entry = this.#state.outbox.get(mid);
-    if (entry && "body" in entry) await uploadQueued(this.#remote, entry, signal, () => this.#driver.run());
+    const { outbox } = this.#state;
+    const entry = outbox.get(mid);
+    if (!entry || !("body" in entry)) return;
+    await uploadQueued(this.#remote, entry, signal, () => this.#driver.run()).catch((error: Partial<Refusal>) => {
+      // Only the server's refusal is final. Without an answer, the outbox tries again.
+      const { code = 503, reason = "unavailable", temporary = true, message } = error;
+      if (!signal.aborted) outbox.refused(mid, { code, name: reason, temp: temporary, msg: message });
+    });
   }
 
   async upload(conv: string, data: Blob | Uint8Array | ArrayBuffer, options: UploadOptions = {}): Promise<UploadedFile> {
@@ -248,6 +256,18 @@ export class Online implements OnlineCalls {
     const page = await history(this.#remote, await this.#id(conv), at, limit);
     this.#driver.run();
     return page;
+  }
+
+  async viewRoom(conv: string): Promise<ViewedRoom> {
+    return this.attachTransients().rooms.view(conv);
+  }
+
+  attachTransients(): Transients {
+    const { session } = this.#state;
+    session.transients ??= new Transients(this.#chat, this.#remote, () => this.#driver.runSoon());
+    for (const work of session.deferred.splice(0)) work(session.transients);
+    this.#driver.run();
+    return session.transients;
   }
 
   get #remote(): Remote {

@@ -44,6 +44,11 @@ export interface Departure {
   readonly attempt: "first" | "retry";
 }
 
+interface Uploading {
+  readonly ending: AbortController;
+  progress?: UploadProgress;
+}
+
 interface Hold {
   until: number;
   tries: number;
@@ -60,7 +65,7 @@ export class Outbox {
   /** The files of the messages, by their local IDs. */
   readonly #bytes = new Map<string, Blob>();
   /** The messages whose files are being uploaded. Unlike commands, uploads outlast the connection. */
-  readonly #uploading = new Map<string, { readonly ending: AbortController; progress?: UploadProgress }>();
+  readonly #uploading = new Map<string, Uploading>();
   /** On their way, each with the `mid` that it named as `after`. */
   readonly #flying = new Map<string, string | undefined>();
   /** Written by this client, and never sent. */
@@ -136,11 +141,12 @@ export class Outbox {
     return this.#bytes.get(local);
   }
 
-  progress(mid: string): UploadProgress | undefined {
-    return this.#uploading.get(mid)?.progress;
+  /** The upload that {@link next} has started. `ending` aborts when it is no longer wanted, and whoever uploads sets `progress`. */
+  upload(mid: string): Uploading | undefined {
+    return this.#uploading.get(mid);
   }
 
-  /** The temporary refusal that delays the writes to this conversation the longest. A message's 429 delays all conversations. */
+  /** The temporary refusal that delays the writes to this conversation the longest. A message's 429 delays all, except in slow mode. */
   delay(conv: string): SendDelay | undefined {
     const id = this.#archive.resolve(conv);
     const delays = [...this.#delays.values()].filter(({ key }) => !key || this.#archive.resolve(key) === id);
@@ -269,27 +275,12 @@ export class Outbox {
     return batch;
   }
 
-  /** It aborts when the upload that {@link next} has started is no longer wanted. */
-  uploadSignal(mid: string): AbortSignal {
-    return this.#uploading.get(mid)?.ending.signal ?? AbortSignal.abort();
-  }
-
-  progressed(mid: string, progress: UploadProgress): void {
-    const upload = this.#uploading.get(mid);
-    if (!upload) return;
-    upload.progress = progress;
-    this.#effects.tell({ kind: "progress", mid });
-  }
-
-  /** Records how far one file has got. The upload ends with the last one. */
-  uploaded(mid: string, upload: Upload): void {
-    const entry = this.get(mid);
-    if (!entry || !isMessage(entry)) return;
-    const after = { ...entry, uploads: uploadsOf(entry).map((other) => (other.local === upload.local ? upload : other)) };
+  /** Records how far the files of a message have got. The upload ends with the last one. */
+  uploaded(entry: MessageEntry): void {
     // A repeat must have the same files, so the message waits until the store has their IDs.
-    this.#unsaved.set(mid, ++this.#edits);
-    this.#keep(after);
-    if (!needsUpload(after)) this.#endUpload(mid);
+    this.#unsaved.set(entry.mid, ++this.#edits);
+    this.#keep(entry);
+    if (!needsUpload(entry)) this.#endUpload(entry.mid);
   }
 
   /** A message is durable at the server. */
@@ -330,7 +321,8 @@ export class Outbox {
     this.#refused.add(mid);
     // What becomes of its predecessor decides about it: one that is gone is not named again.
     if (why.name === "out_of_order" && after) return;
-    const key = why.code === 429 && isMessage(entry) && !isUpload ? "" : entry.to;
+    const isSlowMode = this.#archive.get(this.#archive.resolve(entry.to))?.rules?.slow_ms;
+    const key = why.code === 429 && isMessage(entry) && !isUpload && !isSlowMode ? "" : entry.to;
     const hold = this.#holds.get(key) ?? { until: 0, tries: 0 };
     const clock = this.#clock;
     const now = clock.now();
@@ -342,6 +334,12 @@ export class Outbox {
     const retryAt = clock.unix() + this.#heldUntil(key) - now;
     this.#delays.set(mid, { key, delay: { code: why.code, reason: why.name, message: why.msg || why.name, retryAt } });
     this.#effects.tell({ kind: "delay" });
+  }
+
+  /** The conversation's rules have changed, so its slow mode may be over. */
+  resume(to: string): void {
+    this.#holds.delete(to);
+    this.#pauses.delete(to);
   }
 
   /** Ends a write for good, whatever kind of error this is. */

@@ -10,6 +10,7 @@ export type Output =
   | { readonly do: "connect"; readonly url: string }
   | { readonly do: "send"; readonly text: string }
   | { readonly do: "upload"; readonly mid: string }
+  | { readonly do: "transient" }
   | { readonly do: "disconnect" };
 
 /** A place in the mailbox. */

@@ -1,4 +1,4 @@
-/** What `files.ts` and `search.ts` need from the client. Like `online.ts`, which loads them, they import only types from its core. */
+/** What `files.ts`, `search.ts` and `transient.ts` need from the client. Like `online.ts`, which loads them, they import only types from its core. */
 import type { Command } from "./calls.ts";
 import type { Answer, Answered } from "./frames.ts";
 import type { State } from "./state.ts";

@@ -1,5 +1,6 @@
 /** Search, threads and pages of history: messages that are fetched without joining their conversation's list. */
 import type { WireMessage } from "./frames.ts";
+import { single } from "./pages.ts";
 import { abortable, isUnused, type Remote } from "./remote.ts";
 import type { FoundMessage, HistoryPage, HistoryPosition, SearchPage, SearchQuery } from "./types.ts";
 
@@ -41,7 +42,7 @@ export async function history(remote: Remote, conv: string, at: HistoryPosition,
 
 function visible({ state }: Remote, msgs: readonly WireMessage[]): FoundMessage[] {
   return msgs.flatMap((wire) => {
-    const message = state.session.mailbox.single(wire.conv, wire);
+    const message = single(state, wire.conv, wire);
     return message ? [{ ...message, conv: wire.conv }] : [];
   });
 }

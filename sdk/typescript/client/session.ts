@@ -4,15 +4,15 @@
  *
  * A write is in the store before it goes out; an event is in the store, together with the cursor, before it is acked.
  */
-import { Calls } from "./calls.ts";
-import { Company } from "./company.ts";
+import { Calls, type Command } from "./calls.ts";
 import { type Access, Dialer } from "./dialer.ts";
 import { Errands } from "./errands.ts";
-import { parse, type ServerFrame, type Snapshot, type Welcome } from "./frames.ts";
+import { parse, type ServerFrame, type Snapshot, type Transient, type Welcome } from "./frames.ts";
 import { Link } from "./link.ts";
 import { Mailbox } from "./mailbox.ts";
 import type { Cursor, Output, Parts } from "./parts.ts";
 import { sendWrites } from "./sends.ts";
+import type { Transients } from "./transient.ts";
 import type { Connection, Feature, SignOutReason } from "./types.ts";
 
 /** From the start of an attempt to `welcome`: past it, another server may be quicker. */
@@ -20,6 +20,8 @@ const OPEN_TIME_MAX_MS = 10_000;
 const TOKEN_TIME_MAX_MS = 30_000;
 /** The least time between the starts of two attempts, whatever ended the first. No token provider or server can make the client spin. */
 const ATTEMPT_INTERVAL_MIN_MS = 100;
+/** The calls and frames that wait for {@link Session.transients}. */
+const DEFERRED_MAX = 1000;
 
 type Phase = "waiting" | "token" | "connecting" | "hello" | "snapshot" | "replay" | "live" | "stopped";
 type Stop = Extract<Connection, { state: "stopped" }>["why"];
@@ -44,6 +46,7 @@ export class Session {
   declare cursor: Cursor | undefined;
   /** What browsers subscribe to pushes with. */
   declare pushKey: string | undefined;
+  declare pushKeys: Readonly<Record<string, string>> | undefined;
   /** The same array until it changes. */
   features: readonly Feature[] = [];
   /** Why the user is signed out. Whoever drives the session then calls {@link signOut} and purges the store. */
@@ -52,7 +55,10 @@ export class Session {
   url = "";
   declare readonly calls: Calls;
   declare readonly mailbox: Mailbox;
-  declare readonly company: Company;
+  /** Absent until something needs it: see {@link withTransients}. */
+  declare transients: Transients | undefined;
+  /** What waits for them. Whoever sets {@link transients} runs it. */
+  readonly deferred: ((transients: Transients) => void)[] = [];
   readonly #parts: Parts;
   readonly #device: string;
   readonly #dialer: Dialer;
@@ -64,6 +70,8 @@ export class Session {
   #nextAttemptMin = 0;
   #link: Link;
   #ep = "";
+  /** The connection on which the module of {@link transients} was last requested. */
+  #requestedOn: Link | undefined;
 
   constructor(parts: Parts, device: string, access: Access, cursor?: Cursor) {
     const { clock, effects, archive, outbox } = parts;
@@ -74,7 +82,6 @@ export class Session {
     this.#link = this.#newLink();
     this.calls = new Calls(clock, () => this.features);
     this.mailbox = new Mailbox(archive, outbox, effects, clock);
-    this.company = new Company(clock, effects);
     this.#errands = new Errands(archive, outbox.releases, this.mailbox, this.calls);
   }
 
@@ -137,10 +144,15 @@ export class Session {
     if (this.#phase === "live") this.#link.ping();
   }
 
-  /** Says that this user types, unless it was said just now. */
-  typing(conv: string): void {
-    const frame = this.#phase === "live" && this.company.typing(conv);
-    if (frame) this.#link.say(frame);
+  /** Runs `work` now, or once the driver has loaded the module. It tries that once on each connection. */
+  withTransients(work: (transients: Transients) => void): void {
+    if (this.transients) work(this.transients);
+    else if (this.deferred.push(work) > DEFERRED_MAX) this.deferred.shift();
+  }
+
+  /** Sends a frame that has no response, or drops it without a live connection. */
+  say(frame: Command): void {
+    if (this.#phase === "live") this.#link.say(frame);
   }
 
   stop(why: Stop, message: string): void {
@@ -148,7 +160,7 @@ export class Session {
     if (this.#isWelcome) this.#link.ack(this.#saved?.useq ?? 0, true);
     if (this.#isOpen || this.#phase === "connecting") this.outputs.push({ do: "disconnect" });
     this.#phase = "stopped";
-    this.company.lost();
+    this.transients?.company.lost();
     this.calls.stop(message);
     this.#parts.outbox.stop();
     this.#connection({ state: "stopped", why, message });
@@ -175,7 +187,7 @@ export class Session {
     const { clock, outbox, archive } = this.#parts;
     archive.expire(clock.unix());
     this.calls.expire();
-    this.company.expire();
+    this.transients?.company.expire();
     if (this.#isWelcome) this.#tend();
     else if (this.#until <= clock.now()) {
       if (this.#phase === "waiting") this.#attempt();
@@ -183,7 +195,7 @@ export class Session {
       else if (!this.isStopped) this.#leave("connection timed out");
     }
     const own = this.isStopped ? Infinity : this.#isWelcome ? this.#link.deadline() : this.#until;
-    this.deadline = Math.min(own, this.calls.deadline(), outbox.deadline(clock.now()), this.company.deadline(), clock.now() + archive.ends - clock.unix());
+    this.deadline = Math.min(own, this.calls.deadline(), outbox.deadline(clock.now()), this.transients?.company.deadline() ?? own, clock.now() + archive.ends - clock.unix());
   }
 
   get #isOpen(): boolean {
@@ -240,10 +252,13 @@ export class Session {
         if (frame.url) this.#dialer.hint(frame.url);
         return;
       case "typing":
-        if (frame.from !== this.#parts.archive.user) this.company.types(frame.conv, frame.from);
-        return;
+      case "delta":
+      case "signal":
+      case "viewed":
+      case "unviewed":
+        return this.#transient(frame);
       case "pres":
-        this.company.present(frame.users);
+        this.#transient(frame);
         break;
       case "err":
         if (frame.name === "banned") {
@@ -260,6 +275,11 @@ export class Session {
     if (frame.t && frame.id != null) this.#link.answer(frame.id, frame);
   }
 
+  #transient(frame: Transient | Extract<ServerFrame, { t: "ev" }>): void {
+    const link = this.#link;
+    this.withTransients((transients) => link === this.#link && transients.take(frame));
+  }
+
   #welcomed(frame: Welcome): void {
     const { archive, clock } = this.#parts;
     expect(this.#phase === "hello", frame);
@@ -273,6 +293,7 @@ export class Session {
     if (frame.now) archive.ahead = clock.unix() - frame.now;
     this.#ep = frame.ep;
     this.pushKey = frame.vapid ?? this.pushKey;
+    this.pushKeys = frame.vapids ?? this.pushKeys;
     // A poll that resumes gets no `welcome` from the server, and the substitute has no features.
     if (frame.features) this.#setFeatures(frame.features);
     this.#dialer.welcome(frame.rt);
@@ -314,7 +335,8 @@ export class Session {
     if (event.k === "head" && this.#parts.archive.get(event.conv)?.kind === "group") this.#link.wantsInline ??= true;
     this.mailbox.apply(event);
     this.cursor = { ep, useq: event.u };
-    if (event.k === "msg") this.company.typed(event.conv, event.from);
+    const isCounted = event.k === "react" && this.#parts.archive.message(event.conv, event.cseq)?.counts;
+    if (this.transients || this.deferred.length || isCounted) this.#transient(event);
   }
 
   #live(frame: Extract<ServerFrame, { t: "live" }>): void {
@@ -341,7 +363,11 @@ export class Session {
     if (this.#isReplaying) {
       this.#errands.run();
       this.calls.send(link);
-      this.company.send(link);
+      this.transients?.company.send(link);
+      if (this.deferred.length && this.#requestedOn !== link) {
+        this.#requestedOn = link;
+        this.outputs.push({ do: "transient" });
+      }
       link.requestInline();
     }
     link.ack(this.#saved?.useq ?? 0);
@@ -362,7 +388,7 @@ export class Session {
     this.lastFailure = why;
     outbox.lost();
     this.calls.lost();
-    this.company.lost();
+    this.transients?.company.lost();
     this.#connection({ state: "waiting", retryAt: clock.unix() + this.#until - now, why });
   }
 }

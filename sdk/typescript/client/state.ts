@@ -23,6 +23,7 @@ interface Saved {
   /** These come with a `welcome`, and a poll that resumes gets none. */
   readonly ahead?: number;
   readonly pushKey?: string | undefined;
+  readonly pushKeys?: Session["pushKeys"];
   readonly features?: readonly string[];
   /** The unread messages of the conversations that are not listed here. */
   readonly unlisted?: number | undefined;
@@ -62,6 +63,7 @@ export class State {
     if (saved?.isIncomplete) this.session.mailbox.strange = [{ u: 0, k: "head", conv: "", cseq: 0, eseq: 0 }];
     this.session.mailbox.total.unlisted = saved?.unlisted;
     this.session.pushKey = saved?.pushKey;
+    this.session.pushKeys = saved?.pushKeys;
     this.session.features = saved?.features ?? [];
     this.archive.hasViews = this.session.features.includes("views");
     this.#written = saved;
@@ -77,7 +79,7 @@ export class State {
    * a crash never leaves it ahead.
    */
   changes(): { entries: Entries; saved: () => void } | undefined {
-    const { cursor, mailbox, pushKey, features } = this.session;
+    const { cursor, mailbox, pushKey, pushKeys, features } = this.session;
     const { user, ahead } = this.archive;
     const { next } = mailbox;
     const isIncomplete = mailbox.strange.length > 0;
@@ -85,7 +87,7 @@ export class State {
     const { unlisted } = mailbox.total;
     const isListSame = next === before?.next && isIncomplete === before?.isIncomplete && unlisted === before.unlisted;
     if (cursor && (cursor !== before?.cursor || !isListSame || features !== before.features)) {
-      this.effects.write("s", (this.#written = { device: this.#device, user, cursor, next, isIncomplete, ahead, pushKey, features, unlisted }));
+      this.effects.write("s", (this.#written = { device: this.#device, user, cursor, next, isIncomplete, ahead, pushKey, pushKeys, features, unlisted }));
     }
     const entries = [...this.effects.writes];
     const { edits } = this.outbox;

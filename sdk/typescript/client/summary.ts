@@ -7,7 +7,7 @@ const RECOUNTS_PER_LIFETIME = 60;
 /** … but no more often than the shortest lifetime. */
 const RECOUNT_PAUSE_MIN_MS = 5000;
 
-type Summary = Omit<Kept, "id" | "kind" | "with" | "head" | "read" | "told" | "theirs" | "eseq" | "ts">;
+type Summary = Omit<Kept, "id" | "kind" | "with" | "other" | "head" | "read" | "told" | "theirs" | "eseq" | "ts">;
 
 /** Values that equal those of `before` stay the same objects. */
 export function summaryOf(wire: WireConversation, unix: number, before?: Kept): Summary {
@@ -18,6 +18,7 @@ export function summaryOf(wire: WireConversation, unix: number, before?: Kept): 
     data: reuse(before?.data, wire.data),
     key: wire.key ?? undefined,
     tags: reuse(before?.tags, wire.tags ?? undefined),
+    rules: reuse(before?.rules, wire.rules ?? undefined),
     role: wire.role ?? undefined,
     frozen: wire.frozen || undefined,
     silenced: wire.silenced || undefined,

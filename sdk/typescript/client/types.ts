@@ -4,10 +4,12 @@
  * All data here is a snapshot: never changed in place, replaced when something happened.
  */
 import type { ClientConversation, ConversationQuery, FoundConversations, NotifyLevel } from "./conversations.ts";
-import type { AbortOptions, DeviceRegistration, Download, FoundMessage, GroupNotice, HistoryPage, HistoryPosition, SearchPage, SearchQuery, SendOptions, UploadedFile, UploadOptions, UploadProgress } from "./content.ts";
+import type { AbortOptions, DeviceRegistration, Download, FoundMessage, GroupNotice, HistoryPage, HistoryPosition, PushOptions, SearchPage, SearchQuery, SendOptions, UploadedFile, UploadOptions, UploadProgress } from "./content.ts";
+import type { ViewedRoom } from "./room-types.ts";
 
 export type * from "./content.ts";
 export type * from "./conversations.ts";
+export type * from "./room-types.ts";
 
 /** Who may see when somebody is online: `contacts` are those with whom they chat. */
 export type Audience = "everybody" | "contacts" | "nobody";
@@ -49,6 +51,12 @@ export interface ClientMessage {
   readonly replies?: number;
   /** Who reacted with what: `{"👍": ["alice", "bob"]}`. */
   readonly reactions: Readonly<Record<string, readonly string[]>>;
+  /** Each key's total, once a message has more than 256 reactions. `reactions` is then incomplete. */
+  readonly counts?: Readonly<Record<string, number>>;
+  /** Any JSON that the backend has attached, such as a link preview. An edit removes it. */
+  readonly meta?: unknown;
+  /** The backend is still writing it. The text of `body` grows with each `messages` update, until an edit stores the final body. */
+  readonly streaming?: true;
   readonly state: MessageState;
   /** Why it failed, for people. */
   readonly error?: string;
@@ -87,7 +95,7 @@ export type Update =
   | { readonly kind: "messages"; readonly conv: string }
   /** A direct conversation got its id from the server: `from` (`user:NAME`) is `to` now. */
   | { readonly kind: "named"; readonly from: string; readonly to: string }
-  /** A message came in that this user has not read, from somebody else: what a notification shows. Who sends has read what was before, also what a large group has not brought yet. */
+  /** A message came in that this user has not read, from somebody else: what a notification shows. Who sends has read what was before, also what a large group has not brought yet. A streamed message is reported when it is complete. */
   | { readonly kind: "incoming"; readonly conv: string; readonly message: ClientMessage }
   /** Who is typing in this conversation. */
   | { readonly kind: "typing"; readonly conv: string }
@@ -105,7 +113,7 @@ export type Update =
   | { readonly kind: "role"; readonly conv: string }
   /** {@link ChatClient.sendDelay} changed for some conversations. */
   | { readonly kind: "delay" }
-  /** A message was edited, deleted, hidden or reacted to. It need not be in {@link ChatClient.messages}, and is then also reported for a new reply. */
+  /** A message was edited, deleted, hidden, annotated or reacted to. It need not be in {@link ChatClient.messages}, and is then also reported for a new reply. */
   | { readonly kind: "amended"; readonly conv: string; readonly cseq: number }
   /** The client has skipped events of a large group, and started again with its newest messages. Any earlier one may have changed. */
   | { readonly kind: "skipped"; readonly conv: string }
@@ -115,11 +123,15 @@ export type Update =
   | { readonly kind: "refused"; readonly mid: string; readonly change: PendingChange; readonly error: Error }
   /** {@link ChatClient.sendProgress} changed for this message. */
   | { readonly kind: "progress"; readonly mid: string }
+  /** Another member or the backend has sent a {@link ChatClient.signal}. `data` is untrusted. */
+  | { readonly kind: "signal"; readonly conv: string; readonly from: string; readonly data: unknown }
+  /** {@link ViewedRoom.state} changed for this room. */
+  | { readonly kind: "room"; readonly conv: string }
   /** Never delivered. It stands for the kinds of later releases, so that no `switch` can be exhaustive. */
   | { readonly kind: `future:${string}` };
 
 /** An optional capability of the cluster. Later releases add names. `rename` also covers the transfer of a group's ownership. */
-export type Feature = "clear" | "files" | "pins" | "profiles" | "rename" | "reports" | "search" | "views" | (string & Record<never, never>);
+export type Feature = "apps" | "clear" | "files" | "pins" | "profiles" | "rename" | "reports" | "search" | "views" | (string & Record<never, never>);
 
 export interface Member {
   readonly user: string;
@@ -227,7 +239,7 @@ export interface StoredMessage extends ClientMessage {
   readonly cseq: number;
 }
 
-/** Why the server does not accept messages at the moment, for example because a quota is used up or a disk is nearly full. */
+/** Why the server does not accept messages at the moment, for example because of slow mode, or because a quota is used up or a disk is nearly full. */
 export interface SendDelay {
   /** As in the protocol: 429 or 503. */
   readonly code: number;
@@ -323,6 +335,13 @@ export interface ChatClient {
   addMembers(conv: string, users: readonly string[], options?: WriteOptions): Promise<void>;
   /** If it fails, so do the messages that are queued behind it. */
   removeMembers(conv: string, users: readonly string[], options?: WriteOptions): Promise<void>;
+  /** Makes this user a member of an open group. Its event then lists it. Requires the feature `apps`. */
+  join(conv: string, options?: WriteOptions): Promise<void>;
+  /**
+   * Follows an open group without joining it, also across reconnects. Resolves with its newest messages. It rejects with 404 if the group
+   * is not open, 403 if the user was removed, 413 beyond 16 rooms, and 400 without a WebSocket. Requires the feature `apps`.
+   */
+  viewRoom(conv: string): Promise<ViewedRoom>;
   leave(conv: string, options?: WriteOptions): Promise<void>;
   /** `owner` transfers the group to `user`, and the caller becomes an admin. That requires the feature `rename`. */
   changeRole(conv: string, user: string, role: Member["role"], options?: WriteOptions): Promise<void>;
@@ -354,11 +373,15 @@ export interface ChatClient {
 
   /** The `applicationServerKey` for `PushManager.subscribe()`. Absent where the server sends no pushes to browsers. */
   readonly pushKey: string | undefined;
+  /** The same for each of the cluster's named apps. Absent if none has Web Push. */
+  readonly pushKeys: Readonly<Record<string, string>> | undefined;
   /** This device is told of messages while it is closed; `undefined` ends that. */
-  registerPush(subscription: PushSubscriptionData | undefined): Promise<void>;
+  registerPush(subscription: PushSubscriptionData | undefined, options?: PushOptions): Promise<void>;
 
   /** Says that this user is typing; call it on every key, it is told at most every few seconds. */
   typing(conv: string): void;
+  /** Sends up to 1 KiB of JSON to the connected members and viewers. It is dropped while offline, and beyond five a second. Requires the feature `apps`. */
+  signal(conv: string, data: unknown): void;
   /** Who is typing there right now, without oneself. */
   whoTypes(conv: string): readonly string[];
   /** Whose presence is wanted: those on the screen, at most 200. */
@@ -417,8 +440,8 @@ export interface ChatClient {
 
   /** Fetches the profiles of these users, in the same order. No update reports a change. Requires the feature `profiles`. */
   profiles(users: readonly string[]): Promise<readonly Profile[]>;
-  /** Reports a message to the application's backend. No other user learns of it. Requires the feature `reports`. */
-  report(conv: string, cseq: number, reason: ReportReason, options?: WriteOptions): Promise<void>;
+  /** Reports a message to the application's backend. No other user learns of it. `comment` has up to 1,000 characters. Requires the feature `reports`. */
+  report(conv: string, cseq: number, reason: ReportReason, options?: WriteOptions & { readonly comment?: string | undefined }): Promise<void>;
 
   /** Resolves when the connection is `live`. Rejects with the cause if the client stops, or after `timeoutMs` (30 s by default). */
   ready(options?: WaitOptions): Promise<void>;

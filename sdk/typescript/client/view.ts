@@ -1,5 +1,6 @@
 /** What an application sees: snapshots of the archive and the outbox together. The same objects until something changed. */
 import { type Archive, isSame, type Kept } from "./archive.ts";
+import type { Placed } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 import { withReplies } from "./replies.ts";
 import type { ClientConversation as Conversation, ClientMessage as Message, Update } from "./types.ts";
@@ -17,6 +18,8 @@ interface Row {
 }
 
 export class View {
+  /** Puts the text that has arrived so far into a streamed message. It is set when the first piece arrives. */
+  declare streamed: ((conv: string, message: Placed) => Placed) | undefined;
   readonly #archive: Archive;
   readonly #outbox: Outbox;
   readonly #messages = new Map<string, readonly Message[]>();
@@ -50,7 +53,8 @@ export class View {
     let messages = this.#messages.get(id);
     if (!messages) {
       const waiting = this.#outbox.messages().filter(({ to }) => this.#archive.resolve(to) === id);
-      const here: readonly Message[] = withReplies(this.#archive.list(id).filter((message) => !message.hidden));
+      const visible = withReplies(this.#archive.list(id).filter((message) => !message.hidden));
+      const here: readonly Message[] = visible.map((message) => this.streamed?.(id, message) ?? message);
       messages = here.concat(waiting.map((entry) => this.waiting(entry)));
       this.#messages.set(id, messages);
     }
@@ -62,7 +66,7 @@ export class View {
     const conv = this.#archive.get(id);
     if (!conv && !id.startsWith("user:")) return undefined;
     const messages = this.messages(id);
-    const blocked = this.#archive.blocks.has(conv ? conv.with : id.slice(5));
+    const blocked = this.#archive.blocks.has(conv ? (conv.with ?? conv.other) : id.slice(5));
     const timers = this.#archive.notices.timers(id);
     const before = this.#conversations.get(id);
     if (before?.messages === messages && before.conv === conv && before.shown.blocked === blocked && before.shown.timers === timers) return before.shown;

@@ -1,6 +1,7 @@
 /** React hooks for a {@link ChatClient}. Each re-renders its component only when the value that it returns has changed. */
-import { createContext, createElement, type ReactElement, type ReactNode, useCallback, useContext, useEffect, useMemo, useSyncExternalStore } from "react";
-import type { Body, ChatClient, ClientConversation, ClientMessage, Connection, GroupNotice, SendOptions, SignOutReason } from "../client/types.ts";
+import { createContext, createElement, type ReactElement, type ReactNode, useCallback, useContext, useEffect, useMemo, useRef, useState, useSyncExternalStore } from "react";
+import type { Body, ChatClient, ClientConversation, ClientMessage, Connection, GroupNotice, RoomState, SendDelay, SendOptions, SignOutReason } from "../client/types.ts";
+import { followRoom, OPENING_ROOM, type RoomFollower } from "../ui/room.ts";
 import { watch } from "./watches.ts";
 
 const Context = createContext<ChatClient | undefined>(undefined);
@@ -57,7 +58,7 @@ export function useNotices(conv: string): readonly GroupNotice[] {
 }
 
 export interface Messages {
-  /** Ascending, followed by the outbox. */
+  /** Ascending, followed by the outbox. The text of a `streaming` message grows as it arrives. */
   readonly messages: readonly ClientMessage[];
   send(body: Body, options?: SendOptions): Promise<ClientMessage>;
   /** Fetches the previous page, and resolves to whether more exist. */
@@ -79,6 +80,49 @@ export function useMessages(conv: string): Messages {
     [chat, conv],
   );
   return useMemo(() => ({ messages, ...actions }), [messages, actions]);
+}
+
+/** Set while the server postpones the messages to this conversation, for example in slow mode. */
+export function useSendDelay(conv: string): SendDelay | undefined {
+  return useValue((chat) => chat.sendDelay(conv));
+}
+
+export interface Room extends RoomState {
+  /** Fetches the previous page, and resolves to whether more exist. */
+  loadOlder(): Promise<boolean>;
+  /** Makes the user a member. `useConversation(conv)` then returns the group. */
+  join(): Promise<void>;
+}
+
+/** Views an open group while the component is mounted. It is `catching-up` until it has a connection, and `ended` if the server refuses. */
+export function useRoom(conv: string): Room {
+  const chat = useChat();
+  const [current, setCurrent] = useState<{ chat: ChatClient; conv: string; follower: RoomFollower; state: RoomState }>();
+  useEffect(() => {
+    const follower = followRoom(chat, conv, (state) => setCurrent({ chat, conv, follower, state }));
+    return () => follower.close();
+  }, [chat, conv]);
+  const { follower, state = OPENING_ROOM } = current?.chat === chat && current.conv === conv ? current : {};
+  const loadOlder = useCallback(async () => (await follower?.loadOlder()) ?? false, [follower]);
+  const join = useCallback(() => chat.join(conv), [chat, conv]);
+  return useMemo(() => ({ ...state, loadOlder, join }), [state, loadOlder, join]);
+}
+
+/** Calls `onSignal` for each signal in a conversation or a viewed room, and returns a function that sends one. It causes no re-render. */
+export function useSignals(conv: string, onSignal?: (signal: { readonly from: string; readonly data: unknown }) => void): (data: unknown) => void {
+  const chat = useChat();
+  const listener = useRef(onSignal);
+  useEffect(() => {
+    listener.current = onSignal;
+  });
+  useEffect(
+    () =>
+      chat.listen((update) => {
+        if (update.kind === "signal" && update.conv === (chat.conversation(conv)?.id ?? conv)) listener.current?.({ from: update.from, data: update.data });
+      }),
+    [chat, conv],
+  );
+  return useCallback((data) => chat.signal(conv, data), [chat, conv]);
 }
 
 export interface Typing {

@@ -1,7 +1,9 @@
 /** A chat without network, disk or time of its own: a test plays the server, the store and the clock. */
+import assert from "node:assert/strict";
 import type { Command } from "../client/calls.ts";
 import type { WireMessage } from "../client/frames.ts";
 import { type Config, State } from "../client/state.ts";
+import { Transients } from "../client/transient.ts";
 import type { Update } from "../client/types.ts";
 
 export const BOB = "conv-with-bob";
@@ -79,6 +81,14 @@ export class Bench {
     const conv = { conv: BOB, kind: "direct", with: "bob", head, read: head, unread: 0, last: msgs };
     this.say(welcome({ resumed: false, why: "new" }), { t: "snap", at: 10, convs: [conv], next: null }, { t: "live", u: 10 });
     return this.save();
+  }
+
+  /** Stands in for the driver, which loads them on demand. */
+  transients(): Transients {
+    const unused = (): never => assert.fail("the bench has no client");
+    const remote = { state: this.state, ask: unused, release: unused };
+    this.state.session.transients ??= new Transients({ listen: () => unused, ready: unused }, remote, () => {});
+    return this.state.session.transients;
   }
 
   /** Cuts the connection, and connects again with what is said then. */

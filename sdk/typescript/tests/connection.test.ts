@@ -89,20 +89,20 @@ test("a refusal says what the server said, and an absent server is no answer in 
 test("who types is forgotten after a while, or when the message comes", () => {
   const bench = new Bench();
   bench.live();
-  const { company } = bench.state.session;
+  const { company } = bench.transients();
   bench.say({ t: "typing", conv: BOB, from: "bob" }, { t: "typing", conv: BOB, from: "alice" });
   assert.deepEqual(company.whoTypes(BOB), ["bob"]);
   bench.pass(6000);
-  assert.deepEqual(company.whoTypes(BOB), []);
+  assert.deepEqual(company.whoTypes(BOB), undefined);
   bench.say({ t: "typing", conv: BOB, from: "bob" });
   bench.say(told(11, 1, "bob", "hi"));
-  assert.deepEqual(company.whoTypes(BOB), []);
+  assert.deepEqual(company.whoTypes(BOB), undefined);
 });
 
 test("typing is told every few seconds", () => {
   const bench = new Bench();
   bench.live([message(1, "bob", "x")]);
-  const key = () => (bench.state.session.typing(BOB), bench.step().length);
+  const key = () => (bench.transients().typing(BOB), bench.step().length);
   assert.deepEqual([key(), key()], [1, 0]);
   bench.pass(3000);
   assert.equal(key(), 1);
@@ -111,7 +111,7 @@ test("typing is told every few seconds", () => {
 test("whom one watches is told again on every connection", () => {
   const bench = new Bench();
   bench.live();
-  const { company } = bench.state.session;
+  const { company } = bench.transients();
   company.watch(["bob"]);
   const [watch] = bench.step();
   bench.say({ t: "pres", id: watch!.id, users: [{ user: "bob", on: false, seen: 7 }] });
@@ -128,7 +128,7 @@ test("a watch that is refused for now is told again, and no other", () => {
   const bench = new Bench();
   bench.live();
   const { session } = bench.state;
-  session.company.watch(["bob"]);
+  bench.transients().company.watch(["bob"]);
   assert.deepEqual(bench.say({ t: "err", id: bench.step()[0]!.id, code: 429, name: "slow_down", temp: true, retry_ms: 500 }), []);
   assert.equal(session.deadline, bench.clock.time + 500);
   const [again] = bench.pass(500);

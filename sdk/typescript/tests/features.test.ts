@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "../client/frames.ts";
 import { memoryStore } from "../client/memory.ts";
+import { takeOlder } from "../client/pages.ts";
 import { Bench, BOB, event, type Frame, message, START, told, welcome } from "./bench.ts";
 import { FEATURES, GROUP, ScriptedServer, scripted } from "./scripted.ts";
 
@@ -152,7 +153,7 @@ test("cleared messages leave the list, the store and the unread count, and no pa
   bench.live();
   snapshot(bench, [{ ...DIRECT, read: 0, last: [message(8, "bob", "secret"), message(9, "bob", "secret")] }]);
   bench.say(told(21, 10, "bob", "stays"), event(22, "clear", { upto: 9 }), event(23, "clear", { upto: 3 }));
-  bench.state.session.mailbox.older(BOB, { t: "page", id: 1, msgs: [message(7, "bob", "secret")] }, 8);
+  takeOlder(bench.state, BOB, { t: "page", id: 1, msgs: [message(7, "bob", "secret")] }, 8);
   bench.save();
   assert.deepEqual(bench.changes.filter(({ kind }) => kind === "cleared"), [{ kind: "cleared", conv: BOB, upto: 9 }]);
   assert.doesNotMatch(JSON.stringify([...bench.disk]), /secret/);

@@ -1,6 +1,7 @@
 /** What happens to messages after they were sent: edits, deletes, reactions, and who has seen them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { takeOlder } from "../client/pages.ts";
 import { Bench, BOB, event, message, told, welcome } from "./bench.ts";
 
 test("delivered and read are shown on one's own messages", () => {
@@ -53,7 +54,7 @@ test("a page that is older than an edit does not undo it", () => {
   const bench = new Bench();
   bench.live([message(5, "bob", "e")]);
   bench.say(event(11, "edit", { cseq: 4, rev: 1, body: "edited", ts: 1 }));
-  bench.state.session.mailbox.older(BOB, { t: "page", id: 1, msgs: [message(3, "bob", "c"), message(4, "bob", "d")] }, 5);
+  takeOlder(bench.state, BOB, { t: "page", id: 1, msgs: [message(3, "bob", "c"), message(4, "bob", "d")] }, 5);
   bench.step();
   assert.deepEqual(bench.shown(), ["3 c sent", "4 edited sent", "5 e sent"]);
 });

@@ -1,6 +1,7 @@
 /** What ends by itself, and what this user has decided for themselves. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { takeOlder } from "../client/pages.ts";
 import { Bench, BOB, event, message, START, told, welcome } from "./bench.ts";
 
 const MINUTE = 60_000;
@@ -68,7 +69,7 @@ test("a message that was hidden before its page came is not shown", () => {
   bench.live([message(5, "bob", "e"), message(6, "alice", "f")]);
   bench.say(event(11, "hide", { cseq: 6 }), event(12, "hide", { cseq: 4 }));
   const page = [message(3, "bob", undefined, { deleted: true, hidden: true }), message(4, "bob", "d")];
-  bench.state.session.mailbox.older(BOB, { t: "page", id: 1, msgs: page }, 5);
+  takeOlder(bench.state, BOB, { t: "page", id: 1, msgs: page }, 5);
   bench.step();
   assert.deepEqual(bench.shown(), ["5 e sent"]);
   assert.equal(bench.state.view.conversation(BOB)?.last?.cseq, 5);

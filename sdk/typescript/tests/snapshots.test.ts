@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BOB, event, told } from "./bench.ts";
 import { scripted } from "./scripted.ts";
+import { until } from "./until.ts";
 
 test("every getter returns the same value until it changes", async (t) => {
   const { client, server } = await scripted(t);
@@ -23,6 +24,7 @@ test("every getter returns the same value until it changes", async (t) => {
     event(11, "show", { presence: "nobody" }),
   ];
   server.send(...repeatable);
+  await until(client, "the first of them has loaded their module", () => client.presence("bob") !== undefined);
   const before = read();
   server.send(...repeatable, event(12, "show", { presence: "contacts" }));
   for (const [at, value] of read().entries()) assert.equal(value, before[at], `getter ${at}`);

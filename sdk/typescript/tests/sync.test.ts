@@ -1,6 +1,7 @@
 /** The mailbox: every event once, in order, never over a gap, and acked only when it is kept. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { takeOlder } from "../client/pages.ts";
 import { Bench, type Frame, BOB, event, message, told, welcome } from "./bench.ts";
 
 test("an event is acked after it was written together with the cursor", () => {
@@ -252,7 +253,7 @@ test("a long conversation can be read back to its beginning, page by page", () =
   const page = 99;
   for (let first = length; first > 1; first -= page) {
     const msgs = Array.from({ length: page }, (_, at) => message(first - page + at, "bob", "x"));
-    bench.state.session.mailbox.older(BOB, { t: "page", id: 1, msgs }, first);
+    takeOlder(bench.state, BOB, { t: "page", id: 1, msgs }, first);
   }
   const messages = bench.state.view.messages(BOB);
   assert.deepEqual([messages.length, messages[0]?.cseq, messages.at(-1)?.body], [length, 1, "last"]);

@@ -1,24 +1,47 @@
-/** What the user's role and the backend's restrictions allow, by the server's rules. A user interface offers nothing else. */
+/** What the user's role and the backend's rules and restrictions allow, by the server's rules. A user interface offers nothing else. */
 import type { ChatClient, Member } from "../client/types.ts";
+import { duration } from "./time.ts";
 
-export type Action = "pin" | "setTimer" | "deleteOthers" | "addMembers" | "rename";
+export type Action = "pin" | "setTimer" | "deleteOthers" | "addMembers" | "rename" | "listMembers" | "leave";
 
-/** In a group, admins and the owner may take every action. Both users of a direct conversation may take these. */
+/** In a group, admins and the owner may take every action that no rule forbids. Both users of a direct conversation may take these. */
 const DIRECT: readonly Action[] = ["pin", "setTimer"];
 const FEATURES: Partial<Record<Action, string>> = { pin: "pins", rename: "rename" };
 
-/** False while the role is unknown. */
+/** What depends on the role is false while that is unknown. */
 export function may(chat: ChatClient, place: string, action: Action): boolean {
   const feature = FEATURES[action];
   if (feature !== undefined && !chat.features.includes(feature)) return false;
+  const { kind, rules } = chat.conversation(place) ?? {};
+  if (kind === "direct") return DIRECT.includes(action);
+  if (action === "leave") return rules?.leave !== false;
+  if (action === "listMembers" && rules?.members !== "admin") return true;
+  if (action === "addMembers" && rules && rules.add !== "admin") return rules.add === "member";
+  return isAdmin(chat, place);
+}
+
+function isAdmin(chat: ChatClient, place: string): boolean {
   const role = chat.role(place);
-  return chat.conversation(place)?.kind === "direct" ? DIRECT.includes(action) : role === "owner" || role === "admin";
+  return role === "owner" || role === "admin";
 }
 
 /** Why the user cannot send, edit or react, if that is so. */
 export function restrictionOf(chat: ChatClient, place: string): string | undefined {
   const { frozen, silenced } = chat.conversation(place) ?? {};
   return frozen ? "This chat is frozen. Nobody can write in it." : silenced ? "You are silenced in this chat, and cannot write in it." : undefined;
+}
+
+/** Why the user cannot send, if that is so. Where only admins send, the others can still react. */
+export function sendRestrictionOf(chat: ChatClient, place: string): string | undefined {
+  const { kind, rules } = chat.conversation(place) ?? {};
+  const isReadOnly = kind === "group" && rules?.send === "admin" && !isAdmin(chat, place);
+  return restrictionOf(chat, place) ?? (isReadOnly ? "Only admins can send messages here." : undefined);
+}
+
+/** A sentence about slow mode, if it applies to the user. */
+export function slowModeOf(chat: ChatClient, place: string): string | undefined {
+  const ms = chat.conversation(place)?.rules?.slow_ms;
+  return ms && !isAdmin(chat, place) ? `Slow mode: one message every ${duration(Math.ceil(ms / 1000) * 1000)}.` : undefined;
 }
 
 /** Whether the user may remove this member. */
