@@ -21,5 +21,6 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 if [ ! node_modules/.package-lock.json -nt package-lock.json ]; then npm ci --ignore-scripts --loglevel=error; fi
 npm run --silent check
 node apps/web/build.mjs --check
+node apps/console/build.mjs --check
 # Not by npm, which does not pass on every signal.
 exec node tools/web/run.mjs
