@@ -31,9 +31,9 @@ public suspend fun ChatClient.react(conv: String, cseq: Long, key: String, on: B
 
 public suspend fun ChatClient.pin(conv: String, cseq: Long, on: Boolean): Unit = change(conv, "pin", "cseq" to cseq, "on" to on)
 
-/** Reports a message to the application's backend. */
-public suspend fun ChatClient.report(conv: String, cseq: Long, reason: ReportReason): Unit =
-    change(conv, "report", "cseq" to cseq, "reason" to reason)
+/** Reports a message to the application's moderators, who get a copy of it. [comment] has at most 1,000 characters. */
+public suspend fun ChatClient.report(conv: String, cseq: Long, reason: ReportReason, comment: String? = null): Unit =
+    change(conv, "report", "cseq" to cseq, "reason" to reason, "comment" to comment)
 
 /** New messages expire after 5 s to 365 days, or never with 0. If this fails, so do the messages that are queued behind it. */
 public suspend fun ChatClient.setTimer(conv: String, ttlMs: Long): Unit = change(conv, "timer", "ttl_ms" to ttlMs)
@@ -70,6 +70,9 @@ public suspend fun ChatClient.addMembers(conv: String, users: List<String>): Uni
 
 /** If this fails, so do the messages that are queued behind it. */
 public suspend fun ChatClient.removeMembers(conv: String, users: List<String>): Unit = change(conv, "remove", "users" to users)
+
+/** Makes the user a member of an open room. */
+public suspend fun ChatClient.join(conv: String): Unit = change(conv, "join")
 
 public suspend fun ChatClient.leave(conv: String): Unit = change(conv, "leave")
 

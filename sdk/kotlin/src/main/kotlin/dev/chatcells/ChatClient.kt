@@ -80,7 +80,7 @@ public class ChatClient private constructor(public val user: String, internal va
     public val features: Flow<List<String>> = observe { context.meta.features }
 
     /** Null while the conversation is not stored: see [loadConversation]. */
-    public fun conversation(conv: String): Flow<Conversation?> = observe { archive[archive.resolve(conv)]?.summary }
+    public fun conversation(conv: String): Flow<Conversation?> = observe { archive[archive.resolve(conv)]?.let(view::summary) }
 
     /** The newest messages in ascending order, followed by those in the outbox. [loadOlder] adds earlier ones. */
     public fun messages(conv: String): Flow<List<Message>> = observe { view.messages(conv) }
@@ -145,7 +145,7 @@ public class ChatClient private constructor(public val user: String, internal va
 
     private fun Session.countUnsent() = outbox.all.count { it.stored == null && it.command.type != "read" && it.command.type != "release" }
 
-    private fun <T> observe(read: Session.() -> T): Flow<T> =
+    internal fun <T> observe(read: Session.() -> T): Flow<T> =
         engine.revision.map { engine.read(read) }.distinctUntilChanged().catch { if (it !is StoppedException) throw it }
 
     public companion object {

@@ -19,8 +19,10 @@ public data class Conversation(
     val unread: Long = 0,
     /** The unread messages that mention the user. */
     val mentions: Long = 0,
-    /** The other user of a direct conversation. */
+    /** The other user of the direct conversation that `user:NAME` names. */
     val with: String? = null,
+    /** The other user of a direct conversation that has a [key]. Only its [id] names it. */
+    val other: String? = null,
     val name: String? = null,
     val members: Int? = null,
     val peer: Peer = Peer(),
@@ -37,10 +39,18 @@ public data class Conversation(
     val key: String? = null,
     val tags: List<String> = emptyList(),
     @Serializable(with = Verbatim::class) val data: JsonElement = JsonNull,
+    val rules: Rules = Rules(),
     /** The newest messages, oldest first. In [ChatClient.conversations], it has at most one, for a preview. */
     val last: List<Message> = emptyList(),
     internal val eseq: Long = 0,
 ) {
+    /** The other user of any direct conversation. */
+    val otherUser: String? get() = with ?: other
+
+    /** Whether to offer a composer. The server can still refuse a message. */
+    val canSend: Boolean
+        get() = !frozen && !silenced && (kind == Kind.DIRECT || rules.send == Rules.Who.MEMBER || role == Role.ADMIN || role == Role.OWNER)
+
     @Serializable
     public enum class Kind {
         @SerialName("direct")
@@ -53,6 +63,42 @@ public data class Conversation(
     /** The watermarks of the other user of a direct conversation. */
     @Serializable
     public data class Peer(val read: Long = 0, @SerialName("dlvd") val delivered: Long = 0)
+}
+
+/** What the application's backend allows in a conversation. Only [slowMs] applies to a direct one. */
+@Serializable
+public data class Rules(
+    val send: Who = Who.MEMBER,
+    val add: Who = Who.ADMIN,
+    val leave: Boolean = true,
+    /** Who may list members and receipts. */
+    val members: Who = Who.MEMBER,
+    val history: GroupHistory = GroupHistory.JOIN,
+    val join: Join = Join.INVITED,
+    /** The least time between two messages of a [Role.MEMBER]. The outbox waits for it. */
+    @SerialName("slow_ms") val slowMs: Long = 0,
+) {
+    /** The lowest role that has a permission. */
+    @Serializable
+    public enum class Who {
+        @SerialName("member")
+        MEMBER,
+
+        @SerialName("admin")
+        ADMIN,
+
+        @SerialName("nobody")
+        NOBODY,
+    }
+
+    @Serializable
+    public enum class Join {
+        @SerialName("invited")
+        INVITED,
+
+        @SerialName("open")
+        OPEN,
+    }
 }
 
 /** [next] is the cursor of the next page, and null on the last. [unread] covers all matches that are not muted. */
@@ -102,7 +148,14 @@ public enum class Audience {
 }
 
 /** Whether a group's members see the messages since they joined, or all. */
-public enum class GroupHistory { JOIN, ALL }
+@Serializable
+public enum class GroupHistory {
+    @SerialName("join")
+    JOIN,
+
+    @SerialName("all")
+    ALL,
+}
 
 public enum class ReportReason { SPAM, ABUSE, OTHER }
 

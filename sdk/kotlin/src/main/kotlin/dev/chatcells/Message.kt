@@ -33,12 +33,17 @@ public data class Message(
     val re: Long? = null,
     /** The number of replies. Only [history] and [search] report it. */
     val replies: Int = 0,
-    /** Each reaction, with its users. */
+    /** Each reaction, with its users. It lists at most 256 in all, so show the numbers of [reactionCounts]. */
     @SerialName("reacts") val reactions: Map<String, List<String>> = emptyMap(),
+    internal val counts: Map<String, Long>? = null,
     /** When the message expires. */
     val exp: Long? = null,
     /** The application's backend posted it. */
     val system: Boolean = false,
+    /** The backend is still writing it. In the client's flows, [text] is what has arrived so far. */
+    val streaming: Boolean = false,
+    /** The backend's annotation, such as a link preview. An edit removes it. */
+    @Serializable(with = Verbatim::class) val meta: JsonElement = JsonNull,
     @Transient val state: MessageState = MessageState.SENT,
     /** Why the message is [MessageState.FAILED]. */
     @Transient val error: String? = null,
@@ -49,6 +54,10 @@ public data class Message(
     /** The body if it is a string, or else its string field `text`. */
     val text: String?
         get() = ((body as? JsonObject)?.get("text") ?: body).asString()
+
+    /** The number of users for each reaction. */
+    val reactionCounts: Map<String, Long>
+        get() = counts ?: reactions.mapValues { it.value.size.toLong() }
 
     /** The first 64 strings of the body's field `mentions`, as the server counts them. */
     val mentions: List<String>

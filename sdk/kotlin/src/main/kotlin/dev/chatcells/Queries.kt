@@ -11,7 +11,7 @@ private const val PAGE_LEN = 50
 private const val PAGE_LEN_MAX = 100
 private const val PROFILES_MAX = 50
 
-/** More items than the largest group has former and current members. */
+/** More items than the largest group has members. */
 private const val LISTING_LEN_MAX = 20_000
 
 /** Adds up to 50 to [ChatClient.conversations], from the store or else from the server. Returns whether there are more. */
@@ -116,13 +116,25 @@ public suspend fun ChatClient.profiles(users: List<String>): List<Profile> =
 /** Makes a round trip, and returns the server's time in Unix milliseconds. */
 public suspend fun ChatClient.ping(): Long = query<Answer.Pong>(command("ping")).now
 
-/** Minutes of the day in UTC. The period can span midnight. */
-public data class QuietHours(val from: Int, val to: Int)
+/** Minutes of the day in the IANA [timeZone], such as `Europe/Berlin`, or else in UTC. The period can span midnight. */
+public data class QuietHours(val from: Int, val to: Int, val timeZone: String? = null)
 
-/** Registers this device with a push provider, such as `fcm`. Only with [includesText] does the provider learn the messages' text. */
-public suspend fun ChatClient.registerPush(provider: String, token: String, includesText: Boolean = false, quiet: QuietHours? = null) {
+/**
+ * Registers this device with a push provider, such as `fcm`.
+ *
+ * @param includesText Only with it does the provider learn the messages' text.
+ * @param app Selects one of the cluster's `apps`, each of which has its own providers.
+ */
+public suspend fun ChatClient.registerPush(
+    provider: String,
+    token: String,
+    includesText: Boolean = false,
+    quiet: QuietHours? = null,
+    app: String? = null,
+) {
     val hours = quiet?.let { objectOf("from" to it.from, "to" to it.to) }
-    query<Answer.Ok>(command("push.reg", "provider" to provider, "token" to token, "text" to includesText, "quiet" to hours))
+    val options = arrayOf("text" to includesText, "quiet" to hours, "tz" to quiet?.timeZone, "app" to app)
+    query<Answer.Ok>(command("push.reg", "provider" to provider, "token" to token, *options))
 }
 
 public suspend fun ChatClient.unregisterPush() {

@@ -1,6 +1,7 @@
 // New messages, and what the user signals while reading and writing.
 package dev.chatcells
 
+import dev.chatcells.core.checkSignal
 import dev.chatcells.core.command
 import dev.chatcells.core.notFound
 import dev.chatcells.core.string
@@ -67,6 +68,17 @@ public suspend fun ChatClient.markRead(conv: String, upto: Long) {
 
 /** Call it on every key. The other members are notified at most every three seconds. */
 public fun ChatClient.typing(conv: String): Unit = engine.postLater { type(archive.resolve(conv)) }
+
+/**
+ * Sends up to 1,024 bytes of JSON to the connected members and viewers, as an [Update.Signal]. It is neither stored nor confirmed, and the
+ * server drops what exceeds five a second.
+ *
+ * @return false if it was not sent, because the client is offline or does not know the direct conversation.
+ */
+public suspend fun ChatClient.signal(conv: String, data: JsonElement): Boolean {
+    checkSignal(data)
+    return engine.read { signal(archive.resolve(conv), data) }
+}
 
 /** Replaces the users of [ChatClient.presence], at most 200. */
 public suspend fun ChatClient.watch(users: List<String>): Unit = engine.change { presences.watch(users) }

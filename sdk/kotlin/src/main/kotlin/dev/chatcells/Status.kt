@@ -1,6 +1,7 @@
 // What the client reports about itself: the connection, updates and errors.
 package dev.chatcells
 
+import kotlinx.serialization.json.JsonElement
 import kotlinx.serialization.json.JsonObject
 
 public sealed interface Connection {
@@ -41,7 +42,7 @@ public enum class StopReason(
 
 /** Something that the state does not show. Later releases add kinds, so a `when` needs an `else`. */
 public interface Update {
-    /** Another user's message that is still unread: what a notification shows. */
+    /** Another user's message that is still unread: what a notification shows. A streamed one is reported when it is complete. */
     public data class Incoming(val message: Message) : Update
 
     /** The result of [pins] may have changed. */
@@ -49,6 +50,9 @@ public interface Update {
 
     /** The user has blocked or unblocked [user], on any device. */
     public data class Blocked(val user: String, val on: Boolean) : Update
+
+    /** A [signal] in a conversation of the user, or in a room that the client views. */
+    public data class Signal(val conv: String, val from: String, val data: JsonElement) : Update
 
     /** A change has failed that no call is waiting for, such as one from before a restart. */
     public data class Refused(val change: PendingChange, val error: ChatException) : Update

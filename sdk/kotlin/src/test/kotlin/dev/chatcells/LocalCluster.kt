@@ -5,10 +5,13 @@ import com.sun.net.httpserver.HttpServer
 import dev.chatcells.store.MemoryStore
 import dev.chatcells.store.Store
 import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.CoroutineStart
+import kotlinx.coroutines.cancelChildren
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.MutableStateFlow
 import kotlinx.coroutines.flow.firstOrNull
 import kotlinx.coroutines.flow.update
+import kotlinx.coroutines.launch
 import kotlinx.coroutines.runBlocking
 import kotlinx.coroutines.withTimeoutOrNull
 import kotlinx.serialization.json.Json
@@ -32,16 +35,19 @@ object LocalCluster {
     private val data = folder.resolve("data").path
     private val log = folder.resolve("up.log")
 
-    /** The bodies of the push notifications, which the cluster sends to a webhook. */
+    /** The path and the body of each push notification, which the cluster sends to a webhook. */
     val pushes = MutableStateFlow(emptyList<String>())
     private val webhook = HttpServer.create(InetSocketAddress("127.0.0.1", 0), 0, "/", { exchange ->
         val body = exchange.requestBody.reader().readText()
-        pushes.update { it + body }
+        pushes.update { it + "${exchange.requestURI.path} $body" }
         exchange.sendResponseHeaders(204, -1)
         exchange.close()
     }).apply { start() }
     private val push = folder.resolve("push.json").apply {
-        writeText("""{"webhook":{"url":"http://127.0.0.1:${webhook.address.port}/","secret":"${UUID.randomUUID()}"}}""")
+        fun provider(
+            path: String,
+        ) = """"webhook":{"url":"http://127.0.0.1:${webhook.address.port}/$path","secret":"${UUID.randomUUID()}"}"""
+        writeText("""{${provider("")},"apps":{"seller":{${provider("seller")}}}}""")
     }
     private val process = ProcessBuilder(chatctl, "up", "--replicas", "1", "--listen", "127.0.0.1:0", "--push", push.path, "--data", data)
         .redirectErrorStream(true).redirectOutput(log).start()
@@ -63,6 +69,9 @@ object LocalCluster {
         }.getOrThrow()
     }
 
+    /** The server API, once the cluster is ready. */
+    val api: String by lazy { url.let { replica("api") } }
+
     fun run(vararg arguments: String): String {
         val process = ProcessBuilder(chatctl, *arguments, "--data", data).redirectErrorStream(true).start()
         val output = process.inputReader().readText().trim()
@@ -70,10 +79,12 @@ object LocalCluster {
         return output
     }
 
-    private fun address(): String {
+    private fun address() = "http://${replica("client")}/"
+
+    private fun replica(field: String): String {
         val cell = Json.parseToJsonElement(run("status", "-o", "json")).jsonObject.getValue("cells").jsonArray[0].jsonObject
         check(cell.getValue("ranges").jsonArray.isNotEmpty())
-        return "http://${cell.getValue("replicas").jsonArray[0].jsonObject.getValue("client").jsonPrimitive.content}/"
+        return cell.getValue("replicas").jsonArray[0].jsonObject.getValue(field).jsonPrimitive.content
     }
 }
 
@@ -89,6 +100,11 @@ class Users(scope: CoroutineScope) : CoroutineScope by scope {
 
     suspend fun live(user: String = newName(), store: Store = MemoryStore()) = open(user, store).apply { ready() }
 
+    /** The client's updates of one kind, from now on. */
+    inline fun <reified T : Update> collected(client: ChatClient): Flow<List<T>> = MutableStateFlow(emptyList<T>()).also { all ->
+        launch(start = CoroutineStart.UNDISPATCHED) { client.updates.collect { one -> if (one is T) all.update { it + one } } }
+    }
+
     /** A client that never gets a token, and so never connects. */
     suspend fun offline(user: String, store: Store) = open(user, store, Tokens.from { error("offline") })
 }
@@ -103,6 +119,7 @@ fun withUsers(test: suspend Users.() -> Unit): Unit = runBlocking {
         users.test()
     } finally {
         users.opened.forEach { it.close() }
+        coroutineContext.cancelChildren()
     }
 }
 

@@ -8,6 +8,7 @@ import kotlinx.serialization.Serializable
 private const val DUE_KEY = "due"
 private const val ALARMS_KEY = "alarms"
 private const val USER_PREFIX = "user:"
+private const val KEYED_PREFIX = "keyed/"
 
 /** What a conversation shows offline after a restart. */
 private const val STORED_MESSAGES_MAX = 50
@@ -43,6 +44,8 @@ internal class Chat(
     /** Its part of the unread total, and when the first of its messages expires. */
     var share: Long = 0,
     var expiry: Long = NEVER,
+    /** The messages whose reactions must be fetched. */
+    var outdated: Set<Long> = emptySet(),
 ) {
     val id: String get() = summary.id
     val needsMessages: Boolean get() = isBehind || announced > pulled
@@ -76,6 +79,9 @@ internal class Archive(private val context: Context) {
         return directs[name] ?: name
     }
 
+    /** The stored direct conversations with this user, with a key or without. */
+    fun directsWith(user: String): List<Chat> = (keyedWith(user) + resolve(userName(user))).mapNotNull(::get)
+
     fun timeline(chat: Chat): Timeline = timelines.getOrPut(chat.id) {
         val lines = context.readText("m/${chat.id}")?.split('\n').orEmpty().filter { it.isNotEmpty() }
         Timeline(lines.map { line -> decodeStored<Message>(line).apply { encoded = line } })
@@ -89,7 +95,7 @@ internal class Archive(private val context: Context) {
 
     fun changed(chat: Chat) {
         changedChats += chat
-        if (chat.needsMessages || chat.staleness > 0) due += chat.id
+        if (chat.needsMessages || chat.staleness > 0 || chat.outdated.isNotEmpty()) due += chat.id
     }
 
     inline fun update(chat: Chat, change: Conversation.() -> Conversation) {
@@ -150,7 +156,13 @@ internal class Archive(private val context: Context) {
         context.writeText("m/${chat.id}", text)
     }
 
+    private fun keyedWith(user: String) = context.read<List<String>>(KEYED_PREFIX + user).orEmpty()
+
     private fun nameDirect(chat: Chat, id: String?) {
+        chat.summary.other?.let { user ->
+            val ids = keyedWith(user) - chat.id + listOfNotNull(id)
+            context.writeText(KEYED_PREFIX + user, if (ids.isEmpty()) null else json.encodeToString(ids))
+        }
         val name = userName(chat.summary.with ?: return)
         directs[name] = id
         context.writeText(name, id)

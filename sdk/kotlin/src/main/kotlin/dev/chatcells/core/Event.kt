@@ -9,6 +9,7 @@ import dev.chatcells.Role
 import kotlinx.serialization.SerialName
 import kotlinx.serialization.Serializable
 import kotlinx.serialization.json.JsonElement
+import kotlinx.serialization.json.JsonNull
 
 internal sealed interface Event {
     /** An event of one conversation. */
@@ -39,6 +40,8 @@ internal sealed interface Event {
 
     @Serializable
     class React(override val conv: String, override val cseq: Long, val user: String, val key: String, val on: Boolean) : Amendment
+
+    @Serializable class Annotate(override val conv: String, override val cseq: Long, val meta: JsonElement = JsonNull) : Amendment
 
     @Serializable class Pin(override val conv: String) : Within
 
@@ -80,6 +83,7 @@ internal fun parseEvent(kind: String, line: String): Event = when (kind) {
     "del" -> json.decodeFromString<Event.Delete>(line)
     "hide" -> json.decodeFromString<Event.Hide>(line)
     "react" -> json.decodeFromString<Event.React>(line)
+    "meta" -> json.decodeFromString<Event.Annotate>(line)
     "pin" -> json.decodeFromString<Event.Pin>(line)
     "rename" -> json.decodeFromString<Event.Rename>(line)
     "clear" -> json.decodeFromString<Event.Clear>(line)

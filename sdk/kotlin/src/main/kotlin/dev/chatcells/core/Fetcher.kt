@@ -8,8 +8,8 @@ import kotlinx.serialization.json.JsonObject
 private const val FETCHES_MAX = 6
 private const val PAGE_LEN = 50
 
-/** A client that is more events behind in a large group starts again with the newest page. */
-private const val CATCH_UP_EVENTS_MAX = 500
+/** A client that is more events behind in a large group or a room starts again with the newest page. */
+internal const val CATCH_UP_EVENTS_MAX = 500
 private const val TOTAL = "@total"
 
 internal class Fetcher(
@@ -36,6 +36,7 @@ internal class Fetcher(
                 chat == null -> lookUp(id)
                 chat.needsMessages -> pull(chat)
                 chat.staleness > 0 -> refresh(chat)
+                chat.outdated.isNotEmpty() -> reload(chat, chat.outdated.first())
                 else -> archive.due -= id
             }
         }
@@ -58,6 +59,15 @@ internal class Fetcher(
             chat.staleness = 0
             page?.conversations?.find { it.id == chat.id }?.let { replica.replaceSummary(chat, it) }
             archive.changed(chat)
+        }
+    }
+
+    /** A page is never older than the events before it, so one answer covers any number of them. */
+    private fun reload(chat: Chat, cseq: Long) {
+        fetch<Answer.Page>(chat.id, command("hist", "conv" to chat.id, "before" to cseq + 1, "limit" to 1)) { page ->
+            if (archive[chat.id] !== chat) return@fetch
+            chat.outdated -= cseq
+            replica.merge(chat, page?.msgs.orEmpty().filter { archive.timeline(chat)[it.cseq] != null })
         }
     }
 

@@ -15,6 +15,8 @@ import dev.chatcells.RefusedException
 import dev.chatcells.SearchPage
 import kotlinx.serialization.SerialName
 import kotlinx.serialization.Serializable
+import kotlinx.serialization.json.JsonElement
+import kotlinx.serialization.json.JsonNull
 
 internal sealed interface Frame {
     @Serializable
@@ -49,6 +51,16 @@ internal sealed interface Frame {
 
     @Serializable class Typing(val conv: String, val from: String) : Frame
 
+    @Serializable class Signal(val conv: String, val from: String, val data: JsonElement = JsonNull) : Frame
+
+    /** A piece of a streaming message's text, which starts [at] this number of UTF-8 bytes. */
+    @Serializable class Delta(val conv: String, val cseq: Long, val at: Long, val text: String) : Frame
+
+    /** The messages of a viewed room that the events after [since], up to [eseq], have added or changed. */
+    @Serializable class Viewed(val conv: String, val since: Long, val eseq: Long, val msgs: List<Message> = emptyList()) : Frame
+
+    @Serializable class Unviewed(val conv: String) : Frame
+
     /** [content] is one of the classes in [Answer], or a public page. An error or a presence can come without [id]. */
     class Response(val id: Long?, val content: Any) : Frame
 
@@ -59,7 +71,16 @@ internal sealed interface Frame {
 }
 
 internal object Answer {
-    @Serializable class Ok(val conv: String? = null, val cseq: Long? = null, val ts: Long = 0)
+    /** Only the answer to `view` has the last three fields. */
+    @Serializable
+    class Ok(
+        val conv: String? = null,
+        val cseq: Long? = null,
+        val ts: Long = 0,
+        val eseq: Long = 0,
+        val viewers: Long = 0,
+        val name: String? = null,
+    )
 
     @Serializable
     class Error(
@@ -123,6 +144,10 @@ private fun parseFrame(line: String): Frame {
         "live" -> json.decodeFromString<Frame.Live>(line)
         "goaway" -> json.decodeFromString<Frame.GoAway>(line)
         "typing" -> json.decodeFromString<Frame.Typing>(line)
+        "signal" -> json.decodeFromString<Frame.Signal>(line)
+        "delta" -> json.decodeFromString<Frame.Delta>(line)
+        "viewed" -> json.decodeFromString<Frame.Viewed>(line)
+        "unviewed" -> json.decodeFromString<Frame.Unviewed>(line)
         "err" -> Frame.Response(envelope.id, json.decodeFromString<Answer.Error>(line))
         "pres" -> Frame.Response(envelope.id, json.decodeFromString<Answer.Presences>(line))
         else -> parseAnswer(envelope.t, line)?.let { Frame.Response(requireNotNull(envelope.id), it) } ?: Frame.Ignored

@@ -17,6 +17,7 @@ import okio.utf8Size
 
 private const val BODY_LEN_MAX = 65_536
 private const val BODY_DEPTH_MAX = 32
+private const val SIGNAL_LEN_MAX = 1024
 
 /** A frame has 131,072 bytes. The rest is for the fields that are added when it is sent. */
 private const val COMMAND_LEN_MAX = 130_000
@@ -71,6 +72,12 @@ internal fun checkCommand(command: JsonObject) {
     val text = command.toString()
     if (text.utf8Size() > COMMAND_LEN_MAX) throw tooLarge("the command exceeds $COMMAND_LEN_MAX bytes")
     if (!Charsets.UTF_8.newEncoder().canEncode(text)) throw badRequest("the text contains half of a surrogate pair")
+}
+
+/** The server does not answer a signal, so only this check can report a bad one. */
+internal fun checkSignal(data: JsonElement) {
+    checkCommand(objectOf("body" to data))
+    if (data.toString().utf8Size() > SIGNAL_LEN_MAX) throw tooLarge("the signal exceeds $SIGNAL_LEN_MAX bytes")
 }
 
 private fun checkValue(value: JsonElement, depthLeft: Int) {

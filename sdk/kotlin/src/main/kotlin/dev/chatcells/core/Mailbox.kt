@@ -99,9 +99,10 @@ internal class Mailbox(
 
     private fun blocked(event: Event.Block) {
         context.notify(Update.Blocked(event.user, event.on))
-        val chat = archive[archive.resolve(userName(event.user))] ?: return
-        if (chat.staleness > 0) chat.staleness++
-        archive.update(chat) { copy(blocked = event.on) }
+        for (chat in archive.directsWith(event.user)) {
+            if (chat.staleness > 0) chat.staleness++
+            archive.update(chat) { copy(blocked = event.on) }
+        }
     }
 
     private fun within(event: Event.Within) {
@@ -201,9 +202,10 @@ internal class Mailbox(
     }
 
     private fun amended(chat: Chat, event: Event.Amendment) {
+        if (event is Event.React && archive.timeline(chat)[event.cseq]?.listsEveryReaction == false) chat.outdated += event.cseq
         archive.editTimeline(chat).amend(event)
         if (event is Event.Delete || event is Event.Hide) context.notify(Update.PinsChanged(chat.id))
-        if (event !is Event.React && event.cseq > chat.summary.read) replica.recount(chat)
+        if (event !is Event.React && event !is Event.Annotate && event.cseq > chat.summary.read) replica.recount(chat)
     }
 
     private fun cleared(chat: Chat, upto: Long) {

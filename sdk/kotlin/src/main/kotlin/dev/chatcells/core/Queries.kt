@@ -88,6 +88,7 @@ private fun featureOf(command: JsonObject): String? = when (val type = command.t
     "report" -> "reports"
     "upload", "download" -> "files"
     "blocks", "release" -> "views"
+    "join", "view" -> "apps"
     "role" -> "rename".takeIf { command.string("role") == "owner" }
     else -> "views".takeIf { "all" in command || "marked" in command || "notify" in command }
 }

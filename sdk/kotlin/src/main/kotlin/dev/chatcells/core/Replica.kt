@@ -87,12 +87,13 @@ internal class Replica(private val context: Context, private val archive: Archiv
 
     /** Call it only when the client is live, because a later event of a replay can read or delete a message. */
     fun reportIncoming() {
-        for (received in incoming) {
-            val chat = archive[received.conv]?.takeIf { received.cseq > it.summary.read } ?: continue
-            val message = archive.timeline(chat).messages.lastOrNull { it.cseq == received.cseq }
-            if (message?.deleted == false) context.notify(Update.Incoming(message))
+        val unread = incoming.mapNotNull { received ->
+            archive[received.conv]?.takeIf { received.cseq > it.summary.read }?.let { archive.timeline(it)[received.cseq] }
         }
+        val (streaming, complete) = unread.filter { !it.deleted }.partition { it.streaming }
+        complete.forEach { context.notify(Update.Incoming(it)) }
         incoming.clear()
+        incoming += streaming
     }
 
     fun forgetIncoming() = incoming.clear()
@@ -107,7 +108,7 @@ internal class Replica(private val context: Context, private val archive: Archiv
         chat.counted = maxOf(chat.counted, cseq)
         chat.summary = chat.summary.run {
             // Whoever sends has read everything before, and no event says so.
-            val isAnswer = with == message.from && !message.system
+            val isAnswer = otherUser == message.from && !message.system
             val mentioned = if (added > 0 && mentionsUser(message)) 1 else 0
             val peer = if (isAnswer) peer.copy(read = maxOf(peer.read, cseq)) else peer
             copy(head = maxOf(head, cseq), unread = unread + added, mentions = mentions + mentioned, peer = peer)

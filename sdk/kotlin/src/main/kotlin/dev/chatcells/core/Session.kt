@@ -5,6 +5,8 @@ import dev.chatcells.ChatException
 import dev.chatcells.Connection
 import dev.chatcells.StopReason
 import dev.chatcells.StoppedException
+import dev.chatcells.Update
+import kotlinx.serialization.json.JsonElement
 
 /** From the start of an attempt to `welcome`. After that, another server may be faster. */
 private const val OPEN_TIME_MAX_MS = 10_000L
@@ -31,7 +33,9 @@ internal class Session(val context: Context, private val access: Access) {
     val replica = Replica(context, archive, outbox)
     val mailbox = Mailbox(context, archive, outbox, replica)
     val presences = Presences(context.clock)
-    val view = View(context, archive, outbox)
+    private val streams = Streams()
+    val rooms = Rooms(context, streams)
+    val view = View(context, archive, outbox, streams)
     private val fetcher = Fetcher(context, archive, replica, mailbox, queries)
     private val clock = context.clock
     private val dialer = Dialer(access, clock)
@@ -106,6 +110,13 @@ internal class Session(val context: Context, private val access: Access) {
         if (phase == Phase.LIVE && archive[conv] != null) link?.let { presences.type(conv, it) }
     }
 
+    fun signal(conv: String, data: JsonElement): Boolean {
+        checkRunning()
+        val link = link?.takeIf { phase == Phase.LIVE && !isUserName(conv) } ?: return false
+        link.say(command("signal", "conv" to conv, "data" to data).also(::checkCommand))
+        return true
+    }
+
     /** Only a sign-out overrides an earlier reason. */
     fun stop(reason: StopReason, message: String) {
         val earlier = (connection as? Connection.Stopped)?.reason
@@ -123,6 +134,10 @@ internal class Session(val context: Context, private val access: Access) {
         replica.expire()
         queries.expire()
         presences.expire()
+        rooms.expire()
+        streams.dropEnded { conv, cseq ->
+            listOfNotNull(archive[conv]?.let(archive::timeline)?.get(cseq), rooms[conv]?.timeline?.get(cseq))
+        }
         link?.let(::serve)
         if (link == null && until <= clock.elapsed) timeOut()
         archive.save()
@@ -130,8 +145,9 @@ internal class Session(val context: Context, private val access: Access) {
         context.meta = context.meta.copy(cursor = cursor)
         context.save()
         val own = link?.deadline ?: if (phase == Phase.STOPPED) NEVER else until
-        val alarm = archive.alarms.values.minOrNull()?.let { clock.elapsed + minOf(it - context.serverTime, SLEEP_MAX_MS) } ?: NEVER
-        return minOf(own, alarm, queries.deadline, sender.deadline, presences.deadline)
+        val alarmAt = minOf(archive.alarms.values.minOrNull() ?: NEVER, rooms.expiry)
+        val alarm = if (alarmAt == NEVER) NEVER else clock.elapsed + minOf(alarmAt - context.serverTime, SLEEP_MAX_MS)
+        return minOf(own, alarm, queries.deadline, sender.deadline, presences.deadline, rooms.deadline)
     }
 
     private fun timeOut() {
@@ -156,6 +172,7 @@ internal class Session(val context: Context, private val access: Access) {
             if (phase == Phase.LIVE) fetcher.recount()
             queries.send(link)
             presences.send(link)
+            rooms.send(link)
         }
         link.step()
     }
@@ -189,6 +206,7 @@ internal class Session(val context: Context, private val access: Access) {
         sender.connectionLost()
         queries.connectionLost()
         presences.connectionLost()
+        rooms.connectionLost()
     }
 
     private fun handle(frame: Frame) {
@@ -200,6 +218,10 @@ internal class Session(val context: Context, private val access: Access) {
             is Frame.Live -> live(frame)
             is Frame.GoAway -> goAway(frame)
             is Frame.Typing -> if (frame.from != context.user) presences.started(frame.conv, frame.from)
+            is Frame.Signal -> context.notify(Update.Signal(frame.conv, frame.from, frame.data))
+            is Frame.Delta -> streams.add(frame)
+            is Frame.Viewed -> rooms[frame.conv]?.viewed(frame)
+            is Frame.Unviewed -> rooms[frame.conv]?.unviewed()
             Frame.Invalid -> reconnect("the server sent an invalid frame")
             Frame.Ignored -> Unit
         }
@@ -222,6 +244,8 @@ internal class Session(val context: Context, private val access: Access) {
         if (cursor.let { it != null && it.ep != link.epoch }) {
             queries.failAll(ChatException("the history was restored from a backup"))
             outbox.failNumbered()
+            rooms.restart()
+            streams.clear()
         }
         fetcher.reset()
         mailbox.snapshot(snapshot)

@@ -6,10 +6,15 @@ import kotlinx.serialization.json.JsonNull
 
 internal const val TIMELINE_LEN_MAX = 10_000
 
+/** Beyond so many reactions, a message has only the total of each key. */
+private const val REACTIONS_LISTED_MAX = 256
+
 internal class Timeline(initial: List<Message>) {
     private var list = ArrayDeque(initial)
 
     val messages: List<Message> get() = list
+
+    operator fun get(cseq: Long): Message? = indexOf(cseq)?.let(list::get)
 
     /** Adds messages in ascending order. Where they leave a gap, only what follows the gap stays. */
     fun merge(page: List<Message>) {
@@ -29,24 +34,36 @@ internal class Timeline(initial: List<Message>) {
     fun clear() = list.clear()
 
     fun amend(change: Event.Amendment) {
-        val index = change.cseq - (list.firstOrNull()?.cseq ?: return)
-        if (index in 0 until list.size) list[index.toInt()] = list[index.toInt()].amended(change)
+        val index = indexOf(change.cseq) ?: return
+        list[index] = list[index].amended(change)
     }
 
     fun hide(isHidden: (Message) -> Boolean) {
         for (index in list.indices) if (isHidden(list[index])) list[index] = list[index].asHidden()
     }
+
+    private fun indexOf(cseq: Long): Int? = list.firstOrNull()?.let { cseq - it.cseq }?.takeIf { it in 0 until list.size }?.toInt()
 }
 
-internal fun Message.asHidden(): Message =
-    if (hidden) this else copy(body = JsonNull, deleted = true, hidden = true, reactions = emptyMap())
+internal fun Message.asHidden(): Message = if (hidden) this else asDeleted().copy(hidden = true)
+
+/** A `react` event can be a repeat, which only a complete list of the users reveals. Without one, only the server knows the totals. */
+internal val Message.listsEveryReaction: Boolean get() = counts == null && reactions.values.sumOf { it.size } < REACTIONS_LISTED_MAX
+
+private fun Message.asDeleted() =
+    copy(body = JsonNull, deleted = true, reactions = emptyMap(), counts = null, streaming = false, meta = JsonNull)
 
 private fun Message.amended(change: Event.Amendment): Message = when (change) {
     is Event.Hide -> asHidden()
-    is Event.Edit -> if (deleted || change.rev <= rev) this else copy(rev = change.rev, body = change.body)
-    is Event.Delete -> copy(rev = maxOf(rev, change.rev), body = JsonNull, deleted = true, reactions = emptyMap())
-    is Event.React -> if (deleted) this else reacted(change)
+    // A replayed message can already have this revision, with the annotation of an earlier one.
+    is Event.Edit -> if (deleted || change.rev < rev) this else edited(change)
+    is Event.Delete -> asDeleted().copy(rev = maxOf(rev, change.rev))
+    is Event.React -> if (deleted || !listsEveryReaction) this else reacted(change)
+    is Event.Annotate -> if (deleted) this else copy(meta = change.meta)
 }
+
+private fun Message.edited(change: Event.Edit) =
+    copy(rev = change.rev, body = if (change.rev > rev || streaming) change.body else body, streaming = false, meta = JsonNull)
 
 private fun Message.reacted(change: Event.React): Message {
     val before = reactions[change.key].orEmpty()

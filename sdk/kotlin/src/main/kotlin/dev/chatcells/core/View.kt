@@ -8,16 +8,20 @@ import dev.chatcells.MessageState
 /** The first screens of a list. A start reads only these from the store. */
 private const val SHOWN_FIRST = 30
 
-internal class View(private val context: Context, private val archive: Archive, private val outbox: Outbox) {
+internal class View(private val context: Context, private val archive: Archive, private val outbox: Outbox, private val streams: Streams) {
     var shownMax = SHOWN_FIRST
 
     fun conversations(limit: Int = shownMax): List<Conversation> =
-        archive.order.ids.mapNotNull { id -> archive[id]?.takeIf { it.isPlaced }?.summary }.take(limit).toList()
+        archive.order.ids.mapNotNull { id -> archive[id]?.takeIf { it.isPlaced }?.let(::summary) }.take(limit).toList()
+
+    fun summary(chat: Chat): Conversation =
+        chat.summary.run { if (last.any { it.streaming }) copy(last = last.map(streams::show)) else this }
 
     fun messages(name: String): List<Message> {
         val id = archive.resolve(name)
         val chat = archive[id]
-        val stored = chat?.let(archive::timeline)?.messages.orEmpty().filter { !it.hidden }.map { withState(it, chat?.summary) }
+        val visible = chat?.let(archive::timeline)?.messages.orEmpty().filter { !it.hidden }
+        val stored = visible.map { withState(streams.show(it), chat?.summary) }
         return stored + outbox.all.filter { it.isMessage && outbox.queueOf(it) == id }.map(::pending)
     }
 
