@@ -110,3 +110,9 @@ def test_readers_get_the_whole_text_after_the_leader_has_lost_it(connect, tmp_pa
         with pytest.raises(chatcells.Conflict) as caught:
             chat.send_delta(conv, 1, 0, "late")
         assert caught.value.at is None
+
+        with pytest.raises(chatcells.NotFound), chat.open_stream("bot", conv=conv) as stream:
+            assert stream.write("Deleted")
+            chat.delete_message(conv, stream.sent["cseq"])
+            stream.write(" meanwhile")
+        assert stream.text == "Deleted meanwhile"

@@ -378,9 +378,9 @@ export type HookRequest =
   | HookCall<"send" | "edit", { kind: Kind; users?: string[]; mid: string; cseq?: number; re?: number; files?: string[]; body: unknown }>
   | { type: "mk" | "add"; conv?: string; conversation?: HookConversation; from: string; mid: string; name?: string; users: string[] }
   | HookCall<"react", { mid?: string; cseq: number; key: string }>
-  | HookCall<"rename", { mid?: string; name: string }>
-  | HookCall<"upload", { mid?: string; name: string; size: number }>
-  | HookCall<"signal", { mid?: string; data: unknown }>
+  | HookCall<"rename", { mid: string; name: string }>
+  | HookCall<"upload", { mid: string; name: string; size: number }>
+  | HookCall<"signal", { data: unknown; ts: number }>
   | HookCall<"join", { mid?: string }>;
 
 /** The before-send hook's response. `replace` applies only to `send` and `edit`, and `push` only to `send`. */

@@ -42,8 +42,8 @@ export class MessageStream {
    * Shows the next piece to the connected readers, and resends whatever the server has lost in a failover. Pieces that are written while
    * a request is in flight share the next one.
    *
-   * Resolves to false if an edit, a deletion or five minutes of silence have ended the stream. The piece is part of `text` in any case,
-   * also after an error, so do not write it again.
+   * Resolves to false if an edit or five minutes of silence have ended the stream, and throws `NotFound` after a deletion. The piece is
+   * part of `text` in any case, also after an error, so do not write it again.
    */
   async write(text: string): Promise<boolean> {
     if (this.#isFinished) throw new TypeError("the stream is finished");

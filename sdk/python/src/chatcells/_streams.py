@@ -82,8 +82,8 @@ class MessageStream(_Text):
     def write(self, text: str) -> bool:
         """Shows the next piece to the connected readers, and resends whatever the server has lost in a failover.
 
-        Returns false if an edit, a deletion or five minutes of silence have ended the stream. The piece is part of `text` in any case,
-        also after an error, so do not write it again.
+        Returns false if an edit or five minutes of silence have ended the stream, and raises `NotFound` after a deletion. The piece
+        is part of `text` in any case, also after an error, so do not write it again.
         """
         self._append(text)
         while self._has_unsent():

@@ -437,7 +437,7 @@ class HookRequest(_From):
     """A command that awaits the before-send hook. Every type except `mk` has `conv` and `conversation`.
 
     `send` and `edit` have `body`, and `mk` and `add` have `users`. The other types arrive only if `beforeSend.types` lists them:
-    `react` has `cseq` and `key`, `rename` has `name`, `upload` has `name` and `size`, and `signal` has `data`.
+    `react` has `cseq` and `key`, `rename` has `name`, `upload` has `name` and `size`, and `signal` has `data` and `ts`.
     """
 
     type: Literal["send", "edit", "mk", "add", "react", "rename", "upload", "signal", "join"]
@@ -453,6 +453,7 @@ class HookRequest(_From):
     name: NotRequired[str]
     key: NotRequired[str]
     size: NotRequired[int]
+    ts: NotRequired[int]
     data: NotRequired[Any]
 
 
