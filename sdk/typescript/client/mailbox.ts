@@ -406,7 +406,10 @@ export class Mailbox {
       return this.#archive.setMembers(conv.id, undefined);
     }
     this.#notice(conv, event);
-    if (isOwn && role && (op === "add" || op === "role")) this.#archive.put({ ...conv, role: role as Member["role"] });
+    if (isOwn && role && (op === "add" || op === "role")) {
+      this.#archive.put({ ...conv, role: role as Member["role"] });
+      this.#outbox.resume(conv.id);
+    }
     // The summary that is here may include this change already, so the count cannot follow from it.
     if (!isOwn && (op === "add" || isDeparture(op))) this.#archive.invalidate(conv.id);
   }

@@ -55,7 +55,9 @@ export class Online implements OnlineCalls {
 
   async loadOlder(name: string): Promise<boolean> {
     const { archive } = this.#state;
-    const { id: conv } = await this.loadConversation(name);
+    const listed = await this.loadConversation(name).catch((error) => this.#unlessEmpty(name, error));
+    if (!listed) return false;
+    const conv = listed.id;
     const before = archive.list(conv)[0]?.cseq;
     const { head = 0, cleared = 0 } = archive.get(conv) ?? {};
     // Nothing is visible before the first message, or among the cleared ones.
@@ -65,6 +67,15 @@ export class Online implements OnlineCalls {
     this.#driver.run();
     // A list that is full takes no more in.
     return !!page.more && archive.list(conv)[0]?.cseq !== before;
+  }
+
+  /** A direct conversation with a key has no summary until its first message, but it has a history. */
+  async #unlessEmpty(conv: string, error: Partial<Refusal>): Promise<undefined> {
+    if (error.code !== 404 || !this.#chat.features.includes("apps")) throw error;
+    const { msgs } = await this.#ask<"page">({ t: "hist", conv, limit: 1 });
+    // Its first message may have arrived meanwhile.
+    if (msgs.length && !this.#state.archive.get(conv)) throw error;
+    return undefined;
   }
 
   async loadConversation(name: string): Promise<ClientConversation> {

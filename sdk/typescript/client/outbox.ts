@@ -321,7 +321,8 @@ export class Outbox {
     this.#refused.add(mid);
     // What becomes of its predecessor decides about it: one that is gone is not named again.
     if (why.name === "out_of_order" && after) return;
-    const isSlowMode = this.#archive.get(this.#archive.resolve(entry.to))?.rules?.slow_ms;
+    // The rules of a conversation that is not listed are unknown.
+    const isSlowMode = this.#archive.get(this.#archive.resolve(entry.to))?.rules?.slow_ms || why.msg?.includes("slow mode");
     const key = why.code === 429 && isMessage(entry) && !isUpload && !isSlowMode ? "" : entry.to;
     const hold = this.#holds.get(key) ?? { until: 0, tries: 0 };
     const clock = this.#clock;
@@ -336,7 +337,7 @@ export class Outbox {
     this.#effects.tell({ kind: "delay" });
   }
 
-  /** The conversation's rules have changed, so its slow mode may be over. */
+  /** The conversation's rules or the user's role have changed, so its slow mode may be over. */
   resume(to: string): void {
     this.#holds.delete(to);
     this.#pauses.delete(to);

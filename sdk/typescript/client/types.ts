@@ -301,7 +301,7 @@ export interface ChatClient {
   loadOlder(conv: string): Promise<boolean>;
   /** Fetches more of {@link conversations}. False: these are all. */
   loadConversations(): Promise<boolean>;
-  /** Lists a conversation, however old, and fetches the {@link notices} beside its messages. It rejects with 404 if the user is not a member. */
+  /** Lists a conversation, however old, and fetches the {@link notices} beside its messages. It rejects with 404 if the user is not a member, or a chat with a key has no message yet. */
   loadConversation(conv: string): Promise<ClientConversation>;
   /** Fetches one page of the conversations that match, and adds them to {@link conversations}. Requires the feature `views`. */
   findConversations(query: ConversationQuery): Promise<FoundConversations>;

@@ -18,6 +18,7 @@ const CAUSES: readonly (readonly [pattern: RegExp, cause: string])[] = [
   [/^`users` .*\b256\b/, "You can add at most 256 people at a time."],
   [/^the outbox is full/, "Too many messages are waiting to be sent."],
   [/^the conversation is frozen/, "This chat is frozen."],
+  [/^the room was closed, or/, "This room is no longer open to you."],
   [/^the device is offline/, "You are offline."],
   [/^(request timed out|failed to upload the file|Failed to fetch)/, "The server did not answer. Check your connection and try again."],
   [/^the (client has stopped|chat was closed)/, "The chat is disconnected. Reload the page."],

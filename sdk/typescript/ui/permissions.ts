@@ -1,6 +1,5 @@
 /** What the user's role and the backend's rules and restrictions allow, by the server's rules. A user interface offers nothing else. */
 import type { ChatClient, Member } from "../client/types.ts";
-import { duration } from "./time.ts";
 
 export type Action = "pin" | "setTimer" | "deleteOthers" | "addMembers" | "rename" | "listMembers" | "leave";
 
@@ -38,10 +37,10 @@ export function sendRestrictionOf(chat: ChatClient, place: string): string | und
   return restrictionOf(chat, place) ?? (isReadOnly ? "Only admins can send messages here." : undefined);
 }
 
-/** A sentence about slow mode, if it applies to the user. */
-export function slowModeOf(chat: ChatClient, place: string): string | undefined {
-  const ms = chat.conversation(place)?.rules?.slow_ms;
-  return ms && !isAdmin(chat, place) ? `Slow mode: one message every ${duration(Math.ceil(ms / 1000) * 1000)}.` : undefined;
+/** The user's pause between two messages, in milliseconds, rounded up to seconds. 0: slow mode does not apply. */
+export function slowModeOf(chat: ChatClient, place: string): number {
+  const ms = chat.conversation(place)?.rules?.slow_ms ?? 0;
+  return isAdmin(chat, place) ? 0 : Math.ceil(ms / 1000) * 1000;
 }
 
 /** Whether the user may remove this member. */

@@ -48,8 +48,9 @@ function SignOut(): ReactElement {
 }
 
 function Title({ conversation }: { conversation: ClientConversation }): ReactElement {
-  const presence = usePresence(conversation.with);
-  return <>{`${conversation.name ?? conversation.with}${presence?.online ? " (online)" : ""}`}</>;
+  const user = conversation.with ?? conversation.other;
+  const presence = usePresence(user);
+  return <>{`${conversation.name ?? user}${presence?.online ? " (online)" : ""}`}</>;
 }
 
 function Conversation({ conv }: { conv: string }): ReactElement {
