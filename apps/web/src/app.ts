@@ -1,6 +1,6 @@
 /** The signed-in page: list and conversation side by side, or one of them on a narrow screen; each change goes to who shows it. */
 import type { ChatClient, Update } from "chatcells";
-import { directWith, placeOf, userOf } from "chatcells/ui";
+import { directWith, otherOf, placeOf } from "chatcells/ui";
 import { openBlockedUsers } from "./blocked-users.ts";
 import { ConnectionBar } from "./connection-bar.ts";
 import { ConversationList } from "./conversation-list.ts";
@@ -18,6 +18,7 @@ import { avatar } from "./people.ts";
 import { followPlace, goTo, goToList, hrefOf } from "./place.ts";
 import { openProfileEditor } from "./profile-editor.ts";
 import { appearance, displayName, onProfiles, startProfiles } from "./profiles.ts";
+import { RoomView } from "./room-view.ts";
 import { Unsent } from "./unsent.ts";
 import { visibilityItem } from "./visibility.ts";
 import { noConversations, welcome } from "./welcome.ts";
@@ -43,6 +44,8 @@ export class App {
   readonly #name = h("h1", { dir: "auto" });
   #appearance = "";
   #open: ConversationView | undefined;
+  /** The open place, if the user is not a member. It takes the place of {@link #open} once it turns out to be an open room. */
+  #room: RoomView | undefined;
   /** The search result that the user has chosen, until its conversation is open. */
   #revealing: { readonly place: string; readonly cseq: number } | undefined;
   /** The open conversation was reached by a search result, so the results stay for the way back. */
@@ -88,12 +91,14 @@ export class App {
     this.#isClosed = true;
     this.#open?.close();
     this.#open = undefined;
+    this.#room?.close();
     document.body.classList.remove("in-conversation");
   }
 
   #updateAll(): void {
     this.#updateList();
     this.#open?.updateNames();
+    this.#room?.update();
   }
 
   #updateHeader(): void {
@@ -150,7 +155,9 @@ export class App {
     this.#isFromSearch = cseq !== undefined || (place === undefined && this.#isFromSearch);
     if (!this.#isFromSearch) this.#list.find("");
     this.#open?.close();
-    this.#open = place === undefined ? undefined : new ConversationView(this.#chat, place, this.#isLocal, () => this.#searchIn(place));
+    this.#room?.close();
+    this.#room = undefined;
+    this.#open = place === undefined ? undefined : new ConversationView(this.#chat, place, this.#isLocal, { search: () => this.#searchIn(place), out: () => this.#tryRoom(place) });
     document.body.classList.toggle("in-conversation", place !== undefined);
     this.#main.replaceChildren(this.#open?.element ?? welcome(this.#chat.user, this.#isLocal));
     this.#open?.open(cseq);
@@ -160,8 +167,23 @@ export class App {
     this.#refresh();
   }
 
+  #tryRoom(place: string): void {
+    if (this.#room || !this.#chat.features.includes("apps")) return;
+    this.#room = new RoomView(this.#chat, place, (element) => {
+      this.#open?.close();
+      this.#open = undefined;
+      this.#main.replaceChildren(element);
+    });
+  }
+
   #refresh(): void {
     if (this.#isClosed) return;
+    if (this.#room && this.#chat.conversation(this.#room.place)) {
+      // The user has joined, or was added.
+      if (!this.#open) return this.#show(this.#room.place);
+      this.#room.close();
+      this.#room = undefined;
+    }
     // A push names a conversation by its id alone.
     const conversation = this.#open && this.#chat.conversation(this.#open.place);
     if (conversation && placeOf(conversation) !== this.#open?.place) return location.replace(hrefOf(placeOf(conversation)));
@@ -175,7 +197,7 @@ export class App {
 
   /** Asks for the presence of who is on the screen, and not again for the same. */
   #watch(): void {
-    const users = [this.#open && userOf(this.#open.place), ...this.#chat.conversations().slice(0, WATCHED_MAX).map((conversation) => conversation.with)];
+    const users = [this.#open && otherOf(this.#chat, this.#open.place), ...this.#chat.conversations().slice(0, WATCHED_MAX).map((conversation) => conversation.with ?? conversation.other)];
     const wanted = [...new Set(users)].filter((user) => user !== undefined && user !== this.#chat.user).slice(0, WATCHED_MAX) as string[];
     const watched = JSON.stringify([...wanted].sort());
     if (watched === this.#watched) return;
@@ -190,6 +212,9 @@ export class App {
         return this.#connectionChanged();
       case "messages":
         if (!this.#chat.conversation(change.conv)) this.#updateList();
+        return;
+      case "room":
+      case "signal":
         return;
       case "progress":
         return updateUploadBars(this.#chat, change.mid);

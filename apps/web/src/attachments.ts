@@ -4,7 +4,7 @@ import { type Attachment, attachmentsOf, fileSize, isImage, isVoice, keyOf, medi
 import { h, icon, spoken } from "./dom.ts";
 import { imageUrl, saveFile } from "./download.ts";
 import { openLightbox } from "./lightbox.ts";
-import { storeOf } from "./message-store.ts";
+import { type MessageStore, storeOf } from "./message-store.ts";
 import { uploadBar } from "./pending.ts";
 import { Player } from "./player.ts";
 
@@ -25,9 +25,13 @@ export interface ShownFiles {
   readonly widthPx: number | undefined;
 }
 
+/** Where the messages are kept current. */
+type Source = Pick<MessageStore, "listen" | "readable">;
+
 export class Attachments {
   readonly #chat: ChatClient;
   readonly #place: string;
+  readonly #source: Source;
   readonly #kept = new Map<string, ShownFiles>();
   /** The `cseq` of each file's message. Elements are built while their message may still be in the outbox. */
   readonly #owners = new Map<string, number>();
@@ -40,7 +44,8 @@ export class Attachments {
     }
   });
 
-  constructor(chat: ChatClient, place: string) {
+  constructor(chat: ChatClient, place: string, source: Source = storeOf(chat)) {
+    this.#source = source;
     this.#chat = chat;
     this.#place = place;
   }
@@ -67,10 +72,9 @@ export class Attachments {
     if (!isImage(file)) return void saveFile(this.#chat, this.#place, file);
     const images = files.filter(isImage);
     const dialog = openLightbox(this.#chat, this.#place, images, images.indexOf(file));
-    const store = storeOf(this.#chat);
-    const stop = store.listen(() => {
+    const stop = this.#source.listen(() => {
       const cseq = this.#owners.get(file.id);
-      const shown = cseq === undefined ? files : attachmentsOf(store.readable(this.#place, cseq)?.body);
+      const shown = cseq === undefined ? files : attachmentsOf(this.#source.readable(this.#place, cseq)?.body);
       if (images.some(({ id }) => !shown.some((other) => other.id === id))) dialog.close();
     });
     dialog.addEventListener("close", stop);

@@ -1,6 +1,6 @@
 /** What can be done with a whole conversation. */
 import type { ChatClient, NotifyLevel } from "chatcells";
-import { duration, isMuted, may, userOf } from "chatcells/ui";
+import { duration, isMuted, may, otherOf } from "chatcells/ui";
 import { confirmed } from "./dialog.ts";
 import { openMenu, type Item } from "./menu.ts";
 import { attempt } from "./notice.ts";
@@ -21,7 +21,7 @@ export function openChatMenu(chat: ChatClient, place: string, opener: HTMLElemen
 export function chatItems(chat: ChatClient, place: string, opener: HTMLElement): Item[] {
   const conversation = chat.conversation(place);
   const archived = conversation?.archived === true;
-  const user = userOf(place);
+  const user = otherOf(chat, place);
   const blockable = user === undefined || user === chat.user ? [] : [blocking(chat, user, conversation?.blocked === true)];
   // Nothing else can be chosen for a conversation that does not exist yet.
   if (conversation === undefined || conversation.id.startsWith("user:")) return blockable;

@@ -1,7 +1,7 @@
 /** Where a message is written, answered or edited, and where its files are attached. */
 import { bodyFiles, bodyMentions } from "chatcells";
 import type { ChatClient, ClientMessage } from "chatcells";
-import { defined, duration, isOwn, makeBody, restrictionOf, summaryOf, textOf } from "chatcells/ui";
+import { defined, duration, isOwn, makeBody, sendRestrictionOf, slowModeOf, summaryOf, textOf } from "chatcells/ui";
 import { h, icon, iconButton, setText } from "./dom.ts";
 import { draft, keepDraft, sendDraft } from "./drafts.ts";
 import type { DropTarget } from "./drop.ts";
@@ -34,6 +34,7 @@ export class Composer implements TrayHost, DropTarget {
   readonly #subjectTitle = h("b", { dir: "auto" });
   readonly #subjectText = h("span", { dir: "auto" });
   readonly #about = h("div", { class: "about", hidden: true }, h("div", {}, this.#subjectTitle, this.#subjectText), iconButton("close", "Cancel", () => this.#end()));
+  readonly #slowMode = h("p", { class: "hint slow-mode", hidden: true });
   readonly #voice = new VoiceRecorder(this);
   readonly #picker = h("input", { type: "file", multiple: true, hidden: true, onchange: () => this.#picked() });
   readonly #attach = iconButton("attach", "Attach files", () => this.#picker.click());
@@ -66,6 +67,7 @@ export class Composer implements TrayHost, DropTarget {
       "form",
       { class: "composer" },
       this.#mentions.element,
+      this.#slowMode,
       this.#tray.element,
       this.#about,
       this.#voice.element,
@@ -92,13 +94,16 @@ export class Composer implements TrayHost, DropTarget {
     this.#voice.close();
   }
 
-  /** Shows the current features, timer and restriction, and this label. The draft stays through a restriction. */
-  update(label: string, restriction = restrictionOf(this.#chat, this.#place)): void {
+  /** Shows the current features, timer, rules and restriction, and this label. The draft stays through a restriction. */
+  update(label: string, restriction = sendRestrictionOf(this.#chat, this.#place)): void {
     const { placeholder } = this.#text;
     const wasHidden = this.element.hidden;
     this.element.hidden = restriction !== undefined;
     this.substitute.hidden = restriction === undefined;
     setText(this.substitute, restriction ?? "");
+    const pause = slowModeOf(this.#chat, this.#place);
+    this.#slowMode.hidden = pause === 0;
+    setText(this.#slowMode, pause === 0 ? "" : `Slow mode: one message every ${duration(pause)}.`);
     const timer = nextTimer(this.#chat, this.#place);
     const usual = this.#options.thread === undefined ? "Write a message" : label;
     this.#text.setAttribute("aria-label", label);

@@ -1,6 +1,6 @@
 /** All conversations, newest activity first, below a field that finds one, starts another, or searches their messages. */
 import type { ChatClient, Connection, ClientConversation as Conversation } from "chatcells";
-import { bestFirst, directWith, exactMatch, isMuted, isOwn, placeOf, summaryOf } from "chatcells/ui";
+import { bestFirst, directWith, exactMatch, faceOf, isMuted, isOwn, placeOf, summaryOf } from "chatcells/ui";
 import { loadAllConversations } from "./all-conversations.ts";
 import { h, icon, iconButton, setText, spoken } from "./dom.ts";
 import { draft } from "./drafts.ts";
@@ -178,7 +178,7 @@ export class ConversationList {
     const time = conversation.last && briefly(conversation.last.ts, Date.now());
     const muted = isMuted(conversation);
     const userId = this.#field.value.trim() !== "" && conversation.with !== undefined && displayName(conversation.with) !== conversation.with && conversation.with;
-    const from = [conversation, userId, current, begun, typing, dot === undefined, time, muted, appearance([conversation.with, conversation.last?.from])];
+    const from = [conversation, userId, current, begun, typing, dot === undefined, time, muted, appearance([conversation.with ?? conversation.other, conversation.last?.from])];
 
     let entry = this.#entries.get(place);
     if (entry?.from.every((part, index) => part === from[index])) return entry.element;
@@ -193,7 +193,7 @@ export class ConversationList {
     if (current) link.setAttribute("aria-current", "page");
     else link.removeAttribute("aria-current");
     link.replaceChildren(
-      h("span", { class: "face" }, avatar(place), dot),
+      h("span", { class: "face" }, avatar(faceOf(conversation)), dot),
       h("span", { class: "name", dir: "auto" }, name, userId && h("bdi", { class: "hint" }, ` ${userId}`)),
       last ? h("time", { datetime: new Date(last.ts).toISOString(), title: exactly(last.ts) }, time) : "",
       h("span", { class: typing ? "preview typing" : "preview", dir: "auto" }, ...(typing ? [typing] : preview(conversation, begun, user))),

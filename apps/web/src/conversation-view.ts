@@ -1,6 +1,6 @@
 /** The open conversation: who it is with, its messages, and the field to write in. */
 import type { ChatClient, Connection, Refusal } from "chatcells";
-import { userOf } from "chatcells/ui";
+import { faceOf, otherOf, userOf } from "chatcells/ui";
 import { Announcer } from "./announcer.ts";
 import { chatItems, openChatMenu } from "./chat-menu.ts";
 import { Composer } from "./composer.ts";
@@ -23,10 +23,16 @@ import { invitation } from "./welcome.ts";
 
 const OUT = "You are not in this group. One of its admins can add you.";
 
+export interface ConversationHost {
+  /** Starts a search in this conversation. */
+  readonly search: () => void;
+  /** The server does not list it for the user, so it may be an open room. */
+  readonly out: () => void;
+}
+
 export class ConversationView {
   readonly element: HTMLElement;
   readonly place: string;
-  readonly isGroup: boolean;
   readonly announcer: Announcer;
   readonly #chat: ChatClient;
   readonly #history: History;
@@ -45,6 +51,7 @@ export class ConversationView {
   readonly #options: HTMLElement = iconButton("more", "Chat options", () => openChatMenu(this.#chat, this.place, this.#options));
   readonly #members = iconButton("group", "Members", () => openGroup(this.#chat, this.place));
   readonly #search: HTMLElement;
+  readonly #onOut: () => void;
   #thread: ThreadView | undefined;
   /** What the lines between the messages and a thread's composer were made of. */
   #lines: readonly unknown[];
@@ -53,18 +60,19 @@ export class ConversationView {
   #request: { readonly connection: Connection; readonly isListed: boolean } | undefined;
   /** The server has said that the user is not in this group. */
   #isOut = false;
+  /** It is not listed although the user may write in it: a direct conversation with a key, before its first message. */
+  #isNew = false;
   /** The list has gone to where reading begins. Until then, the end of the list says nothing about what was read. */
   #isPlaced = false;
   /** Opening a chat clears its unread mark, but a mark that another device sets later stays. */
   #clearsMark = true;
 
-  /** `search` starts a search in this conversation. */
-  constructor(chat: ChatClient, place: string, isLocal: boolean, search: () => void) {
+  constructor(chat: ChatClient, place: string, isLocal: boolean, host: ConversationHost) {
     this.#chat = chat;
     this.place = place;
-    this.isGroup = userOf(place) === undefined;
+    this.#onOut = host.out;
     this.announcer = new Announcer(chat, place);
-    this.#search = iconButton("search", "Search in this chat", search);
+    this.#search = iconButton("search", "Search in this chat", host.search);
     this.#lines = this.#currentLines();
     this.#toEnd = h("button", { type: "button", class: "to-end", hidden: true, onclick: () => this.#list.toEnd() });
     const history = (this.#history = new History(chat, place));
@@ -177,7 +185,7 @@ export class ConversationView {
       h("div", { class: "title" }, this.#name, this.#description),
       this.#search,
       this.#options,
-      this.isGroup && this.#members,
+      this.#members,
     );
   }
 
@@ -186,11 +194,12 @@ export class ConversationView {
     this.#load(conversation !== undefined);
     // Mentions need the members offline too.
     if (conversation?.kind === "group" && !this.#chat.knownMembers(this.place)) rosterOf(this.#chat, this.place);
+    const isGroup = otherOf(this.#chat, this.place) === undefined && !this.#isNew;
     // A group keeps its name for who is out of it.
-    const name = (this.isGroup && !conversation && this.#name.textContent) || nameOf(this.place, conversation, this.#chat.user);
+    const name = this.#isNew ? "New chat" : (isGroup && !conversation && this.#name.textContent) || nameOf(this.place, conversation, this.#chat.user);
     this.element.setAttribute("aria-label", name);
     this.#composer.update(`Message to ${name}`, this.#isOut ? OUT : undefined);
-    this.#members.hidden = this.#isOut;
+    this.#members.hidden = this.#isOut || !isGroup;
     this.#options.hidden = chatItems(this.#chat, this.place, this.#options).length === 0;
     this.#search.hidden = !this.#chat.features.includes("search") || !conversation?.head;
     this.#name.textContent = name;
@@ -216,32 +225,35 @@ export class ConversationView {
   }
 
   #currentLines(): unknown[] {
-    const { timer, frozen, silenced } = this.#chat.conversation(this.place) ?? {};
-    return [timer, frozen, silenced, this.#isOut, this.#chat.notices(this.place)];
+    const { timer, frozen, silenced, rules, role, other } = this.#chat.conversation(this.place) ?? {};
+    return [timer, frozen, silenced, rules, role, other, this.#isOut, this.#isNew, this.#chat.notices(this.place)];
   }
 
   /** Leaves an unchanged picture alone, which would flicker. */
   #updateFace(): void {
     const dot = presenceDot(this.#chat, this.place);
-    const shows = `${appearance([userOf(this.place)])} ${dot !== undefined}`;
-    if (shows !== this.#faceShows) this.#face.replaceChildren(avatar(this.place), dot ?? "");
+    const conversation = this.#chat.conversation(this.place);
+    const shows = `${appearance([otherOf(this.#chat, this.place)])} ${dot !== undefined}`;
+    if (shows !== this.#faceShows) this.#face.replaceChildren(avatar(conversation ? faceOf(conversation) : this.place), dot ?? "");
     this.#faceShows = shows;
   }
 
   /** The list has only its first pages, so only the server can say that the user is out. A snapshot drops the notices too. */
   #load(isListed: boolean): void {
     const { connection } = this.#chat;
-    if (isListed) this.#isOut = false;
+    if (isListed) this.#isOut = this.#isNew = false;
     if (connection.state !== "live" || (this.#request?.connection === connection && this.#request.isListed === isListed)) return;
     const request = { connection, isListed };
     this.#request = request;
-    this.#chat.loadConversation(this.place).catch((error: Partial<Refusal>) => {
+    this.#chat.loadConversation(this.place).catch(async (error: Partial<Refusal>) => {
+      const isNew = error.code === 404 && (await this.#chat.loadOlder(this.place).then(() => true, () => false));
       if (this.#request !== request || !this.element.isConnected) return;
       // A malformed ID gives 400. After any other failure one may write, and hears then what became of it.
       if (error.code !== 404 && error.code !== 400) return console.warn("failed to load the conversation:", error);
-      this.#isOut = true;
+      [this.#isNew, this.#isOut] = [isNew, !isNew];
       if (this.#thread) this.#closeThread();
       this.updateHeader();
+      this.#onOut();
     });
   }
 

@@ -1,5 +1,6 @@
 /** Explains why the messages of the open conversation are not being sent, while the server refuses them temporarily. */
 import type { ChatClient } from "chatcells";
+import { slowModeOf } from "chatcells/ui";
 import { h } from "./dom.ts";
 import { timeOfDay } from "./time.ts";
 
@@ -26,7 +27,7 @@ export class DelayBar {
     }
     const pause = delay.retryAt - Date.now();
     if (pause < PAUSE_MIN_MS) return;
-    const reason = `Sending is paused: ${delay.message}`;
+    const reason = delay.code === 429 && slowModeOf(this.#chat, this.#place) ? "Slow mode is on." : `Sending is paused: ${delay.message}`;
     const next = `Your messages are saved on this device and will be sent ${pause < TIME_SHOWN_MIN_MS ? "automatically" : `at ${timeOfDay(delay.retryAt)}`}.`;
     // Screen readers announce every replacement.
     if (this.element.textContent !== reason + next) this.element.replaceChildren(h("b", {}, reason), h("span", {}, next));

@@ -1,5 +1,5 @@
 /** The dialogs that create a group and manage one. */
-import type { ChatClient, Member } from "chatcells";
+import type { ChatClient, ClientConversation, Member } from "chatcells";
 import { defined, may } from "chatcells/ui";
 import { confirmed, openDialog, retitle } from "./dialog.ts";
 import { batched, h } from "./dom.ts";
@@ -7,7 +7,7 @@ import { MemberList } from "./member-list.ts";
 import { attempt, isQueued, notice } from "./notice.ts";
 import { formOptions } from "./pending.ts";
 import { PeopleField } from "./people-field.ts";
-import { goTo, goToList } from "./place.ts";
+import { goTo, goToList, linkTo } from "./place.ts";
 import { onProfiles } from "./profiles.ts";
 import { invalidateRoster, onRoster, rosterOf } from "./roster.ts";
 
@@ -69,14 +69,16 @@ export function openGroup(chat: ChatClient, conv: string): void {
   const adding = form("add the people", add, people.element, submit("Add"));
   renaming.className = adding.className = "inline-form";
   const leave = async (): Promise<void> => {
-    const sure = await confirmed("Leave this group?", afterLeaving(chat.role(conv), members().length), "Leave");
+    const sure = await confirmed("Leave this group?", afterLeaving(chat.conversation(conv), members().length), "Leave");
     if (!sure || !(await attempt("leave the group", chat.leave(conv, formOptions(chat))))) return;
     dialog.close();
     goToList();
   };
   const list = new MemberList(chat, conv);
   const leaving = h("div", { class: "buttons" }, h("button", { type: "button", class: "danger", onclick: () => void leave() }, "Leave group"));
-  const dialog = openDialog("Group", renaming, adding, list.element, leaving);
+  const link = h("input", { type: "text", readonly: true, value: linkTo(conv), onfocus: () => link.select() });
+  const sharing = h("label", {}, "Anyone who is signed in can join with this link", link);
+  const dialog = openDialog("Group", sharing, renaming, adding, list.element, leaving);
   const update = (): void => {
     const title = chat.conversation(conv)?.name;
     if (title !== undefined && title !== name.defaultValue) {
@@ -84,9 +86,10 @@ export function openGroup(chat: ChatClient, conv: string): void {
       // The field follows its default value until the user types in it.
       name.defaultValue = title;
     }
+    sharing.hidden = chat.conversation(conv)?.rules?.join !== "open";
     adding.hidden = !may(chat, conv, "addMembers");
     renaming.hidden = !may(chat, conv, "rename");
-    leaving.hidden = chat.conversation(conv) === undefined;
+    leaving.hidden = chat.conversation(conv) === undefined || !may(chat, conv, "leave");
     list.update();
   };
   const updateSoon = batched(() => dialog.open && update());
@@ -96,8 +99,9 @@ export function openGroup(chat: ChatClient, conv: string): void {
   update();
 }
 
-function afterLeaving(own: Member["role"] | undefined, members: number): string {
-  if (members === 1) return "You are the last member. The group and its messages will be permanently inaccessible.";
-  const role = own === "owner" ? " Ownership passes permanently to another member." : "";
-  return `You will stop receiving its messages.${role} Others can add you again.`;
+function afterLeaving(group: ClientConversation | undefined, members: number): string {
+  const isOpen = group?.rules?.join === "open";
+  if (members === 1 && !isOpen) return "You are the last member. The group and its messages will be permanently inaccessible.";
+  const role = group?.role === "owner" ? " Ownership passes permanently to another member." : "";
+  return `You will stop receiving its messages.${role} ${isOpen ? "You can join again with its link." : "Others can add you again."}`;
 }

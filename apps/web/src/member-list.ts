@@ -1,6 +1,6 @@
 /** The current members of a group with their roles, and what the user may do with each. */
 import type { ChatClient, Member } from "chatcells";
-import { bestFirst, describeFailure, directWith, outranks } from "chatcells/ui";
+import { bestFirst, describeFailure, directWith, may, outranks } from "chatcells/ui";
 import { confirmed } from "./dialog.ts";
 import { h, iconButton, setText } from "./dom.ts";
 import { type Item, openMenu } from "./menu.ts";
@@ -44,7 +44,8 @@ export class MemberList {
     const found = query === "" ? all : bestFirst(query, all.map((member) => ({ ...member, ...personOf(member.user) })));
     this.#filter.hidden = all.length <= GLANCE_LEN_MAX && query === "";
     this.#render(found.slice(0, SHOWN_MAX), sharedNames(all));
-    if (error !== undefined) setText(this.#status, describeFailure("load the members", error));
+    if (!may(this.#chat, this.#conv, "listMembers")) setText(this.#status, "Only admins can see who is in this group.");
+    else if (error !== undefined) setText(this.#status, describeFailure("load the members", error));
     else if (members === undefined) setText(this.#status, this.#chat.connection.state === "live" ? "Loading members…" : "The members appear when you are connected.");
     else if (found.length > SHOWN_MAX) setText(this.#status, `${found.length - SHOWN_MAX} more. Type a name to find them.`);
     else setText(this.#status, found.length === 0 ? "No member has this name." : "");

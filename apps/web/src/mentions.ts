@@ -1,6 +1,6 @@
 /** Completes `@name` in a composer with the people picker, and finds the members that a text mentions. */
 import type { ChatClient } from "chatcells";
-import { bestFirst, defined, mentionedIn, type Person, userOf } from "chatcells/ui";
+import { bestFirst, defined, mentionedIn, otherOf, type Person } from "chatcells/ui";
 import { OFFERED_MAX, PeoplePicker, personOf } from "./people-picker.ts";
 import { onProfiles } from "./profiles.ts";
 import { onRoster, rosterOf } from "./roster.ts";
@@ -70,7 +70,7 @@ export class Mentions {
 
   /** Until the list of members is there, the stored one and the senders of the loaded messages stand in. */
   #members(): Person[] {
-    const other = userOf(this.#place);
+    const other = otherOf(this.#chat, this.#place);
     const members = other === undefined ? rosterOf(this.#chat, this.#place).members?.map(({ user }) => user) : [other];
     const users = members ?? new Set([...(this.#chat.knownMembers(this.#place) ?? []), ...this.#chat.messages(this.#place).flatMap(({ from, system }) => (system ? [] : [from]))]);
     return [...users].filter((user) => user !== this.#chat.user).map(personOf);

@@ -1,6 +1,6 @@
 /** What a user can do with the messages of a conversation or a thread. */
 import type { ChatClient, ClientMessage as Message } from "chatcells";
-import { defined, isOwn, isReadable, restrictionOf, userOf } from "chatcells/ui";
+import { defined, isOwn, isReadable, otherOf, restrictionOf } from "chatcells/ui";
 import { Attachments } from "./attachments.ts";
 import type { Composer } from "./composer.ts";
 import { openMessageMenu } from "./message-menu.ts";
@@ -19,7 +19,6 @@ export interface MessageHost {
 }
 
 export class MessageActions implements Surroundings {
-  readonly isGroup: boolean;
   readonly thread: number | undefined;
   readonly attachments: Attachments;
   readonly #chat: ChatClient;
@@ -30,9 +29,12 @@ export class MessageActions implements Surroundings {
     this.#chat = chat;
     this.#place = place;
     this.#host = host;
-    this.isGroup = userOf(place) === undefined;
     this.thread = host.thread;
     this.attachments = new Attachments(chat, place);
+  }
+
+  get isGroup(): boolean {
+    return otherOf(this.#chat, this.#place) === undefined;
   }
 
   get user(): string | undefined {

@@ -1,7 +1,7 @@
 /** What can be done with a message. */
 import { hasReacted } from "chatcells";
 import type { ChatClient, ClientMessage as Message, ReportReason } from "chatcells";
-import { attachmentsOf, isImage, isOwn, isReadable, may, restrictionOf, shortName, textOf } from "chatcells/ui";
+import { attachmentsOf, isImage, isOwn, isReadable, may, restrictionOf, sendRestrictionOf, shortName, textOf } from "chatcells/ui";
 import type { Composer } from "./composer.ts";
 import { confirmed } from "./dialog.ts";
 import { openEmojiPicker } from "./emoji-picker.ts";
@@ -22,10 +22,7 @@ export interface MenuHost {
 export function openMessageMenu(chat: ChatClient, place: string, message: Message, opener: HTMLElement, { composer, around }: MenuHost): void {
   const { cseq } = message;
   const mine = isOwn(message, chat.user);
-  const text = textOf(message.body);
-  const copy: Item[] = text === "" ? [] : [{ label: "Copy text", choose: () => void copyText(text) }];
-  const files = attachmentsOf(message.body);
-  const opening = files.map((file): Item => ({ label: `${isImage(file) ? "View" : "Download"} ${shortName(file.name)}`, choose: () => around.attachments.open(files, file) }));
+  const { copy, opening } = readingItems(message, around);
   // Without a number the server does not know it yet.
   if (cseq === undefined) return void openMenu("Message actions", opener, [...opening, ...copy, ...cancelling(chat, place, message, composer)]);
 
@@ -33,9 +30,10 @@ export function openMessageMenu(chat: ChatClient, place: string, message: Messag
     const on = !hasReacted(message, chat.user ?? "", sign);
     return { sign, label: on ? name : `Remove reaction: ${name}`, choose: () => around.react(message, sign, on) };
   });
-  const writing = (...items: Item[]): Item[] => (restrictionOf(chat, place) ? [] : items);
+  const reacting = (...items: Item[]): Item[] => (restrictionOf(chat, place) ? [] : items);
+  const writing = (...items: Item[]): Item[] => (sendRestrictionOf(chat, place) ? [] : items);
   const menu = openMenu("Message actions", opener, [
-    ...writing(...reactions, { sign: "+", label: "More reactions", choose: () => openEmojiPicker(opener, (sign) => around.react(message, sign, true)) }),
+    ...reacting(...reactions, { sign: "+", label: "More reactions", choose: () => openEmojiPicker(opener, (sign) => around.react(message, sign, true)) }),
     ...opening,
     ...(around.thread === undefined
       ? [...writing({ label: "Reply", choose: () => composer.reply(cseq) }), ...threads(chat, place, message, around)]
@@ -49,6 +47,15 @@ export function openMessageMenu(chat: ChatClient, place: string, message: Messag
   ]);
   const stop = storeOf(chat).whenOutdated(place, message, () => menu.isConnected && menu.hidePopover());
   menu.addEventListener("beforetoggle", stop);
+}
+
+/** What needs no membership. */
+export function readingItems({ body }: Message, { attachments }: Pick<Surroundings, "attachments">): { copy: Item[]; opening: Item[] } {
+  const [text, files] = [textOf(body), attachmentsOf(body)];
+  return {
+    copy: text === "" ? [] : [{ label: "Copy text", choose: () => void copyText(text) }],
+    opening: files.map((file): Item => ({ label: `${isImage(file) ? "View" : "Download"} ${shortName(file.name)}`, choose: () => attachments.open(files, file) })),
+  };
 }
 
 /** The text returns to the composer. */
@@ -68,7 +75,7 @@ function threads(chat: ChatClient, place: string, message: Message, around: Surr
   const root = hasReplies ? message.cseq! : (message.re ?? message.cseq!);
   const choose = (): void => around.openThread(root);
   if (hasReplies || message.re !== undefined) return [{ label: "View thread", choose }];
-  return restrictionOf(chat, place) ? [] : [{ label: "Reply in thread", choose }];
+  return sendRestrictionOf(chat, place) ? [] : [{ label: "Reply in thread", choose }];
 }
 
 function pinning(chat: ChatClient, place: string, cseq: number): Item {

@@ -23,7 +23,7 @@ export class MessageRows {
   #rendered: readonly Row[] = [];
 
   constructor(label: string, around: Surroundings) {
-    this.element = h("ol", { class: around.isGroup ? "messages group" : "messages", "aria-label": label });
+    this.element = h("ol", { class: "messages", "aria-label": label });
     this.#around = around;
     this.#roving = new Roving(this.element, ".message");
     this.element.addEventListener("keydown", (event) => {
@@ -63,6 +63,7 @@ export class MessageRows {
 
   render(rows: readonly Row[]): void {
     this.#rendered = rows;
+    this.element.classList.toggle("group", this.#around.isGroup);
     const wanted = new Set(rows.map((row) => row.key));
     for (const [key, { element }] of this.#shown) {
       if (wanted.has(key)) continue;

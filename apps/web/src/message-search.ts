@@ -1,7 +1,7 @@
 /** The messages that match the search field, newest first, with their hits highlighted. */
 import { bodyMentions, bodyText } from "chatcells";
 import type { ChatClient, ClientMessage as Message } from "chatcells";
-import { cut, describeFailure, findTerms, isOwn, placeOf, summaryOf } from "chatcells/ui";
+import { cut, describeFailure, faceOf, findTerms, isOwn, placeOf, summaryOf } from "chatcells/ui";
 import { h, setText } from "./dom.ts";
 import { storeOf } from "./message-store.ts";
 import { type Hit, NewestFirst } from "./newest-first.ts";
@@ -136,14 +136,14 @@ export class MessageSearch {
     const { user } = this.#chat;
     const [place, conversation] = [this.#placeOf(row.hit), this.#chat.conversation(row.hit.conv)];
     const name = nameOf(place, conversation, user);
-    const shows = `${message?.rev} ${name} ${appearance([message?.from, conversation?.with])}`;
+    const shows = `${message?.rev} ${name} ${appearance([message?.from, conversation?.with ?? conversation?.other])}`;
     if (shows === row.shows) return;
     row.shows = shows;
     row.link.replaceChildren();
     if (message === undefined) return;
     const sender = conversation?.kind === "group" || isOwn(message, user) ? `${senderName(message, user)}: ` : "";
     row.link.append(
-      h("span", { class: "face" }, avatar(place)),
+      h("span", { class: "face" }, avatar(conversation ? faceOf(conversation) : place)),
       h("span", { class: "name", dir: "auto" }, name),
       h("time", { datetime: new Date(message.ts).toISOString(), title: exactly(message.ts) }, briefly(message.ts, Date.now())),
       h("span", { class: "preview", dir: "auto" }, sender, ...excerpt(summaryOf(message.body), this.#terms)),

@@ -114,7 +114,7 @@ export class MessageStore {
     const { byCseq, wanted } = this.#copiesOf(conv);
     const before = byCseq.get(cseq)?.message;
     // Views redraw what is another object.
-    const looks = (one: Message | undefined): string => JSON.stringify([one?.rev, one?.deleted, one?.reactions, one?.replies, one?.state]);
+    const looks = (one: Message | undefined): string => JSON.stringify([one?.rev, one?.deleted, one?.reactions, one?.counts, one?.meta, one?.replies, one?.state]);
     byCseq.set(cseq, { message: looks(before) === looks(message) ? before : message, isStale: false });
     wanted.delete(cseq);
     this.#expireAt(message?.exp);

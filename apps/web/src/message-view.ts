@@ -1,7 +1,7 @@
 /** One message: its bubble, how far it has got, its reactions and the button for everything that can be done with it. */
 import { bodyMentions } from "chatcells";
 import type { ClientMessage as Message, MessageState } from "chatcells";
-import { attachmentsOf, describeUnsent, directWith, isOwn, isReadable, type Row, summaryOf, textOf } from "chatcells/ui";
+import { attachmentsOf, describeUnsent, directWith, isOwn, isReadable, linkPreviewOf, reactionTotals, type Row, summaryOf, textOf } from "chatcells/ui";
 import type { Attachments } from "./attachments.ts";
 import { h, icon, spoken } from "./dom.ts";
 import { avatar, senderName, tint } from "./people.ts";
@@ -40,7 +40,7 @@ const STATE_NAMES: Record<MessageState, string> = {
 /** A text that changes whenever the same message looks different. */
 export function looksOf(message: Message, quoted: Message | undefined, around: Surroundings): string {
   const users = [message.from, quoted?.from, ...bodyMentions(message.body), ...Object.values(message.reactions).flat()];
-  return `${appearance(users)} ${around.replies(message)} ${around.isPinned(message)}`;
+  return `${appearance(users)} ${around.isGroup} ${around.replies(message)} ${around.isPinned(message)}`;
 }
 
 /** Fills `element`, which stays the same for all that happens to the message, so that focus and place are kept. */
@@ -73,8 +73,11 @@ export function showMessage(
     h("span", { class: isNamed ? `sender ${tint(message.from)}` : "spoken", dir: "auto", title: isNamed && message.from }, senderName(message, around.user)),
     message.re !== undefined && message.re !== around.thread && !message.deleted && quote(message.re, quoted, around),
     ...(files?.elements ?? []),
+    linkPreview(message),
     text(message, details(message, mine, around.isPinned(message))),
   );
+  // A screen reader waits for the final text.
+  if (message.streaming) bubble.setAttribute("aria-busy", "true");
   if (files?.widthPx) bubble.style.width = `${files.widthPx}px`;
   element.replaceChildren(
     h("div", { class: "line" }, isOthers && last && avatar(directWith(message.from)), bubble, !message.deleted && menuButton(message, around)),
@@ -85,12 +88,26 @@ export function showMessage(
 }
 
 /** The details float at the end of the last line, or below it when there is no room. */
-function text({ body, deleted }: Message, details: HTMLElement): HTMLElement {
+function text({ body, deleted, streaming }: Message, details: HTMLElement): HTMLElement {
   if (deleted) return h("div", { class: "text gone" }, "Message deleted", details);
   const text = textOf(body);
   const kind = !isReadable(body) ? "text data" : text === "" ? "text bare" : isEmojiOnly(text) ? "text emoji" : "text";
   const mentioned = bodyMentions(body).flatMap((user) => [user, displayName(user)]);
-  return h("div", { class: kind, dir: "auto" }, ...showText(text, mentioned), details);
+  const cursor = streaming && h("span", { class: "cursor", role: "img", "aria-label": "Still being written" });
+  return h("div", { class: streaming ? "text" : kind, dir: "auto" }, ...showText(text, mentioned), cursor, details);
+}
+
+function linkPreview({ meta }: Message): HTMLElement | undefined {
+  const preview = linkPreviewOf(meta);
+  if (preview === undefined) return undefined;
+  const { url, host, title, description } = preview;
+  return h(
+    "a",
+    { class: "link-preview", href: url, target: "_blank", rel: "noopener noreferrer" },
+    h("span", { class: "host", dir: "ltr" }, host),
+    title !== "" && h("b", { dir: "auto" }, title),
+    description !== "" && h("span", { class: "description", dir: "auto" }, description),
+  );
 }
 
 function details(message: Message, mine: boolean, isPinned: boolean): HTMLElement {
@@ -141,15 +158,14 @@ function menuButton(message: Message, around: Surroundings): HTMLElement {
 
 function reactions(message: Message, around: Surroundings): HTMLElement[] {
   const { user } = around;
-  const chips = Object.entries(message.reactions)
-    .filter(([, users]) => users.length > 0)
-    .map(([sign, users]) => {
-      const mine = user !== undefined && users.includes(user);
-      const who = users.map((name) => (name === user ? "you" : displayName(name))).join(", ");
-      const onclick = (): void => around.react(message, sign, !mine);
-      const attributes = { type: "button", class: "chip", tabindex: -1, "aria-pressed": String(mine), title: who, onclick };
-      return h("button", attributes, h("span", { dir: "auto" }, sign), users.length > 1 && ` ${users.length}`, spoken(`from ${who}`));
-    });
+  const chips = reactionTotals(message).map(({ key: sign, users, count }) => {
+    const mine = user !== undefined && users.includes(user);
+    const unlisted = count > users.length ? [`${count - users.length} more`] : [];
+    const who = [...users.map((name) => (name === user ? "you" : displayName(name))), ...unlisted].join(", ");
+    const onclick = (): void => around.react(message, sign, !mine);
+    const attributes = { type: "button", class: "chip", tabindex: -1, "aria-pressed": String(mine), title: who, onclick };
+    return h("button", attributes, h("span", { dir: "auto" }, sign), count > 1 && ` ${count}`, spoken(`from ${who}`));
+  });
   return chips.length > 0 ? [h("div", { class: "reactions" }, ...chips)] : [];
 }
 

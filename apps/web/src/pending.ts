@@ -98,6 +98,7 @@ const ACTIONS: Readonly<Record<string, string>> = {
   show: "change who sees you online",
   rename: "rename the group",
   role: "change a role",
+  join: "join the room",
   leave: "leave the group",
   read: "mark all chats as read",
 };

@@ -1,14 +1,15 @@
 /** How people and groups are shown: by name, a sign for each, and whether they are there. */
 import type { ChatClient, ClientConversation, ClientMessage } from "chatcells";
-import { initialsOf, tintOf, userOf } from "chatcells/ui";
+import { initialsOf, otherOf, tintOf, topicOf, userOf } from "chatcells/ui";
 import { h, icon, spoken } from "./dom.ts";
 import { avatarUrl, displayName } from "./profiles.ts";
 import { lastSeen } from "./time.ts";
 
 export function nameOf(place: string, conversation: ClientConversation | undefined, user: string | undefined): string {
-  const other = userOf(place);
+  const other = userOf(place) ?? conversation?.other;
   if (other === undefined) return conversation?.name ?? "Group";
-  return other === user ? `${displayName(other)} (you)` : displayName(other);
+  const topic = conversation && topicOf(conversation);
+  return (other === user ? `${displayName(other)} (you)` : displayName(other)) + (topic ? ` · ${topic}` : "");
 }
 
 /** The name above a message. A system message never appears as a user's own words. */
@@ -46,7 +47,7 @@ export function avatar(place: string): HTMLSpanElement {
 
 /** A dot on the avatar of who is online. */
 export function presenceDot(chat: ChatClient, place: string): HTMLSpanElement | undefined {
-  const user = userOf(place);
+  const user = otherOf(chat, place);
   if (user === undefined || user === chat.user || !chat.presence(user)?.online) return undefined;
   return h("span", { class: "online", title: "Online" }, spoken("online"));
 }
@@ -55,7 +56,7 @@ export function presenceDot(chat: ChatClient, place: string): HTMLSpanElement | 
 export function describe(chat: ChatClient, place: string): string {
   const typing = describeTyping(chat, place);
   if (typing !== undefined) return typing;
-  const user = userOf(place);
+  const user = otherOf(chat, place);
   const conversation = chat.conversation(place);
   if (conversation?.blocked) return "You have blocked them";
   if (user === undefined) {
@@ -71,7 +72,7 @@ export function describe(chat: ChatClient, place: string): string {
 export function describeTyping(chat: ChatClient, place: string): string | undefined {
   const users = chat.whoTypes(place);
   if (users.length === 0) return undefined;
-  if (userOf(place) !== undefined) return "typing…";
+  if (otherOf(chat, place) !== undefined) return "typing…";
   if (users.length > 2) return `${users.length} people are typing…`;
   return `${users.map(displayName).join(" and ")} ${users.length === 1 ? "is" : "are"} typing…`;
 }

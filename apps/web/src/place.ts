@@ -1,13 +1,18 @@
 /**
  * Which conversation is open, kept in the address: so the browser's history, bookmarks and links work.
  *
- * `#to=bob` is the direct conversation with bob, `#in=ID` a group, anything else the list alone.
+ * `#to=bob` is the direct conversation with bob, `#in=ID` any other conversation or an open room, anything else the list alone.
  */
 import { directWith, userOf } from "chatcells/ui";
 
 export function hrefOf(place: string): string {
   const user = userOf(place);
   return user === undefined ? `#in=${encodeURIComponent(place)}` : `#to=${encodeURIComponent(user)}`;
+}
+
+/** An address for other users: without the query, which can name this one. */
+export function linkTo(place: string): string {
+  return location.origin + location.pathname + hrefOf(place);
 }
 
 /** Where the address points to. */

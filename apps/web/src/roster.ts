@@ -1,5 +1,6 @@
 /** The members of the open group, shared by the member list and the mentions. A read fetches them if they may have changed. */
 import type { ChatClient, Member } from "chatcells";
+import { may } from "chatcells/ui";
 
 /** A large group reports no changes of other members, so its list is fetched again by age: every 3 s for 300, and every 100 s for 10,000. */
 const FRESH_MS_PER_MEMBER = 10;
@@ -35,7 +36,9 @@ export function onRoster(listener: () => void): () => void {
 }
 
 export function rosterOf(chat: ChatClient, conv: string): Roster {
-  if (kept?.conv !== conv) kept = { conv, roster: { members: undefined }, basis: [], staleAt: 0, isFetching: false };
+  const isHidden = !may(chat, conv, "listMembers");
+  if (isHidden || kept?.conv !== conv) kept = { conv, roster: { members: undefined }, basis: [], staleAt: 0, isFetching: false };
+  if (isHidden) return kept.roster;
   const entry = kept;
   const basis = [chat.connection, chat.conversation(conv)?.members, chat.notices(conv).at(-1), chat.role(conv)];
   const isStale = entry.staleAt <= Date.now() || basis.some((part, index) => part !== entry.basis[index]);
