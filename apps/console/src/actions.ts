@@ -22,7 +22,7 @@ export function deleteMessage(api: Api, { conv, cseq, from }: Pick<Message, "con
   return {
     label: "Delete message",
     kind: "danger",
-    question: ["Delete this message of ", quoted(from), " for all members? This cannot be undone. Reports keep their copy."],
+    question: ["Delete this message from ", quoted(from), " for all members? This cannot be undone. Reports keep their copy."],
     run: () => api.change("write", "DELETE", path`/conversations/${conv}/messages/${cseq}`),
     result: "Deleted",
     isFinal: true,

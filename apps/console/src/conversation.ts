@@ -52,7 +52,7 @@ export async function conversationView(api: Api, one: Conversation): Promise<Chi
     Tags: tagLinks(one),
     Rules: one.rules && Object.entries(one.rules).map(([name, value]) => `${name}: ${value}`).join(", "),
     Frozen: one.frozen && "yes",
-    Silenced: Array.isArray(one.silenced) && joined(one.silenced.map(userLink)),
+    "Restricted users": Array.isArray(one.silenced) && joined(one.silenced.map(userLink)),
     Data: json(one.data),
   });
   const [members, messages] = await Promise.all([memberList(api, one.conv), messageList(api, one.conv)]);

@@ -11,6 +11,7 @@ import { button, empty, failure, type View } from "./view.ts";
 import { webhooks } from "./webhooks.ts";
 
 const PRODUCT = "Chatcells console";
+const ICON = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><path d="M8 0l7 4v8l-7 4-7-4V4z" fill="#0f6078"/></svg>';
 
 interface Route {
   readonly name: string;
@@ -73,6 +74,8 @@ function navigation(current: Route): HTMLElement {
   return h("nav", { class: "tabs", "aria-label": "Console" }, ...ROUTES.filter(({ under }) => !under).map(link));
 }
 
+// Without an icon, the browser asks the API for one.
+document.head.append(h("link", { rel: "icon", href: URL.createObjectURL(new Blob([ICON], { type: "image/svg+xml" })) }));
 document.body.replaceChildren(h("header", {}, h("strong", {}, PRODUCT), menu), main);
 addEventListener("hashchange", () => void show());
 // A browser can keep the page's memory for its Back button.

@@ -45,7 +45,7 @@ function reportView(context: Context, { id, conv, cseq, by, reason, comment, ts,
   return h(
     "article",
     { class: "card stack" },
-    h("h2", {}, "Message of ", quoted(from), " ", badge(reason, "bad")),
+    h("h2", {}, "Message from ", quoted(from), " ", badge(reason, "bad")),
     messageView(msg, ...files.map((file) => evidenceView(context, id, file))),
     facts({
       "Reported by": h("span", {}, userLink(by), ", ", time(ts)),

@@ -154,7 +154,7 @@ function deleteMessage(api2, { conv, cseq, from }) {
   return {
     label: "Delete message",
     kind: "danger",
-    question: ["Delete this message of ", quoted(from), " for all members? This cannot be undone. Reports keep their copy."],
+    question: ["Delete this message from ", quoted(from), " for all members? This cannot be undone. Reports keep their copy."],
     run: () => api2.change("write", "DELETE", path`/conversations/${conv}/messages/${cseq}`),
     result: "Deleted",
     isFinal: true
@@ -343,7 +343,7 @@ async function conversationView(api2, one) {
     Tags: tagLinks(one),
     Rules: one.rules && Object.entries(one.rules).map(([name, value]) => `${name}: ${value}`).join(", "),
     Frozen: one.frozen && "yes",
-    Silenced: Array.isArray(one.silenced) && joined(one.silenced.map(userLink)),
+    "Restricted users": Array.isArray(one.silenced) && joined(one.silenced.map(userLink)),
     Data: json(one.data)
   });
   const [members, messages] = await Promise.all([memberList(api2, one.conv), messageList(api2, one.conv)]);
@@ -514,7 +514,7 @@ function reportView(context, { id, conv, cseq, by, reason, comment, ts, state: s
   return h(
     "article",
     { class: "card stack" },
-    h("h2", {}, "Message of ", quoted(from), " ", badge(reason, "bad")),
+    h("h2", {}, "Message from ", quoted(from), " ", badge(reason, "bad")),
     messageView(msg, ...files.map((file) => evidenceView(context, id, file))),
     facts({
       "Reported by": h("span", {}, userLink(by), ", ", time(ts)),
@@ -579,6 +579,7 @@ function state({ active, error }) {
 
 // src/main.ts
 var PRODUCT = "Chatcells console";
+var ICON = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><path d="M8 0l7 4v8l-7 4-7-4V4z" fill="#0f6078"/></svg>';
 var HOME = { name: "reports", title: "Reports", view: reports };
 var ROUTES = [
   HOME,
@@ -625,6 +626,7 @@ function navigation(current) {
   const link = ({ name, title: title2 }) => h("a", { href: `#${name}`, "aria-current": name === (current.under ?? current.name) && "page" }, title2);
   return h("nav", { class: "tabs", "aria-label": "Console" }, ...ROUTES.filter(({ under }) => !under).map(link));
 }
+document.head.append(h("link", { rel: "icon", href: URL.createObjectURL(new Blob([ICON], { type: "image/svg+xml" })) }));
 document.body.replaceChildren(h("header", {}, h("strong", {}, PRODUCT), menu), main);
 addEventListener("hashchange", () => void show());
 addEventListener("pagehide", () => signOut());
