@@ -10,7 +10,7 @@ import { until } from "./until.ts";
 test("a new cluster reports every feature", { skip }, async (t) => {
   const a = await connect(t, name("alice"));
   await until(a, "it is connected", () => a.connection.state === "live");
-  assert.deepEqual(a.features, ["clear", "files", "pins", "profiles", "rename", "reports", "search", "views"]);
+  assert.deepEqual(a.features, ["apps", "clear", "files", "pins", "profiles", "rename", "reports", "search", "views"]);
 });
 
 test("both users pin and unpin, and deleting a message unpins it", { skip }, async (t) => {
