@@ -6,7 +6,7 @@ const LINK_LEN_MAX = 2 * TOKEN_LEN_MAX;
 
 export type Link = { readonly account: Account } | { readonly conv: string };
 
-/** `#server=…&token=…` signs in, `#to=USER` opens a direct chat, and `#in=ID` a group. `undefined`: it asks for nothing. */
+/** `#server=…&token=…` signs in, `#to=USER` opens a direct chat, and `#in=ID` any other. `undefined`: it asks for nothing. */
 export function parseLink(url: string): Link | undefined {
   if (url.length > LINK_LEN_MAX) throw new Error(`A link has at most ${LINK_LEN_MAX} characters.`);
   const fields = new URLSearchParams((url.split("#")[1] ?? "").replaceAll("+", "%2B"));

@@ -6,6 +6,7 @@ import type { ClientMessage } from "../client/types.ts";
 import { useChat, useConversation } from "../react/index.ts";
 import { type Attachment, makeBody, textOf } from "../ui/body.ts";
 import { bestFirst, mentionedIn, type Person } from "../ui/people-match.ts";
+import { sendRestrictionOf, slowModeOf } from "../ui/permissions.ts";
 import { useUi } from "./context.ts";
 import { Button, Field, Hint, IconButton, Label } from "./controls.tsx";
 import { QUEUED, useMembers, useVoice } from "./hooks.ts";
@@ -47,11 +48,12 @@ export function Composer(props: ComposerProps): ReactElement {
   const { conv, thread, editing } = props;
   const [chat, { strings, attempt }, conversation] = [useChat(), useUi(), useConversation(conv)];
   if (conversation?.frozen || conversation?.silenced) return <Hint>{conversation.frozen ? strings.frozen : strings.silenced}</Hint>;
+  if (sendRestrictionOf(chat, conv) !== undefined) return <Hint>{strings.adminsOnly}</Hint>;
   if (!conversation?.blocked) return <Editor key={`${conv} ${thread} ${editing?.cseq}`} {...props} />;
   return (
     <View>
       <Hint>{strings.blocked}</Hint>
-      <Button kind="plain" label={strings.unblock} onPress={() => attempt(chat.block(conversation.with ?? "", false, QUEUED))} />
+      <Button kind="plain" label={strings.unblock} onPress={() => attempt(chat.block(conversation.with ?? conversation.other ?? "", false, QUEUED))} />
     </View>
   );
 }
@@ -107,8 +109,14 @@ function Editor({ conv, thread, replyTo, editing, onDone, sources = [], renderId
     });
   };
   const isEmpty = text.trim() === "" && files.length === 0 && bodyFiles(editing?.body).length === 0;
+  const pause = slowModeOf(chat, conv);
   return (
     <View style={{ backgroundColor: theme.background }}>
+      {pause > 0 && (
+        <Label scale={0.8} color={theme.muted} style={styles.slowMode}>
+          {strings.slowMode(pause)}
+        </Label>
+      )}
       {offered.map((person) => (
         <Pressable key={person.user} role="button" aria-label={strings.mention(person.name)} onPress={() => mention(person)} style={styles.offer}>
           <Label numberOfLines={1}>@{person.name}</Label>
@@ -169,6 +177,7 @@ function Strip({ title, text, closeLabel, onClose }: { title: string; text: stri
 const styles = StyleSheet.create({
   bar: { flexDirection: "row", alignItems: "flex-end", gap: 6, padding: 8 },
   field: { flex: 1 },
+  slowMode: { paddingHorizontal: 20, paddingTop: 6 },
   offer: { minHeight: 44, paddingHorizontal: 20, justifyContent: "center" },
   strip: { flexDirection: "row", alignItems: "center", marginStart: 16, marginEnd: 8, marginTop: 8, paddingStart: 10, borderStartWidth: 3 },
 });

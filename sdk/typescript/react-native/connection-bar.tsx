@@ -2,6 +2,7 @@
 import { type ReactElement, useEffect, useState, useSyncExternalStore } from "react";
 import { View } from "react-native";
 import { useChat, useConnection } from "../react/index.ts";
+import { slowModeOf } from "../ui/permissions.ts";
 import { useUi } from "./context.ts";
 import { Label } from "./controls.tsx";
 
@@ -21,7 +22,8 @@ export function ConnectionBar({ conv }: { conv?: string | undefined }): ReactEle
     return () => clearTimeout(timer);
   }, [isTroubled]);
   if (!isTroubled || !isLate) return null;
-  const waiting = connection.state === "live" ? strings.failure({ ...delay, temporary: true }) : strings.offline;
+  const isSlowMode = delay?.code === 429 && slowModeOf(chat, conv ?? "") > 0;
+  const waiting = connection.state !== "live" ? strings.offline : isSlowMode ? strings.slowModeWait : strings.failure({ ...delay, temporary: true });
   return (
     <View role="status" aria-live="polite" style={{ padding: 8, alignItems: "center", backgroundColor: theme.field }}>
       <Label scale={0.85}>{connection.state === "stopped" ? strings.stopped(connection.message) : waiting}</Label>

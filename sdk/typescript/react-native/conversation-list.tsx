@@ -3,7 +3,7 @@ import { memo, type ReactElement, useEffect, useMemo, useState } from "react";
 import { FlatList, Pressable, StyleSheet, View } from "react-native";
 import type { ClientConversation, ConversationQuery } from "../client/types.ts";
 import { useChat, useConversations, usePresence, useTyping } from "../react/index.ts";
-import { placeOf } from "../ui/place.ts";
+import { faceOf, placeOf } from "../ui/place.ts";
 import { Avatar, PlainAvatar } from "./avatar.tsx";
 import { useUi } from "./context.ts";
 import { Hint, Label } from "./controls.tsx";
@@ -73,7 +73,7 @@ export function ConversationPreview({ preview, onOpen }: ConversationListProps &
   const names = new Map(preview.names);
   const voice = { user: preview.user, strings, nameOf: (user: string) => names.get(user) ?? user };
   const row = (conversation: ClientConversation): ReactElement => {
-    const avatar = <PlainAvatar place={placeOf(conversation)} name={titleOf(conversation, voice)} />;
+    const avatar = <PlainAvatar place={faceOf(conversation)} name={voice.nameOf(conversation.with ?? conversation.other ?? "")} />;
     return <ConversationRow conversation={conversation} voice={voice} avatar={avatar} onPress={() => onOpen(placeOf(conversation))} />;
   };
   return (
@@ -86,13 +86,13 @@ export function ConversationPreview({ preview, onOpen }: ConversationListProps &
 
 const Row = memo(function Row({ conversation, onOpen }: ConversationListProps & { conversation: ClientConversation }): ReactElement {
   const place = placeOf(conversation);
-  const [chat, voice, { showSheet }, { users }, presence] = [useChat(), useVoice(), useUi(), useTyping(place), usePresence(conversation.with)];
+  const [chat, voice, { showSheet }, { users }, presence] = [useChat(), useVoice(), useUi(), useTyping(place), usePresence(conversation.with ?? conversation.other)];
   return (
     <ConversationRow
       conversation={conversation}
       voice={voice}
       typing={users}
-      avatar={<Avatar place={place} isOnline={presence?.online} />}
+      avatar={<Avatar place={faceOf(conversation)} isOnline={presence?.online} />}
       onPress={() => onOpen(place)}
       onLongPress={() => showSheet({ title: titleOf(conversation, voice), actions: conversationActions(chat, conversation, voice.strings) })}
     />

@@ -2,7 +2,7 @@
 import type { ReactElement } from "react";
 import { View } from "react-native";
 import { useConversation, usePresence, useTyping } from "../react/index.ts";
-import { placeOf } from "../ui/place.ts";
+import { faceOf } from "../ui/place.ts";
 import { Avatar } from "./avatar.tsx";
 import { useUi } from "./context.ts";
 import { Icon, Label } from "./controls.tsx";
@@ -12,7 +12,7 @@ import { titleOf } from "./words.ts";
 
 export function ConversationTitle({ conv }: { conv: string }): ReactElement {
   const [{ theme, strings }, voice, conversation, { users }] = [useUi(), useVoice(), useConversation(conv), useTyping(conv)];
-  const presence = usePresence(conversation?.with);
+  const presence = usePresence(conversation?.with ?? conversation?.other);
   const describe = (): string => {
     if (users.length > 0) return strings.typing(users.map(voice.nameOf));
     if (conversation?.members !== undefined && conversation.kind === "group") return strings.memberCount(conversation.members);
@@ -22,7 +22,7 @@ export function ConversationTitle({ conv }: { conv: string }): ReactElement {
   const status = describe();
   return (
     <View style={{ flex: 1, flexDirection: "row", alignItems: "center", gap: 10 }}>
-      <Avatar place={conversation ? placeOf(conversation) : conv} size={38} isOnline={presence?.online} />
+      <Avatar place={conversation ? faceOf(conversation) : conv} size={38} isOnline={presence?.online} />
       <View style={{ flex: 1 }}>
         <Label role="heading" bold numberOfLines={1}>
           {titleOf(conversation, voice)}

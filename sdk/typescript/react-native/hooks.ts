@@ -3,6 +3,7 @@ import { useCallback, useEffect, useMemo, useRef, useState, useSyncExternalStore
 import { AppState } from "react-native";
 import type { Member } from "../client/types.ts";
 import { useChat, useConnection, useConversation, useNotices } from "../react/index.ts";
+import { may } from "../ui/permissions.ts";
 import { useNames, useUi } from "./context.ts";
 import type { Voice } from "./words.ts";
 
@@ -61,11 +62,12 @@ export function usePager(load: () => Promise<boolean>): Pager {
   return { loadMore, state, error };
 }
 
-/** A group's members, fetched again when they may have changed. Until then and offline, they are the stored ones, without roles. */
+/** A group's members, fetched again when they may have changed. Until then and offline, they are the stored ones, without roles. A rule can hide them. */
 export function useMembers(conv: string, isWanted = true): readonly Member[] {
   const [chat, { attempt }, isLive, conversation, notices] = [useChat(), useUi(), useIsLive(), useConversation(conv), useNotices(conv)];
   const [fetched, setFetched] = useState<{ conv: string; members: readonly Member[] }>();
-  const basis = conversation?.kind === "group" && isLive && isWanted ? JSON.stringify([conversation.members, conversation.role, notices.at(-1)]) : undefined;
+  const isAllowed = may(chat, conv, "listMembers");
+  const basis = conversation?.kind === "group" && isLive && isWanted && isAllowed ? JSON.stringify([conversation.members, conversation.role, notices.at(-1)]) : undefined;
   useEffect(() => {
     if (basis === undefined) return;
     let isCurrent = true;
@@ -74,5 +76,8 @@ export function useMembers(conv: string, isWanted = true): readonly Member[] {
       isCurrent = false;
     };
   }, [chat, conv, basis, attempt]);
-  return useMemo(() => (fetched?.conv === conv ? fetched.members : (chat.knownMembers(conv) ?? []).map((user) => ({ user, role: "member" }))), [chat, conv, fetched]);
+  return useMemo(() => {
+    if (!isAllowed) return [];
+    return fetched?.conv === conv ? fetched.members : (chat.knownMembers(conv) ?? []).map((user) => ({ user, role: "member" }));
+  }, [chat, conv, fetched, isAllowed]);
 }

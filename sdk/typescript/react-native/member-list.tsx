@@ -3,9 +3,10 @@ import { type ReactElement, useMemo } from "react";
 import { FlatList } from "react-native";
 import type { Member } from "../client/types.ts";
 import { useChat, usePresence } from "../react/index.ts";
-import { outranks } from "../ui/permissions.ts";
+import { may, outranks } from "../ui/permissions.ts";
 import { directWith } from "../ui/place.ts";
 import { useNames, useUi } from "./context.ts";
+import { Hint } from "./controls.tsx";
 import { QUEUED, useMembers } from "./hooks.ts";
 import { PersonRow } from "./person-row.tsx";
 
@@ -22,7 +23,7 @@ export interface MemberListProps {
 }
 
 export function MemberList({ conv, onOpen, header }: MemberListProps): ReactElement {
-  const members = useMembers(conv);
+  const [chat, { strings }, members] = [useChat(), useUi(), useMembers(conv)];
   const sorted = useMemo(() => [...members].sort((a, b) => ORDER.indexOf(a.role) - ORDER.indexOf(b.role)), [members]);
   return (
     <FlatList
@@ -32,6 +33,7 @@ export function MemberList({ conv, onOpen, header }: MemberListProps): ReactElem
       windowSize={WINDOW_SIZE}
       keyboardShouldPersistTaps="handled"
       ListHeaderComponent={header}
+      ListEmptyComponent={may(chat, conv, "listMembers") ? undefined : <Hint>{strings.membersHidden}</Hint>}
     />
   );
 }

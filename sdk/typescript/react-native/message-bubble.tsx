@@ -1,16 +1,18 @@
 /** One message. A long press opens its menu, and so does its time, which screen readers and keyboards reach. */
 import { memo, type ReactElement, useSyncExternalStore } from "react";
-import { Pressable, StyleSheet, View } from "react-native";
+import { ActivityIndicator, Pressable, StyleSheet, View } from "react-native";
 import { bodyMentions } from "../client/bodies.ts";
 import { hasReacted } from "../client/reactions.ts";
 import type { ClientMessage } from "../client/types.ts";
 import { useChat } from "../react/index.ts";
 import { attachmentsOf, textOf } from "../ui/body.ts";
 import { isOwn, tintOf } from "../ui/people.ts";
+import { reactionTotals } from "../ui/reactions.ts";
 import { AttachmentView } from "./attachments.tsx";
 import { useUi } from "./context.ts";
 import { Icon, Label } from "./controls.tsx";
 import { QUEUED, useVoice } from "./hooks.ts";
+import { LinkPreviewCard } from "./link-preview.tsx";
 import { type MessageHandlers, messageMenu } from "./message-menu.tsx";
 import { RichText } from "./rich-text.tsx";
 import { timeOfDay } from "./time.ts";
@@ -31,12 +33,12 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
   const { conv, message, isFirst, isInGroup, quoted, isMarked, onOpenThread } = props;
   const [chat, ui, voice] = [useChat(), useUi(), useVoice()];
   const { theme, strings } = ui;
-  const { body, deleted, cseq, re, replies, state } = message;
+  const { body, deleted, cseq, re, replies, state, streaming, meta } = message;
   const isMine = isOwn(message, chat.user);
   const [text, files] = deleted ? ["", []] : [textOf(body), attachmentsOf(body)];
   const sender = senderOf(message, voice);
   const time = (message.rev > 0 && !deleted ? `${strings.edited} ` : "") + timeOfDay(message.ts, strings);
-  const details = [strings.messageActions, sender, time, message.exp && strings.disappears, isMine && strings.states[state]];
+  const details = [strings.messageActions, sender, time, streaming && strings.streaming, message.exp && strings.disappears, isMine && strings.states[state]];
   const openMenu = (): void => ui.showSheet(messageMenu(chat, ui, conv, message, props));
   const look = { backgroundColor: isMine ? theme.ownBubble : theme.bubble, borderRadius: theme.radius };
   return (
@@ -58,8 +60,9 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
           // biome-ignore lint/suspicious/noArrayIndexKey: a file's ID changes when it has been uploaded
           <AttachmentView key={at} conv={conv} file={file} onLongPress={openMenu} />
         ))}
+        <LinkPreviewCard meta={meta} onLongPress={openMenu} />
         <View style={styles.body}>
-          <View style={styles.text}>
+          <View style={styles.text} aria-busy={streaming}>
             {deleted && (
               <Label color={theme.muted} style={styles.deleted}>
                 {strings.deleted}
@@ -68,6 +71,7 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
             {text !== "" && <RichText text={text} mentioned={bodyMentions(body).flatMap((user) => [user, voice.nameOf(user)])} />}
           </View>
           <Pressable role="button" aria-label={details.filter(Boolean).join(", ")} hitSlop={12} onPress={openMenu} onLongPress={openMenu} style={styles.details}>
+            {streaming && <ActivityIndicator aria-label={strings.streaming} size={14} color={theme.accent} />}
             {message.exp !== undefined && <Icon name="timer" color={theme.muted} size={13} />}
             <Label scale={0.72} color={theme.muted}>
               {time}
@@ -96,17 +100,17 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
 
 function Reactions({ conv, cseq, message }: { conv: string; cseq: number; message: ClientMessage }): ReactElement | null {
   const [chat, { theme, strings, attempt }] = [useChat(), useUi()];
-  const reactions = Object.entries(message.reactions);
+  const reactions = reactionTotals(message);
   if (reactions.length === 0) return null;
   return (
     <View style={styles.reactions}>
-      {reactions.map(([key, users]) => {
+      {reactions.map(({ key, count }) => {
         const isMine = hasReacted(message, chat.user ?? "", key);
         const look = { backgroundColor: isMine ? theme.ownBubble : theme.bubble, borderColor: isMine ? theme.accent : theme.line };
         return (
           <Pressable key={key} role="checkbox" aria-checked={isMine} hitSlop={8} onPress={() => attempt(chat.react(conv, cseq, key, !isMine, QUEUED))} style={[styles.reaction, look]}>
             <Label scale={0.85} numberOfLines={1}>
-              {strings.reaction(key, users.length)}
+              {strings.reaction(key, count)}
             </Label>
           </Pressable>
         );

@@ -5,7 +5,7 @@ import { hasReacted } from "../client/reactions.ts";
 import type { ChatClient, ClientMessage, ReportReason } from "../client/types.ts";
 import { isReadable, textOf } from "../ui/body.ts";
 import { isOwn } from "../ui/people.ts";
-import { may, restrictionOf } from "../ui/permissions.ts";
+import { may, restrictionOf, sendRestrictionOf } from "../ui/permissions.ts";
 import type { Ui } from "./context.ts";
 import { QUEUED } from "./hooks.ts";
 import type { SheetContent } from "./sheet.tsx";
@@ -36,7 +36,8 @@ export function messageMenu(chat: ChatClient, ui: Ui, conv: string, message: Cli
   }
   const { onReply, onEdit, onOpenThread } = handlers;
   const isMine = isOwn(message, chat.user);
-  const canWrite = !deleted && restrictionOf(chat, conv) === undefined;
+  const canReact = !deleted && restrictionOf(chat, conv) === undefined;
+  const canWrite = canReact && sendRestrictionOf(chat, conv) === undefined;
   const deletions = [
     { label: strings.deleteForMe, isDestructive: true, run: () => chat.hide(conv, cseq, QUEUED) },
     !deleted && (isMine || may(chat, conv, "deleteOthers")) && { label: strings.deleteForAll, isDestructive: true, run: () => chat.delete(conv, cseq, QUEUED) },
@@ -57,7 +58,7 @@ export function messageMenu(chat: ChatClient, ui: Ui, conv: string, message: Cli
     !deleted && !isMine && chat.features.includes("reports") && { label: strings.report, run: () => showSheet({ title: strings.report, actions: reports }) },
     { label: strings.delete, isDestructive: true, run: () => showSheet({ title, actions: deletions }) },
   ];
-  return { title, actions, header: canWrite && <Reactions labelOf={strings.reactWith} onChoose={react} /> };
+  return { title, actions, header: canReact && <Reactions labelOf={strings.reactWith} onChoose={react} /> };
 }
 
 function Reactions({ labelOf, onChoose }: { labelOf: (key: string) => string; onChoose: (key: string) => void }): ReactElement {

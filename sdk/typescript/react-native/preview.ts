@@ -1,6 +1,7 @@
 /** The top of the conversation list as one stored value. An app shows it at once, however long the whole store takes to load. */
 import type { ClientConversation, ClientMessage } from "../client/types.ts";
 import { attachmentsOf, textOf } from "../ui/body.ts";
+import { topicOf } from "../ui/place.ts";
 
 /** More than a tablet shows. */
 const ROWS_MAX = 30;
@@ -22,13 +23,19 @@ export function topOf(conversations: readonly ClientConversation[]): ClientConve
 }
 
 export function previewOf(user: string | undefined, top: readonly ClientConversation[], nameOf: (user: string) => string): Preview {
-  const users = new Set(top.flatMap((row) => row.with ?? row.last?.from ?? []));
+  const users = new Set(top.flatMap((row) => row.with ?? row.other ?? row.last?.from ?? []));
   // A message with a timer may have expired by the next start.
-  const conversations = top.map(({ last, data: _, timers: __, ...row }) => ({ ...row, ...(last && !last.exp && { last: shortened(last) }) }));
+  const conversations = top.map(({ last, data, timers: _, ...row }) => ({ ...row, ...titleOnly({ ...row, data }), ...(last && !last.exp && { last: shortened(last) }) }));
   return { user, conversations, names: [...users].map((one) => [one, nameOf(one)]) };
 }
 
-function shortened(message: ClientMessage): ClientMessage {
+/** Of `data`, a row shows only the topic. */
+function titleOnly(conversation: ClientConversation): Pick<ClientConversation, "data"> {
+  const title = topicOf(conversation)?.slice(0, TEXT_LEN_MAX);
+  return title === undefined ? {} : { data: { title } };
+}
+
+function shortened({ meta: _, counts: __, ...message }: ClientMessage): ClientMessage {
   const files = attachmentsOf(message.body).map(({ name, type }) => ({ id: "", name, type }));
   return { ...message, reactions: {}, body: { text: textOf(message.body).slice(0, TEXT_LEN_MAX), files } };
 }

@@ -3,6 +3,7 @@ import type { Body, GroupNotice, Member, MessageState, ReportReason } from "../c
 import { type Attachment, fileSize, summaryOf } from "../ui/body.ts";
 import { causeOf, describeUnsent } from "../ui/failure.ts";
 import { describeNotices } from "../ui/group-notices.ts";
+import { duration } from "../ui/time.ts";
 
 export const english = {
   /** For dates and times. The default is the device's. */
@@ -12,6 +13,8 @@ export const english = {
   you: "You",
   system: "System",
   group: "Group",
+  /** A direct conversation with a key. */
+  titleWithTopic: (name: string, topic: string): string => `${name} · ${topic}`,
   cancel: "Cancel",
   close: "Close",
   tryAgain: "Try again",
@@ -49,6 +52,7 @@ export const english = {
   uploading: (percent: number): string => `Uploading: ${percent}%`,
   deleted: "This message was deleted",
   edited: "edited",
+  streaming: "Still being written",
   disappears: "Disappears",
   earlierMessage: "An earlier message",
   replyCount: (count: number): string => (count === 1 ? "1 reply" : `${count} replies`),
@@ -84,6 +88,9 @@ export const english = {
   mention: (name: string): string => `Mention ${name}`,
   frozen: "This chat is frozen. Nobody can write in it.",
   silenced: "You are silenced in this chat, and cannot write in it.",
+  adminsOnly: "Only admins can send messages here.",
+  slowMode: (ms: number): string => `Slow mode: one message every ${duration(ms)}.`,
+  slowModeWait: "Slow mode is on. Your message is sent automatically.",
   blocked: "You have blocked this user.",
   unblock: "Unblock",
 
@@ -92,6 +99,7 @@ export const english = {
   noResults: "No messages match.",
 
   roles: { owner: "Owner", admin: "Admin", member: "" } as Record<Member["role"], string>,
+  membersHidden: "Only admins can see who is in this group.",
   writeTo: (name: string): string => `Message ${name}`,
   makeAdmin: "Make admin",
   dismissAdmin: "Dismiss as admin",

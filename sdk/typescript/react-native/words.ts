@@ -1,6 +1,7 @@
 /** The names of conversations and senders, and a message in one line. */
 import type { ClientConversation, ClientMessage } from "../client/types.ts";
 import { isOwn } from "../ui/people.ts";
+import { topicOf } from "../ui/place.ts";
 import type { Strings } from "./strings.ts";
 
 /** What a text about users needs. */
@@ -11,7 +12,9 @@ export interface Voice {
 }
 
 export function titleOf(conversation: ClientConversation | undefined, { nameOf, strings }: Voice): string {
-  return conversation?.with === undefined ? (conversation?.name ?? strings.group) : nameOf(conversation.with);
+  const [user, topic] = [conversation?.with ?? conversation?.other, conversation && topicOf(conversation)];
+  if (user === undefined) return conversation?.name ?? strings.group;
+  return topic ? strings.titleWithTopic(nameOf(user), topic) : nameOf(user);
 }
 
 /** A system message never appears as a user's own words. */

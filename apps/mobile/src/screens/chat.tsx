@@ -1,8 +1,8 @@
 /** The screens that show messages: a conversation, a thread, the search, and the place of a search result. */
 import { useChat, useConversation } from "chatcells/react";
 import { Button, ChatView, ConversationTitle, conversationActions, Excerpt, Hint, IconButton, MessageSearch, QUEUED, Thread, useUi } from "chatcells/react-native";
-import { duration, may, placeOf } from "chatcells/ui";
-import { type ReactElement, useCallback, useEffect } from "react";
+import { duration, may, otherOf, placeOf } from "chatcells/ui";
+import { type ReactElement, useCallback, useEffect, useState } from "react";
 import { SOURCES } from "../pickers";
 import type { Navigation } from "../routes";
 import { renderRecorder } from "../voice";
@@ -17,17 +17,21 @@ interface Props {
 
 export function ChatScreen({ conv, navigation }: Props): ReactElement {
   const [chat, { strings, showSheet, attempt }, conversation] = [useChat(), useUi(), useConversation(conv)];
+  // A direct chat with a key is not listed until its first message.
+  const [isNew, setNew] = useState(false);
+  useEffect(() => void (conversation && setNew(false)), [conversation]);
   // A notification or a link can name one that is not listed yet.
-  useEffect(() => void (chat.conversation(conv) || attempt(chat.loadConversation(conv))), [chat, conv, attempt]);
+  useEffect(() => void (chat.conversation(conv) || attempt(chat.loadOlder(conv).then(() => setNew(!chat.conversation(conv))))), [chat, conv, attempt]);
   const openThread = useCallback((cseq: number) => navigation.push({ screen: "thread", conv, cseq }), [navigation, conv]);
   if (!conversation) {
     return (
       <Screen title="Chat" onBack={navigation.back}>
-        <Hint>This chat is not available.</Hint>
+        {isNew ? <ChatView conv={conv} sources={SOURCES} renderIdle={renderRecorder} /> : <Hint>This chat is not available.</Hint>}
       </Screen>
     );
   }
-  const { with: other, kind, blocked, timer } = conversation;
+  const { kind, blocked, timer } = conversation;
+  const other = otherOf(chat, conv);
   const nameOf = (ms: number): string => (ms === 0 ? "Off" : duration(ms));
   const timers = TIMERS_MS.map((ms) => ({ label: nameOf(ms), run: () => chat.setTimer(conv, ms, QUEUED) }));
   const actions = [

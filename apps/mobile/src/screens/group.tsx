@@ -18,7 +18,7 @@ export function GroupScreen({ conv, navigation }: { conv: string; navigation: Na
       {may(chat, conv, "rename") && <Field label="Group name" maxLength={GROUP_NAME_LEN_MAX} value={typed ?? conversation?.name ?? ""} onChangeText={setTyped} />}
       {!!name && name !== conversation?.name && <Button label="Rename" onPress={() => attempt(chat.rename(conv, name, QUEUED))} />}
       {may(chat, conv, "addMembers") && <Button kind="plain" label="Add members" onPress={() => navigation.push({ screen: "add-members", conv })} />}
-      <Button kind="danger" label="Leave the group" onPress={() => showSheet({ title: "Only an admin can add you again.", actions: [leave] })} />
+      {may(chat, conv, "leave") && <Button kind="danger" label="Leave the group" onPress={() => showSheet({ title: "You will stop receiving its messages.", actions: [leave] })} />}
     </View>
   );
   return (
