@@ -204,7 +204,9 @@ stage_upgrade() {
 }
 
 stage_kind() {
-    if ! { from_conda kubernetes-kind && from_debian jq=jq python3=python3 && { has_docker || need_podman; }; }; then
+    if ! { need_root "entering the network of kind's nodes" && from_conda kubernetes-kind &&
+        from_debian busybox=busybox-static curl=curl jq=jq openssl=openssl python3=python3 socat=socat &&
+        { [ -z "${LONG:-}" ] || from_conda seaweedfs; } && { has_docker || need_podman; }; }; then
         skip kind "$missing"
         return
     fi
@@ -214,9 +216,8 @@ stage_kind() {
 
 need_podman() {
     need_root "podman, in place of Docker," || return
-    command -v go >/dev/null || fail_with "install Docker, or Go for a node image of our own (https://go.dev)" || return
     # kind's nodes find each other by name.
-    from_debian podman=podman runc=runc debootstrap=debootstrap dnsmasq=dnsmasq-base \
+    from_debian podman=podman runc=runc debootstrap=debootstrap ip=iproute2 iptables=iptables dnsmasq=dnsmasq-base \
         /usr/lib/cni/dnsname=golang-github-containernetworking-plugin-dnsname
 }
 

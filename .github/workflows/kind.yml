@@ -15,4 +15,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/setup
-      - run: ./test --long kind
+      # As root, because the S3 server and Traefik run in the network namespace of a node.
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" ./test --long kind
+      - name: Make the cache readable
+        run: sudo chown -R "$USER" ~/.cargo ~/.cache/chatcells

@@ -1,7 +1,7 @@
 #!/bin/bash
 # build.sh [NAME...]: links the programs of the test Kubernetes into $BIN. They come from conda-forge, in the versions that
-# tools/programs.sh names. `kwok` and `local-path-provisioner`, which conda-forge lacks, are built by `go install` on request.
-# `traefik` and the Gateway API CRDs (`gateway-api`) are also fetched only on request.
+# tools/programs.sh names. `kind`, `kubeadm` and `traefik` are installed only on request, and so is `kwok`, which
+# conda-forge lacks and `go install` builds.
 set -euo pipefail
 # shellcheck source=/dev/null
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -29,25 +29,16 @@ go_program() {
   ln -sfn "$store/$1" "$BIN/$1"
 }
 
-# go_files NAME MODULE@VERSION FOLDER: links a folder of a Go module
-go_files() {
-  local module
-  command -v go >/dev/null || from_conda go-nocgo || die "$missing"
-  module=$(go mod download -json "$2" | jq -er .Dir) || die "failed to download the Go module $2"
-  ln -sfn "$module/$3" "$BIN/$1"
-}
-
 mkdir -p "$BIN"
 for name in "${names[@]}"; do
   case $name in
     kubectl) packaged "$name" kubernetes-client ;;
     kubelet | kube-proxy | kubeadm) packaged "$name" kubernetes-node ;;
     kube-*) packaged "$name" kubernetes-server ;;
-    helm | kind) packaged "$name" "kubernetes-$name" ;;
+    helm) packaged helm kubernetes-helm ;;
+    kind) packaged kind kubernetes-kind && packaged jq jq ;; # kind.sh needs both
     etcd | coredns | traefik) packaged "$name" "$name" ;;
-    gateway-api) go_files "$name" sigs.k8s.io/gateway-api@v1.5.1 config/crd/standard ;;
     kwok) go_program kwok sigs.k8s.io/kwok/cmd/kwok@v0.8.0 ;;
-    local-path-provisioner) go_program "$name" github.com/rancher/local-path-provisioner@v0.0.37 ;;
     pause) rm -f "$BIN/pause" && cc -static -Os -s -o "$BIN/pause" "$HERE/pause.c" ;;
     *) die "unknown program $name" ;;
   esac

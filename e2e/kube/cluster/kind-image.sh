@@ -1,100 +1,78 @@
 #!/bin/bash
-# kind-image.sh NAME:TAG: a node image for kind without an image registry, out of Debian and conda-forge packages and kind's own files.
-# Needs debootstrap, Go, jq and podman (or ENGINE=docker). Its nodes also run where root may not raise limits, and with cgroup v1.
+# kind-image.sh NAME:TAG: builds a node image for kind from Debian's and conda-forge's packages and the files in kind-node/.
+# It needs root, debootstrap and podman, but no image registry. The image has no CNI daemon or provisioner: kind.sh supplies both.
 set -euo pipefail
+# shellcheck source=e2e/kube/cluster/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-ENGINE=${ENGINE:-podman} image=${1:?NAME:TAG}
-PACKAGES=systemd,conntrack,iptables,nftables,iproute2,ethtool,util-linux,mount,kmod,containerd,runc,containernetworking-plugins,jq,procps,e2fsprogs,ca-certificates,curl,hostname
+image=${1:?NAME:TAG}
+readonly PACKAGES=systemd,containerd,runc,containernetworking-plugins,iptables,nftables,iproute2,procps
 
-"$HERE/build.sh" etcd kube-scheduler kube-apiserver kube-controller-manager kubelet kube-proxy kubectl kubeadm pause kind coredns local-path-provisioner
+"$HERE/build.sh" etcd kube-scheduler kube-apiserver kube-controller-manager kubelet kube-proxy kubectl kubeadm pause coredns
 version=$("$BIN/kubelet" --version | cut -d' ' -f2)
-t=$(mktemp -d); trap 'rm -rf --one-file-system "$t"' EXIT
-kind=$(cd "$t" && go mod download -json "sigs.k8s.io/kind@$("$BIN/kind" version -q | sed 's/^v*/v/')" | jq -r .Dir)
-root=$t/root
+work=$(mktemp -d)
+trap 'rm -rf --one-file-system "$work"' EXIT
+root=$work/root
 
-mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' | head -1)
-debootstrap --variant=minbase --include="$PACKAGES" bookworm "$root" "$mirror" >"$t/log" || { tail "$t/log" >&2; die "debootstrap failed"; }
-rm -rf "$root"/usr/share/{doc,man,locale,info} "$root"/var/cache/apt/* "$root"/var/lib/apt/lists/*
+install_debian() {
+  local mirror
+  # shellcheck disable=SC2016 # apt expands it
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Label: Debian' | sed -n 1p)
+  # In its own mount namespace, so that a failure leaves nothing mounted.
+  unshare --mount debootstrap --variant=minbase --include="$PACKAGES" bookworm "$root" ${mirror:+"$mirror"} >"$work/log" ||
+    { tail "$work/log" >&2 && die "debootstrap failed"; }
+  rm -rf "$root"/usr/share/{doc,man,locale,info} "$root"/var/cache/apt/* "$root"/var/lib/apt/lists/*
+  # Each node generates its own ID.
+  : >"$root/etc/machine-id"
+}
 
-# Everything of a cluster that is neither static nor kubeadm's: one archive with several names.
-install -m 0755 "$BIN/kube-proxy" "$BIN/local-path-provisioner" "$HERE/kindnet.sh" "$root/usr/local/bin/"
-mkdir -p "$root/kind/images"
-constants() { sed -n "s/^const $1 = \"\(.*\)\"/\1/p" "$kind"/pkg/build/nodeimage/const_*.go; }
-tar -C "$root" --exclude=./kind --exclude='./usr/bin/containerd*' --exclude=./usr/bin/ctr --exclude=./usr/sbin/runc -c . |
-  "$ENGINE" import --change 'ENTRYPOINT ["/usr/local/bin/kindnet.sh"]' - local/tools:1 >/dev/null
-tools=("registry.k8s.io/kube-proxy:$version" "$(constants kindnetdImage)" "$(constants storageProvisionerImage)" "$(constants storageHelperImage)")
-for name in "${tools[@]}"; do "$ENGINE" tag local/tools:1 "$name"; done
-"$ENGINE" save -o "$root/kind/images/tools.tar" "${tools[@]}" >/dev/null
-"$ENGINE" rmi -f local/tools:1 "${tools[@]}" >/dev/null
-rm "$root"/usr/local/bin/*
+# pod_image ROLE NAME:TAG PROGRAM...: packs programs of the node's file system and their libraries, for the nodes of that role.
+pod_image() {
+  local role=$1 name=$2 path files=()
+  shift 2
+  # conda-forge's Kubernetes needs the dynamic loader, which ldd lists only for a program that also needs a library.
+  for path in "$@" $(chroot "$root" ldd /usr/bin/true "$@" 2>/dev/null | grep -oP '/\S+(?= \(0x)' | sort -u); do
+    files+=("$root$(chroot "$root" realpath "$path")=$path")
+  done
+  "$IMAGE_SH" -u 0 -o "$root/kind/images/$role/${1##*/}.tar" "${name%:*}" "${name##*:}" "${files[@]}" >/dev/null
+}
 
-for wanted in $("$BIN/kubeadm" config images list --kubernetes-version "$version" 2>/dev/null); do
-  name=${wanted%:*} tag=${wanted##*:} program=${name##*/}
-  case $program in
-    kube-proxy) continue ;;
-    pause) tag=$(sed -n 's/.*sandbox_image = ".*:\(.*\)"/\1/p' "$kind/images/base/files/etc/containerd/config.toml") ;;
-  esac
-  # conda-forge's Kubernetes needs no library, but does need the dynamic loader.
-  loader=$(readelf --program-headers "$BIN/$program" | sed -n 's/.*interpreter: \(.*\)]/\1/p')
-  "$IMAGE_SH" -u 0 -o "$root/kind/images/$program.tar" "$name" "$tag" "$BIN/$program" ${loader:+"$loader=$loader"} >/dev/null
-done
+# The images have the names that kubeadm asks for, and each program is where kubeadm's manifest expects it.
+add_pod_images() {
+  local name program
+  for name in $("$BIN/kubeadm" config images list --kubernetes-version "$version" 2>/dev/null); do
+    program=$(basename "${name%:*}")
+    case $program in
+      pause) "$IMAGE_SH" -o "$root/kind/images/all/pause.tar" local/pause 1 "$BIN/pause" >/dev/null ;;
+      kube-proxy)
+        install "$BIN/kube-proxy" "$root/usr/local/bin/"
+        pod_image all "$name" /usr/local/bin/kube-proxy /usr/bin/nft
+        rm "$root/usr/local/bin/kube-proxy"
+        ;;
+      *)
+        install "$BIN/$program" "$root/usr/bin/"
+        pod_image control-plane "$name" "/usr/bin/$program"
+        rm "$root/usr/bin/$program"
+        ;;
+    esac
+  done
+}
 
-# The node itself, as kind's base image has it.
-cp -r --no-preserve=mode "$kind"/images/base/files/* "$root/"
-chmod 0755 "$root"/usr/local/bin/* "$root"/kind "$root"/kind/bin "$root"/kind/bin/*
-install -m 0755 "$BIN/kubelet" "$BIN/kubeadm" "$BIN/kubectl" "$root/usr/bin/"
-ln -s /usr/bin/containerd /usr/bin/ctr "$root/usr/local/bin/"
-mkdir -p "$root/opt/cni/bin" "$root/etc/kubernetes/manifests"
-cp "$root"/usr/lib/cni/* "$root/opt/cni/bin/"
-rm -f "$root"/lib/systemd/system/{multi-user,local-fs,basic}.target.wants/* "$root"/etc/systemd/system/*.wants/* \
-  "$root"/lib/systemd/system/sockets.target.wants/*{udev,initctl}* "$root/lib/systemd/system/sysinit.target.wants/systemd-tmpfiles-setup.service"
-echo ReadKMsg=no >> "$root/etc/systemd/journald.conf"
-[ -e "$root/sbin/init" ] || ln -s /usr/lib/systemd/systemd "$root/sbin/init"
-echo "$version" > "$root/kind/version"
-# conda-forge's etcd 3.4 has neither the flags nor the probes that kubeadm expects.
-mkdir -p "$root/kind/patches"
-jq -n '["etcd", "--data-dir=/var/lib/etcd", "--unsafe-no-fsync", "--listen-metrics-urls=http://127.0.0.1:2381", "--client-cert-auth",
-  "--listen-client-urls=https://127.0.0.1:2379", "--advertise-client-urls=https://127.0.0.1:2379",
-  "--cert-file=/etc/kubernetes/pki/etcd/server.crt", "--key-file=/etc/kubernetes/pki/etcd/server.key",
-  "--trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt"] as $command | {httpGet: {path: "/health"}} as $probe |
-  {spec: {containers: [{name: "etcd", command: $command, livenessProbe: $probe, readinessProbe: $probe, startupProbe: $probe}]}}' \
-  > "$root/kind/patches/etcd.json"
-mkdir -p "$root/kind/manifests"
-manifest() { awk -v start="const $1 = \`" 'index($0, start) == 1 {on = 1; next} on && $0 == "`" {exit} on' "$2"; }
-manifest defaultCNIManifest "$kind/pkg/build/nodeimage/const_cni.go" | sed "s#\` + kindnetdImage + \`#${tools[1]}#" > "$root/kind/manifests/default-cni.yaml"
-manifest defaultStorageManifest "$kind/pkg/build/nodeimage/const_storage.go" |
-  sed "s#\` + storageProvisionerImage + \`#${tools[2]}#; s#\` + storageHelperImage + \`#${tools[3]}#" > "$root/kind/manifests/default-storage.yaml"
+add_node_files() {
+  local own=$HERE/kind-node
+  install "$BIN"/{kubelet,kubeadm,kubectl} "$root/usr/bin/"
+  install "$own"/{entrypoint,import-images} "$HERE/mask-sysctls.sh" "$root/usr/local/bin/"
+  install -m 0644 "$own"/*.{service,target} "$root/etc/systemd/system/"
+  install -D -m 0644 "$own/containerd.toml" "$root/etc/containerd/config.toml"
+  install -D -m 0644 "$own/etcd.yaml" "$root/kind/patches/etcd.yaml"
+  mkdir -p "$root/etc/kubernetes/manifests" "$root/etc/cni/net.d"
+  echo "$version" >"$root/kind/version"
+}
 
-# Where root may not raise limits, nor change what kubelet wants to change.
-sed -i '/^Limit/d; /^OOMScoreAdjust/d' "$root/etc/systemd/system/containerd.service"
-sed -i 's/restrict_oom_score_adj = false/restrict_oom_score_adj = true/' "$root/etc/containerd/config.toml"
-chroot "$root" ctr oci spec | jq '.hooks.createContainer += [{path: "/kind/bin/mount-product-files.sh"}] | del(.process.rlimits)' > "$root/etc/containerd/cri-base.json"
-cat > "$root/kind/bin/prepare.sh" <<'P'
-#!/bin/bash
-set -euo pipefail
-for kv in vm/overcommit_memory=1 kernel/panic=10 kernel/panic_on_oops=1; do
-  f=/run/sysctl/${kv%%=*}; mkdir -p "$(dirname "$f")"; echo "${kv#*=}" > "$f"
-  mount --bind "$f" "/proc/sys/${kv%%=*}"
-done
-[ ! -e /var/lib/images-are-there ] || exit 0
-for f in /kind/images/*.tar; do
-  case $(hostname)/${f##*/} in *-control-plane/* | */tools.tar | */pause.tar | */coredns.tar) ctr -n k8s.io images import "$f" ;; esac
-done
-touch /var/lib/images-are-there
-P
-cat > "$root/etc/systemd/system/prepare.service" <<'P'
-[Unit]
-After=containerd.service
-Before=kubelet.service
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=/kind/bin/prepare.sh
-[Install]
-WantedBy=multi-user.target
-P
-chmod 0755 "$root/kind/bin/prepare.sh"
-chroot "$root" systemctl --quiet enable kubelet containerd undo-mount-hacks prepare
-chroot "$root" systemctl --quiet mask systemd-binfmt
-tar -C "$root" -c . | "$ENGINE" import --change 'ENTRYPOINT ["/usr/local/bin/entrypoint","/sbin/init"]' --change 'STOPSIGNAL SIGRTMIN+3' - "$image" >/dev/null
+install_debian
+# /usr/sbin is not on the PATH of an image from image.sh.
+ln -s ../sbin/nft "$root/usr/bin/nft"
+add_pod_images
+add_node_files
+tar -C "$root" -c . | podman import --quiet --change 'ENTRYPOINT ["/usr/local/bin/entrypoint"]' \
+  --change 'ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin' - "$image" >/dev/null
 say "$image: Kubernetes $version, $(du -sm "$root" | cut -f1) MB"

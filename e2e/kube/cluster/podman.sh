@@ -24,5 +24,7 @@ R
   IN_OWN_NETWORK=1 exec unshare --net --mount --propagation slave "$0" "$@"
 fi
 ip link set lo up
+# Otherwise podman's rules masquerade what a node sends over the bridge to another node's pods.
+[ ! -e /proc/sys/net/bridge ] || echo 0 > /proc/sys/net/bridge/bridge-nf-call-iptables
 export ENGINE=podman CONTAINERS_CONF=$CACHE/podman/containers.conf
 exec "$@"

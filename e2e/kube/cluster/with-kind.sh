@@ -1,16 +1,26 @@
 #!/bin/bash
-# with-kind.sh COMMAND...: runs a test of e2e/kube on kind. Without Docker, it uses podman and a node image that it builds once.
+# with-kind.sh COMMAND...: runs a command that uses kind.sh, such as a test of e2e/kube, and then removes the cluster.
+# Without Docker, it uses podman and a node image that it builds once.
 set -euo pipefail
-here=$(dirname "${BASH_SOURCE[0]}")
 export PROVIDER=kind
+# shellcheck source=e2e/kube/cluster/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-if [ -n "${IN_OWN_NETWORK:-}" ]; then
-  KIND_NODE_IMAGE=localhost/local/kind-node:$(cat "$here"/{kind-image,kindnet}.sh "$here/../../../tools/programs.sh" | sha256sum | cut -c1-12)
-  export KIND_NODE_IMAGE
-  podman image exists "$KIND_NODE_IMAGE" || nsenter --net="/proc/$OUTER_PID/ns/net" "$here/kind-image.sh" "$KIND_NODE_IMAGE"
-  exec "$@"
+# The tag changes with everything that goes into the image.
+image_tag() {
+  cd "$HERE"
+  { cat kind-image.sh kind-node/* mask-sysctls.sh pause.c && readlink "$BIN"/{kubelet,kube-apiserver,etcd,coredns}; } | sha256sum | cut -c1-12
+}
+
+if [ -z "${IN_OWN_NETWORK:-}" ]; then
+  "$HERE/build.sh" kubectl helm kind
+  if ! docker info &>/dev/null; then
+    "$HERE/build.sh" kubelet kube-apiserver etcd coredns
+    KIND_NODE_IMAGE=localhost/local/kind-node:$(image_tag)
+    export KIND_NODE_IMAGE
+    podman image exists "$KIND_NODE_IMAGE" || "$HERE/kind-image.sh" "$KIND_NODE_IMAGE"
+    exec "$HERE/podman.sh" "$0" "$@"
+  fi
 fi
-"$here/build.sh" kubectl helm kind
-if docker info >/dev/null 2>&1; then exec "$@"; fi
-# podman.sh has no route to the package registries, so the image is built in this process's network.
-OUTER_PID=$$ "$here/podman.sh" "$0" "$@"
+trap '[ ! -e "$STATE" ] || "$HERE/kind.sh" down' EXIT
+"$@"
