@@ -57,6 +57,7 @@ pub const KIND: &str = "ChatCluster";
         printcolumn(name = "Available", type_ = "string", json_path = ".status.conditions[?(@.type==\"Available\")].status"),
         printcolumn(name = "Ready", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].status"),
         printcolumn(name = "Activity", type_ = "string", json_path = ".status.conditions[?(@.type==\"Progressing\")].reason"),
+        printcolumn(name = "Backup", type_ = "string", json_path = ".status.conditions[?(@.type==\"BackedUp\")].reason"),
         printcolumn(name = "Capacity", type_ = "number", json_path = ".status.capacity.used"),
         printcolumn(name = "Bound By", type_ = "string", json_path = ".status.capacity.boundBy", priority = 1),
         printcolumn(name = "Level", type_ = "integer", json_path = ".status.level", priority = 1),

@@ -48,7 +48,7 @@ reasons! {
     Restarting,
     NoReadyPod,
     Serving,
-    NoLeader,
+    NoLeader, NotAnswering,
     NotServing,
     NoQuorum,
     NoOwner,

@@ -102,7 +102,7 @@ fn problem(name: &CellName, state: &ObservedCell) -> Option<(&'static str, Strin
 
 fn symptom(backup: &Backup, name: &CellName, state: &ObservedCell) -> Option<(&'static str, String)> {
     if state.leader().is_none() {
-        return Some(("Lagging", format!("{name} has no leader, so the state of its backup is unknown")));
+        return Some(("Lagging", format!("no leader of {name} has reported, so the state of its backup is unknown")));
     }
     let Some(status) = state.backup() else {
         let why = "its leader must run with the current settings, and any upgrade must be finalized";

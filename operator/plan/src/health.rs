@@ -105,8 +105,12 @@ fn ready(cells: &[Cell<'_>], is_exempt: fn(&Cell<'_>) -> bool) -> Condition {
         if let Some(why) = cell.observed.rolled_back() {
             return condition(false, "NotServing", format!("{} was rolled back: {why}", cell.name));
         }
+        let why = || cell.observed.why_leaderless(&cell.name);
+        if cell.is_bootstrapped() && cell.observed.silence().is_some() {
+            return condition(false, "NotAnswering", why());
+        }
         let Some((leader, status)) = cell.leader() else {
-            return condition(false, "NoLeader", format!("{} has no leader{}", cell.name, recovery_advice(cell)));
+            return condition(false, "NoLeader", why() + &recovery_advice(cell));
         };
         if !status.serving {
             return condition(
@@ -123,11 +127,9 @@ fn ready(cells: &[Cell<'_>], is_exempt: fn(&Cell<'_>) -> bool) -> Condition {
     if !is_owned {
         let unresponsive = |cell: &&Cell<'_>| cell.purpose == Purpose::Leaving && cell.leader().is_none();
         if let Some(cell) = cells.iter().find(unresponsive) {
-            return condition(
-                false,
-                "NoLeader",
-                format!("{} has no leader, and may own ranges that no other cell serves", cell.name),
-            );
+            let reason = if cell.observed.silence().is_some() { "NotAnswering" } else { "NoLeader" };
+            let why = cell.observed.why_leaderless(&cell.name);
+            return condition(false, reason, format!("{why}, and it may own ranges that no other cell serves"));
         }
         ownership::add_moving(&mut directory, state(), |_| true);
     }

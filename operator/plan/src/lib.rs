@@ -28,6 +28,7 @@ mod merge;
 mod moves;
 pub mod names;
 pub mod observed;
+mod outage;
 mod ownership;
 mod pieces;
 pub mod range_text;

@@ -22,7 +22,7 @@ pub(crate) fn change(cell: &Cell<'_>) -> Vec<Action> {
     }
     let wait = |why| Some(Action { verb: Verb::Wait { object: Object::Cell(cell.name.clone()) }, why });
     let Some((leader, status)) = cell.leader() else {
-        return Vec::from_iter(wait(format!("{} has no leader", cell.name)));
+        return Vec::from_iter(wait(cell.observed.why_leaderless(&cell.name)));
     };
     let Some(wanted) = status.desired_voters else {
         return Vec::from_iter(wait(format!(

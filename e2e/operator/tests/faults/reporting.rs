@@ -95,7 +95,7 @@ fn a_rolling_update_has_no_warning_and_the_labels_follow_it() {
         operator.apply_spec(NEXT);
         let mut reported = events(&mut operator, 60).await;
         reported.sort();
-        let expected = ["Acting", "AsWished", "Converged", "Restarting"].into_iter().chain(["RestartingReplica"; 3]);
+        let expected = ["AsWished", "Restarting"].into_iter().chain(["RestartingReplica"; 3]);
         assert_eq!(reported, expected.map(|reason| format!("Normal {reason}")).collect::<Vec<_>>());
         let leader = format!("demo-{}", text(&status(&operator)["members"][0]["leader"]));
         assert_eq!(labelled(&operator, "chatcells.dev/role", "leader"), [leader]);
@@ -188,6 +188,28 @@ fn available_stays_current_while_the_spec_is_invalid() {
         operator.server.state().kubernetes.cells.unreached.clear();
         operator.reconcile_times(5).await;
         assert_eq!([state(&operator, "Blocked"), state(&operator, "Available")], ["True InvalidSpec", "True Serving"]);
+    });
+}
+
+#[test]
+fn replicas_that_do_not_answer_are_not_a_cell_without_a_leader() {
+    with_paused_time(async {
+        let mut operator = Operator::settled(r#"{"cells":1}"#).await;
+        operator
+            .server
+            .state()
+            .kubernetes
+            .cells
+            .unreached
+            .extend(["c0-0", "c0-1", "c0-2"].map(|name| name.parse().unwrap()));
+        assert_eq!(events(&mut operator, 5).await, ["Warning NotAnswering"]);
+        assert_eq!(
+            condition(&operator, "Available")["message"],
+            "the state of c0 is unknown: c0-0, c0-1, c0-2 did not answer"
+        );
+        assert!(!status(&operator).to_string().contains("no leader\""), "{}", status(&operator));
+        operator.server.state().kubernetes.cells.unreached.clear();
+        assert_eq!(events(&mut operator, 5).await, ["Normal AsWished"]);
     });
 }
 

@@ -109,7 +109,7 @@ fn affects_one_replica(verb: &Verb, observed: &Observed) -> bool {
 pub(super) fn summarize(view: &View) -> String {
     let owns = |(cell, observed_cell): (&CellName, &ObservedCell)| match observed_cell.leader() {
         Some((_, status)) => format!("{cell} owns {}", counted(status.ranges.len(), "range")),
-        None => format!("{cell} has no leader"),
+        None => observed_cell.why_leaderless(cell),
     };
     let cells: Vec<String> = view.observed.cells.iter().map(owns).collect();
     format!("{}: {}", counted(cells.len(), "cell"), cells.join(", "))

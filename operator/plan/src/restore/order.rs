@@ -141,6 +141,9 @@ fn check_others(observed: &Observed, order: &Order) -> Result<(), Refusal> {
         if needs_restore(observed, name, state) {
             return Err(Refusal::AlsoNeedsRestore(name.clone()));
         }
+        if let Some(silence) = state.silence() {
+            return Err(Refusal::NotAnswering { cell: name.clone(), silence });
+        }
         state.elected_leader().ok_or_else(|| Refusal::NoLeader(name.clone()))?;
     }
     Ok(())

@@ -20,6 +20,10 @@ pub enum Refusal {
          same `restore` command"
     )]
     NoLeader(CellName),
+    #[error(
+        "a restore needs every other cell, and the state of {cell} is unknown: {silence}. Check these replicas, and try again"
+    )]
+    NotAnswering { cell: CellName, silence: String },
     #[error("{0} was rolled back or belongs to the unfinished restore: name it in the same `restore` command")]
     AlsoNeedsRestore(CellName),
     #[error("{0} runs a release before 0.2.0, which cannot take part in a restore: upgrade every replica first")]

@@ -109,6 +109,15 @@ fn a_healthy_cell_keeps_what_it_serves_whatever_the_backup_claims() {
 }
 
 #[test]
+fn a_cell_that_does_not_answer_is_not_proposed_for_a_restore() {
+    let mut cluster = c1_lost(copies(&[(C, 1)]));
+    cluster.observed.cells.get_mut(&cell("c0")).unwrap().slots.values_mut().for_each(|slot| slot.status = None);
+    let refusal = cluster.order(&from_backup(&["c1"])).unwrap_err();
+    assert!(matches!(refusal, Refusal::NotAnswering { .. }) && !refusal.to_string().contains("name it"), "{refusal}");
+    assert_eq!(condition(&cluster, ConditionKind::Ready), (false, "NotAnswering"));
+}
+
+#[test]
 fn of_two_lost_cells_the_one_with_the_later_copy_gets_the_range() {
     let mut cluster = c1_lost(copies(&[(B, 2), (C, 1)]));
     cluster.lose("c0", copies(&[(A, 1), (B, 1)]));

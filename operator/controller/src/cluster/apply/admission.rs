@@ -143,7 +143,8 @@ impl Refusal {
         for old in findings {
             match (old.kind, old.reason) {
                 ("Ready", Reason::Restarting | Reason::CellsChanging) => *old = finding("Ready", false),
-                ("Ready", Reason::ReplicasDown | Reason::NoLeader) | ("Degraded", Reason::ReplicasDown)
+                ("Ready", Reason::ReplicasDown | Reason::NoLeader | Reason::NotAnswering)
+                | ("Degraded", Reason::ReplicasDown)
                     if self.is_missing =>
                 {
                     *old = finding(old.kind, old.holds);

@@ -229,7 +229,14 @@ fn is_waking(plan: &Plan, before: &Status, findings: &[Finding]) -> bool {
 
 /// Whether a healthy cluster may report this while its replicas start.
 fn is_starting(finding: &Finding) -> bool {
-    let of_cells = [Reason::NoLeader, Reason::NotServing, Reason::NoQuorum, Reason::NoOwner, Reason::ReplicasDown];
+    let of_cells = [
+        Reason::NoLeader,
+        Reason::NotAnswering,
+        Reason::NotServing,
+        Reason::NoQuorum,
+        Reason::NoOwner,
+        Reason::ReplicasDown,
+    ];
     // The store `cells` is on replicas that are starting too.
     let of_backups = [Reason::Lagging, Reason::NoBase, Reason::NoOtherCell, Reason::StoreUnreachable];
     of_cells.contains(&finding.reason) || of_backups.contains(&finding.reason)

@@ -95,7 +95,9 @@ pub(crate) fn observe(
             observation.lost.insert(replica.clone());
         }
         observation.unschedulable.extend(unschedulable_reason(pod).map(|why| (replica.clone(), why.to_owned())));
-        observation.failures.extend(exit_error(pod).map(|error| (replica.clone(), error.to_owned())));
+        observation.failures.extend(
+            start_error(pod).or_else(|| exit_error(pod).map(str::to_owned)).map(|error| (replica.clone(), error)),
+        );
         observation.unready_sidecars.extend(sidecars::unready(pod).map(|name| (replica.clone(), name.to_owned())));
         if pod.metadata.deletion_timestamp.is_some() {
             observation.terminating.insert(replica.clone());
@@ -175,6 +177,19 @@ fn does_not_run(pod: &Pod, is_outdated: bool) -> bool {
 fn has_not_started(pod: &Pod) -> bool {
     let mut containers = pod.status.iter().flat_map(|status| status.container_statuses.iter().flatten());
     containers.any(|container| container.name == CONTAINER && container.started == Some(false))
+}
+
+/// Why the kubelet cannot start the replica's container. The text stays the same between its attempts.
+fn start_error(pod: &Pod) -> Option<String> {
+    let container = pod.status.as_ref()?.container_statuses.iter().flatten().find(|one| one.name == CONTAINER)?;
+    let waiting = container.state.as_ref()?.waiting.as_ref()?;
+    match waiting.reason.as_deref()? {
+        "ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull" | "InvalidImageName" => {
+            Some(format!("its image {} cannot be pulled; check spec.image and the pull secrets", container.image))
+        }
+        "CreateContainerConfigError" => waiting.message.clone(),
+        _ => None,
+    }
 }
 
 /// The error at the end of the log of a process that has exited again after a restart. A killed process leaves none.

@@ -56,10 +56,16 @@ pub(crate) fn throttle(before: &Status, after: &mut Status) {
     let is_same_state = old.store == new.store && reason(before) == reason(after) && earlier.keys().eq(current.keys());
     let is_unchanged = *old == BackupStatus { updated_at: old.updated_at.clone(), ..new.clone() } && earlier == current;
     if is_unchanged || (is_recent && is_same_state) {
-        after.backup.clone_from(&before.backup);
-        for member in &mut after.members {
-            member.backup = earlier.get(member.name.as_str()).copied().cloned();
-        }
+        keep(before, after);
+    }
+}
+
+/// Keeps the backup figures of `before`.
+pub(crate) fn keep(before: &Status, after: &mut Status) {
+    let earlier = of_members(before);
+    after.backup.clone_from(&before.backup);
+    for member in &mut after.members {
+        member.backup = earlier.get(member.name.as_str()).copied().cloned();
     }
 }
 

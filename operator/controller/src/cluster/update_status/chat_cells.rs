@@ -36,7 +36,7 @@ pub(crate) async fn update_status(scope: Scope<'_>, plan: &Plan, existing: &mut 
         let cell_state = observed.cells.get(&name)?;
         let incoming = cell_state.serving_leader().map_or(0, |(_, status)| status.incoming.len());
         let before = cell.status.as_ref();
-        let status = Status {
+        let mut status = Status {
             arriving: count(incoming.max(targets.iter().filter(|to| ***to == name).count())),
             observed_generation: cell.metadata.generation,
             incarnation: u32::try_from(cluster_state.incarnation(&name).get()).ok(),
@@ -44,6 +44,9 @@ pub(crate) async fn update_status(scope: Scope<'_>, plan: &Plan, existing: &mut 
             request: before.and_then(|status| status.request.clone()),
             ..status(&spec.desired, cell_state, before, *now)
         };
+        if let Some(load) = status.load.as_mut().filter(|_| plan.hibernation.is_stopped()) {
+            (load.messages_per_s, load.sessions) = (0, 0);
+        }
         (cell.status.as_ref() != Some(&status)).then_some((cell, status))
     });
     let mut updates: Vec<_> = updates.collect();

@@ -19,7 +19,10 @@ use crate::cluster::update_status::disruptions::Disruption;
 /// The longest note that Kubernetes accepts, in bytes.
 const NOTE_LEN_MAX: usize = 1_024;
 
-/// Status and reason of each condition, by type.
+/// The subject of `Available`, `Degraded` and `Ready`.
+const HEALTH: &str = "health";
+
+/// Status and reason, by subject.
 type Announced = BTreeMap<String, (String, String)>;
 
 /// Creates one event for each change of the conditions since the last call.
@@ -42,36 +45,54 @@ pub(crate) fn are_due(scope: Scope<'_>, status: &Status, disruption: Disruption)
 }
 
 fn announced(status: &Status) -> Announced {
-    status.conditions.iter().map(|it| (it.type_.clone(), (it.status.clone(), it.reason.clone()))).collect()
+    reported(status).map(|(subject, condition)| (subject.to_owned(), state(condition))).collect()
+}
+
+/// The conditions that events report, each with its subject. One failure changes `Available`, `Degraded`, `Ready`,
+/// `Progressing` and `BackedUp` together, so the worst of the first three speaks for all.
+fn reported(status: &Status) -> impl Iterator<Item = (&str, &Condition)> {
+    let find = |kind: &str| status.conditions.iter().find(|condition| condition.type_ == kind);
+    let outage = find("Available").filter(|condition| is_bad(condition));
+    let health = outage.or_else(|| find("Degraded").filter(|condition| is_bad(condition))).or_else(|| find("Ready"));
+    let others = status.conditions.iter().filter(move |condition| match condition.type_.as_str() {
+        // `Balanced` follows the daily load.
+        "Available" | "Degraded" | "Ready" | "Balanced" => false,
+        "BackedUp" | "BackendActive" | "ColdStorageHealthy" => outage.is_none(),
+        _ => true,
+    });
+    health.map(|condition| (HEALTH, condition)).into_iter().chain(others.map(|it| (it.type_.as_str(), it)))
+}
+
+/// The causes of an outage alternate during elections, and count as one state.
+fn state(condition: &Condition) -> (String, String) {
+    let reason = if is_outage(condition) { "" } else { &condition.reason };
+    (condition.status.clone(), reason.to_owned())
+}
+
+fn is_outage(condition: &Condition) -> bool {
+    use Reason::{NoLeader, NoOwner, NoQuorum, NotAnswering, NotServing};
+    matches!(Reason::parse(&condition.reason), Some(NoLeader | NotAnswering | NotServing | NoQuorum | NoOwner))
 }
 
 /// Notes the changed conditions as announced, and returns those that get an event.
 fn announce<'a>(announced: &mut Announced, status: &'a Status, disruption: Disruption) -> Vec<&'a Condition> {
-    let is_restarting = status.conditions.iter().any(|it| it.reason == Reason::Restarting.as_str());
-    let is_expected = |condition: &Condition| match Reason::parse(&condition.reason) {
-        Some(
-            Reason::ReplicasDown
-            | Reason::NoLeader
-            | Reason::NotServing
-            | Reason::NoQuorum
-            | Reason::NoOwner
-            | Reason::WaitsForBudget,
-        ) => disruption == Disruption::Planned,
-        // A rolling update has nothing to do between two restarts.
-        Some(Reason::Converged) => disruption == Disruption::Planned || is_restarting,
-        _ => false,
+    let is_expected = |condition: &Condition| {
+        disruption == Disruption::Planned && (is_outage(condition) || condition.reason == Reason::ReplicasDown.as_str())
     };
     let mut changed = Vec::new();
-    for condition in status.conditions.iter().filter(|condition| !is_expected(condition)) {
-        let state = (condition.status.clone(), condition.reason.clone());
-        let has_changed = match announced.insert(condition.type_.clone(), state.clone()) {
-            Some(old) => old != state,
+    for (subject, condition) in reported(status).filter(|(_, condition)| !is_expected(condition)) {
+        let has_changed = match announced.insert(subject.to_owned(), state(condition)) {
+            Some(old) => old != state(condition),
             None => {
                 (condition.status == "True" && condition.reason != Reason::KeysLoaded.as_str()) || is_bad(condition)
             }
         };
-        // `Balanced` follows the daily load.
-        if has_changed && condition.type_ != "Balanced" && !is_duplicate(condition, &status.conditions) {
+        // The health's own event tells when work begins and ends.
+        let is_implied = matches!(
+            Reason::parse(&condition.reason),
+            Some(Reason::Acting | Reason::Converged | Reason::WaitsForBudget | Reason::NotBlocked)
+        );
+        if has_changed && !is_implied && !is_duplicate(condition, &status.conditions) {
             changed.push(condition);
         }
     }
@@ -234,6 +255,35 @@ mod tests {
         assert_eq!(changed(&mut announced, &down, Disruption::Planned), [""; 0]);
         assert_eq!(changed(&mut announced, &down, Disruption::Unplanned), ["Degraded"]);
         assert_eq!(changed(&mut announced, &down, Disruption::Unplanned), [""; 0]);
+    }
+
+    #[test]
+    fn an_outage_and_its_end_are_one_event_each() {
+        let cluster = |available: [&str; 2], degraded: [&str; 2], ready: [&str; 2], work, backup: [&str; 2]| {
+            let of = |kind: &str, [status, reason]: [&str; 2]| json!([kind, status, reason]);
+            let all = [
+                ("Ready", ready),
+                ("Available", available),
+                ("Progressing", work),
+                ("Degraded", degraded),
+                ("BackedUp", backup),
+            ];
+            status(all.map(|(kind, state)| of(kind, state)).into())
+        };
+        let well = cluster(
+            ["True", "Serving"],
+            ["False", "AllWell"],
+            ["True", "AsWished"],
+            ["False", "Converged"],
+            ["True", "Current"],
+        );
+        let down = |why| {
+            cluster(["False", why], ["True", "ReplicasDown"], ["False", why], ["True", "Acting"], ["False", "Lagging"])
+        };
+        let mut announced = announced(&well);
+        let steps = [down("NotAnswering"), down("NoLeader"), down("NotServing"), well];
+        let events = steps.map(|step| changed(&mut announced, &step, Disruption::Unplanned).join(" "));
+        assert_eq!(events, ["Available", "", "", "Ready"]);
     }
 
     #[test]

@@ -130,7 +130,11 @@ pub(crate) fn status(scope: Scope<'_>, plan: &Plan, existing: &ClusterObjects, o
         mutual_tls: plan.tls.status.clone(),
         heartbeat: before.heartbeat.clone(),
     };
-    backup_status::throttle(&before, &mut status);
+    if plan.hibernation.is_stopped() {
+        backup_status::keep(&before, &mut status);
+    } else {
+        backup_status::throttle(&before, &mut status);
+    }
     mutual_tls::omit_if_pruned(&before, &mut status);
     // An older CRD prunes the field, so its absence alone is no reason to write the status.
     if before.capacity.is_some() || status != before || crate::cluster::update_status::is_heartbeat_due(scope) {
