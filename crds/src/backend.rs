@@ -101,6 +101,9 @@ pub struct BeforeSend {
     #[cfg_attr(feature = "kube", schemars(with = "Option<i32>", range(min = 50, max = 5000)))]
     pub timeout_ms: Option<u32>,
     pub on_failure: Option<OnFailure>,
+    /// The commands that the hook gets. Default: `send`, `edit`, `mk` and `add`.
+    #[cfg_attr(feature = "kube", schemars(with = "Option<Vec<String>>", length(min = 1, max = 16), extend("items" = hook_type_schema())))]
+    pub types: Option<Vec<backend::HookType>>,
 }
 
 /// What happens to a command if the hook fails or times out: with `allow` it proceeds, and with `deny` the client gets
@@ -125,6 +128,11 @@ pub struct Signing {
     pub secret: Option<String>,
     /// Path of a file with the secrets. Local clusters only; rejected on Kubernetes.
     pub file: Option<String>,
+}
+
+#[cfg(feature = "kube")]
+fn hook_type_schema() -> serde_json::Value {
+    serde_json::json!({ "type": "string", "enum": backend::HookType::ALL })
 }
 
 #[cfg(feature = "kube")]
@@ -216,6 +224,7 @@ impl BeforeSend {
             endpoint: endpoint(self.url.as_deref(), self.signing.as_ref())?,
             timeout_ms: self.timeout_ms.or(earlier.map(|hook| hook.timeout_ms)).unwrap_or(TIMEOUT_MS),
             on_failure: on_failure.or(earlier.map(|hook| hook.on_failure)).unwrap_or_default(),
+            types: self.types.clone().or_else(|| earlier?.types.clone()),
         })
     }
 
@@ -225,6 +234,7 @@ impl BeforeSend {
             allow_http: None,
             signing: Some(Signing::of(&hook.endpoint)),
             timeout_ms: Some(hook.timeout_ms),
+            types: hook.types.clone(),
             on_failure: Some(match hook.on_failure {
                 backend::OnFailure::Allow => OnFailure::Allow,
                 backend::OnFailure::Deny => OnFailure::Deny,

@@ -1,5 +1,6 @@
 //! The audit log and the metrics: one record per request, written however the request ends.
 
+use crate::op::AppOp;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -88,9 +89,17 @@ impl Record<'_> {
             Action::Call(Request::Conversation(id, op)) => {
                 self.conversation = Some(*id);
                 match op {
-                    ConversationOp::Send(message) => self.user = Some(message.from.clone()),
-                    ConversationOp::OpenDirect(one, other) => self.users = Some(vec![one.clone(), other.clone()]),
-                    ConversationOp::CreateGroup(group) => {
+                    ConversationOp::App(AppOp::Signal { from: user, .. } | AppOp::Silence { user, .. }) => {
+                        self.user = Some(user.clone())
+                    }
+                    ConversationOp::Send(message) | ConversationOp::App(AppOp::Send { message, .. }) => {
+                        self.user = Some(message.from.clone())
+                    }
+                    ConversationOp::OpenDirect(one, other)
+                    | ConversationOp::App(AppOp::OpenDirect { users: (one, other), .. }) => {
+                        self.users = Some(vec![one.clone(), other.clone()])
+                    }
+                    ConversationOp::CreateGroup(group) | ConversationOp::CreateGroupWith(group, _) => {
                         (self.user, self.users) = (group.owner.clone(), Some(group.users.clone()));
                     }
                     ConversationOp::ChangeMembers { users, .. } | ConversationOp::Restrict { silenced: users, .. } => {
@@ -99,6 +108,8 @@ impl Record<'_> {
                     _ => {}
                 }
             }
+            Action::Profiles(ops) => self.users = Some(ops.iter().map(|(user, _)| user.clone()).collect()),
+            Action::Evidence(report, _) => self.conversation = Some(report.0),
             Action::Call(Request::File(id, op)) => {
                 self.conversation = Some(*id);
                 if let FileOp::Reserve { from, .. } | FileOp::Send(NewMessage { from, .. }, _) = op {
@@ -109,7 +120,9 @@ impl Record<'_> {
                 self.conversation = Some(import.conversation);
                 self.users = import.users.clone().map(|(one, other)| vec![one, other]);
             }
-            Action::Call(Request::User(..) | Request::Events(_) | Request::Tail(_) | Request::Cold(_))
+            Action::Call(
+                Request::User(..) | Request::Events(_) | Request::Tail(_) | Request::Cold(_) | Request::Cluster(_),
+            )
             | Action::Export(_)
             | Action::Describe => {}
         }

@@ -24,7 +24,7 @@ use uuid::Uuid;
 use crate::Random;
 
 /// Bytes of the `data` of a group or a profile.
-const DATA_LEN_MAX: usize = 4096;
+pub(crate) const DATA_LEN_MAX: usize = 4096;
 
 const IDEMPOTENCY_KEY_LEN_MAX: usize = 255;
 
@@ -58,20 +58,27 @@ impl Input<'_> {
         number("cseq", &self.path::<String>("cseq")?).map(Cseq::new)
     }
 
-    fn query(&self, name: &str) -> Result<Option<String>, Failure> {
+    fn query_values(&self, name: &str) -> impl Iterator<Item = String> {
         let pairs = form_urlencoded::parse(self.head.uri.query().unwrap_or_default().as_bytes());
-        at_most_one(name, pairs.filter(|(key, _)| key == name).map(|(_, value)| value.into_owned()))
+        pairs.filter(move |(key, _)| key == name).map(|(_, value)| value.into_owned())
+    }
+
+    fn query(&self, name: &str) -> Result<Option<String>, Failure> {
+        at_most_one(name, self.query_values(name))
+    }
+
+    pub(crate) fn query_text<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, Failure> {
+        at_most_one(name, self.query_texts(name)?.into_iter())
     }
 
     /// Unlike a cursor or a number, text would be accepted with replacement characters, so its encoding is checked.
-    pub(crate) fn query_text<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, Failure> {
-        let Some(text) = self.query(name)? else { return Ok(None) };
+    pub(crate) fn query_texts<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Vec<T>, Failure> {
         let pairs = self.head.uri.query().unwrap_or_default().split('&');
         let mut values = pairs.filter_map(|pair| pair.strip_prefix(name)?.strip_prefix('='));
         if values.any(|value| percent_decode_str(value).decode_utf8().is_err()) {
             return Err(invalid(name, "must be percent-encoded UTF-8"));
         }
-        parse(name, &text).map(Some)
+        self.query_values(name).map(|text| parse(name, &text)).collect()
     }
 
     pub(crate) fn query_number(&self, name: &str) -> Result<Option<u64>, Failure> {
@@ -209,7 +216,7 @@ pub(crate) fn files(field: &str, texts: Option<Vec<String>>) -> Result<Vec<FileI
     Ok(texts.iter().map(|text| FileId::named(text)).collect())
 }
 
-fn opaque(field: &str, json: &RawValue, len_max: usize) -> Result<Body, Failure> {
+pub(crate) fn opaque(field: &str, json: &RawValue, len_max: usize) -> Result<Body, Failure> {
     check_json(json, len_max).map_err(|invalid| Failure::new(invalid.code, format!("`{field}` {}", invalid.why)))
 }
 

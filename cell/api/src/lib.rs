@@ -7,6 +7,7 @@
 //! source: it gets what it needs in [`Parts`], so a simulation can call [`Api::router`] directly.
 
 mod audit;
+mod console;
 mod document;
 
 mod input;

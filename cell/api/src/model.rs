@@ -3,6 +3,7 @@
 mod conversation;
 mod events;
 mod file;
+mod moderation;
 pub(crate) mod schema;
 mod user;
 
@@ -11,11 +12,12 @@ use serde_json::value::RawValue;
 
 pub use conversation::{
     Conversation, Conversations, Created, Found, Imported, Member, Members, Message, MessagePage, Pins, Receipt,
-    Receipts, Revision, Sent,
+    Receipts, Revision, Sent, Streamed,
 };
 pub use events::{EventPage, Pulled, SubscriptionStatus, Subscriptions};
 pub use file::{FileLink, Reservation};
-pub use user::{Blocks, Erasure, ErasureState, Profile, Revocation, Token, Unread, UserConversations};
+pub use moderation::{BannedUser, Bans, Cell, CellLoad, Cells, Report, ReportId, ReportState, ReportedFile, Reports};
+pub use user::{Blocks, Erasure, ErasureState, Profile, Profiles, Revocation, Token, Unread, UserConversations};
 
 /// JSON that is passed on byte for byte.
 pub type Raw = Box<RawValue>;

@@ -2,6 +2,7 @@
 //!
 //! Operations travel between replicas as postcard, so variants are only appended. Each must be harmless to repeat.
 
+mod app;
 mod conversation;
 mod events;
 mod file;
@@ -9,6 +10,8 @@ mod import;
 mod search;
 mod user;
 
+use crate::model::ReportId;
+use axum::response::Response;
 use bytes::Bytes;
 use cell_protocol::ErrorCode;
 use cell_types::{ConversationId, Eseq, FileId, Level, UserId, UserKey};
@@ -16,6 +19,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use serde::{Deserialize, Serialize};
 
+pub use app::{AppOp, ClusterOp, Listed};
 pub use conversation::{ConversationOp, HistoryPage, NewGroup, NewMessage};
 pub use events::{CellEventsOp, EventsOp};
 pub use file::FileOp;
@@ -37,6 +41,7 @@ pub enum Request {
     Tail(Tail),
     /// One leader's request about cold storage to another. No route makes it.
     Cold(Bytes),
+    Cluster(ClusterOp),
 }
 
 impl Request {
@@ -53,6 +58,7 @@ impl Request {
                 | ConversationOp::List { .. },
             ) => Level::VIEWS,
             Self::Cold(_) => Level::COLD,
+            Self::Cluster(_) | Self::Conversation(_, ConversationOp::App(_)) => Level::APPS,
             Self::File(_, FileOp::Complete(_, content)) => content.media_type.level(),
             Self::Conversation(..)
             | Self::File(..)
@@ -83,6 +89,9 @@ pub trait Backend: Send + Sync + 'static {
 
     /// The user's data as chunks of whole NDJSON lines. An error ends the stream.
     fn export(&self, user: UserId) -> BoxStream<'static, Result<Bytes, Failure>>;
+
+    /// The bytes of a report's file, with their headers.
+    fn evidence(&self, report: ReportId, file: FileId) -> BoxFuture<'_, Result<Response, Failure>>;
 }
 
 /// The body of a successful response.

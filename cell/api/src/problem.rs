@@ -30,6 +30,10 @@ pub(crate) struct ProblemDocument {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>, nullable = false)]
     head: Option<Cseq>,
+    /// The position to continue from, in the conflict of a delta.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    at: Option<u64>,
 }
 
 /// A failure as an HTTP response.
@@ -37,7 +41,15 @@ pub struct Problem(pub Failure);
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
+        self.respond(false)
+    }
+}
+
+impl Problem {
+    /// A failure has one position, which the route of deltas calls `at`.
+    pub(crate) fn respond(self, is_of_delta: bool) -> Response {
         let Self(Failure { code: error, message, retry_ms, head, .. }) = self;
+        let (head, at) = if is_of_delta { (None, head.map(Cseq::get)) } else { (head, None) };
         let (status, name, temp) = (error.code(), error.name(), error.is_temporary());
         let code = StatusCode::from_u16(status).expect("error codes are HTTP statuses");
         let document = ProblemDocument {
@@ -48,6 +60,7 @@ impl IntoResponse for Problem {
             name,
             temp,
             head,
+            at,
         };
         let seconds = retry_ms.unwrap_or(0).div_ceil(1000).max(1);
         let retry = temp.then_some([(RETRY_AFTER, seconds)]);

@@ -8,8 +8,10 @@ mod events;
 mod files;
 mod imports;
 mod messages;
+mod moderation;
 mod parameters;
 mod search;
+mod transient;
 mod users;
 
 use std::sync::LazyLock;
@@ -49,6 +51,9 @@ pub(crate) enum Kind {
 pub(crate) enum Action {
     Call(Request),
     Export(UserId),
+    /// Operations that each return a profile.
+    Profiles(Vec<(UserId, crate::op::UserOp)>),
+    Evidence(crate::model::ReportId, cell_types::FileId),
     Describe,
 }
 
@@ -77,6 +82,9 @@ routes! {
     messages::unpin_message: Some(Write), Administrative;
     messages::list_pins: Some(Read), Traffic;
     messages::mark_read: Some(Write), Traffic;
+    transient::send_delta: Some(Write), Traffic;
+    transient::send_signal: Some(Write), Traffic;
+    transient::annotate_message: Some(Write), Traffic;
     conversations::open_direct: Some(Write), Administrative;
     conversations::create_group: Some(Write), Administrative;
     conversations::find_group: Some(Read), Traffic;
@@ -88,6 +96,15 @@ routes! {
     conversations::find_conversations: Some(Read), Traffic;
     conversations::change_members: Some(Write), Administrative;
     conversations::set_restrictions: Some(Moderate), Administrative;
+    moderation::list_reports: Some(Moderate), Traffic;
+    moderation::resolve_report: Some(Moderate), Administrative;
+    moderation::get_reported_file: Some(Moderate), Administrative;
+    moderation::list_bans: Some(Moderate), Traffic;
+    moderation::silence_user: Some(Moderate), Administrative;
+    moderation::unsilence_user: Some(Moderate), Administrative;
+    moderation::list_cells: Some(Read), Traffic;
+    users::set_profiles: Some(Users), Administrative;
+    users::get_profiles: Some(Read), Traffic;
     users::set_profile: Some(Users), Administrative;
     users::get_profile: Some(Read), Traffic;
     users::list_conversations: Some(Read), Traffic;

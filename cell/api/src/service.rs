@@ -82,7 +82,7 @@ impl Api {
         };
         let paths = routes::all().chunk_by(|one, other| one.path == other.path);
         let router = paths.fold(Router::new(), |router, routes| router.route(&routes[0].path, any(handler(routes))));
-        router.fallback(handler(&[]))
+        router.merge(crate::console::router()).fallback(handler(&[]))
     }
 
     /// The number of admitted requests that have not ended.
@@ -127,11 +127,12 @@ impl Api {
         match action.inspect(|action| record.note_action(action)) {
             Ok(Action::Call(request)) => self.call(request).await.map(|Json(body)| json(route.status, body)),
             Ok(Action::Export(user)) => transfer::export(self.backend.export(user), permit).await,
+            Ok(Action::Profiles(ops)) => self.profiles(ops).await.map(|Json(body)| json(route.status, body)),
+            Ok(Action::Evidence(report, file)) => self.backend.evidence(report, file).await,
             Ok(Action::Describe) => Ok(json(route.status, openapi())),
             Err(failure) => Err(failure),
         }
-        .map_err(Problem)
-        .into_response()
+        .unwrap_or_else(|failure| Problem(failure).respond(route.path.ends_with("/deltas")))
     }
 
     fn admit(
@@ -151,6 +152,11 @@ impl Api {
         let permit = self.permits.clone().try_acquire_owned().map_err(busy)?;
         self.rate.map_or(Ok(()), |rate| key.spend(rate))?;
         Ok(Some(permit))
+    }
+
+    async fn profiles(&self, ops: Vec<(cell_types::UserId, crate::op::UserOp)>) -> Outcome {
+        let calls = ops.into_iter().map(async |(user, op)| self.call(Request::User(user, op)).await?.parse());
+        Ok(Json::of(&crate::model::Profiles { profiles: futures_util::future::try_join_all(calls).await? }))
     }
 
     async fn call(&self, request: Request) -> Outcome {

@@ -48,6 +48,19 @@ impl Backend for Recorder {
     fn export(&self, _: UserId) -> BoxStream<'static, Result<Bytes, Failure>> {
         stream::iter(self.export.clone()).boxed()
     }
+
+    fn evidence(
+        &self,
+        report: crate::model::ReportId,
+        file: cell_types::FileId,
+    ) -> BoxFuture<'_, Result<axum::response::Response, Failure>> {
+        let op = crate::op::ConversationOp::App(crate::op::AppOp::Evidence { report: report.1, file });
+        Box::pin(async move {
+            self.call(Request::Conversation(report.0, op))
+                .await
+                .map(|Json(body)| axum::response::Response::new(body.into()))
+        })
+    }
 }
 
 /// Has the key `all`, and one key per scope that is named after it. Each key's secret is its name.

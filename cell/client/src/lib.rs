@@ -59,6 +59,7 @@ mod pins;
 mod profiles;
 mod refusal;
 mod reports;
+mod rooms;
 mod search;
 pub mod session;
 mod shell;
@@ -77,12 +78,12 @@ pub use cell_protocol::FileReference;
 pub use cell_protocol::limits::CONVERSATIONS_LIMIT_MAX;
 pub use cell_protocol::{
     Conversation, ErrorCode, ErrorFrame, EventKind, MemberView, Message, Page, PageMore, PageNotice, PresenceView,
-    ReceiptView, Resume, WhyFresh, parse_body,
+    ReceiptView, Resume, Transient, WhyFresh, append_delta, parse_body,
 };
 pub use cell_types::{
     Audience, Body, ConversationId, ConversationKind, Cseq, DeviceId, Eseq, FileId, GroupHistory, ListFilter,
-    MemberChange, MemberRole, MessageId, Notice, Notify, PushRegistration, QuietHours, Reaction, ReportReason, Tag,
-    Timestamp, Ttl, Useq, UserId,
+    MemberChange, MemberRole, MessageId, Notice, Notify, PushRegistration, QuietHours, Reaction, ReportReason, Rules,
+    Tag, Timestamp, Ttl, Useq, UserId, rules,
 };
 pub use client::{Client, SendHandle};
 pub use error::{Error, SendFailure, StopReason};
@@ -91,6 +92,7 @@ pub use groups::{MembersPage, ReceiptsPage};
 
 pub use profiles::Profile;
 pub use refusal::Refusal;
+pub use rooms::Room;
 pub use search::{Search, SearchPage};
 pub use session::Sent;
 pub use shell::dial::dial;

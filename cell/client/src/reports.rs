@@ -12,6 +12,26 @@ impl Client {
     /// # Errors
     /// As for [`Self::list_messages`].
     pub async fn report(&self, conversation: ConversationId, cseq: Cseq, reason: ReportReason) -> Result<(), Error> {
-        self.execute(Command::Report { conversation: Ok(conversation), cseq, reason }).await
+        self.execute(Command::Report { conversation: Ok(conversation), cseq, reason, comment: None }).await
+    }
+
+    /// The same with a comment of up to 1,000 characters. Needs the [feature](Self::features) `apps`.
+    ///
+    /// # Errors
+    /// As for [`Self::list_messages`].
+    pub async fn report_with_comment(
+        &self,
+        conversation: ConversationId,
+        cseq: Cseq,
+        reason: ReportReason,
+        comment: &str,
+    ) -> Result<(), Error> {
+        self.execute(Command::Report {
+            conversation: Ok(conversation),
+            cseq,
+            reason,
+            comment: Some(comment.to_owned()),
+        })
+        .await
     }
 }

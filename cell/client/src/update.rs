@@ -97,4 +97,8 @@ pub enum Update {
     /// The server refused a write whose caller had timed out, or that an earlier run left in the outbox. `command` is its name in the
     /// protocol.
     WriteFailed { command: &'static str, conversation: Option<ConversationId>, code: ErrorCode, message: String },
+    /// The application's backend set or removed a message's `meta`. An edit removes it too, and ends `streaming`.
+    Annotated { conversation: ConversationId, cseq: Cseq, meta: Option<Body> },
+    /// A signal, a piece of a streamed text, or a change of a [viewed](crate::Client::view) room. It may be dropped under load.
+    Transient { conversation: ConversationId, frame: cell_protocol::Transient },
 }

@@ -16,6 +16,7 @@ mod user;
 pub(crate) use group::broadcast_head::{commands_per_turn, round_begins_with};
 pub use group::change_members::ACCEPTED_FOR_MS;
 pub(crate) use group::change_members::mailbox_kind as shown_change;
+pub(crate) use group::join::refusal as join_refusal;
 pub(crate) use group::recall::last_in_full;
 pub(crate) use mailbox::delivery::introduced_after;
 pub use mailbox::fan_out::INLINE_MEMBERS_MAX;
@@ -84,7 +85,7 @@ fn dispatch(
         Command::ApplyDeliveries(batch) => mailbox::apply_deliveries::apply_deliveries(tables, effects, batch),
         Command::AckDeliveries(settle) => mailbox::ack_deliveries::ack_deliveries(tables, settle),
         Command::MakeGroup(make) => group::make_group::make_group(tables, effects, make, &[]),
-        Command::ChangeMembers(change) => group::change_members::change_members(tables, effects, change, &[]),
+        Command::ChangeMembers(change) => group::join::change_as_client(tables, effects, change),
         Command::BroadcastHead(broadcast) => group::broadcast_head::broadcast_head(tables, effects, broadcast),
         Command::Amend(amend) => conversation::amend::amend(tables, effects, amend),
         Command::RegisterPush(register) => user::push::register(tables, register),
@@ -101,7 +102,7 @@ fn dispatch(
         Command::ForgetConversation(forget) => removal::erase_user::forget_conversation(tables, forget),
         Command::EraseUser(erase) => removal::erase_user::erase_user(tables, effects, erase, None),
         Command::SetTimer(set) => conversation::set_timer::set_timer(tables, effects, set),
-        Command::RemoveExpired => removal::remove_expired::remove_expired(tables),
+        Command::RemoveExpired => removal::remove_expired::remove_expired(tables, effects),
         Command::ShowPresence(show) => user::show_presence::show_presence(tables, effects, show),
         Command::Pin(pin) => conversation::pin::pin(tables, effects, pin),
         Command::Rename(rename) => group::rename::rename(tables, effects, rename),

@@ -182,6 +182,9 @@ impl Input {
                 self.number(19).number(user.placement.get()).number(user.tag as u64);
                 self.bytes(device.as_ref().map_or("", |device| device.as_str()).as_bytes());
             }
+            Effect::RoomChanged(conversation) => {
+                self.number(90).bytes(&conversation.to_bytes());
+            }
             Effect::AudienceChanged { user } => {
                 self.number(20).number(user.placement.get()).number(user.tag as u64);
             }
@@ -234,6 +237,9 @@ impl Input {
                 match amendment {
                     Amendment::Edited(body) => self.number(1).bytes(body.as_bytes()),
                     Amendment::Deleted => self.number(2),
+                    Amendment::Annotated(_) | Amendment::Counted { .. } => {
+                        self.bytes(&postcard::to_vec(amendment).expect("writing to memory cannot fail"))
+                    }
                     Amendment::Reacted { user, reaction, on } => {
                         self.number(3).bytes(user.as_str().as_bytes()).bytes(reaction.as_str().as_bytes());
                         self.number((*on).into())

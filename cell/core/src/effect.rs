@@ -35,4 +35,6 @@ pub enum Effect {
     AudienceChanged { user: UserKey },
     /// All sessions of this user must be closed.
     Banned { user: UserKey },
+    /// A group that may have viewers has a new event.
+    RoomChanged(cell_types::ConversationId),
 }

@@ -6,8 +6,9 @@
 //!
 //! [`Tables::review_files`] turns a holder's files that no longer exist into [`Discarded`] rows. All code that removes
 //! bodies calls it or [`Tables::discard_held`] for their block. The leader deletes the bytes of discarded files from the store, and only then
-//! removes those rows.
+//! removes those rows. A file that reports keep as evidence is discarded with the last of them.
 
+use crate::row::{Evidence, Holder};
 use std::sync::Arc;
 
 use cell_types::file::ATTACH_WITHIN;
@@ -26,7 +27,7 @@ impl Tables {
 
     pub(crate) fn file_exists(&self, id: ConversationId, file: &File, now: Timestamp) -> Result<bool, Error> {
         let conversation = expect_row(self.conversations.get(&id)?, "conversation")?;
-        if conversation.is_deleted {
+        if conversation.is_deleted || file.evidence.is_only_use {
             return Ok(false);
         }
         let Some(cseq) = file.message else { return Ok(now < file.info.reserved_at.plus(ATTACH_WITHIN)) };
@@ -65,6 +66,9 @@ impl Tables {
     /// Discards the files of a holder that no longer exist. Returns how many files it has read.
     pub(crate) fn review_files(&mut self, holder: impl Into<HolderKey>) -> Result<u32, Error> {
         let holder = holder.into();
+        if let HolderKey(conversation, Holder::Block(block)) = holder {
+            self.review_unlisted(MessageBlockKey { conversation, block })?;
+        }
         let Some(held) = self.held_files.get(&holder)? else { return Ok(0) };
         let mut gone = Vec::new();
         for file in &held.files {
@@ -78,6 +82,7 @@ impl Tables {
 
     /// Discards all files of a block whose bodies are removed. Returns their number.
     pub(crate) fn discard_held(&mut self, block: MessageBlockKey) -> Result<u32, Error> {
+        self.review_unlisted(block)?;
         let Some(held) = self.held_files.get(&block.into())? else { return Ok(0) };
         self.discard(block.into(), &held.files)?;
         Ok(u32::try_from(held.files.len()).unwrap_or(u32::MAX))
@@ -101,11 +106,21 @@ impl Tables {
             return Ok(());
         }
         for file in files {
-            self.files.remove(&FileKey(holder.0, *file));
-            self.discarded_files.get_mut_or(&DiscardedKey(holder.0, *file), || Discarded)?;
+            self.change_evidence(FileKey(holder.0, *file), |evidence| evidence.is_only_use = true)?;
         }
         self.decisions.push(files.len() as u64);
         self.release(holder, files)
+    }
+
+    /// Discards the file if neither a holder nor a report keeps it afterwards.
+    pub(crate) fn change_evidence(&mut self, key: FileKey, change: impl FnOnce(&mut Evidence)) -> Result<(), Error> {
+        let evidence = &mut expect_row(self.files.get_mut(&key)?, "file")?.evidence;
+        change(evidence);
+        if evidence.is_only_use && evidence.reports == 0 {
+            self.files.remove(&key);
+            self.discarded_files.get_mut_or(&DiscardedKey(key.0, key.1), || Discarded)?;
+        }
+        Ok(())
     }
 
     fn release(&mut self, holder: HolderKey, files: &[FileId]) -> Result<(), Error> {

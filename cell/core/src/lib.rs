@@ -46,9 +46,10 @@ pub use hidden::HiddenMessages;
 pub use prefetch::{Fetched, Prefetch, Reads, Subject};
 pub use query::scan;
 pub use query::{
-    Admission, Attachment, AttachmentPage, BacklogReader, BatchLimits, BlockedUsers, ConversationOverview,
-    ConversationScan, DirectoryPage, ErasureState, EventRun, NumberedEvent, PENDING_PAGE_LEN, Page, PendingDelivery,
-    PendingKind, PendingPage, ReadUpto, SentMessages, UserOverview,
+    Admission, Attachment, AttachmentPage, BacklogReader, BatchLimits, BlockedUsers, CatalogPage, CatalogPosition,
+    ConversationOverview, ConversationScan, DirectoryPage, ErasureState, EventRun, NumberedEvent, PENDING_PAGE_LEN,
+    Page, PendingDelivery, PendingKind, PendingPage, ReadUpto, ReportView, Room, RoomChanges, SentMessages,
+    UserOverview,
 };
 pub use record::{Batch, Command};
 pub use reply::{Erased, Rejection, Reply};

@@ -6,6 +6,7 @@ mod account;
 mod backend;
 mod backlog;
 mod blocks;
+mod catalog;
 mod conversations;
 mod directory;
 mod events;
@@ -22,6 +23,7 @@ mod pins;
 mod presence;
 mod push;
 mod replies;
+mod rooms;
 pub mod scan;
 mod sent;
 mod session;
@@ -38,10 +40,12 @@ use crate::stored::{Amendment, MailboxKind, Message};
 pub use account::ErasureState;
 pub use backlog::{BacklogReader, PendingDelivery, PendingKind};
 pub use blocks::BlockedUsers;
+pub use catalog::{CatalogPage, CatalogPosition, ReportView};
 pub use directory::DirectoryPage;
 pub use files::{Attachment, AttachmentPage};
 pub use find_conversations::ConversationScan;
 pub use members::{Page, ReadUpto};
+pub use rooms::{Room, RoomChanges};
 pub use sent::SentMessages;
 pub use subscriptions::{BatchLimits, EventRun, NumberedEvent, PENDING_PAGE_LEN, PendingPage};
 pub use tokens::Admission;
@@ -57,7 +61,10 @@ const DECODED_BYTES_MAX: usize = 4 << 20;
 fn frame_bytes(message: &Message) -> usize {
     let body = message.body.as_ref().map_or(0, |body| body.as_bytes().len());
     let reaction = |(user, reaction): &(UserId, Reaction)| 2 * (user.as_str().len() + reaction.as_str().len()) + 8;
-    body + 2 * message.sender.as_str().len() + message.reactions.iter().map(reaction).sum::<usize>() + MESSAGE_OVERHEAD
+    body + 2 * message.sender.as_str().len()
+        + message.reactions.iter().map(reaction).sum::<usize>()
+        + 3 * message.flags.extras_len()
+        + MESSAGE_OVERHEAD
 }
 
 /// The same for any entry of a mailbox.
@@ -76,7 +83,10 @@ fn entry_bytes(kind: &MailboxKind) -> usize {
         MailboxKind::GroupDeleted { by, .. } => by.as_ref().map_or(0, |by| by.as_str().len()),
         MailboxKind::Member { user, by, .. } => user.as_str().len() + by.as_str().len(),
         MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => body.as_bytes().len(),
-        MailboxKind::Amended { amendment: Amendment::Reacted { user, .. }, .. } => user.as_str().len(),
+        MailboxKind::Amended { amendment: Amendment::Annotated(_), .. } => kind.data_len(),
+        MailboxKind::Amended {
+            amendment: Amendment::Reacted { user, .. } | Amendment::Counted { user, .. }, ..
+        } => user.as_str().len(),
         MailboxKind::Amended { .. }
         | MailboxKind::Head { .. }
         | MailboxKind::Hidden { .. }

@@ -36,7 +36,7 @@ use crate::stored::{MailboxKind, Setting, SigningKey};
 
 pub use account::{Account, AccountChange};
 pub use amend::{Amend, AmendKind};
-pub use backend::{BackendCommand, ConversationCommand, CreateGroup, DataChange, UpdateGroup};
+pub use backend::{BackendCommand, ConversationCommand, CreateGroup, DataChange, OpenDirect, UpdateGroup};
 pub(crate) use cold::BlockDigest;
 pub use cold::{ColdCommand, SealStep};
 pub use conversation::{Pin, Rename};
@@ -46,7 +46,7 @@ pub use delivery::{
 pub use erasure::ErasureCommand;
 pub use file::{FileCommand, Requester, ReserveFile};
 pub use group::{BroadcastHead, ChangeMembers, MakeGroup};
-pub use identified::{Identified, Marks, ReadAll, Write};
+pub use identified::{Identified, Join, Marks, ReadAll, Write};
 pub use import::{Import, ImportOutcome, ImportedMessage, Violation};
 pub use moderation::{Moderated, Report, Screened, Screening, Verdict};
 pub use post::{Author, Post};
@@ -169,7 +169,7 @@ impl Command {
 }
 
 pub(crate) fn content_len(content: &MailboxKind) -> usize {
-    128 + content.body_len().or_else(|| Some(content.notice()?.text_len())).unwrap_or_else(|| content.data_len())
+    128 + content.body_len().or_else(|| Some(content.notice()?.text_len())).unwrap_or(0) + content.data_len()
 }
 
 /// A change to a cell's state. Each has its own file under `command/`. Variants are only appended.

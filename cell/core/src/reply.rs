@@ -150,6 +150,11 @@ pub enum Rejection {
     /// A permission or a restriction forbids it.
     #[error("{0}")]
     Denied(&'static str),
+    /// The member must wait this many milliseconds for the next message.
+    #[error("this conversation is in slow mode; send the message later")]
+    TooSoon(u64),
+    #[error("no such report")]
+    NoSuchReport,
     /// The leader's verdict in a moderated command refused it.
     #[error("the application refused this command")]
     Vetoed,
@@ -196,6 +201,8 @@ impl Rejection {
             Self::Invalid(_) => "invalid",
             Self::Denied(_) => "denied",
             Self::Vetoed => "vetoed",
+            Self::TooSoon(_) => "too_soon",
+            Self::NoSuchReport => "no_such_report",
             Self::NoSuchFile => "no_such_file",
         }
     }

@@ -2,13 +2,15 @@
 //! variant is appended, and needs a feature level. Types that are only shown are in [`crate::view`].
 
 mod cell;
+mod extras;
 mod mailbox;
 mod profile;
 mod push;
 mod summary;
 
 pub use cell::{Identity, OwnedRange, Registered, Setting, Settings, SigningKey};
-pub use mailbox::{Amendment, Lineage, MailboxEntry, MailboxKind, Message, MessageFlags};
+pub use extras::{Extras, MessageFlags};
+pub use mailbox::{Amendment, Lineage, MailboxEntry, MailboxKind, Message};
 pub use profile::{Profile, ProfileFields};
 pub use push::{DeadPush, PushDevice};
 pub(crate) use summary::GroupCounts;

@@ -77,7 +77,8 @@ impl Conversation {
 fn type_of(event: &Event) -> Option<EventType> {
     Some(match event {
         Event::Message(_) => EventType::MessageCreated,
-        Event::Revised(..) => EventType::MessageUpdated,
+        Event::Revised(..) | Event::Annotated(..) => EventType::MessageUpdated,
+        Event::Relabelled => EventType::ConversationUpdated,
         Event::Reported { .. } => EventType::MessageReported,
         Event::Reacted { .. } => EventType::ReactionChanged,
         Event::Created => EventType::GroupCreated,

@@ -1,7 +1,12 @@
 //! Everything that commands read and write, and nothing else.
 
 mod lookups;
+mod rules;
 
+use crate::row::{
+    ByCatalog, CatalogKey, Cataloged, Conduct, ConductKey, FormerKey, GroupMember, ReportKey, StoredReport, Unlisted,
+    UnlistedKey,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -31,166 +36,147 @@ use crate::subscriptions::PendingIndex;
 use crate::transfer::{Changes, Transfers};
 use crate::{Effect, Error, Rejection};
 
-/// The rows of a cell, by kind.
-pub(crate) struct Tables {
-    pub(crate) cell: Cell,
-    pub(crate) position: Position,
-    pub(crate) transfers: Transfers,
-    /// The entry that is being applied.
-    pub(crate) index: u64,
-    pub(crate) backlog: BacklogIndex,
-    /// Users with a push registration.
-    pub(crate) push_users: Index<PushKey>,
-    /// Users whose erasure job is running.
-    pub(crate) running_erasures: Index<ErasureKey>,
-    /// Which users have unattached files in which conversations.
-    pub(crate) uploading: Index<Uploading>,
-    /// Files whose bytes wait for their deletion.
-    pub(crate) discarded_index: Index<DiscardedKey>,
-    pub(crate) sweep_index: Index<SweepMarkKey>,
-    pub(crate) fences: Index<Fence>,
-    pub(crate) segment_index: Index<SegmentId>,
-    /// Absent during `apply`.
-    pub(crate) cache: Option<Arc<crate::cold::Cache>>,
-    pub(crate) outsider_index: LargeIndex<OutsiderIn>,
-    pub(crate) tag_index: LargeIndex<ByTag>,
-    pub(crate) expiry_index: ExpiryIndex,
-    pub(crate) pending_index: PendingIndex,
-    /// One for each move out of this cell.
-    pub(crate) changes: Vec<Changes>,
-    /// The number of leftover rows that were removed since the state was opened.
-    pub(crate) rows_forgotten: u64,
-    /// Outcomes that no reply or effect shows. They enter the digest with each log entry.
-    pub(crate) decisions: Vec<u64>,
-    pub(crate) users: Table<UserKey, User>,
-    pub(crate) mailboxes: Table<MailboxBlockKey, MailboxBlock>,
-    pub(crate) long_bodies: Table<LongBodyKey, LongBody>,
-    pub(crate) members: Table<MemberKey, Member>,
-    pub(crate) activity: Table<ActivityKey, ConversationId>,
-    pub(crate) conversations: Table<ConversationId, Conversation>,
-    pub(crate) messages: Table<MessageBlockKey, MessageBlock>,
-    pub(crate) events: Table<EventBlockKey, EventBlock>,
-    pub(crate) dedupe: Table<BucketKey, Bucket>,
-    pub(crate) outboxes: Table<OutboxKey, Outbox>,
-    pub(crate) read_receipts: Table<ReadReceiptKey, PendingReceipt>,
-    pub(crate) delivered_receipts: Table<DeliveredReceiptKey, PendingReceipt>,
-    pub(crate) groups: Table<GroupKey, Group>,
-    pub(crate) member_changes: Table<ChangeKey, Change>,
-    pub(crate) group_views: Table<GroupViewKey, GroupView>,
-    pub(crate) head_broadcasts: Table<HeadBroadcastKey, HeadBroadcast>,
-    pub(crate) signing_keys: Table<SigningKeyId, SigningKey>,
-    pub(crate) pushes: Table<PushKey, Pushes>,
-    pub(crate) member_settings: Table<MemberSettingsKey, MemberSettings>,
-    pub(crate) pending_settings: Table<PendingSettingsKey, PendingSettings>,
-    pub(crate) settings_views: Table<SettingsViewKey, SettingsView>,
-    pub(crate) withdrawals: Table<WithdrawalKey, Withdrawal>,
-    pub(crate) expiries: Table<ExpiryKey, Expiry>,
-    pub(crate) pending: Table<PendingKey, Pending>,
-    pub(crate) profiles: Table<ProfileKey, Profile>,
-    pub(crate) bans: Table<BanKey, Ban>,
-    pub(crate) erasures: Table<ErasureKey, Erasure>,
-    pub(crate) group_details: Table<GroupDetailsKey, GroupDetails>,
-    pub(crate) group_updates: Table<GroupUpdateKey, GroupUpdate>,
-    pub(crate) restrictions: Table<RestrictionsKey, Restrictions>,
-    pub(crate) files: Table<FileKey, File>,
-    pub(crate) held_files: Table<HolderKey, Held>,
-    pub(crate) discarded_files: Table<DiscardedKey, Discarded>,
-    pub(crate) outsiders: Table<OutsiderKey, Outsider>,
-    pub(crate) push_owners: Table<PushOwnerKey, PushOwner>,
-    pub(crate) listed: Table<ListedKey, ConversationId>,
-    pub(crate) labels: Table<LabelsKey, Labels>,
-    pub(crate) mentioned: Table<MentionedKey, Mentioned>,
-    pub(crate) replies: Table<RepliesKey, Replies>,
-    pub(crate) requests: Table<RequestsKey, Requests>,
-    pub(crate) own_requests: Table<OwnRequestsKey, Requests>,
-    pub(crate) own_reads: Table<OwnReadKey, PendingReceipt>,
-    pub(crate) tagged: Table<TaggedKey, Tagged>,
-    pub(crate) sweep_marks: Table<SweepMarkKey, SweepMark>,
+/// Declares [`Tables`] and `each_table!` from one list, so that no table is forgotten. `$d` is a dollar sign.
+macro_rules! tables {
+    ($d:tt $($name:ident: $key:ty, $row:ty;)+) => {
+        /// The rows of a cell, by kind.
+        pub(crate) struct Tables {
+            pub(crate) cell: Cell,
+            pub(crate) position: Position,
+            pub(crate) transfers: Transfers,
+            /// The entry that is being applied.
+            pub(crate) index: u64,
+            pub(crate) backlog: BacklogIndex,
+            /// Users with a push registration.
+            pub(crate) push_users: Index<PushKey>,
+            /// Users whose erasure job is running.
+            pub(crate) running_erasures: Index<ErasureKey>,
+            /// Which users have unattached files in which conversations.
+            pub(crate) uploading: Index<Uploading>,
+            /// Files whose bytes wait for their deletion.
+            pub(crate) discarded_index: Index<DiscardedKey>,
+            pub(crate) sweep_index: Index<SweepMarkKey>,
+            pub(crate) fences: Index<Fence>,
+            pub(crate) segment_index: Index<SegmentId>,
+            /// Absent during `apply`.
+            pub(crate) cache: Option<Arc<crate::cold::Cache>>,
+            pub(crate) outsider_index: LargeIndex<OutsiderIn>,
+            pub(crate) tag_index: LargeIndex<ByTag>,
+            pub(crate) catalog_index: LargeIndex<ByCatalog>,
+            pub(crate) expiry_index: ExpiryIndex,
+            pub(crate) pending_index: PendingIndex,
+            /// One for each move out of this cell.
+            pub(crate) changes: Vec<Changes>,
+            /// The number of leftover rows that were removed since the state was opened.
+            pub(crate) rows_forgotten: u64,
+            /// Outcomes that no reply or effect shows. They enter the digest with each log entry.
+            pub(crate) decisions: Vec<u64>,
 
-    pub(crate) extents: Table<ExtentKey, Extent>,
-    pub(crate) segments: Table<SegmentId, Segment>,
-    disk: Arc<Disk>,
+            $(pub(crate) $name: Table<$key, $row>,)+
+            disk: Arc<Disk>,
+        }
+
+        impl Tables {
+            fn open_with(disk: Arc<Disk>, indexes: Option<&Disk>) -> Result<Self, Error> {
+                let position: Position = disk.get_cell(Position::KEY)?.unwrap_or_default();
+                let transfers: Transfers = disk.get_cell(Transfers::KEY)?.unwrap_or_default();
+                let index = position.applied.map_or(0, |at| at.index);
+                let changes = transfers.outgoing.iter().map(|move_| Changes::new(move_.attempt, move_.range, index)).collect();
+                let mut tables = Self {
+                    cell: disk.get_cell(Cell::KEY)?.unwrap_or_default(),
+                    position,
+                    transfers,
+                    index,
+                    backlog: BacklogIndex::open(indexes)?,
+                    push_users: Index::open(indexes)?,
+                    running_erasures: Index::open(indexes)?,
+                    uploading: Index::open(indexes)?,
+                    discarded_index: Index::open(indexes)?,
+                    fences: Index::open(indexes)?,
+                    sweep_index: Index::open(indexes)?,
+                    segment_index: Index::open(indexes)?,
+                    cache: indexes.map(|_| Arc::default()),
+                    outsider_index: LargeIndex::new(),
+                    tag_index: LargeIndex::new(),
+                    catalog_index: LargeIndex::new(),
+                    expiry_index: ExpiryIndex::open(indexes)?,
+                    pending_index: PendingIndex::default(),
+                    changes,
+                    rows_forgotten: 0,
+                    decisions: Vec::new(),
+
+                    $($name: Table::new(Arc::clone(&disk)),)+
+                    disk,
+                };
+                tables.backlog.set_limit(tables.cell.backlog_max);
+                tables.track_changes();
+                Ok(tables)
+            }
+        }
+
+        /// Runs the same code for every table.
+        macro_rules! each_table {
+            ($d tables:expr, $d table:ident => $d do:expr) => {{
+                let Tables { $($name,)+ .. } = $d tables;
+                $({ let $d table = $name; $d do; })+
+            }};
+        }
+    };
 }
 
-/// Runs the same code for every table, so that none is forgotten. Users and conversations come last, so that an
-/// entity's own row is removed after all its other rows.
-macro_rules! each_table {
-    ($tables:expr, $table:ident => $do:expr) => {{
-        let Tables {
-            users,
-            mailboxes,
-            long_bodies,
-            members,
-            activity,
-            conversations,
-            messages,
-            events,
-            dedupe,
-            outboxes,
-            read_receipts,
-            delivered_receipts,
-            groups,
-            member_changes,
-            group_views,
-            head_broadcasts,
-            signing_keys,
-            pushes,
-            member_settings,
-            pending_settings,
-            settings_views,
-            withdrawals,
-            expiries,
-            pending,
-            profiles,
-            bans,
-            erasures,
-            group_details,
-            group_updates,
-            restrictions,
-            files,
-            held_files,
-            discarded_files,
-            outsiders,
-            push_owners,
-            listed,
-            labels,
-            mentioned,
-            replies,
-            requests,
-            own_requests,
-            own_reads,
-            tagged,
-            sweep_marks,
-            extents,
-            segments,
-            segment_index: _,
-            cache: _,
-            sweep_index: _,
-            fences: _,
-            outsider_index: _,
-            tag_index: _,
-            cell: _,
-            position: _,
-            transfers: _,
-            index: _,
-            backlog: _,
-            push_users: _,
-            running_erasures: _,
-            uploading: _,
-            discarded_index: _,
-            expiry_index: _,
-            pending_index: _,
-            changes: _,
-            rows_forgotten: _,
-            decisions: _,
-            disk: _,
-        } = $tables;
-        each_table!(@ $table => $do; mailboxes members activity messages events dedupe outboxes read_receipts delivered_receipts
-            groups member_changes group_views head_broadcasts signing_keys pushes member_settings pending_settings settings_views
-            withdrawals expiries pending profiles bans erasures group_details group_updates restrictions files held_files discarded_files outsiders push_owners
-            listed labels mentioned replies requests own_requests own_reads tagged sweep_marks extents segments long_bodies users conversations);
-    }};
-    (@ $table:ident => $do:expr; $($name:ident)*) => { $({ let $table = $name; $do; })* };
+// Users and conversations come last, so that an entity's own row is removed after all its other rows.
+tables! {$
+    mailboxes: MailboxBlockKey, MailboxBlock;
+    members: MemberKey, Member;
+    activity: ActivityKey, ConversationId;
+    messages: MessageBlockKey, MessageBlock;
+    events: EventBlockKey, EventBlock;
+    dedupe: BucketKey, Bucket;
+    outboxes: OutboxKey, Outbox;
+    read_receipts: ReadReceiptKey, PendingReceipt;
+    delivered_receipts: DeliveredReceiptKey, PendingReceipt;
+    groups: GroupKey, Group;
+    member_changes: ChangeKey, Change;
+    group_views: GroupViewKey, GroupView;
+    head_broadcasts: HeadBroadcastKey, HeadBroadcast;
+    signing_keys: SigningKeyId, SigningKey;
+    pushes: PushKey, Pushes;
+    member_settings: MemberSettingsKey, MemberSettings;
+    pending_settings: PendingSettingsKey, PendingSettings;
+    settings_views: SettingsViewKey, SettingsView;
+    withdrawals: WithdrawalKey, Withdrawal;
+    expiries: ExpiryKey, Expiry;
+    pending: PendingKey, Pending;
+    profiles: ProfileKey, Profile;
+    bans: BanKey, Ban;
+    erasures: ErasureKey, Erasure;
+    group_details: GroupDetailsKey, GroupDetails;
+    group_updates: GroupUpdateKey, GroupUpdate;
+    restrictions: RestrictionsKey, Restrictions;
+    files: FileKey, File;
+    held_files: HolderKey, Held;
+    discarded_files: DiscardedKey, Discarded;
+    outsiders: OutsiderKey, Outsider;
+    push_owners: PushOwnerKey, PushOwner;
+    listed: ListedKey, ConversationId;
+    labels: LabelsKey, Labels;
+    mentioned: MentionedKey, Mentioned;
+    replies: RepliesKey, Replies;
+    requests: RequestsKey, Requests;
+    own_requests: OwnRequestsKey, Requests;
+    own_reads: OwnReadKey, PendingReceipt;
+    tagged: TaggedKey, Tagged;
+    sweep_marks: SweepMarkKey, SweepMark;
+    extents: ExtentKey, Extent;
+    segments: SegmentId, Segment;
+    catalog: CatalogKey, Cataloged;
+    reports: ReportKey, StoredReport;
+    unlisted: UnlistedKey, Unlisted;
+    conduct: ConductKey, Conduct;
+    formers: FormerKey, GroupMember;
+    long_bodies: LongBodyKey, LongBody;
+    users: UserKey, User;
+    conversations: ConversationId, Conversation;
 }
 
 impl Tables {
@@ -201,86 +187,6 @@ impl Tables {
     /// Opens in constant time, for a trial whose changes are discarded.
     pub(crate) fn without_indexes(disk: Arc<Disk>) -> Result<Self, Error> {
         Self::open_with(disk, None)
-    }
-
-    fn open_with(disk: Arc<Disk>, indexes: Option<&Disk>) -> Result<Self, Error> {
-        let position: Position = disk.get_cell(Position::KEY)?.unwrap_or_default();
-        let transfers: Transfers = disk.get_cell(Transfers::KEY)?.unwrap_or_default();
-        let index = position.applied.map_or(0, |at| at.index);
-        let changes = transfers.outgoing.iter().map(|move_| Changes::new(move_.attempt, move_.range, index)).collect();
-        let mut tables = Self {
-            cell: disk.get_cell(Cell::KEY)?.unwrap_or_default(),
-            position,
-            transfers,
-            index,
-            backlog: BacklogIndex::open(indexes)?,
-            push_users: Index::open(indexes)?,
-            running_erasures: Index::open(indexes)?,
-            uploading: Index::open(indexes)?,
-            discarded_index: Index::open(indexes)?,
-            fences: Index::open(indexes)?,
-            sweep_index: Index::open(indexes)?,
-            segment_index: Index::open(indexes)?,
-            cache: indexes.map(|_| Arc::default()),
-            outsider_index: LargeIndex::new(),
-            tag_index: LargeIndex::new(),
-            expiry_index: ExpiryIndex::open(indexes)?,
-            pending_index: PendingIndex::default(),
-            changes,
-            rows_forgotten: 0,
-            decisions: Vec::new(),
-            users: Table::new(Arc::clone(&disk)),
-            mailboxes: Table::new(Arc::clone(&disk)),
-            long_bodies: Table::new(Arc::clone(&disk)),
-            members: Table::new(Arc::clone(&disk)),
-            activity: Table::new(Arc::clone(&disk)),
-            conversations: Table::new(Arc::clone(&disk)),
-            messages: Table::new(Arc::clone(&disk)),
-            events: Table::new(Arc::clone(&disk)),
-            dedupe: Table::new(Arc::clone(&disk)),
-            outboxes: Table::new(Arc::clone(&disk)),
-            read_receipts: Table::new(Arc::clone(&disk)),
-            delivered_receipts: Table::new(Arc::clone(&disk)),
-            groups: Table::new(Arc::clone(&disk)),
-            member_changes: Table::new(Arc::clone(&disk)),
-            group_views: Table::new(Arc::clone(&disk)),
-            head_broadcasts: Table::new(Arc::clone(&disk)),
-            signing_keys: Table::new(Arc::clone(&disk)),
-            pushes: Table::new(Arc::clone(&disk)),
-            member_settings: Table::new(Arc::clone(&disk)),
-            pending_settings: Table::new(Arc::clone(&disk)),
-            settings_views: Table::new(Arc::clone(&disk)),
-            withdrawals: Table::new(Arc::clone(&disk)),
-            expiries: Table::new(Arc::clone(&disk)),
-            pending: Table::new(Arc::clone(&disk)),
-            profiles: Table::new(Arc::clone(&disk)),
-            bans: Table::new(Arc::clone(&disk)),
-            erasures: Table::new(Arc::clone(&disk)),
-            group_details: Table::new(Arc::clone(&disk)),
-            group_updates: Table::new(Arc::clone(&disk)),
-            restrictions: Table::new(Arc::clone(&disk)),
-            files: Table::new(Arc::clone(&disk)),
-            held_files: Table::new(Arc::clone(&disk)),
-            discarded_files: Table::new(Arc::clone(&disk)),
-            outsiders: Table::new(Arc::clone(&disk)),
-            push_owners: Table::new(Arc::clone(&disk)),
-            listed: Table::new(Arc::clone(&disk)),
-            labels: Table::new(Arc::clone(&disk)),
-            mentioned: Table::new(Arc::clone(&disk)),
-            replies: Table::new(Arc::clone(&disk)),
-            requests: Table::new(Arc::clone(&disk)),
-            own_requests: Table::new(Arc::clone(&disk)),
-            own_reads: Table::new(Arc::clone(&disk)),
-            tagged: Table::new(Arc::clone(&disk)),
-            sweep_marks: Table::new(Arc::clone(&disk)),
-            extents: Table::new(Arc::clone(&disk)),
-            segments: Table::new(Arc::clone(&disk)),
-
-            disk,
-        };
-        tables.backlog.set_limit(tables.cell.backlog_max);
-        tables.track_changes();
-        Ok(tables)
     }
 
     /// Every change to what `apply` does with an existing command must depend on this.
@@ -369,6 +275,8 @@ impl Tables {
             self.outsider_index.set(OutsiderIn(key.member, key.conversation), self.outsiders.get(&key)?.is_some());
         } else if let Some(key) = TaggedKey::from_bytes(key) {
             self.tag_index.set(ByTag(key.1, key.0), self.tagged.get(&key)?.is_some());
+        } else if let Some(key) = CatalogKey::from_bytes(key) {
+            self.catalog_index.set(ByCatalog(key.1, key.0, key.2), self.catalog.get(&key)?.is_some());
         } else if let Some(key) = SweepMarkKey::from_bytes(key) {
             self.sweep_index.set(&key, self.sweep_marks.get(&key)?.is_some());
         } else if let Some(key) = SegmentId::from_bytes(key) {
@@ -447,7 +355,8 @@ impl Tables {
             .chain(self.segment_index.freeze())
             .chain(self.fences.freeze())
             .chain(self.outsider_index.freeze())
-            .chain(self.tag_index.freeze());
+            .chain(self.tag_index.freeze())
+            .chain(self.catalog_index.freeze());
         let empty_rows =
             keys.chain(self.running_erasures.freeze()).map(|(key, is_present)| (key, is_present.then(Vec::new)));
         let indexes = Box::new(empty_rows.chain(self.pending_index.freeze()));
@@ -462,6 +371,7 @@ impl Tables {
         self.pending_index.drop_frozen();
         self.outsider_index.drop_frozen();
         self.tag_index.drop_frozen();
+        self.catalog_index.drop_frozen();
         self.disk = disk;
     }
 

@@ -1,5 +1,6 @@
 //! Tests that span several commands, and what all tests of this crate share.
 
+mod apps;
 mod cold;
 mod describe;
 mod erasure;

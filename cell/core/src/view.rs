@@ -9,6 +9,7 @@ use crate::stored::{MailboxEntry, MailboxKind, Message};
 pub use backend::{Description, LoggedEvent};
 pub use push::{Badges, MutedGroup, PendingPushes, PushItem};
 
+pub use crate::row::StoredReport;
 pub use crate::stored::{ConversationSummary, Counterpart, OwnSettings};
 
 /// How a session of a device starts.

@@ -92,6 +92,8 @@ impl Gateway {
         spawn_vital(Box::pin(Arc::clone(&wheel).run()));
         let (wake_queue, waking) = WakeQueue::new();
         spawn_vital(Box::pin(waking));
+        let rooms = Arc::<crate::rooms::Rooms>::default();
+        spawn_vital(Box::pin(Arc::clone(&rooms).report(Arc::downgrade(&homes))));
         let outage_source = Arc::clone(&homes);
         let shared = Shared {
             environment: Environment {
@@ -102,6 +104,8 @@ impl Gateway {
                 counters: Counters::default(),
                 admitted: AdmittedDevices::default(),
                 vapid: options.vapid.clone(),
+                vapids: options.vapids.clone(),
+                rooms,
                 has_files: options.transfers.is_some(),
                 user_rates: options.user_rate.map(Rates::new),
                 watch_rates: Rates::new(WATCHED_PER_S),
@@ -182,6 +186,12 @@ impl Gateway {
     pub fn deliver(&self, message: FromHome) {
         if let FromHome::NotifyTyping { from, conversation, to, .. } = message {
             return self.notify_typing(from, conversation, to);
+        }
+        if let FromHome::Room { conversation, update } = message {
+            let Some((event, viewers)) = self.shared.environment.rooms.receive(conversation, update) else { return };
+            let event = Arc::new(event);
+            let inboxes = viewers.into_iter().filter_map(|session| self.shared.inbox(session));
+            return inboxes.for_each(|inbox| inbox.push(Signal::Room(conversation, Arc::clone(&event))));
         }
         let session = message.session();
         let is_misrouted = matches!(&message, FromHome::Response { result: Err(error), .. } if error.is_misrouted);

@@ -2,6 +2,7 @@
 
 pub mod as_json;
 
+use cell_protocol::Transient;
 use std::fmt;
 
 use cell_protocol::{Answer, Command, ErrorCode, Event, Failure, Order, PresenceView, Snapshot, WhyFresh};
@@ -65,6 +66,11 @@ pub enum ToHome {
     NotifyTyping { to: UserId, conversation: ConversationId, from: UserId },
     /// Follows each `Open` of a session that wants messages along with `head`.
     Inline { session: SessionId },
+    /// A user's signal, for the conversation's home.
+    Signal { user: UserId, conversation: ConversationId, data: cell_types::Body },
+    /// This gateway has `count` viewers of a room, who have its events up to `since`. Answered by [`FromHome::Room`]. It is repeated
+    /// every second, so it survives any failover, move or broken link.
+    Viewers { conversation: ConversationId, count: u64, since: cell_types::Eseq },
 }
 
 /// A subscription.
@@ -127,11 +133,13 @@ pub enum HomeCommand {
     Admit { device: DeviceId, issued_at: Timestamp },
     /// Replaces the users that the device's event stream watches ([`FromHome::Watch`]).
     WatchAs { device: DeviceId, users: Vec<UserId> },
+    /// A client's query about a room that its connection views.
+    AsViewer(#[serde(with = "as_json")] Command),
 }
 
 impl HomeCommand {
     pub const fn client(&self) -> Option<&Command> {
-        if let Self::Client(command) = self { Some(command) } else { None }
+        if let Self::Client(command) | Self::AsViewer(command) = self { Some(command) } else { None }
     }
 
     /// The key whose home executes it: the conversation's, or the user's own.
@@ -237,6 +245,29 @@ pub enum FromHome {
     Working {
         session: SessionId,
     },
+    /// For a member of the conversation.
+    Transient {
+        session: SessionId,
+        conversation: ConversationId,
+        frame: Transient,
+    },
+    /// For all of the gateway's viewers of a room.
+    Room {
+        conversation: ConversationId,
+        update: RoomUpdate,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RoomUpdate {
+    Frame(Transient),
+    /// The views of this user end.
+    Removed(UserId),
+}
+
+impl SessionId {
+    /// Stands for the gateway as a whole.
+    pub const GATEWAY: Self = Self(0);
 }
 
 impl FromHome {
@@ -257,7 +288,9 @@ impl FromHome {
             | Self::TooManyConnections { session }
             | Self::RetryLater { session }
             | Self::Revoked { session }
+            | Self::Transient { session, .. }
             | Self::AudienceChanged { session, .. } => *session,
+            Self::Room { .. } => SessionId::GATEWAY,
         }
     }
 }

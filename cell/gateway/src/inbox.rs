@@ -1,5 +1,6 @@
 //! The inbox of a connection's task: messages from homes, resets and drains. Nothing is allocated while it is empty.
 
+use crate::rooms::RoomEvent;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,9 +18,13 @@ use crate::home::FromHome;
 /// failover, plus a margin for the rest. More indicates a faulty home, which must not exhaust this process's memory.
 const SIGNALS_MAX: usize = 2 * (512 + 64) + 64;
 
+/// Beyond this, frames that enter no mailbox are dropped. No window limits them.
+const TRANSIENT_SIGNALS_MAX: usize = 512;
+
 /// One message to a connection's task.
 pub(crate) enum Signal {
     Home(FromHome),
+    Room(cell_types::ConversationId, Arc<RoomEvent>),
     /// Homes of these keys changed.
     Reset(Arc<dyn Fn(PlacementKey) -> bool + Send + Sync>),
     /// The cell that is home to these keys has no subscription of this session.
@@ -33,6 +38,15 @@ pub(crate) enum Signal {
         why: &'static str,
     },
     Close(CloseCode),
+}
+
+impl Signal {
+    fn is_transient(&self) -> bool {
+        match self {
+            Self::Room(_, event) => !matches!(**event, RoomEvent::Ended(_)),
+            other => matches!(other, Self::Home(FromHome::Transient { .. })),
+        }
+    }
 }
 
 /// The signals for one connection.
@@ -55,7 +69,10 @@ impl Inbox {
     pub(crate) fn enqueue(&self, signal: Signal) -> bool {
         let mut signals = self.signals();
         let is_first = signals.is_empty();
-        if is_first && !matches!(signal, Signal::Home(_)) {
+        if signals.len() >= TRANSIENT_SIGNALS_MAX && signal.is_transient() {
+            return is_first;
+        }
+        if is_first && !matches!(signal, Signal::Home(_) | Signal::Room(..)) {
             // Every session gets such a signal, and most get nothing else.
             signals.reserve_exact(1);
         }

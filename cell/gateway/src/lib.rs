@@ -17,6 +17,7 @@ pub mod transfers;
 
 mod inbox;
 mod pacer;
+pub mod rooms;
 mod sessions;
 #[cfg(test)]
 mod test_support;

@@ -36,6 +36,8 @@ pub struct Options {
     pub origins: Origins,
     /// The key with which browsers subscribe to push notifications, for [`cell_protocol::Welcome`].
     pub vapid: Option<String>,
+    /// The same for each further app.
+    pub vapids: std::collections::BTreeMap<String, String>,
     /// The commands per second that one user may send, over all connections to this gateway. Unlimited if `None`.
     pub user_rate: Option<NonZeroU32>,
     /// The connections per second that one address may open. Further ones are dropped immediately. Unlimited if `None`.
@@ -63,6 +65,7 @@ impl Default for Options {
             transfers: None,
             origins: Origins::Any,
             vapid: None,
+            vapids: std::collections::BTreeMap::new(),
             user_rate: None,
             address_rate: None,
             trusted_proxies: TrustedProxies::default(),

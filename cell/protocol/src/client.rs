@@ -24,6 +24,11 @@ pub enum ClientMessage {
     Typing {
         conversation: ConversationRef,
     },
+    /// `{"t":"signal"}`: JSON for the connected members and viewers. It gets no answer.
+    Signal {
+        conversation: ConversationRef,
+        data: cell_types::Body,
+    },
     Command {
         id: u32,
         command: Command,

@@ -65,11 +65,16 @@ pub struct Conversation {
     /// In a large group, the event after which `hist` with `since` returns every later change.
     #[serde(default)]
     pub eseq: Option<Eseq>,
+    /// In place of `with`, the other user of a direct conversation that has a key. Address it by its ID.
+    #[serde(default)]
+    pub other: Option<UserId>,
+    #[serde(default)]
+    pub rules: cell_types::Rules,
 }
 
 tagged!(Conversation {
     id, kind, head, read; nested last; 1 with, 2 name, 3 members, 4 peer, 5 own, 6 ttl, 7 data, 8 unread_gone,
-    9 mentions, 10 marked, 11 role, 12 frozen, 13 silenced, 14 key, 15 tags, 16 notify, 17 eseq
+    9 mentions, 10 marked, 11 role, 12 frozen, 13 silenced, 14 key, 15 tags, 16 notify, 17 eseq, 18 other, 19 rules
 });
 
 impl Conversation {
@@ -98,6 +103,8 @@ impl Conversation {
             tags: Vec::new(),
             notify: Notify::All,
             eseq: None,
+            other: None,
+            rules: cell_types::Rules::default(),
         }
     }
 
@@ -139,6 +146,7 @@ impl Conversation {
         object.plain("conv", self.id);
         object.value("kind", &self.kind);
         object.optional("with", &self.with);
+        object.optional("other", &self.other);
         object.optional("name", &self.name);
         object.optional("members", &self.members);
         object.number("head", self.head.get());
@@ -167,6 +175,7 @@ impl Conversation {
         object.optional("tags", &Some(&self.tags).filter(|tags| !tags.is_empty()));
         object.optional("notify", &Some(self.notify).filter(|notify| *notify != Notify::All));
         object.optional("eseq", &self.eseq);
+        object.optional("rules", &self.rules.shown());
     }
 }
 
@@ -208,6 +217,9 @@ pub(crate) struct ConversationWire<'a> {
     #[serde(default)]
     notify: String,
     eseq: Option<Eseq>,
+    other: Option<UserId>,
+    #[serde(default)]
+    rules: cell_types::Rules,
 }
 
 impl From<ConversationWire<'_>> for Conversation {
@@ -215,7 +227,7 @@ impl From<ConversationWire<'_>> for Conversation {
         let ConversationWire { conv: id, kind, with, name, members, head, read, peer, .. } = wire;
         let own = OwnView { blocked: wire.blocked, mute_until: wire.mute_until, archived: wire.archived };
         let (last, ttl, data) = (all(wire.last), ttl_of(wire.ttl_ms), wire.data.map(opaque));
-        let ConversationWire { mentions, marked, frozen, silenced, key, tags, eseq, .. } = wire;
+        let ConversationWire { mentions, marked, frozen, silenced, key, tags, eseq, other, rules, .. } = wire;
         let (role, notify) = (wire.role.as_deref().map(role_of), known(&wire.notify).unwrap_or_default());
         Self {
             id,
@@ -240,6 +252,8 @@ impl From<ConversationWire<'_>> for Conversation {
             tags,
             notify,
             eseq,
+            other,
+            rules,
         }
         .with(|conversation| conversation.set_unread(wire.unread.unwrap_or(u64::MAX)))
     }

@@ -14,7 +14,7 @@ pub struct Failure {
     pub code: ErrorCode,
     pub message: String,
     pub retry_ms: Option<u64>,
-    /// The conversation's head, in a conflict of an import.
+    /// The position that a conflicting request must continue from: the conversation's head for an import, and the bytes of the text for a delta.
     pub head: Option<Cseq>,
     /// The replica refused without any effect, because it is not the leader or the owner. Another one may serve a retry.
     pub is_misrouted: bool,

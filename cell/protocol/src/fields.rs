@@ -1,5 +1,6 @@
 //! How the fields of commands appear in JSON. Each codec reads and writes one field, so the two cannot drift apart.
 
+use crate::limits::{COMMENT_CHARS_MAX, PUSH_NAME_LEN_MAX, SIGNAL_LEN_MAX};
 use std::fmt::Display;
 use std::str::FromStr;
 
@@ -108,6 +109,21 @@ key!([] Number, Timestamp, |self| self.0, |raw| raw.number().map(Timestamp::from
 /// Kept byte for byte.
 pub(crate) struct Body;
 key!([] Body, cell_types::Body, |self| Field::Body, |raw| check_body(raw), |body, name, object| object.raw(name, body.as_bytes()));
+
+/// A signal's JSON.
+pub(crate) struct Data;
+
+key!([] Data, cell_types::Body, |self| Field::Data, |raw| match raw.raw().len() {
+    ..=SIGNAL_LEN_MAX => check_body(raw),
+    _ => Err(Fault::too_large(format!("`data` must have at most {SIGNAL_LEN_MAX} bytes"))),
+}, |data, name, object| object.raw(name, data.as_bytes()));
+
+pub(crate) struct Comment;
+
+key!([] Comment, String, |self| Field::Comment, |raw| match raw.text()? {
+    text if text.chars().count() <= COMMENT_CHARS_MAX => Ok(text.into_owned()),
+    _ => Err(Fault::too_large(format!("`comment` must have at most {COMMENT_CHARS_MAX} characters"))),
+}, |text, name, object| object.text(name, text));
 
 /// A list of at most this many users.
 pub(crate) struct Users(pub(crate) usize);
@@ -350,18 +366,25 @@ pub(crate) struct Registration;
 
 impl Codec<PushRegistration> for Registration {
     fn read(&self, object: &Object<'_>) -> Result<PushRegistration, Fault> {
+        let name = |field| {
+            object.optional(field)?.map(|value| value.short_text(PUSH_NAME_LEN_MAX).map(Into::into)).transpose()
+        };
         Ok(PushRegistration {
             provider: object.required(Field::Provider)?.short_text(PUSH_PROVIDER_LEN_MAX)?.into(),
             token: object.required(Field::Token)?.short_text(PUSH_TOKEN_LEN_MAX)?.into(),
             shows_text: Optional(Flag(Field::Text)).read(object)?.unwrap_or_default(),
             quiet: object.optional(Field::Quiet)?.map(quiet_hours).transpose()?,
+            app: name(Field::App)?,
+            zone: name(Field::Tz)?,
         })
     }
 
     fn write(&self, registration: &PushRegistration, object: &mut ObjectWriter<'_>) {
-        let PushRegistration { provider, token, shows_text, quiet } = registration;
+        let PushRegistration { provider, token, shows_text, quiet, app, zone } = registration;
         object.text("provider", provider);
         object.text("token", token);
+        object.optional("app", app);
+        object.optional("tz", zone);
         if *shows_text {
             object.flag("text", true);
         }

@@ -26,8 +26,10 @@ mod json;
 mod message;
 mod notice;
 mod object;
+mod push_choice;
 mod search;
 mod smuggled;
+mod transient;
 mod value;
 mod wire;
 
@@ -47,11 +49,13 @@ pub use parse_client::parse_client;
 pub use parse_error::{ParseError, ParseErrorKind};
 pub use parse_server::parse_server;
 pub use posted::{Poll, PostedCommand, parse_commands, parse_device, parse_poll};
+pub use push_choice::check_push;
 pub use search::{InvalidFilter, SearchFilter, SearchScope};
 pub use server::{
     Answer, Event, EventKind, Limits, MemberView, OwnView, PageMore, PageNotice, PeerView, PresenceView, ProfileView,
     ReceiptView, ServerFrame, Snapshot, Welcome, WhyFresh,
 };
 pub use smuggled::{parse_body, smuggles_json};
+pub use transient::{Transient, append_delta};
 pub use write_client::write_client;
 pub use write_server::write_server;

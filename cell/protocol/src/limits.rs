@@ -74,6 +74,21 @@ pub const SNAPSHOT_CONVERSATIONS_MAX: usize = 20;
 /// Messages in a conversation's `last`.
 pub const LAST_MESSAGES_MAX: usize = 15;
 
+/// Bytes of a signal's `data`, of which every connected member and viewer gets a copy.
+pub const SIGNAL_LEN_MAX: usize = 1_024;
+
+/// The signals of one sender in a second.
+pub const SIGNALS_PER_S_MAX: u32 = 5;
+
+/// The rooms that one connection views.
+pub const VIEWS_MAX: usize = 16;
+
+/// Characters of a report's `comment`, and of the note of its resolution.
+pub const COMMENT_CHARS_MAX: usize = 1_000;
+
+/// Bytes of the name of an app, and of a time zone.
+pub const PUSH_NAME_LEN_MAX: usize = 64;
+
 /// The protocol version that `hello` names.
 pub const VERSION: u32 = 1;
 

@@ -41,9 +41,21 @@ pub struct Message {
     /// The number of its replies that are not deleted. Pages of history and searches have it, and events do not.
     #[serde(default)]
     pub replies: u32,
+    /// The backend is still writing its text, which arrives as [`crate::Transient::Delta`]. An edit ends that.
+    #[serde(default)]
+    pub streaming: bool,
+    /// This revision is the final body of a stream. Do not label it as edited.
+    #[serde(default)]
+    pub streamed: bool,
+    /// JSON that the backend has attached to this revision, such as a link preview.
+    #[serde(default)]
+    pub meta: Option<Body>,
+    /// The total of each reaction, if the message has had more than `reactions` can list.
+    #[serde(default)]
+    pub counts: BTreeMap<Reaction, u32>,
 }
 
-tagged!(Message { conversation, cseq, from, mid, ts, body; 1 rev, 2 deleted, 3 hidden, 4 re, 5 reactions, 6 exp, 7 system, 8 replies });
+tagged!(Message { conversation, cseq, from, mid, ts, body; 1 rev, 2 deleted, 3 hidden, 4 re, 5 reactions, 6 exp, 7 system, 8 replies, 9 streaming, 10 meta, 11 counts, 12 streamed });
 
 impl Message {
     /// A message without any optional field. It is deleted if it has no body.
@@ -64,6 +76,10 @@ impl Message {
             exp: None,
             system: false,
             replies: 0,
+            streaming: false,
+            streamed: false,
+            meta: None,
+            counts: BTreeMap::new(),
         }
     }
 
@@ -72,6 +88,11 @@ impl Message {
     pub fn with(mut self, set: impl FnOnce(&mut Self)) -> Self {
         set(&mut self);
         self
+    }
+
+    /// The approximate size of its body and annotation.
+    pub fn content_len(&self) -> usize {
+        [&self.body, &self.meta].into_iter().flatten().map(|json| json.as_bytes().len()).sum()
     }
 
     /// Deserializes the body. Returns `None` if the message has no body, or the body is not a `T`.
@@ -118,6 +139,12 @@ impl Message {
         if self.replies > 0 {
             object.number("replies", self.replies.into());
         }
+        object.flag_if_set("streaming", self.streaming);
+        object.flag_if_set("streamed", self.streamed);
+        if let Some(meta) = &self.meta {
+            object.raw("meta", meta.as_bytes());
+        }
+        object.optional("counts", &Some(&self.counts).filter(|counts| !counts.is_empty()));
     }
 }
 
@@ -144,12 +171,21 @@ pub(crate) struct MessageWire<'a> {
     system: bool,
     #[serde(default)]
     replies: u32,
+    #[serde(default)]
+    streaming: bool,
+    #[serde(default)]
+    streamed: bool,
+    #[serde(borrow)]
+    meta: Option<&'a RawValue>,
+    #[serde(default)]
+    counts: BTreeMap<Reaction, u32>,
 }
 
 impl From<MessageWire<'_>> for Message {
     fn from(wire: MessageWire<'_>) -> Self {
-        let MessageWire { conv, cseq, from, mid, ts, body, rev, deleted, hidden, re, reacts, exp, system, replies } =
-            wire;
+        let MessageWire {
+            conv, cseq, from, mid, ts, body, rev, deleted, hidden, re, reacts, exp, system, replies, ..
+        } = wire;
         let by =
             |(reaction, users): (Reaction, Vec<UserId>)| users.into_iter().map(move |user| (user, reaction.clone()));
         let (body, reactions) = (body.map(opaque), reacts.into_iter().flat_map(by).collect());
@@ -168,6 +204,10 @@ impl From<MessageWire<'_>> for Message {
             exp,
             system,
             replies,
+            streaming: wire.streaming,
+            streamed: wire.streamed,
+            meta: wire.meta.map(opaque),
+            counts: wire.counts,
         }
     }
 }

@@ -43,6 +43,7 @@ fields! {
     TtlMs "ttl_ms", Presence "presence", Reason "reason",
     Files "files", File "file", Size "size", Q "q", Mentions "mentions",
     Marked "marked", Notify "notify", All "all", Tag "tag", Unread "unread", Kind "kind",
+    Data "data", Comment "comment", App "app", Tz "tz",
 }
 
 /// An object's known fields. Fields that the frame at hand does not have are never asked for, hence ignored.

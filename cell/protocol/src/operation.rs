@@ -172,7 +172,7 @@ operations! {
 
     /// Registers this device for push notifications.
     RegisterPush = "push.reg" (registration: PushRegistration = json::Registration)
-        => { order: Change, route: Route::User, weight: 1 }
+        => { order: Change, route: Route::User, weight: 1, level: registration.level() }
 
     UnregisterPush = "push.unreg" => { order: Change, route: Route::User, weight: 1 }
 
@@ -252,7 +252,8 @@ operations! {
         conversation: ConversationRef = json::Conv,
         cseq: Cseq = json::Number(Field::Cseq),
         reason: ReportReason = json::Choice(Field::Reason, "`spam`, `abuse` or `other`"),
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
+        comment: Option<String> = Optional(json::Comment),
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: views_if(comment.is_some()) }
 
     /// Reserves a file, and asks for the URL that takes its bytes.
     Upload = "upload" {
@@ -291,10 +292,23 @@ operations! {
         conversation: ConversationRef = json::Conv,
         file: FileId = json::File,
     } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::MEDIA }
+
+    /// Makes this user a member of an open group.
+    Join = "join" {
+        mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
+        conversation: ConversationRef = json::Conv,
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::APPS }
+
+    /// Begins or ends watching an open group on this connection, without membership.
+    View = "view" {
+        conversation: ConversationRef = json::Conv,
+        on: bool = json::Flag(Field::On),
+    } => { order: Query, route: Route::Conversation(conversation), weight: 1, level: Level::APPS }
 }
 
 /// The features that `welcome` lists, and the level from which each is available.
-const FEATURES: [(&str, Level); 8] = [
+const FEATURES: [(&str, Level); 9] = [
+    ("apps", Level::APPS),
     ("clear", Level::OLDEST),
     (FILES, Level::OLDEST),
     ("pins", Level::OLDEST),
@@ -336,7 +350,8 @@ impl Command {
             | Self::SetTimer { mid, .. }
             | Self::ShowPresence { mid, .. }
             | Self::Pin { mid, .. }
-            | Self::ReadAll { mid, .. } => Some(mid),
+            | Self::ReadAll { mid, .. }
+            | Self::Join { mid, .. } => Some(mid),
             _ => None,
         }
     }

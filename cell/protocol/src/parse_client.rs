@@ -54,6 +54,11 @@ fn frame(object: &Object<'_>) -> Result<ClientFrame, Fault> {
             let conversation = Conv.read(object)?;
             return Ok(ClientFrame { ack, message: ClientMessage::Typing { conversation } });
         }
+        "signal" => {
+            let message =
+                ClientMessage::Signal { conversation: Conv.read(object)?, data: crate::fields::Data.read(object)? };
+            return Ok(ClientFrame { ack, message });
+        }
         "hello" => return Ok(ClientFrame { ack, message: ClientMessage::Hello(hello(object)?) }),
         "read" if object.optional(Field::All)?.map(Value::flag).transpose()? == Some(true) => Operation::ReadAll,
         name => Operation::of(name).ok_or_else(|| unknown_command(name))?,

@@ -54,6 +54,10 @@ pub fn parse_server(line: &str) -> Result<ServerFrame, Error> {
             let TypingWire { conv, from } = serde_json::from_str(line)?;
             ServerFrame::Typing { conversation: conv, from }
         }
+        t @ ("signal" | "delta" | "viewed" | "unviewed") => {
+            let (conversation, frame) = crate::Transient::read(t, line)?;
+            ServerFrame::Transient { conversation, frame }
+        }
         "goaway" => {
             let GoAwayWire { after_ms, url, why } = serde_json::from_str(line)?;
             ServerFrame::GoAway { after_ms, url, why }
@@ -82,6 +86,13 @@ struct OkWire {
     #[serde(default)]
     dup: bool,
     rev: Option<u32>,
+    viewers: Option<u64>,
+    #[serde(default)]
+    name: String,
+    #[serde(default)]
+    head: Cseq,
+    #[serde(default)]
+    eseq: Eseq,
 }
 
 #[derive(Deserialize)]
@@ -220,6 +231,9 @@ fn answer(t: &str, line: &str) -> Result<Answer, serde_json::Error> {
             OkWire { conv: Some(conversation), cseq: Some(cseq), ts, dup, .. } => {
                 Answer::Sent { conversation, cseq, ts, again: dup }
             }
+            OkWire { conv: Some(conversation), viewers: Some(viewers), name, head, eseq, .. } => {
+                Answer::Viewing { conversation, name, head, eseq, viewers }
+            }
             OkWire { conv: Some(conversation), .. } => Answer::Made { conversation },
             OkWire { rev: Some(rev), .. } => Answer::Amended { rev },
             OkWire { .. } => Answer::Done,
@@ -256,11 +270,13 @@ struct WelcomeWire {
     limits: Limits,
     now: Timestamp,
     vapid: Option<String>,
+    #[serde(default)]
+    vapids: std::collections::BTreeMap<String, String>,
     features: Option<Vec<String>>,
 }
 
 fn welcome(line: &str) -> Result<Welcome, serde_json::Error> {
-    let WelcomeWire { user, sess, rt, ep, head, resumed, why, hb_ms, limits, now, vapid, features } =
+    let WelcomeWire { user, sess, rt, ep, head, resumed, why, hb_ms, limits, now, vapid, vapids, features } =
         serde_json::from_str(line)?;
     // An unknown reason from a later version still means that the session is fresh.
     let why = match why.as_deref() {
@@ -280,6 +296,7 @@ fn welcome(line: &str) -> Result<Welcome, serde_json::Error> {
         limits,
         now,
         vapid,
+        vapids,
         features,
     })
 }

@@ -39,6 +39,10 @@ pub enum ServerFrame {
         url: Option<String>,
         why: Option<String>,
     },
+    Transient {
+        conversation: ConversationId,
+        frame: crate::Transient,
+    },
     /// A kind of frame that this version does not know; clients skip it.
     Unknown,
 }
@@ -59,6 +63,8 @@ pub struct Welcome {
     pub now: Timestamp,
     /// The key with which browsers subscribe to push notifications (`"vapid"`), if they are configured.
     pub vapid: Option<String>,
+    /// The same for each further app.
+    pub vapids: std::collections::BTreeMap<String, String>,
     /// The optional features that are available.
     pub features: Option<Vec<String>>,
 }
@@ -226,6 +232,12 @@ pub enum EventKind {
     },
     /// This user's whole view of a conversation, without `last`. It supersedes earlier ones.
     State(#[serde(with = "cell_types::tagged")] Conversation),
+    /// The application's backend has set or removed a message's `meta`.
+    Annotated {
+        conversation: ConversationId,
+        cseq: Cseq,
+        meta: Option<Body>,
+    },
 }
 
 /// A change of members, name or timer, with its place in history.
@@ -328,6 +340,14 @@ pub enum Answer {
     Blocks {
         users: Vec<UserId>,
         next: Option<String>,
+    },
+    /// `ok` to a `view` that begins. Its frames follow `eseq`.
+    Viewing {
+        conversation: ConversationId,
+        name: String,
+        head: Cseq,
+        eseq: Eseq,
+        viewers: u64,
     },
 }
 

@@ -20,6 +20,12 @@ pub fn write_client(frame: &ClientFrame, out: &mut Vec<u8>) {
             Conv.write(id, &mut object);
             object
         }
+        ClientMessage::Signal { conversation, data } => {
+            let mut object = ObjectWriter::frame(out, "signal");
+            Conv.write(conversation, &mut object);
+            crate::fields::Data.write(data, &mut object);
+            object
+        }
         ClientMessage::Command { id, command } => {
             let mut object = ObjectWriter::frame(out, command.name());
             object.number("id", u64::from(*id));

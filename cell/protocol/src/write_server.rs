@@ -46,6 +46,7 @@ pub fn write_server(frame: &ServerFrame, out: &mut Vec<u8>) {
             object.optional("why", why);
             object.end();
         }
+        ServerFrame::Transient { conversation, frame } => frame.write(*conversation, out),
         ServerFrame::Unknown => ObjectWriter::frame(out, UNKNOWN).end(),
     }
 }
@@ -110,6 +111,10 @@ fn event_fields(kind: &EventKind, object: &mut ObjectWriter<'_>) {
             object.text("key", reaction.as_str());
             object.flag("on", *on);
         }
+        EventKind::Annotated { conversation, cseq, meta } => {
+            of_message("meta", *conversation, *cseq, object);
+            object.raw("meta", meta.as_ref().map_or(b"null", |meta| meta.as_bytes()));
+        }
         EventKind::Unknown => object.plain("k", UNKNOWN),
         EventKind::Blocked { user, on } => {
             object.plain("k", "block");
@@ -159,7 +164,9 @@ fn of_message(kind: &str, conversation: ConversationId, cseq: Cseq, object: &mut
 
 fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
     let t = match answer {
-        Answer::Sent { .. } | Answer::Done | Answer::Amended { .. } | Answer::Made { .. } => "ok",
+        Answer::Sent { .. } | Answer::Done | Answer::Amended { .. } | Answer::Made { .. } | Answer::Viewing { .. } => {
+            "ok"
+        }
         Answer::Page { .. } => "page",
         Answer::Conversations { .. } => "convs",
         Answer::Members { .. } => "members",
@@ -185,6 +192,13 @@ fn write_answer(id: u32, answer: &Answer, out: &mut Vec<u8>) {
             }
         }
         Answer::Done => {}
+        Answer::Viewing { conversation, name, head, eseq, viewers } => {
+            object.plain("conv", conversation);
+            object.text("name", name);
+            object.number("head", head.get());
+            object.number("eseq", eseq.get());
+            object.number("viewers", *viewers);
+        }
         Answer::Amended { rev } => object.number("rev", u64::from(*rev)),
         Answer::Page { conversation, messages, more, notices } => {
             page_fields(*conversation, messages, *more, notices, &mut object);
@@ -337,6 +351,7 @@ fn write_welcome(welcome: &Welcome, out: &mut Vec<u8>) {
     if let Some(vapid) = &welcome.vapid {
         object.text("vapid", vapid);
     }
+    object.optional("vapids", &Some(&welcome.vapids).filter(|vapids| !vapids.is_empty()));
     if let Some(features) = &welcome.features {
         object.value("features", features);
     }

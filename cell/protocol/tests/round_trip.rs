@@ -305,6 +305,7 @@ fn welcome() -> impl Strategy<Value = Welcome> {
             now,
             vapid,
             features,
+            vapids: Default::default(),
         },
     )
 }

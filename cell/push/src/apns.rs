@@ -165,7 +165,7 @@ fn payload(notification: &Notification) -> Vec<u8> {
             "user": notification.user,
             "conversation": notification.conversation,
         });
-        notification.add_origin(text, &mut payload);
+        notification.add_details(text, &mut payload);
         payload.to_string().into_bytes()
     })
 }
@@ -210,6 +210,8 @@ mod tests {
             origin: None,
             unread: 1,
             ttl: Duration::ZERO,
+            data: None,
+            key: None,
         };
         assert_eq!(payload(&notification).len(), PAYLOAD_LEN_MAX);
         let payload: Value = serde_json::from_slice(&payload(&notification)).unwrap();

@@ -24,6 +24,8 @@
 //!     conversation: "c1".into(),
 //!     text: Some(Text { title: "Bob".into(), body: "hello".into() }),
 //!     origin: None,
+//!     key: None,
+//!     data: None,
 //!     unread: 3,
 //!     ttl: Duration::from_secs(24 * 3600),
 //! };

@@ -59,6 +59,10 @@ pub struct Notification {
     pub text: Option<Text>,
     /// Sent only together with a text.
     pub origin: Option<Origin>,
+    /// The application's own name for the conversation. Sent only together with a text.
+    pub key: Option<String>,
+    /// JSON from the application's backend. Sent only together with a text.
+    pub data: Option<Box<str>>,
     /// How many messages the user has not read, in all conversations: the number on the app's icon.
     pub unread: u32,
     /// How long the provider tries to reach the device. It is clamped to 28 days.
@@ -70,8 +74,15 @@ impl Notification {
         self.ttl.min(TTL_MAX).as_secs()
     }
 
-    /// Adds the fields of [`Self::origin`] to an object, if the payload has a text.
-    pub(crate) fn add_origin(&self, text: Option<&Text>, object: &mut Value) {
+    /// Adds the key, the data and the origin to an object, if the payload has a text.
+    pub(crate) fn add_details(&self, text: Option<&Text>, object: &mut Value) {
+        if let Some(key) = text.and(self.key.as_deref()) {
+            object["key"] = key.into();
+        }
+        if let Some(data) = text.and(self.data.as_deref()) {
+            // A number can be valid JSON and too large to parse.
+            object["data"] = serde_json::from_str(data).unwrap_or_else(|_| data.into());
+        }
         match text.and(self.origin.as_ref()) {
             None => {}
             Some(Origin::System) => object["system"] = true.into(),

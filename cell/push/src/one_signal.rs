@@ -83,7 +83,7 @@ impl OneSignal {
 fn data(notification: &Notification, text: Option<&Text>) -> Value {
     let Notification { id, user, conversation, unread, .. } = notification;
     let mut data = json!({"id": id, "user": user, "conversation": conversation, "unread": unread});
-    notification.add_origin(text, &mut data);
+    notification.add_details(text, &mut data);
     let mut fields = std::mem::take(data.as_object_mut().expect("it was built as an object"));
     for value in fields.values_mut() {
         if let Value::String(text) = value {

@@ -1,5 +1,6 @@
 //! Pushes a notification through the provider of its address, within a bounded time.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use cell_outbound::Client;
@@ -24,6 +25,7 @@ use crate::webhook::{self, Webhook};
 pub struct Pusher {
     senders: Senders,
     http: HttpClient,
+    apps: BTreeMap<String, Self>,
 }
 
 /// The configured providers.
@@ -51,7 +53,13 @@ impl Pusher {
     /// # Errors
     /// The first invalid setting.
     pub fn with_client(settings: &Settings, client: Client) -> Result<Self, settings::Error> {
-        Ok(Self { senders: Senders::new(settings)?, http: HttpClient(client) })
+        let apps = each_app(settings, |app| Self::with_client(app, client.clone()))?;
+        Ok(Self { senders: Senders::new(settings)?, http: HttpClient(client), apps })
+    }
+
+    /// The providers of the further apps, by name.
+    pub const fn apps(&self) -> &BTreeMap<String, Self> {
+        &self.apps
     }
 
     /// Whether this provider is configured.
@@ -146,13 +154,27 @@ impl Settings {
     /// # Errors
     /// The first invalid setting.
     pub fn validate(&self) -> Result<(), settings::Error> {
+        each_app(self, Senders::new)?;
         Senders::new(self).map(drop)
     }
 }
 
+fn each_app<T>(
+    settings: &Settings,
+    open: impl Fn(&Settings) -> Result<T, settings::Error>,
+) -> Result<BTreeMap<String, T>, settings::Error> {
+    let open = |(name, app): (&String, &Settings)| {
+        let expected = "a map from names of at most 64 bytes to providers";
+        settings::valid("apps", expected, (name.len() <= 64 && app.apps.is_empty()).then_some(()))?;
+        let opened = open(app).map_err(|error| settings::Error { app: Some(name.clone()), ..error })?;
+        Ok((settings::name("apps", name)?, opened))
+    };
+    settings.apps.iter().map(open).collect()
+}
+
 impl Senders {
     fn new(settings: &Settings) -> Result<Self, settings::Error> {
-        let Settings { fcm, apns, web_push, webhook, sns, azure, one_signal } = settings;
+        let Settings { fcm, apns, web_push, webhook, sns, azure, one_signal, apps: _ } = settings;
         Ok(Self {
             fcm: fcm.as_ref().map(Fcm::new).transpose()?,
             apns: apns.as_ref().map(Apns::new).transpose()?,

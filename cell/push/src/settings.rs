@@ -22,6 +22,8 @@ pub struct Settings {
     /// OneSignal. The provider's name, `onesignal`, is accepted too.
     #[serde(alias = "onesignal")]
     pub one_signal: Option<OneSignal>,
+    /// The providers of further apps, by the name that their clients register with. They have no `apps` of their own.
+    pub apps: std::collections::BTreeMap<String, Self>,
 }
 
 /// Firebase Cloud Messaging.
@@ -175,8 +177,10 @@ pub struct OneSignal {
 
 /// An invalid setting.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{field} is not {expected}")]
+#[error("{}{field} is not {expected}", app.as_ref().map_or_else(String::new, |app| format!("apps.{app}.")))]
 pub struct Error {
+    /// The further app that has the setting.
+    pub app: Option<String>,
     /// The setting's full path in the JSON.
     pub field: &'static str,
     /// A description of the valid values.
@@ -185,7 +189,7 @@ pub struct Error {
 
 /// Returns the parsed value of a field, or an error that names the field.
 pub(crate) fn valid<T>(field: &'static str, expected: &'static str, parsed: Option<T>) -> Result<T, Error> {
-    parsed.ok_or(Error { field, expected })
+    parsed.ok_or(Error { app: None, field, expected })
 }
 
 /// Validates an identifier that a provider has assigned, because it goes into headers and URLs.

@@ -90,7 +90,7 @@ fn payload(token: &str, notification: &Notification) -> Vec<u8> {
             "ttl": notification.ttl_seconds(),
             "text": text,
         });
-        notification.add_origin(text, &mut payload);
+        notification.add_details(text, &mut payload);
         payload.to_string().into_bytes()
     })
 }

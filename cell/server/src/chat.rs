@@ -3,6 +3,7 @@
 pub(crate) mod accounts;
 pub(crate) mod backend;
 pub mod home;
+pub(crate) mod overview;
 pub mod pushes;
 pub(crate) mod subscriptions;
 pub(crate) mod transfer;

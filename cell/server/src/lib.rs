@@ -19,7 +19,7 @@
 //! 7. `delivery`, `pushes`: the background services to which the leader passes work.
 //! 8. `home`, `restore`: the leader's service for sessions, and a replica's part in a restore.
 //! 9. `backup`, `mover`, `uplink`, `cut_off`, `stop`, `transfer`: continuous backup, range moves, routing of sessions, disconnecting clients, and uploads and downloads.
-//! 10. `accounts`, `subscriptions`: the server API's operations on users, and the delivery of events to the backend.
+//! 10. `accounts`, `overview`, `subscriptions`: the server API's operations on users, its lists that span cells, and the delivery of events to the backend.
 //! 11. `backend`: which service executes a server API request.
 //! 12. `assembly`, `os`: the assembled replica, and the production implementations of the seams.
 //! 13. `token_key`, `capacity_monitor`: the token key in use, and the sampling of CPU time and growth.

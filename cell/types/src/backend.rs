@@ -5,7 +5,9 @@ pub mod settings;
 mod signing;
 
 pub use keys::{ApiKey, KeySet, Scope};
-pub use settings::{BeforeSend, Endpoint, EventType, OnFailure, Permissions, Settings, Subscription, SubscriptionName};
+pub use settings::{
+    BeforeSend, Endpoint, EventType, HookType, OnFailure, Permissions, Settings, Subscription, SubscriptionName,
+};
 pub use signing::SigningSecrets;
 
 /// Listen address of the server API. Without it, a replica does not serve the API.

@@ -13,6 +13,10 @@ use crate::{Error, MessageId, PlacementKey, UserId};
 /// Home (8 bytes), kind (1), tag (16).
 const ENCODED_LEN: usize = 25;
 
+/// The upper 56 bits of the tag of a direct conversation that has a key. Other tags are hashes, and almost never begin with them.
+const KEYED: u128 = 0x006b_6579_6564_2121;
+const KEYED_SHIFT: u32 = 72;
+
 /// What sort of conversation an id names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -66,6 +70,18 @@ impl ConversationId {
         tag.copy_from_slice(&hash[..16]);
         let home = if hash[16] & 1 == 0 { low } else { high };
         Self { home: home.placement(), kind: ConversationKind::Direct, tag: u128::from_be_bytes(tag) }
+    }
+
+    /// A further conversation of two users, at the home of [`Self::direct`].
+    pub fn direct_with_key(one: &UserId, other: &UserId, key: &str) -> Self {
+        let pair = Self::direct(one, other);
+        let hash = Self::hashed_group(Sha256::new_with_prefix(pair.to_bytes()).chain_update(key)).tag;
+        Self { tag: KEYED << KEYED_SHIFT | hash >> (u128::BITS - KEYED_SHIFT), ..pair }
+    }
+
+    /// Whether it comes from [`Self::direct_with_key`].
+    pub const fn is_keyed_direct(self) -> bool {
+        matches!(self.kind, ConversationKind::Direct) && self.tag >> KEYED_SHIFT == KEYED
     }
 
     /// The group that a user creates with this `mid`. A retry yields the same ID, and thus the same home.

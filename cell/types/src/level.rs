@@ -46,6 +46,8 @@ impl Level {
     /// Old blocks can be sealed into segments, and blocks of events have runs.
     pub const COLD: Self = Self(7);
 
+    /// Adds keyed direct conversations, rules, open rooms, streams, signals, annotations, stored reports, and push for several apps.
+    pub const APPS: Self = Self(7);
     /// The highest level that this program supports.
     pub const NEWEST: Self = Self(7);
 

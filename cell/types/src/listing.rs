@@ -44,10 +44,11 @@ impl FromStr for Tag {
     }
 }
 
-/// What the backend sets on a conversation, besides its name and data. `None` leaves a field unchanged.
+/// What the backend sets on a conversation, besides its name and data. `None` leaves a value unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attributes {
     pub tags: Option<Vec<Tag>>,
+    pub rules: crate::RulesChange,
 }
 
 /// Which messages of a conversation cause a push notification.

@@ -1,5 +1,7 @@
 //! A device's registration for push notifications, which it receives while its user has no connection.
 
+use crate::extended::Extended;
+use crate::{Body, Level};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -7,25 +9,71 @@ use sha2::{Digest, Sha256};
 pub const DAY_MINUTES: u16 = 24 * 60;
 
 /// A device's push address and preferences. The push service defines the valid providers and tokens.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Stored", into = "Stored")]
 pub struct PushRegistration {
     pub provider: Box<str>,
     pub token: Box<str>,
     /// Whether the provider may see the sender and the text.
     pub shows_text: bool,
     pub quiet: Option<QuietHours>,
+    /// The app whose providers deliver to the device, if it is not the default one.
+    pub app: Option<Box<str>>,
+    /// The IANA time zone of the quiet hours. Without one, they are in UTC.
+    pub zone: Option<Box<str>>,
+}
+
+type OptionalText = Option<Box<str>>;
+
+/// Below level 7, the flags were the boolean `shows_text`.
+#[derive(Serialize, Deserialize)]
+struct Stored(Box<str>, Box<str>, Extended<(OptionalText, OptionalText)>, Option<QuietHours>);
+
+impl From<PushRegistration> for Stored {
+    fn from(registration: PushRegistration) -> Self {
+        let is_extended = registration.level() > Level::OLDEST;
+        let PushRegistration { provider, token, shows_text, quiet, app, zone } = registration;
+        Self(provider, token, Extended(shows_text.into(), is_extended.then_some((app, zone))), quiet)
+    }
+}
+
+impl From<Stored> for PushRegistration {
+    fn from(Stored(provider, token, Extended(flags, more), quiet): Stored) -> Self {
+        let (app, zone) = more.unwrap_or_default();
+        Self { provider, token, shows_text: flags != 0, quiet, app, zone }
+    }
+}
+
+/// What the application's backend has chosen for the notifications of one message.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PushChoice {
+    #[default]
+    Usual,
+    Suppressed,
+    /// Only devices that show text get these.
+    Custom {
+        title: Option<String>,
+        body: Option<String>,
+        data: Option<Body>,
+    },
 }
 
 impl PushRegistration {
+    /// The feature level that its fields need.
+    pub const fn level(&self) -> Level {
+        if self.app.is_some() || self.zone.is_some() { Level::APPS } else { Level::OLDEST }
+    }
+
     /// The account that records the owner of this address. Its home cell is found like that of a user.
     pub fn account(&self) -> crate::UserId {
-        let hash = Sha256::new_with_prefix(&*self.provider).chain_update([0]).chain_update(&*self.token).finalize();
+        let hash = Sha256::new_with_prefix(&*self.provider).chain_update([0]).chain_update(&*self.token);
+        let hash = self.app.iter().fold(hash, |hash, app| hash.chain_update([0]).chain_update(&**app)).finalize();
         let hash = u128::from_be_bytes(*hash.first_chunk().expect("a SHA-256 has 32 bytes"));
         format!("push address {hash:032x}").parse().expect("a short text is a user ID")
     }
 }
 
-/// A daily period without notifications, in minutes of the UTC day. It may extend past midnight.
+/// A daily period without notifications, in minutes of the day. It may extend past midnight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuietHours {
     pub from_min: u16,

@@ -53,6 +53,11 @@ pub fn check(spec: &Spec, platform: Platform) -> Result<(), Error> {
         require(hook.url.is_some(), "spec.beforeSend.url", "it is required; `beforeSend: null` removes the hook")?;
         let expected = format!("expected {} to {}", TIMEOUT_MS.start(), TIMEOUT_MS.end());
         require(hook.timeout_ms.is_none_or(|ms| TIMEOUT_MS.contains(&ms)), "spec.beforeSend.timeoutMs", &expected)?;
+        require(
+            hook.types.as_ref().is_none_or(|types| !types.is_empty()),
+            "spec.beforeSend.types",
+            "expected at least one type",
+        )?;
     }
     spec.files.iter().try_for_each(|files| files.check(platform))?;
     targets(spec).try_for_each(|target| target.check(platform))

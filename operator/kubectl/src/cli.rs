@@ -60,6 +60,16 @@ pub(crate) enum Command {
   kubectl chat open alice -n chat
   kubectl chat open bob -n chat --port 8080")]
     Open(OpenArgs),
+    /// Forward a local port to the console for moderators, and print its URL
+    ///
+    /// The command runs until Ctrl-C. It needs the server API, and permission to port-forward to the cluster's pods.
+    #[command(after_help = "Examples:
+  kubectl chat console -n chat --port 8081")]
+    Console {
+        /// Local port to listen on [default: any free port]
+        #[arg(long)]
+        port: Option<u16>,
+    },
     /// Change the number of cells without downtime
     #[command(after_help = "Examples:
   kubectl chat scale 3 -n chat")]

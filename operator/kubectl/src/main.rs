@@ -48,6 +48,7 @@ async fn run(cluster: &cli::ClusterArgs, command: Command) -> anyhow::Result<Exi
         }
         Command::Token(args) => command::token::run(&connect().await?, &args).await,
         Command::Open(args) => command::open::run(&connect().await?, &args).await,
+        Command::Console { port } => command::open::console(&connect().await?, port).await,
         Command::Scale(args) => command::scale::run(&connect().await?, &args).await,
         Command::Backup(command) => command::backup::run(connect().await?, command).await,
         Command::Restore(args) => match args.flags.order(&args.cells) {

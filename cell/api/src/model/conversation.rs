@@ -59,6 +59,9 @@ pub struct Conversation {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<schema::Tag>)]
     pub tags: Vec<Tag>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<schema::Rules>)]
+    pub rules: Option<cell_types::Rules>,
     pub frozen: bool,
     #[schema(value_type = Vec<schema::UserId>)]
     pub silenced: Vec<UserId>,
@@ -138,4 +141,10 @@ pub struct Receipts {
     /// The `cursor` of the next page, or `null` after the last one.
     #[schema(required)]
     pub next: Option<String>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Streamed {
+    /// The bytes of the text so far.
+    pub at: usize,
 }

@@ -28,7 +28,7 @@ pub(crate) struct FileId(String);
 #[schema(min_length = 1, max_length = 255)]
 pub(crate) struct FileName(String);
 
-/// The application's own name for a group: 1 to 128 bytes of UTF-8 without control characters.
+/// The application's own name for a conversation: 1 to 128 bytes of UTF-8 without control characters.
 #[derive(ToSchema)]
 #[schema(min_length = 1, max_length = 128)]
 pub(crate) struct GroupKey(String);
@@ -126,6 +126,14 @@ pub(crate) struct Message {
     exp: Option<u64>,
     /// The number of its replies that are not deleted. Absent if 0, in events, and in `last`.
     replies: Option<u32>,
+    /// Its text is still being written.
+    streaming: Option<bool>,
+    /// This revision is the final body of a stream, and so no correction.
+    streamed: Option<bool>,
+    #[schema(required = false)]
+    meta: Data,
+    /// The total of each reaction, if the message has had more than 256. `reacts` then lists only some users.
+    counts: Option<BTreeMap<String, u32>>,
 }
 
 #[derive(ToSchema)]
@@ -169,6 +177,9 @@ pub(crate) struct UserConversation {
     kind: ConversationKind,
     /// The other user of a direct conversation.
     with: Option<UserId>,
+    /// The same for one that has a key.
+    other: Option<UserId>,
+    rules: Option<Rules>,
     name: Option<GroupName>,
     #[schema(required = false)]
     data: Data,
@@ -229,7 +240,11 @@ pub(crate) struct EventData {
     by: Option<UserId>,
     reason: Option<String>,
     user: Option<UserId>,
-    /// A reaction, or the key of a group.
+    tags: Option<Vec<Tag>>,
+    rules: Option<Rules>,
+    /// The ID of a report.
+    report: Option<String>,
+    /// A reaction, or the key of a conversation.
     key: Option<String>,
     on: Option<bool>,
     name: Option<GroupName>,
@@ -239,4 +254,50 @@ pub(crate) struct EventData {
     role: Option<MemberRole>,
     ts: Option<u64>,
     ttl_ms: Option<u64>,
+}
+
+/// What clients may do in a conversation. A direct conversation has only `slow_ms`. In a request, absent rules are kept.
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Rules {
+    /// Who may send. Default: `member`.
+    #[schema(pattern = "^(member|admin)$")]
+    send: Option<String>,
+    /// Who may add members. Default: `admin`.
+    #[schema(pattern = "^(admin|member|nobody)$")]
+    add: Option<String>,
+    /// Whether members may leave. Default: true.
+    leave: Option<bool>,
+    /// Who may list members and receipts. Default: `member`.
+    #[schema(pattern = "^(member|admin)$")]
+    members: Option<String>,
+    #[schema(pattern = "^(join|all)$")]
+    history: Option<String>,
+    /// With `open`, any user may join. Default: `invited`.
+    #[schema(pattern = "^(invited|open)$")]
+    join: Option<String>,
+    /// The least time between two messages of an ordinary member.
+    #[schema(maximum = 3600000)]
+    slow_ms: Option<u32>,
+}
+
+/// `false` for no push notification, or what devices that show text get in it.
+#[derive(Serialize, ToSchema)]
+#[serde(untagged)]
+pub(crate) enum PushChoice {
+    Flag(bool),
+    Custom(CustomPush),
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct CustomPush {
+    #[schema(max_length = 128)]
+    title: Option<String>,
+    /// At most 1,024 bytes.
+    #[schema(max_length = 1024)]
+    body: Option<String>,
+    /// Any JSON value of at most 1,024 bytes.
+    #[schema(value_type = Value, required = false)]
+    data: (),
 }

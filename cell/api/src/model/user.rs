@@ -72,3 +72,9 @@ pub enum ErasureState {
     Running,
     Done,
 }
+
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Profiles {
+    /// In the order of the request.
+    pub profiles: Vec<Profile>,
+}

@@ -97,6 +97,7 @@ pub enum ConversationOp {
         tag: Option<Tag>,
         limit: u32,
     },
+    App(super::AppOp),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

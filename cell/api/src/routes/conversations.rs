@@ -1,10 +1,16 @@
 //! Routes for direct conversations, groups, members and restrictions.
 
+use crate::input::Object;
+use crate::op::AppOp;
 use cell_protocol::Failure;
 use cell_protocol::limits::{GROUP_NAME_CHARS_MAX, GROUP_USERS_MAX};
 use cell_types::listing::TAGS_MAX;
+use cell_types::rules::SLOW_MS_MAX;
 use cell_types::{Attributes, ConversationId, Cseq, GroupHistory, MemberChange, MemberRole, Tag, UserId};
+use cell_types::{ConversationKind, RulesChange};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
+use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
 use super::parameters::{Cursor, Idempotent, Limit, Receipted, Tagged};
@@ -20,19 +26,34 @@ const SILENCED_MAX: usize = 256;
 struct OpenDirect {
     #[schema(value_type = Vec<schema::UserId>, min_items = 2, max_items = 2)]
     users: Vec<UserId>,
+    /// Each key gives the two users a separate conversation.
+    #[schema(value_type = Option<schema::GroupKey>)]
+    key: Option<String>,
+    #[schema(value_type = schema::Data, required = false)]
+    data: Option<Raw>,
+    #[schema(value_type = Option<Vec<schema::Tag>>, max_items = 16)]
+    tags: Option<Vec<Tag>>,
+    #[schema(value_type = Option<schema::Rules>)]
+    rules: Option<Object<RulesChange>>,
 }
 
 /// Open a direct conversation
 ///
-/// It is harmless to repeat. The conversation is in no list until its first message.
+/// A repeat changes nothing. The conversation is in no list until its first message.
 #[utoipa::path(post, path = "/v1/directs", request_body = OpenDirect, responses((status = 200, body = model::Created)))]
 pub(super) fn open_direct(input: &Input<'_>) -> Parsed {
-    let OpenDirect { users } = input.json()?;
-    let (one, other) = input::pair(users)?;
-    Ok(Action::Call(Request::Conversation(
-        ConversationId::direct(&one, &other),
-        ConversationOp::OpenDirect(one, other),
-    )))
+    let OpenDirect { users, key, data, tags, rules } = input.json()?;
+    let ((one, other), data, attributes) = (input::pair(users)?, input::data(data)?, attributes(tags, rules)?);
+    let id = match &key {
+        Some(key) => ConversationId::direct_with_key(&one, &other, check_key(key)?),
+        None => ConversationId::direct(&one, &other),
+    };
+    let op = if key.is_none() && data.is_none() && attributes == Attributes::default() {
+        ConversationOp::OpenDirect(one, other)
+    } else {
+        ConversationOp::App(AppOp::OpenDirect { users: (one, other), key, data, attributes })
+    };
+    Ok(Action::Call(Request::Conversation(id, op)))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -52,6 +73,8 @@ struct CreateGroup {
     history: Option<GroupHistory>,
     #[schema(value_type = Option<Vec<schema::Tag>>, max_items = 16)]
     tags: Option<Vec<Tag>>,
+    #[schema(value_type = Option<schema::Rules>)]
+    rules: Option<Object<RulesChange>>,
 }
 
 /// Create a group
@@ -60,7 +83,8 @@ struct CreateGroup {
 #[utoipa::path(post, path = "/v1/groups", params(Idempotent), request_body = CreateGroup,
     responses((status = 200, body = model::Created)))]
 pub(super) fn create_group(input: &Input<'_>) -> Parsed {
-    let CreateGroup { name, users, owner, key, data, history, tags } = input.json()?;
+    let CreateGroup { name, users, owner, key, data, history, tags, rules } = input.json()?;
+    let mut attributes = attributes(tags.filter(|tags| !tags.is_empty()), rules)?;
     let group = NewGroup {
         mid: input.mid()?,
         name: group_name(name)?,
@@ -68,16 +92,17 @@ pub(super) fn create_group(input: &Input<'_>) -> Parsed {
         owner,
         key,
         data: input::data(data)?,
-        history: history.unwrap_or_default(),
+        history: attributes.rules.history.take().or(history).unwrap_or_default(),
     };
     let id = match (&group.key, &group.owner) {
         (Some(key), _) => keyed_group(key)?,
         (None, Some(owner)) => ConversationId::group(owner, group.mid),
         (None, None) => ConversationId::group_without_owner(group.mid),
     };
-    let op = match distinct_tags(tags)?.filter(|tags| !tags.is_empty()) {
-        None => ConversationOp::CreateGroup(group),
-        tags => ConversationOp::CreateGroupWith(group, Attributes { tags }),
+    let op = if attributes == Attributes::default() {
+        ConversationOp::CreateGroup(group)
+    } else {
+        ConversationOp::CreateGroupWith(group, attributes)
     };
     Ok(Action::Call(Request::Conversation(id, op)))
 }
@@ -105,19 +130,32 @@ struct UpdateGroup {
     /// Replaces all tags.
     #[schema(value_type = Option<Vec<schema::Tag>>, max_items = 16)]
     tags: Option<Vec<Tag>>,
+    #[schema(value_type = Option<schema::Rules>)]
+    rules: Option<Object<RulesChange>>,
 }
 
-/// Change a conversation's tags, or a group's name or data
+/// Change a conversation's data, tags or rules, or a group's name
 ///
 /// Absent fields are kept.
 #[utoipa::path(patch, path = "/v1/conversations/{conv}", params(Idempotent), request_body = UpdateGroup,
     responses((status = 200, body = schema::Empty)))]
 pub(super) fn update_group(input: &Input<'_>) -> Parsed {
-    let UpdateGroup { name, data, tags } = input.json()?;
+    let UpdateGroup { name, data, tags, rules } = input.json()?;
+    let is_unknown = name.is_none() && data.is_none() && tags.is_none() && rules.is_none();
+    if is_unknown
+        && input
+            .json::<BTreeMap<String, IgnoredAny>>()?
+            .keys()
+            .any(|field| !["name", "tags", "rules"].contains(&field.as_str()))
+    {
+        return Err(invalid("name", "or one of `data`, `tags` and `rules` is required"));
+    }
+    let (attributes, is_group) = (attributes(tags, rules)?, input.conversation()?.kind() == ConversationKind::Group);
     let (mid, name, data) = (input.mid()?, name.map(group_name).transpose()?, input::data(data)?);
-    let op = match distinct_tags(tags)? {
-        None => ConversationOp::Update { mid, name, data },
-        tags => ConversationOp::UpdateWith { mid, name, data, attributes: Attributes { tags } },
+    let op = if attributes == Attributes::default() && (is_group || name.is_some()) {
+        ConversationOp::Update { mid, name, data }
+    } else {
+        ConversationOp::UpdateWith { mid, name, data, attributes }
     };
     on_conversation(input, op)
 }
@@ -198,6 +236,12 @@ pub(super) fn set_restrictions(input: &Input<'_>) -> Parsed {
     on_conversation(input, ConversationOp::Restrict { frozen: frozen.unwrap_or(false), silenced })
 }
 
+fn attributes(tags: Option<Vec<Tag>>, rules: Option<Object<RulesChange>>) -> Result<Attributes, Failure> {
+    let rules = rules.map_or_else(RulesChange::default, |Object(rules)| rules);
+    input::within("rules.slow_ms", rules.slow_ms.unwrap_or(0), 0..=SLOW_MS_MAX)?;
+    Ok(Attributes { tags: distinct_tags(tags)?, rules })
+}
+
 fn distinct_tags(tags: Option<Vec<Tag>>) -> Result<Option<Vec<Tag>>, Failure> {
     let Some(tags) = tags.map(|tags| input::items("tags", tags, 0..=TAGS_MAX)).transpose()? else { return Ok(None) };
     let firsts = tags.iter().enumerate().filter(|(index, tag)| !tags[..*index].contains(tag));
@@ -211,14 +255,15 @@ fn group_name(name: String) -> Result<String, Failure> {
     Ok(name)
 }
 
-/// A key has the format of a user ID.
 fn keyed_group(key: &str) -> Result<ConversationId, Failure> {
-    match key.parse::<UserId>() {
-        Ok(_) => Ok(ConversationId::group_with_key(key)),
-        Err(_) => Err(invalid("key", "must have 1 to 128 bytes and no control character")),
-    }
+    check_key(key).map(ConversationId::group_with_key)
 }
 
-fn even_if_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Raw>, D::Error> {
+/// A key has the format of a user ID.
+fn check_key(key: &str) -> Result<&str, Failure> {
+    key.parse::<UserId>().map(|_| key).map_err(|_| invalid("key", "must have 1 to 128 bytes and no control character"))
+}
+
+pub(super) fn even_if_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Raw>, D::Error> {
     Raw::deserialize(deserializer).map(Some)
 }

@@ -27,6 +27,10 @@ struct SendMessage {
     /// Files that the sender has reserved for this conversation and uploaded, and that no other message has.
     #[schema(value_type = Option<Vec<schema::FileId>>, max_items = 10)]
     files: Option<Vec<String>>,
+    /// The body is a placeholder. Send the text as deltas, and then edit the message. Only that edit causes push notifications.
+    stream: Option<bool>,
+    #[schema(value_type = Option<schema::PushChoice>)]
+    push: Option<Raw>,
 }
 
 #[derive(Deserialize)]
@@ -51,7 +55,8 @@ impl Recipient {
 #[utoipa::path(post, path = "/v1/messages", params(Idempotent), request_body = SendMessage,
     responses((status = 200, body = model::Sent)))]
 pub(super) fn send_message(input: &Input<'_>) -> Parsed {
-    let SendMessage { from, to: Object(to), body, re, system, files } = input.json()?;
+    let SendMessage { from, to: Object(to), body, re, system, files, stream, push } = input.json()?;
+    let (is_stream, push) = (stream.unwrap_or(false), cell_protocol::check_push(push.as_deref())?);
     let files = input::files("files", files)?;
     let (mid, body, system) = (input.mid()?, input::body("body", &body)?, system.unwrap_or(false));
     let id = to.conversation(&from)?;
@@ -59,7 +64,9 @@ pub(super) fn send_message(input: &Input<'_>) -> Parsed {
         return Err(invalid("to", "must name a `conv` in a `system` message"));
     }
     let message = NewMessage { from, to_user: to.user, mid, body, re, system };
-    Ok(Action::Call(if files.is_empty() {
+    Ok(Action::Call(if is_stream || push != cell_types::PushChoice::Usual {
+        Request::Conversation(id, ConversationOp::App(crate::op::AppOp::Send { message, files, is_stream, push }))
+    } else if files.is_empty() {
         Request::Conversation(id, ConversationOp::Send(message))
     } else {
         Request::File(id, FileOp::Send(message, files))

@@ -93,3 +93,18 @@ pub(super) struct Receipted {
     /// The message.
     cseq: u64,
 }
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ReportFilter {
+    #[param(pattern = "^(open|resolved)$", default = "open")]
+    state: Option<String>,
+}
+
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Users {
+    /// Repeat it for each user.
+    #[param(min_items = 1, max_items = 100)]
+    user: Vec<String>,
+}

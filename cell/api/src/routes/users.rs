@@ -1,5 +1,6 @@
 //! Routes for profiles, tokens, bans, export and erasure.
 
+use cell_types::UserId;
 use std::ops::RangeInclusive;
 
 use cell_protocol::Failure;
@@ -15,6 +16,9 @@ use crate::op::{Request, UserOp};
 
 const NAME_CHARS_MAX: usize = 128;
 const AVATAR_LEN_MAX: usize = 1024;
+
+/// The users of one request.
+const PROFILES: RangeInclusive<usize> = 1..=100;
 
 /// From one second to 366 days.
 const TOKEN_TTL_MS: RangeInclusive<u64> = 1000..=366 * 24 * 3_600_000;
@@ -35,9 +39,59 @@ struct SetProfile {
 #[utoipa::path(put, path = "/v1/users/{user}/profile", request_body = SetProfile,
     responses((status = 200, body = model::Profile)))]
 pub(super) fn set_profile(input: &Input<'_>) -> Parsed {
-    let SetProfile { name, avatar, data } = input.json()?;
-    check_profile(name.as_deref(), avatar.as_deref())?;
-    on_user(input, UserOp::SetProfile { name, avatar, data: input::data(data)? })
+    on_user(input, input.json::<SetProfile>()?.op()?)
+}
+
+impl SetProfile {
+    fn op(self) -> Result<UserOp, Failure> {
+        check_profile(self.name.as_deref(), self.avatar.as_deref())?;
+        Ok(UserOp::SetProfile { name: self.name, avatar: self.avatar, data: input::data(self.data)? })
+    }
+}
+
+#[derive(Deserialize, ToSchema)]
+struct SetProfiles {
+    #[schema(value_type = Vec<NamedProfile>, min_items = 1, max_items = 100)]
+    profiles: Vec<input::Object<NamedProfile>>,
+}
+
+/// A user, with the fields of one profile.
+#[derive(Deserialize, ToSchema)]
+struct NamedProfile {
+    #[schema(value_type = schema::UserId)]
+    user: UserId,
+    #[schema(max_length = 128)]
+    name: Option<String>,
+    #[schema(max_length = 1024, pattern = "^[Hh][Tt][Tt][Pp][Ss]://")]
+    avatar: Option<String>,
+    #[schema(value_type = schema::Data, required = false)]
+    data: Option<Raw>,
+}
+
+/// Replace several users' profiles
+///
+/// If one is invalid, none is stored. After any other error some may be stored, and it is harmless to repeat the request.
+#[utoipa::path(put, path = "/v1/profiles", request_body = SetProfiles, responses((status = 200, body = model::Profiles)))]
+pub(super) fn set_profiles(input: &Input<'_>) -> Parsed {
+    let SetProfiles { profiles } = input.json()?;
+    let mut ops: Vec<(UserId, UserOp)> = Vec::new();
+    for (index, input::Object(NamedProfile { user, name, avatar, data })) in
+        input::items("profiles", profiles, PROFILES)?.into_iter().enumerate()
+    {
+        if ops.iter().any(|(earlier, _)| *earlier == user) {
+            return Err(invalid(&format!("profiles[{index}].user"), "appears twice"));
+        }
+        let op = SetProfile { name, avatar, data }.op();
+        ops.push((user, op.map_err(|failure| Failure::new(failure.code, format!("`profiles[{index}]`: {failure}")))?));
+    }
+    Ok(Action::Profiles(ops))
+}
+
+/// Get several users' profiles
+#[utoipa::path(get, path = "/v1/profiles", params(super::parameters::Users), responses((status = 200, body = model::Profiles)))]
+pub(super) fn get_profiles(input: &Input<'_>) -> Parsed {
+    let users = input::items("user", input.query_texts("user")?, PROFILES)?;
+    Ok(Action::Profiles(users.into_iter().map(|user| (user, UserOp::Profile)).collect()))
 }
 
 /// Get a user's profile

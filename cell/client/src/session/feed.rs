@@ -90,8 +90,8 @@ impl Feed {
             return;
         }
         let is_status = |item: &Item| matches!(item, Item::Status(_));
-        let is_typing = |item: &Item| matches!(item, Item::Status(Update::Typing { .. }));
-        let last = self.queue.iter_mut().rfind(|item| is_status(item) && !is_typing(item));
+        let is_transient = |item: &Item| matches!(item, Item::Status(Update::Typing { .. } | Update::Transient { .. }));
+        let last = self.queue.iter_mut().rfind(|item| is_status(item) && !is_transient(item));
         if let (Some(Item::Status(Update::Presence { users: queued })), Update::Presence { users }) = (last, &event) {
             queued.retain(|old| users.iter().all(|new| new.user != old.user));
             return queued.extend_from_slice(users);
@@ -99,7 +99,7 @@ impl Feed {
         self.queue.push_back(Item::Status(event));
         if self.queue.iter().filter(|item| is_status(item)).count() > STATUS_EVENTS_MAX
             && let Some(oldest) =
-                self.queue.iter().position(is_typing).or_else(|| self.queue.iter().position(is_status))
+                self.queue.iter().position(is_transient).or_else(|| self.queue.iter().position(is_status))
         {
             self.queue.remove(oldest);
         }

@@ -49,6 +49,9 @@ impl Session {
             ServerFrame::Typing { conversation, from } => {
                 self.feed.push_status(Update::Typing { conversation, from });
             }
+            ServerFrame::Transient { conversation, frame } => {
+                self.feed.push_status(Update::Transient { conversation, frame })
+            }
             ServerFrame::Presence { users } => self.feed.push_status(Update::Presence { users }),
             ServerFrame::GoAway { after_ms, url, why: _ } => {
                 if let Some(link) = self.link() {
@@ -176,6 +179,7 @@ impl Session {
                 Some(Update::Reacted { conversation, cseq, user, reaction, on })
             }
             EventKind::Unknown => None,
+            EventKind::Annotated { conversation, cseq, meta } => Some(Update::Annotated { conversation, cseq, meta }),
             EventKind::State(conversation) => Some(Update::State(conversation)),
             EventKind::Blocked { user, on } => Some(Update::Blocked { user, on }),
             EventKind::Hidden { conversation, cseq } => Some(Update::Hidden { conversation, cseq }),

@@ -64,6 +64,8 @@ pub enum Input {
     Write { request: RequestId, command: Command },
     /// The user is typing in this conversation.
     Typing { conversation: ConversationId },
+    /// Like typing, it is dropped without a connection.
+    Signal { conversation: ConversationId, data: Body },
     /// The store failed at [`Output::Persist`], and the outputs after it were not performed.
     StoreFailed { message: String },
     /// The application closes the session.

@@ -79,6 +79,7 @@ pub struct Session {
     group_positions: GroupPositions,
     /// The conversations with a typing notification to send.
     typing: BTreeSet<ConversationId>,
+    signals: Vec<(ConversationId, cell_types::Body)>,
     records: Vec<Record>,
     outputs: Vec<Output>,
     /// When outputs were last taken. Deadlines after this time are still pending.
@@ -129,6 +130,7 @@ impl Session {
             pulls: Pulls::new(groups, owed, left_out_since),
             group_positions: GroupPositions::default(),
             typing: BTreeSet::new(),
+            signals: Vec::new(),
             records: Vec::new(),
             outputs: Vec::new(),
             flushed_at: Duration::ZERO,
@@ -175,6 +177,7 @@ impl Session {
                 }
             }
             Input::Write { request, command } => self.queue_write(now, request, command),
+            Input::Signal { conversation, data } => self.signals.push((conversation, data)),
             Input::Typing { conversation } => drop(self.typing.insert(conversation)),
             Input::StoreFailed { message } => self.stop(StopReason::Store { message }),
             Input::Close => self.close(now),

@@ -107,9 +107,14 @@ impl Session {
     /// they would be stale.
     fn flush_typing(&mut self, frames: &mut Vec<ClientFrame>) {
         let typing = std::mem::take(&mut self.typing).into_iter();
+        let signals = std::mem::take(&mut self.signals).into_iter();
         if matches!(&self.state, State::Open(link) if link.is_welcomed()) {
             let frame = |id| ClientFrame { ack: None, message: ClientMessage::Typing { conversation: Ok(id) } };
             frames.extend(typing.map(frame));
+            frames.extend(signals.map(|(id, data)| ClientFrame {
+                ack: None,
+                message: ClientMessage::Signal { conversation: Ok(id), data },
+            }));
         }
     }
 

@@ -48,6 +48,10 @@ pub(crate) enum Request {
         command: Command,
         reply: oneshot::Sender<Result<Answer, Error>>,
     },
+    Signal {
+        conversation: ConversationId,
+        data: Body,
+    },
     Typing {
         conversation: ConversationId,
     },

@@ -212,6 +212,7 @@ impl Task {
                 self.answers.insert(id, reply);
                 self.session.handle(now, Input::Write { request: id, command });
             }
+            Request::Signal { conversation, data } => self.session.handle(now, Input::Signal { conversation, data }),
             Request::Typing { conversation } => self.session.handle(now, Input::Typing { conversation }),
             Request::NewMid { reply: sender } => {
                 if sender.send(self.session.new_mid(now)).is_err() {

@@ -160,7 +160,10 @@ impl Connection {
                 }
             }
             ClientMessage::Command { id, command } => self.out.extend(self.command(&mut state, id, command)),
-            ClientMessage::KeepAlive | ClientMessage::Ack | ClientMessage::Typing { .. } => {}
+            ClientMessage::KeepAlive
+            | ClientMessage::Ack
+            | ClientMessage::Signal { .. }
+            | ClientMessage::Typing { .. } => {}
         }
         true
     }
@@ -209,5 +212,6 @@ fn welcome(state: &ServerState, is_fresh: bool) -> ServerFrame {
         now: Timestamp::from_millis(1),
         vapid: None,
         features: Some(vec!["clear".into(), "pins".into(), "rename".into()]),
+        vapids: Default::default(),
     })
 }

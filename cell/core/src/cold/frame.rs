@@ -79,7 +79,7 @@ pub(crate) fn encode(blocks: &[Arc<MessageBlock>]) -> Vec<u8> {
             bodies.extend(message.body.as_ref().map(Body::as_bytes));
             columns.replies.push(message.re.map(|re| message.cseq.get().wrapping_sub(re.get())));
             columns.revisions.push(message.revision);
-            columns.flags.push(message.flags);
+            columns.flags.push(message.flags.clone());
             columns.expiries.push(message.exp);
             columns.mids.push(message.mid);
             columns.hashes.push(match *hash {
@@ -121,7 +121,7 @@ impl Frame {
                     mid: *columns.mids.get(at)?,
                     ts: Timestamp::from_millis(ts),
                     body,
-                    flags: *flags.get(at)?,
+                    flags: flags.get(at)?.clone(),
                     revision: *revisions.get(at)?,
                     re: replies.get(at)?.map(|distance| Cseq::new(cseq.wrapping_sub(distance))),
                     reactions: reactions.collect::<Option<_>>()?,

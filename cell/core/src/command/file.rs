@@ -29,15 +29,26 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &File
     }
 }
 
+/// `None` if the file would be reserved.
+pub(super) fn earlier_answer_or_refusal(tables: &Tables, request: &ReserveFile) -> Result<Option<Reply>, Error> {
+    if let Some(first) =
+        tables.existing_file(FileKey(request.conversation(), request.file()), tables.position.log_time)?
+    {
+        let is_repeat = (&first.info.name, first.info.size) == (&request.name, request.size);
+        return Ok(Some(if is_repeat {
+            Reply::Reserved { again: true }
+        } else {
+            Reply::Rejected(Rejection::MidReuse)
+        }));
+    }
+    Ok(refuse_reservation(tables, request)?.map(Reply::Rejected))
+}
+
 fn reserve(tables: &mut Tables, request: &ReserveFile) -> Result<Reply, Error> {
     let ReserveFile { uploader, to, name, size, .. } = request;
     let (id, file, now) = (request.conversation(), request.file(), tables.position.log_time);
-    if let Some(first) = tables.existing_file(FileKey(id, file), now)? {
-        let is_repeat = (&first.info.name, first.info.size) == (name, *size);
-        return Ok(if is_repeat { Reply::Reserved { again: true } } else { Reply::Rejected(Rejection::MidReuse) });
-    }
-    if let Some(rejection) = refuse_reservation(tables, request)? {
-        return Ok(Reply::Rejected(rejection));
+    if let Some(reply) = earlier_answer_or_refusal(tables, request)? {
+        return Ok(reply);
     }
     if let Recipient::User(other) = to
         && tables.conversations.get(&id)?.is_none()
@@ -48,7 +59,10 @@ fn reserve(tables: &mut Tables, request: &ReserveFile) -> Result<Reply, Error> {
     let holder = HolderKey::uploader(id, uploader);
     tables.review_files(holder)?;
     let info = FileInfo { name: name.clone(), size: *size, reserved_at: now, content: None };
-    tables.files.insert_new(FileKey(id, file), File { uploader: uploader.clone(), info, message: None });
+    tables.files.insert_new(
+        FileKey(id, file),
+        File { uploader: uploader.clone(), info, message: None, evidence: crate::row::Evidence::default() },
+    );
     tables.held_files.get_mut_or(&holder, Held::default)?.files.push(file);
     Ok(Reply::Reserved { again: false })
 }

@@ -3,6 +3,8 @@
 pub(super) mod broadcast_head;
 pub(super) mod change_members;
 pub(super) mod delete;
+pub(super) mod former;
+pub(super) mod join;
 pub(super) mod make_group;
 pub(super) mod recall;
 pub(super) mod rename;

@@ -27,6 +27,7 @@ pub(super) fn run(
         Write::Arrange(request, marks) => arrange(tables, effects, request, *marks),
         Write::ShowPresence(show) => show_presence(tables, effects, show),
         Write::ReadAll(read) => read_all(tables, effects, read),
+        Write::Join(join) => super::group::join::join(tables, effects, join),
     };
     let (Some(mid), user) = (*mid, write.user().key()) else { return apply(tables) };
     if let Some(conversation) = write.conversation() {

@@ -26,6 +26,7 @@ impl State {
                 data: details.data.clone(),
                 members: group.map(|group| u32::try_from(group.present_count()).unwrap_or(u32::MAX)),
                 tags: details.tags.clone(),
+                rules: self.tables.rules(id)?,
                 frozen: restrictions.frozen,
                 silenced: restrictions.silenced.clone(),
             }))
@@ -71,6 +72,13 @@ impl Tables {
     /// The owner of a conversation that has a row.
     pub(crate) fn owner_of(&self, id: ConversationId) -> Result<Option<UserId>, Error> {
         Ok(self.group(id)?.and_then(|group| group.owner().cloned()))
+    }
+
+    /// `None` unless the message exists, and is neither deleted nor expired.
+    pub(crate) fn message_with_body(&self, id: ConversationId, cseq: Cseq) -> Result<Option<Arc<Message>>, Error> {
+        let Some(conversation) = self.conversations.get(&id)?.filter(|known| known.exists()) else { return Ok(None) };
+        let message = self.retained_message(id, &conversation, cseq)?;
+        Ok(message.filter(|message| message.body.is_some() && !message.has_expired(self.position.log_time)))
     }
 
     pub(crate) fn retained_message(

@@ -70,8 +70,26 @@ impl<'a> Events<'a> {
             }
             Event::Reacted { cseq, by, reaction, on } => {
                 let user = self.participant(by)?;
-                let Some(Message { revision, ts, exp, .. }) = self.message(cseq)? else { return Ok(deletion(cseq)) };
-                let amendment = Amendment::Reacted { user, reaction, on };
+                let Some(Message { revision, ts, exp, flags, reactions, .. }) = self.message(cseq)? else {
+                    return Ok(deletion(cseq));
+                };
+                let amendment = if flags.extras().unlisted.is_empty() {
+                    Amendment::Reacted { user, reaction, on }
+                } else {
+                    let is_listed = reactions.iter().any(|(by, known)| (by, known) == (&user, &reaction));
+                    Amendment::Counted {
+                        unlisted: flags.extras().unlisted_count(&reaction),
+                        user,
+                        reaction,
+                        on,
+                        is_listed,
+                    }
+                };
+                MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp }
+            }
+            Event::Annotated(cseq, ts) => {
+                let Some(Message { revision, flags, exp, .. }) = self.message(cseq)? else { return Ok(deletion(cseq)) };
+                let amendment = Amendment::Annotated(flags.extras().meta.clone());
                 MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp }
             }
             Event::Created => introduction(id, expect_row(group, "group")?, eseq, conversation.ttl),
@@ -81,7 +99,7 @@ impl<'a> Events<'a> {
             }
             Event::Timer { ttl, by, ts } => MailboxKind::Timer { conversation: id, ttl, by: self.participant(by)?, ts },
             Event::Notice(notice) => MailboxKind::Notice(*notice),
-            Event::Reported { .. } | Event::Updated | Event::Refreshed => MailboxKind::blank(id),
+            Event::Reported { .. } | Event::Updated | Event::Refreshed | Event::Relabelled => MailboxKind::blank(id),
             Event::Deleted { by, ts } => MailboxKind::GroupDeleted { conversation: id, by, ts },
         })
     }
@@ -108,7 +126,9 @@ impl<'a> Events<'a> {
         Ok(Some(match expect_row(block.get(eseq), "event")?.clone() {
             Event::Message(cseq) if cseq <= conversation.imported => LoggedEvent::Imported,
             Event::Message(cseq) => return Ok(self.message(cseq)?.map(LoggedEvent::MessageCreated)),
-            Event::Revised(cseq, _) => return Ok(self.message(cseq)?.map(LoggedEvent::MessageUpdated)),
+            Event::Revised(cseq, _) | Event::Annotated(cseq, _) => {
+                return Ok(self.message(cseq)?.map(LoggedEvent::MessageUpdated));
+            }
             Event::Reacted { cseq, by, reaction, on } => {
                 LoggedEvent::Reacted { cseq, user: self.participant(by)?, reaction, on }
             }
@@ -133,6 +153,9 @@ impl<'a> Events<'a> {
             }
             Event::Deleted { .. } => LoggedEvent::GroupDeleted,
             Event::Refreshed => LoggedEvent::Refreshed,
+            Event::Relabelled => {
+                LoggedEvent::Relabelled(tables.group(id)?.map(|group| group.name.clone()), tables.home_labels(id)?)
+            }
         }))
     }
 

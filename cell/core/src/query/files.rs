@@ -37,7 +37,22 @@ impl State {
         Ok(self.served_file(FileKey(id, file), now)?.map(|file| file.info.clone()))
     }
 
-    /// The same for a user who can see the file's message, or who has reserved it and not attached it.
+    /// Any file whose bytes the store must keep: one that exists, or is evidence.
+    pub fn kept_file(
+        &self,
+        id: ConversationId,
+        file: FileId,
+        now: Timestamp,
+    ) -> Result<Result<FileInfo, Rejection>, Error> {
+        let evidence = self
+            .tables
+            .files
+            .get(&FileKey(id, file))?
+            .filter(|row| row.evidence.reports > 0 && self.tables.owns(id.home()));
+        evidence.map_or_else(|| self.file(id, file, now), |row| Ok(Ok(row.info.clone())))
+    }
+
+    /// [`Self::file`] for a user who can see the file's message, or who has reserved it and not attached it.
     pub fn visible_file(
         &self,
         user: &UserId,
@@ -119,7 +134,7 @@ impl State {
                         return Ok(AttachmentPage { files, next: Some((id, key.1)) });
                     }
                     scanned += 1;
-                    if self.tables.file_exists(id, &file, now.max(self.log_time()))? {
+                    if file.evidence.reports > 0 || self.tables.file_exists(id, &file, now.max(self.log_time()))? {
                         files.push(attachment(key, &file));
                     }
                 }
@@ -143,7 +158,7 @@ impl State {
         all.filter(|key| Some(*key) != after && self.tables.owns(key.0.home())).take(count_max).collect()
     }
 
-    fn served_file(&self, key: FileKey, now: Timestamp) -> Result<Result<Arc<File>, Rejection>, Error> {
+    pub(super) fn served_file(&self, key: FileKey, now: Timestamp) -> Result<Result<Arc<File>, Rejection>, Error> {
         if let Err(rejection) = self.tables.check_owner(key.0.home()) {
             return Ok(Err(rejection));
         }

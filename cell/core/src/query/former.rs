@@ -29,7 +29,7 @@ impl PastMembership {
             return Ok(None);
         };
         let Some(group) = tables.group(id)?.filter(|group| group.is_large) else { return Ok(None) };
-        let Some(member) = group.known(user.key()) else { return Ok(None) };
+        let Some(member) = tables.known_member(id, &group, user.key())? else { return Ok(None) };
         let Some(&(joined, Some(left))) = member.periods.last() else { return Ok(None) };
         let Some(departure) = tables.member_changes.get(&ChangeKey { conversation: id, eseq: left })? else {
             return Ok(None);
@@ -42,7 +42,7 @@ impl PastMembership {
     }
 
     /// Only the current state of a message is stored. This therefore omits messages that were edited after the period,
-    /// and the reactions of messages whose reactions changed after it. With more than `events_max` events since, it
+    /// and the reactions and annotations of messages in which either changed after it. With more than `events_max` events since, it
     /// assumes that all of them changed.
     pub(super) fn omit_later_changes(
         &self,
@@ -52,7 +52,10 @@ impl PastMembership {
         events_max: u64,
     ) -> Result<(), Error> {
         let is_edited = |message: &Message| message.revision > 0 && message.body.is_some();
-        if !messages.iter().any(|message| is_edited(message) || !message.reactions.is_empty()) {
+        if !messages
+            .iter()
+            .any(|message| is_edited(message) || !message.reactions.is_empty() || message.flags.extras.is_some())
+        {
             return Ok(());
         }
         let is_too_far = self.conversation.eseq.get() - self.left.get() > events_max;
@@ -62,13 +65,14 @@ impl PastMembership {
             let block = expect_row(blocks.get(EventBlockKey::of(id, eseq))?, "event")?;
             match *expect_row(block.get(eseq), "event")? {
                 Event::Revised(cseq, _) => revised.insert(cseq),
-                Event::Reacted { cseq, .. } => reacted.insert(cseq),
+                Event::Reacted { cseq, .. } | Event::Annotated(cseq, _) => reacted.insert(cseq),
                 _ => continue,
             };
         }
         messages.retain(|message| !(is_edited(message) && (is_too_far || revised.contains(&message.cseq))));
         for message in messages.iter_mut().filter(|message| is_too_far || reacted.contains(&message.cseq)) {
             message.reactions.clear();
+            message.flags.extras = None;
         }
         Ok(())
     }

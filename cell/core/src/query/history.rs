@@ -276,7 +276,10 @@ impl<'a> Pager<'a> {
         while eseq < last && self.blocks.decoded_bytes <= DECODED_BYTES_MAX {
             let events = expect_row(blocks.get(EventBlockKey::of(self.id, eseq.next()))?, "event")?;
             let changed_now = match expect_row(events.get(eseq.next()), "event")? {
-                Event::Message(cseq) | Event::Revised(cseq, _) | Event::Reacted { cseq, .. } => Some(*cseq),
+                Event::Message(cseq)
+                | Event::Revised(cseq, _)
+                | Event::Reacted { cseq, .. }
+                | Event::Annotated(cseq, _) => Some(*cseq),
                 Event::Created
                 | Event::Change
                 | Event::Timer { .. }
@@ -284,6 +287,7 @@ impl<'a> Pager<'a> {
                 | Event::Reported { .. }
                 | Event::Updated
                 | Event::Refreshed
+                | Event::Relabelled
                 | Event::Deleted { .. } => None,
             };
             if let Some(cseq) = changed_now

@@ -36,17 +36,18 @@ impl State {
         id: ConversationId,
         after: Option<u64>,
     ) -> Result<Result<Page<(UserId, MemberRole)>, Rejection>, Error> {
-        Ok(self.group(requester, id)?.map(|group| roles(&group, after, PAGE_LEN)))
+        Ok(self.listed_group(requester, id)?.map(|group| roles(&group, after, PAGE_LEN)))
     }
 
-    /// The same for an export. Of a large group, it lists only the user.
+    /// The same for an export. Of a large group, or one that hides its members, it lists only the user.
     pub fn exported_members(
         &self,
         user: &UserId,
         id: ConversationId,
         after: Option<u64>,
     ) -> Result<Result<Page<(UserId, MemberRole)>, Rejection>, Error> {
-        Ok(self.group(user, id)?.map(|group| match group.member(user.key()).filter(|_| group.is_large) {
+        let is_listed = self.listed_group(user, id)?.is_ok();
+        Ok(self.group(user, id)?.map(|group| match group.member(user.key()).filter(|_| group.is_large || !is_listed) {
             Some(own) => Page { items: vec![(own.user.clone(), own.role)], next: None },
             None => roles(&group, after, PAGE_LEN),
         }))
@@ -94,7 +95,7 @@ impl State {
         cseq: Cseq,
         after: Option<u64>,
     ) -> Result<Result<Page<ReadUpto>, Rejection>, Error> {
-        let group = match self.group(requester, id)? {
+        let group = match self.listed_group(requester, id)? {
             Ok(group) => group,
             Err(rejection) => return Ok(Err(rejection)),
         };
@@ -113,13 +114,31 @@ impl State {
             None => {
                 let conversation = expect_row(self.tables.conversations.get(&id)?, "conversation")?;
                 // A block stops signals in both directions.
-                let blocks = conversation.participants.iter().any(|participant| participant.blocks);
+                let blocks = self
+                    .tables
+                    .pair_of(id, &conversation)?
+                    .as_ref()
+                    .unwrap_or(&conversation)
+                    .participants
+                    .iter()
+                    .any(|participant| participant.blocks);
                 let others = conversation.participants.iter().filter(|_| !blocks);
                 others.map(|participant| participant.user.clone()).collect()
             }
         };
         let others = if others.len() > SIGNAL_RECIPIENTS_MAX { Vec::new() } else { others };
         Ok(others.into_iter().filter(|other| other != user).collect())
+    }
+
+    /// The group, if the requester may list its members.
+    fn listed_group(
+        &self,
+        requester: &UserId,
+        id: ConversationId,
+    ) -> Result<Result<std::sync::Arc<Group>, Rejection>, Error> {
+        let group = self.group(requester, id)?;
+        let is_hidden = group.is_ok() && self.tables.hides_members_from(id, requester)?;
+        Ok(if is_hidden { Err(Rejection::Denied("only admins may list the members of this group")) } else { group })
     }
 
     fn group(&self, requester: &UserId, id: ConversationId) -> Result<Result<std::sync::Arc<Group>, Rejection>, Error> {

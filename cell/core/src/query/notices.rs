@@ -71,6 +71,10 @@ impl Tables {
             HistoryPage::Since(since) => end.eseq = end.eseq.max(since),
             _ => end.raise(history.messages.first().map_or(conversation.head, |first| Cseq::new(first.cseq.get() - 1))),
         }
+        let hides_members = reader.map_or(Ok(false), |reader| self.hides_members_from(id, reader))?;
+        let is_private = |notice: &HistoryNotice| {
+            hides_members && matches!(&notice.event, MailboxKind::Member { user, .. } if Some(user) != reader)
+        };
         let oldest = end.eseq.max(conversation.floor.eseq).get().max(newest.get().saturating_sub(EVENTS_SCANNED_MAX));
         let (mut events, mut notices) = (Events::of(self, id, conversation, None), Vec::new());
         for eseq in (oldest..newest.get()).rev().map(|before| Eseq::new(before + 1)) {
@@ -88,7 +92,7 @@ impl Tables {
                     let known = after.map_or_else(find, Ok)?;
                     let after = *after.insert(known);
                     let notice = HistoryNotice { after, eseq, event: events.get(eseq)? };
-                    notices.extend((!end.hides(&notice)).then_some(notice));
+                    notices.extend((!end.hides(&notice) && !is_private(&notice)).then_some(notice));
                 }
                 Outline::Other => {}
             }
@@ -104,9 +108,10 @@ impl Tables {
         let mut end =
             End { eseq: Eseq::ZERO, cseq: cleared.unwrap_or_default().0, cleared_at: cleared.map(|(_, at)| at) };
         if let Some(group) = self.group(id)? {
-            let member =
-                group.known(reader.key()).filter(|member| group.history == GroupHistory::Join || !member.is_present());
-            let joined = member.and_then(|member| member.periods.last());
+            let member = self
+                .known_member(id, &group, reader.key())?
+                .filter(|member| group.history == GroupHistory::Join || !member.is_present());
+            let joined = member.and_then(|member| member.periods.last().copied());
             end.eseq = joined.map_or(Eseq::ZERO, |(joined, _)| Eseq::new(joined.get() - 1));
         } else if let Some(since) = conversation.index_of(reader).map(|index| conversation.participants[index].since)
             && since > Cseq::ZERO

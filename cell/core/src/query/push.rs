@@ -2,6 +2,7 @@
 
 mod mentions;
 
+use cell_types::Cseq;
 use cell_types::{ConversationId, ListFilter, Timestamp, Useq, UserId, UserKey};
 
 use crate::row::{GroupViewKey, MailboxBlockKey, Member, MemberKey, PushKey, RECENTS_MAX};
@@ -67,7 +68,17 @@ impl State {
         else {
             return Ok(None);
         };
-        let (items, muted) = self.push_items(user, notified.max(known.floor))?;
+        let (mut items, muted) = self.push_items(user, notified.max(known.floor))?;
+        for &(conversation, cseq, useq) in
+            row.streamed.iter().filter(|(.., useq)| (notified.max(known.floor).next()..=known.head).contains(useq))
+        {
+            if let Some(item) = self.streamed_item(MemberKey { user, conversation }, (cseq, useq), known.acked)?
+                && items.iter().all(|other| other.conversation != conversation || other.cseq <= cseq)
+            {
+                items.retain(|other| other.conversation != conversation);
+                items.insert(items.partition_point(|other| other.useq < useq), item);
+            }
+        }
         if items.is_empty() && muted.is_empty() {
             return Ok(None);
         }
@@ -134,7 +145,11 @@ impl State {
             let MailboxPage::Entries(entries) = page else { break };
             let Some((_, entry)) = entries.first() else { break };
             let (cseq, message) = match &entry.kind {
-                MailboxKind::Message { message, .. } if message.body.is_some() => (message.cseq, Some(message.clone())),
+                MailboxKind::Message { message, .. }
+                    if message.body.is_some() && message.flags.extras().is_pushed() =>
+                {
+                    (message.cseq, Some(message.clone()))
+                }
                 MailboxKind::Head { cseq, .. } => (*cseq, None),
                 _ => continue,
             };
@@ -143,11 +158,12 @@ impl State {
             if cseq <= member.read || self.is_muted(user, conversation, entry.at)? {
                 break;
             }
-            let counterpart = self.counterpart(user, conversation)?;
+
             let unread_since = self.unread_since(user, &member, after)?.unwrap_or(entry.at);
             return Ok(Some(PushItem {
                 conversation,
-                with: counterpart,
+                with: self.counterpart(user, conversation)?,
+                key: self.tables.labels_of(at)?.key,
                 useq,
                 cseq,
                 at: entry.at,
@@ -156,6 +172,20 @@ impl State {
             }));
         }
         Ok(None)
+    }
+
+    /// The item of a stream that the entry `useq` ended. The user may have read its placeholder. Its message is left to the
+    /// conversation's home.
+    fn streamed_item(&self, at: MemberKey, (cseq, useq): (Cseq, Useq), acked: Useq) -> Result<Option<PushItem>, Error> {
+        let MemberKey { user, conversation } = at;
+        let block = expect_row(self.tables.mailboxes.get(&MailboxBlockKey::of(user, useq))?, "mailbox")?;
+        let ended_at = expect_row(block.get(useq), "mailbox")?.at;
+        let is_seen = self.tables.members.get(&at)?.is_none_or(|member| member.read >= cseq && acked >= useq);
+        if is_seen || self.is_muted(user, conversation, ended_at)? {
+            return Ok(None);
+        }
+        let (with, key) = (self.counterpart(user, conversation)?, self.tables.labels_of(at)?.key);
+        Ok(Some(PushItem { conversation, with, key, useq, cseq, at: ended_at, unread_since: ended_at, message: None }))
     }
 
     /// When the oldest of the recent entries after `after` arrived that is unread. If all recent entries are, more may have come

@@ -165,6 +165,7 @@ impl NumberedEvent {
             Some(LoggedEvent::GroupCreated { .. }) => EventType::GroupCreated,
             Some(LoggedEvent::GroupUpdated { .. }) => EventType::GroupUpdated,
             Some(LoggedEvent::GroupDeleted) => EventType::GroupDeleted,
+            Some(LoggedEvent::Relabelled(..)) => EventType::ConversationUpdated,
             Some(LoggedEvent::MemberChanged { .. }) => EventType::MemberChanged,
             Some(LoggedEvent::TimerChanged { .. }) => EventType::TimerChanged,
         })
@@ -223,6 +224,9 @@ fn text_len(logged: &LoggedEvent) -> usize {
         }
         LoggedEvent::GroupUpdated { name, data } => {
             ESCAPED_LEN_MAX * name.len() + data.as_ref().map_or(0, |data| data.as_bytes().len())
+        }
+        LoggedEvent::Relabelled(name, labels) => {
+            ESCAPED_LEN_MAX * name.as_ref().map_or(0, String::len) + labels.frame_len() + 128
         }
         LoggedEvent::Imported
         | LoggedEvent::Refreshed

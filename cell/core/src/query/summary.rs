@@ -20,6 +20,17 @@ impl Tables {
         let has_heads = group.as_ref().is_some_and(|group| group.first_head.is_some());
         let standing = member.details.unwrap_or_default().standing;
         let hidden = view.iter().map(|view| &view.hidden).flat_map(HiddenMessages::runs);
+        let mut own = view.as_ref().map(|view| view.settings()).unwrap_or_default();
+        // A user without a row has blocked nobody.
+        if at.conversation.is_keyed_direct()
+            && let Some(user) = self.users.get(&at.user)?
+        {
+            let conversation = cell_types::ConversationId::direct(&user.id, with);
+            own.blocked = self
+                .settings_views
+                .get(&SettingsViewKey { user: at.user, conversation })?
+                .is_some_and(|pair| pair.blocked.is_some());
+        }
         Ok(ConversationSummary {
             id: at.conversation,
             with: match &group {
@@ -32,7 +43,7 @@ impl Tables {
             unread: self.unread(&member, view.as_deref()),
             mentions: member.uncounted.count(read, head, hidden.chain(member.mentions.gaps()), self.position.log_time),
             peer: has_peer.then(|| (peer_read, peer_delivered.max(peer_read))),
-            own: view.as_ref().map(|view| view.settings()).unwrap_or_default(),
+            own,
             ttl,
             standing,
             eseq: (has_heads || standing.is_large).then_some(eseq),

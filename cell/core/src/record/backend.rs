@@ -1,6 +1,7 @@
 //! The commands that the application's backend sends through the server API. They run at the conversation's home.
 
 use cell_types::{Attributes, Body, ConversationId, Cseq, FileId, GroupHistory, Level, MessageId, UserId};
+use cell_types::{Eseq, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{AmendKind, ChangeMembers, Command, Moderated, Report, SendMessage};
@@ -11,6 +12,8 @@ pub enum ConversationCommand {
     Moderated(Moderated),
     Report(Report),
     Backend(BackendCommand),
+    /// A report with its reporter's comment.
+    Commented(Report, String),
 }
 
 /// Restrictions do not apply to these commands, but blocks do. Each is idempotent. Variants are only appended.
@@ -56,6 +59,51 @@ pub enum BackendCommand {
     CreateGroupWith(CreateGroup, Attributes),
     /// [`Self::UpdateGroup`] with attributes, which a direct conversation can have too.
     UpdateWith(UpdateGroup, Attributes),
+    OpenDirectWith(OpenDirect),
+    /// Makes a member leave, whatever the rules are.
+    Leave(ChangeMembers),
+    /// A time in the past lifts the silence.
+    Silence {
+        conversation: ConversationId,
+        user: UserId,
+        until: Timestamp,
+    },
+    /// With a revision, only if the message has that one.
+    Annotate {
+        conversation: ConversationId,
+        cseq: Cseq,
+        meta: Option<Body>,
+        revision: Option<u32>,
+    },
+    /// Proposed by the leader: ends a stream that is still open, with this body or else with its placeholder.
+    EndStream {
+        conversation: ConversationId,
+        cseq: Cseq,
+        body: Option<Body>,
+    },
+    Resolve {
+        conversation: ConversationId,
+        report: Eseq,
+        note: Option<String>,
+    },
+}
+
+/// Opens a direct conversation, unless it exists.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenDirect {
+    pub users: (UserId, UserId),
+    pub key: Option<String>,
+    pub data: Option<Body>,
+    pub attributes: Attributes,
+}
+
+impl OpenDirect {
+    pub fn conversation(&self) -> ConversationId {
+        let (one, other) = &self.users;
+        self.key
+            .as_ref()
+            .map_or_else(|| ConversationId::direct(one, other), |key| ConversationId::direct_with_key(one, other, key))
+    }
 }
 
 /// Creates a group, which need not have an owner.
@@ -89,6 +137,16 @@ pub enum DataChange {
     Set(Body),
 }
 
+impl DataChange {
+    pub(crate) fn apply(&self, old: Option<&Body>) -> Option<Body> {
+        match self {
+            Self::Keep => old.cloned(),
+            Self::Remove => None,
+            Self::Set(data) => Some(data.clone()),
+        }
+    }
+}
+
 impl CreateGroup {
     pub fn conversation(&self) -> ConversationId {
         match (&self.key, &self.owner) {
@@ -103,7 +161,7 @@ impl ConversationCommand {
     pub fn conversation(&self) -> ConversationId {
         match self {
             Self::Moderated(moderated) => moderated.command.conversation(),
-            Self::Report(report) => report.conversation,
+            Self::Report(report) | Self::Commented(report, _) => report.conversation,
             Self::Backend(command) => command.conversation(),
         }
     }
@@ -113,6 +171,15 @@ impl ConversationCommand {
             Self::Moderated(Moderated { command: super::Screened::SendFiles(..), .. })
             | Self::Backend(BackendCommand::SendFiles(..) | BackendCommand::SendSystemFiles(..)) => Level::ATTACHMENTS,
             Self::Backend(BackendCommand::CreateGroupWith(..) | BackendCommand::UpdateWith(..)) => Level::VIEWS,
+            Self::Commented(..)
+            | Self::Backend(
+                BackendCommand::OpenDirectWith(_)
+                | BackendCommand::Leave(_)
+                | BackendCommand::Silence { .. }
+                | BackendCommand::Annotate { .. }
+                | BackendCommand::EndStream { .. }
+                | BackendCommand::Resolve { .. },
+            ) => Level::APPS,
             Self::Moderated(_) | Self::Report(_) | Self::Backend(_) => Level::SERVER_API,
         }
     }
@@ -129,7 +196,7 @@ impl ConversationCommand {
             | Self::Backend(BackendCommand::ChangeMembers(change, _)) => change.part_users().len().max(1),
             // It notifies as many members as one head broadcast command does.
             Self::Backend(BackendCommand::DeleteGroup { .. }) => 4,
-            Self::Moderated(_) | Self::Report(_) | Self::Backend(_) => 1,
+            Self::Moderated(_) | Self::Report(_) | Self::Commented(..) | Self::Backend(_) => 1,
         }
     }
 }
@@ -141,11 +208,17 @@ impl BackendCommand {
                 send.conversation()
             }
             Self::OpenDirect(one, other) => ConversationId::direct(one, other),
+            Self::OpenDirectWith(open) => open.conversation(),
             Self::CreateGroup(create) | Self::CreateGroupWith(create, _) => create.conversation(),
             Self::UpdateGroup(UpdateGroup { conversation, .. })
             | Self::UpdateWith(UpdateGroup { conversation, .. }, _)
             | Self::ChangeMembers(ChangeMembers { conversation, .. }, _)
             | Self::DeleteGroup { conversation, .. }
+            | Self::Leave(ChangeMembers { conversation, .. })
+            | Self::Silence { conversation, .. }
+            | Self::Annotate { conversation, .. }
+            | Self::EndStream { conversation, .. }
+            | Self::Resolve { conversation, .. }
             | Self::Amend { conversation, .. }
             | Self::Pin { conversation, .. }
             | Self::Restrict { conversation, .. } => *conversation,

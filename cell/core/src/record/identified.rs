@@ -21,6 +21,14 @@ pub enum Write {
     Arrange(Arrange, Marks),
     ShowPresence(ShowPresence),
     ReadAll(ReadAll),
+    Join(Join),
+}
+
+/// Makes a user a member of an open group.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Join {
+    pub user: UserId,
+    pub conversation: ConversationId,
 }
 
 /// The settings of a conversation that [`Arrange`] lacks. `None` leaves one unchanged.
@@ -48,7 +56,7 @@ impl Identified {
             Write::Block(block) => Command::Block(block),
             Write::Arrange(arrange, marks) if marks == Marks::default() => Command::Arrange(arrange),
             Write::ShowPresence(show) => Command::ShowPresence(show),
-            Write::Arrange(..) | Write::ReadAll(_) => Command::Identified(Box::new(self)),
+            Write::Arrange(..) | Write::ReadAll(_) | Write::Join(_) => Command::Identified(Box::new(self)),
         }
     }
 }
@@ -62,7 +70,8 @@ impl Write {
             | Self::Block(Block { by: user, .. })
             | Self::Arrange(Arrange { user, .. }, _)
             | Self::ShowPresence(ShowPresence { user, .. })
-            | Self::ReadAll(ReadAll { user, .. }) => user,
+            | Self::ReadAll(ReadAll { user, .. })
+            | Self::Join(Join { user, .. }) => user,
         }
     }
 
@@ -71,7 +80,8 @@ impl Write {
         match self {
             Self::React(Amend { conversation, .. })
             | Self::Pin(Pin { conversation, .. })
-            | Self::SetTimer(SetTimer { conversation, .. }) => Some(*conversation),
+            | Self::SetTimer(SetTimer { conversation, .. })
+            | Self::Join(Join { conversation, .. }) => Some(*conversation),
             Self::Block(block) => Some(ConversationId::direct(&block.by, &block.user)),
             Self::Arrange(..) | Self::ShowPresence(_) | Self::ReadAll(_) => None,
         }

@@ -1,6 +1,9 @@
 //! Clients' commands with the leader's verdict on them, and clients' reports. They run at the conversation's home.
 
+use super::{Join, Rename, ReserveFile};
+use cell_types::backend::HookType;
 use cell_types::{Body, ConversationId, Cseq, FileId, ReportReason, UserId};
+use cell_types::{MessageId, PushChoice};
 use serde::{Deserialize, Serialize};
 
 use super::{Amend, ChangeMembers, MakeGroup, SendMessage};
@@ -25,6 +28,11 @@ pub enum Screened {
     Add(ChangeMembers, Vec<UserId>),
     /// A send that attaches these files.
     SendFiles(SendMessage, Vec<FileId>),
+    // The following ones are only screened. The leader submits them as they are, and only if they are allowed or a repeat.
+    React(Option<MessageId>, Amend),
+    Rename(Rename),
+    Upload(ReserveFile),
+    Join(Option<MessageId>, Join),
 }
 
 /// What the leader has decided about a command that is no repeat.
@@ -36,6 +44,17 @@ pub enum Verdict {
     Replace(Body),
     /// The command gets [`Rejection::Vetoed`], unless it is refused for another reason.
     Refuse,
+    /// Allows a send, perhaps with another body, and chooses its notifications. The leader [splits](Self::split) it before the log.
+    Push(Option<Body>, PushChoice),
+}
+
+impl Verdict {
+    pub fn split(self) -> (Self, PushChoice) {
+        match self {
+            Self::Push(body, push) => (body.map_or(Self::Allow, Self::Replace), push),
+            other => (other, PushChoice::Usual),
+        }
+    }
 }
 
 /// What `apply` would do with a command now.
@@ -60,10 +79,26 @@ pub struct Report {
 }
 
 impl Screened {
+    pub const fn hook_type(&self) -> HookType {
+        match self {
+            Self::Send(_) | Self::SendFiles(..) => HookType::Send,
+            Self::Edit(_) => HookType::Edit,
+            Self::MakeGroup(..) => HookType::Mk,
+            Self::Add(..) => HookType::Add,
+            Self::React(..) => HookType::React,
+            Self::Rename(_) => HookType::Rename,
+            Self::Upload(_) => HookType::Upload,
+            Self::Join(..) => HookType::Join,
+        }
+    }
+
     pub fn conversation(&self) -> ConversationId {
         match self {
             Self::Send(send) | Self::SendFiles(send, _) => send.conversation(),
-            Self::Edit(edit) => edit.conversation,
+            Self::Edit(amend) | Self::React(_, amend) => amend.conversation,
+            Self::Rename(rename) => rename.conversation,
+            Self::Upload(reserve) => reserve.conversation(),
+            Self::Join(_, join) => join.conversation,
             Self::MakeGroup(make, _) => ConversationId::group(&make.creator, make.mid),
             Self::Add(add, _) => add.conversation,
         }

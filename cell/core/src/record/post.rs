@@ -16,9 +16,12 @@ pub struct Post {
     pub verdict: Verdict,
     /// Whether a client's message is denied if it would start a direct conversation.
     pub must_exist: bool,
+    /// The backend will write its text piece by piece.
+    pub is_stream: bool,
+    pub push: cell_types::PushChoice,
 }
 
-tagged!(Post { message; 1 author, 2 files, 3 verdict, 4 must_exist });
+tagged!(Post { message; 1 author, 2 files, 3 verdict, 4 must_exist, 5 is_stream, 6 push });
 
 /// Who sends a message in its sender's name.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +36,15 @@ pub enum Author {
 impl Post {
     /// A client's message without any option.
     pub fn new(message: SendMessage) -> Self {
-        Self { message, author: Author::Client, files: Vec::new(), verdict: Verdict::Allow, must_exist: false }
+        Self {
+            message,
+            author: Author::Client,
+            files: Vec::new(),
+            verdict: Verdict::Allow,
+            must_exist: false,
+            is_stream: false,
+            push: cell_types::PushChoice::Usual,
+        }
     }
 
     /// The log command for a cell at this level.

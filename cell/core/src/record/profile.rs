@@ -60,8 +60,11 @@ impl Command {
                 let replacement =
                     if let super::Verdict::Replace(body) = &post.verdict { body.as_bytes().len() } else { 0 };
                 let send = &post.message;
-                let bytes =
-                    send.sender.as_str().len() + send.body.as_bytes().len() + replacement + 16 * post.files.len();
+                let bytes = send.sender.as_str().len()
+                    + send.body.as_bytes().len()
+                    + replacement
+                    + 16 * post.files.len()
+                    + if post.push == cell_types::PushChoice::Usual { 0 } else { 2_048 };
                 let profile = match send.to {
                     Recipient::Conversation(id) => in_conversation(id, bytes),
                     Recipient::User(_) => sized(SMALL.bytes + bytes),

@@ -12,6 +12,9 @@ use crate::stored::Lineage;
 /// A mailbox that knows only an older lineage receives the conversation again from its start.
 const FORKS_MAX: usize = 8;
 
+/// Beyond this size of its participants, a group takes no new user. That leaves room for 10,000 members who have yet to read.
+const PARTICIPANTS_LEN_MAX: usize = 6 << 20;
+
 /// One row per conversation. The first message, the backend or the first block creates it, and it is never deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Conversation {
@@ -66,11 +69,26 @@ pub(crate) struct Conversation {
     /// The messages from the floor up to this one are in [`super::Extent`]s.
     #[serde(skip)]
     pub(crate) sealed: Cseq,
+    #[serde(skip)]
+    pub(crate) uses: Uses,
 }
 postcard_row!(Conversation, "conversation", items: participants, added: [
     pins in 2, forks in 3, imported in 4, is_opened in 4, is_restricted in 4, is_deleted in 4, data_changed in 4,
-    mids_removed in 5, indexed in 6, has_replies in 6, publication in 6, timed in 6, sealed in 6
+    mids_removed in 5, indexed in 6, has_replies in 6, publication in 6, timed in 6, sealed in 6, uses in 7
 ]);
+
+/// The rows that a conversation may have. Most have none of them, and need no lookup.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Uses {
+    /// [`super::GroupDetails::rules`].
+    pub(crate) rules: bool,
+    /// A [`super::Conduct`] with a silence.
+    pub(crate) silences: bool,
+    /// [`super::Unlisted`].
+    pub(crate) unlisted: bool,
+    /// [`super::StoredReport`].
+    pub(crate) reports: bool,
+}
 
 /// The part of the deduplication table that is ordered by the time in message IDs, in seconds since 2020.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -160,6 +178,7 @@ impl Conversation {
             publication: Publication::default(),
             timed: Timed::default(),
             sealed: Cseq::ZERO,
+            uses: Uses::default(),
         }
     }
 
@@ -206,6 +225,12 @@ impl Conversation {
     /// A member's participant index.
     pub(crate) fn index_of(&self, user: &UserId) -> Option<usize> {
         self.participants.iter().position(|participant| participant.user == *user)
+    }
+
+    /// Whether another participant could make the row too long for the one log entry in which it moves.
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.participants.iter().map(|participant| participant.user.as_str().len() + 12).sum::<usize>()
+            > PARTICIPANTS_LEN_MAX
     }
 
     /// Whether the other member has blocked this one.

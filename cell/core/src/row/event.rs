@@ -49,6 +49,10 @@ pub(crate) enum Event {
     },
     /// The conversation's details were published, and no other event was there to carry them.
     Refreshed,
+    /// The backend changed the conversation's data, tags or rules.
+    Relabelled,
+    /// A message was annotated at this time. The result is in the message's row.
+    Annotated(Cseq, Timestamp),
 }
 
 /// Consecutive events, starting with the block's first number.

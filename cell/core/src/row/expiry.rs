@@ -1,6 +1,7 @@
 //! Locates expiring bodies: one row for each block that has any, keyed by the block's earliest expiry.
 
 use cell_types::Timestamp;
+use cell_types::{ConversationId, Eseq, PlacementKey};
 use serde::{Deserialize, Serialize};
 
 use crate::store::codec::postcard_row;
@@ -53,5 +54,33 @@ impl RowKey for ExpiryKey {
 
     fn bounds(entity: Entity) -> Option<(Self, Self)> {
         (!entity.is_cluster()).then(|| Self::between(entity, Timestamp::default(), Timestamp::MAX))
+    }
+}
+
+/// Something other than a body that ends at a time. It takes the place of a block's number, whose two highest bits are free.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Deadline {
+    /// The silences of the users with this placement key, apart from its two lowest bits.
+    Silence(PlacementKey),
+    Report(Eseq),
+}
+
+impl Deadline {
+    const SHIFT: u32 = 62;
+
+    pub(crate) fn key(self, conversation: ConversationId, at: Timestamp) -> ExpiryKey {
+        let block = match self {
+            Self::Silence(user) => 1 << Self::SHIFT | user.get() >> 2,
+            Self::Report(eseq) => 2 << Self::SHIFT | eseq.get(),
+        };
+        ExpiryKey { entity: Entity::conversation(conversation), at, block }
+    }
+
+    pub(crate) fn of(key: ExpiryKey) -> Option<Self> {
+        match key.block >> Self::SHIFT {
+            1 => Some(Self::Silence(PlacementKey::new(key.block << 2))),
+            2 => Some(Self::Report(Eseq::new(key.block << 2 >> 2))),
+            _ => None,
+        }
     }
 }

@@ -7,15 +7,26 @@ use super::MessageBlockKey;
 use crate::store::codec::postcard_row;
 use crate::store::{Entity, IndexKey, IndexedRow, KeyBytes, RowKey};
 
-/// A file from its reservation until it is discarded. Exactly one [`Held`] row lists it.
+/// A file from its reservation until it is discarded. Exactly one [`Held`] row lists it, unless it is only evidence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct File {
     pub(crate) uploader: UserId,
     pub(crate) info: FileInfo,
     /// `None` until it is attached.
     pub(crate) message: Option<Cseq>,
+    #[serde(skip)]
+    pub(crate) evidence: Evidence,
 }
-postcard_row!(File, "file");
+
+postcard_row!(File, "file", added: [evidence in 2]);
+
+/// How reports keep a file's bytes beyond the end of its message.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Evidence {
+    pub(crate) reports: u32,
+    /// The file no longer exists for anything else, and has no holder.
+    pub(crate) is_only_use: bool,
+}
 
 /// The files of one holder, oldest first. A holder without files has no row.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! A group at its home, with its past and present members, and the view of it that each member's home stores.
 
+use crate::store::key::per_member_key;
 use cell_types::{
     Body, ConversationId, Cseq, Eseq, GroupHistory, MemberChange, MemberRole, MessageId, Timestamp, Useq, UserId,
     UserKey,
@@ -24,15 +25,29 @@ pub(crate) struct Group {
     pub(crate) creation_hash: u64,
     /// Set permanently once the group exceeds the inline limit. Its members then receive heads instead of events.
     pub(crate) is_large: bool,
-    /// All past and present members, sorted by key.
+    /// The present members, and the past ones who have no [`FormerKey`], sorted by key.
     pub(crate) members: Vec<GroupMember>,
     /// The recent requests by `mid`, oldest first.
     changes: Vec<(MessageId, RequestRecord)>,
     /// Derived from `members` when it is first needed, and then kept up to date.
     #[serde(skip)]
     present_count: Derived<usize>,
+    /// The first event that members got as a head. Zero until `members` ceases to show it.
+    #[serde(skip)]
+    pub(crate) large_since: Eseq,
 }
-postcard_row!(Group, "group", items: members);
+
+postcard_row!(Group, "group", items: members, added: [large_since in 2]);
+
+/// A former member for whom the group's row has no more room.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct FormerKey {
+    pub(crate) conversation: ConversationId,
+    pub(crate) member: UserKey,
+}
+
+per_member_key!(FormerKey, kind: 52, is_due: false);
+postcard_row!(GroupMember, "former member");
 
 /// A group's record of a request. It is stored as one number, whose highest bit selects the variant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,6 +105,7 @@ impl Group {
             members: Vec::new(),
             changes: Vec::new(),
             present_count: Derived::default(),
+            large_since: Eseq::ZERO,
         }
     }
 

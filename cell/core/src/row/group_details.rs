@@ -27,8 +27,14 @@ pub(crate) struct GroupDetails {
     /// The newest messages of a large group that are deleted or expire.
     #[serde(skip)]
     pub(crate) uncounted: Uncounted,
+    /// Except for `history`, which is in the group's row.
+    #[serde(skip)]
+    pub(crate) rules: cell_types::Rules,
+    /// A large group's last stream that has ended, and the event that ended it.
+    #[serde(skip)]
+    pub(crate) streamed: Option<(Cseq, Eseq)>,
 }
-postcard_row!(GroupDetails, "group details", added: [tags in 2, large_after in 2, uncounted in 2]);
+postcard_row!(GroupDetails, "group details", added: [tags in 2, large_after in 2, uncounted in 2, rules in 3, streamed in 3]);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Deletion {

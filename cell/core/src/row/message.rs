@@ -70,11 +70,11 @@ impl MessageBlock {
         self.messages.last()
     }
 
-    /// Whether the user's erasure would change it.
+    /// Whether the user's erasure may change it.
     pub(crate) fn has_data_of(&self, user: &cell_types::UserId) -> bool {
         self.entries().any(|(message, hash)| {
             let is_own = message.sender == *user && (message.body.is_some() || *hash != ERASED);
-            is_own || message.reactions.iter().any(|(by, _)| by == user)
+            is_own || message.reactions.iter().any(|(by, _)| by == user) || !message.flags.extras().unlisted.is_empty()
         })
     }
 

@@ -15,7 +15,7 @@ pub(crate) struct MessageRef<'a> {
     #[serde(borrow)]
     pub(crate) sender: &'a str,
     pub(crate) mid: Option<MessageId>,
-    pub(crate) flags: MessageFlags,
+    pub(crate) is_system: bool,
     pub(crate) body: Option<&'a [u8]>,
     pub(crate) re: Option<Cseq>,
 }
@@ -50,15 +50,15 @@ impl<'a> MessageRef<'a> {
 
 impl<'a> From<Stored<'a>> for MessageRef<'a> {
     fn from(Stored { cseq, sender, mid, flags, body, re, .. }: Stored<'a>) -> Self {
-        Self { cseq, sender, mid, flags, body, re }
+        Self { cseq, sender, mid, is_system: flags.system, body, re }
     }
 }
 
 impl<'a> From<&'a Message> for MessageRef<'a> {
     fn from(message: &'a Message) -> Self {
         let body = message.body.as_ref().map(Body::as_bytes);
-        let Message { cseq, mid, flags, re, .. } = *message;
-        Self { cseq, sender: message.sender.as_str(), mid, flags, body, re }
+        let Message { cseq, mid, re, .. } = *message;
+        Self { cseq, sender: message.sender.as_str(), mid, is_system: message.flags.system, body, re }
     }
 }
 
@@ -80,7 +80,7 @@ mod tests {
             mid: Some(MessageId::from_u128(u128::MAX)),
             ts: START,
             body: Some(body(r#""hi""#)),
-            flags: MessageFlags { hidden: false, system: true },
+            flags: MessageFlags { hidden: false, system: true, extras: None },
             revision: 200,
             re: Some(Cseq::new(999)),
             reactions: vec![(user("bob"), "👍".parse().unwrap())],

@@ -17,8 +17,11 @@ pub(crate) struct Pushes {
     /// The devices whose address is known to have no other owner.
     #[serde(skip)]
     pub(crate) confirmed: Vec<cell_types::DeviceId>,
+    /// The last streams that have ended, oldest first, each with the mailbox entry that reported it.
+    #[serde(skip)]
+    pub(crate) streamed: Vec<(cell_types::ConversationId, cell_types::Cseq, cell_types::Useq)>,
 }
-postcard_row!(Pushes, "push", added: [confirmed in 2]);
+postcard_row!(Pushes, "push", added: [confirmed in 2, streamed in 3]);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct PushKey(pub(crate) UserKey);

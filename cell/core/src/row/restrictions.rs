@@ -1,6 +1,8 @@
 //! Which clients the backend has forbidden to write in a conversation.
 
+use crate::store::key::per_member_key;
 use cell_types::{ConversationId, UserId};
+use cell_types::{Timestamp, UserKey};
 use serde::{Deserialize, Serialize};
 
 use crate::store::codec::postcard_row;
@@ -17,3 +19,21 @@ postcard_row!(Restrictions, "restrictions", items: silenced);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct RestrictionsKey(pub(crate) ConversationId);
 conversation_key!(RestrictionsKey, kind: 31, is_due: false);
+
+/// What holds back one user's clients in a conversation.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Conduct {
+    pub(crate) silenced_until: Timestamp,
+    /// The user's last message in slow mode.
+    pub(crate) sent_at: Timestamp,
+}
+
+postcard_row!(Conduct, "conduct");
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct ConductKey {
+    pub(crate) conversation: ConversationId,
+    pub(crate) member: UserKey,
+}
+
+per_member_key!(ConductKey, kind: 51, is_due: false);

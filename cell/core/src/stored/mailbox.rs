@@ -1,5 +1,6 @@
 //! Messages and mailbox entries, as they are stored and sent between cells.
 
+use super::MessageFlags;
 use cell_types::{
     Audience, Body, ConversationId, Cseq, Eseq, Level, MemberChange, MemberRole, MessageId, Notice, Reaction,
     Timestamp, Ttl, UserId,
@@ -31,30 +32,6 @@ pub struct Message {
     pub exp: Option<Timestamp>,
 }
 
-/// Stored as one byte. Before feature level 5 that was the boolean `hidden`, which is its lowest bit.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "u8", into = "u8")]
-pub struct MessageFlags {
-    /// The reader has hidden the message.
-    pub hidden: bool,
-    /// The backend sent it as a system message. Its sender need not be a member.
-    pub system: bool,
-}
-
-impl From<MessageFlags> for u8 {
-    fn from(flags: MessageFlags) -> Self {
-        Self::from(flags.hidden) | Self::from(flags.system) << 1
-    }
-}
-
-impl TryFrom<u8> for MessageFlags {
-    type Error = &'static str;
-
-    fn try_from(bits: u8) -> Result<Self, Self::Error> {
-        (bits < 4).then_some(Self { hidden: bits & 1 != 0, system: bits & 2 != 0 }).ok_or("unknown message flag")
-    }
-}
-
 /// A change to a message after it was sent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Amendment {
@@ -64,12 +41,23 @@ pub enum Amendment {
     Deleted,
     /// A user added or removed a reaction.
     Reacted { user: UserId, reaction: Reaction, on: bool },
+    /// The backend set or removed the message's annotation.
+    Annotated(Option<Body>),
+    /// [`Self::Reacted`] on a message that has had too many reactions to list. `unlisted` is the new count of this reaction.
+    Counted { user: UserId, reaction: Reaction, on: bool, is_listed: bool, unlisted: u32 },
+}
+
+impl Amendment {
+    /// Whether it raises the message's revision.
+    pub(crate) const fn is_revision(&self) -> bool {
+        matches!(self, Self::Edited(_) | Self::Deleted)
+    }
 }
 
 impl Message {
     /// Removes the content for a reader who has hidden the message.
     pub(crate) fn hide(&mut self) {
-        (self.flags.hidden, self.body) = (true, None);
+        (self.flags.hidden, self.flags.extras, self.body) = (true, None, None);
         self.reactions.clear();
     }
 
@@ -100,14 +88,23 @@ impl Message {
     pub(crate) fn amend(&mut self, revision: u32, amendment: &Amendment) {
         match amendment {
             Amendment::Deleted => {
-                (self.revision, self.body) = (self.revision.max(revision), None);
+                (self.revision, self.body, self.flags.extras) = (self.revision.max(revision), None, None);
                 self.reactions.clear();
             }
             _ if self.body.is_none() => {}
             Amendment::Edited(body) if revision > self.revision => {
                 (self.revision, self.body) = (revision, Some(body.clone()));
+                self.flags.change_extras(|extras| {
+                    (extras.is_streamed, extras.meta) = (std::mem::take(&mut extras.is_streaming), None);
+                });
             }
             Amendment::Edited(_) => {}
+            Amendment::Annotated(meta) => self.flags.change_extras(|extras| extras.meta.clone_from(meta)),
+            Amendment::Counted { user, reaction, on, is_listed, unlisted } => {
+                let (user, on) = (user.clone(), *on && *is_listed);
+                self.amend(revision, &Amendment::Reacted { user, reaction: reaction.clone(), on });
+                self.flags.change_extras(|extras| extras.set_unlisted(reaction, *unlisted));
+            }
             Amendment::Reacted { user, reaction, on } => {
                 self.reactions.retain(|(by, known)| (by, known) != (user, reaction));
                 if *on {
@@ -312,6 +309,8 @@ impl MailboxKind {
     /// The feature level that a cell needs to accept it.
     pub(crate) fn level(&self) -> Level {
         match self {
+            Self::Message { message, .. } if message.flags.extras.is_some() => Level::APPS,
+            Self::Amended { amendment: Amendment::Annotated(_) | Amendment::Counted { .. }, .. } => Level::APPS,
             Self::Message { message, .. } if message.flags.system => Level::SERVER_API,
             Self::WithData { .. } | Self::GroupDeleted { .. } => Level::SERVER_API,
             Self::WithDetails { .. } | Self::Summary { .. } | Self::Marked { .. } => Level::VIEWS,
@@ -319,11 +318,15 @@ impl MailboxKind {
         }
     }
 
-    /// Bytes of a group's data or details in it.
-    pub(crate) fn data_len(&self) -> usize {
-        match self.details() {
-            Some(details) => postcard::serialized_size(details).expect("counting bytes cannot fail"),
-            None => self.data().map_or(0, |data| data.as_bytes().len()),
+    /// Bytes of a group's data or details in it, of an annotation, or of a message's extras.
+    pub fn data_len(&self) -> usize {
+        match self {
+            Self::WithDetails { details, .. } => {
+                postcard::serialized_size(details).expect("counting bytes cannot fail")
+            }
+            Self::Message { message, .. } => message.flags.extras_len(),
+            Self::Amended { amendment: Amendment::Annotated(Some(meta)), .. } => meta.as_bytes().len(),
+            _ => self.data().map_or(0, |data| data.as_bytes().len()),
         }
     }
 
@@ -374,7 +377,7 @@ impl MailboxKind {
     pub(crate) fn expiry(&self) -> Option<Timestamp> {
         match self {
             Self::Message { message, .. } => message.expiry(),
-            Self::Amended { amendment: Amendment::Edited(_), exp, .. } => *exp,
+            Self::Amended { amendment: Amendment::Edited(_) | Amendment::Annotated(Some(_)), exp, .. } => *exp,
             _ => None,
         }
     }

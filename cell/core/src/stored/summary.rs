@@ -63,6 +63,8 @@ pub struct Standing {
     pub frozen: bool,
     pub silenced: bool,
     pub is_large: bool,
+    /// Some members do not learn who joins and leaves, so the number of members is one of the details.
+    pub hides_members: bool,
 }
 
 /// What the backend has attached to a conversation.
@@ -71,13 +73,16 @@ pub struct Labels {
     pub key: Option<String>,
     pub data: Option<Body>,
     pub tags: Vec<Tag>,
+    pub rules: cell_types::Rules,
 }
 
 impl Labels {
     /// An upper bound for their bytes in a frame, where a control character takes six.
     pub fn frame_len(&self) -> usize {
         let texts = self.key.iter().map(String::as_str).chain(self.tags.iter().map(Tag::as_str));
-        texts.map(|text| 6 * text.len() + 3).sum::<usize>() + self.data.as_ref().map_or(0, |data| data.as_bytes().len())
+        texts.map(|text| 6 * text.len() + 3).sum::<usize>()
+            + self.rules.shown().map_or(0, |_| 128)
+            + self.data.as_ref().map_or(0, |data| data.as_bytes().len())
     }
 }
 
@@ -90,6 +95,8 @@ pub struct Details {
     /// `None` if the member's home has them.
     pub(crate) labels: Option<Labels>,
     pub(crate) counts: Option<GroupCounts>,
+    /// See [`Standing::hides_members`].
+    pub(crate) members: Option<u32>,
 }
 
 /// What the member of a large group needs to count its messages, which the mailbox does not receive.
@@ -100,4 +107,6 @@ pub(crate) struct GroupCounts {
     pub(crate) uncounted: Uncounted,
     /// As in [`crate::row::Mentioned`].
     pub(crate) mentions: Vec<(Cseq, bool)>,
+    /// The last stream that has ended, and the event that ended it.
+    pub(crate) streamed: Option<(Cseq, Eseq)>,
 }

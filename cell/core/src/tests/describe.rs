@@ -16,6 +16,8 @@ pub(super) fn describe(entry: &MailboxEntry) -> String {
         MailboxKind::Head { cseq, .. } => format!("head {cseq}"),
         MailboxKind::Amended { cseq, amendment, .. } => match amendment {
             Amendment::Edited(body) => format!("{cseq} is {body:?} now"),
+            Amendment::Annotated(meta) => format!("{cseq} has {meta:?}"),
+            Amendment::Counted { reaction, unlisted, .. } => format!("{cseq} has {unlisted} more {reaction}"),
             Amendment::Deleted => format!("{cseq} is gone"),
             Amendment::Reacted { user, reaction, on: true } => format!("{user} put {reaction} on {cseq}"),
             Amendment::Reacted { user, reaction, on: false } => format!("{user} took {reaction} from {cseq}"),

@@ -128,7 +128,14 @@ fn an_import_stores_erased_messages_as_deleted() {
 #[test]
 fn an_address_changes_its_owner_only_from_the_expected_one_and_a_release_or_a_ban_removes_the_registration() {
     let mut cell = TestCell::at_newest_level();
-    let registration = PushRegistration { provider: "fcm".into(), token: "t".into(), shows_text: true, quiet: None };
+    let registration = PushRegistration {
+        provider: "fcm".into(),
+        token: "t".into(),
+        shows_text: true,
+        quiet: None,
+        app: None,
+        zone: None,
+    };
     let (address, device) = (registration.account(), "phone".parse::<cell_types::DeviceId>().unwrap());
     for (expected, owner, after) in [(None, "alice", "alice"), (None, "bob", "alice"), (Some("alice"), "bob", "bob")] {
         let change = AccountChange::OwnPush { expected: expected.map(user), owner: user(owner) };

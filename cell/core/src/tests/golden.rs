@@ -289,7 +289,10 @@ fn rows_of_many_cells(lines: &mut Lines) {
     lines.value(Transfers::KEY, transfers);
     let device =
         PushDevice { device: "phone".parse().unwrap(), registration: registration(), notified: Useq::new(300) };
-    lines.row(PushKey(alice.key()), Pushes { devices: vec![device], dead: vec![dead_push()], confirmed: Vec::new() });
+    lines.row(
+        PushKey(alice.key()),
+        Pushes { devices: vec![device], dead: vec![dead_push()], confirmed: Vec::new(), streamed: Default::default() },
+    );
     lines.row(HeadBroadcastKey(conversation), HeadBroadcast { notified: Eseq::new(300), next: alice.key() });
     settings_rows(lines);
 }
@@ -446,7 +449,7 @@ fn commands() -> Vec<Command> {
 
 fn registration() -> PushRegistration {
     let quiet = Some(QuietHours { from_min: 1_320, to_min: 420 });
-    PushRegistration { provider: "fcm".into(), token: "token".into(), shows_text: true, quiet }
+    PushRegistration { provider: "fcm".into(), token: "token".into(), shows_text: true, quiet, app: None, zone: None }
 }
 
 fn dead_push() -> DeadPush {

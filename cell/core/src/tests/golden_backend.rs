@@ -69,7 +69,7 @@ fn deliveries(conversation: ConversationId) -> [Command; 3] {
         mid: Some(MID),
         ts: START,
         body: Some(body("1")),
-        flags: MessageFlags { hidden: false, system: true },
+        flags: MessageFlags { hidden: false, system: true, extras: None },
         revision: 0,
         re: None,
         reactions: Vec::new(),
@@ -103,6 +103,8 @@ fn rows(lines: &mut Lines, id: ConversationId) {
         large_after: Cseq::ZERO,
         tags: Vec::new(),
         uncounted: Default::default(),
+        rules: Default::default(),
+        streamed: Default::default(),
     };
     lines.row(GroupDetailsKey(id), details);
     lines.row(GroupUpdateKey { conversation: id, eseq: ESEQ }, GroupUpdate { name: "trip".into(), data: data.clone() });

@@ -61,7 +61,10 @@ fn stored_formats_of_attachments_match_their_golden_vectors() {
         record(Moderated { command: moderated, verdict: Verdict::Allow, may_start_direct: true }),
         record(BackendCommand::SendFiles(send.clone(), vec![file])),
         record(BackendCommand::SendSystemFiles(send, vec![file])),
-        row(FileKey(id, file), &File { uploader: user("alice"), info, message: Some(Cseq::new(2)) }),
+        row(
+            FileKey(id, file),
+            &File { uploader: user("alice"), info, message: Some(Cseq::new(2)), evidence: Default::default() },
+        ),
         row(HolderKey::uploader(id, &user("alice")), &Held { files: vec![file] }),
         row(HolderKey(id, Holder::Block(2)), &Held { files: vec![file] }),
         row(DiscardedKey(id, file), &Discarded),

@@ -34,7 +34,7 @@ fn stored_formats_of_views_match_their_golden_vectors() {
     let identified = |write| Identified { mid: Some(mid), write }.into_command(Level::VIEWS);
     let arrange = Arrange { user: alice.clone(), conversation, mute_until: None, archived: Some(true) };
     let commands: [Command; 8] = [
-        BackendCommand::CreateGroupWith(create, Attributes { tags }).into(),
+        BackendCommand::CreateGroupWith(create, Attributes { tags, rules: Default::default() }).into(),
         Post::new(send(1, None)).into_command(Level::VIEWS),
         identified(Write::ReadAll(ReadAll { user: alice.clone(), tag: None })),
         Post::new(send(u128::from(START.as_millis()) << 80 | 7 << 76, Some(cseq))).into_command(Level::VIEWS),

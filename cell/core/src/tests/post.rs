@@ -28,6 +28,8 @@ fn a_post_is_answered_and_stored_like_the_command_of_level_6() {
                     files,
                     verdict: verdict.clone(),
                     must_exist,
+                    is_stream: false,
+                    push: Default::default(),
                 };
                 let (reply, repeat) =
                     (cell.apply(post.clone().into_command(level)), cell.apply(post.into_command(level)));

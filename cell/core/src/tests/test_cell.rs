@@ -230,6 +230,7 @@ impl TestCell {
                 Effect::DeliveryPending(_) => "something is due".to_owned(),
                 Effect::PushPending { user } => format!("{} is to be pushed to", name(user)),
                 Effect::Revoked { user, .. } => format!("{}'s tokens revoked", name(user)),
+                Effect::RoomChanged(_) => "room changed".to_owned(),
                 Effect::Banned { user } => format!("{} banned", name(user)),
                 Effect::AudienceChanged { user } => format!("others see {} anew", name(user)),
             })

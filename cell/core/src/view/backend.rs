@@ -18,6 +18,7 @@ pub struct Description {
     pub data: Option<Body>,
     pub members: Option<u32>,
     pub tags: Vec<Tag>,
+    pub rules: cell_types::Rules,
     pub frozen: bool,
     pub silenced: Vec<UserId>,
 }
@@ -57,6 +58,8 @@ pub enum LoggedEvent {
         data: Option<Body>,
     },
     GroupDeleted,
+    /// With a group's name, and the labels as they are now.
+    Relabelled(Option<String>, crate::stored::Labels),
     MemberChanged {
         user: UserId,
         change: MemberChange,

@@ -43,13 +43,15 @@ pub struct MutedGroup {
 pub struct PushItem {
     pub conversation: ConversationId,
     pub with: Counterpart,
+    /// The application's own name for the conversation.
+    pub key: Option<String>,
     pub useq: Useq,
     pub cseq: Cseq,
     /// When the mailbox got it.
     pub at: Timestamp,
     /// Since when the conversation has had unread messages that some device does not have.
     pub unread_since: Timestamp,
-    /// `None` for a large group, whose members receive only its head.
+    /// `None` if only the conversation's home has it: in a large group, and after a stream.
     pub message: Option<Message>,
 }
 

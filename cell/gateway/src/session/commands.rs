@@ -42,7 +42,6 @@ impl Session {
             let message = format!("too many commands in flight: the limit is {INFLIGHT_MAX}");
             return self.refuse(turn, id, kind, ErrorCode::SlowDown, Some(INFLIGHT_RETRY_MS), message);
         }
-        let Some(peer) = &self.peer else { return };
         let (needed, level) = (command.level(), &turn.environment.level);
         if needed > Level::OLDEST && needed > level() {
             let message = format!(
@@ -56,8 +55,22 @@ impl Session {
             turn.counters().command(kind, None);
             return self.send_frame(turn, ServerFrame::Answer { id, answer: Answer::Done });
         }
+        match command {
+            Command::View { conversation, on: false } => {
+                conversation.into_iter().for_each(|room| self.end_view(turn, room));
+                turn.counters().command(kind, None);
+                return self.send_frame(turn, ServerFrame::Answer { id, answer: Answer::Done });
+            }
+            Command::View { conversation: Ok(room), .. } => {
+                if let Err(error) = self.begin_view(turn, room) {
+                    return self.refuse(turn, id, kind, error.code, None, error.message);
+                }
+            }
+            _ => {}
+        }
+        let Some(peer) = &self.peer else { return };
         let routed = command.decided_by(peer.user()).map_err(Failure::from);
-        match routed.and_then(|conversation| Ok((conversation, for_home(command, &peer.device)?))) {
+        match routed.and_then(|conversation| Ok((conversation, self.as_viewer(for_home(command, &peer.device)?)))) {
             Err(error) => self.refuse(turn, id, kind, error.code, None, error.message),
             Ok((conversation, command)) => {
                 let pending = self.pending.push(
@@ -137,9 +150,14 @@ impl Session {
         }
         let id = done.id;
         match result {
+            Ok(answer @ Answer::Viewing { .. }) => {
+                self.send_frame(turn, ServerFrame::Answer { id, answer: answer.clone() });
+                self.confirm_view(turn, &answer);
+            }
             Ok(answer) => self.send_frame(turn, ServerFrame::Answer { id, answer: done.for_client(answer) }),
             Err(Failure { code, retry_ms, message, .. }) => {
                 self.send_frame(turn, ServerFrame::Error(ErrorFrame::new(Some(id), code, retry_ms, message)));
+                self.end_refused_views(turn);
             }
         }
         self.dispatch(turn);
@@ -189,6 +207,7 @@ impl Session {
         message: String,
     ) {
         turn.counters().command(kind, Some(code));
+        self.end_refused_views(turn);
         self.send_frame(turn, ServerFrame::Error(ErrorFrame::new(Some(id), code, retry_ms, message)));
     }
 }

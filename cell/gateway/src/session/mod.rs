@@ -14,6 +14,7 @@ mod timers;
 mod transport;
 mod turn;
 mod unroutable;
+mod viewing;
 mod watching;
 
 #[cfg(test)]
@@ -68,6 +69,7 @@ pub struct Session {
     /// When the close that a `goaway` announced is due.
     goaway_at_ms: Option<std::num::NonZeroU64>,
     watching: Option<Box<Watching>>,
+    viewing: Option<Box<viewing::Viewing>>,
     /// When the client last reported that its user is typing.
     typed_ms: Option<u64>,
 }
@@ -123,6 +125,7 @@ impl Session {
             last_sent_ms: now.monotonic_ms,
             goaway_at_ms: None,
             watching: None,
+            viewing: None,
             typed_ms: None,
         }
     }
@@ -225,8 +228,9 @@ impl Session {
             FromHome::AudienceChanged { user, .. } => self.audience_changed(turn, user),
             FromHome::Revoked { .. } => self.revoked(turn),
             FromHome::Banned { .. } => self.banned(turn),
-            // This concerns only the link.
-            FromHome::Working { .. } => {}
+            FromHome::Transient { conversation, frame, .. } => self.transient(turn, conversation, frame),
+            // These concern the link, or the gateway as a whole.
+            FromHome::Working { .. } | FromHome::Room { .. } => {}
         }
         self.reply_if_ready(turn);
     }
@@ -257,6 +261,7 @@ impl Session {
             }
         }
         self.unwatch_all(turn);
+        self.end_views(turn);
         self.phase = Phase::Closed;
         self.pending = PendingCommands::default();
     }
@@ -297,6 +302,7 @@ impl Session {
         match frame.message {
             ClientMessage::KeepAlive | ClientMessage::Ack => {}
             ClientMessage::Typing { conversation } => self.forward_typing(turn, conversation),
+            ClientMessage::Signal { conversation, data } => self.forward_signal(turn, conversation, data),
             ClientMessage::Hello(_) => {
                 self.error(turn, None, ErrorCode::BadRequest, "hello was already sent on this connection")
             }

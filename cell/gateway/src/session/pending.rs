@@ -224,6 +224,13 @@ impl PendingCommands {
         self.commands.back_mut().expect("it was just added")
     }
 
+    /// Whether a `view` of this room is among them.
+    pub(super) fn is_viewing(&self, room: ConversationId) -> bool {
+        self.commands.iter().any(|pending| {
+            pending.conversation == Some(room) && matches!(pending.command.client(), Some(Command::View { .. }))
+        })
+    }
+
     /// Passes each command that is ready to `send`, in order, and marks it as sent.
     pub(super) fn dispatch(&mut self, now_ms: u64, may_page: bool, mut send: impl FnMut(&Pending, HomeCommand)) {
         if self.unsent == 0 {

@@ -285,6 +285,7 @@ impl Session {
             limits: LIMITS,
             now: turn.now.wall,
             vapid: turn.environment.vapid.clone(),
+            vapids: turn.environment.vapids.clone(),
             features: Some(turn.environment.features()),
         })
     }

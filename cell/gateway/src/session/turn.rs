@@ -26,6 +26,9 @@ pub struct Environment {
     pub admitted: AdmittedDevices,
     /// See [`crate::Options::vapid`].
     pub vapid: Option<String>,
+    /// See [`crate::Options::vapids`].
+    pub vapids: std::collections::BTreeMap<String, String>,
+    pub rooms: Arc<crate::rooms::Rooms>,
     /// Whether the cluster has a file store.
     pub has_files: bool,
     /// See [`crate::Options::user_rate`].

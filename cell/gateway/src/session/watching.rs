@@ -260,7 +260,7 @@ impl Session {
         self.send_ephemeral(turn, ServerFrame::Typing { conversation, from });
     }
 
-    fn send_ephemeral(&mut self, turn: &mut Turn<'_>, frame: ServerFrame) {
+    pub(super) fn send_ephemeral(&mut self, turn: &mut Turn<'_>, frame: ServerFrame) {
         if matches!(self.phase, Phase::Open(_)) && self.backlog(turn) <= EPHEMERAL_BACKLOG_MAX {
             self.send_frame(turn, frame);
         }

@@ -125,6 +125,7 @@ impl Driver {
                 Signal::Home(message) => session.from_home(turn, message),
                 Signal::Reset(affected) => session.reset(turn, &*affected),
                 Signal::SubscriptionDropped(is_affected) => session.subscription_dropped(turn, &*is_affected),
+                Signal::Room(conversation, event) => session.room_event(turn, conversation, &event),
                 Signal::RetryMisrouted => session.retry_misrouted(turn),
                 Signal::KeyWithdrawn(within) => session.check_key(turn, within),
                 Signal::Drain { within, why } => session.drain(turn, within, why),

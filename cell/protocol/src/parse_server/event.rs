@@ -63,6 +63,14 @@ struct ReactWire {
 }
 
 #[derive(Deserialize)]
+struct MetaWire<'a> {
+    conv: ConversationId,
+    cseq: Cseq,
+    #[serde(borrow)]
+    meta: Option<&'a RawValue>,
+}
+
+#[derive(Deserialize)]
 struct BlockWire {
     user: UserId,
     on: bool,
@@ -126,6 +134,10 @@ pub(super) fn event_kind(k: &str, line: &str) -> Result<EventKind, serde_json::E
         "react" => {
             let ReactWire { conv, cseq, user, key, on } = serde_json::from_str(line)?;
             EventKind::Reacted { conversation: conv, cseq, user, reaction: key, on }
+        }
+        "meta" => {
+            let MetaWire { conv, cseq, meta } = serde_json::from_str(line)?;
+            EventKind::Annotated { conversation: conv, cseq, meta: meta.map(opaque) }
         }
         "block" => {
             let BlockWire { user, on } = serde_json::from_str(line)?;

@@ -49,10 +49,12 @@ fn notification(notification: &Notification, display: Display, now: u64, envelop
                 "payload": {"aps": {"badge": unread, "sound": "default", "mutable-content": 1}},
             },
         });
-        notification.add_origin(text, &mut message["data"]);
+        notification.add_details(text, &mut message["data"]);
         // FCM accepts only strings there.
-        if let Some(flag) = message["data"].get_mut("system") {
-            *flag = flag.to_string().into();
+        for field in ["system", "data"] {
+            if let Some(value) = message["data"].get_mut(field) {
+                *value = value.to_string().into();
+            }
         }
         match (text, display) {
             (None, _) => message["apns"]["payload"]["aps"]["alert"] = json!({"body": PLACEHOLDER_TEXT}),
@@ -107,6 +109,8 @@ mod tests {
             origin: Some(origin),
             unread: 1,
             ttl: Duration::ZERO,
+            data: None,
+            key: None,
         };
         serde_json::from_slice(&notification(&alert, Display::ByFcm, 0, |message| message)).unwrap()
     }

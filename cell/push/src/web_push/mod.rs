@@ -99,7 +99,7 @@ fn payload(notification: &Notification) -> Vec<u8> {
             "unread": notification.unread,
             "text": text,
         });
-        notification.add_origin(text, &mut payload);
+        notification.add_details(text, &mut payload);
         payload.to_string().into_bytes()
     })
 }

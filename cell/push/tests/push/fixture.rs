@@ -70,6 +70,8 @@ pub(crate) fn hello() -> Notification {
         origin: None,
         unread: 3,
         ttl: Duration::from_secs(3600),
+        data: None,
+        key: None,
     }
 }
 

@@ -74,6 +74,8 @@ async fn a_notification_with_any_content_is_sent() {
             origin: None,
             unread: u32::MAX,
             ttl: Duration::MAX,
+            data: None,
+            key: None,
         };
         for (provider, token) in [(Provider::Apns, "00"), (Provider::WebPush, &browser), (Provider::Webhook, text)] {
             let token = &token[..token.floor_char_boundary(4096)];

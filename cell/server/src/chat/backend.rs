@@ -1,5 +1,12 @@
 //! Connects the server API to the cluster: where each request goes, and which service executes it there.
 
+use crate::chat::overview::Overview;
+use crate::chat::transfer::Transfers;
+use axum::response::Response;
+use cell_api::model::ReportId;
+use cell_api::op::ClusterOp;
+use cell_protocol::ErrorCode;
+use cell_types::FileId;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -20,6 +27,9 @@ pub(crate) struct Services {
     pub(crate) home: Arc<Home>,
     pub(crate) accounts: Arc<Accounts>,
     pub(crate) subscriptions: Arc<Subscriptions>,
+    pub(crate) overview: Overview,
+    /// `None` without a file store.
+    pub(crate) transfers: Option<Arc<Transfers>>,
 }
 
 impl Services {
@@ -40,13 +50,24 @@ impl Backend for Services {
             }
             Request::User(user, op) => Box::pin(self.accounts.call(user, op)),
             Request::Events(op) => Box::pin(self.subscriptions.call(op)),
-            Request::Cold(_) => Box::pin(async { Err(Failure::misrouted("this request is for a leader")) }),
+            Request::Cluster(ClusterOp::List { of, cursor, limit }) => Box::pin(self.overview.list(of, cursor, limit)),
+            Request::Cluster(ClusterOp::Cells) => {
+                Box::pin(async { self.overview.cells(self.subscriptions.cells()?).await })
+            }
+            Request::Cold(_) | Request::Cluster(ClusterOp::Relay { .. }) => {
+                Box::pin(async { Err(Failure::misrouted("this request is for a leader")) })
+            }
             Request::Tail(ref tail) => Box::pin(self.router.call(tail.conversation.home(), request)),
         }
     }
 
     fn export(&self, user: UserId) -> BoxStream<'static, Result<Bytes, Failure>> {
         self.accounts.export(user)
+    }
+
+    fn evidence(&self, report: ReportId, file: FileId) -> BoxFuture<'_, Result<Response, Failure>> {
+        let missing = || Failure::new(ErrorCode::NotFound, "no such file");
+        Box::pin(async move { self.transfers.clone().ok_or_else(missing)?.evidence(report, file).await })
     }
 }
 
@@ -63,6 +84,7 @@ impl Host for Services {
             Request::File(id, op) => Box::pin(self.home.serve_file(id, op)),
             Request::User(user, op) => Box::pin(self.accounts.serve(user, op)),
             Request::Events(op) => Box::pin(self.subscriptions.serve(op)),
+            Request::Cluster(op) => Box::pin(self.overview.serve(op)),
             Request::Cold(request) => Box::pin(self.home.cold.serve(request)),
             Request::Tail(tail) => Box::pin(self.home.serve_tail(tail)),
         }

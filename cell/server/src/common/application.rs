@@ -108,6 +108,8 @@ pub struct Hook {
     pub endpoint: Arc<dyn Endpoint>,
     pub timeout: Duration,
     pub on_failure: OnFailure,
+    /// The commands that it gets.
+    pub types: Vec<cell_types::backend::HookType>,
 }
 
 #[derive(Clone)]

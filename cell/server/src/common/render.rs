@@ -56,12 +56,21 @@ pub(crate) fn message_view(conversation: ConversationId, message: Message) -> ce
     cell_protocol::Message::new(conversation, cseq, sender, ts, body).with(|view| {
         (view.mid, view.rev, view.re, view.reactions, view.exp) = (mid, revision, re, reactions, exp);
         (view.hidden, view.system) = (flags.hidden, flags.system);
+        let Some(extras) = &flags.extras else { return };
+        (view.streaming, view.streamed, view.meta) = (extras.is_streaming, extras.is_streamed, extras.meta.clone());
+        let listed =
+            view.reactions.iter().filter(|_| !extras.unlisted.is_empty()).map(|(_, reaction)| (reaction.clone(), 1));
+        for (reaction, count) in listed.chain(extras.unlisted.iter().cloned()).filter(|(_, count)| *count > 0) {
+            *view.counts.entry(reaction).or_default() += count;
+        }
     })
 }
 
 pub(crate) fn conversation_view(summary: ConversationSummary) -> cell_protocol::Conversation {
     let mut view = cell_protocol::Conversation::new(summary.id);
     match summary.with {
+        // Released clients address a conversation that has `with` by its user.
+        Counterpart::User(user) if summary.id.is_keyed_direct() => view.other = Some(user),
         Counterpart::User(user) => view.with = Some(user),
         Counterpart::Group { name, members } => (view.name, view.members) = (Some(name), Some(members)),
     }
@@ -69,8 +78,8 @@ pub(crate) fn conversation_view(summary: ConversationSummary) -> cell_protocol::
     view.own = OwnView { blocked, mute_until, archived };
     (view.marked, view.notify, view.mentions) = (marked, notify, summary.mentions);
     (view.head, view.read, view.ttl, view.eseq) = (summary.head, summary.read, summary.ttl, summary.eseq);
-    Standing { role: view.role, frozen: view.frozen, silenced: view.silenced, is_large: _ } = summary.standing;
-    Labels { key: view.key, data: view.data, tags: view.tags } = summary.labels;
+    Standing { role: view.role, frozen: view.frozen, silenced: view.silenced, .. } = summary.standing;
+    Labels { key: view.key, data: view.data, tags: view.tags, rules: view.rules } = summary.labels;
     view.peer = summary.peer.map(|(read, delivered)| PeerView { read, delivered });
     view.last = message_views(summary.id, summary.last);
     view.set_unread(summary.unread);

@@ -196,9 +196,15 @@ impl Assembly {
             cluster,
             configured: application.subscriptions,
         });
-        let backend =
-            Services { router: router.clone(), home: home.clone(), accounts, subscriptions: subscriptions.clone() }
-                .start();
+        let backend = Services {
+            router: router.clone(),
+            home: home.clone(),
+            accounts,
+            subscriptions: subscriptions.clone(),
+            overview: crate::chat::overview::Overview { router: router.clone(), home: home.clone() },
+            transfers: transfers.clone(),
+        }
+        .start();
         let sessions =
             SessionServer::new(home.clone(), replica.clone(), cell.clone(), descriptors.clone(), fencing.clone());
         vital::spawn(dispatch_peers(

@@ -49,6 +49,39 @@ pub struct BeforeSend {
     pub endpoint: Endpoint,
     pub timeout_ms: u32,
     pub on_failure: OnFailure,
+    /// `None` means [`HookType::DEFAULT`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub types: Option<Vec<HookType>>,
+}
+
+/// A kind of command that the hook can get, by its name in the client protocol.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum HookType {
+    Send,
+    Edit,
+    Mk,
+    Add,
+    React,
+    Rename,
+    Upload,
+    Signal,
+    Join,
+}
+
+impl HookType {
+    pub const ALL: &[Self] = &[
+        Self::Send,
+        Self::Edit,
+        Self::Mk,
+        Self::Add,
+        Self::React,
+        Self::Rename,
+        Self::Upload,
+        Self::Signal,
+        Self::Join,
+    ];
+    pub const DEFAULT: &[Self] = &[Self::Send, Self::Edit, Self::Mk, Self::Add];
 }
 
 /// What happens to a command when the hook fails.
@@ -137,4 +170,5 @@ event_types! {
     MemberChanged = "member.changed",
     TimerChanged = "timer.changed",
     ConversationTrimmed = "conversation.trimmed",
+    ConversationUpdated = "conversation.updated",
 }

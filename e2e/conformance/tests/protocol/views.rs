@@ -1,5 +1,6 @@
 //! The feature `views`: the server computes each user's view of a conversation, and every write has an identity.
 
+mod apps;
 mod files;
 mod history;
 mod large_groups;

@@ -157,6 +157,7 @@ impl Reader<'_> {
             ServerFrame::Answer { id: PING_ID, .. }
             | ServerFrame::KeepAlive
             | ServerFrame::Typing { .. }
+            | ServerFrame::Transient { .. }
             | ServerFrame::Presence { .. }
             | ServerFrame::Unknown => {}
             ServerFrame::Answer { .. } | ServerFrame::Event(_) => {

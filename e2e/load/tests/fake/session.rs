@@ -111,6 +111,7 @@ impl Session {
             limits,
             now: Timestamp::from_millis(1),
             vapid: None,
+            vapids: Default::default(),
             features: None,
         }));
         if let Some(snapshot) = snapshot {

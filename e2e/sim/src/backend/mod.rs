@@ -82,7 +82,12 @@ impl Backend {
         let (webhook, hook) = (Webhook(Arc::downgrade(&backend)), HookEndpoint(Arc::downgrade(&backend)));
         let application = Application {
             // With `Allow`, a failed call would let a message through that the hook rejects.
-            hook: Some(Hook { endpoint: Arc::new(hook), timeout: HOOK_TIMEOUT, on_failure: OnFailure::Deny }),
+            hook: Some(Hook {
+                endpoint: Arc::new(hook),
+                timeout: HOOK_TIMEOUT,
+                on_failure: OnFailure::Deny,
+                types: Default::default(),
+            }),
             subscriptions: vec![
                 Subscription { name: name(POSTED), endpoint: Some(Arc::new(webhook)), types: None },
                 Subscription { name: name(PULLED), endpoint: None, types: None },

@@ -166,7 +166,7 @@ fn key_of_event(kind: &EventKind) -> EntryKey {
         EventKind::Arranged { conversation, mute_until, archived, .. } => {
             EntryKey::Arranged(*conversation, *mute_until, *archived)
         }
-        EventKind::Unknown => EntryKey::Unknown,
+        EventKind::Annotated { .. } | EventKind::Unknown => EntryKey::Unknown,
         EventKind::State(conversation) => EntryKey::State(conversation.id),
         EventKind::Timer { conversation, ts, .. } => EntryKey::Timer(*conversation, *ts),
         EventKind::Shown { to } => EntryKey::Shown(*to),

@@ -39,6 +39,7 @@ fn connect(check: &mut impl Check, cursor: u64, fresh: Option<WhyFresh>) -> Resu
         now: Timestamp::from_millis(1),
         vapid: None,
         features: None,
+        vapids: Default::default(),
     };
     check.on_client(&client(), Observation::Welcome(&welcome), NOW)
 }

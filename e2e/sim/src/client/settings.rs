@@ -90,8 +90,14 @@ impl Device {
             // Imitates a provider that occasionally issues a new token.
             let token = format!("{}-{}", self.setup.host, self.random.random_range(0..3));
             let shows_text = self.random.random_bool(0.5);
-            let registration =
-                PushRegistration { provider: PUSH_PROVIDER.into(), token: token.into(), shows_text, quiet: None };
+            let registration = PushRegistration {
+                provider: PUSH_PROVIDER.into(),
+                token: token.into(),
+                shows_text,
+                quiet: None,
+                app: None,
+                zone: None,
+            };
             let registers = self.random.random_bool(0.8);
             self.submit(if registers { Command::RegisterPush(registration) } else { Command::UnregisterPush });
         }

@@ -41,7 +41,10 @@ impl Tap {
                     self.checks.on_client(&self.client, Observation::Request { command: &command });
                     self.pending.insert(id, (trace::now(), command));
                 }
-                ClientMessage::KeepAlive | ClientMessage::Ack | ClientMessage::Typing { .. } => {}
+                ClientMessage::KeepAlive
+                | ClientMessage::Ack
+                | ClientMessage::Signal { .. }
+                | ClientMessage::Typing { .. } => {}
             }
         }
     }
@@ -88,7 +91,11 @@ impl Tap {
                 }
                 return;
             }
-            ServerFrame::KeepAlive | ServerFrame::GoAway { .. } | ServerFrame::Typing { .. } | ServerFrame::Unknown => {
+            ServerFrame::KeepAlive
+            | ServerFrame::GoAway { .. }
+            | ServerFrame::Typing { .. }
+            | ServerFrame::Transient { .. }
+            | ServerFrame::Unknown => {
                 return;
             }
         };

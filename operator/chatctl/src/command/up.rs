@@ -215,6 +215,7 @@ fn print_getting_started<W: std::io::Write>(report: &mut Report<W>, executor: &E
     if let Some(url) = executor.cluster.replicas.keys().find_map(|replica| api::url(&executor.cluster, replica)) {
         let key = format!("$({program} keys create curl-example --replace --scopes write{data})");
         let message = r#"{"from":"alice","to":{"user":"bob"},"body":"hello"}"#;
+        report.line(&format!("console: {url}/console (sign in with a key from `{program} keys create NAME{data}`)"));
         report.line(&format!("server API: {url}"));
         report.line(&format!(
             "  curl {url}/v1/messages -H \"Authorization: Bearer {key}\" -H 'Content-Type: application/json' -d '{message}'"

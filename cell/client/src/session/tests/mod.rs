@@ -261,6 +261,7 @@ fn welcome_with(ep: &str, fresh: Option<WhyFresh>, limits: Limits) -> ServerFram
         now: Timestamp::from_millis(1),
         vapid: None,
         features: None,
+        vapids: Default::default(),
     })
 }
 

@@ -1,28 +1,22 @@
 //! Changes an existing message: an edit by its sender, a deletion for all members, or a reaction. Each is an event in
 //! the conversation's log.
 
+use cell_types::Body;
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Cseq, Level, MemberRole, Reaction, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, MemberRole};
 
 use super::announce::full_backlog;
 use super::backend::Actor;
 use super::log::push_event;
-use super::restrict::restriction;
+use super::{react, stream};
 use crate::command::group::recall::recall;
 use crate::command::mailbox::fan_out::{NewEvent, deliver_to_all};
 use crate::record::{Amend, AmendKind};
 use crate::row::{Event, MessageBlock, MessageBlockKey};
-use crate::stored::{Amendment, MailboxEntry, MailboxKind, Message};
+use crate::stored::{Amendment, MailboxEntry, MailboxKind};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
-
-/// The limit of reactions per message. Every page that has the message includes them.
-pub(super) const REACTIONS_MAX: usize = 256;
-
-/// The limit per user. Without it, one user could use up all reactions and make each member's mailbox store 50 KB for
-/// one message.
-pub(super) const OWN_REACTIONS_MAX: usize = 32;
 
 /// A change that has no effect gets the same reply as one that is applied.
 pub(in crate::command) fn amend(tables: &mut Tables, effects: &mut Vec<Effect>, amend: &Amend) -> Result<Reply, Error> {
@@ -55,7 +49,11 @@ pub(super) fn amend_as(
     if let Some(rejection) = full_backlog(tables, id)? {
         return Ok(Reply::Rejected(rejection));
     }
-    let revision = record(tables, effects, amend, amendment)?;
+    let revision = record(tables, effects, (id, amend.cseq), amendment)?;
+    if let AmendKind::Edit { mid, .. } = amend.change {
+        expect_row(tables.messages.get_mut(&MessageBlockKey::of(id, amend.cseq))?, "message")?
+            .remember_edit(amend.cseq, mid, revision);
+    }
     Ok(Reply::Amended { revision })
 }
 
@@ -72,44 +70,31 @@ pub(super) fn decide(tables: &Tables, amend: &Amend, actor: Actor) -> Result<Res
     if amend.cseq <= floor || amend.cseq > conversation.head {
         return refuse(Rejection::NoSuchMessage);
     }
-    let role = role_of(tables, id, &amend.by)?;
+
     let block = expect_row(tables.block(MessageBlockKey::of(id, amend.cseq))?, "message")?;
     let is_system = expect_row(block.get(amend.cseq), "message")?.flags.system;
     if is_system && actor == Actor::Client && matches!(amend.change, AmendKind::Edit { .. }) {
         return refuse(Rejection::Denied("a system message cannot be edited"));
     }
-    let amendment = match check_message(&block, amend, role, tables.position.log_time, tables.level())? {
+    let amendment = match check_message(tables, &block, amend)? {
         // A blocked or restricted user may still delete their own message.
         outcome @ (Ok(Amendment::Deleted) | Err(_)) => return Ok(outcome),
         Ok(amendment) => amendment,
     };
-    if conversation.is_user_blocked(&amend.by) {
+    if tables.is_blocked(id, &conversation, &amend.by)? {
         return refuse(Rejection::Blocked);
     }
     if actor == Actor::Client
-        && let Some(rejection) = restriction(tables, id, &conversation, &amend.by)?
+        && let Some(rejection) = tables.restriction(id, &conversation, &amend.by)?
     {
         return refuse(rejection);
     }
     Ok(Ok(amendment))
 }
 
-/// The user's role in a group. In a direct conversation both users are ordinary members, with no rights over each
-/// other's messages.
-fn role_of(tables: &Tables, id: ConversationId, user: &UserId) -> Result<MemberRole, Error> {
-    let group = tables.group(id)?;
-    let member = group.as_ref().and_then(|group| group.member(user.key()));
-    Ok(member.map_or(MemberRole::Member, |member| member.role))
-}
-
 /// The part of [`decide`] that depends only on the message.
-fn check_message(
-    block: &MessageBlock,
-    amend: &Amend,
-    role: MemberRole,
-    now: Timestamp,
-    level: Level,
-) -> Result<Result<Amendment, Reply>, Error> {
+fn check_message(tables: &Tables, block: &MessageBlock, amend: &Amend) -> Result<Result<Amendment, Reply>, Error> {
+    let (role, now) = (tables.role_of(amend.conversation, &amend.by)?, tables.position.log_time);
     let message = expect_row(block.get(amend.cseq), "message")?;
     let (is_own, is_deleted) = (message.sender == amend.by, message.body.is_none() || message.has_expired(now));
     let unchanged = Reply::Amended { revision: message.revision };
@@ -118,7 +103,7 @@ fn check_message(
         AmendKind::Edit { mid, body } => match block.edit(amend.cseq, *mid) {
             Some(revision) => Err(Reply::Amended { revision }),
             None if is_deleted => Err(Reply::Rejected(Rejection::NoSuchMessage)),
-            None if message.body.as_ref() == Some(body) => Err(unchanged),
+            None if message.body.as_ref() == Some(body) && !message.flags.extras().is_streaming => Err(unchanged),
             None => Ok(Amendment::Edited(body.clone())),
         },
         AmendKind::Delete if !is_own && role < MemberRole::Admin => Err(Reply::Rejected(Rejection::NotTheSender)),
@@ -126,40 +111,43 @@ fn check_message(
         AmendKind::Delete => Ok(Amendment::Deleted),
         AmendKind::React { .. } if is_deleted => Err(Reply::Rejected(Rejection::NoSuchMessage)),
         AmendKind::React { reaction, on } => {
-            let reaction =
-                if level >= Level::EXACT_COUNTS { spelling_in(message, &amend.by, reaction) } else { reaction };
-            let (user, reaction, on) = (amend.by.clone(), reaction.clone(), *on);
-            let is_present = message.reactions.iter().any(|(by, known)| (by, known) == (&user, &reaction));
-            let own = message.reactions.iter().filter(|(by, _)| *by == user).count();
-            if is_present == on {
-                Err(unchanged)
-            } else if on && message.reactions.len() == REACTIONS_MAX {
-                Err(Reply::Rejected(Rejection::LimitReached("reactions per message")))
-            } else if on && own >= OWN_REACTIONS_MAX {
-                Err(Reply::Rejected(Rejection::LimitReached("reactions per user on one message")))
-            } else {
-                Ok(Amendment::Reacted { user, reaction, on })
-            }
+            react::decide(tables, (amend.conversation, message), &amend.by, reaction, *on)?
+                .and_then(|change| change.ok_or(unchanged))
         }
     })
 }
 
-/// The spelling that the message already has for this reaction, preferably the user's own. Keyboards differ in whether they append
-/// the variation selector U+FE0F to an emoji.
-fn spelling_in<'a>(message: &'a Message, user: &UserId, reaction: &'a Reaction) -> &'a Reaction {
-    let bare = |reaction: &'a Reaction| reaction.as_str().chars().filter(|c| *c != '\u{fe0f}');
-    let same = message.reactions.iter().filter(|(_, known)| bare(known).eq(bare(reaction)));
-    same.min_by_key(|(by, _)| by != user).map_or(reaction, |(_, known)| known)
+/// Sets or removes a message's annotation, which is no revision.
+pub(super) fn annotate(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    (id, cseq): (ConversationId, Cseq),
+    meta: Option<&Body>,
+    revision: Option<u32>,
+) -> Result<Reply, Error> {
+    let Some(message) = tables.message_with_body(id, cseq)? else {
+        return Ok(Reply::Rejected(Rejection::NoSuchMessage));
+    };
+    if revision.is_some_and(|revision| revision != message.revision) {
+        return Ok(Reply::Rejected(Rejection::Conflict("the message has another revision")));
+    }
+    if message.flags.extras().meta.as_ref() != meta {
+        if let Some(rejection) = full_backlog(tables, id)? {
+            return Ok(Reply::Rejected(rejection));
+        }
+        record(tables, effects, (id, cseq), Amendment::Annotated(meta.cloned()))?;
+    }
+    Ok(Reply::Amended { revision: message.revision })
 }
 
 /// Changes the message and delivers the event to all members. Returns the message's revision.
 pub(in crate::command) fn record(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
-    amend: &Amend,
+    (id, cseq): (ConversationId, Cseq),
     amendment: Amendment,
 ) -> Result<u32, Error> {
-    let (id, cseq, ts) = (amend.conversation, amend.cseq, tables.position.log_time);
+    let ts = tables.position.log_time;
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let (prev, eseq) = (conversation.eseq, conversation.eseq.next());
     conversation.eseq = eseq;
@@ -168,47 +156,40 @@ pub(in crate::command) fn record(
     if is_deleted {
         conversation.pins.retain(|pinned| pinned.cseq != cseq);
     }
-    let event = if let Amendment::Reacted { reaction, on, .. } = &amendment {
-        let by = u32::try_from(conversation.index_or_insert(&amend.by)).expect("a conversation has fewer members");
-        Event::Reacted { cseq, by, reaction: reaction.clone(), on: *on }
-    } else {
-        Event::Revised(cseq, ts)
+    let event = match &amendment {
+        Amendment::Reacted { user, reaction, on } | Amendment::Counted { user, reaction, on, .. } => {
+            let by = u32::try_from(conversation.index_or_insert(user)).expect("a conversation has fewer members");
+            Event::Reacted { cseq, by, reaction: reaction.clone(), on: *on }
+        }
+        Amendment::Annotated(_) => Event::Annotated(cseq, ts),
+        Amendment::Edited(_) | Amendment::Deleted => Event::Revised(cseq, ts),
     };
-    if is_indexed && !matches!(amendment, Amendment::Reacted { .. }) {
-        let block = expect_row(tables.messages.get_mut(&MessageBlockKey::of(id, cseq))?, "message")?;
-        let before = Message::clone(expect_row(block.get(cseq), "message")?);
-        super::index::amend(tables, id, &before, &amendment)?;
+    let block = expect_row(tables.messages.get_mut(&MessageBlockKey::of(id, cseq))?, "message")?;
+    let message = expect_row(block.get_mut(cseq), "message")?;
+    let was_annotated = message.flags.extras().meta.is_some();
+    let before = amendment.is_revision().then(|| message.clone());
+    let (revision, exp) = (message.revision.saturating_add(amendment.is_revision().into()), message.exp);
+    message.amend(revision, &amendment);
+    match before {
+        None => react::store_unlisted(tables, (id, cseq), &amendment)?,
+        Some(before) => {
+            if is_indexed {
+                super::index::amend(tables, id, &before, &amendment)?;
+            }
+            if before.flags.extras().is_streaming {
+                stream::close(tables, (id, cseq), (!is_deleted).then_some(eseq))?;
+            }
+        }
     }
-    let (revision, exp) = change(tables, id, cseq, amend, &amendment)?;
     push_event(tables, id, eseq, event)?;
     let kind = MailboxKind::Amended { conversation: id, cseq, revision, ts, amendment, exp };
     let entry = &Arc::new(MailboxEntry { at: ts, kind });
     deliver_to_all(tables, effects, &NewEvent { conversation: id, lineage, eseq, entry }, prev)?;
     if is_deleted {
-        recall(tables, (id, lineage), cseq, eseq)?;
+        recall(tables, (id, lineage), cseq, eseq, was_annotated)?;
         tables.review_files(MessageBlockKey::of(id, cseq))?;
     }
     Ok(revision)
-}
-
-/// Returns the message's revision and its expiry time.
-fn change(
-    tables: &mut Tables,
-    id: ConversationId,
-    cseq: Cseq,
-    amend: &Amend,
-    amendment: &Amendment,
-) -> Result<(u32, Option<Timestamp>), Error> {
-    let block = expect_row(tables.messages.get_mut(&MessageBlockKey::of(id, cseq))?, "message")?;
-    let message = expect_row(block.get_mut(cseq), "message")?;
-    let is_revised = !matches!(amendment, Amendment::Reacted { .. });
-    let revision = message.revision.saturating_add(is_revised.into());
-    message.amend(revision, amendment);
-    let exp = message.exp;
-    if let AmendKind::Edit { mid, .. } = amend.change {
-        block.remember_edit(cseq, mid, revision);
-    }
-    Ok((revision, exp))
 }
 
 #[cfg(test)]

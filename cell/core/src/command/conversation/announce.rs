@@ -33,7 +33,7 @@ pub(in crate::command) fn write_rejection(
     user: &UserId,
     id: ConversationId,
 ) -> Result<Option<Rejection>, Error> {
-    if expect_row(tables.conversations.get(&id)?, "conversation")?.is_user_blocked(user) {
+    if tables.is_blocked(id, &*expect_row(tables.conversations.get(&id)?, "conversation")?, user)? {
         return Ok(Some(Rejection::Blocked));
     }
     full_backlog(tables, id)

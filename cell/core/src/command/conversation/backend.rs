@@ -1,19 +1,25 @@
 //! Dispatches the commands of the application's backend, which is no member of any conversation.
 
+use super::amend::annotate;
+use super::labels::{open_direct, update_direct};
 use super::post::{of_old_entry, post};
-use cell_types::{Attributes, ConversationId, ConversationKind, UserId};
+use super::report::resolve;
+use super::restrict::silence;
+use super::stream::end_stream;
+use crate::command::group::change_members::change_members;
+use crate::record::OpenDirect;
+use crate::row::ReportKey;
+use cell_types::{Attributes, ConversationKind};
 
 use super::amend::amend_as;
 use super::pin::set_pin;
 use super::restrict::restrict;
 use super::send::Author;
-use super::tags::tag_direct;
 use crate::command::group::change_members::change_members_as;
 use crate::command::group::delete::{delete_group, was_deleted_by};
 use crate::command::group::make_group::create_group;
 use crate::command::group::update::update_group;
-use crate::record::{Amend, BackendCommand, DataChange, UpdateGroup};
-use crate::row::Conversation;
+use crate::record::{Amend, BackendCommand, UpdateGroup};
 use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
@@ -32,11 +38,15 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
     let existing = tables.conversations.get(&id)?.filter(|conversation| conversation.exists());
     let floor = existing.map(|conversation| conversation.floor.cseq);
     match (command, floor) {
-        (BackendCommand::OpenDirect(one, other), _) => open_direct(tables, id, one, other),
-        (BackendCommand::CreateGroup(create), _) => create_group(tables, effects, create, &[]),
-        (BackendCommand::CreateGroupWith(create, attributes), _) => {
-            create_group(tables, effects, create, attributes.tags.as_deref().unwrap_or_default())
+        (BackendCommand::OpenDirect(one, other), _) => {
+            let users = (one.clone(), other.clone());
+            open_direct(tables, &OpenDirect { users, key: None, data: None, attributes: Attributes::default() })
         }
+        (BackendCommand::OpenDirectWith(open), _) => open_direct(tables, open),
+        (BackendCommand::Resolve { report, note, .. }, _) => resolve(tables, ReportKey(id, *report), note.as_ref()),
+        (BackendCommand::EndStream { cseq, body, .. }, _) => end_stream(tables, effects, (id, *cseq), body.as_ref()),
+        (BackendCommand::CreateGroup(create), _) => create_group(tables, effects, create, &Attributes::default()),
+        (BackendCommand::CreateGroupWith(create, attributes), _) => create_group(tables, effects, create, attributes),
         (BackendCommand::Send(send), _) => post(tables, effects, &of_old_entry(send, Author::Backend, &[])),
         (BackendCommand::SendFiles(send, files), _) => {
             post(tables, effects, &of_old_entry(send, Author::Backend, files))
@@ -47,13 +57,11 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
         }
         (BackendCommand::DeleteGroup { mid, .. }, None) if was_deleted_by(tables, id, *mid)? => Ok(Reply::Done),
         (_, None) => Ok(Reply::Rejected(Rejection::NoSuchConversation)),
-        (
-            BackendCommand::UpdateWith(
-                update @ UpdateGroup { name: None, data: DataChange::Keep, .. },
-                Attributes { tags: Some(tags) },
-            ),
-            _,
-        ) if id.kind() == ConversationKind::Direct => tag_direct(tables, effects, update, tags),
+        (BackendCommand::UpdateWith(update @ UpdateGroup { name: None, .. }, attributes), _)
+            if id.kind() == ConversationKind::Direct =>
+        {
+            update_direct(tables, effects, update, attributes)
+        }
         (
             BackendCommand::UpdateGroup(_)
             | BackendCommand::UpdateWith(..)
@@ -63,10 +71,8 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
         ) if id.kind() == ConversationKind::Direct => {
             Ok(Reply::Rejected(Rejection::Invalid("this is a direct conversation, and the request needs a group")))
         }
-        (BackendCommand::UpdateGroup(update), _) => update_group(tables, effects, update, None),
-        (BackendCommand::UpdateWith(update, attributes), _) => {
-            update_group(tables, effects, update, attributes.tags.as_deref())
-        }
+        (BackendCommand::UpdateGroup(update), _) => update_group(tables, effects, update, &Attributes::default()),
+        (BackendCommand::UpdateWith(update, attributes), _) => update_group(tables, effects, update, attributes),
         (BackendCommand::DeleteGroup { mid, .. }, _) => delete_group(tables, effects, id, *mid),
         (BackendCommand::ChangeMembers(change, left_out), _) => {
             change_members_as(tables, effects, change, left_out, Actor::Backend)
@@ -86,6 +92,11 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
                 Err(rejection) => Ok(Reply::Rejected(rejection)),
             }
         }
+        (BackendCommand::Leave(change), _) => change_members(tables, effects, change, &[]),
+        (BackendCommand::Silence { user, until, .. }, _) => silence(tables, effects, id, user, *until),
+        (BackendCommand::Annotate { cseq, meta, revision, .. }, _) => {
+            annotate(tables, effects, (id, *cseq), meta.as_ref(), *revision)
+        }
         (BackendCommand::Pin { cseq, .. }, Some(floor)) if *cseq <= floor => {
             Ok(Reply::Rejected(Rejection::NoSuchMessage))
         }
@@ -95,13 +106,4 @@ pub(super) fn run(tables: &mut Tables, effects: &mut Vec<Effect>, command: &Back
         }
         (BackendCommand::Restrict { frozen, silenced, .. }, _) => restrict(tables, effects, id, *frozen, silenced),
     }
-}
-
-/// No mailbox learns of the conversation before its first event.
-fn open_direct(tables: &mut Tables, id: ConversationId, one: &UserId, other: &UserId) -> Result<Reply, Error> {
-    if tables.conversations.get(&id)?.is_none_or(|known| !known.exists()) {
-        let new = || Conversation::direct(one, other, tables.cell.first_lineage(id));
-        tables.conversations.get_mut_or(&id, new)?.is_opened = true;
-    }
-    Ok(Reply::Created { conversation: id })
 }

@@ -1,7 +1,13 @@
 //! Applies a client's command together with the leader's verdict, and lets the leader check whether a command needs a
 //! verdict.
 
+use crate::command::file;
+use crate::command::group::{join, rename};
+use crate::record::{Join, ReserveFile};
+use crate::row::RequestsKey;
+use crate::stored::{Extras, Labels};
 use cell_types::{Body, ConversationKind};
+use cell_types::{ConversationId, MessageId, UserId};
 
 use super::amend::{self, amend};
 use super::backend::Actor;
@@ -49,10 +55,16 @@ fn run(
     replacement: Option<&Body>,
 ) -> Result<Reply, Error> {
     match command {
-        Screened::Send(send) => send_as(tables, effects, SendRequest::of(send, Author::Client), replacement),
-        Screened::SendFiles(send, files) => {
-            send_as(tables, effects, SendRequest { send, author: Author::Client, files }, replacement)
+        Screened::Send(send) => {
+            send_as(tables, effects, SendRequest::of(send, Author::Client), replacement, Extras::default())
         }
+        Screened::SendFiles(send, files) => send_as(
+            tables,
+            effects,
+            SendRequest { send, author: Author::Client, files },
+            replacement,
+            Extras::default(),
+        ),
         Screened::Edit(edit) => match (&edit.change, replacement) {
             (AmendKind::Edit { mid, .. }, Some(body)) => {
                 let change = AmendKind::Edit { mid: *mid, body: body.clone() };
@@ -62,10 +74,18 @@ fn run(
         },
         Screened::MakeGroup(make, left_out) => make_group(tables, effects, make, left_out),
         Screened::Add(add, left_out) => change_members(tables, effects, add, left_out),
+        Screened::React(..) | Screened::Rename(_) | Screened::Upload(_) | Screened::Join(..) => {
+            Ok(Reply::Rejected(Rejection::Invalid("this command takes no verdict")))
+        }
     }
 }
 
 impl State {
+    /// What the backend has attached to a conversation, for the hook.
+    pub fn labels(&self, id: ConversationId) -> Result<Labels, Error> {
+        self.tables.conversations.get(&id)?.map_or_else(|| Ok(Labels::default()), |_| self.tables.home_labels(id))
+    }
+
     /// What `apply` would do with a command now, apart from a full backlog and a predecessor that has not arrived. An `add` is a repeat
     /// only if all its parts are.
     pub fn screen(&self, command: &Screened, may_start_direct: bool) -> Result<Screening, Error> {
@@ -83,6 +103,13 @@ impl State {
     }
 }
 
+fn is_answered(tables: &Tables, conversation: ConversationId, user: &UserId, mid: MessageId) -> Result<bool, Error> {
+    Ok(tables
+        .requests
+        .get(&RequestsKey { conversation, member: user.key() })?
+        .is_some_and(|known| known.find(mid).is_some()))
+}
+
 fn screen(tables: &Tables, command: &Screened, may_start_direct: bool) -> Result<Screening, Error> {
     let id = command.conversation();
     if let Err(rejection) = tables.check_owner(id.home()) {
@@ -98,6 +125,18 @@ fn screen(tables: &Tables, command: &Screened, may_start_direct: bool) -> Result
             Decision::Accepted => Some(Reply::Done),
             Decision::New => None,
         },
+        Screened::React(Some(mid), Amend { by: user, .. }) | Screened::Join(Some(mid), Join { user, .. })
+            if is_answered(tables, id, user, *mid)? =>
+        {
+            Some(Reply::Done)
+        }
+        // One that changes nothing now may change something after the commands before it, so it is no repeat.
+        Screened::React(_, react) => {
+            amend::decide(tables, react, Actor::Client)?.err().filter(|reply| matches!(reply, Reply::Rejected(_)))
+        }
+        Screened::Join(_, join) => join::refusal(tables, join)?.map(Reply::Rejected),
+        Screened::Rename(request) => rename::earlier_answer_or_refusal(tables, request)?,
+        Screened::Upload(reserve) => file::earlier_answer_or_refusal(tables, reserve)?,
     };
     match answer {
         Some(Reply::Rejected(rejection)) => return Ok(Screening::Refused(rejection)),
@@ -111,9 +150,11 @@ fn screen(tables: &Tables, command: &Screened, may_start_direct: bool) -> Result
     }
     let users = match (known, command) {
         (Some(known), _) => known.direct_users(id),
-        (None, Screened::Send(SendMessage { sender, to: Recipient::User(other), .. })) => {
-            Conversation::direct(sender, other, Lineage::FIRST).direct_users(id)
-        }
+        (
+            None,
+            Screened::Send(SendMessage { sender, to: Recipient::User(other), .. })
+            | Screened::Upload(ReserveFile { uploader: sender, to: Recipient::User(other), .. }),
+        ) => Conversation::direct(sender, other, Lineage::FIRST).direct_users(id),
         (None, _) => None,
     };
     Ok(Screening::Permitted { users })

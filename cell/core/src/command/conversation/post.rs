@@ -1,5 +1,6 @@
 //! Applies a [`Post`]: checks what depends on its author, and then sends the message.
 
+use crate::stored::Extras;
 use cell_types::{ConversationKind, FileId};
 
 use super::moderate::veto;
@@ -9,7 +10,7 @@ use crate::tables::Tables;
 use crate::{Effect, Error, Rejection, Reply};
 
 pub(in crate::command) fn post(tables: &mut Tables, effects: &mut Vec<Effect>, post: &Post) -> Result<Reply, Error> {
-    let Post { message, author, files, verdict, must_exist } = post;
+    let Post { message, author, files, verdict, must_exist, is_stream, push } = post;
     let rejection = match author {
         Author::Client if *verdict == Verdict::Refuse || *must_exist => {
             veto(tables, &post.screened(), verdict, !must_exist)?
@@ -21,7 +22,8 @@ pub(in crate::command) fn post(tables: &mut Tables, effects: &mut Vec<Effect>, p
         return Ok(Reply::Rejected(rejection));
     }
     let replacement = if let Verdict::Replace(body) = verdict { Some(body) } else { None };
-    send_as(tables, effects, SendRequest { send: message, author: *author, files }, replacement)
+    let extras = Extras { is_streaming: *is_stream, push: push.clone(), ..Extras::default() };
+    send_as(tables, effects, SendRequest { send: message, author: *author, files }, replacement, extras)
 }
 
 /// A send from a log entry below [`cell_types::Level::TAGGED_RECORDS`].

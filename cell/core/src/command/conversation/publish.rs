@@ -10,9 +10,9 @@ use cell_types::{ConversationId, ConversationKind, Eseq, Level, Timestamp, UserI
 
 use super::log::{append_event, deliver_newest};
 use crate::effect::Effect;
-use crate::row::{Changed, Conversation, Event, GroupDetailsKey, MentionedKey, Publication, RestrictionsKey};
+use crate::row::{Changed, Conversation, Event, GroupDetailsKey, MentionedKey, Publication};
 use crate::state::Error;
-use crate::stored::{Details, GroupCounts, Labels, MailboxKind, Standing};
+use crate::stored::{Details, GroupCounts, MailboxKind, Standing};
 use crate::tables::{Tables, expect_row};
 
 /// Each publication of a large group can add an entry to all its members' mailboxes.
@@ -133,26 +133,30 @@ impl Tables {
         user: &UserId,
         lacking: Changed,
     ) -> Result<Option<Details>, Error> {
-        let (mut standing, member) = (Standing::default(), user.key());
+        let (mut standing, member, mut members) = (Standing::default(), user.key(), None);
         if let Some(group) = self.group(id)? {
             let Some(member) = group.member(member) else { return Ok(None) };
             (standing.role, standing.is_large) = (Some(member.role), group.is_large);
+            standing.hides_members = self.rules(id)?.members == cell_types::rules::LeastRole::Admin;
+            members = standing.hides_members.then(|| u32::try_from(group.present_count()).unwrap_or(u32::MAX));
         }
-        if conversation.is_restricted {
-            let restrictions = expect_row(self.restrictions.get(&RestrictionsKey(id))?, "restrictions")?;
-            (standing.frozen, standing.silenced) = (restrictions.frozen, restrictions.silenced.contains(user));
-        }
+        (standing.frozen, standing.silenced) = self.restrictions_of(id, conversation, user)?;
         let stored = self.group_details.get(&GroupDetailsKey(id))?.unwrap_or_default();
-        let labels = || Labels { key: stored.key.clone(), data: stored.data.clone(), tags: stored.tags.clone() };
         let counts = || {
             let mentions =
                 self.mentioned.get(&MentionedKey { conversation: id, member })?.unwrap_or_default().0.clone();
-            Ok::<_, Error>(GroupCounts { after: stored.large_after, uncounted: stored.uncounted.clone(), mentions })
+            Ok::<_, Error>(GroupCounts {
+                after: stored.large_after,
+                uncounted: stored.uncounted.clone(),
+                mentions,
+                streamed: stored.streamed,
+            })
         };
         Ok(Some(Details {
             version: conversation.publication.version,
             standing,
-            labels: (lacking == Changed::Labels).then(labels),
+            labels: (lacking == Changed::Labels).then(|| self.home_labels(id)).transpose()?,
+            members,
             counts: standing.is_large.then(counts).transpose()?,
         }))
     }

@@ -1,10 +1,13 @@
 //! Frozen conversations and silenced users. Members learn of them with the conversation's details.
 
+use crate::command::restore::fork::fork;
+use crate::row::{Conduct, ConductKey, Deadline};
 use cell_types::{ConversationId, UserId};
+use cell_types::{PlacementKey, Timestamp, UserKey};
 
 use super::publish::announce_change;
 use crate::effect::Effect;
-use crate::row::{Changed, Conversation, Restrictions, RestrictionsKey};
+use crate::row::{Changed, Restrictions, RestrictionsKey};
 use crate::tables::{Tables, expect_row};
 use crate::{Error, Rejection, Reply};
 
@@ -38,20 +41,48 @@ pub(super) fn restrict(
     Ok(Reply::Done)
 }
 
-/// Why this user's clients may not send, edit or react, if so.
-pub(super) fn restriction(
-    tables: &Tables,
+/// Silences one user, or lifts that. The list of [`restrict`] is separate.
+pub(super) fn silence(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
     id: ConversationId,
-    conversation: &Conversation,
     user: &UserId,
-) -> Result<Option<Rejection>, Error> {
-    if !conversation.is_restricted {
-        return Ok(None);
+    until: Timestamp,
+) -> Result<Reply, Error> {
+    let (key, now) = (ConductKey { conversation: id, member: user.key() }, tables.position.log_time);
+    let until = if now < until { until } else { Timestamp::default() };
+    let before = tables.conduct.get(&key)?.unwrap_or_default().silenced_until;
+    if before != until {
+        expect_row(tables.conversations.get_mut(&id)?, "conversation")?.uses.silences = true;
+        tables.conduct.get_mut_or(&key, Conduct::default)?.silenced_until = until;
+        if now < until && until < Timestamp::MAX {
+            tables.set_deadline(id, until, Deadline::Silence(key.member.placement))?;
+        }
+        announce_change(tables, effects, id, Changed::State)?;
     }
-    let restrictions = expect_row(tables.restrictions.get(&RestrictionsKey(id))?, "restrictions")?;
-    Ok(if restrictions.frozen {
-        Some(Rejection::Denied("the conversation is frozen"))
-    } else {
-        restrictions.silenced.contains(user).then_some(Rejection::Denied("you are silenced in this conversation"))
-    })
+    Ok(Reply::Done)
+}
+
+/// Runs at a [`Deadline::Silence`], so that the user's devices learn that it has ended.
+pub(in crate::command) fn end_silences(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    id: ConversationId,
+    near: PlacementKey,
+) -> Result<(), Error> {
+    let key = |low_bits, tag| ConductKey {
+        conversation: id,
+        member: UserKey { placement: PlacementKey::new(near.get() | low_bits), tag },
+    };
+    let rows = tables.conduct.range(key(0, 0), key(3, u128::MAX))?.collect::<Result<Vec<_>, _>>()?;
+    for (key, conduct) in rows {
+        if conduct.silenced_until != Timestamp::default() && conduct.silenced_until <= tables.position.log_time {
+            tables.conduct.get_mut_or(&key, Conduct::default)?.silenced_until = Timestamp::default();
+            if expect_row(tables.conversations.get(&id)?, "conversation")?.exists() {
+                fork(tables, id)?;
+                announce_change(tables, effects, id, Changed::State)?;
+            }
+        }
+    }
+    Ok(())
 }

@@ -1,6 +1,8 @@
 //! Sends a message: deduplicates it, assigns the next numbers, fills the local mailboxes, and adds backlog rows for
 //! members in other cells.
 
+use crate::row::{Conduct, ConductKey, FileKey};
+use crate::stored::Extras;
 use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
@@ -9,7 +11,7 @@ use sha2::{Digest, Sha256};
 
 use super::log::push_event;
 use super::mark_read::send_read_receipt;
-use super::restrict::restriction;
+
 use crate::command::mailbox::fan_out::{NewEvent, adds_to_backlog, deliver_to_all, lacks_room};
 use crate::command::removal::remove_expired::append_expiring;
 use crate::command::removal::sweep::SURPLUS_STEP;
@@ -21,7 +23,7 @@ use crate::stored::{Lineage, MailboxEntry, MailboxKind, Message, MessageFlags};
 use crate::tables::{Tables, expect_row};
 use crate::{Effect, Error, Rejection, Reply};
 
-/// The number of participants beyond which a system message cannot come from a new ID: the limit of past and present
+/// Below level 7, the number of participants beyond which a system message cannot come from a new ID: the limit of past and present
 /// members, plus 256.
 const PARTICIPANTS_MAX: usize = 20_256;
 
@@ -56,7 +58,7 @@ pub(in crate::command) fn send(
     effects: &mut Vec<Effect>,
     send: &SendMessage,
 ) -> Result<Reply, Error> {
-    send_as(tables, effects, SendRequest::of(send, Author::Client), None)
+    send_as(tables, effects, SendRequest::of(send, Author::Client), None, Extras::default())
 }
 
 /// Stores the replacement if there is one. Repeats are compared with the original body.
@@ -65,6 +67,7 @@ pub(super) fn send_as(
     effects: &mut Vec<Effect>,
     request: SendRequest<'_>,
     replacement: Option<&Body>,
+    mut extras: Extras,
 ) -> Result<Reply, Error> {
     let SendRequest { send, author, files } = request;
     let id = send.conversation();
@@ -78,7 +81,11 @@ pub(super) fn send_as(
     if tables.backlog.is_full() && exceeds_backlog(tables, id, send)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
-    let stored = store(tables, id, (send, author), replacement.unwrap_or(&send.body), hash)?;
+    if let Some(file) = files.first().filter(|_| tables.level() >= cell_types::Level::APPS) {
+        extras.attachment =
+            expect_row(tables.files.get(&FileKey(id, *file))?, "file")?.info.content.map(|content| content.media_type);
+    }
+    let stored = store(tables, id, (send, author), (replacement.unwrap_or(&send.body), extras), hash)?;
     tables.attach(id, stored.message.cseq, files)?;
     if author == Author::System
         && tables.level() >= cell_types::Level::ACCOUNT_RECORDS
@@ -136,6 +143,17 @@ fn refuse_or_repeat(
     if let Some(rejection) = refusal(tables, id, intent, conversation.as_deref(), index)? {
         return Ok(Some(Reply::Rejected(rejection)));
     }
+    if author == Author::Client && conversation.as_ref().is_some_and(|conversation| conversation.uses.rules) {
+        let sent_at = tables
+            .conduct
+            .get(&ConductKey { conversation: id, member: send.sender.key() })?
+            .unwrap_or_default()
+            .sent_at;
+        let passed = u64::try_from(tables.position.log_time.since(sent_at).as_millis()).unwrap_or(u64::MAX);
+        if let wait_ms @ 1.. = tables.slow_ms(id, &send.sender)?.saturating_sub(passed) {
+            return Ok(Some(Reply::Rejected(Rejection::TooSoon(wait_ms))));
+        }
+    }
     if !tables.can_attach(id, &send.sender, files)? {
         return Ok(Some(Reply::Rejected(Rejection::NoSuchFile)));
     }
@@ -173,15 +191,22 @@ pub(in crate::command) fn refusal(
         return Ok(Some(Rejection::NoSuchConversation));
     }
     let Some(conversation) = conversation else { return Ok(re.map(|_| Rejection::NoSuchMessage)) };
-    if index.is_some_and(|index| conversation.is_blocked(index)) {
+    if tables.is_blocked(id, conversation, sender)? {
         return Ok(Some(Rejection::Blocked));
     }
     if re.is_some_and(|re| re == Cseq::ZERO || re > conversation.head) {
         return Ok(Some(Rejection::NoSuchMessage));
     }
     match author {
-        Author::Client => restriction(tables, id, conversation, sender),
-        Author::System if index.is_none() && conversation.participants.len() >= PARTICIPANTS_MAX => {
+        Author::Client if conversation.uses.rules && !tables.rules(id)?.send.admits(tables.role_of(id, sender)?) => {
+            Ok(Some(Rejection::Denied("only admins may send in this conversation")))
+        }
+        Author::Client => tables.restriction(id, conversation, sender),
+        Author::System
+            if index.is_none()
+                && conversation.participants.len() >= PARTICIPANTS_MAX
+                && (tables.level() < cell_types::Level::APPS || conversation.is_crowded()) =>
+        {
             Ok(Some(Rejection::LimitReached("different senders per group")))
         }
         Author::System | Author::Backend => Ok(None),
@@ -214,7 +239,7 @@ fn store(
     tables: &mut Tables,
     id: ConversationId,
     (send, author): (&SendMessage, Author),
-    body: &Body,
+    (body, extras): (&Body, Extras),
     hash: BodyHash,
 ) -> Result<Stored, Error> {
     let (ts, level) = (tables.position.log_time, tables.level());
@@ -239,11 +264,11 @@ fn store(
     }
     dedupe::insert(&mut tables.dedupe, id, conversation, index, (send.mid, cseq), dedupe::clock(level, ts))?;
     let entries = conversation.participants[index].entries;
-    let flags = MessageFlags { hidden: false, system: author == Author::System };
+    let mut flags = MessageFlags { system: author == Author::System, ..MessageFlags::default() };
+    flags.change_extras(|none| *none = extras);
     let exp = conversation.ttl.map(|ttl| ts.plus(ttl.as_duration()));
     let message = Message { exp, flags, ..message(send, body, cseq, eseq, ts) };
-    let lineage = conversation.lineage;
-
+    let (lineage, has_rules) = (conversation.lineage, conversation.uses.rules);
     let key = MessageBlockKey::of(id, cseq);
     let to = (key, key.block, MessageBlockKey::begins_with(cseq));
     append_expiring(&mut tables.messages, &mut tables.expiries, to, NewMessage(&message, hash), message.expiry())?;
@@ -253,6 +278,15 @@ fn store(
     }
     if is_indexed {
         super::index::add(tables, id, &message)?;
+    }
+    if message.flags.extras().is_streaming {
+        super::stream::open(tables, (id, cseq))?;
+    }
+    if has_rules && author == Author::Client && tables.slow_ms(id, &send.sender)? > 0 {
+        tables
+            .conduct
+            .get_mut_or(&ConductKey { conversation: id, member: send.sender.key() }, Conduct::default)?
+            .sent_at = ts;
     }
     Ok(Stored { message, lineage, prev })
 }
@@ -305,164 +339,4 @@ fn body_hash(SendRequest { send, author, files }: SendRequest<'_>) -> BodyHash {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Command;
-    use crate::row::{Outbox, OutboxKey};
-    use crate::tests::test_cell::*;
-
-    #[test]
-    fn a_message_is_numbered_stored_and_put_into_both_mailboxes() {
-        let mut cell = TestCell::new();
-        assert_eq!(sent(1), cell.send("alice", "bob", "hello"));
-        assert_eq!(
-            cell.take_effects(),
-            [
-                "alice 1: conversation with bob",
-                "alice 2: message 1 hello",
-                "bob 1: conversation with alice",
-                "bob 2: message 1 hello"
-            ]
-        );
-        assert_eq!(sent(2), cell.send("bob", "alice", "hi"));
-        assert_eq!(cell.take_effects(), ["alice 3: message 2 hi", "bob 3: message 2 hi"]);
-        assert_eq!(cell.messages("alice", "bob"), ["1 hello", "2 hi"]);
-    }
-
-    #[test]
-    fn a_message_has_the_log_time_which_never_goes_back() {
-        let mut cell = TestCell::new();
-        cell.wait(DAY);
-        cell.send("alice", "bob", "one");
-        let later = cell.state.log_time();
-        let send = Command::Send(cell.message("alice", "bob", "two"));
-        let batch = crate::Batch { stamp: START, commands: vec![send] };
-        let replies = cell.state.apply(position(9), &batch, &mut Vec::new()).unwrap();
-        assert!(matches!(replies[..], [Reply::Sent { ts, .. }] if ts == later));
-    }
-
-    #[test]
-    fn a_retried_send_is_answered_again_but_stored_once() {
-        let mut cell = TestCell::new();
-        let send = cell.message("alice", "bob", "hello");
-        let Reply::Sent { ts: first, .. } = cell.apply(Command::Send(send.clone())) else { panic!() };
-        cell.take_effects();
-        cell.wait(DAY);
-        let again = cell.apply(Command::Send(send));
-        assert!(matches!(again, Reply::Sent { ts, again: true, .. } if ts == first));
-        assert!(cell.take_effects().is_empty());
-        assert_eq!(cell.messages("alice", "bob"), ["1 hello"]);
-    }
-
-    #[test]
-    fn addressing_by_user_or_by_conversation_is_equivalent() {
-        let mut cell = TestCell::new();
-        let mut send = cell.message("alice", "bob", "hello");
-        assert_eq!(sent(1), cell.apply(Command::Send(send.clone())));
-        send.to = Recipient::Conversation(direct("alice", "bob"));
-        assert_eq!(sent_again(1), cell.apply(Command::Send(send)));
-    }
-
-    #[test]
-    fn deduplication_precedes_the_after_check_and_refuses_another_body() {
-        let mut cell = TestCell::new();
-        let mut send = cell.message("alice", "bob", "hello");
-        cell.apply(Command::Send(send.clone()));
-        send.after = Some(cell.message("alice", "bob", "never sent").mid);
-        assert_eq!(sent_again(1), cell.apply(Command::Send(send.clone())));
-        send.body = body("hullo");
-        assert_eq!(cell.apply(Command::Send(send)), rejected(Rejection::MidReuse));
-    }
-
-    #[test]
-    fn a_mid_is_scoped_to_its_sender_and_conversation() {
-        let mut cell = TestCell::new();
-        let alices = cell.message("alice", "bob", "from alice");
-        let bobs = SendMessage { mid: alices.mid, ..cell.message("bob", "alice", "from bob") };
-        let elsewhere = SendMessage { mid: alices.mid, ..cell.message("alice", "carol", "elsewhere") };
-        assert_eq!(sent(1), cell.apply(Command::Send(alices)));
-        assert_eq!(sent(2), cell.apply(Command::Send(bobs)));
-        assert_eq!(sent(1), cell.apply(Command::Send(elsewhere)));
-    }
-
-    #[test]
-    fn a_message_with_a_missing_predecessor_is_refused_creates_nothing_and_leaves_its_mid_free() {
-        let mut cell = TestCell::new();
-        let (first, second) = (cell.message("alice", "bob", "one"), cell.message("alice", "bob", "two"));
-        let second = SendMessage { after: Some(first.mid), ..second };
-        let nothing = cell.dump();
-        assert_eq!(cell.apply(Command::Send(second.clone())), rejected(Rejection::OutOfOrder));
-        let bare = |rows: Vec<(Vec<u8>, Vec<u8>)>| rows.into_iter().filter(|(key, _)| key[0] == 1).collect::<Vec<_>>();
-        assert_eq!(bare(cell.dump()), bare(nothing));
-        assert_eq!(sent(1), cell.apply(Command::Send(first)));
-        assert_eq!(sent(2), cell.apply(Command::Send(second)));
-    }
-
-    #[test]
-    fn after_means_the_senders_own_message() {
-        let mut cell = TestCell::new();
-        let first = cell.message("alice", "bob", "one");
-        let reply = SendMessage { after: Some(first.mid), ..cell.message("bob", "alice", "two") };
-        cell.apply(Command::Send(first));
-        assert_eq!(cell.apply(Command::Send(reply)), rejected(Rejection::OutOfOrder));
-    }
-
-    #[test]
-    fn a_conversation_does_not_exist_for_non_members() {
-        let mut cell = TestCell::new();
-        let intruder = SendMessage {
-            to: Recipient::Conversation(direct("alice", "bob")),
-            ..cell.message("carol", "bob", "let me in")
-        };
-        assert_eq!(cell.apply(Command::Send(intruder.clone())), rejected(Rejection::NoSuchConversation));
-        cell.send("alice", "bob", "hello");
-        assert_eq!(cell.apply(Command::Send(intruder)), rejected(Rejection::NoSuchConversation));
-        assert_eq!(cell.messages("alice", "bob"), ["1 hello"]);
-    }
-
-    #[test]
-    fn a_chat_with_oneself_has_one_member_and_one_mailbox_entry_per_message() {
-        let mut cell = TestCell::new();
-        assert_eq!(sent(1), cell.send("alice", "alice", "note"));
-        assert_eq!(cell.take_effects(), ["alice 1: conversation with alice", "alice 2: message 1 note"]);
-    }
-
-    #[test]
-    fn a_send_raises_ones_own_read_without_an_event() {
-        let mut cell = TestCell::new();
-        cell.send("alice", "bob", "hello");
-        cell.take_effects();
-        assert_eq!(cell.read("alice", "bob", 1), Reply::Done);
-        assert!(cell.take_effects().is_empty());
-    }
-
-    #[test]
-    fn a_cell_refuses_keys_that_it_does_not_own() {
-        let home = direct("alice", "bob").home();
-        let (at_home, elsewhere) = if home == user("alice").placement() { ("alice", "bob") } else { ("bob", "alice") };
-        let mut cell = TestCell::owning(&[elsewhere]);
-        assert_eq!(cell.send("alice", "bob", "hello"), rejected(Rejection::NotOwner));
-        let mut cell = TestCell::owning(&[at_home]);
-        assert_eq!(sent(1), cell.send("alice", "bob", "hello"));
-        assert_eq!(cell.mailbox(at_home).len(), 2);
-        assert_eq!(cell.mailbox(elsewhere).len(), 0);
-    }
-
-    #[test]
-    fn the_outbox_records_a_remote_members_position() {
-        let home = direct("alice", "bob").home();
-        let (at_home, elsewhere) = if home == user("alice").placement() { ("alice", "bob") } else { ("bob", "alice") };
-        let mut cell = TestCell::owning(&[at_home]);
-        cell.send("alice", "bob", "one");
-        cell.send("bob", "alice", "two");
-        let key = OutboxKey { conversation: direct("alice", "bob"), member: user(elsewhere).key() };
-        let outbox = cell.state.tables.outboxes.get(&key).unwrap().unwrap();
-        assert_eq!(*outbox, Outbox { acked: Eseq::ZERO });
-    }
-
-    #[test]
-    fn commands_are_rejected_before_bootstrap() {
-        let mut cell = TestCell::empty();
-        assert_eq!(cell.send("alice", "bob", "hello"), rejected(Rejection::NotBootstrapped));
-    }
-}
+mod tests;

@@ -1,5 +1,7 @@
 //! Changes a group's members and their roles. Each change is an event in the group's log.
 
+use super::former::{bring_back, shed};
+use cell_types::rules::Adders;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -20,7 +22,7 @@ use crate::{Effect, Error, Rejection, Reply};
 /// The limit of current members.
 const MEMBERS_MAX: usize = 10_000;
 
-/// The limit including former members, who stay in the row so that no event is delivered twice when they rejoin.
+/// Below level 7, the limit including former members, who stay in the row so that no event is delivered twice when they rejoin.
 const PAST_AND_PRESENT_MAX: usize = 20_000;
 
 /// The limit of membership periods per user, each of which takes space in the row. Beyond it, the user cannot rejoin.
@@ -125,7 +127,9 @@ pub(in crate::command) fn decide(tables: &Tables, change: &ChangeMembers, actor:
     if let Some(is_same) = known(change.part).or_else(|| (change.part + 1..change.parts()).find_map(known)) {
         return Ok(Decision::Reply(if is_same { Reply::Done } else { Reply::Rejected(Rejection::MidReuse) }));
     }
-    if change.change == MemberChange::Leave && has_left(tables, id, &group, change.by.key())? {
+    if change.change == MemberChange::Leave
+        && tables.departure(id, &group, change.by.key())? == Some(MemberChange::Leave)
+    {
         // The user has already left, so this is a retry.
         return Ok(Decision::Reply(Reply::Done));
     }
@@ -133,7 +137,11 @@ pub(in crate::command) fn decide(tables: &Tables, change: &ChangeMembers, actor:
     if change.part > 0 && group.change(request.whole()).is_some_and(|whole| is_in_progress(whole, now)) {
         return Ok(Decision::Accepted);
     }
-    Ok(match check(&group, (change, actor), now, tables.level()) {
+    let checked = match check(&group, (change, actor), tables.rules(id)?.add, tables.level()) {
+        Ok(()) if change.change == MemberChange::Add => check_room(tables, &group, change)?,
+        other => other,
+    };
+    Ok(match checked {
         Ok(()) => Decision::New,
         Err(rejection) => Decision::Reply(Reply::Rejected(rejection)),
     })
@@ -143,13 +151,6 @@ pub(in crate::command) fn decide(tables: &Tables, change: &ChangeMembers, actor:
 fn is_in_progress(change: RequestRecord, now: Timestamp) -> bool {
     let RequestRecord::Accepted(at) = change else { return false };
     now.as_millis().checked_sub(at.as_millis()).is_some_and(|age| age <= ACCEPTED_FOR_MS)
-}
-
-/// Whether the user left the group voluntarily, as opposed to being removed.
-fn has_left(tables: &Tables, id: ConversationId, group: &Group, user: UserKey) -> Result<bool, Error> {
-    let Some(eseq) = group.known(user).and_then(|member| member.periods.last()?.1) else { return Ok(false) };
-    let change = tables.member_changes.get(&ChangeKey { conversation: id, eseq })?;
-    Ok(change.is_some_and(|change| change.change == MemberChange::Leave))
 }
 
 /// Whether the change would add to a full backlog. Leaving and removal are never refused.
@@ -190,11 +191,38 @@ fn part_of(mid: MessageId, part: u32) -> MessageId {
     MessageId::from_u128(mid.as_u128().wrapping_add(u128::from(part) << 64))
 }
 
-/// Checks the requester's permissions and the group's limits, for the users of all parts.
+/// Checks the group's limits for the users whom a change adds.
+pub(super) fn check_room(tables: &Tables, group: &Group, add: &ChangeMembers) -> Result<Result<(), Rejection>, Error> {
+    let named: BTreeSet<UserKey> = add.users.iter().map(UserId::key).collect();
+    let (mut joining, mut unknown, mut rejoins_too_often) = (0, 0, false);
+    for user in named.into_iter().filter(|user| group.member(*user).is_none()) {
+        let known = tables.known_member(add.conversation, group, user)?;
+        (joining, unknown) = (joining + 1, unknown + usize::from(known.is_none()));
+        rejoins_too_often |= known.is_some_and(|known| known.periods.len() >= PERIODS_MAX);
+    }
+    let periods: usize = group.members.iter().map(|member| member.periods.len()).sum();
+    let in_progress = group.remembered().filter(|other| is_in_progress(*other, tables.position.log_time)).count();
+    let is_crowded =
+        unknown > 0 && expect_row(tables.conversations.get(&add.conversation)?, "conversation")?.is_crowded();
+    let fits_beside = |others: usize| {
+        group.present_count() + joining + others <= MEMBERS_MAX
+            && periods + joining + others <= TOTAL_PERIODS_MAX
+            && (tables.level() >= Level::APPS || group.members.len() + unknown + others <= PAST_AND_PRESENT_MAX)
+    };
+    Ok(if !fits_beside(0) || rejoins_too_often || is_crowded {
+        Err(Rejection::LimitReached("members per group"))
+    } else if !fits_beside(in_progress * RESERVED_PER_CHANGE) {
+        Err(Rejection::GroupBusy)
+    } else {
+        Ok(())
+    })
+}
+
+/// Checks the requester's permissions, for the users of all parts.
 fn check(
     group: &Group,
     (change, actor): (&ChangeMembers, Actor),
-    now: Timestamp,
+    adders: Adders,
     level: Level,
 ) -> Result<(), Rejection> {
     let actor_role = match actor {
@@ -202,34 +230,15 @@ fn check(
         Actor::Backend => MemberRole::Owner,
     };
     let role_of = |user: &UserId| group.member(user.key()).map(|member| member.role);
-    let named: BTreeSet<&UserId> = change.users.iter().collect();
-    let count = |predicate: &dyn Fn(&UserId) -> bool| named.iter().filter(|user| predicate(user)).count();
     match change.change {
         MemberChange::Leave => Ok(()),
-        MemberChange::Add => {
-            let rejoins_too_often = |user: &UserId| {
-                group.known(user.key()).is_some_and(|known| !known.is_present() && known.periods.len() >= PERIODS_MAX)
-            };
-            let joining = count(&|user| group.member(user.key()).is_none());
-            let unknown = count(&|user| group.known(user.key()).is_none());
-            let periods: usize = group.members.iter().map(|member| member.periods.len()).sum();
-            let present = group.present_count();
-            let in_progress = group.remembered().filter(|other| is_in_progress(*other, now)).count();
-            let fits_beside = |others: usize| {
-                present + joining + others <= MEMBERS_MAX
-                    && periods + joining + others <= TOTAL_PERIODS_MAX
-                    && group.members.len() + unknown + others <= PAST_AND_PRESENT_MAX
-            };
-            if actor_role < MemberRole::Admin {
-                Err(Rejection::RoleForbids)
-            } else if !fits_beside(0) || change.users.iter().any(rejoins_too_often) {
-                Err(Rejection::LimitReached("members per group"))
-            } else if !fits_beside(in_progress * RESERVED_PER_CHANGE) {
-                Err(Rejection::GroupBusy)
-            } else {
-                Ok(())
+        MemberChange::Add => match adders {
+            Adders::Nobody if actor == Actor::Client => {
+                Err(Rejection::Denied("only the application can add members to this group"))
             }
-        }
+            Adders::Admin if actor_role < MemberRole::Admin => Err(Rejection::RoleForbids),
+            _ => Ok(()),
+        },
         // The owner cannot be removed, and admins can remove only ordinary members.
         MemberChange::Remove => {
             let is_above = change.users.iter().any(|user| role_of(user) >= Some(actor_role));
@@ -258,7 +267,7 @@ fn check(
     }
 }
 
-fn apply(
+pub(super) fn apply(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     change: &ChangeMembers,
@@ -270,8 +279,12 @@ fn apply(
         let conversation = expect_row(tables.conversations.get(&id)?, "conversation")?;
         (conversation.eseq.next(), conversation.head)
     };
+    let (key, mut has_many_former) = (user.key(), false);
+    if change.change == MemberChange::Add && expect_row(tables.group(id)?, "group")?.member(key).is_none() {
+        has_many_former = shed(tables, id)?;
+        bring_back(tables, id, key)?;
+    }
     let group = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?;
-    let key = user.key();
     let requester = if actor == Actor::Client { Some(change.by.clone()) } else { group.owner().cloned() };
     // A second member whose role changes as a result.
     let mut consequence = None;
@@ -279,7 +292,7 @@ fn apply(
         MemberChange::Add if is_planted(Planted::FormerMemberStaysOut) && group.known(key).is_some() => return Ok(()),
         MemberChange::Add => {
             // All members may have left since the first part.
-            let inherits = actor == Actor::Client && group.present().next().is_none();
+            let inherits = actor == Actor::Client && *user != change.by && group.present().next().is_none();
             let role = if inherits { MemberRole::Owner } else { MemberRole::Member };
             if !group.add(user, role, (eseq, head)) {
                 return Ok(());
@@ -310,8 +323,11 @@ fn apply(
             None
         }
     };
-    if !group.is_large && is_large(group.present_count()) {
+    if !group.is_large && (is_large(group.present_count()) || has_many_former) {
         group.is_large = true;
+        if has_many_former {
+            group.large_since = eseq;
+        }
         recall_undelivered(tables, id)?;
         if tables.level() >= Level::VIEWS {
             tables.group_details.get_mut_or(&GroupDetailsKey(id), GroupDetails::default)?.large_after = head;

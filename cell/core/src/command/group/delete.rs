@@ -10,8 +10,8 @@ use std::sync::Arc;
 use cell_types::{ConversationId, Cseq, Eseq, MemberChange, MessageId, UserKey};
 
 use super::broadcast_head::{MEMBERS_MAX, remaining};
+use crate::command::conversation::labels::store_tags;
 use crate::command::conversation::log::append_event;
-use crate::command::conversation::tags::store_tags;
 use crate::command::file::sweep_files;
 use crate::command::mailbox::append::append;
 use crate::command::mailbox::delivery::Addressee;

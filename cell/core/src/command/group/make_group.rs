@@ -1,15 +1,16 @@
 //! Creates a group. A client owns the group that it creates, and the creation is the first event that each member
 //! receives.
 
+use cell_types::Attributes;
 use std::sync::Arc;
 
-use cell_types::{ConversationId, Eseq, MemberRole, Tag, UserId};
+use cell_types::{ConversationId, Eseq, MemberRole, UserId};
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::command::conversation::labels::{changed, store_attributes};
 use crate::command::conversation::log::push_event;
 use crate::command::conversation::publish::note_change;
-use crate::command::conversation::tags::store_tags;
 use crate::command::mailbox::fan_out::{NewEvent, deliver_to_group, introduction, is_large, lacks_room};
 use crate::record::{CreateGroup, MakeGroup};
 use crate::row::{Changed, Conversation, Event, Group, GroupDetails, GroupDetailsKey, GroupKey};
@@ -33,7 +34,13 @@ pub(in crate::command) fn make_group(
     }
     let MakeGroup { creator: maker, mid, name, history, users } = make.clone();
     let (owner, left_out) = (Some(maker), left_out.to_vec());
-    create(tables, effects, id, &CreateGroup { mid, name, history, users, owner, key: None, data: None, left_out }, &[])
+    create(
+        tables,
+        effects,
+        id,
+        &CreateGroup { mid, name, history, users, owner, key: None, data: None, left_out },
+        &Attributes::default(),
+    )
 }
 
 /// The answer to a client's command if the group exists.
@@ -57,12 +64,12 @@ pub(in crate::command) fn create_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     new: &CreateGroup,
-    tags: &[Tag],
+    attributes: &Attributes,
 ) -> Result<Reply, Error> {
     let id = new.conversation();
-    let Some(known) = tables.groups.get(&GroupKey(id))? else { return create(tables, effects, id, new, tags) };
+    let Some(known) = tables.groups.get(&GroupKey(id))? else { return create(tables, effects, id, new, attributes) };
     let is_deleted = expect_row(tables.conversations.get(&id)?, "conversation")?.is_deleted;
-    Ok(match (&new.key, known.creation_hash == creation_hash(new, tags)) {
+    Ok(match (&new.key, known.creation_hash == creation_hash(new, attributes)) {
         (Some(_), _) if is_deleted => Reply::Rejected(Rejection::Conflict("the group with this key was deleted")),
         (_, true) => Reply::Created { conversation: id },
         (Some(_), false) => {
@@ -77,7 +84,7 @@ fn create(
     effects: &mut Vec<Effect>,
     id: ConversationId,
     new: &CreateGroup,
-    tags: &[Tag],
+    attributes: &Attributes,
 ) -> Result<Reply, Error> {
     if tables.backlog.is_full() && lacks_room(tables, id, new.users.iter().chain(&new.owner).map(UserId::key))? {
         return Ok(Reply::Rejected(Rejection::Backlog));
@@ -85,7 +92,7 @@ fn create(
     let eseq = Eseq::new(1);
     let mut conversation = Conversation::of_group(tables.cell.first_lineage(id));
     conversation.eseq = eseq;
-    let mut group = Group::new(new.name.clone(), new.history, creation_hash(new, tags));
+    let mut group = Group::new(new.name.clone(), new.history, creation_hash(new, attributes));
     if let Some(owner) = &new.owner {
         group.add(owner, MemberRole::Owner, (eseq, conversation.head));
     }
@@ -101,9 +108,7 @@ fn create(
         let details = GroupDetails { key, data, is_data_pending, ..GroupDetails::default() };
         tables.group_details.insert_new(GroupDetailsKey(id), details);
     }
-    if !tags.is_empty() {
-        store_tags(tables, id, tags)?;
-    }
+
     let lineage = conversation.lineage;
     tables.conversations.insert_new(id, conversation);
     note_change(tables, id, Changed::Labels)?;
@@ -111,15 +116,18 @@ fn create(
     let entry = &Arc::new(MailboxEntry { at: tables.position.log_time, kind: introduction(id, &group, eseq, None) });
     let event = NewEvent { conversation: id, lineage, eseq, entry };
     tables.groups.insert_new(GroupKey(id), group);
+    if *attributes != Attributes::default() {
+        store_attributes(tables, id, &changed(id, tables.home_labels(id)?, attributes))?;
+    }
     deliver_to_group(tables, effects, &event, &*expect_row(tables.group(id)?, "group")?, None)?;
     Ok(Reply::Created { conversation: id })
 }
 
-/// Without a key, data and tags, the result equals the hash of a client's command, which has the same scope.
-fn creation_hash(new: &CreateGroup, tags: &[Tag]) -> u64 {
+/// Without a key, data and attributes, the result equals the hash of a client's command, which has the same scope.
+fn creation_hash(new: &CreateGroup, attributes: &Attributes) -> u64 {
     let common = (&new.name, new.history, &new.users);
-    if !tags.is_empty() {
-        hash(&(common, &new.owner, &new.data, tags))
+    if *attributes != Attributes::default() {
+        hash(&(common, &new.owner, &new.data, attributes))
     } else if new.key.is_none() && new.data.is_none() {
         hash(&common)
     } else {

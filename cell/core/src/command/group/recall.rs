@@ -18,13 +18,19 @@ pub(in crate::command) fn recall(
     (id, lineage): (ConversationId, Lineage),
     cseq: Cseq,
     deletion: Eseq,
+    was_annotated: bool,
 ) -> Result<(), Error> {
     let Some(group) = tables.group(id)?.filter(|_| !is_planted(Planted::DeletionSkipsWhoLeft)) else { return Ok(()) };
     let block = expect_row(tables.messages.get(&MessageBlockKey::of(id, cseq))?, "message")?;
     let message = expect_row(block.get(cseq), "message")?;
-    // The deletion accounts for one revision. An edit also sent the body to members who joined later, if they may see
-    // the history.
-    let reached_later_members = message.revision > 1 && group.history == GroupHistory::All;
+    // The deletion accounts for one revision. An edit or an annotation also reached members who joined later, if they could see
+    // the history at that time.
+    let was_changed = message.revision > 1 || was_annotated;
+    let reached_later_members = if tables.level() >= cell_types::Level::APPS {
+        was_changed
+    } else {
+        message.revision > 1 && group.history == GroupHistory::All
+    };
     let (first, last) = (message.eseq, if reached_later_members { deletion } else { message.eseq });
     let Some(last) = last_in_full(&group, first, last) else { return Ok(()) };
     for member in group.members.iter().filter(|member| group.is_large || !member.is_present()) {
@@ -83,6 +89,9 @@ pub(in crate::command) fn apply(
 pub(crate) fn last_in_full(group: &Group, first: Eseq, last: Eseq) -> Option<Eseq> {
     if !group.is_large {
         return Some(last);
+    }
+    if group.large_since > Eseq::ZERO {
+        return Some(before(group.large_since).min(last)).filter(|last| *last >= first);
     }
     // The common case, and cheaper than the computation below.
     if is_large(group.count_at(first) as usize) {

@@ -12,30 +12,28 @@ pub(in crate::command) fn rename(
     effects: &mut Vec<Effect>,
     rename: &Rename,
 ) -> Result<Reply, Error> {
-    let Rename { ref by, conversation: id, mid, ref name } = *rename;
-    if let Err(rejection) = tables.check_owner(id.home()) {
-        return Ok(Reply::Rejected(rejection));
-    }
-    let Some(group) = tables.groups.get(&GroupKey(id))? else {
-        return Ok(Reply::Rejected(Rejection::NoSuchConversation));
-    };
-    // Before the other checks: a retry gets the first answer, even if its sender has lost the role since.
-    let request = Request::of(mid, rename);
-    if let Some(reply) = request.earlier_answer(&group) {
+    if let Some(reply) = earlier_answer_or_refusal(tables, rename)? {
         return Ok(reply);
     }
-    drop(group);
-    if let Err(rejection) = managed_by(tables, by, id)? {
-        return Ok(Reply::Rejected(rejection));
+    let fields =
+        Fields { name: Some(&rename.name), data: &DataChange::Keep, attributes: &cell_types::Attributes::default() };
+    record(tables, effects, rename.conversation, Request::of(rename.mid, rename), fields, Some(rename.by.clone()))
+}
+
+/// `None` if the group would be renamed.
+pub(in crate::command) fn earlier_answer_or_refusal(tables: &Tables, rename: &Rename) -> Result<Option<Reply>, Error> {
+    let id = rename.conversation;
+    if let Err(rejection) = tables.check_owner(id.home()) {
+        return Ok(Some(Reply::Rejected(rejection)));
     }
-    record(
-        tables,
-        effects,
-        id,
-        request,
-        Fields { name: Some(name), data: &DataChange::Keep, tags: None },
-        Some(by.clone()),
-    )
+    let Some(group) = tables.groups.get(&GroupKey(id))? else {
+        return Ok(Some(Reply::Rejected(Rejection::NoSuchConversation)));
+    };
+    // Before the other checks: a retry gets the first answer, even if its sender has lost the role since.
+    if let Some(reply) = Request::of(rename.mid, rename).earlier_answer(&group) {
+        return Ok(Some(reply));
+    }
+    Ok(managed_by(tables, &rename.by, id)?.err().map(Reply::Rejected))
 }
 
 #[cfg(test)]

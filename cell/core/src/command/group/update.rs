@@ -1,15 +1,16 @@
-//! Changing a group's name, data and tags.
+//! Changing a group's name and labels.
 //!
 //! Below level 7, the data travels with the group's introduction, to mailboxes that may lack it. Then it is one of the details.
 
-use cell_types::{ConversationId, Eseq, Level, MessageId, Notice, Tag, UserId, UserKey};
+use cell_types::Attributes;
+use cell_types::{ConversationId, Eseq, Level, MessageId, Notice, UserId, UserKey};
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::command::conversation::announce::full_backlog;
+use crate::command::conversation::labels::{announce_labels, changed, store_attributes};
 use crate::command::conversation::log::{append_event, deliver_newest};
-use crate::command::conversation::publish::{announce_change, note_change};
-use crate::command::conversation::tags::store_tags;
+use crate::command::conversation::publish::note_change;
 use crate::record::{DataChange, UpdateGroup};
 use crate::row::{
     Changed, Conversation, Event, Group, GroupDetails, GroupDetailsKey, GroupKey, GroupMember, GroupUpdate,
@@ -23,17 +24,21 @@ pub(in crate::command) fn update_group(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     update: &UpdateGroup,
-    tags: Option<&[Tag]>,
+    attributes: &Attributes,
 ) -> Result<Reply, Error> {
     let id = update.conversation;
-    let request = tags.map_or_else(|| Request::of(update.mid, update), |tags| Request::of(update.mid, &(update, tags)));
+    let request = if *attributes == Attributes::default() {
+        Request::of(update.mid, update)
+    } else {
+        Request::of(update.mid, &(update, attributes))
+    };
     let group = expect_row(tables.group(id)?, "group")?;
     if let Some(reply) = request.earlier_answer(&group) {
         return Ok(reply);
     }
     let owner = group.owner().cloned();
     drop(group);
-    record(tables, effects, id, request, Fields { name: update.name.as_deref(), data: &update.data, tags }, owner)
+    record(tables, effects, id, request, Fields { name: update.name.as_deref(), data: &update.data, attributes }, owner)
 }
 
 /// A change that a group deduplicates by its `mid`.
@@ -59,29 +64,25 @@ impl Request {
 pub(super) struct Fields<'a> {
     pub(super) name: Option<&'a str>,
     pub(super) data: &'a DataChange,
-    pub(super) tags: Option<&'a [Tag]>,
+    pub(super) attributes: &'a Attributes,
 }
 
-/// Creates one event, unless nothing changes. Clients receive it only if the name changes.
+/// Creates one event for the name and the data, and one for the labels, as far as they change. Clients receive only a new name.
 pub(super) fn record(
     tables: &mut Tables,
     effects: &mut Vec<Effect>,
     id: ConversationId,
     request: Request,
-    Fields { name, data, tags }: Fields<'_>,
+    Fields { name, data, attributes }: Fields<'_>,
     by: Option<UserId>,
 ) -> Result<Reply, Error> {
     let old_name = expect_row(tables.group(id)?, "group")?.name.clone();
-    let old = tables.group_details.get(&GroupDetailsKey(id))?.unwrap_or_default();
-    let (old_data, new_tags) = (old.data.clone(), tags.filter(|tags| old.tags != *tags));
+    let old = tables.home_labels(id)?;
+    let (labels, data) = (changed(id, old.clone(), attributes), data.apply(old.data.as_ref()));
+    let (has_new_attributes, old_data) = (labels != old, old.data);
     let name = name.unwrap_or(&old_name).to_owned();
-    let data = match data {
-        DataChange::Keep => old_data.clone(),
-        DataChange::Remove => None,
-        DataChange::Set(data) => Some(data.clone()),
-    };
     let (is_renamed, has_new_data) = (name != old_name, data != old_data);
-    if (is_renamed || has_new_data || new_tags.is_some())
+    if (is_renamed || has_new_data || has_new_attributes)
         && let Some(rejection) = full_backlog(tables, id)?
     {
         return Ok(Reply::Rejected(rejection));
@@ -90,16 +91,14 @@ pub(super) fn record(
     group.remember(request.mid, request.hash);
     group.name.clone_from(&name);
     let is_large = group.is_large;
-    if let Some(tags) = new_tags {
-        store_tags(tables, id, tags)?;
+    if has_new_attributes {
+        store_attributes(tables, id, &labels)?;
+    }
+    if has_new_data || has_new_attributes {
+        note_change(tables, id, Changed::Labels)?;
     }
     if !is_renamed && !has_new_data {
-        return new_tags
-            .map_or(Ok(()), |_| announce_change(tables, effects, id, Changed::Labels))
-            .map(|()| Reply::Done);
-    }
-    if has_new_data || new_tags.is_some() {
-        note_change(tables, id, Changed::Labels)?;
+        return if has_new_attributes { announce_labels(tables, effects, id) } else { Ok(()) }.map(|()| Reply::Done);
     }
     let (event, shown) = if is_renamed {
         let notice = Notice::Rename { conv: id, name: name.clone(), by, ts: tables.position.log_time };
@@ -120,6 +119,9 @@ pub(super) fn record(
         tables.group_updates.insert_new(GroupUpdateKey { conversation: id, eseq }, GroupUpdate { name, data });
     }
     deliver_newest(tables, effects, id, shown)?;
+    if has_new_data || has_new_attributes {
+        announce_labels(tables, effects, id)?;
+    }
     Ok(Reply::Done)
 }
 

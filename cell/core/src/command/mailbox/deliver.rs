@@ -1,5 +1,7 @@
 //! Delivers a conversation's events to a mailbox, in order and exactly once.
 
+use crate::command::user::push::note_streamed;
+use crate::row::PushKey;
 use std::sync::Arc;
 
 use cell_types::planted::{Planted, is_planted};
@@ -89,6 +91,13 @@ pub(in crate::command) fn deliver(
         &if has_view { member_settings::filter_event(tables, effects, delivery, is_new)? } else { Arc::clone(entry) };
     let is_creation = matches!(entry.kind, MailboxKind::Group { .. });
     let shown = if is_creation { introducing(tables, at, delivery, Arc::clone(entry))? } else { Arc::clone(entry) };
+    if let MailboxKind::Amended { cseq, amendment: Amendment::Edited(_), .. } = entry.kind
+        && tables.level() >= Level::APPS
+        && tables.pushes.get(&PushKey(key))?.is_some()
+        && tables.recent_message(at, cseq)?.is_some_and(|message| message.flags.extras().is_streaming)
+    {
+        note_streamed(tables, at, cseq)?;
+    }
     let useq = append(tables, effects, key, id, shown)?;
     note_activity(tables, effects, id, at, (useq, &entry.kind))?;
     sync_group(tables, id, at, &entry.kind)?;
@@ -284,7 +293,9 @@ fn sync_group(tables: &mut Tables, id: &UserId, at: MemberKey, event: &MailboxKi
             list::remove(tables, at, newest)?;
         }
         details::forget(tables, at)?;
-    } else if let Some(view) = tables.group_views.get_mut(&view)? {
+    } else if !expect_row(tables.members.get(&at)?, "member")?.details.is_some_and(|known| known.standing.hides_members)
+        && let Some(view) = tables.group_views.get_mut(&view)?
+    {
         match change {
             // The introduction already counts the user who joins.
             MemberChange::Add if user != id => view.members += 1,

@@ -1,5 +1,6 @@
 //! Stores a conversation's details at a member's home, and announces each change with a summary.
 
+use crate::command::user::push::note_streamed;
 use std::sync::Arc;
 
 use cell_types::{Eseq, Level, UserId};
@@ -27,7 +28,13 @@ pub(super) fn receive(
     };
     match local.as_ref().or(delivery.introduction.details()) {
         Some(details) if version != Some(Some(details.version)) => {
-            store(tables, MemberKey { user: delivery.to.key, conversation: id }, details).map(|()| true)
+            let at = MemberKey { user: delivery.to.key, conversation: id };
+            if let Some((cseq, ended)) = details.counts.as_ref().and_then(|counts| counts.streamed)
+                && version.flatten().is_some_and(|known| known < ended)
+            {
+                note_streamed(tables, at, cseq)?;
+            }
+            store(tables, at, details).map(|()| true)
         }
         _ => Ok(false),
     }
@@ -41,8 +48,14 @@ fn store(tables: &mut Tables, at: MemberKey, details: &Details) -> Result<(), Er
         known.is_unannounced |= store_labels(tables, at, labels)?;
         known.has_labels = *labels != Labels::default();
     }
+    if let Some(members) = details.members
+        && let Some(view) =
+            tables.group_views.get_mut(&GroupViewKey { user: at.user, conversation: at.conversation })?
+    {
+        known.is_unannounced |= std::mem::replace(&mut view.members, members) != members;
+    }
     let member = expect_row(tables.members.get_mut(&at)?, "member")?;
-    if let Some(GroupCounts { after, uncounted, mentions }) = &details.counts {
+    if let Some(GroupCounts { after, uncounted, mentions, .. }) = &details.counts {
         let before = (member.uncounted.clone(), member.mentions.clone());
         member.uncounted.adopt(uncounted);
         member.mentions.truncate(*after);

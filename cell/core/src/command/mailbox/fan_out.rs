@@ -1,6 +1,7 @@
 //! Fans an event out to a conversation's members. Local mailboxes get it at once. For a member in another cell, an
 //! outbox row records the position from which to deliver.
 
+use cell_types::rules::LeastRole;
 use std::sync::Arc;
 
 use cell_types::sim_limits::Limit;
@@ -138,10 +139,15 @@ fn deliver_to_members(
     group: &Group,
     concerned: Option<UserKey>,
 ) -> Result<(), Error> {
-    if group.is_large && changes_summary(&new.entry.kind) {
+    if changes_summary(&new.entry.kind)
+        && (group.is_large || tables.rules(new.conversation)?.members == LeastRole::Admin)
+    {
         note_change(tables, new.conversation, Changed::State)?;
     }
     let home = publish_due(tables, new.conversation)?;
+    if home.uses.rules {
+        effects.push(Effect::RoomChanged(new.conversation));
+    }
     let mut recipients = group.members.as_slice();
     if group.is_large {
         recipients = concerned.and_then(|key| group.known(key)).map_or(&[], std::slice::from_ref);
@@ -185,14 +191,20 @@ fn changes_summary(event: &MailboxKind) -> bool {
     }
 }
 
-/// Returns a placeholder for an event about a message from before the member joined. The mailbox advances its position
-/// and adds no entry.
+/// Returns a placeholder for an event about a message from before the member joined, or about a member whom the rules hide. The
+/// mailbox advances its position and adds no entry.
 pub(crate) fn blank_for(
     tables: &Tables,
     (group, member): (&Group, &GroupMember),
     eseq: Eseq,
     event: &MailboxKind,
 ) -> Result<Option<MailboxKind>, Error> {
+    if let MailboxKind::Member { conversation, user, .. } = event
+        && *user != member.user
+        && !tables.rules(*conversation)?.members.admits(member.role)
+    {
+        return Ok(Some(MailboxKind::blank(*conversation)));
+    }
     let Some((conversation, cseq)) = event.subject() else { return Ok(None) };
     if group.history == GroupHistory::All || cseq > member.since {
         return Ok(None);

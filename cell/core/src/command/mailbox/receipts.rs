@@ -84,7 +84,7 @@ fn newest_from_others(
                 && conversation.kind() == ConversationKind::Direct
                 && message.sender != id.as_str()
                 // The sender of a system message need not be a member, and would then never accept the receipt.
-                && !message.flags.system
+                && !message.is_system
             {
                 match newest.get_mut(&conversation) {
                     Some((sender, cseq)) if sender.as_str() == message.sender => *cseq = message.cseq,

@@ -83,6 +83,19 @@ fn change_recent(tables: &mut Tables, at: MemberKey, cseq: Cseq, change: impl Fn
     expect_row(changed.flatten(), "mailbox")
 }
 
+impl Tables {
+    /// The mailbox's copy of a message that a snapshot shows. It lacks a long body.
+    pub(crate) fn recent_message(&self, at: MemberKey, cseq: Cseq) -> Result<Option<Message>, Error> {
+        let Some(useq) = find_recent(self, at, cseq)? else { return Ok(None) };
+        let block = expect_row(self.mailboxes.get(&MailboxBlockKey::of(at.user, useq))?, "mailbox")?;
+        Ok(if let MailboxKind::Message { message, .. } = &expect_row(block.get(useq), "mailbox")?.kind {
+            Some(message.clone())
+        } else {
+            None
+        })
+    }
+}
+
 fn find_recent(tables: &Tables, at: MemberKey, cseq: Cseq) -> Result<Option<Useq>, Error> {
     let member = expect_row(tables.members.get(&at)?, "member")?;
     let mut blocks = Blocks::of(&tables.mailboxes);
@@ -214,9 +227,12 @@ pub(crate) fn remove_body(kind: &mut MailboxKind) {
 fn body_of(kind: &MailboxKind) -> Option<(ConversationId, Cseq)> {
     match kind {
         MailboxKind::Message { conversation, message } if !message.flags.hidden => Some((*conversation, message.cseq)),
-        MailboxKind::Amended { conversation, cseq, amendment: Amendment::Edited(_), .. } => {
-            Some((*conversation, *cseq))
-        }
+        MailboxKind::Amended {
+            conversation,
+            cseq,
+            amendment: Amendment::Edited(_) | Amendment::Annotated(Some(_)),
+            ..
+        } => Some((*conversation, *cseq)),
         _ => None,
     }
 }

@@ -1,7 +1,10 @@
 //! Erases a user's messages and reactions from a conversation at its home, in batches. The last batch removes the user
 //! from a group, or hides a direct conversation's history from the user.
 
-use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberChange, Reaction, UserId};
+use crate::command::conversation::report;
+use crate::command::group::former::bring_back;
+use crate::row::ConductKey;
+use cell_types::{ConversationId, ConversationKind, Cseq, Eseq, MemberChange, UserId};
 use cell_types::{Level, Timestamp};
 
 use crate::command::conversation::amend;
@@ -9,7 +12,7 @@ use crate::command::group::change_members::change_members;
 use crate::command::group::recall::last_in_full;
 use crate::command::mailbox::fan_out::adds_to_backlog;
 use crate::command::user::member_settings::{change, sync};
-use crate::record::{Amend, AmendKind, ChangeMembers, EraseConversation, ErasedUpto};
+use crate::record::{ChangeMembers, EraseConversation, ErasedUpto};
 use crate::reply::Erased;
 use crate::row::{ChangeKey, MentionedKey, OutsiderKey, RequestsKey};
 use crate::row::{GroupKey, MemberSettingsKey, MessageBlockKey};
@@ -49,7 +52,7 @@ pub(in crate::command) fn erase_conversation(
     if tables.backlog.is_full() && adds_to_backlog(tables, *id)? {
         return Ok(Reply::Rejected(Rejection::Backlog));
     }
-    let newest = conversation.head;
+    let (newest, has_reports) = (conversation.head, conversation.uses.reports);
     let head =
         before.map_or(Ok(newest), |before| last_before(tables, *id, (conversation.floor.cseq, newest), before))?;
     let is_taken_over = before.map_or(Ok(false), |before| is_taken_over(tables, *id, user, (head, newest), before))?;
@@ -75,22 +78,21 @@ pub(in crate::command) fn erase_conversation(
         }
         let mut changes = changes_of(tables, *id, cseq.next(), user)?;
         // Reactions have no time, and a new member of a group may have placed them.
-        changes.retain(|(change, _)| {
-            !is_taken_over || id.kind() == ConversationKind::Direct || *change == AmendKind::Delete
-        });
+        changes
+            .retain(|change| !is_taken_over || id.kind() == ConversationKind::Direct || *change == Amendment::Deleted);
         if changes.len() > changes_left && changes_left < changes_max {
             break;
         }
         changes_left = changes_left.saturating_sub(changes.len());
         for change in changes {
-            let count =
-                if matches!(change.0, AmendKind::Delete) { &mut erased.messages } else { &mut erased.reactions };
+            let count = if change == Amendment::Deleted { &mut erased.messages } else { &mut erased.reactions };
             *count += 1;
-            let (change, amendment) = change;
-            let amend = Amend { by: user.clone(), conversation: *id, cseq: cseq.next(), change };
-            amend::record(tables, effects, &amend, amendment)?;
+            amend::record(tables, effects, (*id, cseq.next()), change)?;
         }
         cseq = cseq.next();
+    }
+    if cseq >= head && has_reports {
+        report::erase(tables, *id, user, before.unwrap_or(Timestamp::MAX))?;
     }
     if cseq < head {
         erased.next = Some(cseq);
@@ -149,22 +151,19 @@ fn changes_max(tables: &Tables, id: ConversationId, from: Cseq) -> Result<usize,
 }
 
 /// The amendments that remove the user's data from a message.
-fn changes_of(
-    tables: &mut Tables,
-    id: ConversationId,
-    cseq: Cseq,
-    user: &UserId,
-) -> Result<Vec<(AmendKind, Amendment)>, Error> {
+fn changes_of(tables: &mut Tables, id: ConversationId, cseq: Cseq, user: &UserId) -> Result<Vec<Amendment>, Error> {
     let key = MessageBlockKey::of(id, cseq);
     let block = expect_row(tables.messages.get(&key)?, "message")?;
     let message: &Message = expect_row(block.get(cseq), "message")?;
     if message.sender != *user {
         let own = message.reactions.iter().filter(|(by, _)| by == user);
-        let remove_reaction = |(_, reaction): &(UserId, Reaction)| {
-            let amendment = Amendment::Reacted { user: user.clone(), reaction: reaction.clone(), on: false };
-            (AmendKind::React { reaction: reaction.clone(), on: false }, amendment)
-        };
-        return Ok(own.map(remove_reaction).collect());
+        let listed =
+            own.map(|(_, reaction)| Amendment::Reacted { user: user.clone(), reaction: reaction.clone(), on: false });
+        let counted = tables.unlisted_of(id, message, user)?.into_iter().map(|reaction| {
+            let unlisted = message.flags.extras().unlisted_count(&reaction).saturating_sub(1);
+            Amendment::Counted { user: user.clone(), reaction, on: false, is_listed: false, unlisted }
+        });
+        return Ok(listed.chain(counted).collect());
     }
     let has_body = message.body.is_some();
     let is_hashed = !block.is_hash_erased(cseq);
@@ -173,7 +172,7 @@ fn changes_of(
         // The hash would let an attacker confirm a guess of the body.
         expect_row(tables.messages.get_mut(&key)?, "message")?.erase_hash(cseq);
     }
-    Ok(if has_body { vec![(AmendKind::Delete, Amendment::Deleted)] } else { Vec::new() })
+    Ok(if has_body { vec![Amendment::Deleted] } else { Vec::new() })
 }
 
 /// Clears the user's block and hidden messages in the conversation.
@@ -223,6 +222,7 @@ fn leave(
     if tables.level() >= Level::VIEWS {
         tables.requests.remove(&RequestsKey { conversation: id, member: key });
         tables.mentioned.remove(&MentionedKey { conversation: id, member: key });
+        tables.conduct.remove(&ConductKey { conversation: id, member: key });
     }
     let conversation = expect_row(tables.conversations.get_mut(&id)?, "conversation")?;
     let (head, eseq, incarnation) = (conversation.head, conversation.eseq, conversation.lineage.incarnation);
@@ -232,6 +232,7 @@ fn leave(
         }
         return Ok(ErasedUpto { incarnation, eseq, cseq: head });
     }
+    bring_back(tables, id, key)?;
     let Some(member) = expect_row(tables.groups.get_mut(&GroupKey(id))?, "group")?.known_mut(key) else {
         return Ok(ErasedUpto { incarnation, eseq: Eseq::ZERO, cseq: head });
     };

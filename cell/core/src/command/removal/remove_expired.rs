@@ -1,5 +1,9 @@
 //! Removes expired bodies from conversations and mailboxes. Reads already hide a body from the moment when it expires.
 
+use crate::command::conversation::report;
+use crate::command::conversation::restrict::end_silences;
+use crate::effect::Effect;
+use crate::row::{Deadline, ReportKey};
 use std::sync::Arc;
 
 use cell_types::Timestamp;
@@ -14,6 +18,9 @@ use crate::{Error, Reply, State};
 
 /// Blocks per log entry, at tens of microseconds each, so that `apply` does not stall.
 const BLOCKS_MAX: u32 = 512;
+
+/// The end of a silence is an event for every member of a group.
+const DEADLINE_ROWS: u32 = 32;
 
 /// Appends an item to the block with this key and number. If the item's body expires before any other in the block, the
 /// block's row in `expiries` moves to that time.
@@ -39,7 +46,7 @@ pub(in crate::command) fn append_expiring<K: RowKey, V: Row + Clone + Expiring>(
 
 /// Removes the earliest bodies first. The caller repeats the command until [`State::next_expiry`] shows no expired
 /// body.
-pub(in crate::command) fn remove_expired(tables: &mut Tables) -> Result<Reply, Error> {
+pub(in crate::command) fn remove_expired(tables: &mut Tables, effects: &mut Vec<Effect>) -> Result<Reply, Error> {
     let now = tables.position.log_time;
     let expired = tables.expiry_index.iter().take_while(|(at, _)| *at <= now);
     let entities: Vec<_> =
@@ -52,7 +59,17 @@ pub(in crate::command) fn remove_expired(tables: &mut Tables) -> Result<Reply, E
         let keys = tables.expiries.range(first, last)?.take(budget.0 as usize).map(|row| row.map(|(key, _)| key));
         for key in keys.collect::<Result<Vec<_>, _>>()? {
             if budget.spend() {
-                remove_from(tables, key, now, &mut budget)?;
+                match Deadline::of(key).zip(entity.as_conversation()) {
+                    None => remove_from(tables, key, now, &mut budget)?,
+                    Some((deadline, id)) => {
+                        tables.expiries.remove(&key);
+                        budget.charge_rows(DEADLINE_ROWS);
+                        match deadline {
+                            Deadline::Silence(near) => end_silences(tables, effects, id, near)?,
+                            Deadline::Report(eseq) => report::remove(tables, ReportKey(id, eseq))?,
+                        }
+                    }
+                }
             }
         }
     }

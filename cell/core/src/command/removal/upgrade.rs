@@ -17,6 +17,7 @@ use crate::tables::{Tables, expect_row};
 
 /// False if the budget did not suffice.
 pub(super) fn user(tables: &mut Tables, user: UserKey, budget: &mut Budget) -> Result<bool, Error> {
+    tables.catalog_ban(user)?;
     Ok(tables.level() < Level::VIEWS || list::upgrade(tables, user, budget)?)
 }
 

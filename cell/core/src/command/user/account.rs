@@ -47,10 +47,11 @@ fn ban(tables: &mut Tables, effects: &mut Vec<Effect>, user: &UserId, until: Tim
     let key = user.key();
     if until <= tables.position.log_time {
         tables.bans.remove(&BanKey(key));
-        return Ok(());
+        return tables.catalog_ban(key);
     }
     tables.user_mut(key, user)?;
     tables.bans.get_mut_or(&BanKey(key), || Ban { until })?.until = until;
+    tables.catalog_ban(key)?;
     effects.push(Effect::Banned { user: key });
     // Clients sign out on a ban, and cannot unregister any more.
     if tables.level() >= cell_types::Level::ACCOUNT_RECORDS {
@@ -138,8 +139,14 @@ mod tests {
     #[test]
     fn a_banned_user_gets_no_pushes_until_the_device_registers_again() {
         let mut cell = TestCell::at_newest_level();
-        let registration =
-            Some(PushRegistration { provider: "fcm".into(), token: "x".into(), shows_text: true, quiet: None });
+        let registration = Some(PushRegistration {
+            provider: "fcm".into(),
+            token: "x".into(),
+            shows_text: true,
+            quiet: None,
+            app: None,
+            zone: None,
+        });
         let register = RegisterPush { user: user("alice"), device: "phone".parse().unwrap(), registration };
         cell.apply(register.clone());
         let is_pending = |cell: &TestCell| cell.state.pending_pushes(user("alice").key()).unwrap().is_some();

@@ -1,5 +1,8 @@
 //! Push registrations, each device's notification position, and abandoned notifications.
 
+use crate::row::MemberKey;
+use crate::tables::expect_row;
+use cell_types::Cseq;
 use cell_types::UserId;
 use cell_types::{DeviceId, PushRegistration, Useq, UserKey};
 
@@ -16,6 +19,9 @@ const DEVICES_MAX: usize = 32;
 /// The number of abandoned notifications per user that are kept for an administrator to inspect. The oldest are dropped
 /// first.
 const DEAD_MAX: usize = 16;
+
+/// As many as a device is notified of at once.
+const STREAMED_MAX: usize = 5;
 
 /// Registers a device. It is notified only of later mailbox entries.
 pub(in crate::command) fn register(tables: &mut Tables, register: &RegisterPush) -> Result<Reply, Error> {
@@ -98,6 +104,16 @@ pub(in crate::command) fn replay(
     Ok(Reply::Done)
 }
 
+/// Has the user's next mailbox entry cause the notification of a streamed message, which has just got its final body.
+pub(in crate::command) fn note_streamed(tables: &mut Tables, at: MemberKey, cseq: Cseq) -> Result<(), Error> {
+    let Some(pushes) = tables.pushes.get_mut(&PushKey(at.user))? else { return Ok(()) };
+    if pushes.streamed.iter().all(|(conversation, known, _)| (*conversation, *known) != (at.conversation, cseq)) {
+        pushes.streamed.drain(..pushes.streamed.len().saturating_sub(STREAMED_MAX - 1));
+        pushes.streamed.push((at.conversation, cseq, expect_row(tables.users.get(&at.user)?, "user")?.head.next()));
+    }
+    Ok(())
+}
+
 /// Unregisters one device or all of them, because the holder of a revoked token may have registered their own address.
 pub(in crate::command) fn unregister(
     tables: &mut Tables,
@@ -155,7 +171,7 @@ fn tidy(tables: &mut Tables, user: UserKey) -> Result<(), Error> {
 }
 
 fn is_same_address(one: &PushRegistration, other: &PushRegistration) -> bool {
-    (&one.provider, &one.token) == (&other.provider, &other.token)
+    (&one.provider, &one.token, &one.app) == (&other.provider, &other.token, &other.app)
 }
 
 #[cfg(test)]
@@ -169,7 +185,14 @@ mod tests {
     use crate::tests::test_cell::*;
 
     fn registration(token: &str) -> PushRegistration {
-        PushRegistration { provider: "fcm".into(), token: token.into(), shows_text: true, quiet: None }
+        PushRegistration {
+            provider: "fcm".into(),
+            token: token.into(),
+            shows_text: true,
+            quiet: None,
+            app: None,
+            zone: None,
+        }
     }
 
     fn register(cell: &mut TestCell, device: &str, token: Option<&str>) {

@@ -119,7 +119,14 @@ mod tests {
         let mut cell = TestCell::new();
         let register = |cell: &mut TestCell, device: &str| {
             let (provider, token) = ("fcm".into(), device.into());
-            let registration = Some(cell_types::PushRegistration { provider, token, shows_text: true, quiet: None });
+            let registration = Some(cell_types::PushRegistration {
+                provider,
+                token,
+                shows_text: true,
+                quiet: None,
+                app: None,
+                zone: None,
+            });
             cell.apply(crate::record::RegisterPush {
                 user: user("alice"),
                 device: device.parse().unwrap(),

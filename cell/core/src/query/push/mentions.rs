@@ -54,7 +54,8 @@ impl State {
         }
         let Some((useq, at)) = arrival else { return Ok(None) };
         let (conversation, with) = (group.conversation, self.counterpart(user, group.conversation)?);
-        Ok(Some(PushItem { conversation, with, useq, cseq, at, unread_since: at, message: None }))
+        let key = self.tables.labels_of(MemberKey { user, conversation })?.key;
+        Ok(Some(PushItem { conversation, with, key, useq, cseq, at, unread_since: at, message: None }))
     }
 
     /// The conversation, if it is a group with unread messages that was muted when its newest entry came.
@@ -139,8 +140,14 @@ mod tests {
             cell.apply(members("alice", conversation, MemberChange::Add, &["bob"]));
             cell.apply(BroadcastHead { conversation });
             cell.apply(Arrange { user: user("bob"), conversation, mute_until: Some(START.plus(DAY)), archived: None });
-            let registration =
-                Some(PushRegistration { provider: "fcm".into(), token: "a".into(), shows_text: true, quiet: None });
+            let registration = Some(PushRegistration {
+                provider: "fcm".into(),
+                token: "a".into(),
+                shows_text: true,
+                quiet: None,
+                app: None,
+                zone: None,
+            });
             cell.apply(RegisterPush { user: user("bob"), device: "phone".parse().unwrap(), registration });
             Self { cell, conversation }
         }

@@ -60,7 +60,8 @@ impl Reader<'_> {
         let (_cseq, _eseq, _sender) = (self.number()?, self.number()?, self.bytes()?);
         let (_mid, _ts) = (self.optional(|reader| reader.skip(ID_LEN))?, self.number()?);
         let body = self.optional(Self::bytes)?.unwrap_or_else(|| self.nothing());
-        let (_flags, _revision, _re) = (self.number()?, self.number()?, self.optional(Self::number)?);
+        self.rest = postcard::take_from_bytes::<crate::stored::MessageFlags>(self.rest).ok()?.1;
+        let (_revision, _re) = (self.number()?, self.optional(Self::number)?);
         for _ in 0..self.number()? {
             let (_user, _reaction) = (self.bytes()?, self.bytes()?);
         }

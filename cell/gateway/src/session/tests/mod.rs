@@ -61,6 +61,8 @@ fn environment(keyring: Keyring) -> Environment {
         user_rates: None,
         watch_rates: crate::Rates::new(crate::session::limits::WATCHED_PER_S),
         tracer: None,
+        rooms: Default::default(),
+        vapids: Default::default(),
     }
 }
 

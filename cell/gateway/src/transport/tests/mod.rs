@@ -72,6 +72,7 @@ impl Homes for FakeHome {
                 gateway.deliver(FromHome::Response { session, request, result: Ok(answer) });
             }
 
+            ToHome::Signal { .. } | ToHome::Viewers { .. } => unreachable!("no test here signals or views"),
             ToHome::Typing { session, user: from, conversation } => {
                 let to = vec!["bob".parse().unwrap()];
                 gateway.deliver(FromHome::NotifyTyping { session, from, conversation, to });

@@ -75,6 +75,8 @@ impl Home {
         vital::spawn(self.clone().watch_leadership());
         vital::spawn(self.clone().evict_moved_sessions());
         vital::spawn(self.clone().publish_presence());
+        vital::spawn(self.clone().publish_rooms());
+        vital::spawn(self.clone().maintain_streams());
         if let Some(files) = &self.application.files {
             vital::spawn(self.clone().delete_files(files.clone()));
             vital::spawn(self.clone().maintain_file_store(files.clone()));
@@ -83,6 +85,18 @@ impl Home {
 
     pub(super) fn is_leader(&self) -> bool {
         self.replica.status().borrow().role == Role::Leader
+    }
+
+    /// Whether this replica leads, and has applied the entries of its predecessors. What is never stored needs no more than that.
+    pub(super) fn is_caught_up(&self) -> bool {
+        let term_led = self.replica.status().borrow().term_led();
+        term_led.is_some() && term_led == self.lock().caught_up_in
+    }
+
+    pub(crate) fn check_caught_up(&self) -> Result<(), cell_protocol::Failure> {
+        self.is_caught_up()
+            .then_some(())
+            .ok_or_else(|| cell_protocol::Failure::misrouted("the cell is electing a leader"))
     }
 
     async fn flush_acks(self: Arc<Self>) {

@@ -29,7 +29,9 @@ fn event_kind(kind: &MailboxKind) -> EventKind {
     match kind {
         // The event precedes the conversation's first message.
         MailboxKind::Conversation { conversation, with } => {
-            EventKind::Conversation(Conversation::new(*conversation).with(|direct| direct.with = Some(with.clone())))
+            EventKind::Conversation(Conversation::new(*conversation).with(|direct| {
+                *if conversation.is_keyed_direct() { &mut direct.other } else { &mut direct.with } = Some(with.clone());
+            }))
         }
         MailboxKind::Message { conversation, message } => {
             EventKind::Message(render::message_view(*conversation, message.clone()))
@@ -103,7 +105,10 @@ fn amended(
     match amendment.clone() {
         Amendment::Edited(body) => EventKind::Edited { conversation, cseq, rev, body, ts },
         Amendment::Deleted => EventKind::Deleted { conversation, cseq, rev, ts },
-        Amendment::Reacted { user, reaction, on } => EventKind::Reacted { conversation, cseq, user, reaction, on },
+        Amendment::Annotated(meta) => EventKind::Annotated { conversation, cseq, meta },
+        Amendment::Reacted { user, reaction, on } | Amendment::Counted { user, reaction, on, .. } => {
+            EventKind::Reacted { conversation, cseq, user, reaction, on }
+        }
     }
 }
 
@@ -113,13 +118,16 @@ pub(super) fn frame_len(entry: &MailboxEntry) -> usize {
         MailboxKind::Message { message, .. } => {
             let reaction = |(user, reaction): &(UserId, Reaction)| user.as_str().len() + reaction.as_str().len() + 8;
             let reactions = message.reactions.iter().map(reaction).sum::<usize>();
-            ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len()) + reactions
+            ENVELOPE_LEN
+                + message.body.as_ref().map_or(0, |body| body.as_bytes().len())
+                + reactions
+                + entry.kind.data_len()
         }
         MailboxKind::Amended { amendment: Amendment::Edited(body), .. } => ENVELOPE_LEN + body.as_bytes().len(),
         MailboxKind::Notice(notice) => ENVELOPE_LEN + notice.text_len(),
         MailboxKind::WithData { data: Some(data), .. } => ENVELOPE_LEN + data.as_bytes().len(),
         MailboxKind::Summary { summary, .. } => 2 * ENVELOPE_LEN + summary.labels.frame_len(),
-        _ => ENVELOPE_LEN,
+        other => ENVELOPE_LEN + other.data_len(),
     }
 }
 
@@ -130,16 +138,31 @@ pub(super) fn head_len(head: &EventKind) -> usize {
 }
 
 fn view_len(message: &cell_protocol::Message) -> usize {
-    ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len())
+    ENVELOPE_LEN + message.content_len()
 }
 
 /// The [`frame_len`] of consecutive entries. It is 0 for an entry that a later one supersedes, which the client does
 /// not need: a large group's newest `head` implies all earlier ones, and so does a conversation's newest `state`.
+/// A streamed message that already has its final body implies the `edit` that brought it.
 pub(super) fn frame_lens(entries: &[(Useq, Arc<MailboxEntry>)]) -> Vec<usize> {
     let (mut groups, mut states) = (HashSet::new(), HashSet::new());
+    let streamed: HashSet<_> = entries
+        .iter()
+        .filter_map(|(_, entry)| match &entry.kind {
+            MailboxKind::Message { conversation, message } if message.flags.extras().is_streamed => {
+                Some((*conversation, message.cseq, message.revision))
+            }
+            _ => None,
+        })
+        .collect();
     let len = |(_, entry): &(Useq, Arc<MailboxEntry>)| match &entry.kind {
         MailboxKind::Head { conversation, .. } if !groups.insert(*conversation) => 0,
         MailboxKind::Summary { summary, is_new: false } if !states.insert(summary.id) => 0,
+        MailboxKind::Amended { conversation, cseq, revision, amendment: Amendment::Edited(_), .. }
+            if streamed.contains(&(*conversation, *cseq, *revision)) =>
+        {
+            0
+        }
         _ => frame_len(entry),
     };
     let mut lens: Vec<usize> = entries.iter().rev().map(len).collect();

@@ -29,6 +29,10 @@ pub(super) struct Upload {
     pub(super) size: u64,
 }
 
+/// Finds a file that a user may see.
+type FindFile =
+    fn(&State, &UserId, ConversationId, FileId, Timestamp) -> Result<Result<FileInfo, Rejection>, cell_core::Error>;
+
 /// The response to [`FileOp::ListFrom`].
 #[derive(Debug, Serialize, Deserialize)]
 struct FilePage {
@@ -83,6 +87,7 @@ impl Home {
         self: &Arc<Self>,
         caller: super::pipeline::Caller,
         key: FileKey,
+        find: FindFile,
         answer: super::pipeline::Respond,
     ) {
         let files = match self.store() {
@@ -94,8 +99,7 @@ impl Home {
             caller,
             answer,
             Box::new(move |state| {
-                let link = state
-                    .visible_file(&user, key.conversation, key.file, now)?
+                let link = find(state, &user, key.conversation, key.file, now)?
                     .and_then(|info| link(&files, key, share, info, now));
                 Ok(link.map_err(rejected).map(|model::FileLink { file, name, size, r#type, url, exp }| Answer::File {
                     file,
@@ -126,7 +130,7 @@ impl Home {
             }
             FileOp::Send(message, attached) => {
                 self.check_space()?;
-                self.send_for_backend(id, message, attached).await
+                self.send_for_backend(id, message, attached, false, cell_types::PushChoice::Usual).await
             }
             FileOp::Link(file) => {
                 let key = FileKey { conversation: id, file };
@@ -216,7 +220,7 @@ fn inspect_all(
 ) -> Result<Result<Vec<Option<FileInfo>>, Rejection>, cell_core::Error> {
     let mut infos = Vec::with_capacity(ids.len());
     for file in ids {
-        infos.push(match state.file(id, *file, now)? {
+        infos.push(match state.kept_file(id, *file, now)? {
             Ok(info) => Some(info),
             Err(Rejection::NoSuchFile) => None,
             Err(rejection) => return Ok(Err(rejection)),

@@ -66,12 +66,15 @@ pub(super) fn rejected(rejection: Rejection) -> Failure {
         // again.
         Rejection::NotOwner | Rejection::Vetoed => (ErrorCode::Unavailable, None, true),
         Rejection::NotBootstrapped | Rejection::NeedsLevel(_) => (ErrorCode::Unavailable, None, false),
-        Rejection::NoSuchConversation | Rejection::NoSuchMessage | Rejection::NoSuchMember | Rejection::NoSuchFile => {
-            (ErrorCode::NotFound, None, false)
-        }
+        Rejection::NoSuchConversation
+        | Rejection::NoSuchMessage
+        | Rejection::NoSuchMember
+        | Rejection::NoSuchFile
+        | Rejection::NoSuchReport => (ErrorCode::NotFound, None, false),
         Rejection::MidReuse => (ErrorCode::MidReuse, None, false),
         Rejection::OutOfOrder => (ErrorCode::OutOfOrder, Some(OUT_OF_ORDER_RETRY_MS), false),
         Rejection::LimitReached(_) => (ErrorCode::TooLarge, None, false),
+        Rejection::TooSoon(wait_ms) => (ErrorCode::SlowDown, Some(wait_ms), false),
         Rejection::Blocked => (ErrorCode::Blocked, None, false),
         Rejection::Oneself | Rejection::Invalid(_) => (ErrorCode::BadRequest, None, false),
         Rejection::Backlog => (ErrorCode::Unavailable, Some(BACKLOG_RETRY_MS), false),

@@ -77,6 +77,10 @@ pub struct Home {
     /// The cell's replicated settings do not match those of this process yet.
     pub(super) awaits_settings: AtomicBool,
     pub(super) sweeps: super::sweeping::Sweeps,
+    pub(super) rooms: super::rooms::Rooms,
+    pub(super) streams: super::streams::Streams,
+    pub(super) copies: super::relay::Copies,
+    pub(super) signal_rates: super::signals::SignalRates,
     /// The bytes that each user has added to the volume through this process.
     pub(super) disk: crate::common::shares::Shares,
 }
@@ -171,6 +175,10 @@ impl Home {
             may_have_fences: AtomicBool::new(true),
             awaits_settings: AtomicBool::new(false),
             sweeps: super::sweeping::Sweeps::default(),
+            rooms: super::rooms::Rooms::default(),
+            streams: super::streams::Streams::default(),
+            copies: super::relay::Copies::default(),
+            signal_rates: super::signals::SignalRates::default(),
             disk: crate::common::shares::Shares::default(),
         });
         slot.fill(&home);
@@ -247,6 +255,8 @@ impl Home {
                     sink.push(FromHome::NotifyTyping { session, from: user, conversation, to });
                 }
             }
+            ToHome::Signal { user, conversation, data } => self.signal_of_client(user, conversation, data),
+            ToHome::Viewers { conversation, count, since } => self.rooms.report(conversation, link, sink, count, since),
             ToHome::Inline { session } => {
                 if let Some(subscription) = self.lock().table.get_mut((link, session)) {
                     subscription.inline.get_or_insert_default();
@@ -422,6 +432,9 @@ impl Home {
                     events.push(Event { covers, ..convert::event(*useq, entry) });
                     covers = 1;
                 }
+            }
+            if let (Some(last), Some((useq, _))) = (events.last_mut(), entries.last()) {
+                (last.useq, last.covers) = (*useq, last.covers + covers - 1);
             }
             self.meters.events_sent(events.len());
             subscription.sink.push(FromHome::Events { session: session_key.1, events });

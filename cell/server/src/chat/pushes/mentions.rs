@@ -32,7 +32,7 @@ const CACHED_MAX: usize = 100_000;
 const FALLBACK_WORK: u32 = 1_024;
 
 /// The group's home cell did not respond.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Unknown;
 
 pub(super) struct MentionFinder {

@@ -8,6 +8,7 @@
 mod badges;
 mod check_queue;
 mod mentions;
+mod messages;
 mod pace;
 mod permits;
 mod plan;

@@ -46,6 +46,8 @@ mod tests {
             token: "t".into(),
             shows_text: false,
             quiet: None,
+            app: None,
+            zone: None,
         };
         let (mut limiter, start) = (RateLimiter::default(), Instant::now());
         let sent: Vec<u64> =

@@ -1,5 +1,7 @@
 //! Decides which notifications a device gets, and when. It performs no I/O.
 
+use cell_types::{MediaType, PushChoice, PushRegistration};
+use jiff::tz::TimeZone;
 use std::time::Duration;
 
 use cell_core::content;
@@ -7,7 +9,6 @@ use cell_core::stored::Message;
 use cell_core::stored::PushDevice;
 use cell_core::view::{Counterpart, PendingPushes, PushItem};
 use cell_push::{Notification, Origin, Sender, Text};
-use cell_types::push::DAY_MINUTES;
 use cell_types::{Timestamp, Useq, UserId};
 
 /// The delay from a message until the check whether a device has it. Connected devices ack within a second.
@@ -24,6 +25,9 @@ const NO_TEXT: &str = "New message";
 
 /// In a direct conversation, a system message must not appear under the other user's name.
 const SYSTEM_TITLE: &str = "System message";
+
+/// Quiet hours in a time zone are checked this often.
+const ZONE_CHECK_MINUTES: u16 = 15;
 
 /// The next action for a device.
 #[derive(Debug, PartialEq)]
@@ -42,10 +46,8 @@ pub(super) fn grace_left(due: &PendingPushes, now: Timestamp) -> Option<Duration
 }
 
 pub(super) fn plan<'a>(due: &'a PendingPushes, device: &PushDevice, now: Timestamp) -> Plan<'a> {
-    let minutes = now.as_millis() / 60_000 % u64::from(DAY_MINUTES);
-    let minute = u16::try_from(minutes).expect("a day has fewer minutes");
-    if let Some(left) = device.registration.quiet.and_then(|quiet| quiet.minutes_left(minute)) {
-        return Plan::Wait(Duration::from_secs(60 * u64::from(left)));
+    if let Some(left) = quiet_left(&device.registration, now) {
+        return Plan::Wait(left);
     }
     let needs_push = |news: &&PushItem| news.useq > device.notified && now.since(news.at) < MESSAGE_AGE_MAX;
     let held = due.items.iter().filter(needs_push).find_map(|news| Some((news.useq, time_to_read(due, news, now)?)));
@@ -65,21 +67,48 @@ fn time_to_read(due: &PendingPushes, news: &PushItem, now: Timestamp) -> Option<
     (news.useq <= due.acked && !left.is_zero() && left <= 2 * READ_WITHIN).then_some(left)
 }
 
+/// How long the quiet hours last at least. A zone's clocks may change meanwhile.
+fn quiet_left(registration: &PushRegistration, now: Timestamp) -> Option<Duration> {
+    let quiet = registration.quiet?;
+    let zone = registration.zone.as_deref().and_then(|name| TimeZone::get(name).ok());
+    let time = zone
+        .as_ref()
+        .unwrap_or(&TimeZone::UTC)
+        .to_datetime(jiff::Timestamp::from_millisecond(now.as_millis().try_into().ok()?).ok()?);
+    let left =
+        quiet.minutes_left(60 * u16::from(time.hour().unsigned_abs()) + u16::from(time.minute().unsigned_abs()))?;
+    Some(Duration::from_mins(u64::from(if zone.is_some() { left.min(ZONE_CHECK_MINUTES) } else { left })))
+}
+
 fn notification(due: &PendingPushes, device: &PushDevice, news: &PushItem, now: Timestamp) -> Notification {
-    let text = device.registration.shows_text.then(|| text(news, sender(news).map(UserId::as_str)));
-    // A message that arrived late from another cell expires sooner than its notification would.
-    let expires_at = quotable(news).filter(|_| text.is_some()).and_then(|message| message.exp);
-    Notification {
+    let mut notification = Notification {
         // Members of a group may use the same device IDs.
         id: format!("{}.{}.{:016x}.{}", news.conversation, news.cseq, due.user.placement().get(), device.device),
         user: due.user.to_string(),
         conversation: news.conversation.to_string(),
-        origin: text.as_ref().and_then(|_| origin(news)),
-        text,
+        text: None,
+        origin: None,
+        key: None,
+        data: None,
         unread: u32::try_from(due.unread).unwrap_or(u32::MAX),
-        ttl: MESSAGE_AGE_MAX
-            .saturating_sub(now.since(news.at))
-            .min(expires_at.map_or(MESSAGE_AGE_MAX, |expires_at| expires_at.since(now))),
+        ttl: MESSAGE_AGE_MAX.saturating_sub(now.since(news.at)),
+    };
+    if device.registration.shows_text {
+        show_text(&mut notification, news, now);
+    }
+    notification
+}
+
+/// Adds all that only a device with `text` gets.
+pub(super) fn show_text(notification: &mut Notification, news: &PushItem, now: Timestamp) {
+    notification.text = Some(text(news, sender(news).map(UserId::as_str)));
+    (notification.origin, notification.key) = (origin(news), news.key.clone());
+    if let Some(message) = quotable(news) {
+        // A message that arrived late from another cell expires sooner than its notification would.
+        notification.ttl = message.exp.map_or(notification.ttl, |exp| exp.since(now).min(notification.ttl));
+        if let PushChoice::Custom { data: Some(data), .. } = &message.flags.extras().push {
+            notification.data = Some(String::from_utf8_lossy(data.as_bytes()).into());
+        }
     }
 }
 
@@ -92,8 +121,7 @@ fn is_system(news: &PushItem) -> bool {
     news.message.as_ref().is_some_and(|message| message.flags.system)
 }
 
-/// `None` for a system message. It is also `None` in a large group, whose members' mailboxes hold no messages, unless
-/// the user is mentioned.
+/// `None` for a system message, and in a group while the item lacks its message.
 pub(super) fn sender(news: &PushItem) -> Option<&UserId> {
     match &news.with {
         _ if is_system(news) => None,
@@ -119,7 +147,9 @@ pub(super) fn show_profile(notification: &mut Notification, news: &PushItem, pro
 
 fn text(news: &PushItem, sender: Option<&str>) -> Text {
     let message_text = quotable(news).and_then(|message| content::text(message.body.as_ref()?.as_bytes()));
-    let message_text = message_text.filter(|message_text| !message_text.is_empty());
+    let extras = quotable(news).map(|message| message.flags.extras());
+    let attachment = extras.and_then(|extras| extras.attachment).map(|media_type| attachment_name(media_type).into());
+    let message_text = message_text.filter(|message_text| !message_text.is_empty()).or(attachment);
     let title = match &news.with {
         Counterpart::Group { name, .. } => name,
         Counterpart::User(_) => sender.unwrap_or(SYSTEM_TITLE),
@@ -128,7 +158,21 @@ fn text(news: &PushItem, sender: Option<&str>) -> Text {
         (Counterpart::Group { .. }, Some(sender), Some(message_text)) => format!("{sender}: {message_text}"),
         (_, _, message_text) => message_text.as_deref().unwrap_or(NO_TEXT).to_owned(),
     };
-    Text { title: title.to_owned(), body }
+    match extras.map(|extras| &extras.push) {
+        Some(PushChoice::Custom { title: own_title, body: own_body, .. }) => {
+            Text { title: own_title.as_deref().unwrap_or(title).to_owned(), body: own_body.clone().unwrap_or(body) }
+        }
+        _ => Text { title: title.to_owned(), body },
+    }
+}
+
+fn attachment_name(media_type: MediaType) -> &'static str {
+    match media_type.as_str().split_once('/') {
+        Some(("image", _)) => "Photo",
+        Some(("video", _)) => "Video",
+        Some(("audio", _)) => "Audio",
+        _ => "File",
+    }
 }
 
 #[cfg(test)]
@@ -141,7 +185,8 @@ mod tests {
     const MIDNIGHT: Timestamp = Timestamp::from_millis(1_790_035_200_000);
 
     fn device(notified: u64, shows_text: bool, quiet: Option<QuietHours>) -> PushDevice {
-        let registration = PushRegistration { provider: "fcm".into(), token: "x".into(), shows_text, quiet };
+        let registration =
+            PushRegistration { provider: "fcm".into(), token: "x".into(), shows_text, quiet, app: None, zone: None };
         PushDevice { device: "phone".parse().unwrap(), registration, notified: Useq::new(notified) }
     }
 
@@ -169,6 +214,7 @@ mod tests {
             at: MIDNIGHT,
             unread_since: MIDNIGHT,
             message: Some(message),
+            key: None,
         }
     }
 
@@ -275,5 +321,19 @@ mod tests {
         assert_eq!(at(1), Plan::Wait(HOUR * 6));
         assert_eq!(planned_texts(at(7)).len(), 1);
         assert!(planned_texts(plan(&due, &device(0, true, None), MIDNIGHT.plus(HOUR * 24))).is_empty());
+    }
+
+    #[test]
+    fn quiet_hours_follow_the_clocks_of_their_zone() {
+        let quiet = Some(cell_types::QuietHours { from_min: 22 * 60, to_min: 7 * 60 });
+        let berlin = PushRegistration { quiet, zone: Some("Europe/Berlin".into()), ..PushRegistration::default() };
+        let is_quiet = |time: &str| {
+            let millis = time.parse::<jiff::Timestamp>().unwrap().as_millisecond();
+            quiet_left(&berlin, Timestamp::from_millis(millis.unsigned_abs())).is_some()
+        };
+        assert_eq!(
+            ["2027-01-10T05:30:00Z", "2027-07-10T05:30:00Z", "2027-07-10T20:30:00Z"].map(is_quiet),
+            [true, false, true]
+        );
     }
 }

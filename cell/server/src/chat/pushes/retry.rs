@@ -65,8 +65,14 @@ mod tests {
     use super::*;
 
     fn phone(token: &str, notified: u64) -> PushDevice {
-        let registration =
-            PushRegistration { provider: "webhook".into(), token: token.into(), shows_text: true, quiet: None };
+        let registration = PushRegistration {
+            provider: "webhook".into(),
+            token: token.into(),
+            shows_text: true,
+            quiet: None,
+            app: None,
+            zone: None,
+        };
         PushDevice { device: "phone".parse().unwrap(), registration, notified: Useq::new(notified) }
     }
 

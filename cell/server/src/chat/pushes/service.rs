@@ -46,6 +46,7 @@ pub(crate) struct Pushes {
     senders: Senders,
     router: Arc<Router>,
     mentions: MentionFinder,
+    messages: super::messages::Messages,
     inner: Mutex<Inner>,
     abandoned_log: LogLimiter,
 }
@@ -108,13 +109,18 @@ impl Pushes {
     ) -> Arc<Self> {
         let (senders, mentions) = (Senders::new(router.clone()), MentionFinder::new(replica.clone(), router.clone()));
         let (inner, abandoned_log) = (Mutex::default(), LogLimiter::default());
-        let pushes = Arc::new(Self { replica, transport, meters, senders, router, mentions, inner, abandoned_log });
+        let messages = super::messages::Messages::new(router.clone());
+        let pushes =
+            Arc::new(Self { replica, transport, meters, senders, router, mentions, messages, inner, abandoned_log });
         vital::spawn(pushes.clone().run());
         pushes
     }
 
     /// Checks whether this registration could reach a device.
     pub(crate) fn check(&self, registration: &PushRegistration) -> Result<(), String> {
+        if let Some(zone) = registration.zone.as_deref().filter(|zone| jiff::tz::TimeZone::get(zone).is_err()) {
+            return Err(format!("`tz` must be an IANA time zone such as Europe/Berlin, and {zone:?} is not"));
+        }
         self.transport.check(registration)
     }
 
@@ -353,9 +359,16 @@ impl Pushes {
             SettledPush { user: name, device: device.clone(), upto: before, invalid_token: None, dead: Vec::new() };
         let mut retry = None;
         let owns = self.owns(&settled.user, &device, &registration).await;
-        for (news, mut notification) in news.into_iter().filter(|_| owns != Some(false)) {
+        for (mut news, mut notification) in news.into_iter().filter(|_| owns != Some(false)) {
+            let is_wanted = self.messages.complete(&self.replica, &mut news, &mut notification).await.ok();
+            if is_wanted == Some(false) {
+                settled.upto = news.useq;
+                continue;
+            }
             let now = Instant::now();
-            if let Err(at) = owns.map_or(Err(now + SKIPPED_FOR), |_| self.lock().limiter.take(&registration, now)) {
+            if let Err(at) =
+                owns.and(is_wanted).map_or(Err(now + SKIPPED_FOR), |_| self.lock().limiter.take(&registration, now))
+            {
                 let device =
                     PushDevice { device: device.clone(), registration: registration.clone(), notified: settled.upto };
                 retry = Some(Retry::postponed(device, failures, at));
@@ -452,8 +465,14 @@ mod tests {
 
     #[test]
     fn failures_of_removed_devices_are_dropped_while_another_one_still_fails() {
-        let registration =
-            PushRegistration { provider: "webhook".into(), token: "x".into(), shows_text: true, quiet: None };
+        let registration = PushRegistration {
+            provider: "webhook".into(),
+            token: "x".into(),
+            shows_text: true,
+            quiet: None,
+            app: None,
+            zone: None,
+        };
         let [stays, gone] = ["stays", "gone"].map(|id| PushDevice {
             device: id.parse().unwrap(),
             registration: registration.clone(),

@@ -39,7 +39,7 @@ pub trait PushTransport: Send + Sync + 'static {
 
 impl PushTransport for Pusher {
     fn check(&self, registration: &PushRegistration) -> Result<(), String> {
-        self.accepts(&address(registration)?).map_err(|error| error.to_string())
+        of_app(self, registration)?.accepts(&address(registration)?).map_err(|error| error.to_string())
     }
 
     fn push<'a>(
@@ -49,15 +49,17 @@ impl PushTransport for Pusher {
         now: Timestamp,
     ) -> BoxFuture<'a, Outcome> {
         Box::pin(async move {
-            match address(to) {
-                Ok(address) => self.push(&address, &notification, now).await,
-                Err(why) => Outcome::Refused { why },
+            match (of_app(self, to), address(to)) {
+                (Ok(app), Ok(address)) => app.push(&address, &notification, now).await,
+                // Another replica accepted the registration, so this one may get the same settings when it restarts.
+                (Err(why), _) => Outcome::Later { after: None, why },
+                (_, Err(why)) => Outcome::Refused { why },
             }
         })
     }
 
     fn supports_badges(&self, to: &PushRegistration) -> bool {
-        to.provider.parse().is_ok_and(|provider| self.supports_badges(provider))
+        to.provider.parse().is_ok_and(|provider| of_app(self, to).is_ok_and(|app| app.supports_badges(provider)))
     }
 
     fn send_badge<'a>(
@@ -68,11 +70,16 @@ impl PushTransport for Pusher {
     ) -> BoxFuture<'a, Option<Outcome>> {
         Box::pin(async move {
             match address(to) {
-                Ok(address) => self.send_badge(&address, &badge, now).await,
+                Ok(address) => of_app(self, to).ok()?.send_badge(&address, &badge, now).await,
                 Err(why) => Some(Outcome::Refused { why }),
             }
         })
     }
+}
+
+fn of_app<'a>(pusher: &'a Pusher, registration: &PushRegistration) -> Result<&'a Pusher, String> {
+    let Some(name) = registration.app.as_deref() else { return Ok(pusher) };
+    pusher.apps().get(name).ok_or_else(|| format!("the app {name:?} is not configured on this cluster"))
 }
 
 fn address(registration: &PushRegistration) -> Result<Address, String> {

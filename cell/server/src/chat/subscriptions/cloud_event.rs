@@ -57,6 +57,17 @@ enum Details<'a> {
         cseq: Cseq,
         by: &'a UserId,
         reason: ReportReason,
+        report: String,
+    },
+    Labels {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        name: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        key: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        data: Option<Raw>,
+        tags: &'a [cell_types::Tag],
+        rules: cell_types::Rules,
     },
     Reaction {
         cseq: Cseq,
@@ -115,7 +126,7 @@ impl Renderer {
     fn events<'a>(&'a self, run: &'a EventRun) -> impl Iterator<Item = CloudEvent<'a>> {
         let conv = run.position.conversation;
         run.events.iter().filter_map(move |event| {
-            let details = event.logged.as_ref().map_or(Details::None {}, |logged| details(conv, logged));
+            let details = event.logged.as_ref().map_or(Details::None {}, |logged| details((conv, event.eseq), logged));
             Some(CloudEvent {
                 specversion: "1.0",
                 id: EventId(conv, event),
@@ -139,12 +150,24 @@ pub(super) fn batch_id(name: &SubscriptionName, runs: &[EventRun]) -> String {
     format!("msg_{}", URL_SAFE_NO_PAD.encode(&Sha256::digest(ids)[..18]))
 }
 
-fn details(conversation: ConversationId, logged: &LoggedEvent) -> Details<'_> {
+fn details((conversation, eseq): (ConversationId, Eseq), logged: &LoggedEvent) -> Details<'_> {
     match logged {
         LoggedEvent::MessageCreated(message) | LoggedEvent::MessageUpdated(message) => {
             Details::Message { msg: render::message(conversation, message) }
         }
-        LoggedEvent::Reported { cseq, by, reason } => Details::Report { cseq: *cseq, by, reason: *reason },
+        LoggedEvent::Reported { cseq, by, reason } => Details::Report {
+            cseq: *cseq,
+            by,
+            reason: *reason,
+            report: cell_api::model::ReportId(conversation, eseq).to_string(),
+        },
+        LoggedEvent::Relabelled(name, cell_core::stored::Labels { key, data, tags, rules }) => Details::Labels {
+            name: name.as_deref(),
+            key: key.as_deref(),
+            data: data.as_ref().map(raw),
+            tags,
+            rules: *rules,
+        },
         LoggedEvent::Reacted { cseq, user, reaction, on } => {
             Details::Reaction { cseq: *cseq, user, key: reaction.as_str(), on: *on }
         }

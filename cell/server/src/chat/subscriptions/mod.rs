@@ -201,7 +201,7 @@ impl Subscriptions {
     }
 
     /// All cells of the cluster, including those whose descriptors have not arrived yet.
-    fn cells(&self) -> Result<Vec<CellName>, Failure> {
+    pub(crate) fn cells(&self) -> Result<Vec<CellName>, Failure> {
         let mut cells = self.descriptors.undiscovered_owners();
         cells.extend(self.descriptors.cells());
         cells.extend(self.replica.read(|state| Some(state.identity()?.cell.clone())).flatten());

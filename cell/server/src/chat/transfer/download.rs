@@ -1,5 +1,9 @@
 //! A download: the whole file or one range of it, or a redirect to the store.
 
+use axum::http::HeaderMap;
+use cell_api::model::ReportId;
+use cell_api::op::{AppOp, ConversationOp, Request};
+use cell_types::{FileId, FileInfo};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,24 +45,46 @@ impl Transfers {
     ) -> Result<Response, Failure> {
         let slot = self.slot(by).await?;
         let info = self.call_leader(key, FileOp::Inspect(key.file)).await?;
+        // The store's URL would be valid only for GET.
+        let may_redirect = self.files.redirect && head.method == Method::GET;
+        self.respond(key, info, slot, (&head.headers, may_redirect)).await
+    }
+
+    /// A file of a report, for a caller whose API key is checked.
+    pub(crate) async fn evidence(
+        self: Arc<Self>,
+        ReportId(conversation, report): ReportId,
+        file: FileId,
+    ) -> Result<Response, Failure> {
+        let slot = self.slot(conversation.home()).await?;
+        let request = Request::Conversation(conversation, ConversationOp::App(AppOp::Evidence { report, file }));
+        let info = self.router.call(conversation.home(), request).await?.parse()?;
+        self.respond(FileKey { conversation, file }, info, slot, (&HeaderMap::new(), false)).await.map(headers::protect)
+    }
+
+    async fn respond(
+        self: Arc<Self>,
+        key: FileKey,
+        info: FileInfo,
+        slot: impl Send + 'static,
+        (request, may_redirect): (&HeaderMap, bool),
+    ) -> Result<Response, Failure> {
         let content = info.content.ok_or_else(|| Failure::new(ErrorCode::NotFound, "the file is not uploaded"))?;
         let (object, content_type) = (Object { key, upload: content.upload }, content.media_type.as_str());
         let disposition = headers::disposition(content.media_type, &info.name);
         // A player seeks at the URL to which it was redirected, and that would have expired.
         let is_playback =
-            head.headers.contains_key(RANGE) && matches!(content_type.split_once('/'), Some(("audio" | "video", _)));
-        // The store's URL would be valid only for GET.
-        if self.files.redirect
+            request.contains_key(RANGE) && matches!(content_type.split_once('/'), Some(("audio" | "video", _)));
+        if may_redirect
             && !is_playback
-            && head.method == Method::GET
             && let Some(url) = self.presign(object, content_type, &disposition).await?
         {
             return Ok((StatusCode::TEMPORARY_REDIRECT, [(LOCATION, url)]).into_response());
         }
 
         let tag = format!("\"{}\"", HEXLOWER.encode(&content.sha256));
-        let is_same = head.headers.get(IF_RANGE).is_none_or(|known| *known == tag);
-        let requested = head.headers.get(RANGE).filter(|_| is_same).and_then(|range| range.to_str().ok());
+        let is_same = request.get(IF_RANGE).is_none_or(|known| *known == tag);
+        let requested = request.get(RANGE).filter(|_| is_same).and_then(|range| range.to_str().ok());
         let (status, range, content_range) = match headers::requested_range(requested, info.size) {
             RequestedRange::Whole => (StatusCode::OK, 0..info.size, None),
             RequestedRange::Part(range) => {

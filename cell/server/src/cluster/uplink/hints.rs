@@ -1,4 +1,4 @@
-//! Buffers typing indicators while their link opens. Sessions resend all other messages once it is open.
+//! Buffers typing indicators and signals while their link opens. Sessions resend all other messages once it is open.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
@@ -19,9 +19,9 @@ const HINTS_MAX: usize = 256;
 pub(super) struct Hints(Mutex<VecDeque<(Instant, PlacementKey, ToHome)>>);
 
 impl Hints {
-    /// Buffers a typing indicator, and drops any other message.
+    /// Buffers a typing indicator or a signal, and drops any other message.
     pub(super) fn hold(&self, key: PlacementKey, message: ToHome) {
-        if matches!(message, ToHome::Typing { .. } | ToHome::NotifyTyping { .. }) {
+        if matches!(message, ToHome::Typing { .. } | ToHome::NotifyTyping { .. } | ToHome::Signal { .. }) {
             let mut held = self.held();
             if held.len() == HINTS_MAX {
                 held.pop_front();

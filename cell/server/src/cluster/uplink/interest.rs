@@ -97,7 +97,9 @@ fn key_of(message: &ToHome) -> Option<PlacementKey> {
         ToHome::Command { user, command, .. } => Some(command.placement(user)),
         ToHome::Watch { user, .. } | ToHome::NotifyTyping { to: user, .. } => Some(user.placement()),
 
-        ToHome::Typing { conversation, .. } => Some(conversation.home()),
+        ToHome::Typing { conversation, .. }
+        | ToHome::Signal { conversation, .. }
+        | ToHome::Viewers { conversation, .. } => Some(conversation.home()),
         ToHome::Acknowledge { .. } | ToHome::Close { .. } | ToHome::Inline { .. } => None,
     }
 }

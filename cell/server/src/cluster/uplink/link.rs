@@ -124,7 +124,9 @@ fn registration_of(message: &ToHome) -> Option<(SessionId, Registration, bool)> 
         | ToHome::Command { .. }
         | ToHome::Typing { .. }
         | ToHome::NotifyTyping { .. }
-        | ToHome::Inline { .. } => None,
+        | ToHome::Inline { .. }
+        | ToHome::Signal { .. }
+        | ToHome::Viewers { .. } => None,
     }
 }
 

@@ -1,7 +1,9 @@
 //! Estimates the memory that a message between a gateway and a home holds, and whether it is urgent.
 
+use cell_gateway::home::RoomUpdate;
 use cell_gateway::home::{FromHome, HomeCommand, Opened, ToHome};
 use cell_protocol::Command;
+use cell_protocol::Transient;
 use cell_protocol::{Answer, Conversation, Event, EventKind, Message};
 use cell_types::UserId;
 
@@ -36,6 +38,7 @@ impl Weigh for ToHome {
                 _ => 0,
             },
             Self::Command { command: HomeCommand::WatchAs { users, .. }, .. } => names(users),
+            Self::Signal { data, .. } => data.as_bytes().len(),
             Self::Open(open) => size_of_val(&open.unacked[..]),
             _ => 0,
         };
@@ -54,6 +57,12 @@ impl Weigh for FromHome {
             Self::Events { events, .. } => events.iter().map(event).sum(),
             Self::Response { result: Ok(ok), .. } => answer(ok),
             Self::Watch { users, .. } => names(users),
+            Self::Transient { frame, .. } | Self::Room { update: RoomUpdate::Frame(frame), .. } => match frame {
+                Transient::Signal { data, .. } => data.as_bytes().len(),
+                Transient::Delta { text, .. } => text.len(),
+                Transient::Viewed { messages, .. } => messages.iter().map(message).sum(),
+                _ => 0,
+            },
             _ => 0,
         };
         ENVELOPE_LEN + content
@@ -80,14 +89,16 @@ fn event(event: &Event) -> usize {
         EventKind::Message(of) => message(of),
         EventKind::Conversation(of) => conversations(std::slice::from_ref(of)),
         EventKind::InlineHead { messages, .. } => ENVELOPE_LEN + messages.iter().map(message).sum::<usize>(),
-        EventKind::Edited { body, .. } => ENVELOPE_LEN + body.as_bytes().len(),
+        EventKind::Edited { body, .. } | EventKind::Annotated { meta: Some(body), .. } => {
+            ENVELOPE_LEN + body.as_bytes().len()
+        }
         _ => ENVELOPE_LEN,
     }
 }
 
 fn message(message: &Message) -> usize {
     let reactions = message.reactions.iter().map(|(user, key)| 2 * TEXT_LEN + user.as_str().len() + key.as_str().len());
-    ENVELOPE_LEN + message.body.as_ref().map_or(0, |body| body.as_bytes().len()) + reactions.sum::<usize>()
+    ENVELOPE_LEN + message.content_len() + reactions.sum::<usize>()
 }
 
 fn conversations(conversations: &[Conversation]) -> usize {

@@ -29,9 +29,10 @@ impl ApplicationOptions {
         let open = |endpoint: &backend::Endpoint| -> anyhow::Result<Arc<dyn Endpoint>> {
             Ok(HttpEndpoint::open(endpoint, client.clone(), files)?)
         };
-        let hook = before_send.map(|backend::BeforeSend { endpoint, timeout_ms, on_failure }| {
+        let hook = before_send.map(|backend::BeforeSend { endpoint, timeout_ms, on_failure, types }| {
             let endpoint = open(&endpoint).context("invalid settings of the before-send hook")?;
-            anyhow::Ok(Hook { endpoint, timeout: Duration::from_millis(timeout_ms.into()), on_failure })
+            let types = types.unwrap_or_else(|| backend::HookType::DEFAULT.to_vec());
+            anyhow::Ok(Hook { endpoint, timeout: Duration::from_millis(timeout_ms.into()), on_failure, types })
         });
         let subscriptions = subscriptions.into_iter().map(|backend::Subscription { name, endpoint, types }| {
             let endpoint = endpoint.as_ref().map(open).transpose();

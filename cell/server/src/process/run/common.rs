@@ -108,6 +108,12 @@ impl<'a> Common<'a> {
             site: Some(self.site.clone()),
             tracer: Some(Arc::new(traces::GatewayTracer)),
             vapid: self.pusher.as_ref().and_then(|pusher| pusher.web_push_public_key().map(str::to_owned)),
+            vapids: self
+                .pusher
+                .iter()
+                .flat_map(|pusher| pusher.apps())
+                .filter_map(|(app, pusher)| Some((app.clone(), pusher.web_push_public_key()?.to_owned())))
+                .collect(),
             user_rate: options.user_rate,
             address_rate: options.address_rate,
             ..options.http.gateway_options()

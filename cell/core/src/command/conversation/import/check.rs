@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cell_types::{ConversationId, Cseq, Timestamp, UserId};
 
-use crate::command::conversation::amend::{OWN_REACTIONS_MAX, REACTIONS_MAX};
+use crate::command::conversation::react::{OWN_REACTIONS_MAX, REACTIONS_MAX};
 use crate::record::{Import, ImportOutcome, ImportedMessage, Violation};
 use crate::row::{Conversation, Group, MessageBlockKey};
 use crate::tables::{Tables, expect_row};

@@ -233,14 +233,10 @@ fn the_largest_row_of_a_group_fits_an_entry() {
     others.for_each(|member| member.periods = vec![(late, Some(late)); TOTAL_PERIODS_MAX / PAST_AND_PRESENT_MAX]);
     let back: Vec<_> = (2..12).map(|n| format!("{n:0128}")).collect();
     let back: Vec<_> = back.iter().map(String::as_str).collect();
+    let mut cell = TestCell::new();
+    let id = cell.group_of(1);
     let add = |users| {
-        check(
-            &group,
-            (&members("alice", ConversationId::FIRST, MemberChange::Add, users), Actor::Client),
-            START,
-            Level::INITIAL,
-        )
-        .is_ok()
+        check_room(&cell.state.tables, &group, &members("alice", id, MemberChange::Add, users)).unwrap().is_ok()
     };
     assert_eq!([add(&back[1..]), add(&back)], [true, false]);
     assert!(postcard::to_vec(&group).unwrap().len() < 4_500_000);

@@ -50,7 +50,7 @@ impl TwoCells {
             .into(),
             14 if has_views => BackendCommand::UpdateWith(
                 update(DataChange::Keep),
-                Attributes { tags: Some(Vec::from_iter(on.then(|| tag("a")))) },
+                Attributes { tags: Some(Vec::from_iter(on.then(|| tag("a")))), rules: Default::default() },
             )
             .into(),
             15 => {
@@ -81,8 +81,9 @@ impl TwoCells {
             frozen: truth.frozen,
             silenced: truth.silenced.contains(&user(name)),
             is_large: group.is_some_and(|group| group.is_large),
+            hides_members: false,
         };
-        let labels = Labels { key: truth.key, data: truth.data, tags: truth.tags };
+        let labels = Labels { key: truth.key, data: truth.data, tags: truth.tags, rules: Default::default() };
         assert_eq!(
             (view.standing, &view.labels, view.ttl, view.head),
             (standing, &labels, truth.ttl, truth.head),

@@ -1,7 +1,10 @@
 //! The server API's operations on one conversation, at the leader of its home cell.
 
+mod app;
 mod groups;
 
+use cell_api::op::AppOp;
+use cell_types::PushChoice;
 use std::sync::Arc;
 
 use cell_api::op::{ConversationOp, HistoryPage, Json, NewMessage};
@@ -26,7 +29,10 @@ impl Home {
             self.check_space()?;
         }
         match op {
-            ConversationOp::Send(message) => self.send_for_backend(id, message, Vec::new()).await,
+            ConversationOp::Send(message) => {
+                self.send_for_backend(id, message, Vec::new(), false, PushChoice::Usual).await
+            }
+            ConversationOp::App(op) => self.serve_app(id, op).await,
             ConversationOp::OpenDirect(one, other) => self.perform(BackendCommand::OpenDirect(one, other)).await,
             ConversationOp::CreateGroup(group) => self.create_group(id, group, None).await,
             ConversationOp::CreateGroupWith(group, attributes) => self.create_group(id, group, Some(attributes)).await,
@@ -91,12 +97,14 @@ impl Home {
         id: ConversationId,
         message: NewMessage,
         files: Vec<FileId>,
+        is_stream: bool,
+        push: PushChoice,
     ) -> Outcome {
         let NewMessage { from, to_user, mid, body, re, system } = message;
         let to = to_user.map_or(Recipient::Conversation(id), Recipient::User);
         let send = SendMessage { sender: from, to, mid, body, after: None, re };
         let author = if system { Author::System } else { Author::Backend };
-        let post = Post { author, files, ..Post::new(send) };
+        let post = Post { author, files, is_stream, push, ..Post::new(send) };
         self.pacing.take_message(id)?;
         let reply = self.commit(post.into_command(self.replica.level())).await;
         if !matches!(reply, Ok(Reply::Sent { again: false, .. })) {
@@ -147,6 +155,9 @@ fn adds_data(op: &ConversationOp) -> bool {
         op,
         ConversationOp::Send(_)
             | ConversationOp::OpenDirect(..)
+            | ConversationOp::App(
+                AppOp::OpenDirect { .. } | AppOp::Send { .. } | AppOp::Annotate { meta: Some(_), .. }
+            )
             | ConversationOp::CreateGroup(_)
             | ConversationOp::Update { .. }
             | ConversationOp::UpdateWith { .. }
@@ -163,7 +174,22 @@ fn amend(conversation: ConversationId, cseq: Cseq, user: Option<UserId>, change:
 }
 
 fn render_description(conv: ConversationId, description: Description) -> model::Conversation {
-    let Description { head, eseq, ttl, users, name, key, data, members, tags, frozen, silenced } = description;
+    let Description { head, eseq, ttl, users, name, key, data, members, tags, rules, frozen, silenced } = description;
     let (kind, data, ttl_ms) = (conv.kind(), data.as_ref().map(model::raw), ttl.map(Ttl::as_millis));
-    model::Conversation { conv, kind, head, eseq, name, key, data, members, users, ttl_ms, tags, frozen, silenced }
+    model::Conversation {
+        conv,
+        kind,
+        head,
+        eseq,
+        name,
+        key,
+        data,
+        members,
+        users,
+        ttl_ms,
+        tags,
+        rules: rules.shown(),
+        frozen,
+        silenced,
+    }
 }

@@ -33,7 +33,7 @@ impl Home {
             HomeCommand::Acknowledge { .. } | HomeCommand::WatchAs { .. } => return None,
             HomeCommand::Admit { .. } => return Some(READ),
             HomeCommand::RegisterPush { .. } => return Some(event(Some(2), 0)),
-            HomeCommand::Client(command) => command,
+            HomeCommand::Client(command) | HomeCommand::AsViewer(command) => command,
         };
         let mailboxes = || command.conversation().map_or(Some(2), |id| self.mailboxes(user, id));
         Some(match command {
@@ -88,6 +88,7 @@ pub(super) fn adds_data(command: &Command) -> bool {
             | Command::Pin { on: true, .. }
             | Command::Rename { .. }
             | Command::Report { .. }
+            | Command::Join { .. }
     )
 }
 

@@ -33,7 +33,9 @@ impl Home {
                         self.traffic.record(user.placement, conversation);
                         self.loads.record(user.placement, convert::frame_len(&entry));
                     }
-                    if is_message {
+                    // An edit may end a stream.
+                    if is_message || matches!(entry.kind, MailboxKind::Amended { amendment: Amendment::Edited(_), .. })
+                    {
                         push_candidates.push(user);
                     }
                     if self.pushes().is_some() && may_lower_unread(&entry.kind) {
@@ -98,6 +100,7 @@ impl Home {
                 }
                 Effect::PushPending { user } => push_candidates.push(user),
                 Effect::Revoked { user, device, before } => close_revoked(table, &user, device.as_ref(), before),
+                Effect::RoomChanged(id) => self.rooms.note_change(id),
                 Effect::Banned { user } => close_banned(table, &user),
                 Effect::AudienceChanged { user } => presence.audience_changed(&user),
             }

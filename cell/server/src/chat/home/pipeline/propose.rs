@@ -39,6 +39,7 @@ impl Home {
     pub(super) fn propose(self: &Arc<Self>, caller: Caller, command: HomeCommand, verdict: Verdict, respond: Respond) {
         match command {
             HomeCommand::Client(command) if command.order() == Order::Query => self.query(caller, command, respond),
+            HomeCommand::AsViewer(command) => self.query_as_viewer(caller, command, respond),
             HomeCommand::Client(command) if adds_data(&command) && self.replica.is_full() => {
                 respond(Err(if self.is_leader() { disk_full() } else { Failure::misrouted(STOPPED) }));
             }
@@ -81,7 +82,8 @@ impl Home {
     }
 
     fn post(self: &Arc<Self>, post: Post, verdict: Verdict, respond: Respond) {
-        let send = &post.message;
+        let ((verdict, push), send) = (verdict.split(), &post.message);
+        let push = if self.replica.level() >= cell_types::Level::APPS { push } else { cell_types::PushChoice::Usual };
         let cost = stored(&send.body, &verdict).and_then(|body| self.cost(&send.sender, &send.to, body, true));
         if is_planted(Planted::AckBeforeQuorum)
             && let Some(guess) = self.guess(send)
@@ -92,10 +94,11 @@ impl Home {
         // A block or a reserved file creates the row of a direct conversation without starting it, so its ID needs the check too.
         let must_exist =
             !self.application.permissions.start_direct && send.conversation().kind() == ConversationKind::Direct;
-        self.write_paced(Post { verdict, must_exist, ..post }.into_command(self.replica.level()), cost, respond);
+        self.write_paced(Post { verdict, must_exist, push, ..post }.into_command(self.replica.level()), cost, respond);
     }
 
     fn edit(self: &Arc<Self>, edit: Amend, verdict: Verdict, respond: Respond) {
+        let (verdict, _) = verdict.split();
         let body = edit.change.body().and_then(|body| stored(body, &verdict));
         let cost = body.and_then(|body| self.cost(&edit.by, &Recipient::Conversation(edit.conversation), body, false));
         let command = match verdict {
@@ -251,8 +254,15 @@ pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, Failur
             plain(Write::Rename(Rename { by, conversation: conversation?, mid, name }))
         }
         Command::Clear { conversation, upto } => plain(Write::Clear(Clear { by, conversation: conversation?, upto })),
-        Command::Report { conversation, cseq, reason } => {
-            plain(Report { by, conversation: conversation?, cseq, reason }.into())
+        Command::Report { conversation, cseq, reason, comment } => {
+            let report = Report { by, conversation: conversation?, cseq, reason };
+            plain(match comment {
+                Some(comment) => Write::Conversation(Box::new(record::ConversationCommand::Commented(report, comment))),
+                None => report.into(),
+            })
+        }
+        Command::Join { mid, conversation } => {
+            identified(mid, record::Write::Join(record::Join { user: by, conversation: conversation? }))
         }
         Command::Upload { to, name, size } => {
             Change::Upload(Upload { request: caller.trace.as_mid(), to: recipient(to)?, name, size })
@@ -266,6 +276,7 @@ pub(super) fn change(caller: &Caller, command: Command) -> Result<Change, Failur
         | Command::Profiles { .. }
         | Command::Download { .. }
         | Command::Search { .. }
+        | Command::View { .. }
         | Command::Watch { .. }
         | Command::Ping
         | Command::Inline
@@ -289,8 +300,8 @@ fn recipient(to: Target) -> Result<Recipient, Failure> {
 /// The body that a command stores and is charged for. A repeat stores none.
 fn stored<'a>(body: &'a Body, verdict: &'a Verdict) -> Option<&'a Body> {
     match verdict {
-        Verdict::Allow => Some(body),
-        Verdict::Replace(replacement) => Some(replacement),
+        Verdict::Allow | Verdict::Push(None, _) => Some(body),
+        Verdict::Replace(replacement) | Verdict::Push(Some(replacement), _) => Some(replacement),
         Verdict::Refuse => None,
     }
 }

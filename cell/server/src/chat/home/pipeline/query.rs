@@ -1,5 +1,8 @@
 //! Step 4 for commands that only read. They wait until a quorum has confirmed that this replica leads.
 
+use cell_core::Rejection;
+use cell_core::view::{History, HistoryPage};
+use cell_types::ConversationId;
 use std::sync::Arc;
 
 use cell_backup::files::FileKey;
@@ -34,7 +37,22 @@ impl Home {
                 self.search(caller, SearchRequest { conversation, filter, cursor, limit }, respond)
             }
             Command::Download { conversation: Ok(conversation), file } => {
-                self.link_for_client(caller, FileKey { conversation, file }, respond)
+                self.link_for_client(caller, FileKey { conversation, file }, State::visible_file, respond)
+            }
+            Command::View { conversation: Ok(conversation), .. } => {
+                let (user, viewers) = (caller.user.clone(), self.rooms.viewers(conversation) + 1);
+                let answer = move |cell_core::Room { name, head, eseq }| Answer::Viewing {
+                    conversation,
+                    name,
+                    head,
+                    eseq,
+                    viewers,
+                };
+                self.read(
+                    caller,
+                    respond,
+                    Box::new(move |state| Ok(state.room(&user, conversation)?.map(answer).map_err(rejected))),
+                );
             }
             command => match self.query_of(caller.user.clone(), command) {
                 Ok(query) => self.read(caller, respond, query),
@@ -43,17 +61,24 @@ impl Home {
         }
     }
 
+    /// The state decides again whether the user may view the room.
+    pub(super) fn query_as_viewer(self: &Arc<Self>, caller: Caller, command: Command, respond: Respond) {
+        match command {
+            Command::Download { conversation: Ok(conversation), file } => {
+                self.link_for_client(caller, FileKey { conversation, file }, State::viewed_file, respond)
+            }
+            Command::History { conversation: Ok(id), page, limit } => {
+                let query = history(State::viewed_history, caller.user.clone(), id, page, limit);
+                self.read(caller, respond, query);
+            }
+            other => respond(Err(misrouted(&other))),
+        }
+    }
+
     /// The commands that need only this cell's state.
     fn query_of(&self, user: UserId, command: Command) -> Result<Query, Failure> {
         Ok(match command {
-            Command::History { conversation, page, limit } => {
-                let (id, page) = (conversation?, convert::history_page(page));
-                let limit = page_len(limit, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX) as usize;
-                Box::new(move |state| {
-                    let history = state.history(&user, id, page, limit, HISTORY_BYTES_MAX)?;
-                    Ok(history.map(|history| convert::history(id, page, history)).map_err(rejected))
-                })
-            }
+            Command::History { conversation, page, limit } => history(State::history, user, conversation?, page, limit),
             Command::Conversations { cursor, limit, filter } => {
                 let (after, scheduler) = (parse_cursor(cursor.as_deref())?.map(Useq::new), self.scheduler.clone());
                 let limit = page_len(limit, CONVERSATIONS_LIMIT_DEFAULT, CONVERSATIONS_LIMIT_MAX) as usize;
@@ -143,4 +168,28 @@ impl Home {
             }));
         });
     }
+}
+
+type ReadHistory = fn(
+    &State,
+    &UserId,
+    ConversationId,
+    HistoryPage,
+    usize,
+    usize,
+) -> Result<Result<History, Rejection>, cell_core::Error>;
+
+fn history(
+    read: ReadHistory,
+    user: UserId,
+    id: ConversationId,
+    page: cell_protocol::Page,
+    limit: Option<u64>,
+) -> Query {
+    let (page, limit) =
+        (convert::history_page(page), page_len(limit, HISTORY_LIMIT_DEFAULT, HISTORY_LIMIT_MAX) as usize);
+    Box::new(move |state| {
+        let history = read(state, &user, id, page, limit, HISTORY_BYTES_MAX)?;
+        Ok(history.map(|history| convert::history(id, page, history)).map_err(rejected))
+    })
 }

@@ -13,6 +13,10 @@ mod call;
 mod lanes;
 mod verdicts;
 
+use crate::chat::home::files::Upload;
+use cell_core::record::{Amend, AmendKind, Identified, Requester, ReserveFile, Write};
+use cell_core::stored::Labels;
+use cell_types::backend::HookType;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -107,7 +111,8 @@ impl Home {
             return Ok(Gate::Open(Verdict::Allow));
         }
         let (user, command) = (&job.caller.user, &job.command);
-        let screened = screened(job).filter(|it| has_hook || forbids(permissions, it).is_some());
+        let screened =
+            screened(job).filter(|it| self.hook_for(it.hook_type()).is_some() || forbids(permissions, it).is_some());
         let names_user = matches!(command, HomeCommand::Client(Command::Send { to: Target::User(_), .. }));
         if (screened.is_some() || (names_user && !permissions.start_direct)) && !self.is_leader() {
             return Err(Failure::misrouted(NOT_LEADING));
@@ -202,8 +207,8 @@ impl Home {
         if let Some(why) = forbids(self.application.permissions, command) {
             return Err(rejected(Rejection::Denied(why)));
         }
-        let Some(hook) = &self.application.hook else { return Ok(Cleared::UNCHECKED) };
-        let call = Call::new(command, users);
+        let Some(hook) = self.hook_for(command.hook_type()) else { return Ok(Cleared::UNCHECKED) };
+        let call = Call::new(command, users, &self.labels(command.conversation())?);
         let verdict = match self.moderation.verdicts.get(call.id) {
             Some(verdict) => verdict,
             None => self.call_hook(hook, &call).await?,
@@ -211,11 +216,37 @@ impl Home {
         Ok(Cleared { verdict, call: Some(call.id) })
     }
 
+    /// The hook, if it gets this kind of command.
+    pub(in crate::chat::home) fn hook_for(&self, kind: HookType) -> Option<&Hook> {
+        self.application.hook.as_ref().filter(|hook| hook.types.contains(&kind))
+    }
+
+    fn labels(&self, id: ConversationId) -> Result<Labels, Failure> {
+        self.replica.query(|state| state.labels(id)).ok_or_else(|| Failure::misrouted(STOPPED))
+    }
+
+    /// A signal for which there is no room among the waiting commands is dropped.
+    pub(in crate::chat::home) async fn allows_signal(
+        &self,
+        from: &UserId,
+        id: ConversationId,
+        data: &cell_types::Body,
+    ) -> bool {
+        let Some(hook) = self.hook_for(HookType::Signal) else { return true };
+        let Moderation { waiting, shares, .. } = &self.moderation;
+        let room = shares.take(from.placement(), 1, waiting.available_permits() as u64).zip(waiting.try_acquire().ok());
+        let (Some(_room), Ok(labels)) = (room, self.labels(id)) else { return false };
+        self.call_hook(hook, &Call::of_signal(from, id, data, &labels, self.replica.time())).await.is_ok()
+    }
+
     async fn call_hook(&self, hook: &Hook, call: &Call) -> Result<Verdict, Failure> {
         let began = Instant::now();
         let (outcome, verdict) = match call.post(hook).await {
             Ok(Action::Allow) => (HookOutcome::Allow, Ok(Verdict::Allow)),
             Ok(Action::Replace(body)) => (HookOutcome::Replace, Ok(Verdict::Replace(body))),
+            Ok(Action::Push(body, push)) => {
+                (if body.is_some() { HookOutcome::Replace } else { HookOutcome::Allow }, Ok(Verdict::Push(body, push)))
+            }
             Ok(Action::Reject(_)) if is_planted(Planted::RejectedMessageStored) => {
                 (HookOutcome::Reject, Ok(Verdict::Allow))
             }
@@ -260,7 +291,18 @@ fn screened(job: &Job) -> Option<Screened> {
         Change::Edit(edit) => Some(Screened::Edit(edit)),
         Change::MakeGroup(make) => Some(Screened::MakeGroup(make, Vec::new())),
         Change::Members(add) if add.change == MemberChange::Add => Some(Screened::Add(add, Vec::new())),
-        Change::Members(_) | Change::Plain(_) | Change::Identified(_) | Change::Upload(_) => None,
+        Change::Identified(Identified {
+            mid,
+            write: Write::React(react @ Amend { change: AmendKind::React { on: true, .. }, .. }),
+        }) => Some(Screened::React(mid, react)),
+        Change::Identified(Identified { mid, write: Write::Join(join) }) => Some(Screened::Join(mid, join)),
+        Change::Plain(cell_core::Command::Rename(rename)) => Some(Screened::Rename(rename)),
+        Change::Upload(Upload { request, to, name, size }) => {
+            // Screening applies the permission to start a direct conversation itself.
+            let (uploader, by) = (job.caller.user.clone(), Requester::Client { may_start_direct: true });
+            Some(Screened::Upload(ReserveFile { uploader, to, request, name, size, by }))
+        }
+        Change::Members(_) | Change::Plain(_) | Change::Identified(_) => None,
     }
 }
 

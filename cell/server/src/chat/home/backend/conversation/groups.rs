@@ -80,6 +80,9 @@ impl Home {
         let mut next = Some(ChangeMembers { by, conversation: id, mid: Some(mid), change, users, part: 0, role });
         while let Some(part) = next {
             let command = match change {
+                MemberChange::Leave if self.replica.level() >= cell_types::Level::APPS => {
+                    BackendCommand::Leave(part.clone()).into()
+                }
                 MemberChange::Leave => Command::ChangeMembers(part.clone()),
                 _ => BackendCommand::ChangeMembers(part.clone(), excluded.clone()).into(),
             };
@@ -125,7 +128,7 @@ fn check_change(change: MemberChange, users: &[UserId], role: Option<MemberRole>
     }
 }
 
-fn is_null(data: &Body) -> bool {
+pub(super) fn is_null(data: &Body) -> bool {
     data.as_bytes() == b"null"
 }
 

@@ -2,10 +2,14 @@
 
 use bytes::Bytes;
 use cell_api::model::raw;
+use cell_core::record::Amend;
 use cell_core::record::{AmendKind, Screened};
+use cell_core::stored::Labels;
+use cell_protocol::check_push;
 use cell_protocol::limits::BODY_LEN_MAX;
 use cell_protocol::{InvalidJson, check_json};
 use cell_types::{Body, ConversationId, ConversationKind, Cseq, FileId, MessageId, UserId};
+use cell_types::{PushChoice, Tag, Timestamp};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
@@ -32,6 +36,8 @@ pub(super) struct Call {
 pub(super) enum Action {
     Allow,
     Replace(Body),
+    /// Allows or replaces, and chooses the notifications.
+    Push(Option<Body>, PushChoice),
     /// With the text for the client.
     Reject(String),
 }
@@ -49,10 +55,12 @@ pub(super) enum Error {
     Malformed,
     #[error("`replace` has no `body`")]
     NoBody,
-    #[error("`mk` and `add` cannot be replaced")]
+    #[error("only `send` and `edit` can be replaced")]
     NotReplaceable,
     #[error("`body` {0}")]
     Body(InvalidJson),
+    #[error("{0}")]
+    Push(String),
 }
 
 #[derive(Default, Serialize)]
@@ -65,6 +73,7 @@ struct Request<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     users: Option<&'a [UserId]>,
     from: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
     mid: Option<MessageId>,
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<&'a str>,
@@ -76,6 +85,24 @@ struct Request<'a> {
     files: Option<&'a [FileId]>,
     #[serde(skip_serializing_if = "Option::is_none")]
     body: Option<Box<RawValue>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    size: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    data: Option<Box<RawValue>>,
+    /// It keeps equal signals from having the same `webhook-id`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ts: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    conversation: Option<Labelled<'a>>,
+}
+
+#[derive(Serialize)]
+struct Labelled<'a> {
+    key: Option<&'a str>,
+    tags: &'a [Tag],
+    data: Option<Box<RawValue>>,
 }
 
 #[derive(Deserialize)]
@@ -84,6 +111,8 @@ struct Response<'a> {
     #[serde(borrow, default, deserialize_with = "present")]
     body: Option<&'a RawValue>,
     reason: Option<String>,
+    #[serde(borrow)]
+    push: Option<&'a RawValue>,
 }
 
 /// Keeps `null`, which is a body like any other.
@@ -93,8 +122,18 @@ fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de Raw
 
 impl Call {
     /// `users` are the members of a direct conversation.
-    pub(super) fn new(command: &Screened, users: Option<&[UserId]>) -> Self {
-        let request = request(command, users);
+    pub(super) fn new(command: &Screened, users: Option<&[UserId]>, labels: &Labels) -> Self {
+        Self::of(request(command, users), labels)
+    }
+
+    pub(super) fn of_signal(from: &UserId, id: ConversationId, data: &Body, labels: &Labels, now: Timestamp) -> Self {
+        let (conv, kind, from, data, ts) = (Some(id), Some(id.kind()), from.as_str(), Some(raw(data)), Some(now));
+        Self::of(Request { r#type: "signal", conv, kind, from, data, ts, ..Request::default() }, labels)
+    }
+
+    fn of<'a>(mut request: Request<'a>, Labels { key, data, tags, .. }: &'a Labels) -> Self {
+        request.conversation =
+            request.conv.map(|_| Labelled { key: key.as_deref(), tags, data: data.as_ref().map(raw) });
         let json = serde_json::to_vec(&request).expect("a request is plain data");
         let id = Id::from_be_bytes(*Sha256::digest(&json).first_chunk().expect("a SHA-256 hash has 32 bytes"));
         Self { id, json: json.into(), has_body: request.body.is_some() }
@@ -119,8 +158,8 @@ impl Call {
         // The derived reader would also accept an array of the fields' values.
         let is_object = reply.body.trim_ascii_start().starts_with(b"{");
         let response = serde_json::from_slice(&reply.body).ok().filter(|_| is_object);
-        let Response { action, body, reason } = response.ok_or(Error::Malformed)?;
-        match action.as_str() {
+        let Response { action, body, reason, push } = response.ok_or(Error::Malformed)?;
+        let action = match action.as_str() {
             "allow" => Ok(Action::Allow),
             "replace" if !self.has_body => Err(Error::NotReplaceable),
             "replace" => check_json(body.ok_or(Error::NoBody)?, BODY_LEN_MAX).map(Action::Replace).map_err(Error::Body),
@@ -128,7 +167,13 @@ impl Call {
                 Ok(Action::Reject(reason.as_deref().unwrap_or(REASON_DEFAULT).chars().take(REASON_CHARS_MAX).collect()))
             }
             _ => Err(Error::Malformed),
-        }
+        }?;
+        let push = || check_push(push).map_err(|failure| Error::Push(failure.message));
+        Ok(match action {
+            Action::Allow if push()? != PushChoice::Usual => Action::Push(None, push()?),
+            Action::Replace(body) if push()? != PushChoice::Usual => Action::Push(Some(body), push()?),
+            other => other,
+        })
     }
 }
 
@@ -146,6 +191,23 @@ fn request<'a>(command: &'a Screened, users: Option<&'a [UserId]>) -> Request<'a
             let (from, mid, body) = (edit.by.as_str(), Some(*mid), Some(raw(body)));
             Request { r#type: "edit", from, mid, cseq: Some(edit.cseq), body, ..message }
         }
+        Screened::React(mid, Amend { by, cseq, change, .. }) => {
+            let key = if let AmendKind::React { reaction, .. } = change { Some(reaction.as_str()) } else { None };
+            Request { r#type: "react", from: by.as_str(), mid: *mid, cseq: Some(*cseq), key, ..message }
+        }
+        Screened::Rename(rename) => Request {
+            r#type: "rename",
+            from: rename.by.as_str(),
+            mid: Some(rename.mid),
+            name: Some(&rename.name),
+            ..message
+        },
+        Screened::Upload(file) => {
+            let (from, mid, name, size) =
+                (file.uploader.as_str(), Some(file.request), Some(file.name.as_str()), Some(file.size));
+            Request { r#type: "upload", from, mid, name, size, ..message }
+        }
+        Screened::Join(mid, join) => Request { r#type: "join", from: join.user.as_str(), mid: *mid, ..message },
         Screened::MakeGroup(make, _) => {
             let (from, mid, users) = (make.creator.as_str(), Some(make.mid), Some(&make.users[..]));
             Request { r#type: "mk", from, mid, name: Some(&make.name), users, ..Request::default() }

@@ -20,6 +20,14 @@ const READ: &str = "GET /v1/users/a/unread HTTP/1.1\r\nAuthorization: Bearer k\r
 struct Immediate;
 
 impl Backend for Immediate {
+    fn evidence(
+        &self,
+        _: cell_api::model::ReportId,
+        _: cell_types::FileId,
+    ) -> BoxFuture<'_, Result<axum::response::Response, Failure>> {
+        unreachable!("no test here has a report")
+    }
+
     fn call(&self, _: Request) -> BoxFuture<'_, Outcome> {
         Box::pin(async { Ok(Json::EMPTY) })
     }

@@ -1,0 +1,48 @@
+//! The stored side of a streamed message. Its pieces never enter the log: only its placeholder and its final body do.
+
+use cell_types::{Body, ConversationId, Cseq, Eseq};
+
+use super::amend::record;
+use super::publish::note_change;
+use crate::Error;
+use crate::effect::Effect;
+use crate::reply::Reply;
+use crate::row::{Catalog, CatalogKey, Changed, GroupDetails, GroupDetailsKey};
+use crate::store::Entity;
+use crate::stored::Amendment;
+use crate::tables::Tables;
+
+fn key((id, cseq): (ConversationId, Cseq)) -> CatalogKey {
+    CatalogKey(Entity::conversation(id), Catalog::Streams, cseq.get())
+}
+
+/// Lets every later leader find the stream, so that one of them ends it.
+pub(super) fn open(tables: &mut Tables, message: (ConversationId, Cseq)) -> Result<(), Error> {
+    tables.set_cataloged(key(message), true)
+}
+
+/// `edit` is the event that stores the final body, unless the message is gone.
+pub(super) fn close(tables: &mut Tables, (id, cseq): (ConversationId, Cseq), edit: Option<Eseq>) -> Result<(), Error> {
+    // The mailboxes of a large group's members get no edits, and need this for the push notification.
+    if let Some(eseq) = edit
+        && tables.group(id)?.is_some_and(|group| group.is_large)
+    {
+        tables.group_details.get_mut_or(&GroupDetailsKey(id), GroupDetails::default)?.streamed = Some((cseq, eseq));
+        note_change(tables, id, Changed::State)?;
+    }
+    tables.set_cataloged(key((id, cseq)), false)
+}
+
+pub(super) fn end_stream(
+    tables: &mut Tables,
+    effects: &mut Vec<Effect>,
+    (id, cseq): (ConversationId, Cseq),
+    body: Option<&Body>,
+) -> Result<Reply, Error> {
+    let open = tables.message_with_body(id, cseq)?.filter(|message| message.flags.extras().is_streaming);
+    match open.and_then(|message| body.or(message.body.as_ref()).cloned()) {
+        Some(body) => drop(record(tables, effects, (id, cseq), Amendment::Edited(body))?),
+        None => close(tables, (id, cseq), None)?,
+    }
+    Ok(Reply::Done)
+}

@@ -1,0 +1,86 @@
+//! Admits signals at their conversation's home. They are never stored.
+
+use cell_raft::runtime::spawn;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use cell_protocol::limits::SIGNALS_PER_S_MAX;
+use cell_protocol::{Failure, Transient};
+use cell_types::backend::HookType;
+use cell_types::{Body, ConversationId, UserId, UserKey};
+
+use super::Home;
+use super::backend::refusal;
+use super::pipeline::STOPPED;
+use super::refusal::too_fast;
+
+/// The members that one conversation's signals may reach in a second: 20 signals in the largest group.
+const RECEIVERS_PER_S_MAX: usize = 200_000;
+
+/// What a signal counts as at least, which limits a small group with many viewers to 200 signals a second.
+const RECEIVERS_MIN: usize = 1_000;
+
+/// The signals of the current second.
+#[derive(Default)]
+pub(super) struct SignalRates(Mutex<HashMap<ConversationId, Spent>>);
+
+#[derive(Default)]
+struct Spent {
+    receivers: usize,
+    by_sender: HashMap<UserKey, u32>,
+}
+
+impl SignalRates {
+    /// Runs every second.
+    pub(super) fn reset(&self) {
+        *self.lock() = HashMap::new();
+    }
+
+    fn take(&self, id: ConversationId, from: UserKey, receivers: usize) -> bool {
+        let mut all = self.lock();
+        let spent = all.entry(id).or_default();
+        let own = spent.by_sender.entry(from).or_default();
+        let is_allowed = *own < SIGNALS_PER_S_MAX && spent.receivers < RECEIVERS_PER_S_MAX;
+        if is_allowed {
+            (*own, spent.receivers) = (*own + 1, spent.receivers + receivers.max(RECEIVERS_MIN));
+        }
+        is_allowed
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<ConversationId, Spent>> {
+        self.0.lock().expect("no panic happens under this lock")
+    }
+}
+
+impl Home {
+    /// Like typing, a client's signal that is refused is dropped without an answer.
+    pub(super) fn signal_of_client(self: &Arc<Self>, from: UserId, id: ConversationId, data: Body) {
+        let Ok(members) = self.admit_signal(&from, id, true) else { return };
+        if self.hook_for(HookType::Signal).is_none() {
+            return drop(spawn(self.broadcast(id, members, Transient::Signal { from, data }, None)));
+        }
+        let home = self.clone();
+        spawn(async move {
+            if home.allows_signal(&from, id, &data).await {
+                home.broadcast(id, members, Transient::Signal { from, data }, None).await;
+            }
+        });
+    }
+
+    pub(super) async fn signal_of_backend(&self, from: UserId, id: ConversationId, data: Body) -> Result<(), Failure> {
+        let members = self.admit_signal(&from, id, false)?;
+        self.broadcast(id, members, Transient::Signal { from, data }, None).await;
+        Ok(())
+    }
+
+    /// Returns the members who get it.
+    fn admit_signal(&self, from: &UserId, id: ConversationId, is_client: bool) -> Result<Vec<UserKey>, Failure> {
+        self.check_caught_up()?;
+        let members = self.replica.query(|state| state.signal_audience(from, id, is_client));
+        let members = members.ok_or_else(|| Failure::misrouted(STOPPED))?.map_err(refusal)?;
+        if !self.signal_rates.take(id, from.key(), members.len()) {
+            return Err(too_fast(1_000, "too many signals of this sender or in this conversation; retry later"));
+        }
+        Ok(members)
+    }
+}
