@@ -115,7 +115,7 @@ function details(message: Message, mine: boolean, isPinned: boolean): HTMLElemen
     "span",
     { class: "details" },
     isPinned && h("span", { class: "state", title: "Pinned" }, icon("pin"), spoken("Pinned")),
-    message.rev > 0 && !message.deleted && "edited ",
+    message.rev > 0 && !message.deleted && !message.streamed && "edited ",
     h("time", { datetime: new Date(message.ts).toISOString(), title: exactly(message.ts) }, timeOfDay(message.ts)),
     mine && !message.deleted && h("span", { class: "state", title: STATE_NAMES[message.state] }, icon(message.state), spoken(STATE_NAMES[message.state])),
   );

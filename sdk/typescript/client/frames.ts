@@ -20,6 +20,7 @@ export interface WireMessage {
   readonly counts?: Record<string, number> | null;
   readonly system?: boolean | null;
   readonly streaming?: boolean | null;
+  readonly streamed?: boolean | null;
   readonly meta?: unknown;
   /** Only in pages and search results. */
   readonly replies?: number | null;

@@ -12,7 +12,7 @@ export type Placed = ClientMessage & {
 
 /** `ahead`: {@link Archive.ahead}. */
 export function placed(wire: WireMessage, state: MessageState, ahead: number): Placed {
-  const { cseq, from, ts, mid, re, rev, deleted, hidden, exp, reacts, counts, system, replies, streaming, meta } = wire;
+  const { cseq, from, ts, mid, re, rev, deleted, hidden, exp, reacts, counts, system, replies, streaming, streamed, meta } = wire;
   return {
     ...(mid && { mid }),
     cseq,
@@ -27,6 +27,7 @@ export function placed(wire: WireMessage, state: MessageState, ahead: number): P
     ...(system && { system }),
     ...(replies && { replies }),
     ...(streaming && { streaming }),
+    ...(streamed && { streamed }),
     ...(meta != null && { meta }),
     ...(counts && { counts }),
     reactions: reacts ?? {},
@@ -70,7 +71,7 @@ function hide(message: Placed): Placed {
   return message.hidden ? message : { ...emptied(message), hidden: true };
 }
 
-function emptied({ body, meta, counts, streaming, ...rest }: Placed): Placed {
+function emptied({ body, meta, counts, streaming, streamed, ...rest }: Placed): Placed {
   return { ...rest, deleted: true, reactions: {} };
 }
 
@@ -88,8 +89,9 @@ function amended(message: Placed, change: Amendment): Placed {
     return change.meta == null ? rest : { ...rest, meta: change.meta };
   }
   if (change.rev <= message.rev) return message;
-  const { streaming, ...rest } = message;
-  return change.k === "edit" ? { ...rest, rev: change.rev, body: change.body } : { ...emptied(message), rev: change.rev };
+  if (change.k !== "edit") return { ...emptied(message), rev: change.rev };
+  const { streaming, streamed, ...rest } = message;
+  return { ...rest, rev: change.rev, body: change.body, ...(streaming && { streamed: streaming }) };
 }
 
 /** Where the messages begin whose number is at least this. Lists are long, and most of what happens concerns their end. */

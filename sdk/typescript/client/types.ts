@@ -57,6 +57,8 @@ export interface ClientMessage {
   readonly meta?: unknown;
   /** The backend is still writing it. The text of `body` grows with each `messages` update, until an edit stores the final body. */
   readonly streaming?: true;
+  /** This revision is the final body of a stream. Do not label it as edited. */
+  readonly streamed?: true;
   readonly state: MessageState;
   /** Why it failed, for people. */
   readonly error?: string;

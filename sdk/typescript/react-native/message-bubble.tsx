@@ -37,7 +37,7 @@ export const MessageBubble = memo(function MessageBubble(props: MessageBubblePro
   const isMine = isOwn(message, chat.user);
   const [text, files] = deleted ? ["", []] : [textOf(body), attachmentsOf(body)];
   const sender = senderOf(message, voice);
-  const time = (message.rev > 0 && !deleted ? `${strings.edited} ` : "") + timeOfDay(message.ts, strings);
+  const time = (message.rev > 0 && !deleted && !message.streamed ? `${strings.edited} ` : "") + timeOfDay(message.ts, strings);
   const details = [strings.messageActions, sender, time, streaming && strings.streaming, message.exp && strings.disappears, isMine && strings.states[state]];
   const openMenu = (): void => ui.showSheet(messageMenu(chat, ui, conv, message, props));
   const look = { backgroundColor: isMine ? theme.ownBubble : theme.bubble, borderRadius: theme.radius };

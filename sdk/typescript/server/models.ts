@@ -40,6 +40,8 @@ export interface Message {
   replies?: number;
   /** The body is a placeholder, whose `text` arrives in deltas. */
   streaming?: true;
+  /** This revision is the final body of a stream. */
+  streamed?: true;
   meta?: unknown;
   /** The total of each key, beyond 256 reactions. `reacts` then has the first 256. */
   counts?: Record<string, number>;

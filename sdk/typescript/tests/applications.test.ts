@@ -107,6 +107,7 @@ test("deltas may precede their message, overlap and repeat, and a gap waits for 
   assert.doesNotMatch(JSON.stringify([...bench.disk]), /Again/);
   assert.equal(after(event(12, "edit", { cseq: 1, rev: 1, body: "Final" }), delta(0, "late")), "Final");
   assert.equal(bench.state.view.messages(BOB)[0]?.streaming, undefined);
+  assert.equal(bench.state.view.messages(BOB)[0]?.streamed, true);
 });
 
 test("a streamed message is incoming once, with its final text", () => {

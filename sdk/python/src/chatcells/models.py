@@ -65,6 +65,7 @@ class Message(_From):
     exp: NotRequired[int]
     replies: NotRequired[int]
     streaming: NotRequired[bool]
+    streamed: NotRequired[bool]
     meta: NotRequired[Any]
     counts: NotRequired[dict[str, int]]
 

@@ -42,6 +42,8 @@ public data class Message(
     val system: Boolean = false,
     /** The backend is still writing it. In the client's flows, [text] is what has arrived so far. */
     val streaming: Boolean = false,
+    /** This revision is the final body of a stream. Do not label it as edited. */
+    val streamed: Boolean = false,
     /** The backend's annotation, such as a link preview. An edit removes it. */
     @Serializable(with = Verbatim::class) val meta: JsonElement = JsonNull,
     @Transient val state: MessageState = MessageState.SENT,

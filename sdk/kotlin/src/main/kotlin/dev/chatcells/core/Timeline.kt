@@ -51,7 +51,7 @@ internal fun Message.asHidden(): Message = if (hidden) this else asDeleted().cop
 internal val Message.listsEveryReaction: Boolean get() = counts == null && reactions.values.sumOf { it.size } < REACTIONS_LISTED_MAX
 
 private fun Message.asDeleted() =
-    copy(body = JsonNull, deleted = true, reactions = emptyMap(), counts = null, streaming = false, meta = JsonNull)
+    copy(body = JsonNull, deleted = true, reactions = emptyMap(), counts = null, streaming = false, streamed = false, meta = JsonNull)
 
 private fun Message.amended(change: Event.Amendment): Message = when (change) {
     is Event.Hide -> asHidden()
@@ -63,7 +63,13 @@ private fun Message.amended(change: Event.Amendment): Message = when (change) {
 }
 
 private fun Message.edited(change: Event.Edit) =
-    copy(rev = change.rev, body = if (change.rev > rev || streaming) change.body else body, streaming = false, meta = JsonNull)
+    copy(
+        rev = change.rev,
+        body = if (change.rev > rev || streaming) change.body else body,
+        streaming = false,
+        streamed = streaming || (streamed && change.rev == rev),
+        meta = JsonNull,
+    )
 
 private fun Message.reacted(change: Event.React): Message {
     val before = reactions[change.key].orEmpty()
