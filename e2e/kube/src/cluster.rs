@@ -236,12 +236,8 @@ impl Drop for Nodes {
 
 /// The provider's script. `PROVIDER=kind` selects kind. Both scripts have the same subcommands.
 fn provider() -> PathBuf {
-    scripts().join(if is_kind() { "kind.sh" } else { "cluster.sh" })
-}
-
-/// Whether kind provides the nodes.
-pub fn is_kind() -> bool {
-    std::env::var("PROVIDER").is_ok_and(|name| name == "kind")
+    let is_kind = std::env::var("PROVIDER").is_ok_and(|name| name == "kind");
+    scripts().join(if is_kind { "kind.sh" } else { "cluster.sh" })
 }
 
 fn scripts() -> PathBuf {

@@ -10,7 +10,7 @@ mod s3;
 mod traefik;
 mod wait;
 
-pub use cluster::{Cluster, Forward, binaries, is_kind, root};
+pub use cluster::{Cluster, Forward, binaries, root};
 pub use external_metric::ExternalMetric;
 pub use load::{Load, Outcome};
 pub use output::{report, report_time, scenario};

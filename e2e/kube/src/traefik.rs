@@ -10,6 +10,8 @@ use tokio::process::{Child, Command};
 use crate::cluster::run;
 use crate::{Cluster, binaries, root, until};
 
+const CRDS: &str = "e2e/kube/cluster/manifests/gateway-api.yaml";
+
 const PORT: u16 = 19_480;
 const TLS_PORT: u16 = 19_443;
 
@@ -32,9 +34,9 @@ impl<'a> Traefik<'a> {
     /// If a download fails, or Traefik does not answer.
     pub async fn start(cluster: &'a Cluster) -> anyhow::Result<Self> {
         let mut download = Command::new(root().join("e2e/kube/cluster/build.sh"));
-        download.args(["traefik", "gateway-api"]);
-        run(download, "build.sh traefik gateway-api", "").await?;
-        cluster.kubectl(&format!("apply --server-side -f {}/", binaries().join("gateway-api").display())).await?;
+        download.arg("traefik");
+        run(download, "build.sh traefik", "").await?;
+        cluster.kubectl(&format!("apply --server-side -f {CRDS}")).await?;
         until("the Gateway exists", START_MAX, async || {
             cluster.kubectl_with("apply -f -", &classes_and_gateway()).await.map(|_| true)
         })
@@ -114,7 +116,7 @@ impl<'a> Traefik<'a> {
         let cluster = self.cluster;
         drop(self);
         cluster.kubectl_with("delete -f -", &classes_and_gateway()).await?;
-        cluster.kubectl(&format!("delete -f {}/", binaries().join("gateway-api").display())).await.map(drop)
+        cluster.kubectl(&format!("delete -f {CRDS}")).await.map(drop)
     }
 }
 

@@ -47,6 +47,13 @@ pub(crate) async fn while_hibernated(cluster: &Cluster) -> anyhow::Result<()> {
     patch_spec_of(cluster, CHAT, r#"{"hibernate":true}"#).await?;
     wait_condition_of(cluster, CHAT, "Hibernated", "Hibernated").await?;
     ensure!(uids(cluster, "pods", CHAT).await?.is_empty(), "a hibernated cluster has pods");
+    let status = cluster.get(&format!("chatcluster {CHAT}")).await?["status"].take();
+    ensure!(status["backup"]["restorableFrom"].is_string(), "the backups are not shown: {status}");
+    until("no cell shows traffic", HEAL_LIMIT, async || {
+        let cells = items(cluster, &format!("chatcells -l chatcells.dev/cluster={CHAT}")).await?;
+        Ok(cells.len() == 2 && cells.iter().all(|cell| cell["status"]["load"]["messagesPerS"] == 0))
+    })
+    .await?;
     patch_spec_of(cluster, CHAT, r#"{"hibernate":false}"#).await?;
     wait_condition_of(cluster, CHAT, "Ready", "AsWished").await?;
     wait_condition_of(cluster, CHAT, "BackedUp", "Current").await?;
@@ -58,6 +65,36 @@ pub(crate) async fn while_hibernated(cluster: &Cluster) -> anyhow::Result<()> {
     ensure!(rebuilt.is_none(), "a replica did not accept its volume: {rebuilt:?}");
     let after = warnings(cluster, CHAT).await?;
     ensure!(after == warned, "the warnings were {warned:?}, and are now {after:?}");
+    delete_cluster(cluster, CHAT).await
+}
+
+/// A replica gets an earlier volume of its own back, under a new PVC. The checker keeps sending throughout.
+pub(crate) async fn with_a_copied_volume(cluster: &Cluster) -> anyhow::Result<()> {
+    const CHAT: &str = "copied";
+    const CLAIM: &str = "pvc/data-copied-c0-1";
+    cluster.kubectl_with("apply -f -", &chat_cluster(CHAT, r#"{"resources":{"cpu":"50m"}}"#)).await?;
+    wait_condition_of(cluster, CHAT, "Ready", "AsWished").await?;
+    let load = Load::on(cluster, CHAT, "copied").await?;
+    let volume = async || cluster.kubectl(&format!("get {CLAIM} -o jsonpath={{.spec.volumeName}}")).await;
+    let old = volume().await?;
+    let patch_old =
+        async |spec: &str| cluster.kubectl(&format!(r#"patch pv {old} --type=merge -p {{"spec":{spec}}}"#)).await;
+    patch_old(r#"{"persistentVolumeReclaimPolicy":"Retain"}"#).await?;
+    for is_reattached in [false, true] {
+        patch_spec_of(cluster, CHAT, r#"{"hibernate":true}"#).await?;
+        wait_condition_of(cluster, CHAT, "Hibernated", "Hibernated").await?;
+        cluster.kubectl(&format!("delete {CLAIM}")).await?;
+        if is_reattached {
+            patch_old(r#"{"claimRef":{"uid":null,"resourceVersion":null}}"#).await?;
+        }
+        patch_spec_of(cluster, CHAT, r#"{"hibernate":false}"#).await?;
+        wait_condition_of(cluster, CHAT, "Ready", "AsWished").await?;
+        ensure!((volume().await? == old) == is_reattached, "the PVC is bound to the wrong volume");
+    }
+    let log = cluster.kubectl("logs copied-c0-1").await?;
+    ensure!(log.contains("quarantin"), "the copy was not recognized: {log}");
+    load.finish().await?;
+    patch_old(r#"{"persistentVolumeReclaimPolicy":"Delete"}"#).await?;
     delete_cluster(cluster, CHAT).await
 }
 

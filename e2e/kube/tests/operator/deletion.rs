@@ -5,7 +5,6 @@ use e2e_kube::{Cluster, Load, report, until};
 use serde_json::Value;
 
 use crate::refusals::refusal;
-use crate::runbook::wait_condition;
 use crate::{HEAL_LIMIT, patch_spec, wait_settled};
 
 async fn volumes(cluster: &Cluster) -> anyhow::Result<Vec<Value>> {
@@ -76,13 +75,7 @@ async fn wait_expanded(cluster: &Cluster) -> anyhow::Result<()> {
 
 pub(crate) async fn delete_everything(cluster: &Cluster) -> anyhow::Result<()> {
     patch_spec(cluster, r#"{"storage":{"size":"11Gi","whenDeleted":"Delete"}}"#).await?;
-    if crate::volumes::can_grow(cluster).await? {
-        wait_expanded(cluster).await?;
-    } else {
-        wait_condition(cluster, "Blocked", "VolumesFixed").await?;
-        patch_spec(cluster, r#"{"storage":{"size":"10Gi"}}"#).await?;
-        wait_settled(cluster).await?;
-    }
+    wait_expanded(cluster).await?;
     refusal(patch_spec(cluster, r#"{"storage":{"size":"9Gi"}}"#).await, "volumes cannot shrink")?;
     cluster.kubectl("delete chatcluster demo").await?;
     until("no volume and no secret is left", HEAL_LIMIT, async || {

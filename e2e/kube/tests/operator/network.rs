@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load, Traefik, is_kind, report, until};
+use e2e_kube::{Cluster, Load, Traefik, report, until};
 use serde_json::{Value, json};
 
 use crate::{HEAL_LIMIT, patch_spec, wait_settled};
@@ -70,10 +70,6 @@ pub(crate) async fn policy_settings(cluster: &Cluster) -> anyhow::Result<()> {
 
 /// Clients chat through an HTTPRoute and through an Ingress, which the operator creates, updates and deletes.
 pub(crate) async fn through_traefik(cluster: &Cluster) -> anyhow::Result<()> {
-    if is_kind() {
-        report("skipped: Traefik needs the bridge of cluster.sh");
-        return Ok(());
-    }
     let route = json!({ "parentRefs": [{ "name": Traefik::GATEWAY }], "requestTimeout": "0s" });
     patch_spec(cluster, &json!({ "gateway": { "port": 80, "httpRoute": route } }).to_string()).await?;
     await_message(cluster, "Blocked", "RouteUnavailable", "Install the Gateway API CRDs").await?;
@@ -122,9 +118,6 @@ pub(crate) async fn by_dns_name(cluster: &Cluster) -> anyhow::Result<()> {
     cluster.kubectl(&format!("delete pod {}", crate::leader(cluster).await?)).await?;
     wait_settled(cluster).await?;
     load.finish().await?;
-    if is_kind() {
-        return change(cluster, json!({ "replicaLookup": null })).await;
-    }
 
     cluster.control("stop", &["coredns"]).await?;
     await_serving(cluster, "0/3").await?;

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, ensure};
 use e2e_conformance::Client;
-use e2e_kube::{Cluster, S3, is_kind, report, until};
+use e2e_kube::{Cluster, S3, report, until};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -44,10 +44,6 @@ pub(crate) async fn cell_from_other_cells(cluster: &Cluster) -> anyhow::Result<(
 
 /// A cluster is deleted with its volumes and keys, and one of another name continues from its bucket.
 pub(crate) async fn cluster_from_s3(cluster: &Cluster) -> anyhow::Result<()> {
-    if is_kind() {
-        report("skipped: the S3 server needs the bridge of cluster.sh");
-        return Ok(());
-    }
     let _server = S3::start(cluster).await?;
     let store = |prefix: &str| json!({ "store": format!("s3://backups/{prefix}"), "endpoint": S3::endpoint(), "secret": "backup" });
     apply(cluster, "first", json!({ "backup": store("first") })).await?;
@@ -116,7 +112,7 @@ pub(crate) async fn create_secret(cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 async fn apply(cluster: &Cluster, chat: &str, mut spec: Value) -> anyhow::Result<()> {
-    (spec["cells"], spec["replicas"]) = (json!(2), json!(1));
+    (spec["cells"], spec["replicas"]) = (json!(2), json!(spec["replicas"].as_u64().unwrap_or(1)));
     spec["resources"] = json!({ "cpu": "50m", "memory": "512Mi" });
     cluster.kubectl_with("apply -f -", &chat_cluster(chat, &spec.to_string())).await.map(drop)
 }

@@ -245,7 +245,7 @@ pub(crate) async fn lose_together(cluster: &Cluster, chat: &str, lost: &[&str]) 
     wait_condition_of(cluster, chat, "Blocked", "QuorumLost").await.map(drop)
 }
 
-async fn delete_with_volumes(cluster: &Cluster, victims: &[&str]) -> anyhow::Result<()> {
+pub(crate) async fn delete_with_volumes(cluster: &Cluster, victims: &[&str]) -> anyhow::Result<()> {
     let objects: Vec<String> = victims.iter().map(|victim| format!("pvc/data-{victim} pod/{victim}")).collect();
     cluster.kubectl(&format!("delete {} --wait=false", objects.join(" "))).await?;
     Ok(())

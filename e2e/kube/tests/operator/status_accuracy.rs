@@ -29,6 +29,19 @@ pub(crate) async fn a_stale_status_is_noticed(cluster: &Cluster) -> anyhow::Resu
         .map(drop)
 }
 
+pub(crate) async fn a_wrong_image_is_named(cluster: &Cluster) -> anyhow::Result<()> {
+    const CHAT: &str = "typo";
+    let spec = r#"{"replicas":1,"resources":{"cpu":"50m"},"image":"localhost/no-such-image:1"}"#;
+    cluster.kubectl_with("apply -f -", &chat_cluster(CHAT, spec)).await?;
+    let why = wait_condition_of(cluster, CHAT, "Blocked", "ReplicaFailed").await?;
+    ensure!(why.contains("localhost/no-such-image:1 cannot be pulled"), "the image is not named: {why}");
+    patch_spec_of(cluster, CHAT, r#"{"image":null}"#).await?;
+    becomes_ready(cluster, CHAT).await?;
+    let table = cluster.kubectl(&format!("get chatcluster {CHAT}")).await?;
+    ensure!(table.contains("BACKUP") && table.contains("Off"), "the table does not show the backup: {table}");
+    delete_cluster(cluster, CHAT).await
+}
+
 /// The quota is full throughout, so each new pod fits only into the room of its predecessor.
 pub(crate) async fn a_rolling_update_is_labelled_logged_and_no_warning(cluster: &Cluster) -> anyhow::Result<()> {
     const CHAT: &str = "rolling";

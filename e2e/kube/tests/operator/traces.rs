@@ -2,7 +2,7 @@
 
 use anyhow::{Context, ensure};
 use e2e_kit::collector::Collector;
-use e2e_kube::{Cluster, Load, is_kind, report, until};
+use e2e_kube::{Cluster, Load, until};
 use serde_json::json;
 use tokio::net::UnixListener;
 
@@ -20,11 +20,8 @@ pub(crate) async fn release_with_custom_values(cluster: &Cluster) -> anyhow::Res
     let folder = tempfile::tempdir()?;
     let collector = Collector::start(UnixListener::bind(folder.path().join("collector.sock"))?);
     let relay = format!("socat TCP-LISTEN:{PORT},bind={ADDRESS},fork,reuseaddr UNIX-CONNECT:collector.sock");
-    let _relay = if is_kind() { None } else { Some(cluster.spawn_inside(&relay, folder.path())?) };
-    let mut tracing = json!({ "sampleRatio": 0.5 });
-    if !is_kind() {
-        tracing["endpoint"] = format!("http://{ADDRESS}:{PORT}").into();
-    }
+    let _relay = cluster.spawn_inside(&relay, folder.path())?;
+    let tracing = json!({ "sampleRatio": 0.5, "endpoint": format!("http://{ADDRESS}:{PORT}") });
     let values = json!({
         "fullnameOverride": "renamed",
         "commonLabels": { "team": "blue" },
@@ -56,11 +53,7 @@ pub(crate) async fn release_with_custom_values(cluster: &Cluster) -> anyhow::Res
     team.kubectl_with("apply -f -", &chat_cluster("demo", &spec.to_string())).await?;
     wait_settled(team).await?;
     Load::start(team, "traced").await?.finish().await?;
-    if is_kind() {
-        report("skipped: the collector needs the bridge of cluster.sh");
-    } else {
-        until("reconciliations and commands are traced", HEAL_LIMIT, async || has_both_traces(&collector)).await?;
-    }
+    until("reconciliations and commands are traced", HEAL_LIMIT, async || has_both_traces(&collector)).await?;
 
     team.kubectl("delete chatcluster demo").await?;
     team.helm("uninstall chatcells").await?;

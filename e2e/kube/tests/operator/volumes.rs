@@ -1,7 +1,7 @@
 //! Volumes whose size is enforced, and that run out of space.
 
 use anyhow::ensure;
-use e2e_kube::{Cluster, Load, report, until};
+use e2e_kube::{Cluster, Load, until};
 
 use crate::refusals::chat_cluster;
 use crate::runbook::{delete_cluster, wait_condition_of};
@@ -9,18 +9,9 @@ use crate::{HEAL_LIMIT, patch_spec_of};
 
 const CHAT: &str = "tight";
 
-/// Whether volumes can be expanded. Those of kind cannot.
-pub(crate) async fn can_grow(cluster: &Cluster) -> anyhow::Result<bool> {
-    Ok(cluster.get("storageclasses").await?["items"][0]["allowVolumeExpansion"] == true)
-}
-
 /// Uses a cell of one replica, so that no peer can report its usage. It stops at its size limit, and recovers when the
 /// limit is raised.
 pub(crate) async fn fill_up_and_grow(cluster: &Cluster) -> anyhow::Result<()> {
-    if !can_grow(cluster).await? {
-        report("not tried: the volumes of this Kubernetes have no size");
-        return Ok(());
-    }
     let spec = r#"{"replicas":1,"resources":{"cpu":"50m"},"storage":{"size":"64Mi","sizeMax":"80Mi"}}"#;
     cluster.kubectl_with("apply -f -", &chat_cluster(CHAT, spec)).await?;
     wait_condition_of(cluster, CHAT, "Ready", "AsWished").await?;
