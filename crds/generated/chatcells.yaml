@@ -31,6 +31,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Progressing")].reason
       name: Activity
       type: string
+    - jsonPath: .status.conditions[?(@.type=="BackedUp")].reason
+      name: Backup
+      type: string
     - jsonPath: .status.capacity.used
       name: Capacity
       type: number
@@ -263,6 +266,24 @@ spec:
                     minimum: 50.0
                     nullable: true
                     type: integer
+                  types:
+                    description: "The commands that the hook gets. Default: `send`, `edit`, `mk` and `add`."
+                    items:
+                      enum:
+                      - send
+                      - edit
+                      - mk
+                      - add
+                      - react
+                      - rename
+                      - upload
+                      - signal
+                      - join
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    nullable: true
+                    type: array
                   url:
                     description: "Address to which commands are posted: https, or http to loopback. Required."
                     maxLength: 2000
@@ -1994,6 +2015,7 @@ spec:
                         - member.changed
                         - timer.changed
                         - conversation.trimmed
+                        - conversation.updated
                         type: string
                       maxItems: 32
                       minItems: 1

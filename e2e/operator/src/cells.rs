@@ -36,6 +36,8 @@ pub struct Cells {
     pub messages_per_s: Option<u64>,
     /// Running replicas that their leader has not reached.
     pub unreached: BTreeSet<ReplicaName>,
+    /// Running replicas that do not answer the operator.
+    pub silent: BTreeSet<ReplicaName>,
     /// Whether the kubelets have yet to probe any pod successfully.
     pub probes_lag: bool,
     /// Replicas that lack most of the log, and do not know it.
@@ -156,6 +158,7 @@ impl Cells {
             space: None,
             messages_per_s: None,
             unreached: BTreeSet::new(),
+            silent: BTreeSet::new(),
             probes_lag: false,
             behind: BTreeSet::new(),
             other_store: BTreeMap::new(),

@@ -70,6 +70,8 @@ pub(crate) struct Group {
     pub(crate) is_closed: bool,
     pub(crate) history: GroupHistory,
     pub(crate) is_archived: bool,
+    /// Only admins may write.
+    pub(crate) is_broadcast: bool,
     pub(crate) data: BTreeMap<&'static str, String>,
 }
 

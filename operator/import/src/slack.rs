@@ -257,6 +257,7 @@ impl Reader<'_> {
             is_closed: is_private && conversation.members.is_some(),
             history: if *list == MULTI_PERSON { GroupHistory::Join } else { GroupHistory::All },
             is_archived: conversation.is_archived == Some(true),
+            is_broadcast: false,
             data: data.collect(),
         }))
     }

@@ -226,6 +226,7 @@ impl Reader<'_> {
             is_closed: false,
             history: if shows_past { GroupHistory::All } else { GroupHistory::Join },
             is_archived: false,
+            is_broadcast: chat.is_channel(),
             data: BTreeMap::new(),
         }))
     }

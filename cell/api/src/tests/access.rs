@@ -17,9 +17,10 @@ const UNREAD: &str = "GET /v1/users/a/unread";
 fn scope_of(method: &str, path: &str) -> Scope {
     match (method, path.rsplit('/').next().unwrap()) {
         (_, "imports") => Scope::Import,
-        (_, "ban" | "restrictions") => Scope::Moderate,
+        (_, "ban" | "bans" | "restrictions") => Scope::Moderate,
+        _ if path.starts_with("/v1/reports") || path.contains("/silenced/") => Scope::Moderate,
         (_, "subscriptions" | "pull" | "ack" | "events") => Scope::Events,
-        (_, "tokens" | "revocations" | "export" | "erasure") | ("PUT", "profile") => Scope::Users,
+        (_, "tokens" | "revocations" | "export" | "erasure") | ("PUT", "profile" | "profiles") => Scope::Users,
         ("GET", _) => Scope::Read,
         _ => Scope::Write,
     }
@@ -29,7 +30,7 @@ fn scope_of(method: &str, path: &str) -> Scope {
 async fn every_route_needs_a_key_with_exactly_its_scope() {
     let api = TestApi::new();
     let guarded: Vec<_> = routes::all().iter().filter(|route| route.path != "/v1/openapi.json").collect();
-    assert_eq!(guarded.len(), 43);
+    assert_eq!(guarded.len(), 55);
     for route in guarded {
         let line = format!("{} {}", route.method, route.path.replace(['{', '}'], ""));
         let reply = api.send(request("unknown", &line), "").await;

@@ -272,11 +272,15 @@ mod tests {
             (1..=row.eseq.get()).map(|eseq| events.logged(Eseq::new(eseq)).unwrap().unwrap()).collect();
         let updated =
             |name: &str, data: Option<&str>| LoggedEvent::GroupUpdated { name: name.into(), data: data.map(body) };
+        let labels = crate::stored::Labels { key: key.clone(), ..Default::default() };
+        let relabelled = || LoggedEvent::Relabelled(Some("second".into()), labels.clone());
         let expected = [
             LoggedEvent::GroupCreated { name: "first".into(), users, key },
             updated("first", Some("1")),
+            relabelled(),
             updated("second", Some("1")),
             updated("second", None),
+            relabelled(),
             LoggedEvent::MessageCreated(message),
             LoggedEvent::Reported { cseq, by: user("bob"), reason: ReportReason::Abuse },
             LoggedEvent::GroupDeleted,

@@ -55,7 +55,7 @@ fn past_members_do_not_fill_a_group() {
     assert_eq!(cell.apply(join(id, "visitor9000")), rejected(Rejection::Denied("you were removed from this group")));
     assert_eq!(cell.apply(join(id, "visitor9001")), Reply::Done);
     assert_eq!(
-        cell.mailbox("visitor9001").iter().filter(|entry| *entry == "Add visitor9001 by visitor9001").count(),
+        cell.mailbox("visitor9001").iter().filter(|entry| entry.ends_with("Add visitor9001 by visitor9001")).count(),
         2
     );
 }

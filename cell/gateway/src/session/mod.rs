@@ -70,8 +70,8 @@ pub struct Session {
     goaway_at_ms: Option<std::num::NonZeroU64>,
     watching: Option<Box<Watching>>,
     viewing: Option<Box<viewing::Viewing>>,
-    /// When the client last reported that its user is typing.
-    typed_ms: Option<u64>,
+    /// When the next report of typing is forwarded.
+    may_type_at_ms: u64,
 }
 
 #[derive(Debug)]
@@ -126,7 +126,7 @@ impl Session {
             goaway_at_ms: None,
             watching: None,
             viewing: None,
-            typed_ms: None,
+            may_type_at_ms: 0,
         }
     }
 

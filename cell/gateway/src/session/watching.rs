@@ -247,10 +247,10 @@ impl Session {
     /// Forwards the client's typing notification to the conversation's home, which knows the recipients.
     pub(super) fn forward_typing(&mut self, turn: &mut Turn<'_>, conversation: ConversationRef) {
         let (Some(peer), Ok(conversation)) = (&self.peer, conversation) else { return };
-        if self.typed_ms.is_some_and(|last| turn.ms() < last + TYPING_MS) {
+        if turn.ms() < self.may_type_at_ms {
             return;
         }
-        self.typed_ms = Some(turn.ms());
+        self.may_type_at_ms = turn.ms() + TYPING_MS;
         let message = ToHome::Typing { session: self.id, user: peer.user().clone(), conversation };
         turn.home(conversation.home(), message);
     }

@@ -156,9 +156,9 @@ async fn a_webhook_and_a_replay_show_the_life_of_a_group(api: &Api, receiver: &R
 
     let of_group =
         |receiver: &Receiver| -> Vec<_> { receiver.events().into_iter().filter(|it| it["subject"] == conv).collect() };
-    let all = receiver.wait("the deletion", |receiver| Some(of_group(receiver)).filter(|all| all.len() >= 8)).await?;
+    let all = receiver.wait("the deletion", |receiver| Some(of_group(receiver)).filter(|all| all.len() >= 9)).await?;
     assert_eq!([&all[1]["id"], &all[2]["id"]], [&replayed["events"][0]["id"], &replayed["events"][1]["id"]]);
-    let expected = [
+    let mut expected = [
         ("group.created", json!({"name": "Order", "users": ["erin"], "key": "order-1"})),
         ("message.created", json!({"msg": all[1]["data"]["msg"]})),
         ("message.updated", json!({"msg": all[2]["data"]["msg"]})),
@@ -169,8 +169,16 @@ async fn a_webhook_and_a_replay_show_the_life_of_a_group(api: &Api, receiver: &R
             json!({"user": "frank", "op": "add", "role": "member", "by": "erin", "ts": all[5]["data"]["ts"]}),
         ),
         ("group.updated", json!({"name": "Order", "data": {"total": 5}})),
+        (
+            "conversation.updated",
+            json!({"name": "Order", "key": "order-1", "tags": [], "rules": all[7]["data"]["rules"]}),
+        ),
         ("group.deleted", json!({})),
     ];
+    // The event has the data at the time of its delivery, which the deletion may have preceded.
+    if !all[7]["data"]["data"].is_null() {
+        expected[7].1["data"] = json!({"total": 5});
+    }
     for (eseq, (event, (name, mut data))) in (1..).zip(all.iter().zip(expected)) {
         (data["conv"], data["kind"], data["eseq"]) = (json!(conv), json!("group"), json!(eseq));
         let expected = json!({"specversion": "1.0", "id": event["id"], "source": "/chatcells/local",

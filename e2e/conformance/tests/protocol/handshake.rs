@@ -106,7 +106,7 @@ pub(crate) async fn a_new_cluster_announces_all_features(fixture: Fixture) -> an
         let session = fixture.open("features-ann", "phone", gateway).await?;
         assert_eq!(
             session.welcome["features"],
-            json!(["clear", "files", "pins", "profiles", "rename", "reports", "search", "views"])
+            json!(["apps", "clear", "files", "pins", "profiles", "rename", "reports", "search", "views"])
         );
     }
     Ok(())

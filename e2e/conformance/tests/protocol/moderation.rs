@@ -95,7 +95,8 @@ async fn bodies_are_replaced_or_rejected(t: &ApiCluster, hook: &Receiver) -> any
     assert_eq!(ann.request(to_user("bob", &id, "darn")).await?["dup"], true);
     assert_eq!(outcome(&ann.request(to_user("bob", &id, "****")).await?), "mid_reuse");
     let calls = calls_of(hook, "ann");
-    let expected = json!({"type": "send", "conv": conv, "kind": "direct", "users": ["ann", "bob"], "from": "ann", "mid": id, "body": "darn"});
+    let expected = json!({"type": "send", "conv": conv, "kind": "direct", "users": ["ann", "bob"], "from": "ann", "mid": id, "body": "darn",
+        "conversation": {"key": null, "tags": [], "data": null}});
     assert_eq!((calls.len(), &calls[2].json), (3, &expected));
     calls[2].verify(SECRET)?;
 
@@ -150,7 +151,9 @@ async fn groups_are_checked(t: &ApiCluster, hook: &Receiver) -> anyhow::Result<(
     let calls = calls_of(hook, "eve");
     assert_eq!(calls.len(), 4);
     assert_eq!(calls[1].json, json!({"type": "mk", "from": "eve", "mid": id, "name": "team", "users": ["bob"]}));
-    assert_eq!(calls[3].json, json!({"type": "add", "conv": conv, "from": "eve", "mid": id, "users": ["carol"]}));
+    let mut expected = json!({"type": "add", "conv": conv, "from": "eve", "mid": id, "users": ["carol"]});
+    expected["conversation"] = json!({"key": null, "tags": [], "data": null});
+    assert_eq!(calls[3].json, expected);
     Ok(())
 }
 

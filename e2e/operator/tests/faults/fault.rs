@@ -206,7 +206,9 @@ impl ServerState {
 impl Replicas for Server {
     fn status<'a>(&'a self, at: &'a Address) -> BoxFuture<'a, Option<ReplicaStatus>> {
         async move {
-            let status = self.reach(at, |cells, api| cells.status(api, &at.replica)).flatten()?;
+            let status = self
+                .reach(at, |cells, api| cells.status(api, &at.replica).filter(|_| !cells.silent.contains(&at.replica)))
+                .flatten()?;
             Some(ReplicaStatus {
                 keys: self.state().kubernetes.mounts.loaded(&format!("demo-{}", at.replica)),
                 ..status

@@ -200,7 +200,7 @@ fn replicas_that_do_not_answer_are_not_a_cell_without_a_leader() {
             .state()
             .kubernetes
             .cells
-            .unreached
+            .silent
             .extend(["c0-0", "c0-1", "c0-2"].map(|name| name.parse().unwrap()));
         assert_eq!(events(&mut operator, 5).await, ["Warning NotAnswering"]);
         assert_eq!(
@@ -208,7 +208,7 @@ fn replicas_that_do_not_answer_are_not_a_cell_without_a_leader() {
             "the state of c0 is unknown: c0-0, c0-1, c0-2 did not answer"
         );
         assert!(!status(&operator).to_string().contains("no leader\""), "{}", status(&operator));
-        operator.server.state().kubernetes.cells.unreached.clear();
+        operator.server.state().kubernetes.cells.silent.clear();
         assert_eq!(events(&mut operator, 5).await, ["Normal AsWished"]);
     });
 }

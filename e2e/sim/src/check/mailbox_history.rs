@@ -68,6 +68,15 @@ fn is_same(one: &MailboxEntry, other: &MailboxEntry) -> bool {
         }
         _ => false,
     };
-    let is_alike = if identity(one).is_some() { identity(one) == identity(other) } else { one.kind == other.kind };
+    // A summary reads with the labels that the conversation has now.
+    let stored = |entry: &MailboxEntry| {
+        let mut kind = entry.kind.clone();
+        if let MailboxKind::Summary { summary, .. } = &mut kind {
+            summary.labels = Default::default();
+        }
+        kind
+    };
+    let is_alike =
+        if identity(one).is_some() { identity(one) == identity(other) } else { stored(one) == stored(other) };
     one.at == other.at && (is_alike || stands_for(one, other) || stands_for(other, one))
 }

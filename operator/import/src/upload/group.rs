@@ -62,6 +62,9 @@ pub(super) async fn find_or_create(
     if let Some(owner) = group.owner.as_ref().filter(|owner| !erased.contains(*owner)) {
         request["owner"] = json!(owner);
     }
+    if group.is_broadcast {
+        request["rules"] = json!({"send": "admin"});
+    }
     let created: Conversation = api.call(Method::POST, "/v1/groups", request.to_string()).await?;
     Ok(Conversation { data: request["data"].take(), ..created })
 }

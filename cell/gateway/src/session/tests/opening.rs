@@ -99,7 +99,7 @@ fn welcome_has_every_field_that_the_protocol_lists() {
     assert_eq!(
         *welcome,
         json!({"t": "welcome", "v": 1, "user": "alice", "sess": "00000000000000070000000000000007", "rt": rt,
-            "ep": "k1", "head": 12, "resumed": false, "why": "new", "hb_ms": 25000, "features": ["clear", "pins", "profiles", "rename", "reports", "search", "views"],
+            "ep": "k1", "head": 12, "resumed": false, "why": "new", "hb_ms": 25000, "features": ["apps", "clear", "pins", "profiles", "rename", "reports", "search", "views"],
             "limits": {"frame": 131_072, "body": 65536, "inflight": 64, "window": 512}, "now": START.as_millis()})
     );
 }

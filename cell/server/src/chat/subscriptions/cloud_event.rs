@@ -239,7 +239,8 @@ mod tests {
         let (by, ts): (UserId, _) = ("bob".parse().unwrap(), Timestamp::from_millis(5));
         let conv = ConversationId::LAST;
         let report = LoggedEvent::Reported { cseq: Cseq::new(2), by: by.clone(), reason: ReportReason::Spam };
-        let expected = json!({"conv": conv, "kind": "group", "eseq": 7, "cseq": 2, "by": "bob", "reason": "spam"});
+        let expected = json!({"conv": conv, "kind": "group", "eseq": 7, "cseq": 2, "by": "bob", "reason": "spam",
+            "report": format!("{conv}-7")});
         assert_eq!(rendered(run(0, Some(report)))["data"], expected);
         let expected = json!({"conv": conv, "kind": "group", "eseq": 7, "ttl_ms": 0, "by": "bob", "ts": 5});
         assert_eq!(rendered(run(0, Some(LoggedEvent::TimerChanged { ttl: None, by, ts })))["data"], expected);
