@@ -30,7 +30,7 @@ lint() {
 
 workflows=(.github/workflows/*.yml)
 lint shellcheck ${#shell[@]} shellcheck --external-sources "${shell[@]}"
-lint biome ${#script[@]} biome lint --error-on-warnings "${script[@]}"
+lint biome ${#script[@]} biome lint --diagnostic-level=warn --error-on-warnings "${script[@]}"
 lint ruff ${#python[@]} ruff check --no-cache --target-version py315 --select E,F,W,B,I,UP --line-length 140 "${python[@]}"
 need_python || { echo "$missing" >&2 && exit 1; }
 # conda-forge's mypy runs on an older Python, whose parser does not know the newer syntax.
