@@ -23,5 +23,5 @@ runs:
         path: |
           ~/.cargo/registry
           ~/.cache/chatcells
-        key: ${{ github.workflow }}-${{ hashFiles('Cargo.lock', 'tools/*') }}
-        restore-keys: ${{ github.workflow }}-
+        key: ${{ github.workflow }}-${{ runner.arch }}-${{ hashFiles('Cargo.lock', 'tools/*') }}
+        restore-keys: ${{ github.workflow }}-${{ runner.arch }}-
