@@ -94,6 +94,12 @@ async fn telegram_is_imported_once(t: &ApiCluster) -> anyhow::Result<()> {
     assert_eq!(import_twice(t, &arguments).await?["imported"], 9);
     let hiking = t.api.get("/v1/groups/tg%2Ftelegram-500").await?.ok()?;
     assert_eq!(members(t, &hiking["conv"]).await?, ["tg/user1", "tg/user2", "tg/user4"]);
+
+    let (file, post) =
+        (t.folder.path().join("channel.json"), json!({"id": 1, "date_unixtime": TS / 1_000, "text": "news"}));
+    fs::write(&file, json!({"name": "News", "type": "public_channel", "id": 8, "messages": [post]}).to_string())?;
+    import_twice(t, &["telegram", text(&file)?, "--url", &t.api.url, "--key-file", text(&key)?]).await?;
+    assert_eq!(t.api.get("/v1/groups/telegram-8").await?.ok()?["rules"]["send"], "admin");
     Ok(())
 }
 

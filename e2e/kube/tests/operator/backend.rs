@@ -4,7 +4,7 @@ use std::io::Write;
 
 use anyhow::{Context, ensure};
 use e2e_conformance::tls::Certificate;
-use e2e_kube::{Cluster, until};
+use e2e_kube::{Cluster, Forward, until};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tokio::process::Command;
@@ -53,6 +53,11 @@ pub(crate) async fn through_the_server_api(cluster: &Cluster) -> anyhow::Result<
     let pulled = backend.call("/v1/subscriptions/warehouse/pull", Some(json!({ "wait_ms": 10_000 }))).await?;
     ensure!(pulled["events"][0]["data"]["msg"]["body"] == "hello", "{pulled}");
 
+    let (forward, url) = cluster.chatctl_forward(&format!("console -c {CHAT}")).await?;
+    ensure!(url == format!("https://{}/console", forward.address), "the console is at {url}");
+    let page = backend.request(&forward, "/console", None).await?;
+    ensure!(page.contains("console.js"), "the console is not served: {page}");
+
     ensure!(keys(cluster, "list").await?.contains("write,events"), "the key is not listed");
     keys(cluster, "revoke backend").await?;
     until("the revoked key is refused", HEAL_LIMIT, async || {
@@ -70,6 +75,11 @@ impl Backend<'_> {
     /// A POST if there is a body, otherwise a GET.
     async fn call(&self, path: &str, body: Option<Value>) -> anyhow::Result<Value> {
         let forward = self.cluster.forward_port(&format!("service/{CHAT}-api"), 8090).await?;
+        let answer = self.request(&forward, path, body).await?;
+        serde_json::from_str(&answer).with_context(|| format!("{path}: {answer}"))
+    }
+
+    async fn request(&self, forward: &Forward, path: &str, body: Option<Value>) -> anyhow::Result<String> {
         let mut curl = Command::new("curl");
         curl.args(["--silent", "--show-error", "--noproxy", "*", "--max-time", "20", "--cacert"]).arg(self.ca.path());
         curl.args(["--header", &format!("Authorization: Bearer {}", self.key)]);
@@ -79,7 +89,8 @@ impl Backend<'_> {
         // The certificate is for this name.
         curl.args(["--connect-to", &format!("chat.example:443:{}", forward.address)]);
         let output = curl.arg(format!("https://chat.example{path}")).output().await?;
-        serde_json::from_slice(&output.stdout).with_context(|| format!("{path}: {output:?}"))
+        ensure!(output.status.success(), "{path}: {output:?}");
+        Ok(String::from_utf8(output.stdout)?)
     }
 }
 
