@@ -29,6 +29,10 @@ pub(crate) async fn alerts_use_existing_metrics(cluster: &Cluster) -> anyhow::Re
     let mut exported = metrics("chatcells_certificate_start_time_seconds chatcells_certificate_end_time_seconds");
     // Only with a backup: the test of the metrics reference reads them.
     exported.extend(metrics("chatcells_backup_lag_seconds chatcells_backup_base_age_seconds"));
+    // Only with cold storage: the same test reads them.
+    exported.extend(metrics(
+        "chatcells_cold_bytes chatcells_cold_failing chatcells_cold_messages chatcells_cold_segments_degraded",
+    ));
     // Only with the server API, a subscription and the hook: the same test reads them.
     exported.extend(metrics(
         "chatcells_api_requests_total chatcells_api_request_duration_seconds_bucket chatcells_hook_calls_total \
