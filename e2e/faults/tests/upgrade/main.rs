@@ -25,9 +25,12 @@ impl Conversation {
         Ok(Self { id: Value::Null, bodies: Vec::new(), features })
     }
 
-    /// From now on, `welcome` has the feature of the new level.
+    /// From now on, `welcome` has the features of the new level.
     fn expect_new_level(&mut self) {
-        self.features.as_array_mut().into_iter().for_each(|features| features.push("views".into()));
+        if let Some(features) = self.features.as_array_mut() {
+            features.insert(0, "apps".into());
+            features.push("views".into());
+        }
     }
 
     /// Sends and pins a message, and checks that the history, the pins and a search have it and all earlier ones.
