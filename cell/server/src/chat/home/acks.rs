@@ -137,11 +137,12 @@ mod tests {
 
     #[test]
     fn no_device_starves_while_others_ack_continuously() {
-        let mut counts = BTreeMap::new();
-        for ack in entries(2 * DEVICES_PER_ROUND_MAX, 2, Duration::ZERO).into_iter().flatten() {
+        // Every other pass over the devices ends inside an entry.
+        let (devices, mut counts) = (DEVICES_PER_ROUND_MAX * 5 / 4, BTreeMap::new());
+        for ack in entries(devices, 5, Duration::ZERO).into_iter().flatten() {
             *counts.entry(ack.user).or_insert(0) += 1;
         }
-        assert!(counts.len() == 2 * DEVICES_PER_ROUND_MAX && counts.values().all(|count| *count == 1));
+        assert!(counts.len() == devices && counts.values().all(|count| *count == 4));
     }
 
     #[test]
