@@ -2,7 +2,7 @@
 //! it froze, and the disk.
 
 use std::collections::{BTreeMap, HashMap};
-use std::ops::RangeInclusive;
+use std::ops::{Bound, RangeInclusive};
 use std::sync::Arc;
 
 use super::codec::{self, Row};
@@ -305,9 +305,11 @@ impl<K: RowKey, V: Row + Clone> Table<K, V> {
         let at_most = [Entity::user(last.user_at_most()), Entity::conversation(last.conversation_at_most())];
         // Skips the rows of `last`, which may be many.
         let behind = K::bounds(last).map(|(_, end)| end);
-        let from = behind.or_else(|| at_most.into_iter().find_map(K::bounds).map(|(first, _)| first))?;
+        let from = behind.or_else(|| at_most.into_iter().find_map(K::bounds).map(|(first, _)| first));
+        // A key such as a segment's exists for only some entities, and then there may be no bound.
+        let keys = (from.map_or(Bound::Unbounded, Bound::Included), Bound::Unbounded);
         let first = |generation: &Generation<K, V>| {
-            generation.range(from..).map(|(key, _)| key.entity()).find(|entity| *entity > last)
+            generation.range(keys).map(|(key, _)| key.entity()).find(|entity| *entity > last)
         };
         [first(&self.active), first(&self.base)].into_iter().flatten().min()
     }

@@ -15,6 +15,7 @@ use crate::cold::{
 use crate::record::{Amend, AmendKind, ColdCommand, Import, ImportedMessage};
 use crate::row::MessageBlockKey;
 use crate::scan::{Matcher, PageLimits, ScanResult, Span};
+use crate::store::{Entity, RowKey};
 use crate::view::{History, HistoryPage};
 use crate::{Command, Error, Rejection, Reply, State};
 
@@ -292,4 +293,15 @@ fn changed_or_missing_bytes_are_detected() {
     assert_eq!(fetch.load(&bytes[1..]).unwrap_err(), Damaged::Short);
     bytes[5] ^= 1;
     assert_eq!(fetch.load(&bytes).unwrap_err(), Damaged::Authentication);
+}
+
+/// Otherwise the result of `ForgetRows` depends on when a replica has written its checkpoint.
+#[test]
+fn a_segment_that_is_only_in_memory_is_found_from_any_earlier_entity() {
+    let mut sealing = Sealing::with((0..64).map(|number| number.to_string()));
+    sealing.seal();
+    let (tables, id) = (&sealing.cell.state.tables, *sealing.store.keys().next().unwrap());
+    let placement = cell_types::PlacementKey::new(id.home.get() - 1);
+    let earlier = Entity::user(cell_types::UserKey { placement, tag: u128::MAX });
+    assert_eq!(tables.segments.next_in_memory(earlier), Some(id.entity()));
 }
