@@ -6,7 +6,7 @@ use cell_types::ReplicaName;
 use crate::action::Gate;
 use crate::cell::{Cell, Purpose};
 use crate::cells::Cells;
-use crate::{Action, Object, Policy, Process, Restart, Verb, deleting, space};
+use crate::{Action, Object, Policy, Process, Restart, Verb, deleting, replicas, space};
 
 /// One in this many cells may be updating at a time.
 const CELLS_PER_UPDATE: usize = 10;
@@ -192,6 +192,10 @@ fn next(cell: &Cell<'_>) -> Option<Action> {
     let (leader, status) = cell.serving_leader()?;
     // A shrinking cell keeps its current leader, which a restart would change.
     if status.voters.len() > cell.slots_of(cell.desired.replicas).len() && !blocks_joining(cell) {
+        return None;
+    }
+    // Only a serving leader can confirm that a replica has left. Without it, that replica would be started again.
+    if status.voters.len() == 1 && !replicas::stop(cell).is_empty() {
         return None;
     }
     // These restart first: if the new settings are no better, nothing more is lost.

@@ -335,6 +335,16 @@ fn a_cell_shrinks_before_it_is_updated() {
 }
 
 #[test]
+fn a_single_voter_is_updated_only_when_nothing_is_left_of_the_others() {
+    let mut state = healthy_cell(3, &[0]).led(0, 0..1, 1).stopped(1);
+    state.0.slots.remove(&replica(2));
+    let planned = state.planned(1);
+    assert!(planned.len() == 1 && planned[0].contains("c0-1"), "{planned:?}");
+    state.0.slots.remove(&replica(1));
+    assert_eq!(state.planned(1), ["restart c0-0"]);
+}
+
+#[test]
 fn an_awaited_replica_without_a_volume_is_started_although_the_spec_has_fewer() {
     for mut state in [CellFixture::serving(5), CellFixture::empty(3).recorded(3)] {
         state.0.slots.remove(&replica(1));
