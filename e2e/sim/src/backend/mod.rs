@@ -86,7 +86,7 @@ impl Backend {
                 endpoint: Arc::new(hook),
                 timeout: HOOK_TIMEOUT,
                 on_failure: OnFailure::Deny,
-                types: Default::default(),
+                types: cell_types::backend::HookType::DEFAULT.to_vec(),
             }),
             subscriptions: vec![
                 Subscription { name: name(POSTED), endpoint: Some(Arc::new(webhook)), types: None },
