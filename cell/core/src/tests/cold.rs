@@ -299,7 +299,7 @@ fn changed_or_missing_bytes_are_detected() {
 #[test]
 fn a_segment_that_is_only_in_memory_is_found_from_any_earlier_entity() {
     let mut sealing = Sealing::with((0..64).map(|number| number.to_string()));
-    sealing.seal();
+    sealing.build();
     let (tables, id) = (&sealing.cell.state.tables, *sealing.store.keys().next().unwrap());
     let placement = cell_types::PlacementKey::new(id.home.get() - 1);
     let earlier = Entity::user(cell_types::UserKey { placement, tag: u128::MAX });
