@@ -15,7 +15,8 @@ image_tag() {
 if [ -z "${IN_OWN_NETWORK:-}" ]; then
   "$HERE/build.sh" kubectl helm kind
   if ! docker info &>/dev/null; then
-    "$HERE/build.sh" kubelet kube-apiserver etcd coredns
+    # The command cannot download anything in podman's network namespace.
+    "$HERE/build.sh" kubelet kube-apiserver etcd coredns traefik
     KIND_NODE_IMAGE=localhost/local/kind-node:$(image_tag)
     export KIND_NODE_IMAGE
     podman image exists "$KIND_NODE_IMAGE" || "$HERE/kind-image.sh" "$KIND_NODE_IMAGE"
