@@ -8,6 +8,7 @@ use crds::status::{Reason, RestoreStatus, Status};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, MicroTime, ObjectMeta};
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use kube::Resource;
 use kube::api::PostParams;
 use operator_plan::{Action, Verb};
@@ -19,6 +20,9 @@ use crate::cluster::update_status::disruptions::Disruption;
 /// The longest note that Kubernetes accepts, in bytes.
 const NOTE_LEN_MAX: usize = 1_024;
 
+/// A new leader reports no base until it has read the store, so a backup may seem to be behind for this long.
+const BACKUP_GRACE: SignedDuration = SignedDuration::from_secs(30);
+
 /// The subject of `Available`, `Degraded` and `Ready`.
 const HEALTH: &str = "health";
 
@@ -27,8 +31,9 @@ type Announced = BTreeMap<String, (String, String)>;
 
 /// Creates one event for each change of the conditions since the last call.
 pub(crate) async fn conditions_changed(scope: Scope<'_>, before: &Status, after: &Status, disruption: Disruption) {
+    let now = scope.now();
     let changed =
-        scope.notes(|notes| announce(notes.announced.get_or_insert_with(|| announced(before)), after, disruption));
+        scope.notes(|notes| announce(notes.announced.get_or_insert_with(|| announced(before)), after, disruption, now));
     for condition @ Condition { type_, reason, message, .. } in changed {
         if is_bad(condition) {
             warning(scope, type_, reason, message).await;
@@ -38,10 +43,10 @@ pub(crate) async fn conditions_changed(scope: Scope<'_>, before: &Status, after:
     }
 }
 
-/// Whether an event is due for a status that has not changed, because a planned disruption has lasted too long.
+/// Whether an event is due for a status that has not changed, because an expected state has lasted too long.
 pub(crate) fn are_due(scope: Scope<'_>, status: &Status, disruption: Disruption) -> bool {
     let announced = scope.notes(|notes| notes.announced.clone());
-    announced.is_some_and(|mut announced| !announce(&mut announced, status, disruption).is_empty())
+    announced.is_some_and(|mut announced| !announce(&mut announced, status, disruption, scope.now()).is_empty())
 }
 
 fn announced(status: &Status) -> Announced {
@@ -57,6 +62,7 @@ fn reported(status: &Status) -> impl Iterator<Item = (&str, &Condition)> {
     let others = status.conditions.iter().filter(move |condition| match condition.type_.as_str() {
         // `Balanced` follows the daily load.
         "Available" | "Degraded" | "Ready" | "Balanced" => false,
+        kind if is_hibernation(condition) => kind == "Hibernated",
         "BackedUp" | "BackendActive" | "ColdStorageHealthy" => outage.is_none(),
         _ => true,
     });
@@ -75,9 +81,15 @@ fn is_outage(condition: &Condition) -> bool {
 }
 
 /// Notes the changed conditions as announced, and returns those that get an event.
-fn announce<'a>(announced: &mut Announced, status: &'a Status, disruption: Disruption) -> Vec<&'a Condition> {
-    let is_expected = |condition: &Condition| {
-        disruption == Disruption::Planned && (is_outage(condition) || condition.reason == Reason::ReplicasDown.as_str())
+fn announce<'a>(
+    announced: &mut Announced,
+    status: &'a Status,
+    disruption: Disruption,
+    now: Timestamp,
+) -> Vec<&'a Condition> {
+    let is_expected = |condition: &Condition| match Reason::parse(&condition.reason) {
+        Some(Reason::NoBase | Reason::Lagging) => now.duration_since(condition.last_transition_time.0) < BACKUP_GRACE,
+        reason => disruption == Disruption::Planned && (is_outage(condition) || reason == Some(Reason::ReplicasDown)),
     };
     let mut changed = Vec::new();
     for (subject, condition) in reported(status).filter(|(_, condition)| !is_expected(condition)) {
@@ -232,7 +244,26 @@ mod tests {
     }
 
     fn changed(announced: &mut Announced, after: &Status, disruption: Disruption) -> Vec<String> {
-        announce(announced, after, disruption).into_iter().map(|condition| condition.type_.clone()).collect()
+        let now = after.conditions[0].last_transition_time.0;
+        announce(announced, after, disruption, now).into_iter().map(|condition| condition.type_.clone()).collect()
+    }
+
+    #[test]
+    fn a_backup_that_is_behind_is_a_warning_only_if_that_lasts() {
+        let mut announced = announced(&status(json!([["BackedUp", "True", "Current"]])));
+        let behind = status(json!([["BackedUp", "False", "NoBase"]]));
+        assert_eq!(changed(&mut announced, &behind, Disruption::Unplanned), [""; 0]);
+        let later = behind.conditions[0].last_transition_time.0 + BACKUP_GRACE;
+        assert_eq!(announce(&mut announced, &behind, Disruption::Unplanned, later).len(), 1);
+    }
+
+    #[test]
+    fn waking_up_repeats_no_earlier_finding() {
+        let awake = status(json!([["StorageLow", "False", "EnoughSpace"]]));
+        let (mut announced, asleep) = (announced(&awake), status(json!([["StorageLow", "False", "Hibernated"]])));
+        for step in [asleep, awake] {
+            assert_eq!(changed(&mut announced, &step, Disruption::Unplanned), [""; 0]);
+        }
     }
 
     #[test]
