@@ -237,7 +237,7 @@ stage_release() {
 }
 
 stage_install() {
-    step_with "install" "need_node && need_python && from_debian git=git jq=jq" as_user e2e/release/from-git.sh
+    step_with "install" "need_node && need_python && need_java && from_debian git=git jq=jq" as_user e2e/release/from-git.sh
 }
 
 need_cargo_fuzz() {

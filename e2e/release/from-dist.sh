@@ -18,14 +18,10 @@ expect "stored as message 1 " chatctl send alice --to bob "hello"
 check_npm_package "./dist/chatcells-$version.tgz"
 check_python_package "./dist/chatcells-$version-py3-none-any.whl"
 check_python_package "./dist/chatcells-$version.tar.gz"
+check_kotlin_package install:install-file -Dfile="dist/chatcells-kotlin-$version.jar"
 
-mkdir -p vendor src
+mkdir vendor
 for crate in dist/*.crate; do tar -xzf "$crate" -C vendor; done
 cmp "vendor/cell-client-$version/LICENSE" "$CHECKOUT/LICENSE"
-cp "vendor/cell-client-$version/examples/hello.rs" src/main.rs
-{
-    printf '[package]\nname = "hello"\nedition = "2024"\n\n'
-    code_block docs/dev/releasing.md toml | sed '/^\[dependencies\]/a tokio = { version = "1", features = ["macros", "rt"] }'
-} >Cargo.toml
-cargo build --quiet
-expect "stored as message 3 " cargo run --quiet -- "ws://$address/v1/ws" "$(chatctl token alice)" bob
+check_rust_client "vendor/cell-client-$version/examples/hello.rs" \
+    "$(code_block docs/dev/releasing.md toml | sed '/^\[dependencies\]/a tokio = { version = "1", features = ["macros", "rt"] }')"

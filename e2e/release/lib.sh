@@ -63,6 +63,28 @@ check_python_package() {
     check_sdk_example venv/bin/python backend.py
 }
 
+# check_kotlin_package MAVEN_ARGUMENT...: installs the client with these arguments, and runs the guide's example against the cluster.
+check_kotlin_package() {
+    # The user's own repository is only read.
+    local maven=(mvn --batch-mode --quiet -Dmaven.repo.local="$work/m2" -Dmaven.repo.local.tail="$HOME/.m2/repository")
+    "${maven[@]}" "$@"
+    mkdir -p kotlin/src
+    cp "$CHECKOUT/e2e/release/kotlin-example.xml" kotlin/pom.xml
+    code_block docs/guides/client-kotlin.md kotlin >kotlin/src/Hello.kt
+    "${maven[@]}" --file kotlin -Dchatcells.version="$(chatctl version | cut -d' ' -f2)" -Dkotlin.compiler.daemon=false \
+        kotlin:compile dependency:copy-dependencies
+    expect "Hello from Kotlin" java -cp 'kotlin/target/classes:kotlin/target/dependency/*' HelloKt "http://$address/" "$(chatctl token alice)"
+}
+
+# check_rust_client EXAMPLE DEPENDENCIES: builds the file with these lines of a manifest, and runs it against the cluster.
+check_rust_client() {
+    mkdir src
+    cp "$1" src/main.rs
+    printf '[package]\nname = "hello"\nedition = "2024"\n\n%s\n' "$2" >Cargo.toml
+    cargo build --quiet
+    expect "stored as message" cargo run --quiet -- "ws://$address/v1/ws" "$(chatctl token alice)" bob
+}
+
 check_sdk_example() {
     CHAT_API=$(chatctl status -o json | jq -r '.cells[0].replicas[0].api') CHAT_API_KEY=$(chatctl keys create example --replace) \
         expect "shop: Your order has shipped." "$@"
