@@ -59,10 +59,11 @@ async fn permissions_leave_conversations_to_the_backend() -> anyhow::Result<()> 
 async fn a_slow_hook_is_no_outage_and_its_overflow_does_not_fail_open() -> anyhow::Result<()> {
     let hook = Receiver::start().await?;
     hook.script(rule);
-    let t = ApiCluster::single(json!({"beforeSend": {"url": hook.url, "timeoutMs": 5_000}})).await?;
+    let spec = json!({"beforeSend": {"url": hook.url, "timeoutMs": 5_000, "onFailure": "allow"}});
+    let t = ApiCluster::single(spec).await?;
     let mut late = t.fixture.open("late", "phone", 0).await?;
     let accepted = to_user("bob", &mid(), "broken");
-    assert_eq!(late.request(accepted.clone()).await?["cseq"], 1, "a failure allows by default");
+    assert_eq!(late.request(accepted.clone()).await?["cseq"], 1, "a failure lets the message pass");
     let mut sessions = Vec::new();
     for user in 0..16 {
         sessions.push(t.fixture.open(&format!("user{user}"), "phone", 0).await?);
