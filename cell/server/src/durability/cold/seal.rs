@@ -12,7 +12,7 @@ use cell_core::{Command, Reply, State};
 use cell_raft::Unavailable;
 use cell_raft::runtime::run_blocking;
 use cell_types::cold::ColdTask;
-use cell_types::{OwnedRange, Timestamp};
+use cell_types::{Backoff, OwnedRange, Timestamp};
 use futures_util::future::try_join_all;
 use tokio::time::{Instant, sleep};
 use xxhash_rust::xxh3::xxh3_64;
@@ -32,7 +32,8 @@ const SWEPT_MAX: usize = 256;
 
 pub(super) async fn run(leader: &Leader) -> Infallible {
     let settings = &leader.cold.settings;
-    let (mut due_at, mut pause) = (Instant::now() + settings.first_walk_after, RETRY_PAUSE);
+    let retry = Backoff { first: RETRY_PAUSE, max: settings.walk_period };
+    let (mut due_at, mut pause) = (Instant::now() + settings.first_walk_after, retry.first);
     loop {
         let is_requested = leader.begin(ColdTask::Seal, Some(due_at)).await;
         let mut errors = Vec::new();
@@ -47,9 +48,8 @@ pub(super) async fn run(leader: &Leader) -> Infallible {
             sleep(if is_interrupted { 5 * TICK } else { Duration::ZERO }).await;
         }
         leader.finish(ColdTask::Seal, Source::Seal, &errors);
-        pause = if errors.is_empty() { RETRY_PAUSE } else { 2 * pause };
-        due_at =
-            Instant::now() + if errors.is_empty() { settings.walk_period } else { pause.min(settings.walk_period) };
+        pause = if errors.is_empty() { retry.first } else { retry.after(pause) };
+        due_at = Instant::now() + if errors.is_empty() { settings.walk_period } else { pause };
     }
 }
 
