@@ -215,8 +215,10 @@ fn expected_entry(
 fn assert_details_agree(home: &State, who: &str, shown: &ConversationSummary) {
     let conversation = home.tables.conversations.get(&shown.id).unwrap().unwrap();
     let own = conversation.index_of(&user(who)).map(|index| &conversation.participants[index]);
-    // A read watermark that only the conversation's home has lost stays in the list.
-    assert!((own.map_or(Cseq::ZERO, |own| own.read)..=shown.head).contains(&shown.read), "{who}: {own:?}, {shown:?}");
+    // A read watermark that only the conversation's home has lost stays in the list. The user sees nothing up to
+    // `since`, so all watermarks up to there are equal.
+    let (read, since) = own.map_or((Cseq::ZERO, Cseq::ZERO), |own| (own.read, own.since));
+    assert!((read..=shown.head).contains(&shown.read.max(since)), "{who}: {own:?}, {shown:?}");
     assert_eq!(shown.own.blocked, own.is_some_and(|own| own.blocks), "{who}: {shown:?}");
     let history = home.history(&user(who), shown.id, HistoryPage::Newest, 50, usize::MAX).unwrap().unwrap().messages;
     assert!(shown.last.len() <= history.len(), "{who}: {shown:?}");

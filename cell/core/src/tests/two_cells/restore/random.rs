@@ -349,6 +349,24 @@ fn a_resync_ends_although_a_mailbox_is_from_between_two_erasures() {
     }
 }
 
+#[test]
+fn a_mailbox_that_misses_its_second_erasure_counts_only_later_messages_as_unread() {
+    let mut fixture = Fixture::new();
+    let (erase, from_alice, from_dave) = ((Action::Erase, 0, 3), (Action::Send, 2, 0), (Action::Send, 2, 1));
+    [from_alice, erase, from_dave, erase].into_iter().for_each(|op| fixture.run(op));
+    fixture.lose([Some(0), None]);
+    fixture.two.finish_restore();
+    fixture.erase(3);
+    fixture.run(from_alice);
+    fixture.deliver();
+
+    fixture.assert_lists_agree();
+    let dave = user("dave");
+    let list = fixture.two.home(dave.placement()).state.conversations(&dave, None, 100, usize::MAX).unwrap().unwrap();
+    let shown: Vec<_> = list.conversations.iter().map(|shown| (shown.head.get(), shown.unread)).collect();
+    assert_eq!(shown, [(3, 1)]);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig {
         cases: if std::env::var_os("LONG").is_some() { 2_000 } else { 40 },
