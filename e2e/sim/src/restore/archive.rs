@@ -32,7 +32,7 @@ const IMPORTED_AT: Timestamp = Timestamp::from_millis(EPOCH_MS - 86_400_000);
 const WALK_PERIOD: Duration = Duration::from_secs(1);
 const SEAL_WITHIN: Duration = Duration::from_secs(2);
 
-/// Longer than any backup of a run is behind.
+/// Some backups fall further behind, which must stop the collection of garbage.
 const KEEP: Duration = Duration::from_secs(12);
 
 /// Enough for a repack, the end of the segment's references, and two counts.

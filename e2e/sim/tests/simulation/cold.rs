@@ -5,7 +5,7 @@ use e2e_sim::simulation::TraceMode;
 
 #[test]
 fn sealed_history_stays_and_its_garbage_is_collected() {
-    // With seed 8, the store fails for more than 60 walks in a row.
+    // With seed 8, a backup is behind for longer than segments are kept.
     let seeds = if std::env::var_os("LONG").is_some() { 1..101 } else { 1..9 };
     let (mut failures, mut events) = (Vec::new(), Vec::new());
     run_all(seeds.map(|seed| Scenario::of(seed).with_cold()), 2, &TraceMode::Silent, |scenario, outcome| {

@@ -63,7 +63,7 @@ pub(super) fn answer(
     };
     let found = leader.cold.query(|state| Ok(find(state)))?;
     let (owned, is_settled) = found.ok_or(Error::Rejected(cell_core::Rejection::NotOwner))?;
-    let is_backed_up = (leader.cold.parts.is_backup_within)(BACKUP_LAG_MAX);
+    let is_backed_up = (leader.cold.parts.is_backup_within)(BACKUP_LAG_MAX.min(leader.cold.settings.keep));
     let mut ledger = leader.ledger();
     ledger.repack.extend(repack);
     let census = ledger.census.iter().find(|census| census.owned == owned && is_settled && is_backed_up);
