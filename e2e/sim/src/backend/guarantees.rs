@@ -98,12 +98,15 @@ impl Backend {
 
     async fn check_events(&self, truth: &Truth) -> Result<(), String> {
         let created = self.lock().created.clone();
-        let (mut logs, mut deleted) = (Logs::new(), BTreeSet::new());
+        let (mut logs, mut deleted) = (Logs::new(), Logs::new());
         for id in truth.conversations.keys().chain(&created).copied().collect::<BTreeSet<_>>() {
             match self.replay(id).await {
                 Ok(log) => drop(logs.insert(id, log)),
                 // A conversation in which a user has only blocked the other does not exist yet.
-                Err(failure) if is_missing(&failure) => deleted.extend(created.contains(&id).then_some(id)),
+                Err(failure) if is_missing(&failure) && !created.contains(&id) => {}
+                Err(failure) if is_missing(&failure) => {
+                    deleted.insert(id, self.lock().last_logs.remove(&id).unwrap_or_default());
+                }
                 Err(failure) => return Err(describe(failure)),
             }
         }
@@ -129,6 +132,15 @@ impl Backend {
                 return verdict;
             }
             sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// A deleted group cannot be replayed. Its numbers do not show a lost event either, because some have no event.
+    pub(super) async fn keep_last_log(&self, id: ConversationId) {
+        match self.replay(id).await {
+            Ok(log) => drop(self.lock().last_logs.insert(id, log)),
+            Err(failure) if is_missing(&failure) => {}
+            Err(failure) => self.checks.report(EVENTS, describe(failure)),
         }
     }
 
@@ -163,7 +175,7 @@ fn first_accepted(accepted: &[Accepted]) -> Result<Logs, String> {
     Ok(logs)
 }
 
-fn compare(logs: &Logs, deleted: &BTreeSet<ConversationId>, accepted: &Logs, history: History) -> Result<(), String> {
+fn compare(logs: &Logs, deleted: &Logs, accepted: &Logs, history: History) -> Result<(), String> {
     let of = |id| accepted.get(id).map_or(&[][..], Vec::as_slice);
     for (id, log) in logs {
         let mut received = of(id).iter();
@@ -180,9 +192,11 @@ fn compare(logs: &Logs, deleted: &BTreeSet<ConversationId>, accepted: &Logs, his
             return Err(format!("{extra:?} was never committed"));
         }
     }
-    for id in deleted.iter().filter(|_| history == History::Complete) {
-        let is_dense = (1..).zip(of(id)).all(|(eseq, event)| event.data.eseq.get() == eseq);
-        if !is_dense || !of(id).last().is_some_and(|event| event.kind.ends_with("group.deleted")) {
+    for (id, log) in deleted.iter().filter(|_| history == History::Complete) {
+        let is_complete = of(id).split_last().is_some_and(|(last, earlier)| {
+            last.kind.ends_with("group.deleted") && earlier.iter().map(position).eq(log.iter().map(position))
+        });
+        if !is_complete {
             return Err(format!("{id} was deleted, and its events are {:?}", of(id)));
         }
     }

@@ -61,6 +61,8 @@ struct Inner {
     accepted: BTreeMap<&'static str, Vec<Accepted>>,
     /// The conversations that the backend has created.
     created: Vec<ConversationId>,
+    /// The events that each group had just before the backend deleted it.
+    last_logs: BTreeMap<ConversationId, Vec<Accepted>>,
     /// How many messages it has imported into each.
     imported: BTreeMap<ConversationId, Cseq>,
     writers: Vec<JoinHandle<()>>,
@@ -74,6 +76,7 @@ impl Backend {
             is_healthy: false,
             accepted: BTreeMap::new(),
             created: Vec::new(),
+            last_logs: BTreeMap::new(),
             imported: BTreeMap::new(),
             writers: Vec::new(),
         };

@@ -28,6 +28,9 @@ impl Backend {
         while *run_phase.borrow() == RunPhase::Active {
             let (id, op) = draw(&mut self.lock().random);
             let creates = matches!(op, ConversationOp::CreateGroup(_));
+            if matches!(op, ConversationOp::Delete(_)) && self.history == History::Complete {
+                self.keep_last_log(id).await;
+            }
             match self.call(Request::Conversation(id, op.clone())).await {
                 Ok(_) if creates => self.lock().created.push(id),
                 Ok(_) => {}
