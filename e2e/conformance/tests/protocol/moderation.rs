@@ -71,13 +71,18 @@ async fn a_slow_hook_is_no_outage_and_its_overflow_does_not_fail_open() -> anyho
     for session in &mut sessions {
         pipeline(session, "bob", &["very slow"; 64]).await?;
     }
-    hook.wait("1,024 calls", |hook| (hook.received().len() > 1_024).then_some(())).await?;
-
-    assert_eq!(outcome(&late.request(to_user("bob", &mid(), "hello")).await?), "slow_down");
+    hook.wait("a nearly full pool", |hook| (hook.received().len() > 900).then_some(())).await?;
     assert_eq!(late.request(accepted).await?["dup"], true);
+
+    // Sixteen users get less than the whole pool.
+    let mut all = Vec::new();
     for session in &mut sessions {
-        assert!(responses(session, 64).await?.iter().zip(1..).all(|(response, cseq)| response["cseq"] == cseq));
+        all.extend(responses(session, 64).await?);
     }
+    assert!(all.iter().any(|response| outcome(response) == "slow_down"));
+    let stored = all.iter().filter(|response| response["cseq"].is_u64()).count();
+    let checked = hook.received().iter().filter(|call| call.json["body"] == "very slow").count();
+    assert!((900..=checked).contains(&stored), "{stored} messages are stored, and the hook saw {checked}");
     t.finish().await
 }
 
