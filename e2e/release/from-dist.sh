@@ -18,10 +18,10 @@ expect "stored as message 1 " chatctl send alice --to bob "hello"
 check_npm_package "./dist/chatcells-$version.tgz"
 check_python_package "./dist/chatcells-$version-py3-none-any.whl"
 check_python_package "./dist/chatcells-$version.tar.gz"
-check_kotlin_package install:install-file -Dfile="dist/chatcells-kotlin-$version.jar"
 
 mkdir vendor
 for crate in dist/*.crate; do tar -xzf "$crate" -C vendor; done
 cmp "vendor/cell-client-$version/LICENSE" "$CHECKOUT/LICENSE"
 check_rust_client "vendor/cell-client-$version/examples/hello.rs" \
     "$(code_block docs/dev/releasing.md toml | sed '/^\[dependencies\]/a tokio = { version = "1", features = ["macros", "rt"] }')"
+check_kotlin_package install:install-file -Dfile="dist/chatcells-kotlin-$version.jar"

@@ -18,9 +18,9 @@ expect "stored as message 1 " chatctl send alice --to bob "hello"
 check_npm_package "git+file://$work/repository.git"
 check_python_package "git+file://$work/repository.git#subdirectory=sdk/python"
 git clone --quiet repository.git clone
-check_kotlin_package --file clone/sdk/kotlin install -DskipTests
 check_rust_client clone/cell/client/examples/hello.rs \
     "$(code_block docs/guides/client-rust.md toml | sed "s|<repository-url>|file://$work/repository.git|")"
+check_kotlin_package --file clone/sdk/kotlin install -DskipTests
 stop_cluster
 
 rm -r "$CARGO_INSTALL_ROOT"

@@ -82,7 +82,7 @@ check_rust_client() {
     cp "$1" src/main.rs
     printf '[package]\nname = "hello"\nedition = "2024"\n\n%s\n' "$2" >Cargo.toml
     cargo build --quiet
-    expect "stored as message" cargo run --quiet -- "ws://$address/v1/ws" "$(chatctl token alice)" bob
+    expect "stored as message 3 " cargo run --quiet -- "ws://$address/v1/ws" "$(chatctl token alice)" bob
 }
 
 check_sdk_example() {

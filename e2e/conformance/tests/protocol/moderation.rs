@@ -77,7 +77,9 @@ async fn a_slow_hook_is_no_outage_and_its_overflow_does_not_fail_open() -> anyho
     // Sixteen users get less than the whole pool.
     let mut all = Vec::new();
     for session in &mut sessions {
-        all.extend(responses(session, 64).await?);
+        let own = responses(session, 64).await?;
+        assert!(own.iter().filter_map(|response| response["cseq"].as_u64()).zip(1..).all(|(cseq, next)| cseq == next));
+        all.extend(own);
     }
     assert!(all.iter().any(|response| outcome(response) == "slow_down"));
     let stored = all.iter().filter(|response| response["cseq"].is_u64()).count();
