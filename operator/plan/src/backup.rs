@@ -109,6 +109,11 @@ fn symptom(backup: &Backup, name: &CellName, state: &ObservedCell) -> Option<(&'
         return Some(("NoBase", format!("{name} is not writing backups yet: {why}")));
     };
     let (lag_s, lag_max_s) = (status.lag_ms / 1000, u64::from(backup.interval_s) + LAG_SLACK_S);
+    // A leader that finds no base in the store writes one at once.
+    if status.base_at.is_none() && status.progress.is_none() {
+        let why = "has not read the store yet, so the state of its backup is unknown";
+        return Some(("Lagging", format!("the leader of {name} {why}")));
+    }
     if status.base_at.is_none() {
         return Some(("NoBase", format!("{name} has no complete base in the store yet")));
     }

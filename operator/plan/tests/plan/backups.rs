@@ -3,7 +3,7 @@
 use crate::support::cluster::spec;
 use crate::support::example::cell;
 use crate::support::restoring::Restoring;
-use cell_types::restore::{BackupProblem, BackupStatus};
+use cell_types::restore::{BackupProblem, BackupProgress, BackupStatus};
 use cell_types::{Era, MovePhase, Timestamp};
 use operator_plan::{ConditionKind, assess, view};
 
@@ -48,7 +48,10 @@ fn backed_up_names_the_cause_and_does_not_affect_ready() {
     assert_eq!(reason(&cluster), "Current");
     backup(&mut cluster, "c0").lag_ms = 12_000;
     assert_eq!(reason(&cluster), "Lagging");
-    backup(&mut cluster, "c0").base_at = None;
+    // A new leader knows nothing until it has read the store.
+    *backup(&mut cluster, "c0") = BackupStatus::default();
+    assert_eq!(reason(&cluster), "Lagging");
+    backup(&mut cluster, "c0").progress = Some(BackupProgress { bytes_done: 0, bytes_total: 0 });
     assert_eq!(reason(&cluster), "NoBase");
     backup(&mut cluster, "c1").problem = Some((BackupProblem::StoreUnreachable, "status 503".to_owned()));
     assert_eq!(reason(&cluster), "StoreUnreachable");
