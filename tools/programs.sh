@@ -13,7 +13,7 @@ declare -rA CONDA_VERSIONS=(
     [actionlint]=1.7.12 [biome]=2.4.10 [cargo-deny]=0.19.0 [coredns]=1.8.4 [docker-compose]=5.5.1 [etcd]=3.4.16 [jq]=1.8.2
     [kubernetes-client]=1.34.3 [kubernetes-helm]=4.2.0 [kubernetes-kind]=0.31.0 [kubernetes-node]=1.34.3
     [kubernetes-server]=1.34.3 [mdbook]=0.5.2 [mypy]=2.3.0 [ruff]=0.16.9 [seaweedfs]=4.18 [shellcheck]=0.11.0 [syft]=1.44.0
-    [go-nocgo]=1.26.3 [traefik]=3.7.1
+    [traefik]=3.7.1
 )
 
 # shellcheck disable=SC2034 # the callers read it
@@ -82,6 +82,8 @@ need_rust() {
 }
 
 need_node() { command -v npm >/dev/null || fail_with "install Node.js 26 or later (https://nodejs.org)"; }
+
+need_go() { command -v go >/dev/null || fail_with "install Go 1.27 or later (https://go.dev)"; }
 
 need_java() { { command -v java && command -v mvn; } >/dev/null || fail_with "install Java 25 and Maven 3.10 or later (https://maven.apache.org)"; }
 

@@ -250,9 +250,7 @@ need_cargo_fuzz() {
 
 stage_fuzz() { step_with "fuzz" need_cargo_fuzz as_user e2e/fuzz/run.sh; }
 
-stage_bench() {
-    step_with "bench" "from_debian jq=jq && { command -v go >/dev/null || from_conda go-nocgo; }" as_user e2e/release/bench.sh
-}
+stage_bench() { step_with "bench" "need_go && from_debian jq=jq" as_user e2e/release/bench.sh; }
 
 stage_generate() {
     build
