@@ -46,7 +46,7 @@ pub(super) struct CompareArguments {
     #[command(flatten)]
     rounds: Rounds,
     /// Rows of the table, separated by commas
-    #[arg(long, value_delimiter = ',', default_value = "throughput,cpu,single,many,durable,durable-many,disk,group")]
+    #[arg(long, value_delimiter = ',', default_value = "throughput,cpu,single,many,durable,disk,group")]
     rows: Vec<Measurement>,
     /// Compare with this other `chatctl` instead of NATS
     #[arg(long, value_name = "PATH")]

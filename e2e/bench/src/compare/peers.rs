@@ -25,7 +25,7 @@ pub(crate) enum Measurement {
     Many,
     /// As `throughput`, with a durable consumer for each recipient in NATS
     Durable,
-    /// As `many`, with durable consumers
+    /// As `many`, with durable consumers; needs more than two cores, or a lower --many-senders
     DurableMany,
     /// Bytes written in the runs of `throughput`
     Disk,
