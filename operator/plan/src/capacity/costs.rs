@@ -1,6 +1,6 @@
 //! Costs that the benchmarks measured. `docs/reference/performance.md` has the commands and the machine.
 
-/// Mailbox entries per second on one core of a leader in a large cluster. In `load sparse`, a message cost the leaders 550 µs.
+/// Mailbox entries per second on one core of a leader in a large cluster. On a quiet host, `load sparse` cost the leaders 550 µs per message.
 pub const SPARSE_MESSAGES_PER_S: u32 = 3_600;
 
 /// The same in a few busy conversations, at 46 µs per message. A running cell starts from this, until it has measured its own load.
@@ -15,10 +15,10 @@ pub const SESSIONS_PER_CELL: u32 = 150_000;
 /// The default of `spec.limits.connectionsMax`.
 pub const CONNECTIONS_PER_GATEWAY: u32 = 50_000;
 
-/// Memory of a session at the leader of its home cell: the 1.28 KiB of an idle one, and about half as much again for activity.
+/// Memory of a session at the leader of its home cell: an idle one adds about 1.2 KiB to the rows that a follower also holds.
 pub const SESSION_BYTES: u64 = 2 << 10;
 
-/// Memory of a connection in the process that terminates it: the 1.95 KiB of an idle one without TLS, with the same margin.
+/// Memory of a connection in the process that terminates it: the 2 KiB of an idle one without TLS, and a margin for activity.
 pub const CONNECTION_BYTES: u64 = 3 << 10;
 
 /// The share of a process's memory limit that caches and buffers leave for sessions and connections.
