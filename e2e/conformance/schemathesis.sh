@@ -62,5 +62,6 @@ for body in '"text"' '{"text":"object"}' null; do
 done
 sed "s/@group@/$group/; s/@spare@/$spare/; s/@direct@/$direct/" "$here/schemathesis.toml" >schemathesis.toml
 
+# `use_after_free` does not apply: deleting a ban, a pin or a reaction is idempotent, and a deleted message keeps its number.
 NO_PROXY=127.0.0.1 "$venv/bin/schemathesis" --config-file schemathesis.toml run "$api/v1/openapi.json" \
-    --header "$authorization" --checks all --max-time 60 --request-timeout 40 --no-color "$@"
+    --header "$authorization" --checks all --exclude-checks use_after_free --max-time 60 --request-timeout 40 --no-color "$@"
