@@ -2,8 +2,8 @@
 # Stands between cargo and rustc in `./test`: the code of a test is not optimised, the libraries that it calls are. A profile cannot
 # say that, and would optimise each of our crates a second time for unit tests that end within seconds (ADR 0021).
 case "$CARGO_PKG_NAME $* " in
-    # The model checker and the operator's reconcilers become code only in their tests.
-    e2e-model\ * | e2e-operator\ *) exec "$@" ;;
+    # The operator's reconcilers become code only in their tests.
+    e2e-operator\ *) exec "$@" ;;
     *" --test "*) exec "$@" -Copt-level=0 -Cdebug-assertions=on ;;
     *) exec "$@" ;;
 esac

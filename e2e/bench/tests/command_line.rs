@@ -7,15 +7,14 @@
 mod fake;
 
 use std::path::Path;
-use std::process::{Output, Stdio};
+use std::process::Output;
 
-use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
 use fake::{Behavior, Bug, FakeServer, KEY};
 
-/// Runs `load` against a server, with lines on its stdin.
-async fn load(server: &FakeServer, folder: &Path, arguments: &str, stdin: &str) -> Output {
+/// Runs `load` against a server.
+async fn load(server: &FakeServer, folder: &Path, arguments: &str) -> Output {
     let key = folder.join("token.key");
     std::fs::write(&key, format!("{KEY}\n")).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_load"));
@@ -23,12 +22,7 @@ async fn load(server: &FakeServer, folder: &Path, arguments: &str, stdin: &str) 
     for address in &server.addresses {
         command.args(["--url", &address.to_string()]);
     }
-    let piped = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
-    let mut child = piped.spawn().unwrap();
-    let mut input = child.stdin.take().unwrap();
-    input.write_all(stdin.as_bytes()).await.unwrap();
-    drop(input);
-    child.wait_with_output().await.unwrap()
+    command.kill_on_drop(true).output().await.unwrap()
 }
 
 fn json(output: &Output) -> serde_json::Value {
@@ -42,7 +36,7 @@ fn json(output: &Output) -> serde_json::Value {
 async fn three_processes_chat_as_one() {
     let (server, folder) = (FakeServer::start(Behavior::default(), 2).await, tempfile::tempdir().unwrap());
     let arguments = "chat --pairs 10 --processes 3 --seconds 1.5 --warmup 0.2 --both --devices 2 --json";
-    let output = load(&server, folder.path(), arguments, "").await;
+    let output = load(&server, folder.path(), arguments).await;
     let report = json(&output);
     assert_eq!(output.status.code(), Some(0), "{report:#}");
     assert_eq!(report["connections"], 40);
@@ -56,7 +50,7 @@ async fn three_processes_chat_as_one() {
 async fn a_violation_is_exit_code_1_with_an_example() {
     let behavior = Behavior { bug: Some(Bug::ChangesABody), ..Behavior::default() };
     let (server, folder) = (FakeServer::start(behavior, 1).await, tempfile::tempdir().unwrap());
-    let output = load(&server, folder.path(), "chat --pairs 3 --seconds 1 --warmup 0 --tail 1", "").await;
+    let output = load(&server, folder.path(), "chat --pairs 3 --seconds 1 --warmup 0 --tail 1").await;
     let printed = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(1), "{printed}");
     assert!(printed.contains("WrongContent at ") && printed.contains("another body than the sent one"), "{printed}");
@@ -65,50 +59,8 @@ async fn a_violation_is_exit_code_1_with_an_example() {
 #[tokio::test]
 async fn a_run_that_cannot_start_is_exit_code_2() {
     let (server, folder) = (FakeServer::start(Behavior::default(), 1).await, tempfile::tempdir().unwrap());
-    let output = load(&server, folder.path(), "chat --pairs 1 --seconds 1 --warmup 2", "").await;
+    let output = load(&server, folder.path(), "chat --pairs 1 --seconds 1 --warmup 2").await;
     let printed = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{printed}");
     assert!(printed.contains("a run lasts longer than its warm-up"), "{printed}");
-
-    let output = load(&server, folder.path(), "history --pages 1 --run nobody", "").await;
-    let printed = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{printed}");
-    assert!(printed.contains("was the store filled"), "{printed}");
-}
-
-#[tokio::test]
-async fn failover_reports_each_marked_kill() {
-    let (server, folder) = (FakeServer::start(Behavior::default(), 1).await, tempfile::tempdir().unwrap());
-    let arguments = "failover --kills 3 --pairs 2 --seconds 1 --json";
-    let output = load(&server, folder.path(), arguments, "kill 1000\nnonsense\nkill 2000\n").await;
-    let report = json(&output);
-    assert_eq!(output.status.code(), Some(0), "{report:#}");
-    let kills: Vec<_> = report["outages"].as_array().unwrap().iter().map(|outage| &outage["kill_unix_ms"]).collect();
-    assert_eq!(kills, [1000, 2000]);
-    assert_eq!(report["outages"][0]["until_ack_ms"], 0);
-}
-
-#[tokio::test]
-async fn a_filled_store_can_be_read() {
-    let (server, folder) = (FakeServer::start(Behavior::default(), 1).await, tempfile::tempdir().unwrap());
-    let output = load(&server, folder.path(), "fill --messages 995 --pairs 10 --run full --json", "").await;
-    assert_eq!(json(&output)["total"]["done"], 1000);
-    let output = load(&server, folder.path(), "history --pages 100 --pairs 10 --run full --json", "").await;
-    assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stdout));
-    assert_eq!(json(&output)["pages"], 100);
-}
-
-#[tokio::test]
-async fn idle_and_resume_report_their_results() {
-    let (server, folder) = (FakeServer::start(Behavior::default(), 1).await, tempfile::tempdir().unwrap());
-    let own_pid = std::process::id();
-    let arguments = format!("idle --connections 50 --seconds 0.2 --server-pid {own_pid} --json");
-    let report = json(&load(&server, folder.path(), &arguments, "").await);
-    assert_eq!((&report["connections"], &report["lost"]), (&50.into(), &0.into()));
-    assert_eq!(report["servers"][0]["pid"], own_pid);
-
-    let output = load(&server, folder.path(), "resume --connections 4 --seconds 0.3 --json", "").await;
-    let report = json(&output);
-    assert!(report["resumes"].as_u64().unwrap() > 0, "{report:#}");
-    assert_eq!(output.status.code(), Some(0));
 }

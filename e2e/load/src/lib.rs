@@ -3,11 +3,9 @@
 //!
 //! Fault-injection tests use [`chat::Run`]. The `load` program in `e2e/bench` is for manual use.
 
-pub mod backend;
 pub mod chat;
 pub mod check;
 pub mod clock;
-
 pub mod dataset;
 pub mod measure;
 pub mod mix;

@@ -59,22 +59,12 @@ impl Call {
 /// An HTTP status code and a body.
 pub type ApiResponse = (u16, Value);
 
-/// A watch event, with the object's current state or its last state before deletion.
-#[derive(Debug, Clone)]
-pub struct Change {
-    pub version: u64,
-    pub kind: String,
-    /// `ADDED`, `MODIFIED` or `DELETED`.
-    pub event_type: &'static str,
-    pub object: Value,
-}
-
 /// The API server's state.
 #[derive(Debug, Clone)]
 pub struct Api {
     version: u64,
-    /// The watch events that have not been taken yet.
-    changes: Vec<Change>,
+    /// The watch events that have not been taken yet: each object after its change, or before its deletion.
+    changes: Vec<Value>,
     /// The current time, formatted as in objects.
     pub now: String,
     /// The objects, by kind and name.
@@ -165,12 +155,8 @@ impl Api {
     }
 
     /// Takes the watch events since the previous call.
-    pub fn changes(&mut self) -> Vec<Change> {
+    pub(crate) fn changes(&mut self) -> Vec<Value> {
         std::mem::take(&mut self.changes)
-    }
-
-    fn changed(&mut self, kind: &str, event_type: &'static str, object: Value) {
-        self.changes.push(Change { version: self.version, kind: kind.to_owned(), event_type, object });
     }
 
     pub fn get(&self, kind: &str, name: &str) -> Option<&Value> {
@@ -203,7 +189,6 @@ impl Api {
     pub fn put(&mut self, kind: &str, name: &str, mut object: Value) {
         self.version += 1;
         let before = self.get(kind, name);
-        let event_type = if before.is_some() { "MODIFIED" } else { "ADDED" };
         let metadata = &mut object["metadata"];
         metadata["resourceVersion"] = json!(self.version.to_string());
         metadata["name"] = json!(name);
@@ -220,7 +205,7 @@ impl Api {
                 object["metadata"]["generation"] = json!(generation + i64::from(is_new));
             }
         }
-        self.changed(kind, event_type, object.clone());
+        self.changes.push(object.clone());
         self.objects.insert((kind.to_owned(), name.to_owned()), object);
     }
 
@@ -229,7 +214,7 @@ impl Api {
         self.version += 1;
         if let Some(mut object) = self.objects.remove(&(kind.to_owned(), name.to_owned())) {
             object["metadata"]["resourceVersion"] = json!(self.version.to_string());
-            self.changed(kind, "DELETED", object);
+            self.changes.push(object);
         }
         self.applied.remove(&(kind.to_owned(), name.to_owned()));
     }

@@ -9,17 +9,12 @@ use crate::api::{Api, text};
 
 /// Runs each controller once. They create pods and mark them for deletion, and the caller starts and removes them.
 pub fn reconcile(api: &mut Api) {
-    clean_up(api);
+    collect_garbage(api);
+    remove_volumes(api);
     crate::deployments::reconcile(api);
     for set in names(api, "statefulsets", |_| true) {
         reconcile_stateful_set(api, &set);
     }
-}
-
-/// Removes orphaned objects and deleted PVCs that are unused.
-pub fn clean_up(api: &mut Api) {
-    collect_garbage(api);
-    remove_volumes(api);
 }
 
 /// The names of the objects of a kind that match a predicate.
@@ -94,7 +89,7 @@ fn remove_volumes(api: &mut Api) {
 }
 
 /// Reconciles the pods and PVCs of one StatefulSet.
-pub fn reconcile_stateful_set(api: &mut Api, name: &str) {
+fn reconcile_stateful_set(api: &mut Api, name: &str) {
     let Some(set) = api.get("statefulsets", name).cloned() else { return };
     let spec = &set["spec"];
     let wanted = spec["replicas"].as_u64().unwrap_or(1);

@@ -26,7 +26,7 @@ where
 ///
 /// # Panics
 /// If it does not address a namespaced resource.
-pub async fn read<B: BodyExt>(request: Request<B>) -> Call
+async fn read<B: BodyExt>(request: Request<B>) -> Call
 where
     B::Error: std::fmt::Debug,
 {
@@ -66,7 +66,7 @@ where
 ///
 /// # Panics
 /// If the status code is invalid.
-pub fn respond<B: From<Vec<u8>>>((code, body): ApiResponse) -> Response<B> {
+fn respond<B: From<Vec<u8>>>((code, body): ApiResponse) -> Response<B> {
     let response = Response::builder().status(code).header("content-type", "application/json");
     response.body(B::from(body.to_string().into_bytes())).expect("a code and JSON make an answer")
 }

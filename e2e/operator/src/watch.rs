@@ -11,7 +11,7 @@ use crate::api::Api;
 /// If an object has no valid metadata.
 pub fn notify(api: &mut Api, memory: &ObjectCache) {
     for change in api.changes() {
-        let Value::Object(mut object) = change.object else { continue };
+        let Value::Object(mut object) = change else { continue };
         let metadata = object.remove("metadata").unwrap_or_default();
         // Administrators create RangeMoves without the cluster label.
         let named = object.get("spec").map_or(&Value::Null, |spec| &spec["cluster"]);

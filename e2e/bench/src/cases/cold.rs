@@ -14,12 +14,14 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::disk::text::Text;
-use super::search::{TERM, searches_per_cpu_second};
 
 const BATCH_LEN: usize = 250;
 const BODY_LEN: usize = 100;
 const SHORT_LEN: usize = 1_000;
 const PAGES: usize = 500;
+
+/// The search term. Only the oldest message of a conversation contains it.
+const TERM: &str = "needle";
 
 /// The conversations that are imported at the same time.
 const IMPORTS: usize = 8;
@@ -88,6 +90,20 @@ async fn long_conversations(messages: usize, growth: usize) -> anyhow::Result<()
 
 fn compare(title: &str, figure: f64, base: f64) {
     println!("{title}: {figure:.2} against {base:.2}: {:.3}", figure / base);
+}
+
+/// Counts the CPU time of all replicas.
+async fn searches_per_cpu_second(cluster: &mut ApiCluster, conv: &str, seconds: f64) -> anyhow::Result<f64> {
+    let status = cluster.cluster.status().await?;
+    let pids: Vec<u32> = status.replicas().filter_map(|replica| replica.pid).map(Into::into).collect();
+    let cpu_ms = || ProcessSample::take_all(&pids).iter().map(|sample| sample.cpu_ms).sum::<u64>();
+    let path = format!("/v1/conversations/{conv}/search?q={TERM}");
+    let (began, cpu_before, mut searches) = (Instant::now(), cpu_ms(), 0.0);
+    while began.elapsed().as_secs_f64() < seconds {
+        assert_eq!(cluster.api.pages(&path).await?.concat().len(), 1);
+        searches += 1.0;
+    }
+    Ok(searches * 1000.0 / (cpu_ms() - cpu_before) as f64)
 }
 
 impl Bench {

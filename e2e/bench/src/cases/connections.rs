@@ -9,7 +9,7 @@ use e2e_load::chat::{Config, Load, Progress, Report};
 use e2e_load::measure::ProcessSample;
 use e2e_load::net::Target;
 use e2e_load::processes::coordinator::PoolEvent;
-use e2e_load::processes::{Outcome, Task, ToWorker, WorkerPool};
+use e2e_load::processes::{ToWorker, WorkerPool};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, timeout};
@@ -115,8 +115,7 @@ async fn connect(target: &Target, connections: u32) -> anyhow::Result<WorkerPool
         ..Config::new(target.clone(), "crowd", pairs)
     };
     let parts = config.split(connections.div_ceil(CONNECTIONS_PER_PROCESS));
-    let tasks = parts.into_iter().map(|part| Task::Chat(Box::new(part))).collect();
-    Ok(WorkerPool::start(tasks).await?)
+    Ok(WorkerPool::start(parts).await?)
 }
 
 /// The workers while they chat and check.
@@ -151,19 +150,16 @@ async fn follow(
     progress: watch::Sender<Progress>,
     mut stopped: oneshot::Receiver<()>,
 ) -> anyhow::Result<Report> {
-    let outcomes = loop {
+    let reports = loop {
         tokio::select! {
             event = team.next_event() => match event? {
                 PoolEvent::Progress(now) => drop(progress.send_replace(now)),
-                PoolEvent::Done(outcomes) => break outcomes,
+                PoolEvent::Done(reports) => break reports,
             },
             _ = &mut stopped, if !stopped.is_terminated() => team.broadcast(&ToWorker::Stop).await?,
         }
     };
-    let mut reports = outcomes.into_iter().filter_map(|outcome| match outcome {
-        Outcome::Chat(report) => Some(*report),
-        Outcome::Idle(_) => None,
-    });
+    let mut reports = reports.into_iter();
     let mut sum = reports.next().context("no worker reported")?;
     reports.for_each(|report| sum.add(report));
     Ok(sum)

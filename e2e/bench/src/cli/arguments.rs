@@ -7,7 +7,7 @@ use clap::{Args, Parser, Subcommand};
 use e2e_load::clock::unix_ms;
 use e2e_load::net::{Transport, Url};
 
-use super::compare::{CompareArguments, GrowthArguments, NatsArguments};
+use super::compare::{CompareArguments, NatsArguments};
 
 /// Benchmarks, and checked load for a chat cluster.
 #[derive(Debug, Parser)]
@@ -29,26 +29,10 @@ pub(super) enum Program {
 pub(super) enum Command {
     /// Pairs of users chat; checks every delivery guarantee on every device.
     Chat(ChatArguments),
-    /// Users edit, delete, reply, react, hide, set timers and block; checks what each device and history shows.
-    Amend(AmendArguments),
-    /// Chat while servers are killed; reports the time without acks after each kill.
-    Failover(FailoverArguments),
-    /// Fill a store with messages, fast.
-    Fill(FillArguments),
     /// Write to a large group; reports the latency to the last member.
     Group(GroupArguments),
-    /// Open idle sessions; reports the cost of one.
-    Idle(IdleArguments),
-    /// Users connect and disconnect once a minute; reports the cost of the presence updates
-    Presence(PresenceArguments),
-    /// Devices reconnect: connect, hello, replay, live.
-    Resume(ResumeArguments),
-    /// Read random pages of what `fill` wrote.
-    History(HistoryArguments),
     /// Start Chatcells and NATS JetStream, or two builds, in turn; prints the ratios of their speed and cost.
     Compare(CompareArguments),
-    /// Fill a small and a large store; prints the ratios of their throughput, history latency and restart time.
-    Growth(GrowthArguments),
     /// Run the workload of `chat` or `group` against running NATS JetStream servers.
     Nats(NatsArguments),
     #[command(hide = true)]
@@ -161,59 +145,6 @@ pub(super) struct ChatArguments {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct AmendArguments {
-    #[command(flatten)]
-    pub(super) common: Common,
-    /// Pairs of users, with two devices each
-    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..=4_000))]
-    pub(super) pairs: u32,
-    /// Write this many messages per second in all, besides what follows them [default: as many as go]
-    #[arg(long, value_name = "PER_SECOND", value_parser = above_zero)]
-    pub(super) rate: Option<f64>,
-    #[arg(long, default_value_t = 10.0, value_parser = above_zero)]
-    pub(super) seconds: f64,
-    /// Seconds to wait for an answer through any number of attempts, and for everything to arrive
-    #[arg(long, value_name = "SECONDS", default_value_t = 30.0, value_parser = above_zero)]
-    pub(super) tail: f64,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct FailoverArguments {
-    #[command(flatten)]
-    pub(super) common: Common,
-    #[command(flatten)]
-    pub(super) shape: Shape,
-    #[arg(long, default_value_t = 50)]
-    pub(super) pairs: u32,
-    #[arg(long, default_value_t = 4)]
-    pub(super) inflight: usize,
-    /// Stop some seconds after this many kills
-    #[arg(long)]
-    pub(super) kills: usize,
-    /// Stop after this many seconds in any case
-    #[arg(long, default_value_t = 300.0, value_parser = above_zero)]
-    pub(super) seconds: f64,
-    /// Read the lines `kill <unix milliseconds>` from this file at the end, instead of from stdin as they happen
-    #[arg(long, value_name = "FILE")]
-    pub(super) mark_file: Option<PathBuf>,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct FillArguments {
-    #[command(flatten)]
-    pub(super) common: Common,
-    #[command(flatten)]
-    pub(super) shape: Shape,
-    /// Messages in all; the last ones make the pairs even
-    #[arg(long)]
-    pub(super) messages: u64,
-    #[arg(long, default_value_t = 1000)]
-    pub(super) pairs: u32,
-    #[arg(long, default_value_t = 32)]
-    pub(super) inflight: usize,
-}
-
-#[derive(Debug, Args)]
 pub(super) struct GroupArguments {
     #[command(flatten)]
     pub(super) common: Common,
@@ -225,82 +156,6 @@ pub(super) struct GroupArguments {
     pub(super) rate: f64,
     #[arg(long, default_value_t = 10.0, value_parser = above_zero)]
     pub(super) seconds: f64,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct IdleArguments {
-    #[command(flatten)]
-    pub(super) common: Common,
-    /// Sessions, each of another user
-    #[arg(long)]
-    pub(super) connections: u32,
-    /// Users whose presence each of them watches
-    #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=200))]
-    pub(super) watching: u32,
-    /// Hold them for this long
-    #[arg(long, default_value_t = 10.0, value_parser = above_zero)]
-    pub(super) seconds: f64,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct PresenceArguments {
-    #[command(flatten)]
-    pub(super) common: Common,
-    /// Users who come and go
-    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..))]
-    pub(super) users: u32,
-    /// Sessions that watch each of them
-    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
-    pub(super) watched_by: u32,
-    /// Users whom one session watches
-    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..=200))]
-    pub(super) watching: u32,
-    /// Seconds of each measurement
-    #[arg(long, default_value_t = 60.0, value_parser = above_zero)]
-    pub(super) seconds: f64,
-    /// Pairs of measurements, with watching and without
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
-    pub(super) rounds: u32,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct ResumeArguments {
-    #[command(flatten)]
-    pub(super) common: Common,
-    /// Devices that come and go
-    #[arg(long, default_value_t = 500)]
-    pub(super) connections: u32,
-    /// Events that each resume replays
-    #[arg(long, default_value_t = 10)]
-    pub(super) events: u32,
-    /// Resumes per second in all [default: as many as go]
-    #[arg(long, value_name = "PER_SECOND", value_parser = above_zero)]
-    pub(super) rate: Option<f64>,
-    /// Resumes at a time
-    #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub(super) at_a_time: u32,
-    #[arg(long, default_value_t = 10.0, value_parser = above_zero)]
-    pub(super) seconds: f64,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct HistoryArguments {
-    #[command(flatten)]
-    pub(super) common: Common,
-    #[arg(long)]
-    pub(super) pages: u64,
-    /// Messages of a page
-    #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..=100))]
-    pub(super) limit: u64,
-    /// As the store was filled
-    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..))]
-    pub(super) pairs: u32,
-    /// As the store was filled
-    #[arg(long, value_name = "BYTES", default_value_t = 150)]
-    pub(super) size: usize,
-    /// Pages asked for at a time
-    #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..=1000))]
-    pub(super) at_a_time: u32,
 }
 
 fn above_zero(text: &str) -> Result<f64, String> {
@@ -329,8 +184,7 @@ mod tests {
         assert!(error_of("load chat --url chat.example").contains("is no server's address"));
         assert!(error_of("load chat --url 127.0.0.1:1 --rate 0").contains("must be above 0"));
         assert!(error_of("load chat --url 127.0.0.1:1 --seconds soon").contains("is no number"));
-        assert!(error_of("load fill --url 127.0.0.1:1").contains("--messages"));
-        assert!(error_of("load history --url 127.0.0.1:1 --pages 1 --limit 500").contains("1..=100"));
+        assert!(error_of("load chat --url 127.0.0.1:1 --processes 500").contains("1..=64"));
         assert!(error_of("load dance --url 127.0.0.1:1").contains("unrecognized subcommand"));
     }
 

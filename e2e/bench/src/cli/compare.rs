@@ -1,4 +1,4 @@
-//! `compare`, `growth` and `nats`, with their arguments.
+//! `compare` and `nats`, with their arguments.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use super::cluster::default_chatctl;
 use super::{Verdict, print};
 use crate::compare::peers::{self, Measurement, System};
 use crate::compare::table::Table;
-use crate::compare::{Violated, growth, nats_cluster, plot};
+use crate::compare::{Violated, nats_cluster, plot};
 
 /// With two connections per sender, this stays below the 20,000 descriptors that a process may hold.
 const SENDERS_MAX: i64 = 7_500;
@@ -63,24 +63,6 @@ pub(super) struct CompareArguments {
     /// Members of the group, all of them online
     #[arg(long, default_value_t = 1000, value_parser = value_parser!(u32).range(1..10_000))]
     members: u32,
-}
-
-#[derive(Debug, Args)]
-pub(super) struct GrowthArguments {
-    #[command(flatten)]
-    rounds: Rounds,
-    /// Messages in the small store
-    #[arg(long, value_name = "MESSAGES", default_value_t = 3_000_000, value_parser = value_parser!(u64).range(1000..))]
-    small: u64,
-    /// Messages in the large store
-    #[arg(long, value_name = "MESSAGES", default_value_t = 30_000_000, value_parser = value_parser!(u64).range(1000..))]
-    large: u64,
-    /// Conversations that hold the messages
-    #[arg(long, default_value_t = 1000, value_parser = value_parser!(u32).range(1..=SENDERS_MAX))]
-    conversations: u32,
-    /// History pages to read in each run
-    #[arg(long, default_value_t = 10_000, value_parser = value_parser!(u64).range(1..=100_000_000))]
-    pages: u64,
 }
 
 #[derive(Debug, Args)]
@@ -142,22 +124,6 @@ pub(super) async fn compare(arguments: CompareArguments) -> anyhow::Result<Verdi
         folder: rounds.folder(),
     };
     rounds.report(Box::pin(peers::run(&config))).await
-}
-
-/// `load growth`.
-pub(super) async fn growth(arguments: GrowthArguments) -> anyhow::Result<Verdict> {
-    let GrowthArguments { rounds, small, large, conversations, pages } = arguments;
-    let config = growth::Config {
-        chatctl: rounds.chatctl(),
-        large,
-        small,
-        conversations,
-        pages,
-        rounds: rounds.rounds,
-        measured: Duration::from_secs(rounds.seconds),
-        folder: rounds.folder(),
-    };
-    rounds.report(Box::pin(growth::run(&config))).await
 }
 
 /// `load nats`.

@@ -4,7 +4,7 @@ mod arguments;
 mod chat;
 mod cluster;
 mod compare;
-mod other;
+mod group;
 
 pub(crate) use arguments::Arguments;
 use arguments::{Command, Program};
@@ -36,16 +36,8 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<Verdict> {
 async fn generate(command: Command) -> anyhow::Result<Verdict> {
     match command {
         Command::Chat(arguments) => Box::pin(chat::chat(&arguments)).await,
-        Command::Amend(arguments) => Box::pin(other::amend(&arguments)).await,
-        Command::Failover(arguments) => Box::pin(chat::failover(&arguments)).await,
-        Command::Fill(arguments) => Box::pin(chat::fill(&arguments)).await,
-        Command::Group(arguments) => Box::pin(other::group(&arguments)).await,
-        Command::Idle(arguments) => Box::pin(other::idle(&arguments)).await,
-        Command::Presence(arguments) => Box::pin(other::presence(&arguments)).await,
-        Command::Resume(arguments) => Box::pin(other::resume(&arguments)).await,
-        Command::History(arguments) => Box::pin(other::history(&arguments)).await,
+        Command::Group(arguments) => Box::pin(group::group(&arguments)).await,
         Command::Compare(arguments) => Box::pin(compare::compare(arguments)).await,
-        Command::Growth(arguments) => Box::pin(compare::growth(arguments)).await,
         Command::Nats(arguments) => Box::pin(compare::nats(arguments)).await,
         Command::Worker => {
             Box::pin(e2e_load::processes::worker::work()).await?;

@@ -1,9 +1,8 @@
-//! Benchmarks that start their own servers and report ratios from alternating pairs of runs.
+//! A benchmark that starts its own servers and reports ratios from alternating pairs of runs.
 //!
-//! [`peers`] compares Chatcells with NATS JetStream or with another build, and [`growth`] compares a large store with a small one.
-//! Both return a [`table::Table`], which prints as Markdown, JSON or an SVG [`plot`].
+//! [`peers`] compares Chatcells with NATS JetStream or with another build. It returns
+//! a [`table::Table`], which prints as Markdown, JSON or an SVG [`plot`].
 
-pub(crate) mod growth;
 pub(crate) mod nats_cluster;
 pub(crate) mod peers;
 pub(crate) mod plot;
@@ -38,7 +37,7 @@ fn in_turn<T>(round: u32, [first, second]: [T; 2]) -> [T; 2] {
     if round.is_multiple_of(2) { [first, second] } else { [second, first] }
 }
 
-/// Starts one cell in `folder`, or restarts the one that is there.
+/// Starts one cell in `folder`.
 async fn start_cell(chatctl: &Path, folder: &Path, replicas: u8) -> anyhow::Result<LocalCluster> {
     let (chatctl, data) = (Some(Chatctl::at(chatctl)), Some(folder.join("data")));
     LocalCluster::start(Options { chatctl, data, replicas, ..Options::default() }).await

@@ -17,7 +17,7 @@ use super::{Violated, start_cell};
 pub(super) const BODY_LEN: usize = 150;
 
 /// A saturated server may take this long to respond before the generator abandons its connection.
-pub(super) const ANSWER_LIMIT_MS: u64 = 30_000;
+const ANSWER_LIMIT_MS: u64 = 30_000;
 
 const WARM_UP: Duration = Duration::from_secs(2);
 const REPLICAS: u8 = 3;
@@ -56,7 +56,7 @@ pub(super) struct Figures {
 
 impl Chat {
     /// Histories are not read back, because that would count as server CPU. Every ack and delivery is still checked.
-    pub(super) fn config(self, target: Target, run: &str) -> chat::Config {
+    fn config(self, target: Target, run: &str) -> chat::Config {
         chat::Config {
             load: chat::Load::Closed { inflight: self.inflight as usize },
             body_len: BODY_LEN,

@@ -199,12 +199,7 @@ impl LocalCluster {
 
     /// Moves a range, in the syntax of `chatctl move`, to a cell, and waits for completion.
     pub async fn move_range(&self, range: &str, to: &str) -> anyhow::Result<()> {
-        self.move_range_within(range, to, SCALE_LIMIT).await
-    }
-
-    /// Like [`Self::move_range`], with a timeout for a large range.
-    pub async fn move_range_within(&self, range: &str, to: &str, limit: Duration) -> anyhow::Result<()> {
-        self.chatctl.move_range(&self.data, range, to, true, limit).await
+        self.chatctl.move_range(&self.data, range, to, true, SCALE_LIMIT).await
     }
 
     /// Requests a move without waiting.

@@ -155,13 +155,6 @@ impl LocalCluster {
         Ok((client, events))
     }
 
-    /// An admin client of a cell's leader, for calls that the planner would not make. The cell must never have been
-    /// recovered.
-    pub async fn admin_of(&mut self, cell: &str) -> anyhow::Result<cell_admin::Client> {
-        let (cluster, address) = (self.status().await?.cluster, self.leader_of(cell).await?.admin.to_string());
-        crate::admin::client(&self.data, (&cluster, cell), &address)
-    }
-
     /// Waits until some process logged this.
     pub async fn wait_logged(&self, text: &str) -> anyhow::Result<()> {
         await_condition(&format!("somebody says {text:?}"), HEAL_LIMIT, async || {

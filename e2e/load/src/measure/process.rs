@@ -33,7 +33,7 @@ impl ProcessSample {
     pub fn take(pid: u32) -> Result<Self, Error> {
         let (stat, status) = (format!("/proc/{pid}/stat"), format!("/proc/{pid}/status"));
         let cpu_ms = cpu_ms(&read(&stat)?).ok_or(Error::Malformed { path: stat })?;
-        let rss_kib = kib(&read(&status)?, "VmRSS:").ok_or(Error::Malformed { path: status })?;
+        let rss_kib = rss_kib(&read(&status)?).ok_or(Error::Malformed { path: status })?;
         Ok(Self { pid, cpu_ms, rss_kib })
     }
 
@@ -41,12 +41,6 @@ impl ProcessSample {
     pub fn take_all(pids: &[u32]) -> Vec<Self> {
         pids.iter().filter_map(|pid| Self::take(*pid).ok()).collect()
     }
-}
-
-/// The most resident memory that a process has had.
-pub fn peak_rss_kib(pid: u32) -> Result<u64, Error> {
-    let status = format!("/proc/{pid}/status");
-    kib(&read(&status)?, "VmHWM:").ok_or(Error::Malformed { path: status })
 }
 
 /// CPU time of this process so far; 0 where there is no /proc.
@@ -67,8 +61,8 @@ fn cpu_ms(stat: &str) -> Option<u64> {
 }
 
 /// A zombie has no memory and no such line.
-fn kib(status: &str, name: &str) -> Option<u64> {
-    let Some(line) = status.lines().find_map(|line| line.strip_prefix(name)) else { return Some(0) };
+fn rss_kib(status: &str) -> Option<u64> {
+    let Some(line) = status.lines().find_map(|line| line.strip_prefix("VmRSS:")) else { return Some(0) };
     line.trim().strip_suffix(" kB")?.trim().parse().ok()
 }
 

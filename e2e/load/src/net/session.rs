@@ -208,24 +208,6 @@ impl Session {
         }
     }
 
-    /// Reads until an event with at least this `useq` has arrived, and acks it.
-    pub async fn wait_for(&mut self, useq: u64) -> Result<(), Error> {
-        let limit = self.limit;
-        let wait = async {
-            while self.useq < useq {
-                let message = self.read().await?;
-                for frame in frames(&message) {
-                    if let ServerFrame::Event(event) = frame? {
-                        self.event(&event)?;
-                    }
-                }
-            }
-            Ok::<(), Error>(())
-        };
-        timeout(limit, Box::pin(wait)).await.map_err(|_| Error::TimedOut(limit))??;
-        self.acknowledge().await
-    }
-
     /// Waits for the next events, and does not acknowledge them.
     pub async fn events(&mut self) -> Result<Vec<Event>, Error> {
         let mut events = Vec::new();
@@ -244,34 +226,6 @@ impl Session {
     /// Acknowledges all events so far.
     pub async fn acknowledge(&mut self) -> Result<(), Error> {
         self.write(&ClientFrame { ack: Some(Useq::new(self.useq)), message: ClientMessage::Ack }).await
-    }
-
-    /// Keeps the session alive until the server closes it, by sending `{}` at the interval `every`.
-    pub async fn hold(&mut self, every: Duration) -> Error {
-        self.hold_with_presence(every, |_| {}).await
-    }
-
-    /// Like [`Self::hold`], and calls `on_presence` with the number of users in each presence frame.
-    pub async fn hold_with_presence(&mut self, every: Duration, mut on_presence: impl FnMut(usize)) -> Error {
-        let mut beat = tokio::time::interval(every);
-        beat.tick().await;
-        loop {
-            tokio::select! {
-                message = self.read() => match message {
-                    Ok(message) => for frame in frames(&message) {
-                        if let Ok(ServerFrame::Presence { users, .. }) = frame {
-                            on_presence(users.len());
-                        }
-                    },
-                    Err(error) => return error,
-                },
-                _ = beat.tick() => {
-                    if let Err(error) = self.write(&ClientFrame { ack: None, message: ClientMessage::KeepAlive }).await {
-                        return error;
-                    }
-                }
-            }
-        }
     }
 
     /// Closes the connection, without waiting for the server's reply.

@@ -7,8 +7,8 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::message::{FromWorker, Outcome, Task, ToWorker};
-use crate::chat::Progress;
+use super::message::{FromWorker, ToWorker};
+use crate::chat::{Config, Progress, Report};
 
 /// The most worker lines that are queued for the coordinator: a few seconds of progress.
 const LINES_MAX: usize = 256;
@@ -40,7 +40,7 @@ pub struct WorkerPool {
 struct Worker {
     stdin: ChildStdin,
     last: Progress,
-    outcome: Option<Outcome>,
+    report: Option<Report>,
     /// The process is killed when this is dropped.
     _child: Child,
 }
@@ -49,12 +49,12 @@ struct Worker {
 #[derive(Debug)]
 pub enum PoolEvent {
     Progress(Progress),
-    Done(Vec<Outcome>),
+    Done(Vec<Report>),
 }
 
 impl WorkerPool {
     /// Starts one worker for each task and waits until all are ready.
-    pub async fn start(tasks: Vec<Task>) -> Result<Self, Error> {
+    pub async fn start(tasks: Vec<Config>) -> Result<Self, Error> {
         let program = &std::env::current_exe().map_err(Error::Spawn)?;
         let (sender, lines) = mpsc::channel(LINES_MAX);
         let mut readers = JoinSet::new();
@@ -77,8 +77,8 @@ impl WorkerPool {
                     }
                 }
             });
-            let mut worker = Worker { stdin, last: Progress::default(), outcome: None, _child: child };
-            worker.send(index, &ToWorker::Task(task)).await?;
+            let mut worker = Worker { stdin, last: Progress::default(), report: None, _child: child };
+            worker.send(index, &ToWorker::Task(Box::new(task))).await?;
             workers.push(worker);
         }
         let mut pool = Self { workers, lines, _readers: readers };
@@ -111,11 +111,11 @@ impl WorkerPool {
                         return Ok(PoolEvent::Progress(sum));
                     }
                 }
-                (worker, FromWorker::Done(outcome)) => {
-                    self.workers[worker].outcome = Some(outcome);
-                    if self.workers.iter().all(|worker| worker.outcome.is_some()) {
+                (worker, FromWorker::Done(report)) => {
+                    self.workers[worker].report = Some(*report);
+                    if self.workers.iter().all(|worker| worker.report.is_some()) {
                         return Ok(PoolEvent::Done(
-                            self.workers.iter_mut().filter_map(|worker| worker.outcome.take()).collect(),
+                            self.workers.iter_mut().filter_map(|worker| worker.report.take()).collect(),
                         ));
                     }
                 }
@@ -128,7 +128,7 @@ impl WorkerPool {
         loop {
             let (worker, line) = self.lines.recv().await.ok_or(Error::Exited { worker: 0 })?;
             let Some(line) = line else {
-                if self.workers[worker].outcome.is_some() {
+                if self.workers[worker].report.is_some() {
                     continue;
                 }
                 return Err(Error::Exited { worker });

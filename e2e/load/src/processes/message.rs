@@ -3,20 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use crate::chat::{self, Progress};
-use crate::modes::idle;
-
-/// A worker's share of the work.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum Task {
-    Chat(Box<chat::Config>),
-    Idle(Box<idle::Config>),
-}
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum ToWorker {
-    /// The first line.
-    Task(Task),
-    /// All workers are ready. A chat starts sending, and idle sessions are closed.
+    /// The first line: the worker's share of the run.
+    Task(Box<chat::Config>),
+    /// All workers are ready, and start sending.
     Go,
     /// Stops the sending early.
     Stop,
@@ -28,14 +20,7 @@ pub enum FromWorker {
     Ready,
     Progress(Progress),
     /// The last line.
-    Done(Outcome),
+    Done(Box<chat::Report>),
     /// The last line after a failure.
     Failed(String),
-}
-
-/// A worker's result.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum Outcome {
-    Chat(Box<chat::Report>),
-    Idle(idle::Outcome),
 }

@@ -5,4 +5,4 @@ pub mod message;
 pub mod worker;
 
 pub use coordinator::{Error, WorkerPool};
-pub use message::{FromWorker, Outcome, Task, ToWorker};
+pub use message::{FromWorker, ToWorker};

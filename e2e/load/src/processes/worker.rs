@@ -4,9 +4,8 @@ use std::io::Write as _;
 
 use tokio::io::{AsyncBufReadExt, BufReader, Lines, Stdin};
 
-use super::message::{FromWorker, Outcome, Task, ToWorker};
+use super::message::{FromWorker, ToWorker};
 use crate::chat;
-use crate::modes::idle;
 
 /// The worker cannot communicate with its coordinator.
 #[derive(Debug, thiserror::Error)]
@@ -20,15 +19,9 @@ pub enum Error {
 /// Runs the coordinator's task, until it is done or the coordinator exits.
 pub async fn work() -> Result<(), Error> {
     let mut input = BufReader::new(tokio::io::stdin()).lines();
-    let ToWorker::Task(task) = next(&mut input).await? else { return Err(Error::Protocol("no task".into())) };
-    let result = match task {
-        Task::Chat(config) => {
-            Box::pin(work_chat(*config, &mut input)).await?.map(|report| Outcome::Chat(Box::new(report)))
-        }
-        Task::Idle(config) => Box::pin(work_idle(*config, &mut input)).await?.map(Outcome::Idle),
-    };
-    send(&match result {
-        Ok(outcome) => FromWorker::Done(outcome),
+    let ToWorker::Task(config) = next(&mut input).await? else { return Err(Error::Protocol("no task".into())) };
+    send(&match Box::pin(work_chat(*config, &mut input)).await? {
+        Ok(report) => FromWorker::Done(Box::new(report)),
         Err(cause) => FromWorker::Failed(cause),
     })
 }
@@ -67,21 +60,8 @@ async fn work_chat(
     }
 }
 
-async fn work_idle(
-    config: idle::Config,
-    input: &mut Lines<BufReader<Stdin>>,
-) -> Result<Result<idle::Outcome, String>, Error> {
-    let held = match Box::pin(idle::IdleSessions::open(config)).await {
-        Ok(held) => held,
-        Err(error) => return Ok(Err(with_causes(&error))),
-    };
-    send(&FromWorker::Ready)?;
-    next(input).await?;
-    Ok(Ok(held.finish()))
-}
-
 /// Formats an error and its causes as one line.
-pub fn with_causes(error: &dyn std::error::Error) -> String {
+fn with_causes(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
