@@ -1,8 +1,8 @@
 # A cell of three replicas on one machine: `docker compose up -d`, then open http://127.0.0.1:8080/.
 services:
   chatcells:
-    # Not published. Load dist/chatctl-0.3.0.oci.tar, or let Compose build it.
-    image: docker.io/chatcells/chatctl:0.3.0
+    # Not published. Load dist/chatctl-0.4.0.oci.tar, or let Compose build it.
+    image: docker.io/chatcells/chatctl:0.4.0
     pull_policy: never
     build:
       context: .

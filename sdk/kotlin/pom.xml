@@ -5,7 +5,7 @@
 
   <groupId>dev.chatcells</groupId>
   <artifactId>chatcells-kotlin</artifactId>
-  <version>0.3.0</version>
+  <version>0.4.0</version>
   <name>Chatcells for Kotlin</name>
   <description>Client for Chatcells on Android and the JVM, with a persistent outbox, resume and offline reading</description>
   <licenses>

@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 automountServiceAccountToken: false
 ---
 # Source: chatcells/templates/rights.yaml
@@ -22,7 +22,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatclusters, chatcells, rangemoves], verbs: [get, list, watch] }
 - { apiGroups: [chatcells.dev], resources: [chatclusters/status], verbs: [patch] }
@@ -41,7 +41,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -60,7 +60,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [create, patch, delete] }
 - { apiGroups: [chatcells.dev], resources: [chatcells/status, rangemoves/status], verbs: [patch] }
@@ -92,7 +92,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [create, patch, delete] }
 - { apiGroups: [chatcells.dev], resources: [chatcells/status, rangemoves/status], verbs: [patch] }
@@ -124,7 +124,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
 - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
 ---
@@ -138,7 +138,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-chat-changes }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -153,7 +153,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-chat-changes }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -168,7 +168,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-lease }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -184,7 +184,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   replicas: 1
   selector:
@@ -197,7 +197,7 @@ spec:
         app.kubernetes.io/instance: chatcells
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: chatcells-operator
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
     spec:
       serviceAccountName: chatcells-operator
       automountServiceAccountToken: true
@@ -226,10 +226,10 @@ spec:
       - { key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 5 }
       containers:
       - name: operator
-        image: docker.io/chatcells/operator:0.3.0
+        image: docker.io/chatcells/operator:0.4.0
         imagePullPolicy: IfNotPresent
         args:
-        - --cell-image=docker.io/chatcells/cell:0.3.0
+        - --cell-image=docker.io/chatcells/cell:0.4.0
         - --log=info
         env:
         - name: POD_NAMESPACE
@@ -269,7 +269,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 
 ---
 # Source: chatcells/templates/protection.yaml
@@ -282,7 +282,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -302,7 +302,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   failurePolicy: Fail
   paramKind: { apiVersion: chatcells.dev/v1alpha1, kind: ChatCluster }
@@ -333,7 +333,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   # A missing CRD must not keep every namespace from being deleted. The policy above still guards the data.
   failurePolicy: Ignore
@@ -356,7 +356,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   policyName: chatcells-chat-deletion
   validationActions: [Deny]
@@ -370,7 +370,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   policyName: chatcells-chat-deletion-of-data
   # The policy is evaluated once for each ChatCluster in the namespace of the request.
@@ -386,7 +386,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   policyName: chatcells-chat-deletion-of-namespaces
   # The policy is evaluated once for each ChatCluster in the namespace of the request.

@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     team: blue
 spec:
   maxUnavailable: 1
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     team: blue
 automountServiceAccountToken: false
 ---
@@ -42,7 +42,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
     team: blue
 spec:
   replicas: 2
@@ -56,7 +56,7 @@ spec:
         app.kubernetes.io/instance: chatcells
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: chatcells-operator
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
         sidecar.istio.io/inject: "false"
         team: green
       annotations:

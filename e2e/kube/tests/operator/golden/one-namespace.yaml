@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 automountServiceAccountToken: false
 ---
 # Source: chatcells/templates/rights.yaml
@@ -42,7 +42,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatclusters, chatcells, rangemoves], verbs: [get, list, watch] }
 - { apiGroups: [chatcells.dev], resources: [chatclusters/status], verbs: [patch] }
@@ -63,7 +63,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
 - { apiGroups: [chatcells.dev], resources: [chatcells], verbs: [create, patch, delete] }
 - { apiGroups: [chatcells.dev], resources: [chatcells/status, rangemoves/status], verbs: [patch] }
@@ -95,7 +95,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 rules:
 - { apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update] }
 ---
@@ -109,7 +109,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -127,7 +127,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-chat-changes }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -142,7 +142,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: chatcells-operator-lease }
 subjects:
 - { kind: ServiceAccount, name: chatcells-operator, namespace: "chat" }
@@ -158,7 +158,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   replicas: 2
   selector:
@@ -171,7 +171,7 @@ spec:
         app.kubernetes.io/instance: chatcells
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: chatcells-operator
-        app.kubernetes.io/version: 0.3.0
+        app.kubernetes.io/version: 0.4.0
     spec:
       serviceAccountName: chatcells-operator
       automountServiceAccountToken: true
@@ -198,10 +198,10 @@ spec:
       - { key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute, tolerationSeconds: 5 }
       containers:
       - name: operator
-        image: docker.io/chatcells/operator:0.3.0
+        image: docker.io/chatcells/operator:0.4.0
         imagePullPolicy: IfNotPresent
         args:
-        - --cell-image=docker.io/chatcells/cell:0.3.0
+        - --cell-image=docker.io/chatcells/cell:0.4.0
         - --log=info
         - --watch-namespace=$(POD_NAMESPACE)
         env:
@@ -242,7 +242,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 
 ---
 # Source: chatcells/templates/protection.yaml
@@ -255,7 +255,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -277,7 +277,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   failurePolicy: Fail
   paramKind: { apiVersion: chatcells.dev/v1alpha1, kind: ChatCluster }
@@ -310,7 +310,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   # A missing CRD must not keep every namespace from being deleted. The policy above still guards the data.
   failurePolicy: Ignore
@@ -335,7 +335,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   policyName: chatcells-chat-deletion
   validationActions: [Deny]
@@ -349,7 +349,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   policyName: chatcells-chat-deletion-of-data
   # The policy is evaluated once for each ChatCluster in the namespace of the request.
@@ -365,7 +365,7 @@ metadata:
     app.kubernetes.io/instance: chatcells
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: chatcells-operator
-    app.kubernetes.io/version: 0.3.0
+    app.kubernetes.io/version: 0.4.0
 spec:
   policyName: chatcells-chat-deletion-of-namespaces
   # The policy is evaluated once for each ChatCluster in the namespace of the request.
