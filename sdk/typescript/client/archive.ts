@@ -57,8 +57,6 @@ export class Archive {
   declare user: string | undefined;
   /** So much is this device's clock ahead of the server's. */
   ahead = 0;
-  /** Whether the cluster has the feature `views`. */
-  hasViews = false;
   readonly #effects: Effects;
   readonly #convs = new Map<string, Kept>();
   readonly #lists: Map<string, readonly Placed[]>;

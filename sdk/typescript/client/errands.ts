@@ -38,14 +38,13 @@ export class Errands {
   /** Starts what is due. */
   run(): void {
     const { strange, next, wanted } = this.#mailbox;
-    const { hasViews, blocks } = this.#archive;
+    const { blocks } = this.#archive;
     const places = ERRANDS_MAX + this.#calls.down;
     if (strange.length && !this.#lookUp(places)) this.#meet();
-    if (hasViews && !blocks.isComplete) this.#fetchBlocks([], blocks.version);
+    if (!blocks.isComplete) this.#fetchBlocks([], blocks.version);
     for (const [file, conv] of this.#releases.due) {
-      if (!hasViews) this.#releases.done(file);
-      else if (this.#running.size >= places) break;
-      else this.#start({ t: "release", conv, file }, () => this.#releases.done(file), file);
+      if (this.#running.size >= places) break;
+      this.#start({ t: "release", conv, file }, () => this.#releases.done(file), file);
     }
     if (next && next !== this.#refusedCursor && this.#archive.size < wanted) this.#more(next);
     if (this.#mailbox.total.isDue) this.#recount();
@@ -59,7 +58,7 @@ export class Errands {
       if (this.#running.size >= places) return;
       this.#fetchPins(id);
     }
-    for (const id of hasViews ? this.#archive.stale : []) {
+    for (const id of this.#archive.stale) {
       if (this.#running.size >= places) return;
       this.#refresh(id);
     }
@@ -86,7 +85,7 @@ export class Errands {
     const mailbox = this.#mailbox;
     const sought = mailbox.strange;
     const ids = new Set(sought.map((event) => ("conv" in event ? event.conv : "")));
-    if (!this.#archive.hasViews || ids.has("") || ids.size > LOOKUPS_MAX) return false;
+    if (ids.has("") || ids.size > LOOKUPS_MAX) return false;
     for (const conv of ids) {
       if (this.#running.size >= places) break;
       this.#start({ t: "convs", conv }, (answer) => {
@@ -122,7 +121,7 @@ export class Errands {
     const from = this.#archive.list(conv.id).length && (conv.eseq || (behind.eseq && (conv.origin ?? conv.head)));
     const since = behind.eseq - from > CATCH_UP_MAX ? 0 : from;
     // The notices after the last message are only in the page that has the next one, once there is a next one.
-    const page = since ? { since, limit: 2 * PAGE_LEN } : { before: behind.cseq + (this.#archive.hasViews ? 2 : 1), limit: PAGE_LEN };
+    const page = since ? { since, limit: 2 * PAGE_LEN } : { before: behind.cseq + 2, limit: PAGE_LEN };
     this.#start({ t: "hist", conv: conv.id, ...page }, (answer) => {
       // If it is still due, it is put last: it has had its turn.
       this.#archive.due.delete(conv.id);

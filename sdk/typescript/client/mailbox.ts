@@ -189,7 +189,7 @@ export class Mailbox {
     if (t === "pin" && archive.pins.list(id).includes(cseq) !== on) archive.pins.refresh(id);
     // The server clamps `upto` to its head, which is at least the one that was known when the command went out.
     if (t === "clear" && head) this.apply({ u: 0, k: "clear", conv: id, upto: Math.min(upto, head) });
-    if (attempt === "retry" && archive.hasViews) return;
+    if (attempt === "retry") return;
     if (t === "block" || t === "unblock") this.apply({ u: 0, k: "block", user, on: t === "block" });
     if (t === "show") this.apply({ u: 0, k: "show", presence });
     // A large group takes seconds to report it.

@@ -71,7 +71,7 @@ export class Online implements OnlineCalls {
 
   /** A direct conversation with a key has no summary until its first message, but it has a history. */
   async #unlessEmpty(conv: string, error: Partial<Refusal>): Promise<undefined> {
-    if (error.code !== 404 || !this.#chat.features.includes("apps")) throw error;
+    if (error.code !== 404) throw error;
     const { msgs } = await this.#ask<"page">({ t: "hist", conv, limit: 1 });
     // Its first message may have arrived meanwhile.
     if (msgs.length && !this.#state.archive.get(conv)) throw error;
@@ -80,15 +80,11 @@ export class Online implements OnlineCalls {
 
   async loadConversation(name: string): Promise<ClientConversation> {
     const { archive, session, view } = this.#state;
-    const isUnlisted = (): boolean => !isUnused(name) && !archive.get(name);
-    if (isUnlisted() && !archive.hasViews) await this.#awaitSession();
-    if (isUnlisted()) {
-      if (archive.hasViews) session.mailbox.found(await this.#ask<"convs">({ t: "convs", conv: name }));
-      // Without filters, a refusal here spares reading the whole list.
-      else await this.#ask({ t: "hist", conv: name, limit: 1 });
+    if (!isUnused(name) && !archive.get(name)) {
+      session.mailbox.found(await this.#ask<"convs">({ t: "convs", conv: name }));
       this.#driver.run();
     }
-    const conv = isUnused(name) || !archive.hasViews ? await this.#find(name) : name;
+    const conv = await this.#id(name);
     await this.#loadNotices(conv);
     const conversation = view.conversation(conv);
     if (!conversation) throw refused(404, "not_found", "the conversation does not exist, or the user is not a member");
@@ -99,7 +95,7 @@ export class Online implements OnlineCalls {
   async #loadNotices(conv: string): Promise<void> {
     const { archive } = this.#state;
     const upto = archive.get(conv)?.lacksNotices;
-    if (upto === undefined || !archive.hasViews) return;
+    if (upto === undefined) return;
     const first = archive.list(conv)[0]?.cseq ?? upto;
     // The notices after a message are in the page that has the next one, or else in the newest page.
     for (let before = upto + 2; ; ) {
@@ -117,10 +113,7 @@ export class Online implements OnlineCalls {
   }
 
   async findConversations({ tag, unread, archived, kind, cursor, limit }: ConversationQuery): Promise<FoundConversations> {
-    const { archive, session, view } = this.#state;
-    if (!archive.hasViews) await this.#awaitSession();
-    // An older server would ignore the filters.
-    if (!archive.hasViews) throw refused(503, "unavailable", "failed to find conversations: the cluster lacks the feature views", true);
+    const { session, view } = this.#state;
     const page = await this.#ask<"convs">({ t: "convs", tag, unread, archived, kind, cursor, limit });
     session.mailbox.found(page);
     this.#driver.run();
@@ -285,7 +278,6 @@ export class Online implements OnlineCalls {
     return { state: this.#state, ask: (command) => this.#ask(command), release: (conv, id) => this.#chat.release({ conv, id }) };
   }
 
-  /** Until a session has begun, the features are those of the last one, or none. */
   async #awaitSession(): Promise<void> {
     await this.#ask({ t: "ping" });
   }

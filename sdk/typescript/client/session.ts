@@ -306,7 +306,6 @@ export class Session {
   #setFeatures(features: readonly Feature[]): void {
     if (features.join() === this.features.join()) return;
     this.features = features;
-    this.#parts.archive.hasViews = features.includes("views");
     this.#parts.effects.tell({ kind: "features" });
   }
 

@@ -65,7 +65,6 @@ export class State {
     this.session.pushKey = saved?.pushKey;
     this.session.pushKeys = saved?.pushKeys;
     this.session.features = saved?.features ?? [];
-    this.archive.hasViews = this.session.features.includes("views");
     this.#written = saved;
   }
 

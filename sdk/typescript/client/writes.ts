@@ -68,7 +68,7 @@ export interface Reservation {
 export const ENTRY_KEYS = ["o/", "w/"];
 export const BYTES_KEY = "f/";
 
-/** Release 0.2.0 reads `o/`, and its page can run beside this one during an upgrade. It understands only plain messages. */
+/** This is part of the stored format. An entry is deleted under the key that this returns, also by a page of another release that shares the store. */
 export function entryKey(entry: Stored): string {
   return `${"body" in entry && !entry.uploads ? "o" : "w"}/${entry.mid}`;
 }

@@ -17,6 +17,8 @@ export class Bench {
   readonly state: State;
   readonly changes: Update[] = [];
   readonly clock = { time: 0, now: () => this.clock.time, unix: () => START + this.clock.time, random: () => 0.5 };
+  /** The server's answer to `blocks`. */
+  blocked: readonly string[] = [];
   connects: string[] = [];
   disconnects = 0;
   /** How often the application was asked for a token. */
@@ -30,7 +32,7 @@ export class Bench {
     this.state = new State(this.clock, { urls: ["ws://a"], device: "d", ...config }, entries);
   }
 
-  /** Lets the session act; gives the frames that it sent, without signs of life. */
+  /** Lets the session act; gives the frames that it sent, without signs of life and without `blocks`, which it answers. */
   step(): Frame[] {
     const { session, effects } = this.state;
     session.step();
@@ -43,7 +45,10 @@ export class Bench {
       if (output.do === "token") session.token(`jwt${++this.tokens}`);
     }
     const frames = outputs.flatMap((output) => (output.do === "send" ? [JSON.parse(output.text)] : []));
-    return outputs.some((output) => output.do === "token") ? this.step() : frames.filter((frame) => frame.t);
+    if (outputs.some((output) => output.do === "token")) return this.step();
+    const blocks = frames.find(({ t }) => t === "blocks");
+    const later = blocks ? this.say({ t: "blocks", id: blocks.id, users: this.blocked, next: null }) : [];
+    return [...frames.filter((frame) => frame.t && frame !== blocks), ...later];
   }
 
   /** The store takes what is new, and the session goes on. */

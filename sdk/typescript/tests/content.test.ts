@@ -51,9 +51,9 @@ test("an aborted search requests no further page", async (t) => {
 
 test("search and files fail at once on a cluster without these features", async (t) => {
   const { client, server } = await scripted(t, new ScriptedServer([]));
-  server.respond = () => ({ t: "err", code: 503, name: "unavailable", temp: true, msg: "needs level 6" });
+  server.respond = () => ({ t: "err", code: 503, name: "unavailable", temp: true, msg: "not enabled" });
   for (const call of [() => client.search({ q: "a" }), () => client.upload(BOB, new Uint8Array(1)), () => client.download(BOB, "f")]) {
-    await assert.rejects(call, { code: 503, message: "needs level 6" });
+    await assert.rejects(call, { code: 503, message: "not enabled" });
   }
   assert.equal(server.commands.length, 3);
 });

@@ -172,8 +172,10 @@ test("clear takes effect with its response, stops at the head, and ends paging",
   server.send(told(11, 3, "bob", "three"));
   assert.deepEqual(client.messages(BOB).map(({ body }) => body), ["three"]);
   server.send(event(12, "conv", { ...DIRECT, conv: "long", with: "carol", last: [message(9, "carol", "i")] }), event(13, "clear", { conv: "long", upto: 8 }));
-  assert.equal(await client.loadOlder("long"), false);
   assert.deepEqual(server.commands.map(({ t }) => t), ["clear"]);
+  await client.loadConversation("long");
+  const sent = server.commands.length;
+  assert.deepEqual([await client.loadOlder("long"), server.commands.slice(sent)], [false, []]);
 });
 
 test("pins and single messages are fetched on request", async (t) => {

@@ -41,11 +41,7 @@ export class Model {
   /** Called with every ack. */
   onAck = (_useq: number) => {};
 
-  /** Whether it has the feature `views`. */
-  readonly hasViews: boolean;
-
   constructor(random: Random) {
-    this.hasViews = random() < 0.7;
     this.#random = random;
     this.#make("big", undefined);
     this.#make("small", undefined);
@@ -82,14 +78,14 @@ export class Model {
     kept.log.push(cseq);
     if (!kept.isLarge) return this.#event({ k: body === undefined ? "del" : "edit", conv, cseq, rev, body });
     this.#event({ k: "head", conv, cseq: kept.msgs.length, eseq: kept.log.length });
-    if (this.hasViews) this.#event({ k: "state", ...this.#view(kept), last: undefined });
+    this.#event({ k: "state", ...this.#view(kept), last: undefined });
   }
 
   /** Somebody joins a group. */
   join(kept: Conv, user: string): void {
     kept.members++;
     if (!kept.isLarge) this.#event({ k: "member", conv: kept.conv, user, op: "add", by: "dave", ts: ++this.#ts });
-    else if (this.hasViews) this.#event({ k: "state", ...this.#view(kept), last: undefined });
+    else this.#event({ k: "state", ...this.#view(kept), last: undefined });
   }
 
   counts({ msgs, read, members, with: user }: Conv): { unread: number; mentions: number | undefined; members: number | undefined } {
@@ -134,7 +130,7 @@ export class Model {
 
   #view(kept: Conv): object {
     const { conv, with: user, msgs, read, log, isLarge } = kept;
-    const summary = this.hasViews && { ...this.counts(kept), eseq: isLarge ? log.length : undefined };
+    const summary = { ...this.counts(kept), eseq: isLarge ? log.length : undefined };
     // What is at hand at the user's home, possibly nothing, possibly not the newest.
     const end = msgs.length - (this.#random() < 0.3 ? 1 : 0);
     const last = this.#random() < 0.3 ? [] : msgs.slice(Math.max(0, end - 3), Math.max(0, end));
@@ -144,7 +140,7 @@ export class Model {
   #hello({ resume }: Frame): void {
     this.isOpen = true;
     const resumed = resume && resume.useq >= this.#trimmed && resume.useq <= this.head;
-    this.out.push({ t: "welcome", user: "alice", rt: "rt", ep: "k1", resumed: !!resumed, hb_ms: 1e9, limits: { inflight: 64 }, features: this.hasViews ? ["views"] : [] });
+    this.out.push({ t: "welcome", user: "alice", rt: "rt", ep: "k1", resumed: !!resumed, hb_ms: 1e9, limits: { inflight: 64 }, features: ["views"] });
     this.#told = resumed ? resume.useq : this.head;
     if (!resumed) this.out.push({ t: "snap", at: this.head, ...this.#page(0, 1) });
     this.#push();

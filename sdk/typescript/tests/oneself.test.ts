@@ -77,6 +77,7 @@ test("a message that was hidden before its page came is not shown", () => {
 
 test("a conversation shows its timer and what this user has set for it", () => {
   const bench = new Bench();
+  bench.blocked = ["bob"];
   bench.hello();
   const conv = { conv: BOB, kind: "direct", with: "bob", head: 0, read: 0, ttl_ms: MINUTE, blocked: true, mute_until: 5, archived: true };
   bench.say(welcome({ resumed: false, vapid: "key" }), { t: "snap", at: 10, convs: [conv], next: null }, { t: "live", u: 10 });

@@ -12,7 +12,7 @@ test("a message goes out only when the store has it", () => {
   bench.live();
   const mid = bench.write("hello");
   assert.deepEqual(bench.step(), []);
-  assert.deepEqual(bench.save(), [{ t: "send", id: 1, to: { user: "bob" }, mid, body: "hello" }]);
+  assert.deepEqual(bench.save(), [{ t: "send", id: 2, to: { user: "bob" }, mid, body: "hello" }]);
   assert.deepEqual(bench.shown(), ["- hello sending"]);
 });
 

@@ -16,6 +16,7 @@ const CONVERSATIONS = [
 const RESPONSES: Record<string, object> = {
   pins: { t: "pins", conv: BOB, pins: [] },
   profiles: { t: "profiles", profiles: [] },
+  convs: { t: "convs", convs: [], next: null },
   hist: { t: "page", msgs: [], more: false },
 };
 

@@ -62,7 +62,7 @@ class World {
       assert.ok(shown.length || !all.length, `nothing is shown of ${place}`);
     }
     assert.equal(this.#bench.state.session.connection.state, "live");
-    if (this.#model.hasViews) this.#checkCounts();
+    this.#checkCounts();
   }
 
   #checkCounts(): void {

@@ -77,7 +77,7 @@ test("after a restore everything is forgotten but what was not sent", () => {
   bench.save();
   assert.equal(bench.state.view.conversation(BOB), undefined);
   assert.deepEqual(bench.shown("user:bob"), ["- unsent sending"]);
-  assert.deepEqual([...bench.disk.keys()].map((key) => key.slice(0, 2)).sort(), ["o/", "s"]);
+  assert.deepEqual([...bench.disk.keys()].map((key) => key.replace(/^o\/.*/, "o/")).sort(), ["o/", "own/blocks", "s"]);
 });
 
 test("an event of an unknown conversation makes the client ask for it", () => {
@@ -203,11 +203,10 @@ test("an unknown conversation is found that comes while another is looked for, o
   const bench = new Bench();
   bench.live();
   const [first] = bench.say(said(11, "carol"));
-  bench.say(said(12, "dave"));
+  const [again] = bench.say(said(12, "dave"));
   bench.save();
   const later = new Bench(new Map(bench.disk));
-  const [again] = bench.say(page(first, "carol", null));
-  bench.say(page(again, "dave", null));
+  bench.say(page(first, "carol", null), page(again, "dave", null));
   assert.deepEqual(bench.shown("user:dave"), ["1 hey sent"]);
 
   later.hello();

@@ -50,7 +50,6 @@ test("the server's counts cover the messages that are not loaded, and one reques
 
 test("unread messages that are not loaded are counted again while they can expire", () => {
   const bench = connected({ convs: [{ ...DIRECT, ttl_ms: MINUTE }] }, ["views"]);
-  bench.say({ t: "blocks", id: 1, users: [], next: null });
   const [request] = recounts(bench.pass(5000));
   bench.say({ t: "convs", id: request?.id, convs: [{ ...DIRECT, ttl_ms: MINUTE, unread: 0 }], next: null });
   assert.deepEqual([count(bench), recounts(bench.pass(5000))], [0, []]);

@@ -17,12 +17,10 @@ function viewing(t: TestContext, prepare: (server: ScriptedServer) => void = () 
   return scripted(t, server, store);
 }
 
-/** Has answered the request for the blocked users. */
 function connected(convs: readonly object[], next: string | null = null): { bench: Bench; frames: Frame[] } {
   const bench = new Bench();
   bench.hello();
   const frames = bench.say(welcome({ resumed: false, features: ["views"] }), { t: "snap", at: 10, convs, next }, { t: "live", u: 10 });
-  bench.say({ t: "blocks", id: only(frames, "blocks").id, users: [], next: null });
   bench.save();
   return { bench, frames };
 }
@@ -106,7 +104,9 @@ test("a conversation is opened by its ID with one lookup, and leaves the unread 
   const old = { conv: "old", kind: "direct", with: "carol", head: 1, read: 0, unread: 1, last: [message(1, "carol", "hello", { conv: "old" })] };
   const { client, server } = await viewing(t, (server) => {
     server.snapshot = { convs: [], next: "more", unread: 5 };
-    server.respond = ({ t, conv }) => (t === "convs" ? { t, convs: conv === "old" ? [old] : [], next: null, unread: conv ? 1 : 5 } : undefined);
+    const unknown = { t: "err", code: 404, name: "not_found", temp: false, msg: "not a member" };
+    server.respond = ({ t, conv }) =>
+      t === "convs" ? { t, convs: conv === "old" ? [old] : [], next: null, unread: conv ? 1 : 5 } : conv === "foreign" ? unknown : undefined;
   });
   const totals = new Set<number>();
   client.listen(() => totals.add(client.unread));
@@ -123,12 +123,6 @@ test("a client that has never connected opens an unlisted conversation", async (
   const client = await openClient({ token, urls: ["ws://scripted.invalid"], transport: "websocket", webSocket: server.webSocket });
   t.after(() => client.close());
   assert.equal((await client.loadConversation(GROUP)).name, "Team");
-});
-
-test("without the feature, filters are refused and not sent", async (t) => {
-  const { client, server } = await scripted(t);
-  await assert.rejects(client.findConversations({ unread: true }), { code: 503, message: /views/ });
-  assert.deepEqual(server.commands, []);
 });
 
 test("the blocked users are fetched after a snapshot, follow events, and are stored", async (t) => {

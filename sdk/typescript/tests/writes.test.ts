@@ -43,7 +43,7 @@ test("every kind of write outlasts a restart, and goes out in order with a mid o
     const { mid: _, ...first } = chat.pendingChanges()[0] ?? assert.fail();
     assert.deepEqual(first, { conv: GROUP, command: { t: "timer", ttl_ms: 5000 } });
   });
-  assert.equal((await store.list("/0/o/")).length, 1, "release 0.2.0 finds only what it understands");
+  assert.equal((await store.list("/0/o/")).length, 1, "the keys are those that the previous release deletes");
   const { client, server } = await scripted(t, refusing(), store);
   await client.flush();
   const writes = server.commands.filter(({ t }) => t !== "pins");
@@ -51,6 +51,8 @@ test("every kind of write outlasts a restart, and goes out in order with a mid o
   assert.equal(kinds(GROUP), "timer send edit react pin report del hide clear set set rename add role remove leave");
   assert.equal(kinds(undefined), "unblock show block");
   assert.equal(new Set(writes.flatMap(({ mid }) => mid ?? [])).size, 19);
+  // A restored write may be a repeat, so only its event changes the state.
+  server.send({ t: "ev", u: 11, k: "block", user: "bob", on: true }, { t: "ev", u: 12, k: "show", presence: "nobody" });
   assert.deepEqual([client.conversation(BOB)?.blocked, client.visibleTo, client.pendingChanges()], [true, "nobody", []]);
 });
 
