@@ -88,7 +88,8 @@ test("the guide's app has at most 30 lines, and chats", async () => {
   await press("Send");
   await screen.findByRole("button", { name: /Sent$/ });
   await screen.unmount();
-  await ((await opening.mock.results[0]?.value) as { close(): Promise<void> }).close();
+  const opened: { close(): Promise<void> } = await opening.mock.results[0]?.value;
+  await opened.close();
 });
 
 test("with the user's permission, the device's token and each later one are registered", async () => {

@@ -84,7 +84,8 @@ test.each(["foreground", "network"])("the client connects at once when the %s is
     networkChanged = changed;
     return { remove };
   };
-  const wake = (): void => (cause === "network" ? networkChanged() : (subscribe.mock.calls[0]?.[1] as (status: string) => void)("active"));
+  const listener = (): ((status: string) => void) => subscribe.mock.calls[0]?.[1] as (status: string) => void;
+  const wake = (): void => (cause === "network" ? networkChanged() : listener()("active"));
   const chat = await open(name("alice"), { watchNetwork, transport: "websocket" });
   // Each failure doubles the pause. Without the wake-ups, this would take minutes.
   const pauseMs = (): number => (chat.connection.state === "waiting" ? chat.connection.retryAt - Date.now() : 0);
