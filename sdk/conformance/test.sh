@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Runs the conformance suite. Arguments go to Node.js, for example --test-name-pattern=epoch. See README.md.
+# Without arguments and LONG=1, only the scenarios in tools/web/default-tests.txt run.
 set -euo pipefail
 
 CLIENTS=${CLIENTS:-rust,typescript,kotlin}
@@ -14,6 +15,7 @@ need_program() {
 need_program CHATCTL "the chatctl binary"
 if [[ $CLIENTS == *rust* ]]; then need_program RUST_DRIVER "the binary conformance_driver of e2e-load"; fi
 export CLIENTS
+if [ -z "${LONG:-}" ] && [ $# -eq 0 ]; then export ONLY_DEFAULT=1; fi
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 # The Kotlin build writes this file last.

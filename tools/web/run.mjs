@@ -1,4 +1,5 @@
 // Runs every `*.test.ts` of the TypeScript SDK and the chat page, or those named, such as `outbox` or `page`. Ends with the numbers of tests.
+// `--default` runs those in `default-tests.txt`.
 //
 // With `CHATCTL`, the path of that binary, also those that need a server: they share one local cluster, so one file runs after the other.
 import { setMaxListeners } from "node:events";
@@ -9,10 +10,13 @@ import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { build } from "esbuild";
 import { startCluster } from "../../sdk/typescript/tests/local-cluster.mjs";
+import { assertAllRan, patternsOf, selected, selectedScenarios } from "./selection.ts";
 
 const root = join(import.meta.dirname, "../..");
 const FOLDERS = ["sdk/typescript/tests", "apps/web/tests"];
-const wanted = process.argv.slice(2);
+const isDefault = process.argv[2] === "--default";
+const [units, scenarios] = [selected("typescript"), selectedScenarios("scenario-web")];
+const wanted = isDefault ? [...units, ...scenarios.map(({ file }) => file)] : process.argv.slice(2);
 const listed = await Promise.all(FOLDERS.map(async (folder) => (await readdir(join(root, folder))).map((name) => join(root, folder, name))));
 const sources = listed.flat().filter((path) => path.endsWith(".test.ts") && (!wanted.length || wanted.some((one) => basename(path).startsWith(one))));
 const { CHATCTL: chatctl } = process.env;
@@ -46,17 +50,18 @@ async function bundle() {
   return outdir;
 }
 
-/** Gives how many passed, failed and were skipped. */
-async function runTests(folder) {
-  const count = { passed: 0, failed: 0, skipped: 0 };
-  const files = sources.map((path) => join(folder, basename(path).replace(/ts$/, "mjs")));
-  const tests = run({ files, concurrency: chatctl ? 1 : true, timeout: FILE_TIME_MAX_MS, signal: stopping.signal });
+const count = { passed: 0, failed: 0, skipped: 0 };
+const ran = new Set();
+
+async function runTests(folder, names, options) {
+  const files = names.map((name) => join(folder, basename(name).replace(/ts$/, "mjs")));
+  const tests = run({ files, timeout: FILE_TIME_MAX_MS, signal: stopping.signal, ...options });
   tests.on("test:pass", ({ skip }) => count[skip === undefined ? "passed" : "skipped"]++);
   tests.on("test:fail", () => count.failed++);
+  tests.on("test:complete", ({ name, skip }) => skip === undefined && ran.add(name));
   const report = tests.compose(spec);
   report.pipe(process.stdout, { end: false });
   await finished(report);
-  return count;
 }
 
 let outdir, cluster;
@@ -69,7 +74,15 @@ try {
     CHATCELLS_SITE: cluster?.site ?? "",
     NODE_OPTIONS: "--enable-source-maps",
   });
-  const { passed, failed, skipped } = await runTests(outdir);
+  if (isDefault) {
+    assertAllRan(wanted, new Set(sources.map((path) => basename(path))));
+    await runTests(outdir, units, { concurrency: 2 });
+    await runTests(outdir, [...new Set(scenarios.map(({ file }) => file))], { concurrency: 1, testNamePatterns: patternsOf(scenarios) });
+    assertAllRan(scenarios.map(({ title }) => title), ran);
+  } else {
+    await runTests(outdir, sources, { concurrency: chatctl ? 1 : true });
+  }
+  const { passed, failed, skipped } = count;
   const isGood = passed > 0 && !failed && !stopping.signal.aborted;
   console.log(`\ntest result: ${isGood ? "ok" : "FAILED"}. ${passed} passed; ${failed} failed; ${skipped} skipped`);
   process.exitCode = isGood ? 0 : 1;

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # All checks of the chat page and of the client library, from any folder. Ends with the number of tests.
 # CHATCTL is the path of that binary; Node.js 26 or later, `chromium` and `openssl` must be there.
+# Without LONG=1, only the tests in default-tests.txt run.
 set -euo pipefail
 
 if [ ! -x "${CHATCTL:-}" ]; then
@@ -23,4 +24,5 @@ npm run --silent check
 node apps/web/build.mjs --check
 node apps/console/build.mjs --check
 # Not by npm, which does not pass on every signal.
-exec node tools/web/run.mjs
+if [ -n "${LONG:-}" ]; then exec node tools/web/run.mjs; fi
+exec node tools/web/run.mjs --default

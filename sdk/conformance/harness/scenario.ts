@@ -3,11 +3,15 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
+import { assertAllRan, selected } from "../../../tools/web/selection.ts";
 import { CLIENTS, Driver, type OpenOptions } from "./driver.ts";
 import { assertKnownFields } from "./frames.ts";
 import { type Peer, Server } from "./server.ts";
 
 const SCENARIO_TIME_MAX_MS = 120_000;
+
+const only = process.env.ONLY_DEFAULT ? selected("scenario-conformance") : undefined;
+const registered = new Set<string>();
 
 const drivers = new Map(CLIENTS.map((name) => [name, new Driver(name)]));
 after(() => Promise.all(drivers.values().map((driver) => driver.kill())));
@@ -28,7 +32,14 @@ export interface Stage {
   reset(): Promise<void>;
 }
 
+/** Call this once all scenarios are registered. */
+export function checkSelection(): void {
+  if (only) test("every default scenario exists", () => assertAllRan(only, registered));
+}
+
 export function scenario(title: string, play: (stage: Stage) => Promise<void>): void {
+  if (only && !only.includes(title)) return;
+  registered.add(title);
   for (const [name, client] of drivers) {
     test(`${name}: ${title}`, { timeout: SCENARIO_TIME_MAX_MS }, async (t) => {
       const [server, other, folder] = await Promise.all([Server.start(), Server.start(), mkdtemp(join(tmpdir(), "chatcells-conformance-"))]);
