@@ -17,11 +17,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 # They compile the project or start a Kubernetes. Without --build, the caller has already done so.
-BUILDS = ("cargo install", "cargo run", "./release", 'eval "$(e2e/kube/sandbox', "e2e/kube/sandbox")
+BUILDS = ("cargo build", "cargo install", "cargo run", "./release", 'eval "$(e2e/kube/sandbox', "e2e/kube/sandbox")
 # Would recurse.
 NEVER = ("./test",)
 # Commands that run until Ctrl-C, each with a pattern for the line that says it is ready.
-SERVERS = {"chatctl up": "ready$", "cargo run --release -- up": "ready$", "kubectl chat open": "^http"}
+SERVERS = {"chatctl up": "ready$", "cargo run -- up": "ready$", "kubectl chat open": "^http"}
 # Commands that run until Ctrl-D. A reader looks at their output first.
 INTERACTIVE = ("chatctl chat",)
 TIMEOUT_S, BUILD_TIMEOUT_S = 300, 3600

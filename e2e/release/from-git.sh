@@ -25,5 +25,6 @@ stop_cluster
 
 rm -r "$CARGO_INSTALL_ROOT"
 cd clone || exit
-e2e/manual/run_page.py --build --section "Run it locally" README.md
-[ -x "$CARGO_INSTALL_ROOT/bin/chatctl" ] || fail "the README did not install chatctl"
+# The README finds the program in the clone's own target directory.
+env -u CARGO_TARGET_DIR e2e/manual/run_page.py --build --section "Run it locally" README.md
+[ -x target/debug/chatctl ] || fail "the README did not build chatctl"
