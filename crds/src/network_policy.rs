@@ -91,10 +91,10 @@ pub struct Selector {
 pub struct Requirement {
     /// Key of the label.
     pub key: String,
-    /// One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+    /// One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
     #[cfg_attr(feature = "kube", schemars(regex(pattern = "^(In|NotIn|Exists|DoesNotExist)$")))]
     pub operator: String,
-    /// Values for `Inserted` and `NotIn`.
+    /// Values for `In` and `NotIn`.
     #[cfg_attr(feature = "kube", schemars(length(max = 256)))]
     pub values: Option<Vec<String>>,
 }

@@ -961,11 +961,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `Inserted` and `NotIn`.
+                                    description: Values for `In` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -998,11 +998,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `Inserted` and `NotIn`.
+                                    description: Values for `In` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -1064,11 +1064,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `Inserted` and `NotIn`.
+                                    description: Values for `In` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -1101,11 +1101,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `Inserted` and `NotIn`.
+                                    description: Values for `In` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -1203,11 +1203,11 @@ spec:
                                           description: Key of the label.
                                           type: string
                                         operator:
-                                          description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                          description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                           pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                           type: string
                                         values:
-                                          description: Values for `Inserted` and `NotIn`.
+                                          description: Values for `In` and `NotIn`.
                                           items:
                                             type: string
                                           maxItems: 256
@@ -1240,11 +1240,11 @@ spec:
                                           description: Key of the label.
                                           type: string
                                         operator:
-                                          description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                          description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                           pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                           type: string
                                         values:
-                                          description: Values for `Inserted` and `NotIn`.
+                                          description: Values for `In` and `NotIn`.
                                           items:
                                             type: string
                                           maxItems: 256
@@ -1314,11 +1314,11 @@ spec:
                                           description: Key of the label.
                                           type: string
                                         operator:
-                                          description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                          description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                           pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                           type: string
                                         values:
-                                          description: Values for `Inserted` and `NotIn`.
+                                          description: Values for `In` and `NotIn`.
                                           items:
                                             type: string
                                           maxItems: 256
@@ -1351,11 +1351,11 @@ spec:
                                           description: Key of the label.
                                           type: string
                                         operator:
-                                          description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                          description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                           pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                           type: string
                                         values:
-                                          description: Values for `Inserted` and `NotIn`.
+                                          description: Values for `In` and `NotIn`.
                                           items:
                                             type: string
                                           maxItems: 256
@@ -1445,11 +1445,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `Inserted` and `NotIn`.
+                                    description: Values for `In` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
@@ -1482,11 +1482,11 @@ spec:
                                     description: Key of the label.
                                     type: string
                                   operator:
-                                    description: One of `Inserted`, `NotIn`, `Exists` and `DoesNotExist`.
+                                    description: One of `In`, `NotIn`, `Exists` and `DoesNotExist`.
                                     pattern: ^(In|NotIn|Exists|DoesNotExist)$
                                     type: string
                                   values:
-                                    description: Values for `Inserted` and `NotIn`.
+                                    description: Values for `In` and `NotIn`.
                                     items:
                                       type: string
                                     maxItems: 256
