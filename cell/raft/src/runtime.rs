@@ -1,6 +1,7 @@
 //! The runtime seam: how this project's and openraft's tasks are spawned, how blocking work runs, and where openraft's
 //! random numbers come from. Production uses plain tokio. A simulated machine installs a hook on its thread.
 
+use std::any::Any;
 use std::cell::RefCell;
 use std::future::Future;
 use std::pin::Pin;
@@ -44,6 +45,12 @@ where
     F: Future + Send + 'static,
     F::Output: Send + 'static,
 {
+    spawn_boxed(Box::pin(future))
+}
+
+/// tokio compiles its task machinery several times for each type of future, so it gets only one type per output.
+#[inline(never)]
+fn spawn_boxed<T: Send + 'static>(future: BoxFuture<'static, T>) -> tokio::task::JoinHandle<T> {
     let Some(hook) = hook() else {
         return tokio::spawn(future);
     };
@@ -53,14 +60,15 @@ where
         // The handle may have been dropped.
         drop(sender.send(future.await));
     }));
-    tokio::spawn(async move {
+    let finished: BoxFuture<'static, T> = Box::pin(async move {
         scoped.await;
         match receiver.await {
             Ok(output) => output,
             // The simulated process was terminated, and so was any task that awaits this handle.
             Err(_) => std::future::pending().await,
         }
-    })
+    });
+    tokio::spawn(finished)
 }
 
 /// As [`spawn`], for a task whose panic would otherwise go unnoticed. `panicked` is called while the panic unwinds.
@@ -79,6 +87,7 @@ where
         }
     }
 
+    let future: BoxFuture<'static, F::Output> = Box::pin(future);
     spawn(async move {
         let _watch = Watch(panicked);
         future.await
@@ -92,6 +101,17 @@ where
     F: FnOnce() -> T + Send + 'static,
     T: Send + 'static,
 {
+    *run_erased(Box::new(|| Box::new(work()))).await.downcast().expect("it is the work's own output")
+}
+
+type Erased = Box<dyn Any + Send>;
+
+/// Without types, so that it is compiled once.
+fn run_erased(work: Box<dyn FnOnce() -> Erased + Send>) -> BoxFuture<'static, Erased> {
+    Box::pin(run_now_or_on_a_thread(work))
+}
+
+async fn run_now_or_on_a_thread(work: Box<dyn FnOnce() -> Erased + Send>) -> Erased {
     let simulated = hook().map(|hook| hook.disk_delay());
     if let Some(delay) = simulated {
         if delay.is_zero() {
