@@ -348,9 +348,9 @@ mod tests {
         let mut known = Known::new();
         let mid = |n: u64| version_7(START.as_millis() - 3_600_000 + n * 100, n);
         (0..10_000).for_each(|n| _ = known.insert((n % 2) as usize, mid(n)));
-        drop(known.tables.dedupe.freeze());
+        drop(known.tables.dedupe.layers.freeze());
         (10_000..10_100).for_each(|n| _ = known.insert(0, mid(n)));
-        assert!(known.tables.dedupe.rows_in_memory().0 <= 2);
+        assert!(known.tables.dedupe.layers.rows_in_memory().0 <= 2);
         assert_eq!((known.find(1, mid(77)), known.find(0, mid(77))), (Some(Cseq::new(78)), None));
     }
 
@@ -378,7 +378,7 @@ mod tests {
             prop_assert!(forgotten.iter().all(|mid| known.find(0, *mid).is_none()));
             kept.into_iter().for_each(|(mid, cseq)| known.forget(0, mid, cseq));
             prop_assert_eq!((known.conversation.entries, known.conversation.timed.entries), (0, 0));
-            prop_assert_eq!(known.tables.dedupe.rows_in_memory().0, 0);
+            prop_assert_eq!(known.tables.dedupe.layers.rows_in_memory().0, 0);
         }
     }
 

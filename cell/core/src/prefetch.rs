@@ -182,25 +182,23 @@ impl Plan<'_> {
     }
 
     /// The row, if it is in memory. Otherwise it is wanted.
-    fn get<K, V>(&mut self, table: TableOf<K, V>, key: K) -> Result<Option<Arc<V>>, Error>
-    where
-        K: RowKey + Send + 'static,
-        V: Row + Clone + Send + Sync + 'static,
-    {
+    fn get<K: RowKey + 'static, V: Row + Clone>(
+        &mut self,
+        table: TableOf<K, V>,
+        key: K,
+    ) -> Result<Option<Arc<V>>, Error> {
         if self.want(table, key) { Ok(None) } else { table(self.tables).get(&key) }
     }
 
     /// Plans to read a row, and returns true, unless it is in memory.
-    fn want<K, V>(&mut self, table: TableOf<K, V>, key: K) -> bool
-    where
-        K: RowKey + Send + 'static,
-        V: Row + Clone + Send + Sync + 'static,
-    {
-        let is_missing = !table(self.tables).is_resident(&key);
+    fn want<K: RowKey + 'static, V: Row + Clone>(&mut self, table: TableOf<K, V>, key: K) -> bool {
+        let (layers, key) = (&table(self.tables).layers, key.to_bytes());
+        let is_missing = !layers.is_resident(&key);
         if is_missing {
+            let fetch = layers.fetcher(key);
             self.reads.push(Box::new(move |disk| {
-                let row = disk.get(&key)?.map(Arc::new);
-                Ok(Box::new(move |tables: &mut Tables| table(tables).keep_fetched(key, row)))
+                let row = fetch(disk)?;
+                Ok(Box::new(move |tables: &mut Tables| table(tables).layers.keep_fetched(key, row)))
             }));
         }
         is_missing

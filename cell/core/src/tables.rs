@@ -30,15 +30,15 @@ use crate::row::{
 };
 use crate::row::{Outsider, OutsiderIn, OutsiderKey, PushOwner, PushOwnerKey};
 use crate::store::LargeIndex;
-use crate::store::{Checkpoint, Disk, Entity, Index, RowKey, Table};
+use crate::store::{Checkpoint, Disk, Entity, Index, Layers, RowKey, Table};
 use crate::stored::{Labels, Profile, SigningKey};
 use crate::subscriptions::PendingIndex;
 use crate::transfer::{Changes, Transfers};
 use crate::{Effect, Error, Rejection};
 
-/// Declares [`Tables`] and `each_table!` from one list, so that no table is forgotten. `$d` is a dollar sign.
+/// Declares [`Tables`] and the lists of all tables together, so that no table is forgotten.
 macro_rules! tables {
-    ($d:tt $($name:ident: $key:ty, $row:ty;)+) => {
+    ($($name:ident: $key:ty, $row:ty;)+) => {
         /// The rows of a cell, by kind.
         pub(crate) struct Tables {
             pub(crate) cell: Cell,
@@ -112,20 +112,20 @@ macro_rules! tables {
                 tables.track_changes();
                 Ok(tables)
             }
-        }
 
-        /// Runs the same code for every table.
-        macro_rules! each_table {
-            ($d tables:expr, $d table:ident => $d do:expr) => {{
-                let Tables { $($name,)+ .. } = $d tables;
-                $({ let $d table = $name; $d do; })+
-            }};
+            fn all(&self) -> impl Iterator<Item = &Layers> {
+                [$(&self.$name.layers),+].into_iter()
+            }
+
+            fn all_mut(&mut self) -> impl Iterator<Item = &mut Layers> {
+                [$(&mut self.$name.layers),+].into_iter()
+            }
         }
     };
 }
 
 // Users and conversations come last, so that an entity's own row is removed after all its other rows.
-tables! {$
+tables! {
     mailboxes: MailboxBlockKey, MailboxBlock;
     members: MemberKey, Member;
     activity: ActivityKey, ConversationId;
@@ -213,19 +213,20 @@ impl Tables {
     /// Makes every table track its changes while a range is moving out. Indexed tables always do.
     pub(crate) fn track_changes(&mut self) {
         let is_moving = !self.changes.is_empty();
-        each_table!(&mut *self, table => table.track(is_moving));
+        self.all_mut().for_each(|table| table.track(is_moving));
     }
 
     /// Runs after each log entry. Updates the indexes, and records the changes in outgoing ranges.
     pub(crate) fn finish_entry(&mut self, effects: &mut Vec<Effect>) -> Result<(), Error> {
         let (mut changes, index, mut indexed) = (std::mem::take(&mut self.changes), self.index, Vec::new());
-        each_table!(&mut *self, table => for (key, touch) in table.take_touched() {
-            let key = RowKey::to_bytes(&key);
-            changes.iter_mut().for_each(|changes| changes.note(key, touch, index));
-            indexed.extend(table.is_indexed().then_some(key));
-        });
+        for table in self.all_mut() {
+            for (key, touch) in table.take_touched() {
+                changes.iter_mut().for_each(|changes| changes.note(key, touch, index));
+                indexed.extend(table.is_indexed().then_some(key));
+            }
+            table.drop_fetched();
+        }
         self.changes = changes;
-        each_table!(&mut *self, table => table.drop_fetched());
         let (mut pending, mut expiring) = (BTreeSet::new(), BTreeMap::new());
         for key in indexed {
             if let Some(user) = PushKey::from_bytes(key.as_slice()) {
@@ -242,13 +243,13 @@ impl Tables {
                 continue;
             }
             let is_pending = [
-                self.outboxes.has(key.as_slice())?,
-                self.read_receipts.has(key.as_slice())?,
-                self.delivered_receipts.has(key.as_slice())?,
-                self.head_broadcasts.has(key.as_slice())?,
-                self.pending_settings.has(key.as_slice())?,
-                self.withdrawals.has(key.as_slice())?,
-                self.own_reads.has(key.as_slice())?,
+                self.outboxes.layers.has(key.as_slice())?,
+                self.read_receipts.layers.has(key.as_slice())?,
+                self.delivered_receipts.layers.has(key.as_slice())?,
+                self.head_broadcasts.layers.has(key.as_slice())?,
+                self.pending_settings.layers.has(key.as_slice())?,
+                self.withdrawals.layers.has(key.as_slice())?,
+                self.own_reads.layers.has(key.as_slice())?,
             ];
             let Some(is_pending) = is_pending.into_iter().flatten().next() else {
                 self.index_other_row(key.as_slice())?;
@@ -289,43 +290,38 @@ impl Tables {
         Ok(())
     }
 
-    /// See [`Table::take_carried`]. It covers blocks and groups, but not conversations, which grow only with their
+    /// See [`Layers::take_carried`]. It covers blocks and groups, but not conversations, which grow only with their
     /// participants. Every message changes one, so a few hundred busy large groups would cause back-to-back
     /// checkpoints.
     pub(crate) fn take_carried(&mut self) -> u64 {
-        self.messages.take_carried() + self.mailboxes.take_carried() + self.groups.take_carried()
+        self.messages.layers.take_carried() + self.mailboxes.layers.take_carried() + self.groups.layers.take_carried()
     }
 
-    /// See [`Table::loaded_bytes`]. It covers the same tables.
+    /// See [`Layers::loaded_bytes`]. It covers the same tables.
     pub(crate) fn loaded_bytes(&self) -> u64 {
-        self.messages.loaded_bytes() + self.mailboxes.loaded_bytes() + self.groups.loaded_bytes()
+        self.messages.layers.loaded_bytes() + self.mailboxes.layers.loaded_bytes() + self.groups.layers.loaded_bytes()
     }
 
     /// A row's stored bytes. `None` if there is no such row, or if only a newer program knows its kind.
     pub(crate) fn row_bytes(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        each_table!(self, table => if let Some(found) = table.bytes(key)? { return Ok(found) });
-        Ok(None)
+        Ok(self.all().find_map(|table| table.bytes(key).transpose()).transpose()?.flatten())
     }
 
     /// Stores or deletes a row from another cell. Returns false if this program cannot read the row.
     pub(crate) fn put_bytes(&mut self, key: &[u8], value: Option<&[u8]>) -> bool {
-        each_table!(&mut *self, table => if let Some(put) = table.put_bytes(key, value) { return put.is_ok() });
-        false
+        self.all_mut().find_map(|table| table.put_bytes(key, value)).is_some_and(|put| put.is_ok())
     }
 
     /// The next entity that has, or recently had, a row of any kind. A removed row stays in memory or on disk until
     /// each replica's own next checkpoint.
     pub(crate) fn next_candidate(&self, last: Entity) -> Result<Option<Entity>, Error> {
-        let mut next = self.disk.seek(last.end().as_slice())?.and_then(|key| Entity::of_key(&key));
-        each_table!(self, table => next = next.into_iter().chain(table.next_in_memory(last)).min());
-        Ok(next)
+        let on_disk = self.disk.seek(last.end().as_slice())?.and_then(|key| Entity::of_key(&key));
+        Ok(self.all().filter_map(|table| table.next_in_memory(last)).chain(on_disk).min())
     }
 
     /// Removes rows of an entity, as many as `rows_left` allows. False if some are left.
     pub(crate) fn remove_all(&mut self, entity: Entity, rows_left: &mut u32) -> Result<bool, Error> {
-        let mut is_done = true;
-        each_table!(&mut *self, table => is_done &= table.remove_all(entity, rows_left)?);
-        Ok(is_done)
+        self.all_mut().try_fold(true, |is_done, table| Ok(is_done & table.remove_all(entity, rows_left)?))
     }
 
     /// Rejects the request if the cell is not bootstrapped, or does not serve the key.
@@ -361,13 +357,13 @@ impl Tables {
             keys.chain(self.running_erasures.freeze()).map(|(key, is_present)| (key, is_present.then(Vec::new)));
         let indexes = Box::new(empty_rows.chain(self.pending_index.freeze()));
         let mut checkpoint = Checkpoint::new(Arc::clone(&self.disk), own, indexes);
-        each_table!(self, table => checkpoint.add(table.freeze()));
+        self.all_mut().for_each(|table| checkpoint.add(table.freeze()));
         checkpoint
     }
 
     /// Lets every table read from the checkpoint that was written.
     pub(crate) fn set_disk(&mut self, disk: Arc<Disk>) {
-        each_table!(&mut *self, table => table.set_disk(Arc::clone(&disk)));
+        self.all_mut().for_each(|table| table.set_disk(Arc::clone(&disk)));
         self.pending_index.drop_frozen();
         self.outsider_index.drop_frozen();
         self.tag_index.drop_frozen();
@@ -381,13 +377,7 @@ impl Tables {
 
     /// Rows in memory: (changed, clean).
     pub(crate) fn rows_in_memory(&self) -> (usize, usize) {
-        let (mut changed, mut clean) = (0, 0);
-        each_table!(self, table => {
-            let rows = table.rows_in_memory();
-            changed += rows.0;
-            clean += rows.1;
-        });
-        (changed, clean)
+        self.all().map(Layers::rows_in_memory).fold((0, 0), |sum, rows| (sum.0 + rows.0, sum.1 + rows.1))
     }
 }
 

@@ -66,7 +66,7 @@ mod tests {
         for key in keys.iter().map(RowKey::to_bytes) {
             let mut bytes = Vec::new();
             codec::encode(key.as_slice(), &Counted, &mut bytes);
-            table.put_bytes(key.as_slice(), Some(&bytes)).unwrap().unwrap();
+            table.layers.put_bytes(key.as_slice(), Some(&bytes)).unwrap().unwrap();
         }
         let (before, mut blocks) = (DECODED.load(Ordering::Relaxed), Blocks::of(&table));
         assert!(keys.into_iter().all(|key| blocks.get(key).unwrap().is_some()));

@@ -5,13 +5,13 @@ use std::iter::Peekable;
 use std::sync::Arc;
 
 use super::Disk;
-use super::Entity;
-use super::codec::{self, Row};
+use super::codec;
 use super::disk::{Changed, Part, ReadAhead, RowChange, format_at};
 use super::generation::Generation;
-use super::key::{KeyBytes, RowKey};
+use super::key::KeyBytes;
+use super::kind::Kind;
+use super::layers::Freeze;
 use super::slot::{Origin, Slot};
-use super::table::Freeze;
 use crate::Error;
 use crate::cell::{Cell, Position};
 use crate::transfer::Transfers;
@@ -26,14 +26,14 @@ const BLOCK_WEIGHT: usize = 12;
 /// reveal them.
 pub struct Checkpoint {
     disk: Arc<Disk>,
-    frozen: Vec<Arc<dyn Frozen>>,
+    frozen: Vec<(&'static Kind, Arc<Generation>)>,
     cell: Cell,
     position: Position,
     transfers: Transfers,
     indexed: IndexRows,
     /// The previous generation. Freeing it takes as long as writing it, so the checkpoint's thread does that too, one
     /// row per step.
-    old: Vec<Box<dyn Iterator<Item = ()> + Send>>,
+    old: Vec<Generation>,
     /// Whether it also takes a step of the file's conversion.
     pub(crate) converts: bool,
     /// It mostly holds imported conversations. Those do not change again soon, so a run would only write them twice.
@@ -71,14 +71,9 @@ impl Checkpoint {
     }
 
     /// Adds a table's frozen generation, and the one before it.
-    pub(crate) fn add<K, V>(&mut self, freeze: Freeze<K, V>)
-    where
-        K: RowKey + Send + Sync + 'static,
-        V: Row + Send + Sync + 'static,
-    {
-        self.frozen.push(freeze.frozen);
-        let freeing = Arc::into_inner(freeze.old).into_iter().flat_map(Generation::into_slots).map(drop);
-        self.old.push(Box::new(freeing));
+    pub(crate) fn add(&mut self, Freeze { kind, frozen, old }: Freeze) {
+        self.frozen.push((kind, frozen));
+        self.old.extend(Arc::into_inner(old));
     }
 
     /// Reads that make [`Self::write`] faster on a slow disk, in at most this many parts.
@@ -93,7 +88,7 @@ impl Checkpoint {
 
     /// As [`Self::write`]; calls `between` from row to row, where it holds nothing that readers of the state wait for.
     pub fn write_in_steps(self, between: impl Fn()) -> Result<WrittenCheckpoint, Error> {
-        self.old.into_iter().flatten().for_each(|()| between());
+        self.old.into_iter().flat_map(Generation::into_slots).for_each(|_| between());
         let disk = self.disk.write(|writer| {
             let format = format_at(self.cell.settings.level);
             if format > self.disk.format() {
@@ -102,7 +97,11 @@ impl Checkpoint {
             if self.converts {
                 self.disk.convert(writer, &between)?;
             }
-            let mut tables: Vec<_> = self.frozen.iter().map(|table| table.rows().peekable()).collect();
+            let mut tables: Vec<_> = self
+                .frozen
+                .iter()
+                .map(|(kind, table)| table.sorted().map(|(key, slot)| FrozenRow { kind, key, slot }).peekable())
+                .collect();
             tables.retain_mut(|rows| rows.peek().is_some());
             let (mut entity, mut is_dense) = (VecDeque::new(), false);
             let next = |value: &mut Vec<u8>| {
@@ -110,11 +109,12 @@ impl Checkpoint {
                 if entity.is_empty() {
                     is_dense = next_entity(&mut tables, &mut entity);
                 }
-                let (key, slot) = entity.pop_front()?;
-                let change = if slot.write(&key, value) { RowChange::Put(key) } else { RowChange::Delete(key) };
-                Some(Changed { change, is_dense, is_new: slot.is_new() })
+                let FrozenRow { kind, key, slot } = entity.pop_front()?;
+                let row = slot.value.as_ref().map(|row| row.encode(kind, key, value));
+                let change = if row.is_some() { RowChange::Put(*key) } else { RowChange::Delete(*key) };
+                Some(Changed { change, is_dense, is_new: matches!(slot.origin, Origin::Free | Origin::Unused) })
             };
-            let scattered = if self.is_import { 0 } else { self.frozen.iter().map(|table| table.len()).sum() };
+            let scattered = if self.is_import { 0 } else { self.frozen.iter().map(|(_, table)| table.len()).sum() };
             self.disk.change_rows(writer, scattered, next, &between)?;
             let mut value = Vec::new();
             codec::encode(Cell::KEY, &self.cell, &mut value);
@@ -135,62 +135,32 @@ impl Checkpoint {
     }
 }
 
-/// A type-erased slot.
-trait FrozenRow {
-    /// Writes the row's bytes into a buffer; false if the row is deleted.
-    fn write(&self, key: &KeyBytes, out: &mut Vec<u8>) -> bool;
-
-    fn is_new(&self) -> bool;
-
-    /// See [`DENSE_WEIGHT`].
-    fn weight(&self) -> usize;
+struct FrozenRow<'a> {
+    kind: &'a Kind,
+    key: &'a KeyBytes,
+    slot: &'a Slot,
 }
 
-impl<V: Row> FrozenRow for Slot<V> {
-    fn write(&self, key: &KeyBytes, out: &mut Vec<u8>) -> bool {
-        self.value.as_ref().map(|value| value.encode(key.as_slice(), out)).is_some()
-    }
-
-    fn is_new(&self) -> bool {
-        matches!(self.origin, Origin::Free | Origin::Unused)
-    }
-
+impl FrozenRow<'_> {
+    /// See [`DENSE_WEIGHT`].
     fn weight(&self) -> usize {
-        match self.origin {
+        match self.slot.origin {
             Origin::Moved => DENSE_WEIGHT,
-            _ if V::IS_BLOCK => BLOCK_WEIGHT,
+            _ if self.kind.layout.is_block => BLOCK_WEIGHT,
             _ => 1,
         }
     }
 }
 
-type KeyedRow<'a> = (KeyBytes, &'a dyn FrozenRow);
-type Rows<'a> = Box<dyn Iterator<Item = KeyedRow<'a>> + 'a>;
-
-/// A type-erased generation.
-trait Frozen: Send + Sync {
-    fn len(&self) -> usize;
-
-    fn rows(&self) -> Rows<'_>;
-}
-
-impl<K: RowKey + Send + Sync, V: Row + Send + Sync> Frozen for Generation<K, V> {
-    fn len(&self) -> usize {
-        self.len()
-    }
-
-    fn rows(&self) -> Rows<'_> {
-        Box::new(self.sorted().into_iter().map(|(key, slot)| (key.to_bytes(), slot as &dyn FrozenRow)))
-    }
-}
-
 /// Takes the rows of the first entity out of all tables, in key order. Returns whether they are dense.
-fn next_entity<'a>(tables: &mut [Peekable<Rows<'a>>], rows: &mut VecDeque<KeyedRow<'a>>) -> bool {
-    let entity_of = |(key, _): &KeyedRow<'_>| Entity::of_key(key.as_slice());
-    let first = tables.iter_mut().filter_map(|table| entity_of(table.peek()?)).min();
+fn next_entity<'a>(
+    tables: &mut [Peekable<impl Iterator<Item = FrozenRow<'a>>>],
+    rows: &mut VecDeque<FrozenRow<'a>>,
+) -> bool {
+    let first = tables.iter_mut().filter_map(|table| Some(table.peek()?.key.entity())).min();
     for table in tables {
-        rows.extend(std::iter::from_fn(|| table.next_if(|row| entity_of(row) == first)));
+        rows.extend(std::iter::from_fn(|| table.next_if(|row| Some(row.key.entity()) == first)));
     }
-    rows.make_contiguous().sort_by_key(|(key, _)| *key);
-    rows.iter().map(|(_, row)| row.weight()).sum::<usize>() >= DENSE_WEIGHT
+    rows.make_contiguous().sort_by_key(|row| row.key);
+    rows.iter().map(FrozenRow::weight).sum::<usize>() >= DENSE_WEIGHT
 }

@@ -22,7 +22,7 @@ pub(super) const CHECKSUM_LEN: usize = 4;
 const LISTED_LEN: usize = 150;
 
 /// A value of the state file.
-pub(crate) trait Row: Sized {
+pub(crate) trait Row: Sized + Send + Sync + 'static {
     /// For messages about corrupt rows.
     const NAME: &'static str;
     /// Whether bodies are inside, so that the row has a block header.
@@ -68,17 +68,8 @@ pub(crate) trait Row: Sized {
 
 /// Replaces what is in `out` by the row's bytes.
 pub(crate) fn encode<R: Row>(key: &[u8], row: &R, out: &mut Vec<u8>) {
-    encode_with::<R>(key, row.format(), out, |out| row.write(out));
-}
-
-/// The same for a row whose payload `write` appends.
-pub(super) fn encode_with<R: Row>(key: &[u8], format: u8, out: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
-    out.clear();
-    out.push(format);
-    if R::IS_BLOCK {
-        out.extend_from_slice(&BLOCK_HEADER);
-    }
-    write(out);
+    Layout::of::<R>().begin(row.format(), out);
+    row.write(out);
     append_checksum(key, out);
 }
 
@@ -89,25 +80,58 @@ pub(crate) fn append_checksum(key: &[u8], out: &mut Vec<u8>) {
 
 pub(crate) fn decode<R: Row>(key: &[u8], bytes: &[u8]) -> Result<R, Error> {
     let payload = check::<R>(key, bytes)?;
-    R::read(bytes[0], payload).ok_or_else(|| Error::Unknown(format!("a {} row ({})", R::NAME, hex(key))))
+    R::read(bytes[0], payload).ok_or_else(|| Layout::of::<R>().unknown(key))
 }
 
 /// Verifies a row's checksum and that this program knows its format. Returns the payload.
 pub(crate) fn check<'a, R: Row>(key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], Error> {
-    let corrupt = |why| corrupt::<R>(key, why);
-    let (format, _) = bytes.split_first().ok_or_else(|| corrupt("empty"))?;
-    let body = verified(key, bytes).ok_or_else(|| corrupt("checksum mismatch"))?;
-    if *format > R::FORMAT_MAX {
-        return Err(Error::NewerFormat { found: u32::from(*format), known: u32::from(R::FORMAT_MAX) });
+    Layout::of::<R>().check(key, bytes)
+}
+
+/// The constants of a [`Row`] that decide what surrounds its payload.
+pub(super) struct Layout {
+    pub(super) name: &'static str,
+    pub(super) is_block: bool,
+    format_max: u8,
+}
+
+impl Layout {
+    pub(super) const fn of<R: Row>() -> Self {
+        Self { name: R::NAME, is_block: R::IS_BLOCK, format_max: R::FORMAT_MAX }
     }
-    if R::IS_BLOCK {
-        let header = body.get(1..=BLOCK_HEADER.len()).ok_or_else(|| corrupt("too short"))?;
-        if header != BLOCK_HEADER {
-            return Err(Error::NewerFormat { found: u32::from(header[0]), known: 0 });
+
+    /// Replaces what is in `out` by the bytes before the payload.
+    pub(super) fn begin(&self, format: u8, out: &mut Vec<u8>) {
+        out.clear();
+        out.push(format);
+        if self.is_block {
+            out.extend_from_slice(&BLOCK_HEADER);
         }
-        Ok(&body[1 + BLOCK_HEADER.len()..])
-    } else {
-        body.get(1..).ok_or_else(|| corrupt("too short"))
+    }
+
+    /// See [`check`].
+    pub(super) fn check<'a>(&self, key: &[u8], bytes: &'a [u8]) -> Result<&'a [u8], Error> {
+        let corrupt = |why| Error::Corrupt(format!("{} row {}: {why}", self.name, hex(key)));
+        let (format, _) = bytes.split_first().ok_or_else(|| corrupt("empty"))?;
+        let body = verified(key, bytes).ok_or_else(|| corrupt("checksum mismatch"))?;
+        if *format > self.format_max {
+            return Err(Error::NewerFormat { found: u32::from(*format), known: u32::from(self.format_max) });
+        }
+        if self.is_block {
+            let header = body.get(1..=BLOCK_HEADER.len()).ok_or_else(|| corrupt("too short"))?;
+            if header != BLOCK_HEADER {
+                return Err(Error::NewerFormat { found: u32::from(header[0]), known: 0 });
+            }
+            Ok(&body[1 + BLOCK_HEADER.len()..])
+        } else {
+            body.get(1..).ok_or_else(|| corrupt("too short"))
+        }
+    }
+
+    /// The error for an intact row whose payload this program cannot read.
+    #[cold]
+    pub(super) fn unknown(&self, key: &[u8]) -> Error {
+        Error::Unknown(format!("a {} row ({})", self.name, hex(key)))
     }
 }
 
@@ -120,10 +144,6 @@ pub(crate) fn check_sum(key: &[u8], bytes: &[u8]) -> Result<(), Error> {
 fn verified<'a>(key: &[u8], bytes: &'a [u8]) -> Option<&'a [u8]> {
     let (body, sum) = bytes.split_last_chunk::<CHECKSUM_LEN>()?;
     (checksum(key, body) == *sum).then_some(body)
-}
-
-fn corrupt<R: Row>(key: &[u8], why: &str) -> Error {
-    Error::Corrupt(format!("{} row {}: {why}", R::NAME, hex(key)))
 }
 
 /// Includes the key, which detects a row that is stored under the wrong key.

@@ -10,36 +10,31 @@ use std::sync::OnceLock;
 
 use foldhash::fast::RandomState;
 
-use super::key::RowKey;
+use super::key::KeyBytes;
 use super::slot::Slot;
 use crate::Error;
 
-pub(crate) struct Generation<K, V> {
-    slots: HashMap<K, Slot<V>, RandomState>,
-    order: OnceLock<BTreeSet<K>>,
+#[derive(Default)]
+pub(crate) struct Generation {
+    slots: HashMap<KeyBytes, Slot, RandomState>,
+    order: OnceLock<BTreeSet<KeyBytes>>,
 }
 
-impl<K, V> Default for Generation<K, V> {
-    fn default() -> Self {
-        Self { slots: HashMap::default(), order: OnceLock::new() }
-    }
-}
-
-impl<K: RowKey, V> Generation<K, V> {
+impl Generation {
     pub(super) fn len(&self) -> usize {
         self.slots.len()
     }
 
-    pub(super) fn get(&self, key: &K) -> Option<&Slot<V>> {
+    pub(super) fn get(&self, key: &KeyBytes) -> Option<&Slot> {
         self.slots.get(key)
     }
 
     /// The slot of this key. If there is none, `make` may provide it.
     pub(super) fn get_or_load(
         &mut self,
-        key: K,
-        make: impl FnOnce() -> Result<Option<Slot<V>>, Error>,
-    ) -> Result<Option<&mut Slot<V>>, Error> {
+        key: KeyBytes,
+        make: impl FnOnce() -> Result<Option<Slot>, Error>,
+    ) -> Result<Option<&mut Slot>, Error> {
         match self.slots.entry(key) {
             Entry::Occupied(slot) => Ok(Some(slot.into_mut())),
             Entry::Vacant(index) => Ok(make()?.map(|slot| {
@@ -49,14 +44,14 @@ impl<K: RowKey, V> Generation<K, V> {
         }
     }
 
-    pub(super) fn get_or_insert(&mut self, key: K, slot: Slot<V>) -> &mut Slot<V> {
+    pub(super) fn get_or_insert(&mut self, key: KeyBytes, slot: Slot) -> &mut Slot {
         self.slots.entry(key).or_insert_with(|| {
             note_new(&mut self.order, key);
             slot
         })
     }
 
-    pub(super) fn remove(&mut self, key: &K) {
+    pub(super) fn remove(&mut self, key: &KeyBytes) {
         self.slots.remove(key);
         if let Some(order) = self.order.get_mut() {
             order.remove(key);
@@ -64,25 +59,26 @@ impl<K: RowKey, V> Generation<K, V> {
     }
 
     /// In key order.
-    pub(super) fn range(&self, keys: impl RangeBounds<K>) -> impl Iterator<Item = (K, &Slot<V>)> {
+    pub(super) fn range(&self, keys: impl RangeBounds<KeyBytes>) -> impl Iterator<Item = (KeyBytes, &Slot)> {
         let order = self.order.get_or_init(|| self.slots.keys().copied().collect());
         order.range(keys).map(|key| (*key, &self.slots[key]))
     }
 
     /// All slots in key order, for a single pass: the order is not kept.
-    pub(super) fn sorted(&self) -> Vec<(K, &Slot<V>)> {
-        let mut slots: Vec<_> = self.slots.iter().map(|(key, slot)| (*key, slot)).collect();
-        slots.sort_unstable_by_key(|(key, _)| *key);
-        slots
+    pub(super) fn sorted(&self) -> impl Iterator<Item = (&KeyBytes, &Slot)> {
+        // The placement key decides most comparisons without a cache miss in the map.
+        let mut slots: Vec<_> = self.slots.iter().map(|(key, slot)| (key.entity().placement(), key, slot)).collect();
+        slots.sort_unstable_by_key(|&(placement, key, _)| (placement, key));
+        slots.into_iter().map(|(_, key, slot)| (key, slot))
     }
 
     /// In no particular order.
-    pub(super) fn into_slots(self) -> impl Iterator<Item = Slot<V>> {
+    pub(super) fn into_slots(self) -> impl Iterator<Item = Slot> {
         self.slots.into_values()
     }
 }
 
-fn note_new<K: Ord>(order: &mut OnceLock<BTreeSet<K>>, key: K) {
+fn note_new(order: &mut OnceLock<BTreeSet<KeyBytes>>, key: KeyBytes) {
     if let Some(order) = order.get_mut() {
         order.insert(key);
     }

@@ -4,7 +4,8 @@
 //! freeing them cost more than applying the message did. Here an item is encoded while it is still cached, and nothing else is kept.
 //! A read decodes a copy of the block. Any other change turns it into an ordinary decoded row.
 
-use super::codec::{self, FIRST_FORMAT, Row};
+use super::codec::{self, FIRST_FORMAT};
+use super::kind::{Decoded, Kind};
 
 /// Items per block. The count then takes one byte.
 const ITEMS_MAX: usize = 16;
@@ -22,7 +23,7 @@ pub(crate) trait Item<V> {
     /// What this item adds to the end of the trailer.
     fn trailer(&self) -> &[u8];
 
-    /// What it adds to [`Row::content_len`].
+    /// What it adds to [`codec::Row::content_len`].
     fn content_len(&self) -> usize;
 
     /// Appends it to a decoded block.
@@ -40,8 +41,8 @@ pub(crate) struct Growing {
 }
 
 impl Growing {
-    pub(super) fn new<V, I: Item<V>>() -> Self {
-        Self { items: Vec::new(), trailer: I::TRAILER.to_vec(), bounds: [0; _], count: 0, content_len: 0 }
+    pub(super) fn new(trailer: &[u8]) -> Self {
+        Self { items: Vec::new(), trailer: trailer.to_vec(), bounds: [0; _], count: 0, content_len: 0 }
     }
 
     /// False, and nothing has changed, if the block would become too long. `scratch` is for the item's bytes.
@@ -79,20 +80,20 @@ impl Growing {
         (index < self.len()).then(|| &self.items[self.bounds[index].into()..self.bounds[index + 1].into()])
     }
 
-    /// See [`Row::content_len`].
+    /// See [`codec::Row::content_len`].
     pub(crate) fn content_len(&self) -> usize {
         self.content_len
     }
 
-    pub(super) fn decode<V: Row>(&self) -> V {
-        V::read(FIRST_FORMAT, &self.payload().concat()).expect("this process has encoded the block")
+    pub(super) fn decode(&self, kind: &Kind) -> Decoded {
+        (kind.read)(FIRST_FORMAT, &self.payload().concat()).expect("this process has encoded the block")
     }
 
     /// See [`codec::encode`].
-    pub(super) fn encode<V: Row>(&self, key: &[u8], out: &mut Vec<u8>) {
-        codec::encode_with::<V>(key, FIRST_FORMAT, out, |out| {
-            self.payload().into_iter().for_each(|part| out.extend_from_slice(part));
-        });
+    pub(super) fn encode(&self, kind: &Kind, key: &[u8], out: &mut Vec<u8>) {
+        kind.layout.begin(FIRST_FORMAT, out);
+        self.payload().into_iter().for_each(|part| out.extend_from_slice(part));
+        codec::append_checksum(key, out);
     }
 
     fn payload(&self) -> [&[u8]; 3] {
@@ -110,8 +111,9 @@ mod tests {
 
     use super::*;
     use crate::row::{MailboxBlock, MessageBlock, MessageRef, NewMessage, PushKey};
-    use crate::store::RowKey;
+    use crate::store::kind::typed;
     use crate::store::slot::{Peek, Value};
+    use crate::store::{Row, RowKey};
     use crate::stored::{MailboxEntry, MailboxKind, Message, MessageFlags};
     use crate::tests::test_cell::*;
 
@@ -137,15 +139,15 @@ mod tests {
         V: Row + Clone + Default + PartialEq + Debug,
         I: Item<V>,
     {
-        let key = PushKey(user("alice").key());
-        let (mut value, mut expected) = (Value::Growing(Box::new(Growing::new::<V, I>())), V::default());
+        let (kind, key) = (&Kind::of::<PushKey, V>(), PushKey(user("alice").key()).to_bytes());
+        let (mut value, mut expected) = (Value::Growing(Box::new(Growing::new(I::TRAILER))), V::default());
         for [item, again] in items {
-            value.append(&key, item, &mut Vec::new()).unwrap();
+            value.append(kind, &key, item, &mut Vec::new()).unwrap();
             again.push_to(&mut expected);
-            assert_eq!(*value.read(&key).unwrap(), expected);
+            assert_eq!(*typed::<V>(value.read(kind, &key).unwrap()), expected);
             let [mut bytes, mut expected_bytes] = [Vec::new(), Vec::new()];
-            value.encode(key.to_bytes().as_slice(), &mut bytes);
-            codec::encode(key.to_bytes().as_slice(), &expected, &mut expected_bytes);
+            value.encode(kind, &key, &mut bytes);
+            codec::encode(key.as_slice(), &expected, &mut expected_bytes);
             assert_eq!(bytes, expected_bytes);
             if let Value::Growing(block) = &value {
                 assert_eq!(block.content_len(), expected.content_len());

@@ -2,8 +2,9 @@
 //!
 //! placement key (8) | entity kind (1) | entity tag (16) | row kind (1) | numbers
 
+use std::cmp::Ordering;
 use std::fmt;
-use std::hash::Hash;
+use std::hash::{Hash, Hasher};
 
 use cell_types::{ConversationId, KeyRange, PlacementKey, UserKey};
 
@@ -97,10 +98,10 @@ impl Entity {
 }
 
 /// An encoded key, without an allocation.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct KeyBytes {
     bytes: [u8; KEY_LEN_MAX],
-    len: usize,
+    len: u8,
 }
 
 impl KeyBytes {
@@ -108,28 +109,52 @@ impl KeyBytes {
         let mut bytes = [0; KEY_LEN_MAX];
         bytes[..ENTITY_LEN].copy_from_slice(&entity.0);
         bytes[ENTITY_LEN] = row_kind;
-        Self { bytes, len: ENTITY_LEN + 1 }
+        Self { bytes, len: ENTITY_LEN as u8 + 1 }
     }
 
     #[must_use]
     pub(crate) fn with(mut self, number: &[u8]) -> Self {
-        self.bytes[self.len..self.len + number.len()].copy_from_slice(number);
-        self.len += number.len();
+        self.bytes[self.len.into()..][..number.len()].copy_from_slice(number);
+        self.len += number.len() as u8;
         self
     }
 
     /// Keeps the first `shared` bytes and appends `rest`. `None` if there are fewer, or the key would be too long.
     pub(crate) fn replace_from(&mut self, shared: usize, rest: &[u8]) -> Option<()> {
         let len = shared + rest.len();
-        self.bytes.get_mut(shared..len).filter(|_| shared <= self.len)?.copy_from_slice(rest);
-        // The order relies on zeros after the key.
-        self.bytes[len..len.max(self.len)].fill(0);
-        self.len = len;
+        self.bytes.get_mut(shared..len).filter(|_| shared <= self.len.into())?.copy_from_slice(rest);
+        // Equality relies on zeros after the key.
+        self.bytes[len..len.max(self.len.into())].fill(0);
+        self.len = len as u8;
         Some(())
     }
 
     pub(crate) fn as_slice(&self) -> &[u8] {
-        &self.bytes[..self.len]
+        &self.bytes[..self.len.into()]
+    }
+
+    pub(crate) fn entity(&self) -> Entity {
+        Entity(take(&self.bytes[..ENTITY_LEN]))
+    }
+}
+
+impl Ord for KeyBytes {
+    /// The placement key usually decides, and comparing it as a number saves a call.
+    fn cmp(&self, other: &Self) -> Ordering {
+        let placement = |key: &Self| key.entity().placement();
+        placement(self).cmp(&placement(other)).then_with(|| self.as_slice().cmp(other.as_slice()))
+    }
+}
+
+impl PartialOrd for KeyBytes {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Hash for KeyBytes {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write(self.as_slice());
     }
 }
 
@@ -146,7 +171,7 @@ impl fmt::Debug for KeyBytes {
 }
 
 /// A typed key. Its order is that of its bytes.
-pub(crate) trait RowKey: Copy + Ord + Hash {
+pub(crate) trait RowKey: Copy + Ord {
     /// Distinguishes the rows of one entity. It is unique across all kinds of entities.
     const KIND: u8;
 

@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::codec::Row;
+use super::key::KeyBytes;
+use super::kind::Decoded;
 use crate::Error;
 
 /// A row with fewer items is decoded in about the time that it takes to find it.
@@ -17,66 +18,61 @@ const ITEMS_MIN: usize = 8;
 const ITEMS_MAX: usize = 100_000;
 
 /// A cached row is always current.
-pub(super) struct LongRows<K, V>(Mutex<Cache<K, V>>);
+#[derive(Default)]
+pub(super) struct LongRows(Mutex<Cache>);
 
-struct Cache<K, V> {
-    rows: BTreeMap<K, Arc<V>>,
+#[derive(Default)]
+struct Cache {
+    rows: BTreeMap<KeyBytes, Decoded>,
     items: usize,
 }
 
-impl<K: Ord + Copy, V: Row> LongRows<K, V> {
-    pub(super) fn new() -> Self {
-        Self(Mutex::new(Cache { rows: BTreeMap::new(), items: 0 }))
-    }
-
+impl LongRows {
     /// Returns the cached row, or else calls `read`.
     pub(super) fn get_or(
         &self,
-        key: &K,
-        read: impl FnOnce() -> Result<Option<Arc<V>>, Error>,
-    ) -> Result<Option<Arc<V>>, Error> {
-        if !V::HAS_ITEMS {
-            return read();
-        }
+        key: &KeyBytes,
+        read: impl FnOnce() -> Result<Option<Decoded>, Error>,
+    ) -> Result<Option<Decoded>, Error> {
         if let Some(row) = self.cache().rows.get(key) {
             return Ok(Some(Arc::clone(row)));
         }
         let loaded = read()?;
-        if let Some(row) = loaded.as_ref().filter(|row| row.items() >= ITEMS_MIN) {
+        if let Some(row) = loaded.as_ref().filter(|row| row.item_count() >= ITEMS_MIN) {
             self.cache().insert(*key, Arc::clone(row));
         }
         Ok(loaded)
     }
 
-    pub(super) fn has(&self, key: &K) -> bool {
-        V::HAS_ITEMS && self.cache().rows.contains_key(key)
+    pub(super) fn has(&self, key: &KeyBytes) -> bool {
+        self.cache().rows.contains_key(key)
     }
 
     /// Invalidates a row that is about to change.
-    pub(super) fn forget(&mut self, key: &K) {
+    pub(super) fn forget(&mut self, key: &KeyBytes) {
         self.0.get_mut().unwrap_or_else(PoisonError::into_inner).remove(key);
     }
 
-    fn cache(&self) -> MutexGuard<'_, Cache<K, V>> {
+    fn cache(&self) -> MutexGuard<'_, Cache> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<K: Ord + Copy, V: Row> Cache<K, V> {
+impl Cache {
     /// Random replacement: keys begin with a hash, so the next one is as good as any.
-    fn insert(&mut self, key: K, row: Arc<V>) {
-        while self.items + row.items() > ITEMS_MAX
+    fn insert(&mut self, key: KeyBytes, row: Decoded) {
+        while self.items + row.item_count() > ITEMS_MAX
             && let Some((&next, _)) = self.rows.range(key..).chain(&self.rows).next()
         {
             self.remove(&next);
         }
-        self.items += row.items();
+        self.items += row.item_count();
         self.rows.insert(key, row);
     }
 
-    fn remove(&mut self, key: &K) {
+    fn remove(&mut self, key: &KeyBytes) {
         if let Some(row) = self.rows.remove(key) {
-            self.items -= row.items();
+            self.items -= row.item_count();
         }
     }
 }
@@ -84,17 +80,18 @@ impl<K: Ord + Copy, V: Row> Cache<K, V> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::Entity;
     use crate::store::codec::postcard_row;
 
-    #[derive(serde::Serialize, serde::Deserialize)]
+    #[derive(Clone, serde::Serialize, serde::Deserialize)]
     struct List(Vec<()>);
     postcard_row!(List, "list", items: 0);
 
     #[test]
     fn only_long_rows_are_cached_up_to_a_limit() {
-        let long = LongRows::new();
+        let long = LongRows::default();
         let was_cached = |(key, items): (u8, usize)| {
-            let row = Arc::new(List(vec![(); items]));
+            let (key, row): (_, Decoded) = (KeyBytes::new(Entity::CLUSTER, key), Arc::new(List(vec![(); items])));
             !Arc::ptr_eq(&long.get_or(&key, || Ok(Some(row.clone()))).unwrap().unwrap(), &row)
         };
         let (short, half) = (ITEMS_MIN - 1, ITEMS_MAX / 2);

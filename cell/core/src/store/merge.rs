@@ -1,25 +1,24 @@
 //! Merges three sorted layers of one kind of row. The upper layer wins, and deleted rows are omitted.
 
 use std::iter::Peekable;
-use std::sync::Arc;
 
-use super::codec::Row;
 use super::disk::StoredRow;
-use super::key::RowKey;
+use super::key::KeyBytes;
+use super::kind::{Decoded, Kind};
 use super::slot::{Slot, Value};
 use crate::Error;
 
 /// A row in the uppermost layer that has it. It is decoded only when it is read.
-pub(crate) enum RowRef<'a, V> {
-    InMemory(&'a Value<V>),
+pub(crate) enum RowRef<'a> {
+    InMemory(&'a Value),
     OnDisk(StoredRow<'a>),
 }
 
-impl<V: Row> RowRef<'_, V> {
-    pub(crate) fn read(self, key: &impl RowKey) -> Result<Arc<V>, Error> {
+impl RowRef<'_> {
+    pub(super) fn read(self, kind: &Kind, key: &KeyBytes) -> Result<Decoded, Error> {
         match self {
-            Self::InMemory(value) => value.read(key),
-            Self::OnDisk(row) => row.decode().map(Arc::new),
+            Self::InMemory(value) => value.read(kind, key),
+            Self::OnDisk(row) => kind.decode(key.as_slice(), &row.canonical()?),
         }
     }
 }
@@ -37,12 +36,12 @@ impl<M: Iterator, D: Iterator> Merged<M, D> {
     }
 }
 
-impl<'a, K: Copy + Ord, V: 'a, M, D> Iterator for Merged<M, D>
+impl<'a, M, D> Iterator for Merged<M, D>
 where
-    M: Iterator<Item = (K, &'a Slot<V>)>,
-    D: Iterator<Item = Result<(K, StoredRow<'a>), Error>>,
+    M: Iterator<Item = (KeyBytes, &'a Slot)>,
+    D: Iterator<Item = Result<(KeyBytes, StoredRow<'a>), Error>>,
 {
-    type Item = Result<(K, RowRef<'a, V>), Error>;
+    type Item = Result<(KeyBytes, RowRef<'a>), Error>;
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use super::codec::{self, Row};
+use super::codec::Row;
 use super::growing::{Growing, Item};
-use super::key::RowKey;
+use super::key::KeyBytes;
+use super::kind::{AnyRow, Decoded, Kind, typed_mut};
 use crate::Error;
 
 /// A row in memory; deleted if it has no value.
-pub(crate) struct Slot<V> {
-    pub(crate) value: Option<Value<V>>,
+pub(crate) struct Slot {
+    pub(crate) value: Option<Value>,
     pub(super) origin: Origin,
 }
 
@@ -27,8 +28,9 @@ pub(super) enum Origin {
 }
 
 /// How a row is kept in memory.
-pub(crate) enum Value<V> {
-    Decoded(Arc<V>),
+#[derive(Clone)]
+pub(crate) enum Value {
+    Decoded(Decoded),
     /// The bytes that arrived from another cell, kept until the row changes. Most such rows are only written, and need
     /// less memory this way.
     Encoded(Box<[u8]>),
@@ -36,67 +38,63 @@ pub(crate) enum Value<V> {
 }
 
 /// A block for a reader that can do without decoding it.
-pub(crate) enum Peek<'a, V> {
+pub(crate) enum Peek<'a, V: ?Sized> {
     Decoded(Arc<V>),
     Growing(&'a Growing),
 }
 
-impl<V> Clone for Value<V> {
-    fn clone(&self) -> Self {
-        match self {
-            Self::Decoded(row) => Self::Decoded(Arc::clone(row)),
-            Self::Encoded(bytes) => Self::Encoded(bytes.clone()),
-            Self::Growing(block) => Self::Growing(block.clone()),
-        }
-    }
-}
-
-impl<V: Row> Value<V> {
-    pub(crate) fn read(&self, key: &impl RowKey) -> Result<Arc<V>, Error> {
+impl Value {
+    pub(super) fn read(&self, kind: &Kind, key: &KeyBytes) -> Result<Decoded, Error> {
         match self {
             Self::Decoded(row) => Ok(Arc::clone(row)),
-            Self::Encoded(bytes) => codec::decode(key.to_bytes().as_slice(), bytes).map(Arc::new),
-            Self::Growing(block) => Ok(Arc::new(block.decode())),
+            Self::Encoded(bytes) => kind.decode(key.as_slice(), bytes),
+            Self::Growing(block) => Ok(block.decode(kind)),
         }
     }
 
     /// Replaces what is in `out` by the row's bytes.
-    pub(crate) fn encode(&self, key: &[u8], out: &mut Vec<u8>) {
+    pub(super) fn encode(&self, kind: &Kind, key: &KeyBytes, out: &mut Vec<u8>) {
         match self {
-            Self::Decoded(row) => codec::encode(key, &**row, out),
+            Self::Decoded(row) => row.encode(key.as_slice(), out),
             Self::Encoded(bytes) => (**bytes).clone_into(out),
-            Self::Growing(block) => block.encode::<V>(key, out),
+            Self::Growing(block) => block.encode(kind, key.as_slice(), out),
         }
     }
 
-    pub(super) fn change(&mut self, key: &impl RowKey) -> Result<&mut V, Error>
-    where
-        V: Clone,
-    {
+    /// The row, which is copied first if a reader or a checkpoint shares it.
+    pub(super) fn change(&mut self, kind: &Kind, key: &KeyBytes) -> Result<&mut dyn AnyRow, Error> {
         match self {
-            Self::Decoded(row) => Ok(Arc::make_mut(row)),
+            Self::Decoded(row) => {
+                if Arc::strong_count(row) > 1 {
+                    *row = row.duplicate();
+                }
+                Ok(Arc::get_mut(row).expect("this is the only reference"))
+            }
             Self::Encoded(_) | Self::Growing(_) => {
-                *self = Self::Decoded(self.read(key)?);
-                self.change(key)
+                *self = Self::Decoded(self.read(kind, key)?);
+                self.change(kind, key)
             }
         }
     }
 
-    pub(super) fn append(&mut self, key: &impl RowKey, item: impl Item<V>, scratch: &mut Vec<u8>) -> Result<(), Error>
-    where
-        V: Clone,
-    {
+    pub(super) fn append<V: Row>(
+        &mut self,
+        kind: &Kind,
+        key: &KeyBytes,
+        item: impl Item<V>,
+        scratch: &mut Vec<u8>,
+    ) -> Result<(), Error> {
         if let Self::Growing(block) = self
             && block.push(&item, scratch)
         {
             return Ok(());
         }
-        self.change(key).map(|block| item.push_to(block))
+        self.change(kind, key).map(|block| item.push_to(typed_mut(block)))
     }
 }
 
-impl<V: Row> Slot<V> {
-    pub(super) fn read(&self, key: &impl RowKey) -> Result<Option<Arc<V>>, Error> {
-        self.value.as_ref().map(|value| value.read(key)).transpose()
+impl Slot {
+    pub(super) fn read(&self, kind: &Kind, key: &KeyBytes) -> Result<Option<Decoded>, Error> {
+        self.value.as_ref().map(|value| value.read(kind, key)).transpose()
     }
 }

@@ -303,5 +303,5 @@ fn a_segment_that_is_only_in_memory_is_found_from_any_earlier_entity() {
     let (tables, id) = (&sealing.cell.state.tables, *sealing.store.keys().next().unwrap());
     let placement = cell_types::PlacementKey::new(id.home.get() - 1);
     let earlier = Entity::user(cell_types::UserKey { placement, tag: u128::MAX });
-    assert_eq!(tables.segments.next_in_memory(earlier), Some(id.entity()));
+    assert_eq!(tables.segments.layers.next_in_memory(earlier), Some(id.entity()));
 }

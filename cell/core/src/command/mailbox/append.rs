@@ -25,7 +25,8 @@ pub(in crate::command) fn append(
         // The message expired in transit.
         remove_body(&mut Arc::make_mut(&mut entry).kind);
     }
-    let (in_memory, entries_max) = (tables.mailboxes.rows_in_memory().0, tables.cell.settings.mailbox_entries_max);
+    let (in_memory, entries_max) =
+        (tables.mailboxes.layers.rows_in_memory().0, tables.cell.settings.mailbox_entries_max);
     let user = tables.user_mut(key, id)?;
     let mut useq = user.head.next();
     if is_planted(Planted::UseqOutsideLog) && in_memory == 0 {

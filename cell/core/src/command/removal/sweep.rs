@@ -74,7 +74,7 @@ pub(in crate::command) fn sweep_due(
 pub(crate) fn would_sweep(tables: &mut Tables, entity: Entity) -> Result<bool, Error> {
     let progress = |tables: &Tables| {
         let conversation = entity.as_conversation().map(|id| tables.conversations.get(&id)).transpose()?.flatten();
-        let rows = tables.rows_in_memory().0 - tables.conversations.rows_in_memory().0;
+        let rows = tables.rows_in_memory().0 - tables.conversations.layers.rows_in_memory().0;
         Ok::<_, Error>((rows, conversation.map(|conversation| conversation.indexed)))
     };
     let before = progress(tables)?;
@@ -131,8 +131,8 @@ pub(crate) fn next_entity(tables: &Tables, last: Entity, range: KeyRange) -> Res
     loop {
         let on_disk = tables.disk().seek(last.end().as_slice())?;
         let candidates = [
-            tables.users.next_in_memory(last),
-            tables.conversations.next_in_memory(last),
+            tables.users.layers.next_in_memory(last),
+            tables.conversations.layers.next_in_memory(last),
             on_disk.and_then(|key| Entity::of_key(&key)),
         ];
         let next = candidates.into_iter().flatten().min().filter(|next| range.contains(next.placement()));

@@ -6,9 +6,9 @@ use std::ops::Bound::{self, Included};
 
 use super::Disk;
 use crate::Error;
-use crate::store::codec::{self, Row};
 use crate::store::guarded::{Rows, Slice};
-use crate::store::key::{KeyBytes, RowKey, head_of, hex};
+use crate::store::key::{KeyBytes, head_of, hex};
+use crate::store::kind::{Decoded, Kind};
 use crate::store::runs::Newest;
 
 /// A row as it is stored in the file.
@@ -30,26 +30,21 @@ impl StoredRow<'_> {
         }
     }
 
-    pub(super) fn canonical(&self) -> Result<Cow<'_, [u8]>, Error> {
+    pub(in crate::store) fn canonical(&self) -> Result<Cow<'_, [u8]>, Error> {
         let stored = match &self.place {
             Place::Tree(_, value) => value.value(),
             Place::Run(_, value) => value,
         };
         self.disk.canonical(self.key(), stored)
     }
-
-    pub(crate) fn decode<R: Row>(&self) -> Result<R, Error> {
-        codec::decode(self.key(), &self.canonical()?)
-    }
 }
 
 impl Disk {
-    pub(crate) fn get<K: RowKey, R: Row>(&self, key: &K) -> Result<Option<R>, Error> {
-        let key = key.to_bytes();
-        if K::IS_DUE && self.due.as_ref().is_some_and(|due| !due.contains(key.as_slice())) {
+    pub(crate) fn get(&self, kind: &Kind, key: &KeyBytes) -> Result<Option<Decoded>, Error> {
+        if kind.is_due && self.due.as_ref().is_some_and(|due| !due.contains(key.as_slice())) {
             return Ok(None);
         }
-        self.read(key.as_slice(), |row| codec::decode(key.as_slice(), &row))
+        self.read(key.as_slice(), |row| kind.decode(key.as_slice(), &row))
     }
 
     /// The canonical bytes of a row.
@@ -65,18 +60,18 @@ impl Disk {
     }
 
     /// Rows from `first` to `last`, both included, in key order. None is decoded yet.
-    pub(crate) fn range<K: RowKey>(
+    pub(crate) fn range(
         &self,
-        first: &K,
-        last: &K,
-    ) -> Result<impl Iterator<Item = Result<(K, StoredRow<'_>), Error>> + use<'_, K>, Error> {
-        let (first, last) = (first.to_bytes(), last.to_bytes());
+        kind: &'static Kind,
+        first: KeyBytes,
+        last: KeyBytes,
+    ) -> Result<impl Iterator<Item = Result<(KeyBytes, StoredRow<'_>), Error>>, Error> {
         let head = Some(head_of(first.as_slice())).filter(|head| last.as_slice().starts_with(head));
         let rows = self.rows_from(Included(first.as_slice()), head)?;
         Ok(rows.take_while(move |row| !row.as_ref().is_ok_and(|row| row.key() > last.as_slice())).map(|row| {
             let row = row?;
             let malformed = || Error::Corrupt(format!("a row has a malformed key: {}", hex(row.key())));
-            Ok((K::from_bytes(row.key()).ok_or_else(malformed)?, row))
+            Ok(((kind.parse_key)(row.key()).ok_or_else(malformed)?, row))
         }))
     }
 

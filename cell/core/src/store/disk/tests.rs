@@ -42,7 +42,7 @@ fn from_level_3_no_stored_value_grows_with_a_group_and_nothing_else_changes() {
         let rows = [&disk.rows].into_iter().chain(&disk.parts).flat_map(|table| table.from(Excluded(&[])).unwrap());
         rows.map(|row| row.unwrap().1.value().len()).max().unwrap()
     };
-    let [mut old, mut new] = [TestCell::new(), TestCell::at_level(cell_types::Level::OLDEST)];
+    let [mut old, mut new] = [TestCell::new(), TestCell::at_level(cell_types::Level::ATTACHMENTS)];
     for cell in [&mut old, &mut new] {
         let group = cell.group_of(5_000);
         cell.replace_by_snapshot();

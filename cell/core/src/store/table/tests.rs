@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::row::MentionedKey;
-use crate::store::Checkpoint;
+use crate::store::{Checkpoint, codec};
 use crate::tests::test_cell::Memory;
 
 /// A row that may be long or short.
@@ -17,6 +17,7 @@ codec::postcard_row!(List, "list", items: 0);
 
 struct Fixture {
     table: Table<MentionedKey, List>,
+    disk: Arc<Disk>,
     in_progress: Option<Checkpoint>,
 }
 
@@ -37,7 +38,8 @@ fn encoded(n: u8, value: usize) -> Vec<u8> {
 
 impl Fixture {
     fn new() -> Self {
-        Self { table: Table::new(Disk::open(Memory::default().database()).unwrap()), in_progress: None }
+        let disk = Disk::open(Memory::default().database()).unwrap();
+        Self { table: Table::new(Arc::clone(&disk)), disk, in_progress: None }
     }
 
     fn begin(&mut self) {
@@ -46,14 +48,15 @@ impl Fixture {
         let mut cell = crate::cell::Cell::default();
         cell.settings.level = cell_types::Level::NEWEST;
         let own = (cell, Default::default(), Default::default());
-        let mut checkpoint = Checkpoint::new(Arc::clone(&self.table.stored.disk), own, indexed);
-        checkpoint.add(self.table.freeze());
+        let mut checkpoint = Checkpoint::new(Arc::clone(&self.disk), own, indexed);
+        checkpoint.add(self.table.layers.freeze());
         self.in_progress = Some(checkpoint);
     }
 
     fn end(&mut self) {
         if let Some(checkpoint) = self.in_progress.take() {
-            self.table.set_disk(checkpoint.write().unwrap().disk);
+            self.disk = checkpoint.write().unwrap().disk;
+            self.table.layers.set_disk(Arc::clone(&self.disk));
         }
     }
 }
@@ -63,7 +66,7 @@ fn a_row_created_and_removed_between_checkpoints_leaves_nothing_to_write() {
     let mut fixture = Fixture::new();
     fixture.table.insert_new(key(1), row(1));
     fixture.table.remove(&key(1));
-    assert_eq!(fixture.table.rows_in_memory(), (0, 0));
+    assert_eq!(fixture.table.layers.rows_in_memory(), (0, 0));
 }
 
 proptest! {
@@ -87,7 +90,7 @@ proptest! {
             }
             fixture.begin();
             fixture.end();
-            let disk = &fixture.table.stored.disk;
+            let disk = &fixture.disk;
             for key in (0..24).map(|n| key(n).to_bytes()) {
                 prop_assert!(disk.raw(key.as_slice()).unwrap().as_ref() == model.get(key.as_slice()));
             }
@@ -118,12 +121,12 @@ proptest! {
                 }
                 4 => fixture.begin(),
                 5 => {
-                    fixture.table.put_bytes(key(n).to_bytes().as_slice(), Some(&encoded(n, value))).unwrap().unwrap();
+                    fixture.table.layers.put_bytes(key(n).to_bytes().as_slice(), Some(&encoded(n, value))).unwrap().unwrap();
                     model.insert(n, value);
                 }
                 6 => {
                     let (rows_max, rows) = (value % 4, model.len());
-                    let is_done = fixture.table.remove_all(key(0).entity(), &mut (rows_max as u32)).unwrap();
+                    let is_done = fixture.table.layers.remove_all(key(0).entity(), &mut (rows_max as u32)).unwrap();
                     prop_assert_eq!(is_done, rows <= rows_max);
                     model = model.into_iter().skip(rows_max).collect();
                 }
@@ -132,7 +135,7 @@ proptest! {
             for n in 0..12 {
                 let found = fixture.table.get(&key(n)).unwrap().map(|found| found.0.len());
                 prop_assert_eq!(found, model.get(&n).copied());
-                let bytes = fixture.table.bytes(key(n).to_bytes().as_slice()).unwrap().unwrap();
+                let bytes = fixture.table.layers.bytes(key(n).to_bytes().as_slice()).unwrap().unwrap();
                 prop_assert_eq!(bytes, found.map(|value| encoded(n, value)));
             }
             let listed: Vec<_> = fixture.table.range(key(2), key(9)).unwrap()

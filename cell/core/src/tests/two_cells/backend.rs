@@ -241,7 +241,7 @@ fn a_system_message_from_an_outsider_makes_no_third_member() {
     assert_eq!(home.apply(BackendCommand::Send(notice.clone())), rejected(Rejection::NoSuchConversation));
     assert_eq!(home.state.describe(id).unwrap().unwrap().users, Some(vec![user("alice"), user("bob")]));
     let outsider = OutboxKey { conversation: id, member: user("shop").key() }.to_bytes();
-    assert_eq!(home.state.tables.outboxes.has(outsider.as_slice()).unwrap(), Some(false));
+    assert_eq!(home.state.tables.outboxes.layers.has(outsider.as_slice()).unwrap(), Some(false));
     assert_eq!(Command::from(pending_batch(&home.state).1).level(), Level::SERVER_API);
     two.deliver(1);
     for name in ["alice", "bob"] {
