@@ -47,27 +47,7 @@ pub enum Request {
 impl Request {
     /// The feature level from which every replica can decode it.
     pub const fn level(&self) -> Level {
-        match self {
-            Self::User(_, UserOp::Record(_)) => Level::ACCOUNT_RECORDS,
-            Self::User(_, UserOp::MatchingConversations { .. } | UserOp::Blocks { .. })
-            | Self::Conversation(
-                _,
-                ConversationOp::CreateGroupWith(..)
-                | ConversationOp::UpdateWith { .. }
-                | ConversationOp::Receipts { .. }
-                | ConversationOp::List { .. },
-            ) => Level::VIEWS,
-            Self::Cold(_) => Level::COLD,
-            Self::Cluster(_) | Self::Conversation(_, ConversationOp::App(_)) => Level::APPS,
-            Self::File(_, FileOp::Complete(_, content)) => content.media_type.level(),
-            Self::Conversation(..)
-            | Self::File(..)
-            | Self::Import(_)
-            | Self::ImportFiles(..)
-            | Self::User(..)
-            | Self::Events(_)
-            | Self::Tail(_) => Level::OLDEST,
-        }
+        Level::OLDEST
     }
 }
 

@@ -55,10 +55,6 @@ fn weight_of(users: &[UserId]) -> u64 {
     users.len().div_ceil(USERS_PER_WEIGHT).max(1) as u64
 }
 
-const fn views_if(is_needed: bool) -> Level {
-    if is_needed { Level::VIEWS } else { Level::OLDEST }
-}
-
 operations! {
     Send = "send" {
         to: Target = json::To,
@@ -103,7 +99,7 @@ operations! {
         cursor: Option<String> = Optional(json::Cursor),
         limit: Option<u64> = Optional(json::Number(Field::Limit)),
         filter: ListFilter = json::Selection,
-    } => { order: Query, route: Route::User, weight: 1, level: views_if(!filter.selects_all()) }
+    } => { order: Query, route: Route::User, weight: 1 }
 
     Read = "read" {
         conversation: ConversationRef = json::Conv,
@@ -172,7 +168,7 @@ operations! {
 
     /// Registers this device for push notifications.
     RegisterPush = "push.reg" (registration: PushRegistration = json::Registration)
-        => { order: Change, route: Route::User, weight: 1, level: registration.level() }
+        => { order: Change, route: Route::User, weight: 1 }
 
     UnregisterPush = "push.unreg" => { order: Change, route: Route::User, weight: 1 }
 
@@ -201,8 +197,7 @@ operations! {
     } => {
         order: Change,
         route: Route::UserAbout(conversation),
-        weight: 1,
-        level: views_if(marked.is_some() || notify.is_some())
+        weight: 1
     }
 
     /// Makes messages that are sent from now on expire after this time. `None` disables the timer.
@@ -253,7 +248,7 @@ operations! {
         cseq: Cseq = json::Number(Field::Cseq),
         reason: ReportReason = json::Choice(Field::Reason, "`spam`, `abuse` or `other`"),
         comment: Option<String> = Optional(json::Comment),
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: views_if(comment.is_some()) }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Reserves a file, and asks for the URL that takes its bytes.
     Upload = "upload" {
@@ -280,35 +275,35 @@ operations! {
     ReadAll = "read.all" or "read" if true, {
         mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         tag: Option<Tag> = json::All,
-    } => { order: Change, route: Route::User, weight: 1, level: Level::VIEWS }
+    } => { order: Change, route: Route::User, weight: 1 }
 
     /// Lists the users whom this user has blocked.
     Blocks = "blocks" {
         cursor: Option<String> = Optional(json::Cursor),
-    } => { order: Query, route: Route::User, weight: 1, level: Level::VIEWS }
+    } => { order: Query, route: Route::User, weight: 1 }
 
     /// Discards a file that this user has reserved and not attached.
     Release = "release" {
         conversation: ConversationRef = json::Conv,
         file: FileId = json::File,
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::MEDIA }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Makes this user a member of an open group.
     Join = "join" {
         mid: Option<MessageId> = Optional(json::Id(Field::Mid)),
         conversation: ConversationRef = json::Conv,
-    } => { order: Change, route: Route::Conversation(conversation), weight: 1, level: Level::APPS }
+    } => { order: Change, route: Route::Conversation(conversation), weight: 1 }
 
     /// Begins or ends watching an open group on this connection, without membership.
     View = "view" {
         conversation: ConversationRef = json::Conv,
         on: bool = json::Flag(Field::On),
-    } => { order: Query, route: Route::Conversation(conversation), weight: 1, level: Level::APPS }
+    } => { order: Query, route: Route::Conversation(conversation), weight: 1 }
 }
 
 /// The features that `welcome` lists, and the level from which each is available.
 const FEATURES: [(&str, Level); 9] = [
-    ("apps", Level::APPS),
+    ("apps", Level::OLDEST),
     ("clear", Level::OLDEST),
     (FILES, Level::OLDEST),
     ("pins", Level::OLDEST),
@@ -316,7 +311,7 @@ const FEATURES: [(&str, Level); 9] = [
     ("rename", Level::OLDEST),
     ("reports", Level::OLDEST),
     ("search", Level::OLDEST),
-    ("views", Level::VIEWS),
+    ("views", Level::OLDEST),
 ];
 
 /// The feature that also needs a store.

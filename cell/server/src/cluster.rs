@@ -1,7 +1,6 @@
 //! Everything between processes: connections, gossip, calls, deliveries, range moves and session links.
 
 pub(crate) mod calls;
-pub(crate) mod compat;
 pub(crate) mod cut_off;
 pub(crate) mod delivery;
 pub mod gossip;

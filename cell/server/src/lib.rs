@@ -10,7 +10,7 @@
 //! A module imports only from layers with a lower number. To call upwards, it declares a trait that the higher module
 //! implements, as `home::ReplySink` does. `e2e/conventions/tests/conventions/layers.rs` reads this list and enforces it outside tests.
 //!
-//! 1. `compat`, `render`, `meters`, `log_limit`, `vital`, `budget`, `traces`, `cell_view`, `capacity`, `file_url`, `shares`: stored types as JSON, metrics, log rate limiting, tasks that must not exit, shares of memory and disk, spans, what a gateway needs from a cell, capacity measurements, signed URLs, and users' shares of pools.
+//! 1. `render`, `meters`, `log_limit`, `vital`, `budget`, `traces`, `cell_view`, `capacity`, `file_url`, `shares`: stored types as JSON, metrics, log rate limiting, tasks that must not exit, shares of memory and disk, spans, what a gateway needs from a cell, capacity measurements, signed URLs, and users' shares of pools.
 //! 2. `application`, `peers`, `health`: the application's rules and endpoints, connections between processes, and liveness and readiness.
 //! 3. `gossip`, `halt`: the cell descriptors, and stopping a cell that is fenced or rolled back.
 //! 4. `rpc`: calls to a cell's leader, and routing of server API requests.

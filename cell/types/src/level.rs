@@ -23,33 +23,28 @@ impl Level {
     pub const SERVER_API: Self = Self(5);
     /// Adds attachments, push hubs, compressed blocks, and messages that lose their `mid` after the deduplication window.
     pub const ATTACHMENTS: Self = Self(6);
-
-    /// The lowest level at which a cell serves, and that a peer must support. Below it, a replica only replays, replicates and raises
-    /// its level. Only `cell/core` and storage know the lower levels.
-    pub const OLDEST: Self = Self(6);
-    /// The release whose highest level is [`Self::OLDEST`].
-    pub const OLDEST_RELEASE: &str = "release 0.2.0";
-
-    /// Backups hold the settings and the attachments. An older program would never delete those objects.
-    pub const CLUSTER_BACKUPS: Self = Self(7);
     /// Erasures and revocations are recorded and fenced, and a push address has one owner.
     pub const ACCOUNT_RECORDS: Self = Self(7);
-    /// File URLs name the user whose share of transfers they use.
-    pub const TRANSFER_SHARES: Self = Self(7);
-    /// Sends and session frames have tagged optional fields.
+    /// Backups hold the settings and the attachments.
+    pub const CLUSTER_BACKUPS: Self = Self(7);
+    /// Sends have tagged optional fields.
     pub const TAGGED_RECORDS: Self = Self(7);
     /// Summaries hold a user's whole view of a conversation, lists have indexes, and every write can have a `mid`.
     pub const VIEWS: Self = Self(7);
     /// Audio and video files have their real types, and a reservation can be released.
     pub const MEDIA: Self = Self(7);
-
     /// Old blocks can be sealed into segments, and blocks of events have runs.
     pub const COLD: Self = Self(7);
-
     /// Adds keyed direct conversations, rules, open rooms, streams, signals, annotations, stored reports, and push for several apps.
     pub const APPS: Self = Self(7);
+
+    /// The lowest level at which a cell serves, and that a peer must support. Below it, a replica only replays, replicates and raises
+    /// its level. Only `cell/core` and storage know the lower levels.
+    pub const OLDEST: Self = Self(7);
+    /// The release whose highest level is [`Self::OLDEST`].
+    pub const OLDEST_RELEASE: &str = "release 0.3.0";
     /// The highest level that this program supports.
-    pub const NEWEST: Self = Self(7);
+    pub const NEWEST: Self = Self(8);
 
     pub const fn new(level: u32) -> Self {
         Self(level)

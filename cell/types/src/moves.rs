@@ -85,7 +85,7 @@ pub struct RangeLoad {
     pub epoch: Epoch,
     /// Messages that were stored or delivered here, per second over the last minute or so, times a thousand.
     pub millimessages_per_s: u64,
-    /// The same at the cell's busiest time in the last 30 to 60 minutes under this leader. An older program reports 0.
+    /// The same at the cell's busiest time in the last 30 to 60 minutes under this leader.
     pub peak_millimessages_per_s: u64,
     /// The approximate size on disk.
     pub bytes: u64,

@@ -1,7 +1,7 @@
 //! A device's registration for push notifications, which it receives while its user has no connection.
 
+use crate::Body;
 use crate::extended::Extended;
-use crate::{Body, Level};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -31,7 +31,7 @@ struct Stored(Box<str>, Box<str>, Extended<(OptionalText, OptionalText)>, Option
 
 impl From<PushRegistration> for Stored {
     fn from(registration: PushRegistration) -> Self {
-        let is_extended = registration.level() > Level::OLDEST;
+        let is_extended = registration.is_extended();
         let PushRegistration { provider, token, shows_text, quiet, app, zone } = registration;
         Self(provider, token, Extended(shows_text.into(), is_extended.then_some((app, zone))), quiet)
     }
@@ -59,9 +59,9 @@ pub enum PushChoice {
 }
 
 impl PushRegistration {
-    /// The feature level that its fields need.
-    pub const fn level(&self) -> Level {
-        if self.app.is_some() || self.zone.is_some() { Level::APPS } else { Level::OLDEST }
+    /// Whether it has fields that need [`Level::APPS`](crate::Level::APPS).
+    pub const fn is_extended(&self) -> bool {
+        self.app.is_some() || self.zone.is_some()
     }
 
     /// The account that records the owner of this address. Its home cell is found like that of a user.

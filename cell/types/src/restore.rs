@@ -114,7 +114,7 @@ pub struct Loaded {
     /// From the store's notes: what may have happened after `until`.
     pub revocations: Vec<Revocation>,
     pub erasures: Vec<UserId>,
-    /// When the last erasure of each of them ended. A replica of release 0.2.0 does not report it.
+    /// When the last erasure of each of them ended.
     pub erased_at: std::collections::BTreeMap<UserId, Timestamp>,
     /// Why those lists are incomplete. The restore then fails, unless it was requested without them.
     pub notes_error: Option<String>,

@@ -64,7 +64,7 @@ pub struct ExportArgs {
     /// File to create, with mode 0600; it must not exist
     #[arg(long, value_name = "FILE")]
     pub(crate) out: PathBuf,
-    /// Also scan every conversation in the cluster (slow); needed only after a recovery from before release 0.2.0
+    /// Also scan every conversation in the cluster (slow); finds data from before release 0.3.0 that no index has
     #[arg(long)]
     pub(crate) search: bool,
 }
@@ -82,7 +82,7 @@ pub struct EraseArgs {
     /// Confirm the erasure; it affects all participants and cannot be undone
     #[arg(long, required = true)]
     pub(crate) yes: bool,
-    /// Also scan every conversation in the cluster (slow); needed only after a recovery from before release 0.2.0
+    /// Also scan every conversation in the cluster (slow); finds data from before release 0.3.0 that no index has
     #[arg(long)]
     pub(crate) search: bool,
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cell_types::ReplicaName;
 use cell_types::restore::{BackupProblem, StoreUse};
-use cell_types::{CellName, Level, MovePhase, MoveStatus, Timestamp};
+use cell_types::{CellName, MovePhase, MoveStatus, Timestamp};
 
 use crate::action::Gate;
 use crate::cell::Cell;
@@ -130,8 +130,7 @@ pub(crate) fn foreign_files(observed: &Observed) -> Option<Condition> {
 /// Keeps the first cell from bootstrapping until its store is known to hold no backup.
 pub(crate) fn guard_store(cell: &Cell<'_>) -> Option<Action> {
     let store = &cell.desired.backup.as_ref().filter(|backup| !backup.is_in_cells())?.store;
-    // An image of release 0.2.0 does not read the store.
-    cell.statuses().find(|(_, status)| status.level_supported >= Level::CLUSTER_BACKUPS)?;
+    cell.statuses().next()?;
     let uses = cell.statuses().filter_map(|(_, status)| status.durability.store_use.as_ref());
     let object = Object::Cell(cell.name.clone());
     let (why, remedy) = match uses.min_by_key(|usage| matches!(usage, StoreUse::Unknown(_))) {

@@ -1,4 +1,4 @@
-//! The operations that feature level 7 added for applications and their moderators.
+//! The operations for applications and their moderators.
 
 use cell_protocol::Transient;
 use cell_types::{Attributes, Body, ConversationId, Cseq, Eseq, FileId, PushChoice, Timestamp, UserId, UserKey};

@@ -45,7 +45,7 @@ pub enum UserOp {
     Step(UserStep),
     /// `Found`.
     Search(super::Search),
-    /// Between replicas, from feature level 7 on.
+    /// Only between replicas.
     Record(RecordOp),
     /// [`Self::Conversations`] with a filter.
     MatchingConversations {

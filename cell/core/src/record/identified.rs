@@ -1,6 +1,6 @@
 //! A client's write whose opposite can follow it, with the `mid` that keeps a late retry from undoing that.
 
-use cell_types::{ConversationId, Level, MessageId, Notify, Tag, UserId};
+use cell_types::{ConversationId, MessageId, Notify, Tag, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::{Amend, Arrange, Block, Command, Pin, SetTimer, ShowPresence};
@@ -45,18 +45,17 @@ pub struct ReadAll {
     pub tag: Option<Tag>,
 }
 
-impl Identified {
-    /// The log command for a cell at this level. Below [`Level::VIEWS`], the `mid` is ignored.
-    pub fn into_command(self, level: Level) -> Command {
-        match self.write {
-            _ if self.mid.is_some() && level >= Level::VIEWS => Command::Identified(Box::new(self)),
-            Write::React(react) => Command::Amend(react),
-            Write::Pin(pin) => Command::Pin(pin),
-            Write::SetTimer(set) => Command::SetTimer(set),
-            Write::Block(block) => Command::Block(block),
-            Write::Arrange(arrange, marks) if marks == Marks::default() => Command::Arrange(arrange),
-            Write::ShowPresence(show) => Command::ShowPresence(show),
-            Write::Arrange(..) | Write::ReadAll(_) | Write::Join(_) => Command::Identified(Box::new(self)),
+impl From<Identified> for Command {
+    fn from(identified: Identified) -> Self {
+        match identified.write {
+            _ if identified.mid.is_some() => Self::Identified(Box::new(identified)),
+            Write::React(react) => Self::Amend(react),
+            Write::Pin(pin) => Self::Pin(pin),
+            Write::SetTimer(set) => Self::SetTimer(set),
+            Write::Block(block) => Self::Block(block),
+            Write::Arrange(arrange, marks) if marks == Marks::default() => Self::Arrange(arrange),
+            Write::ShowPresence(show) => Self::ShowPresence(show),
+            Write::Arrange(..) | Write::ReadAll(_) | Write::Join(_) => Self::Identified(Box::new(identified)),
         }
     }
 }

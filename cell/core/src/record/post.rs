@@ -1,9 +1,9 @@
 //! The one log record for a send, whoever sends it. Led by the conversation's home.
 
-use cell_types::{FileId, Level, tagged};
+use cell_types::{FileId, tagged};
 use serde::{Deserialize, Serialize};
 
-use super::{BackendCommand, Command, Moderated, Screened, SendMessage, Verdict};
+use super::{Command, Screened, SendMessage, Verdict};
 
 /// A message with everything that its sender and the leader chose. A new option is a new tagged field.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,28 +47,15 @@ impl Post {
         }
     }
 
-    /// The log command for a cell at this level.
-    pub fn into_command(self, level: Level) -> Command {
-        if level >= Level::TAGGED_RECORDS { Command::Post(Box::new(self)) } else { self.into_level_6() }
-    }
-
     /// What permissions and the before-send hook see of it.
     pub fn screened(&self) -> Screened {
         let message = self.message.clone();
         if self.files.is_empty() { Screened::Send(message) } else { Screened::SendFiles(message, self.files.clone()) }
     }
+}
 
-    /// Needed only until an upgrade from level 6 is finalized.
-    fn into_level_6(self) -> Command {
-        match (self.author, self.files.is_empty()) {
-            (Author::Client, true) if self.verdict == Verdict::Allow && !self.must_exist => Command::Send(self.message),
-            (Author::Client, _) => {
-                Moderated { command: self.screened(), verdict: self.verdict, may_start_direct: !self.must_exist }.into()
-            }
-            (Author::Backend, true) => BackendCommand::Send(self.message).into(),
-            (Author::Backend, false) => BackendCommand::SendFiles(self.message, self.files).into(),
-            (Author::System, true) => BackendCommand::SendSystem(self.message).into(),
-            (Author::System, false) => BackendCommand::SendSystemFiles(self.message, self.files).into(),
-        }
+impl From<Post> for Command {
+    fn from(post: Post) -> Self {
+        Self::Post(Box::new(post))
     }
 }

@@ -17,7 +17,7 @@ impl RegisterPush {
     /// A program below level 6 knows no push hubs. As a leader, it would abandon every notification to such a device.
     pub(crate) fn level(&self) -> Level {
         match self.registration.as_ref().map(|new| &*new.provider) {
-            _ if self.registration.as_ref().is_some_and(|new| new.level() == Level::APPS) => Level::APPS,
+            _ if self.registration.as_ref().is_some_and(PushRegistration::is_extended) => Level::APPS,
             Some("sns" | "azure" | "onesignal") => Level::ATTACHMENTS,
             _ => Level::INITIAL,
         }

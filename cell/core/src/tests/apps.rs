@@ -27,7 +27,7 @@ fn room(cell: &mut TestCell) -> ConversationId {
 }
 
 fn join(conversation: ConversationId, name: &str) -> Command {
-    Identified { mid: None, write: Write::Join(Join { user: user(name), conversation }) }.into_command(Level::APPS)
+    Identified { mid: None, write: Write::Join(Join { user: user(name), conversation }) }.into()
 }
 
 fn react(conversation: ConversationId, name: &str, on: bool) -> Command {
@@ -152,7 +152,7 @@ fn stored_formats_of_apps_match_their_golden_vectors() {
     let commands: [Command; 8] = [
         BackendCommand::OpenDirectWith(open).into(),
         Command::RegisterPush(RegisterPush { user: user("bob"), device: "phone".parse().unwrap(), registration }),
-        Post { author: Author::Backend, is_stream: true, push, ..Post::new(message) }.into_command(Level::APPS),
+        Post { author: Author::Backend, is_stream: true, push, ..Post::new(message) }.into(),
         BackendCommand::EndStream { conversation, cseq, body: Some(body("done")) }.into(),
         BackendCommand::Annotate { conversation, cseq, meta: Some(body("m")), revision: Some(1) }.into(),
         Command::Conversation(Box::new(ConversationCommand::Commented(report, "c".to_owned()))),

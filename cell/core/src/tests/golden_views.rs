@@ -31,13 +31,13 @@ fn stored_formats_of_views_match_their_golden_vectors() {
         after: None,
         re,
     };
-    let identified = |write| Identified { mid: Some(mid), write }.into_command(Level::VIEWS);
+    let identified = |write| Command::from(Identified { mid: Some(mid), write });
     let arrange = Arrange { user: alice.clone(), conversation, mute_until: None, archived: Some(true) };
     let commands: [Command; 8] = [
         BackendCommand::CreateGroupWith(create, Attributes { tags, rules: Default::default() }).into(),
-        Post::new(send(1, None)).into_command(Level::VIEWS),
+        Post::new(send(1, None)).into(),
         identified(Write::ReadAll(ReadAll { user: alice.clone(), tag: None })),
-        Post::new(send(u128::from(START.as_millis()) << 80 | 7 << 76, Some(cseq))).into_command(Level::VIEWS),
+        Post::new(send(u128::from(START.as_millis()) << 80 | 7 << 76, Some(cseq))).into(),
         identified(Write::Pin(Pin { by: alice, conversation, cseq, on: true })),
         identified(Write::Arrange(arrange, Marks { marked: Some(true), notify: Some(Notify::None) })),
         Command::SweepDue(vec![vec![7; 25].into()]),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use cell_protocol::limits::{SIGNALS_PER_S_MAX, VIEWS_MAX};
 use cell_protocol::{Answer, Command, ConversationRef, ErrorCode, Failure, ServerFrame, Transient};
-use cell_types::{Body, ConversationId, Cseq, Level};
+use cell_types::{Body, ConversationId, Cseq};
 
 use super::limits::EPHEMERAL_BACKLOG_MAX;
 use super::transport::Transport;
@@ -140,7 +140,7 @@ impl Session {
         let (Some(peer), Ok(conversation)) = (&self.peer, conversation) else { return };
         let (signals, second) = (&mut self.viewing.get_or_insert_default().signals, turn.ms() / 1_000);
         *signals = (second, if signals.0 == second { signals.1.saturating_add(1) } else { 1 });
-        if signals.1 <= SIGNALS_PER_S_MAX && (turn.environment.level)() >= Level::APPS {
+        if signals.1 <= SIGNALS_PER_S_MAX {
             turn.home(conversation.home(), ToHome::Signal { user: peer.user().clone(), conversation, data });
         }
     }

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
 use super::cause::{Cause, Quoted};
-use super::{Bearer, CLOCK_SKEW_MAX};
+use super::{Bearer, CLOCK_SKEW_MAX, KeyTag};
 
 /// A later `iat` is in milliseconds or from a wrong clock. It counts as absent, or no revocation would reach its token.
 const ISSUED_AHEAD_MAX: Duration = Duration::from_hours(1);
@@ -43,7 +43,7 @@ impl Default for ClaimRules {
 
 impl ClaimRules {
     /// Expiry is checked last, because that error signals to the client that a new token of the same kind will work.
-    pub(super) fn check(&self, claims: &Fields, now: Timestamp, grace: Duration) -> Result<Bearer, Cause> {
+    pub(super) fn check(&self, claims: &Fields, key: KeyTag, now: Timestamp, grace: Duration) -> Result<Bearer, Cause> {
         self.check_issuer(claims)?;
         self.check_audience(claims)?;
         let user: Option<UserId> =
@@ -57,7 +57,7 @@ impl ClaimRules {
         if now > expires.plus(CLOCK_SKEW_MAX) {
             return Err(Cause::Expired { seconds: seconds_between(expires, now) });
         }
-        Ok(Bearer { user, ends_at: expires.plus(grace), issued_at, key: None })
+        Ok(Bearer { user, ends_at: expires.plus(grace), issued_at, key })
     }
 
     fn check_issuer(&self, claims: &Fields) -> Result<(), Cause> {
@@ -166,7 +166,8 @@ mod tests {
         let mut claims = json!({"sub": "alice", "iss": "idp", "exp": NOW + 60});
         claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
         let claims = Fields::decode(&URL_SAFE_NO_PAD.encode(claims.to_string())).unwrap();
-        rules.check(&claims, at(NOW), Duration::ZERO).map_err(|cause| cause.to_string())
+        let key = crate::token::JwtKey::shared_secret(b"any").unwrap().tag;
+        rules.check(&claims, key, at(NOW), Duration::ZERO).map_err(|cause| cause.to_string())
     }
 
     #[test]

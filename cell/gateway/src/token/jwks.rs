@@ -168,15 +168,13 @@ pub(super) struct KnownKeys {
 }
 
 impl KnownKeys {
-    /// Whether sessions that this key admitted may continue. They may as long as no keys have been fetched. A resume
-    /// token of release 0.2.0 names no key, so any withdrawal invalidates it.
-    pub(super) fn honours(&self, key: Option<KeyTag>) -> bool {
-        let is_here = |tag| self.keys.iter().any(|key| key.tag == tag);
-        self.withdrawn.as_ref().is_none_or(|withdrawn| key.map_or(withdrawn.is_empty(), is_here))
+    /// Whether sessions that this key admitted may continue. They may as long as no keys have been fetched.
+    pub(super) fn honours(&self, key: KeyTag) -> bool {
+        self.withdrawn.is_none() || self.keys.iter().any(|known| known.tag == key)
     }
 
-    pub(super) fn was_withdrawn(&self, key: Option<KeyTag>) -> bool {
-        self.withdrawn.iter().flatten().any(|removed| key.is_none_or(|key| key == *removed))
+    pub(super) fn was_withdrawn(&self, key: KeyTag) -> bool {
+        self.withdrawn.as_ref().is_some_and(|withdrawn| withdrawn.contains(&key))
     }
 }
 
@@ -288,16 +286,16 @@ mod tests {
 
     #[test]
     fn tokens_of_each_algorithm_are_accepted() {
-        let bearer = Bearer {
+        let bearer = |key| Bearer {
             user: "alice".parse().unwrap(),
             ends_at: Timestamp::from_millis(1_800_000_060_000),
             issued_at: Timestamp::default(),
-            key: None,
+            key,
         };
         for algorithm in ["RS256", "ES256", "ES384", "EdDSA"] {
             let Verdict::Valid(found) = verify(&keys(), algorithm, NOW) else { panic!("{algorithm} is refused") };
-            assert!(found.key.is_some() && keys().known().honours(found.key));
-            assert_eq!(Bearer { key: None, ..found }, bearer, "{algorithm}");
+            assert!(keys().known().honours(found.key));
+            assert_eq!(found, bearer(found.key), "{algorithm}");
         }
     }
 

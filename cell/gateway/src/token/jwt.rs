@@ -9,11 +9,11 @@ use cell_types::Timestamp;
 use jsonwebtoken::Algorithm;
 use serde::de::IgnoredAny;
 
+use super::KeyTag;
 use super::Verdict;
 use super::cause::{Cause, Quoted};
 use super::claims::{ClaimRules, Fields};
 use super::jwks::{JwtKey, JwtKeys};
-use super::{Bearer, KeyTag};
 
 /// The rules for a valid JWT.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ impl JwtRules {
         let known = self.keys.known();
         // The signature comes first, so that a forged token is never called expired.
         let claims = Jwt::parse(token).and_then(|jwt| jwt.verified_claims(&known.keys));
-        let admit = |(claims, key)| Ok(Bearer { key: Some(key), ..self.claims.check(&claims, now, grace)? });
+        let admit = |(claims, key)| self.claims.check(&claims, key, now, grace);
         match claims.and_then(admit) {
             Ok(bearer) => Verdict::Valid(bearer),
             Err(cause @ Cause::Expired { .. }) => Verdict::Expired(cause),
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn the_bearer_is_sub_and_its_sessions_end_a_grace_after_exp() {
-        let key = Some(shared().known().keys[0].tag);
+        let key = shared().known().keys[0].tag;
         let bearer = |issued_at| Bearer { user: "alice".parse().unwrap(), ends_at: at(EXP + 60), issued_at, key };
         assert_eq!(
             verify(&alice(), EXP - 1),

@@ -54,8 +54,8 @@ pub struct Bearer {
     /// When the identity provider issued the first token of this chain: its `iat`, corrected for backdating, or zero
     /// without one. A revocation after this time rejects the token.
     pub issued_at: Timestamp,
-    /// The key that signed that token. A resume token of release 0.2.0 does not name it.
-    pub key: Option<KeyTag>,
+    /// The key that signed that token.
+    pub key: KeyTag,
 }
 
 /// Verifies tokens and issues resume tokens.

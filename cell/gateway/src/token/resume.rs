@@ -36,8 +36,8 @@ struct Payload {
     #[serde(rename = "g", default, skip_serializing_if = "Option::is_none")]
     generation: Option<NonZeroU64>,
     /// The key that signed the JWT.
-    #[serde(rename = "s", default, skip_serializing_if = "Option::is_none")]
-    signer: Option<KeyTag>,
+    #[serde(rename = "s")]
+    signer: KeyTag,
 }
 
 /// What a resume token is issued for.
@@ -167,7 +167,11 @@ mod tests {
     }
 
     fn alice() -> Bearer {
-        Bearer { user: "alice".parse().unwrap(), ends_at: END, issued_at: BEFORE, key: None }
+        Bearer { user: "alice".parse().unwrap(), ends_at: END, issued_at: BEFORE, key: jwt_key("old").tag }
+    }
+
+    fn jwt_key(secret: &str) -> super::super::JwtKey {
+        super::super::JwtKey::shared_secret(secret.as_bytes()).unwrap()
     }
 
     fn grant<'a>(bearer: &'a Bearer, device: &'a DeviceId) -> Grant<'a> {
@@ -185,19 +189,15 @@ mod tests {
     #[test]
     fn a_token_expires_with_the_key_behind_it_but_not_for_lack_of_a_key_set() {
         let (keyring, keys, phone) = (keyring(1), JwtKeys::published(), device("phone"));
-        let key = |secret: &str| super::super::JwtKey::shared_secret(secret.as_bytes()).unwrap();
-        let bearer = Bearer { key: Some(key("old").tag), ..alice() };
-        let (named, unnamed) = (issue(grant(&bearer, &phone), &keyring).unwrap(), token(&keyring));
+        let (bearer, named) = (alice(), token(&keyring));
         let verdict = |token: &str, now| verify(token, &phone, now, &keyring, &keys);
         assert_eq!(verdict(&named, BEFORE), Verdict::Valid(bearer.clone()), "no key set was fetched");
-        keys.replace(vec![key("other")], Timestamp::default());
+        keys.replace(vec![jwt_key("other")], Timestamp::default());
         assert_eq!(verdict(&named, END), Verdict::Unverifiable(Cause::ResumeKeyWithdrawn), "the key may be newer");
-        keys.replace(vec![key("old"), key("other")], BEFORE);
-        assert_eq!((verdict(&named, END), verdict(&unnamed, END)), (Verdict::Valid(bearer), Verdict::Valid(alice())));
-        keys.replace(vec![key("other")], Timestamp::default());
-        for token in [named, unnamed] {
-            assert_eq!(verdict(&token, END), Verdict::Expired(Cause::ResumeKeyWithdrawn));
-        }
+        keys.replace(vec![jwt_key("old"), jwt_key("other")], BEFORE);
+        assert_eq!(verdict(&named, END), Verdict::Valid(bearer));
+        keys.replace(vec![jwt_key("other")], Timestamp::default());
+        assert_eq!(verdict(&named, END), Verdict::Expired(Cause::ResumeKeyWithdrawn));
     }
 
     #[test]

@@ -40,13 +40,13 @@ pub(crate) enum Request {
     },
     /// Sent to every peer each second.
     Tick(Tick),
-    /// Asks for the digest of the applied state. Older versions refuse this.
+    /// Asks for the digest of the applied state.
     Digest,
-    /// Asks how full the replica's volume is. Sent from feature level 3 on.
+    /// Asks how full the replica's volume is.
     Space,
-    /// Asks whether the sender may compact its state file, as far as this replica knows. Sent from feature level 6 on.
+    /// Asks whether the sender may compact its state file, as far as this replica knows.
     Readiness,
-    /// Asks the leader to commit an entry without effect. Versions below feature level 7 refuse this.
+    /// Asks the leader to commit an entry without effect.
     Commit,
 }
 

@@ -1,5 +1,5 @@
 //! The signed URLs through which files are uploaded and downloaded:
-//! `/v1/files/<conv>/<file>?exp=<ms>&by=<number>&sig=<hex>`. From feature level 7 on, `by` is the placement key of the
+//! `/v1/files/<conv>/<file>?exp=<ms>&by=<number>&sig=<hex>`. `by` is the placement key of the
 //! user against whose share the transfer counts.
 //!
 //! The signature is an HMAC of the method and of everything before it. Its key derives from the peer token, which every
@@ -47,8 +47,8 @@ impl FileUrls {
         Self { secrets: Arc::new(secrets) }
     }
 
-    pub fn upload(&self, key: FileKey, by: Option<PlacementKey>, now: Timestamp) -> SignedUrl {
-        self.sign(&Method::PUT, key, by, now.plus(UPLOAD_WITHIN))
+    pub fn upload(&self, key: FileKey, by: PlacementKey, now: Timestamp) -> SignedUrl {
+        self.sign(&Method::PUT, key, Some(by), now.plus(UPLOAD_WITHIN))
     }
 
     pub fn download(&self, key: FileKey, media_type: MediaType, by: Option<PlacementKey>, now: Timestamp) -> SignedUrl {
@@ -112,7 +112,7 @@ mod tests {
     fn a_url_is_valid_for_one_method_until_it_expires() {
         let urls = urls(&["secret"]);
         for (signed, method, other, lifetime_s) in [
-            (urls.upload(KEY, Some(PlacementKey::new(7)), NOW), Method::PUT, Method::GET, 900),
+            (urls.upload(KEY, PlacementKey::new(7), NOW), Method::PUT, Method::GET, 900),
             (urls.download(KEY, MediaType::Png, Some(PlacementKey::new(7)), NOW), Method::GET, Method::PUT, 300),
             (urls.download(KEY, MediaType::Mp4, Some(PlacementKey::new(7)), NOW), Method::GET, Method::PUT, 21_600),
         ] {

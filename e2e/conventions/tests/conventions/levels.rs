@@ -2,7 +2,20 @@
 
 use crate::tree;
 
-const OLD_LEVELS: [&str; 6] = ["INITIAL", "PINS", "EXACT_COUNTS", "ERAS", "SERVER_API", "ATTACHMENTS"];
+const OLD_LEVELS: [&str; 12] = [
+    "INITIAL",
+    "PINS",
+    "EXACT_COUNTS",
+    "ERAS",
+    "SERVER_API",
+    "ATTACHMENTS",
+    "ACCOUNT_RECORDS",
+    "TAGGED_RECORDS",
+    "VIEWS",
+    "MEDIA",
+    "COLD",
+    "APPS",
+];
 
 /// The state machine, the log, and the stored types.
 const STORAGE: [&str; 3] = ["cell/core/", "cell/raft/", "cell/types/"];

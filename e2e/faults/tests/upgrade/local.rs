@@ -33,7 +33,6 @@ async fn a_local_cluster_can_be_rolled_back_until_it_is_finalized() -> anyhow::R
 
     let mut cluster = up(folder.path(), Release::New, json!({"upgrade": {"finalize": "automatic"}})).await?;
     cluster.wait_level(Level::NEWEST).await?;
-    conversation.expect_new_level();
     chat(&mut cluster, &mut conversation, "finalized").await?;
     cluster.finish().await
 }

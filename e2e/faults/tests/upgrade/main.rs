@@ -21,16 +21,8 @@ impl Conversation {
     async fn start(target: &Target) -> anyhow::Result<Self> {
         let features = Poller::new(target, "alice")?.welcome().await?["features"].clone();
         let has = |name: &str| features.as_array().is_some_and(|all| all.contains(&json!(name)));
-        assert!(has("pins") && has("search"), "{features}");
+        assert!(["pins", "search", "apps", "views"].into_iter().all(has), "{features}");
         Ok(Self { id: Value::Null, bodies: Vec::new(), features })
-    }
-
-    /// From now on, `welcome` has the features of the new level.
-    fn expect_new_level(&mut self) {
-        if let Some(features) = self.features.as_array_mut() {
-            features.insert(0, "apps".into());
-            features.push("views".into());
-        }
     }
 
     /// Sends and pins a message, and checks that the history, the pins and a search have it and all earlier ones.

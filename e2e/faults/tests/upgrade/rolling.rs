@@ -26,7 +26,6 @@ async fn replicas_are_upgraded_rolled_back_and_upgraded_again_under_load() -> an
     rollout.roll_back().await?;
     rollout.upgrade().await?;
     rollout.finalize().await?;
-    rollout.conversation.expect_new_level();
     rollout.use_features("finalized").await?;
 
     rollout.assert_old_release_exits("c0-2").await?;

@@ -121,7 +121,7 @@ impl ClusterFile {
         self.next_cell = self.next_cell.max(previous.next_cell());
         (self.moves, self.rebalancing) = (previous.moves, previous.rebalancing);
         (self.recoveries, self.restore) = (previous.recoveries, previous.restore);
-        (self.autoscaling, self.version) = (previous.autoscaling, previous.version.max(2));
+        self.autoscaling = previous.autoscaling;
         self
     }
 
@@ -182,28 +182,12 @@ impl ClusterFile {
         if let Some(record) = cluster.restore.clone().filter(|record| cluster.version < VERSION && record.is_open()) {
             cluster.set_restore(record);
         }
-        Ok(Some(cluster))
+        Ok(Some(Self { version: VERSION, ..cluster }))
     }
 
     pub(crate) fn write(&self, dir: &DataDir) -> Result<(), Error> {
-        if self.version == VERSION {
-            file::replace_json(&dir.cluster(), self)?;
-            return Ok(version_2::remove_files(dir)?);
-        }
-        let mut fields =
-            serde_json::to_value(self).and_then(serde_json::from_value).expect("the file is a JSON object");
-        version_2::split(dir, &mut fields)?;
-        Ok(file::replace_json(&dir.cluster(), &fields)?)
-    }
-
-    /// Whether release 0.2.0 can still read the file.
-    pub(crate) fn has_old_version(&self) -> bool {
-        self.version < VERSION
-    }
-
-    /// For a cluster that can no longer be rolled back.
-    pub(crate) fn raise_version(&mut self) {
-        self.version = VERSION;
+        file::replace_json(&dir.cluster(), self)?;
+        Ok(version_2::remove_files(dir)?)
     }
 
     pub(crate) fn desired(&self) -> Result<Desired, Error> {
@@ -266,26 +250,20 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_keeps_version_2_until_its_version_is_raised() {
+    fn a_directory_of_version_2_is_converted_when_it_is_written() {
         let (_temp, dir) = dir();
         std::fs::write(dir.cluster(), RELEASED).unwrap();
-        let mut cluster = ClusterFile::read(&dir).unwrap().unwrap();
-        let mut desired = cluster.desired().unwrap();
-        assert_eq!(desired.finalize, Policy::Automatic);
-        desired.finalize = Policy::Manual;
-        cluster.replicas.values_mut().for_each(|addresses| addresses.api = Some(addresses.client));
-        cluster.spec = Spec::from(&desired);
+        std::fs::write(dir.root().join("spec.json"), r#"{"upgrade": {"finalize": "manual"}}"#).unwrap();
+        std::fs::write(dir.root().join("api-addresses.json"), r#"{"c0-0": "127.0.0.1:5"}"#).unwrap();
+        let cluster = ClusterFile::read(&dir).unwrap().unwrap();
+        let desired = cluster.desired().unwrap();
+        assert_eq!((desired.finalize, desired.cells()), (Policy::Manual, 2));
+        assert_eq!(cluster.replicas.values().next().unwrap().api, "127.0.0.1:5".parse().ok());
+
         cluster.write(&dir).unwrap();
 
-        let stored = || file::read_json::<Value>(&dir.cluster()).unwrap().unwrap();
-        let mut released: Value = serde_json::from_str(RELEASED).unwrap();
-        released["spec"] = json!({});
-        assert_eq!((stored(), ClusterFile::read(&dir).unwrap()), (released, Some(cluster.clone())));
-
-        cluster.raise_version();
-        cluster.write(&dir).unwrap();
-
-        assert_eq!((&stored()["version"], ClusterFile::read(&dir).unwrap()), (&json!(3), Some(cluster)));
+        let stored = file::read_json::<Value>(&dir.cluster()).unwrap().unwrap();
+        assert_eq!((&stored["version"], ClusterFile::read(&dir).unwrap()), (&json!(3), Some(cluster)));
         assert_eq!(std::fs::read_dir(dir.root()).unwrap().count(), 1);
     }
 

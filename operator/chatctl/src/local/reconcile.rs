@@ -102,16 +102,6 @@ impl Reconciler {
         requests::handle(&mut self.executor, &self.observed, request)
     }
 
-    /// Once the upgrade is finalized, no older `chatctl` needs to read `cluster.json`. The next step retries after a failure.
-    fn raise_file_version<W: io::Write>(&mut self, report: &mut Report<W>) {
-        if self.executor.cluster.has_old_version()
-            && operator_plan::levels(&self.observed).active > Some(cell_types::Level::OLDEST)
-            && let Err(error) = self.executor.write(super::cluster_file::ClusterFile::raise_version)
-        {
-            report.line(&format!("failed to convert cluster.json: {error}"));
-        }
-    }
-
     /// Runs one reconcile pass. It may be cancelled at any await, because the next pass observes everything again.
     pub(crate) async fn step<W: io::Write>(&mut self, report: &mut Report<W>) -> Result<Step, Error> {
         self.reap(report)?;
@@ -126,7 +116,6 @@ impl Reconciler {
         let observation = observe::collect(dir, cluster.next_cell(), &processes, &statuses)?;
         self.observed = observe::with_records(Observation { started_as: started_as.clone(), ..observation }, cluster);
         self.autoscaler.step(&mut self.executor, &self.observed, clock::unix_seconds(), report);
-        self.raise_file_version(report);
         let actions = self.plan(report, Instant::now());
         let became_ready = self.report_health(&actions, report);
         let mut failed = self.perform(&actions, report).await?;

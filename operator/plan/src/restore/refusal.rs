@@ -26,7 +26,7 @@ pub enum Refusal {
     NotAnswering { cell: CellName, silence: String },
     #[error("{0} was rolled back or belongs to the unfinished restore: name it in the same `restore` command")]
     AlsoNeedsRestore(CellName),
-    #[error("{0} runs a release before 0.2.0, which cannot take part in a restore: upgrade every replica first")]
+    #[error("{0} runs a release before 0.3.0, which cannot take part in a restore: upgrade every replica first")]
     TooOld(ReplicaName),
     #[error("{0} is decommissioned and is being cleaned up: do not restore it")]
     Decommissioned(CellName),

@@ -14,8 +14,8 @@ const NEW: Level = Level::NEWEST;
 const LOW: &str = "0-8000000000000000";
 const HIGH: &str = "8000000000000000-10000000000000000";
 
-const RAISE_C0: &str = "raise c0 to feature level 7";
-const RAISE_C1: &str = "raise c1 to feature level 7";
+const RAISE_C0: &str = "raise c0 to feature level 8";
+const RAISE_C1: &str = "raise c1 to feature level 8";
 
 /// A cell of three replicas at the old level, all of which run the new program.
 fn upgraded() -> CellFixture {
@@ -198,7 +198,7 @@ fn an_added_cell_with_an_old_program_stays_empty_until_it_is_upgraded() {
 fn a_requested_move_waits_for_a_target_at_a_lower_level_but_not_for_one_at_a_higher_level() {
     let requested = RequestedMove { range: range(LOW), to: cell("c1") };
     let next = |state: &Observed| requested.next(state).iter().map(ToString::to_string).collect::<Vec<_>>();
-    let why = "the target c1 is at feature level 6, and must first reach level 7 like c0";
+    let why = "the target c1 is at feature level 7, and must first reach level 8 like c0";
     assert_eq!(next(&two_cells(NEW, OLD)), [format!("wait for {}: {why}", range(LOW))]);
     assert_eq!(next(&two_cells(OLD, NEW)), [format!("move {} from c0 to c1: requested manually", range(LOW))]);
 }
@@ -216,7 +216,7 @@ fn a_cluster_that_is_older_than_the_previous_release_is_not_updated() {
         let verbs: Vec<Verb> = state.actions(3).into_iter().map(|action| action.verb).collect();
 
         assert!(
-            matches!(&verbs[..], [Verb::Blocked { remedy: clears, .. }] if clears.contains("release 0.2.0")),
+            matches!(&verbs[..], [Verb::Blocked { remedy: clears, .. }] if clears.contains("release 0.3.0")),
             "{verbs:?}"
         );
     }

@@ -71,7 +71,7 @@ impl TwoCells {
 
     fn write(&mut self, mid: Option<u128>, write: Write) -> Reply {
         let key = write.conversation().map_or(write.user().placement(), ConversationId::home);
-        let command = Identified { mid: mid.map(MessageId::from_u128), write }.into_command(Level::NEWEST);
+        let command = crate::Command::from(Identified { mid: mid.map(MessageId::from_u128), write });
         std::iter::repeat_with(|| self.home(key).apply(command.clone()))
             .find(|reply| *reply != Reply::InProgress)
             .unwrap()

@@ -17,7 +17,7 @@ use cell_core::view::OwnSettings;
 use cell_core::{Attachment, Command, Erased, Rejection, Reply, SentMessages, State};
 use cell_gateway::token::CLOCK_SKEW_MAX;
 use cell_raft::{Replica, Unavailable};
-use cell_types::{ConversationId, Cseq, DeviceId, FileInfo, Level, PlacementKey, Timestamp, UserId};
+use cell_types::{ConversationId, Cseq, DeviceId, FileInfo, PlacementKey, Timestamp, UserId};
 use serde_json::{Value, json};
 
 use crate::chat::home::{Home, convert};
@@ -105,9 +105,6 @@ impl UserData {
 
     /// Makes this cell refuse the user's revoked tokens. Returns false if none was revoked recently.
     async fn fence(&self, user: &UserId) -> Result<bool, Error> {
-        if self.read(|state| Ok(Ok(state.level()))).await? < Level::ACCOUNT_RECORDS {
-            return Ok(false);
-        }
         let request = self.home.router.call_record(user, cell_api::op::RecordOp::RevokedBefore);
         let before: Timestamp = request.await.map_err(Error::Home)?;
         let is_recent = before > self.replica.time().minus(cell_core::FENCE_LIFETIME);
@@ -116,13 +113,6 @@ impl UserData {
             self.propose(ErasureCommand::Fence(user.clone(), before).into()).await?;
         }
         Ok(is_recent)
-    }
-
-    /// The cutoff time of a repeated erasure. Below feature level 7 there is none, and a repeated erasure deletes
-    /// everything.
-    async fn repeat_cutoff(&self, before: Option<Timestamp>) -> Result<Option<Timestamp>, Error> {
-        let Some(before) = before else { return Ok(None) };
-        self.read(|state| Ok(Ok((state.level() >= Level::ACCOUNT_RECORDS).then_some(before)))).await
     }
 
     pub(crate) async fn search_conversations(
@@ -169,7 +159,7 @@ impl UserData {
             return Ok(ErasedPart { messages: 0, reactions: 0, rest: Remainder::After(after) });
         }
         let erase = EraseConversation { user, conversation: of, after };
-        let command = match self.repeat_cutoff(before).await? {
+        let command = match before {
             Some(before) => ErasureCommand::RepeatInConversation(erase, before).into(),
             None => Command::EraseConversation(erase),
         };
@@ -198,7 +188,7 @@ impl UserData {
         for result in self.replica.propose_many(conversations.into_iter().map(forget).collect()).await {
             into_result(result)?;
         }
-        let (erase, before) = (EraseUser { user: user.clone() }, self.repeat_cutoff(before).await?);
+        let erase = EraseUser { user: user.clone() };
         let command = match before {
             Some(before) => ErasureCommand::RepeatAtHome(erase, before).into(),
             None => Command::EraseUser(erase),
@@ -207,7 +197,7 @@ impl UserData {
         if is_last_step {
             let read = |state: &State| Ok(state.erased_before(&user)?.map(|recorded| (state.log_time(), recorded)));
             let (now, recorded) = self.replica.query(read).ok_or(Error::NOT_LEADER)??;
-            // A repetition compares the note's time with the recorded one. Below level 7, none is recorded.
+            // A repetition compares the note's time with the recorded one.
             let (time, kind) = match before {
                 Some(before) => (now, NoteKind::RepeatedErasure(before)),
                 None => (if recorded == Timestamp::default() { now } else { recorded }, NoteKind::Erasure),

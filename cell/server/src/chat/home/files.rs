@@ -13,7 +13,7 @@ use cell_backup::files::{FileKey, Object};
 use cell_core::record::{FileCommand, Recipient, Requester, ReserveFile};
 use cell_core::{Rejection, Reply, State};
 use cell_protocol::{Answer, ErrorCode, Failure};
-use cell_types::{ConversationId, FileId, FileInfo, FileName, Level, MessageId, PlacementKey, Timestamp, UserId};
+use cell_types::{ConversationId, FileId, FileInfo, FileName, MessageId, PlacementKey, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::pacing::Pacing;
@@ -57,7 +57,7 @@ impl Home {
             Ok(files) => files,
             Err(refusal) => return answer(Err(refusal)),
         };
-        let share = self.share_of(&uploader);
+        let share = uploader.placement();
         let by = Requester::Client { may_start_direct: self.application.permissions.start_direct };
         let reserve = ReserveFile { uploader, to, request, name, size, by };
         let key = FileKey { conversation: reserve.conversation(), file: reserve.file() };
@@ -94,7 +94,7 @@ impl Home {
             Ok(files) => files.clone(),
             Err(refusal) => return answer(Err(refusal)),
         };
-        let (now, share, user) = (self.replica.time(), self.share_of(&caller.user), caller.user.clone());
+        let (now, share, user) = (self.replica.time(), Some(caller.user.placement()), caller.user.clone());
         self.read(
             caller,
             answer,
@@ -167,11 +167,6 @@ impl Home {
         files.ok_or_else(|| Failure::new(ErrorCode::BadRequest, "attachments are not configured on this cluster"))
     }
 
-    /// Older versions cannot read a URL that names a user.
-    fn share_of(&self, user: &UserId) -> Option<PlacementKey> {
-        (self.replica.level() >= Level::TRANSFER_SHARES).then(|| user.placement())
-    }
-
     fn store_for(&self, size: u64) -> Result<&Files, Failure> {
         let files = self.store()?;
         if size > files.size_max {
@@ -186,7 +181,7 @@ impl Home {
     async fn reserve_for_backend(&self, reserve: ReserveFile) -> Outcome {
         let files = self.store_for(reserve.size)?;
         self.check_space()?;
-        let (conv, file, share) = (reserve.conversation(), reserve.file(), self.share_of(&reserve.uploader));
+        let (conv, file, share) = (reserve.conversation(), reserve.file(), reserve.uploader.placement());
         self.commit(FileCommand::Reserve(reserve).into()).await?;
         let signed = files.urls.upload(FileKey { conversation: conv, file }, share, self.replica.time());
         Ok(Json::of(&model::Reservation { conv, file, url: signed.url, exp: signed.exp }))

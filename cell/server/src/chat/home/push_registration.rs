@@ -10,7 +10,7 @@ use cell_api::op::RecordOp;
 use cell_core::record::{Account, AccountChange, Command, RegisterPush};
 use cell_protocol::{Answer, ErrorCode, Failure};
 use cell_raft::runtime::spawn;
-use cell_types::{DeviceId, Level, PushRegistration, UserId};
+use cell_types::{DeviceId, PushRegistration, UserId};
 
 use super::Home;
 
@@ -31,8 +31,7 @@ impl Home {
         self.write(Command::RegisterPush(register), move |result| drop(sender.send(result)));
         spawn(async move {
             let mut result = written.await.unwrap_or_else(|_| Err(Failure::misrouted(super::pipeline::STOPPED)));
-            if let Some(registration) =
-                registration.filter(|_| result.is_ok() && home.replica.level() >= Level::ACCOUNT_RECORDS)
+            if let Some(registration) = registration.filter(|_| result.is_ok())
                 && let Err(failure) =
                     home.with_keepalive(&caller, home.claim_push(&user, device, registration.account())).await
             {

@@ -121,10 +121,7 @@ impl Home {
             let step = SearchStep::Messages { user: user.clone(), filter: filter.clone(), newest, count, bytes, work };
             let request = Request::Conversation(conversation, ConversationOp::SearchAs(step));
             let (matches, replies) = match with_deadline(began, self.router.call(conversation.home(), request)).await {
-                // Release 0.2.0 sends no counts.
-                Ok(response) => response
-                    .unpack::<(ScanResult, ReplyCounts)>()
-                    .or_else(|_| Ok::<_, Failure>((response.unpack()?, ReplyCounts::new())))?,
+                Ok(response) => response.unpack::<(ScanResult, ReplyCounts)>()?,
                 // The user's list lags behind a removal.
                 Err(failure) if failure.code == ErrorCode::NotFound => continue,
                 Err(failure) if done == 0 => return Err(failure),

@@ -1,7 +1,7 @@
 //! The leader's sweep, which removes old data (ADR 0064).
 //!
 //! Marked users and conversations are swept every period, and a slow scan finds the others that are due. All of them pass through the
-//! log only when the rules have changed, and in every period below level 7.
+//! log only when the rules have changed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,19 +82,19 @@ impl Home {
             scan_at = if is_scan_due { began + SCAN_STEP } else { scan_at };
             marks_at = if began >= marks_at { began + PERIOD } else { marks_at };
             rules = self.rules().or(rules);
-            let Some(Rules { level, .. }) = rules.filter(|_| self.is_leader()) else {
+            if rules.is_none() || !self.is_leader() {
                 scan_from = None;
                 continue;
-            };
+            }
             let has_changed = before.is_some() && before != rules;
             if has_changed {
                 from.clear();
             }
-            let swept = if has_changed || (is_due && level < Level::VIEWS) {
+            let swept = if has_changed {
                 self.sweep_all(&mut from).await
             } else if is_due {
                 self.sweep_marked().await
-            } else if is_scan_due && level >= Level::VIEWS {
+            } else if is_scan_due {
                 self.sweep_scanned(&mut scan_from).await
             } else {
                 continue;

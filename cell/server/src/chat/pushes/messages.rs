@@ -10,7 +10,7 @@ use cell_core::view::PushItem;
 use cell_protocol::{ErrorCode, Failure};
 use cell_push::Notification;
 use cell_raft::Replica;
-use cell_types::{ConversationId, Cseq, Level};
+use cell_types::{ConversationId, Cseq};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout};
 
@@ -70,7 +70,7 @@ impl Messages {
         news: &mut PushItem,
         notification: &mut Notification,
     ) -> Result<bool, Unknown> {
-        if news.message.is_none() && replica.level() >= Level::APPS {
+        if news.message.is_none() {
             news.message = self.get(news.conversation, news.cseq).await?;
             if news
                 .message

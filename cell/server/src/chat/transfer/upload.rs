@@ -9,7 +9,7 @@ use cell_api::op::FileOp;
 use cell_backup::files::{FileKey, Object};
 use cell_protocol::{ErrorCode, Failure};
 use cell_raft::runtime::spawn;
-use cell_types::{FileContent, Level, MediaType, PlacementKey};
+use cell_types::{FileContent, PlacementKey};
 use data_encoding::HEXLOWER;
 use futures_util::{StreamExt, stream};
 use serde_json::json;
@@ -108,9 +108,7 @@ impl Transfers {
                 // A store that reads no further reports why.
                 drop(timeout(STORE_TIMEOUT, chunks.send(chunk)).await.map_err(|_| self.store_timed_out())?);
             }
-            let content = receiver.finish(object.upload);
-            let is_known = content.media_type.level() <= self.view.level().max(Level::OLDEST);
-            Ok(FileContent { media_type: if is_known { content.media_type } else { MediaType::Other }, ..content })
+            Ok(receiver.finish(object.upload))
         };
         let storing = async {
             let chunks = stream::poll_fn(move |cx| queued.poll_recv(cx)).boxed();

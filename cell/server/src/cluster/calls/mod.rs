@@ -16,7 +16,7 @@ use cell_core::{Command, Reply};
 use cell_types::{Claim, Level, ReplicaName, UserId};
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::peers::{DecodeError, Purpose, take_optional};
+use crate::cluster::peers::{DecodeError, Purpose};
 use crate::cluster::rpc::Numbered;
 
 pub(crate) use admit::{CopyAdmission, records_all};
@@ -52,16 +52,14 @@ impl Call {
             .into()
     }
 
-    /// The call's number follows the level. Release 0.2.0 omits it on a dedicated connection.
+    /// The call's number follows the level. Its encoding is that of an `Option`.
     fn numbered(frame: &[u8], number: u64) -> Bytes {
         let number = postcard::to_vec(&Some(number)).expect("a number is plain data");
         [frame, &number].concat().into()
     }
 
     fn decode(frame: &[u8]) -> Result<(Self, Level, Option<u64>), DecodeError> {
-        let (call, rest) = postcard::take_from_bytes(frame)?;
-        let (level, rest) = take_optional(rest)?;
-        Ok((call, level, take_optional(rest)?.0))
+        postcard::from_bytes(frame)
     }
 
     /// Whether it offers, copies or installs a range. Its rows may use anything that the sender's level has.
@@ -83,8 +81,8 @@ enum Response {
     Unknown,
 }
 
-/// Fields that follow a response, where older versions ignore them. Older versions omit the last fields, or all.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+/// The fields that follow a response.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Trailer {
     /// The owners of keys that were sent to the wrong cell.
     owners: Vec<Claim>,
@@ -92,8 +90,7 @@ struct Trailer {
     is_idle: bool,
     /// In response to rows of a range: they were refused, because the volume is nearly full.
     lacks_space: bool,
-    /// The call's number, if it had one.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// The call's number.
     number: Option<u64>,
 }
 
@@ -103,12 +100,7 @@ impl Response {
     }
 
     fn decode(frame: &[u8]) -> Result<(Self, Trailer), DecodeError> {
-        let (response, rest) = postcard::take_from_bytes(frame)?;
-        let (owners, rest) = take_optional(rest)?;
-        let (is_idle, rest) = take_optional(rest)?;
-        let (lacks_space, rest) = take_optional(rest)?;
-        let (number, _) = take_optional(rest)?;
-        Ok((response, Trailer { owners, is_idle, lacks_space, number }))
+        postcard::from_bytes(frame)
     }
 }
 
@@ -139,17 +131,12 @@ impl CommandResult {
 
 #[cfg(test)]
 mod tests {
-    use cell_types::{Epoch, KeyRange};
-
     use super::*;
 
     #[test]
     fn calls_and_responses_have_their_golden_bytes() {
         let call = Call { commands: Vec::new(), is_urgent: true };
-        assert_eq!(
-            (&*call.encode(Level::OLDEST), Call::decode(&[0, 1, 6]).unwrap().1),
-            (&[0, 1, 6][..], Level::OLDEST)
-        );
+        assert_eq!(*Call::numbered(&call.encode(Level::OLDEST), 9), [0, 1, 7, 1, 9]);
         let results = vec![
             CommandResult::Copied(CopyProgress { next: 7, after: vec![8], is_swept: true, as_of: 9 }),
             CommandResult::Installed,
@@ -158,30 +145,11 @@ mod tests {
             CommandResult::Rejected("a".into(), "b".into()),
             CommandResult::Acknowledged,
         ];
-        let trailer = Trailer { is_idle: true, ..Trailer::default() };
-        let bytes = [0, 6, 0, 7, 1, 8, 1, 9, 1, 2, 3, 2, 0, 9, 1, 4, 1, b'a', 1, b'b', 5, 0, 1, 0];
+        let trailer = Trailer { is_idle: true, number: Some(9), ..Trailer::default() };
+        let bytes = [0, 6, 0, 7, 1, 8, 1, 9, 1, 2, 3, 2, 0, 9, 1, 4, 1, b'a', 1, b'b', 5, 0, 1, 0, 1, 9];
         assert_eq!(*Response::Results(results).encode(&trailer), bytes);
-        assert_eq!(*Response::NotLeader(None).encode(&trailer), [1, 0, 0, 1, 0]);
-        assert_eq!(*Response::Unknown.encode(&trailer), [2, 0, 1, 0]);
-        assert_eq!(*Call::numbered(&call.encode(Level::OLDEST), 9), [0, 1, 6, 1, 9]);
-        assert_eq!(*Response::Unknown.encode(&Trailer { number: Some(9), ..trailer }), [2, 0, 1, 0, 1, 9]);
-    }
-
-    #[test]
-    fn newer_and_older_versions_are_compatible() {
-        let response = || Response::Results(vec![CommandResult::Taken(vec![DeliveryAck::NotOwner])]);
-        let owners = vec![Claim { range: KeyRange::ALL, cell: "c1".parse().unwrap(), epoch: Epoch::new(2) }];
-        let all = Trailer { owners: owners.clone(), is_idle: true, lacks_space: true, number: Some(7) };
-        let (newer, older) = (response().encode(&all), postcard::to_vec(&(response(), &owners)).unwrap());
-        let oldest = postcard::to_vec(&response()).unwrap();
-        assert_eq!(Response::decode(&newer), Ok((response(), all)));
-        assert_eq!(
-            Response::decode(&older),
-            Ok((response(), Trailer { owners: owners.clone(), ..Trailer::default() }))
-        );
-        assert_eq!(Response::decode(&oldest), Ok((response(), Trailer::default())));
-        assert_eq!(postcard::from_bytes(&newer), Ok((response(), owners)));
-        assert_eq!(postcard::from_bytes(&newer), Ok(response()));
+        assert_eq!(*Response::NotLeader(None).encode(&trailer), [1, 0, 0, 1, 0, 1, 9]);
+        assert_eq!(*Response::Unknown.encode(&trailer), [2, 0, 1, 0, 1, 9]);
     }
 
     #[test]
@@ -189,8 +157,7 @@ mod tests {
         use crate::released_frames::assert_all;
         assert_all("commands > data", |frame| {
             let (call, level, number) = Call::decode(frame).unwrap();
-            let encoded = call.encode(level);
-            number.map_or(encoded.clone(), |number| Call::numbered(&encoded, number)) == frame
+            Call::numbered(&call.encode(level), number.unwrap()) == frame
         });
         assert_all("commands < data", |frame| {
             Response::decode(frame).is_ok_and(|(response, trailer)| response.encode(&trailer) == frame)

@@ -36,8 +36,8 @@ pub(crate) trait Host {
 /// deliveries in flight.
 const CALLS_MAX: usize = 64;
 
-/// Serves one connection until it breaks. Each call gets its response when it completes, so only a caller that numbers
-/// its calls may send several at once. The rows of an incoming range wait for `admission`.
+/// Serves one connection until it breaks. Each call gets its response when it completes.
+/// The rows of an incoming range wait for `admission`.
 pub(crate) async fn serve(
     replica: Replica,
     descriptors: Arc<DescriptorSet>,

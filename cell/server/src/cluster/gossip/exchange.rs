@@ -10,7 +10,7 @@ use cell_raft::seams::Connection;
 use cell_types::{CellName, ReplicaName};
 
 use super::descriptor::is_large_batch;
-use super::frames::{Differences, Frame, Opening, Repair, Request, Response, Summary, closed, receive, send};
+use super::frames::{Answer, Differences, Opening, Repair, Summary, closed, receive, send};
 use super::index::Hash;
 use super::marks::CommitMark;
 use super::{Descriptor, DescriptorSet, batches, witnesses};
@@ -78,10 +78,9 @@ struct Exchange<'a> {
 
 impl Exchange<'_> {
     async fn initiate(&mut self) -> io::Result<()> {
-        let opening = Opening { digest: self.descriptors.digest().to_le_bytes() };
-        send(&self.connection, &(Request::default(), self.some_marks(), Some(opening))).await?;
-        let Frame::<Response, _> { marks, trailer, .. } = receive(&mut self.connection).await?;
-        let Summary { level, hashes } = trailer.ok_or(io::ErrorKind::InvalidData)?;
+        send(&self.connection, &Opening::new(self.some_marks(), self.descriptors.digest().to_le_bytes())).await?;
+        let Answer { marks, content, .. } = receive(&mut self.connection).await?;
+        let Summary { level, hashes } = content.ok_or(io::ErrorKind::InvalidData)?;
         if self.is_gateway() && self.is_trusted() {
             self.descriptors.raise_level(level);
         }
@@ -97,7 +96,7 @@ impl Exchange<'_> {
         }
         let (buckets, versions) = self.descriptors.differences(hashes);
         send(&self.connection, &Differences { buckets, versions }).await?;
-        let Frame::<_> { message: Repair { descriptors: batch, wanted }, .. } = receive(&mut self.connection).await?;
+        let Repair { descriptors: batch, wanted } = receive(&mut self.connection).await?;
         self.merge_descriptors(batch);
         if !wanted.is_empty() {
             let batch: Vec<_> = wanted.iter().filter_map(|cell| self.descriptors.get(cell)).collect();
@@ -108,24 +107,8 @@ impl Exchange<'_> {
     }
 
     async fn respond(&mut self) -> io::Result<()> {
-        let Frame { message: Request { versions }, marks, trailer } = receive(&mut self.connection).await?;
-        if let Some(opening) = trailer {
-            return self.respond_to_opening(opening, marks).await;
-        }
-        let response = Response {
-            descriptors: first_batch(&self.descriptors.newer_than(&versions)),
-            versions: self.descriptors.versions(),
-        };
-        send(&self.connection, &(response, self.all_marks())).await?;
-        let Frame::<_> { message: batch, marks, .. } = receive(&mut self.connection).await?;
-        self.merge_marks(marks);
-        self.merge_descriptors(batch);
-        self.set_marks_synced();
-        Ok(())
-    }
-
-    async fn respond_to_opening(&mut self, opening: Opening, marks: Vec<(CellName, CommitMark)>) -> io::Result<()> {
-        let is_equal = opening.digest == self.descriptors.digest().to_le_bytes();
+        let Opening { marks, content, .. } = receive(&mut self.connection).await?;
+        let is_equal = content.ok_or(io::ErrorKind::InvalidData)? == self.descriptors.digest().to_le_bytes();
         let summary = Summary {
             level: self.descriptors.level(),
             hashes: if is_equal { Vec::new() } else { self.descriptors.hashes() },
@@ -133,7 +116,7 @@ impl Exchange<'_> {
         // Read before the caller's marks are merged: a later mark of its cell would hide the evidence of a rollback.
         let own_marks = self.some_marks();
         self.merge_marks(marks);
-        send(&self.connection, &(Response::default(), own_marks, Some(summary))).await?;
+        send(&self.connection, &Answer::new(own_marks, summary)).await?;
         let is_last_sender = is_equal || !self.repair().await?;
         self.set_marks_synced();
         if is_last_sender {
@@ -144,7 +127,7 @@ impl Exchange<'_> {
 
     /// True if the caller had descriptors to send.
     async fn repair(&mut self) -> io::Result<bool> {
-        let Frame::<_> { message: Differences { buckets, versions }, .. } = receive(&mut self.connection).await?;
+        let Differences { buckets, versions } = receive(&mut self.connection).await?;
         let batch = first_batch(&self.descriptors.newer_in(buckets, &versions));
         let wanted = if self.is_between_replicas() && self.is_trusted() {
             self.descriptors.older_than(versions)
@@ -154,7 +137,7 @@ impl Exchange<'_> {
         let wants_some = !wanted.is_empty();
         send(&self.connection, &Repair { descriptors: batch, wanted }).await?;
         if wants_some {
-            let Frame::<_> { message: batch, .. } = receive(&mut self.connection).await?;
+            let batch = receive(&mut self.connection).await?;
             self.merge_descriptors(batch);
         }
         Ok(wants_some)
@@ -199,10 +182,6 @@ impl Exchange<'_> {
         {
             self.descriptors.marks.set_synced();
         }
-    }
-
-    fn all_marks(&self) -> Vec<(CellName, CommitMark)> {
-        self.descriptors.marks.all().into_iter().filter(|(cell, _)| !self.descriptors.is_decommissioned(cell)).collect()
     }
 
     fn some_marks(&self) -> Vec<(CellName, CommitMark)> {

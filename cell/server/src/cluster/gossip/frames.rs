@@ -1,15 +1,12 @@
 //! The messages of a gossip exchange, and their encoding.
 //!
 //! ```text
-//! Question (empty), marks, Opening  ──▶
-//!         ◀──  News (empty), marks, Summary    ends if the digests are equal
+//! Opening                           ──▶
+//!         ◀──  Answer                          ends if the digests are equal
 //! Differences                       ──▶
 //!         ◀──  Repair                          ends if nothing is wanted
 //! descriptors                       ──▶
 //! ```
-//!
-//! A replica of release 0.2.0 that has no state yet sends a `Request` with its versions and no [`Opening`]. It gets `News` and marks, and
-//! replies with descriptors and marks.
 
 use std::io;
 use std::time::Duration;
@@ -24,25 +21,26 @@ use tokio::time::timeout;
 use super::index::{Buckets, Hash};
 use super::marks::CommitMark;
 use super::{Descriptor, Version};
-use crate::cluster::peers::take_optional;
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Request {
-    pub(super) versions: Vec<(CellName, Version)>,
-}
-
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Response {
-    /// The descriptors that the caller lacks.
-    pub(super) descriptors: Vec<Descriptor>,
-    pub(super) versions: Vec<(CellName, Version)>,
-}
-
+/// The first message in each direction.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Opening {
-    pub(super) digest: Hash,
+pub(super) struct First<Padding, Content> {
+    /// Zeros, which the encoding of level 7 has.
+    padding: Padding,
+    pub(super) marks: Vec<(CellName, CommitMark)>,
+    pub(super) content: Option<Content>,
+}
+
+/// Its content is the digest of the caller's descriptors.
+pub(super) type Opening = First<[u8; 1], Hash>;
+pub(super) type Answer = First<[u8; 2], Summary>;
+
+impl<Padding: Default, Content> First<Padding, Content> {
+    pub(super) fn new(marks: Vec<(CellName, CommitMark)>, content: Content) -> Self {
+        Self { padding: Padding::default(), marks, content: Some(content) }
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -68,25 +66,14 @@ pub(super) struct Repair {
     pub(super) wanted: Vec<CellName>,
 }
 
-/// A message and its trailing fields.
-pub(super) struct Frame<T, Trailer = ()> {
-    pub(super) message: T,
-    pub(super) marks: Vec<(CellName, CommitMark)>,
-    pub(super) trailer: Option<Trailer>,
-}
-
 pub(super) async fn send<T: Serialize>(connection: &Connection, message: &T) -> io::Result<()> {
     let frame = Bytes::from(postcard::to_vec(message).map_err(io::Error::other)?);
     connection.outgoing.send(frame).await.map_err(|_| io::ErrorKind::BrokenPipe.into())
 }
 
-pub(super) async fn receive<T: DeserializeOwned, Trailer: DeserializeOwned>(
-    connection: &mut Connection,
-) -> io::Result<Frame<T, Trailer>> {
+pub(super) async fn receive<T: DeserializeOwned>(connection: &mut Connection) -> io::Result<T> {
     let frame = timeout(RESPONSE_TIMEOUT, connection.incoming.recv()).await?.ok_or(io::ErrorKind::UnexpectedEof)?;
-    let (message, rest) = postcard::take_from_bytes(&frame).map_err(io::Error::other)?;
-    let (marks, rest) = take_optional(rest).map_err(io::Error::other)?;
-    Ok(Frame { message, marks, trailer: take_optional(rest).map_err(io::Error::other)?.0 })
+    postcard::from_bytes(&frame).map_err(io::Error::other)
 }
 
 /// The sender of the last frame waits here until the receiver has read that frame and closed the connection.
@@ -104,17 +91,11 @@ mod tests {
 
     #[test]
     fn gossip_has_its_golden_bytes() {
-        let versions = vec![(Descriptor::example(1).cell, Version(2, 3))];
-        assert_eq!(bytes(&Request { versions: versions.clone() }), b"\x01\x02c1\x02\x03");
-        let response = bytes(&Response { descriptors: vec![Descriptor::example(1)], versions });
-        assert_eq!(response, b"\x01\x02c1\x01\x01\x01\x04c1-0\0\0\0\0\x01\x02c1\x02\x03");
-    }
-
-    #[test]
-    fn hashed_gossip_has_its_golden_bytes() {
         let (cell, hash) = (Descriptor::example(1).cell, *b"12345678");
-        assert_eq!(bytes(&Some(Opening { digest: hash })), b"\x0112345678");
-        assert_eq!(bytes(&Some(Summary { level: Level::OLDEST, hashes: vec![hash] })), b"\x01\x06\x0112345678");
+        assert_eq!(bytes(&Opening::new(Vec::new(), hash)), b"\0\0\x0112345678");
+        let summary = Summary { level: Level::OLDEST, hashes: vec![hash] };
+        assert_eq!(bytes(&Answer::new(Vec::new(), summary)), b"\0\0\0\x01\x07\x0112345678");
+        assert_eq!(bytes(&vec![Descriptor::example(1)]), b"\x01\x02c1\x01\x01\x01\x04c1-0\0\0\0\0");
         let versions = vec![(cell.clone(), Version(2, 3))];
         assert_eq!(bytes(&Differences { buckets: Buckets(9), versions }), b"\x09\x01\x02c1\x02\x03");
         assert_eq!(bytes(&Repair { descriptors: Vec::new(), wanted: vec![cell] }), b"\0\x01\x02c1");
@@ -122,18 +103,10 @@ mod tests {
 
     #[test]
     fn the_frames_of_the_last_release_are_understood() {
-        use crate::released_frames::{after, assert_all, is};
-        // Marks and a trailer may follow a message.
-        fn holds<T: Serialize + DeserializeOwned, Trailer: Serialize + DeserializeOwned>(frame: &[u8]) -> bool {
-            after::<T>(frame).is_some_and(|rest| {
-                rest.is_empty()
-                    || is::<Vec<(CellName, CommitMark)>>(rest)
-                    || is::<(Vec<(CellName, CommitMark)>, Option<Trailer>)>(rest)
-            })
-        }
+        use crate::released_frames::{assert_all, is};
         assert_all("gossip > data", |frame| {
-            holds::<Request, Opening>(frame) || holds::<Differences, ()>(frame) || holds::<Vec<Descriptor>, ()>(frame)
+            is::<Opening>(frame) || is::<Differences>(frame) || is::<Vec<Descriptor>>(frame)
         });
-        assert_all("gossip < data", |frame| holds::<Response, Summary>(frame) || holds::<Repair, ()>(frame));
+        assert_all("gossip < data", |frame| is::<Answer>(frame) || is::<Repair>(frame));
     }
 }

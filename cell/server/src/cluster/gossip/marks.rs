@@ -29,10 +29,6 @@ pub(super) struct CommitMarks {
 }
 
 impl CommitMarks {
-    pub(super) fn all(&self) -> Vec<(CellName, CommitMark)> {
-        self.by_cell().iter().map(|(cell, mark)| (cell.clone(), *mark)).collect()
-    }
-
     pub(super) fn of(&self, cell: &CellName) -> Option<CommitMark> {
         self.by_cell().get(cell).copied()
     }

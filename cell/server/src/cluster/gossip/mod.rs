@@ -2,7 +2,7 @@
 //! up.
 //!
 //! Each leader writes its cell's descriptor (`own`). Every process keeps the descriptors in its `descriptor_set`, and
-//! once a second (`rounds`) compares them with those of a random peer (`exchange`). From feature level 5 on, the two
+//! once a second (`rounds`) compares them with those of a random peer (`exchange`). The two
 //! compare hashes first (`index`), so an idle exchange has the same size in a cluster of any size.
 //!
 //! The same messages carry committed log positions (`marks`), by which a cell detects a `rollback` of its volumes. In a

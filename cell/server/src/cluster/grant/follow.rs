@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::frames::{Denial, Grant, Response};
 use crate::cluster::gossip::DescriptorSet;
-use crate::cluster::peers::{HandshakeError, Mesh, Purpose};
+use crate::cluster::peers::{Mesh, Purpose};
 use crate::common::cell_view::CellView;
 use crate::common::log_limit::LogLimiter;
 
@@ -34,8 +34,6 @@ const QUIET_FOR: Duration = Duration::from_secs(5);
 enum Error {
     #[error("{0}")]
     Connect(io::Error),
-    #[error("it closed the connection during the handshake; it may run a release without support for gateways")]
-    Unsupported,
     #[error("it closed the connection")]
     Closed,
     #[error("a restore has fenced it")]
@@ -118,7 +116,7 @@ impl Grants {
     }
 
     async fn poll_replica(&self, mesh: &Mesh, replica: &ReplicaName) -> Result<Infallible, Error> {
-        let (mut connection, peer) = mesh.dial_peer(replica, None, Purpose::Grant).await.map_err(not_connected)?;
+        let (mut connection, peer) = mesh.dial_peer(replica, None, Purpose::Grant).await.map_err(Error::Connect)?;
         loop {
             let grant = timeout(RESPONSE_TIMEOUT, request(&mut connection)).await.map_err(|_| Error::TimedOut)??;
             if mesh.fencing().is_fenced(&peer) {
@@ -177,12 +175,4 @@ async fn request(connection: &mut Connection) -> Result<Grant, Error> {
     let frame = connection.incoming.recv().await.ok_or(Error::Closed)?;
     let grant = postcard::from_bytes::<Response>(&frame).map_err(Error::Malformed)?.map_err(Error::Denied)?;
     if grant.level > Level::NEWEST { Err(Error::TooNew(grant.level)) } else { Ok(grant) }
-}
-
-/// An older version cannot parse the purpose of the connection, and closes it without a response.
-fn not_connected(error: io::Error) -> Error {
-    match error.get_ref().and_then(|source| source.downcast_ref()) {
-        Some(HandshakeError::Closed) => Error::Unsupported,
-        _ => Error::Connect(error),
-    }
 }

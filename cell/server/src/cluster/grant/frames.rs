@@ -4,7 +4,7 @@ use cell_core::stored::SigningKey;
 use cell_types::{CellName, Era, Level, Timestamp};
 use serde::{Deserialize, Serialize};
 
-/// Below this level, a cell may still be rolled back to a version without grants.
+/// Below this level, a cell does not serve.
 pub(super) const LEVEL_MIN: Level = Level::OLDEST;
 
 pub(super) type Response = Result<Grant, Denial>;

@@ -88,7 +88,7 @@ async fn a_gateway_names_the_level_that_it_waits_for() {
     let (grants, _, response) = start(Err(Denial::Level(Level::new(4))));
     sleep(SECOND).await;
     let why = grants.why_none_within(SECOND).unwrap();
-    assert!(why.contains("c0-0: its cell is at feature level 4, and gateways need level 6"), "{why}");
+    assert!(why.contains("c0-0: its cell is at feature level 4, and gateways need level 7"), "{why}");
     assert!(grants.is_joining() && grants.contact().borrow().why_lost().is_none());
 
     response.send_modify(|response| *response = Ok(grant()));

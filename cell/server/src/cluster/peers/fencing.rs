@@ -17,8 +17,6 @@ pub struct Peer {
     pub replica: ReplicaName,
     /// The incarnation of its cell.
     pub incarnation: Incarnation,
-    /// The highest level that its program supports. It decides how frames are encoded.
-    pub newest: cell_types::Level,
 }
 
 /// The fences and the rollback state, shared by all components of a process.
@@ -177,10 +175,7 @@ mod tests {
         fencing.fence(&cell("c1"), ERA);
         fencing.fence(&cell("c1"), Era::ZERO);
         let is_severed = |(replica, incarnation): (&str, Incarnation)| {
-            fencing
-                .severed(&Peer { replica: replica.parse().unwrap(), incarnation, newest: cell_types::Level::NEWEST })
-                .now_or_never()
-                .is_some()
+            fencing.severed(&Peer { replica: replica.parse().unwrap(), incarnation }).now_or_never().is_some()
         };
         let peers = [("c1-0", Incarnation::new(3)), ("c1-0", ERA.incarnation()), ("c2-0", Incarnation::new(1))];
         assert_eq!(peers.map(is_severed), [true, false, false]);

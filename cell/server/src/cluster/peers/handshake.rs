@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::fencing::{FencingState, Peer};
-use super::{PeerTokens, take_optional};
+use super::{DecodeError, PeerTokens};
 
 /// Never changes, because every release refuses any other. Compatibility is expressed by the [`Levels`] that follow the greeting.
 const PEER_VERSION: u32 = 13;
@@ -27,7 +27,7 @@ pub enum Error {
     #[error("the peer handshake timed out")]
     TimedOut,
     #[error("the peer sent a malformed handshake")]
-    Malformed(#[source] super::DecodeError),
+    Malformed(#[source] DecodeError),
     #[error("the peer refused the connection: {0}")]
     Refused(Refusal),
     #[error("refused the peer's connection: {0}")]
@@ -102,7 +102,7 @@ pub enum Purpose {
     Grant,
 }
 
-/// Follows the [`Levels`], where older versions ignore it.
+/// Follows the [`Levels`], unless the greeting was refused.
 #[derive(Debug, Serialize, Deserialize)]
 struct Trailer {
     /// The incarnation of the sender's cell.
@@ -162,7 +162,7 @@ impl LocalIdentity {
         };
         send(connection, &greeting, Some(self.trailer(fencing, to))).await?;
         let (verdict, levels, trailer) = receive::<Result<(), Refusal>>(connection).await?;
-        let peer = self.apply_trailer(fencing, to.clone(), levels, trailer);
+        let peer = self.apply_trailer(fencing, to.clone(), trailer);
         verdict.map_err(Error::Refused)?;
         levels.check()?;
         self.admit(fencing, &peer, purpose).map_err(Error::Refusing)?;
@@ -176,7 +176,7 @@ impl LocalIdentity {
             send(connection, &Err::<(), _>(&refusal), None).await?;
             return Err(Error::Refusing(refusal));
         }
-        let peer = self.apply_trailer(fencing, greeting.from, levels, trailer);
+        let peer = self.apply_trailer(fencing, greeting.from, trailer);
         let verdict = self.admit(fencing, &peer, greeting.purpose);
         send(connection, &verdict, Some(self.trailer(fencing, &peer.replica))).await?;
         verdict.map_err(Error::Refusing)?;
@@ -203,21 +203,15 @@ impl LocalIdentity {
         }
     }
 
-    fn apply_trailer(
-        &self,
-        fencing: &FencingState,
-        replica: ReplicaName,
-        Levels { newest, .. }: Levels,
-        trailer: Option<Trailer>,
-    ) -> Peer {
+    fn apply_trailer(&self, fencing: &FencingState, replica: ReplicaName, trailer: Option<Trailer>) -> Peer {
         let Some(Trailer { incarnation, fence, rolled_back }) = trailer else {
-            return Peer { replica, incarnation: Incarnation::new(0), newest };
+            return Peer { replica, incarnation: Incarnation::new(0) };
         };
         fencing.fence(&self.cell, fence);
         if let Some(why) = rolled_back.filter(|_| incarnation == self.incarnation) {
             fencing.roll_back(why);
         }
-        Peer { replica, incarnation, newest }
+        Peer { replica, incarnation }
     }
 
     fn check(&self, greeting: &Greeting) -> Result<(), Refusal> {
@@ -257,6 +251,11 @@ async fn receive<T: DeserializeOwned>(connection: &mut Connection) -> Result<(T,
     let (message, rest) = postcard::take_from_bytes(&frame).map_err(Error::Malformed)?;
     let (levels, rest) = take_optional(rest).map_err(Error::Malformed)?;
     Ok((message, levels, take_optional(rest).map_err(Error::Malformed)?.0))
+}
+
+/// Reads a trailing field, which a peer that is too old lacks. It is then refused for its levels, with the upgrade path.
+fn take_optional<T: DeserializeOwned + Default>(bytes: &[u8]) -> Result<(T, &[u8]), DecodeError> {
+    if bytes.is_empty() { Ok((T::default(), bytes)) } else { postcard::take_from_bytes(bytes) }
 }
 
 #[cfg(test)]
@@ -341,7 +340,7 @@ mod tests {
     async fn two_replicas_of_one_cell_learn_each_others_purpose() {
         let (introduced, received) = handshake(identity("c0-0"), identity("c0-1")).await;
         introduced.unwrap();
-        let peer = Peer { replica: "c0-0".parse().unwrap(), incarnation: Incarnation::new(1), newest: Level::NEWEST };
+        let peer = Peer { replica: "c0-0".parse().unwrap(), incarnation: Incarnation::new(1) };
         assert_eq!(received.unwrap(), (peer, Purpose::Raft(Channel::Log)));
     }
 
@@ -376,14 +375,14 @@ mod tests {
 
     #[tokio::test]
     async fn the_levels_and_the_trailer_follow_the_greeting_and_its_answer() {
-        let (received, response) = greeted_with([FIRST_GREETING, &[1, 6]].concat()).await;
+        let (received, response) = greeted_with([FIRST_GREETING, &[6, 7]].concat()).await;
         assert_eq!(received.unwrap().1, Purpose::Raft(Channel::Log));
         // The levels, and a trailer: incarnation 1, no fence, not rolled back.
-        let appended: &[u8] = &[6, u8::try_from(Level::NEWEST.get()).unwrap(), 1, 1, 0, 0];
+        let appended: &[u8] = &[7, u8::try_from(Level::NEWEST.get()).unwrap(), 1, 1, 0, 0];
         assert_eq!(response, [&[0], appended].concat());
 
         let (mut here, mut there) = pair();
-        there.outgoing.send(Bytes::from_static(&[0, 1, 6])).await.unwrap();
+        there.outgoing.send(Bytes::from_static(&[0, 6, 7])).await.unwrap();
         let to = (&"c0-1".parse().unwrap(), Some(Incarnation::new(1)));
         let own = identity("c0-0");
         own.introduce(&fencing(&own), &mut here, to, Purpose::Raft(Channel::Log)).await.unwrap();
@@ -393,10 +392,10 @@ mod tests {
     #[tokio::test]
     async fn a_peer_without_a_common_level_is_refused() {
         assert!(greeted_with([FIRST_GREETING, &[2, 9]].concat()).await.0.is_ok());
-        let refused = greeted_with([FIRST_GREETING, &[8, 9]].concat()).await.0;
+        let refused = greeted_with([FIRST_GREETING, &[9, 10]].concat()).await.0;
         assert!(matches!(refused, Err(Error::NoCommonLevel { .. })), "{refused:?}");
-        let too_old = greeted_with(FIRST_GREETING.to_vec()).await.0.unwrap_err().to_string();
-        assert!(too_old.ends_with("through release 0.2.0"), "{too_old}");
+        let too_old = greeted_with([FIRST_GREETING, &[1, 6]].concat()).await.0.unwrap_err().to_string();
+        assert!(too_old.ends_with("through release 0.3.0"), "{too_old}");
     }
 
     #[tokio::test]

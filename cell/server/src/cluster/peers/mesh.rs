@@ -74,7 +74,7 @@ impl Mesh {
         purpose: Purpose,
     ) -> io::Result<(Connection, Peer)> {
         if let Some(incarnation) = incarnation {
-            let expected = Peer { replica: to.clone(), incarnation, newest: cell_types::Level::NEWEST };
+            let expected = Peer { replica: to.clone(), incarnation };
             self.identity.admit(&self.fencing, &expected, purpose).map_err(io::Error::other)?;
         }
         // During a rotation, a peer may not have loaded the new value yet.

@@ -12,8 +12,3 @@ pub use tokens::PeerTokens;
 
 /// Why a frame cannot be decoded.
 pub(crate) type DecodeError = postcard::DeserializerError<postcard::UnexpectedEnd, std::convert::Infallible>;
-
-/// Reads a trailing field of a frame, which older versions do not send.
-pub(crate) fn take_optional<T: serde::de::DeserializeOwned + Default>(bytes: &[u8]) -> Result<(T, &[u8]), DecodeError> {
-    if bytes.is_empty() { Ok((T::default(), bytes)) } else { postcard::take_from_bytes(bytes) }
-}

@@ -1,11 +1,11 @@
 //! The two pumps of a session link, which carry batches of messages as frames, and keepalives while the link is idle.
 
-use crate::cluster::compat::Encoded;
-use cell_types::Level;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::timeout;
@@ -33,8 +33,8 @@ const MESSAGES_PER_FRAME_MAX: usize = 4_096;
 /// of resubscriptions after a failover would otherwise depose the new leader.
 const MESSAGES_PER_TURN: usize = 512;
 
-/// Writes what comes into the queue until the connection breaks, or too much waits. `peer` is the highest level that the receiver supports.
-pub(super) async fn write<T: Encoded + Weigh>(queue: Arc<Queue<T>>, frames: mpsc::Sender<Bytes>, peer: Level) {
+/// Writes what comes into the queue until the connection breaks, or too much waits.
+pub(super) async fn write<T: Serialize + Weigh>(queue: Arc<Queue<T>>, frames: mpsc::Sender<Bytes>) {
     loop {
         let messages = match timeout(KEEPALIVE_INTERVAL, queue.take()).await {
             Ok(Some(messages)) => messages,
@@ -44,7 +44,7 @@ pub(super) async fn write<T: Encoded + Weigh>(queue: Arc<Queue<T>>, frames: mpsc
             }
             Err(_) => Vec::new(),
         };
-        for frame in encode(messages, peer) {
+        for frame in encode(messages) {
             // Frames that wait in the connection do not count as congestion, and its hundreds of slots are meant for
             // small frames.
             let free = frames.max_capacity().saturating_sub(AHEAD_OF_LARGE_MAX);
@@ -59,8 +59,8 @@ pub(super) async fn write<T: Encoded + Weigh>(queue: Arc<Queue<T>>, frames: mpsc
 }
 
 /// Sends a single message.
-pub(super) async fn send_one<T: Encoded>(frames: &mpsc::Sender<Bytes>, message: T, peer: Level) {
-    for frame in encode(vec![message], peer) {
+pub(super) async fn send_one<T: Serialize>(frames: &mpsc::Sender<Bytes>, message: T) {
+    for frame in encode(vec![message]) {
         if frames.send(frame).await.is_err() {
             tracing::debug!("peer disconnected before the reply was sent");
         }
@@ -68,7 +68,7 @@ pub(super) async fn send_one<T: Encoded>(frames: &mpsc::Sender<Bytes>, message: 
 }
 
 /// Reads messages until the connection breaks or falls silent.
-pub(super) async fn read<T: Encoded>(frames: &mut mpsc::Receiver<Bytes>, peer: Level, mut handle: impl FnMut(T)) {
+pub(super) async fn read<T: DeserializeOwned>(frames: &mut mpsc::Receiver<Bytes>, mut handle: impl FnMut(T)) {
     let mut count = 0_usize;
     while let Ok(Some(frame)) = timeout(IDLE_TIMEOUT, frames.recv()).await {
         let mut rest: &[u8] = &frame;
@@ -77,7 +77,7 @@ pub(super) async fn read<T: Encoded>(frames: &mut mpsc::Receiver<Bytes>, peer: L
             if count.is_multiple_of(MESSAGES_PER_TURN) {
                 yield_now().await;
             }
-            match T::take(rest, peer) {
+            match postcard::take_from_bytes(rest) {
                 Ok((message, left)) => {
                     handle(message);
                     rest = left;
@@ -92,11 +92,11 @@ pub(super) async fn read<T: Encoded>(frames: &mut mpsc::Receiver<Bytes>, peer: L
 }
 
 /// Encodes messages consecutively, in frames of a bounded size. An empty list becomes one empty frame.
-fn encode<T: Encoded>(messages: Vec<T>, peer: Level) -> Vec<Bytes> {
+fn encode<T: Serialize>(messages: Vec<T>) -> Vec<Bytes> {
     let mut frames = Vec::new();
     let mut frame = Vec::new();
     for (number, message) in messages.into_iter().enumerate() {
-        frame = message.append(frame, peer);
+        frame = postcard::serialize_with_flavor(&message, frame).expect("messages between processes are plain data");
         if frame.len() >= FRAME_LEN_SOFT_MAX || (number + 1) % MESSAGES_PER_FRAME_MAX == 0 {
             frames.push(Bytes::from(std::mem::take(&mut frame)));
         }
@@ -126,19 +126,19 @@ mod tests {
             })
         };
         let sent: Vec<Downstream> = (0..100).map(cell).collect();
-        for frame in encode(sent.clone(), Level::NEWEST) {
+        for frame in encode(sent.clone()) {
             sender.send(frame).await.unwrap();
         }
         drop(sender);
         let mut got: Vec<Downstream> = Vec::new();
-        read(&mut receiver, Level::NEWEST, |message| got.push(message)).await;
+        read(&mut receiver, |message| got.push(message)).await;
         assert_eq!(got, sent);
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_slow_connection_congests_its_queue() {
         let (queue, (sender, receiver)) = (Arc::<Queue<Downstream>>::default(), mpsc::channel(256));
-        tokio::spawn(write(queue.clone(), sender, Level::NEWEST));
+        tokio::spawn(write(queue.clone(), sender));
         let body = cell_types::Body::from_checked(format!("\"{}\"", "x".repeat(LARGE_FRAME_LEN)).into());
         let conversation = ConversationId::direct(&"a".parse().unwrap(), &"b".parse().unwrap());
         let kind = EventKind::Edited { conversation, cseq: Cseq::ZERO, rev: 1, body, ts: Default::default() };
@@ -154,13 +154,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_silent_link_times_out() {
         let (_sender, mut receiver) = mpsc::channel(1);
-        read(&mut receiver, Level::NEWEST, |_: Downstream| panic!("nothing was sent")).await;
+        read(&mut receiver, |_: Downstream| panic!("nothing was sent")).await;
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_idle_writer_sends_keepalives() {
         let (sender, mut receiver) = mpsc::channel(1);
-        let writer = tokio::spawn(write::<Downstream>(Arc::default(), sender, Level::NEWEST));
+        let writer = tokio::spawn(write::<Downstream>(Arc::default(), sender));
         assert_eq!(receiver.recv().await, Some(Bytes::new()));
         drop(receiver);
         writer.await.unwrap();

@@ -111,7 +111,7 @@ impl Uplink {
         let Connection { outgoing, mut incoming } = connection;
         let queue = Arc::new(Queue::default());
         let mut end = LinkEnd::Broken;
-        let read = frames::read(&mut incoming, peer.newest, |message| match message {
+        let read = frames::read(&mut incoming, |message| match message {
             Downstream::Leading => {
                 self.set(cell, Some(Link::Remote(Remote::new(queue.clone()))));
                 self.reset(gateway, cell);
@@ -125,7 +125,7 @@ impl Uplink {
         tokio::select! {
             () = read => end,
             () = self.mesh.fencing().severed(&peer) => LinkEnd::Broken,
-            () = frames::write(queue.clone(), outgoing, peer.newest) => LinkEnd::Overflow,
+            () = frames::write(queue.clone(), outgoing) => LinkEnd::Overflow,
         }
     }
 }

@@ -84,7 +84,7 @@ impl SessionServer {
             };
             let Connection { outgoing, mut incoming } = connection;
             if role != Role::Leader {
-                frames::send_one(&outgoing, Downstream::Elsewhere { leader }, peer.newest).await;
+                frames::send_one(&outgoing, Downstream::Elsewhere { leader }).await;
                 return;
             }
             let link = server.next_link();
@@ -100,7 +100,7 @@ impl SessionServer {
                 interest.send_descriptors(server.descriptors.get(&server.cell).as_slice());
             }
             let sink: Arc<dyn ReplySink> = Arc::new(RemoteSink(queue.clone()));
-            let read = frames::read(&mut incoming, peer.newest, |message| {
+            let read = frames::read(&mut incoming, |message| {
                 if let Some(slice) = interest.record_use(&message) {
                     server.notify_new_use(&interest, slice);
                 }
@@ -108,7 +108,7 @@ impl SessionServer {
             });
             tokio::select! {
                 () = read => {}
-                () = frames::write(queue.clone(), outgoing, peer.newest) => {}
+                () = frames::write(queue.clone(), outgoing) => {}
                 () = server.refill(link, &queue) => {}
                 () = server.deposed() => {}
                 () = server.fencing.severed(&peer) => {}

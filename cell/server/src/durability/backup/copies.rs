@@ -5,7 +5,6 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use cell_backup::files::{Copies, CopyError, Object};
-use cell_types::Level;
 use tokio::time::{Instant, sleep};
 
 use super::Parts;
@@ -48,13 +47,12 @@ pub(super) async fn run(leader: &Leader, session: &Session) -> Infallible {
 
 /// The attachments, if the backup copies them.
 pub(super) fn folder<'a>(parts: &'a Parts, session: &Session) -> Option<&'a Files> {
-    let is_on = session.cells.is_none() && parts.replica.level() >= Level::CLUSTER_BACKUPS;
-    parts.files.as_ref().filter(|files| is_on && files.bucket.is_none())
+    parts.files.as_ref().filter(|files| session.cells.is_none() && files.bucket.is_none())
 }
 
 /// A lower bound on the upload times of the files that the backup lacks.
 pub(super) fn oldest_uncopied(leader: &Leader) -> Option<Instant> {
-    let files = leader.parts.files.as_ref().filter(|_| leader.parts.replica.level() >= Level::CLUSTER_BACKUPS)?;
+    let files = leader.parts.files.as_ref()?;
     let uploaded = files.lifecycle.uncopied().front().map(|upload| upload.since);
     uploaded.into_iter().chain(leader.ledger().comparing_since).min()
 }

@@ -3,7 +3,6 @@
 use std::convert::Infallible;
 
 use cell_backup::ClusterSettings;
-use cell_types::Level;
 use tokio::time::sleep;
 
 use super::error::Error;
@@ -42,7 +41,7 @@ pub(super) async fn store(
     settings: &Settings,
     session: &Session,
 ) -> Result<Option<ClusterSettings>, Error> {
-    if session.cells.is_some() || parts.replica.level() < Level::CLUSTER_BACKUPS || !is_first_cell(&parts.replica) {
+    if session.cells.is_some() || !is_first_cell(&parts.replica) {
         return Ok(None);
     }
     let stored = read(session).await?;

@@ -80,7 +80,7 @@ pub(super) async fn follow_terms(cold: Arc<Enabled>, is_idle: Arc<dyn Fn() -> bo
             }
         };
         let lead = async {
-            while replica.level() < Level::COLD || replica.read_index().await.is_err() {
+            while replica.level() < Level::OLDEST || replica.read_index().await.is_err() {
                 sleep(TICK).await;
             }
             *lock(&cold.leader) = Some(leader.clone());

@@ -173,9 +173,6 @@ impl Cold {
 
     fn leader(&self) -> Result<Arc<Leader>, Error> {
         let enabled = self.enabled.as_ref().ok_or(Error::Off)?;
-        if self.replica.level() < cell_types::Level::COLD {
-            return Err(Error::Rejected(cell_core::Rejection::NeedsLevel(cell_types::Level::COLD)));
-        }
         lock(&enabled.leader).clone().ok_or(Error::NOT_LEADER)
     }
 }

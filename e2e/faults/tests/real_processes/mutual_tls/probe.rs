@@ -21,11 +21,11 @@ const LIMIT: Duration = Duration::from_secs(20);
 /// The client's preface with empty settings (RFC 9113, 3.4).
 pub(super) const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
-/// The frame by which c0-1 opens a bulk connection to c0-0, at feature level 6 or 7.
+/// The frame by which c0-1 opens a bulk connection to c0-0, at feature level 7 or 8.
 pub(super) fn greeting(token: &str) -> anyhow::Result<Vec<u8>> {
     let token = token.trim();
     let head = [13, u8::try_from(token.len())?];
-    let frame = [&head, token.as_bytes(), b"\x05local\x04c0-1\x04c0-0\x01\x01\x00\x02\x06\x07"].concat();
+    let frame = [&head, token.as_bytes(), b"\x05local\x04c0-1\x04c0-0\x01\x01\x00\x02\x07\x08"].concat();
     Ok([&u32::try_from(frame.len())?.to_be_bytes(), &frame[..]].concat())
 }
 

@@ -133,9 +133,9 @@ mod tests {
 
         let replica = status(&mut view.observed, "c0");
         (replica.level, replica.level_supported) = (Level::OLDEST, Level::NEWEST);
-        assert_eq!(level(&view).unwrap(), "  feature level 6; the upgrade to level 7 is being finalized");
+        assert_eq!(level(&view).unwrap(), "  feature level 7; the upgrade to level 8 is being finalized");
         view.desired.finalize = Policy::Manual;
-        assert!(level(&view).unwrap().contains("level 7 is waiting to be finalized"));
+        assert!(level(&view).unwrap().contains("level 8 is waiting to be finalized"));
     }
 
     #[test]

@@ -1,6 +1,4 @@
-//! Versions 1 and 2 of `cluster.json`, which keep five fields in files of their own.
-//!
-//! Release 0.2.0 refuses unknown keys and newer versions. A directory therefore keeps this form until its upgrade is finalized.
+//! Reads versions 1 and 2 of `cluster.json`, which keep five fields in files of their own.
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -10,8 +8,7 @@ use serde_json::{Map, Value, json};
 use crate::local::data_dir::DataDir;
 use crate::local::file;
 
-/// Each is stored in `<name>.json`. The spec comes first, so that a crash cannot leave a new `cluster.json` without the
-/// `finalize: manual` that came with it.
+/// Each is stored in `<name>.json`.
 const FIELDS: [&str; 4] = ["spec", "autoscaling", "gateways", "restore"];
 /// The field `api` of each replica.
 const API_ADDRESSES: &str = "api-addresses";
@@ -29,24 +26,6 @@ pub(super) fn join(dir: &DataDir, cluster: &mut Value) -> Result<(), file::Error
             merge(addresses, json!({ "api": address }));
         }
     }
-    Ok(())
-}
-
-/// Writes the other files, and leaves the contents of `cluster.json`.
-pub(super) fn split(dir: &DataDir, cluster: &mut Map<String, Value>) -> Result<(), file::Error> {
-    let replicas = cluster.get_mut("replicas").and_then(Value::as_object_mut).into_iter().flatten();
-    let addresses =
-        replicas.filter_map(|(replica, all)| Some((replica.clone(), all.as_object_mut()?.remove("api")?))).collect();
-    cluster.insert(API_ADDRESSES.into(), Value::Object(addresses));
-    cluster.get_mut("spec").into_iter().for_each(remove_nulls);
-    for field in FIELDS.into_iter().chain([API_ADDRESSES]) {
-        match cluster.remove(field).filter(|value| !value.is_null()) {
-            None => remove(path(dir, field))?,
-            value if value == file::read_json(&path(dir, field))? => {}
-            value => file::replace_json(&path(dir, field), &value)?,
-        }
-    }
-    cluster.insert("spec".into(), json!({}));
     Ok(())
 }
 
@@ -72,13 +51,5 @@ fn merge(base: &mut Value, added: Value) {
             added.into_iter().for_each(|(name, value)| merge(base.entry(name).or_insert(Value::Null), value));
         }
         (base, added) => *base = added,
-    }
-}
-
-/// The older release may not know a field that is unset.
-fn remove_nulls(value: &mut Value) {
-    if let Value::Object(fields) = value {
-        fields.retain(|_, value| !value.is_null());
-        fields.values_mut().for_each(remove_nulls);
     }
 }

@@ -184,7 +184,7 @@ proptest! {
 
     #[test]
     fn every_view_becomes_true(old in steps(60), unswept in steps(30), moving in steps(40), new in steps(200)) {
-        let mut two = TwoCells::at_level(Level::OLDEST);
+        let mut two = TwoCells::at_level(Level::ATTACHMENTS);
         two.send("alice", "bob", "0");
         two.send("carol", "alice", "0");
         // One group is small, one may become large, and one is large.

@@ -106,7 +106,7 @@ impl Home {
         let author = if system { Author::System } else { Author::Backend };
         let post = Post { author, files, is_stream, push, ..Post::new(send) };
         self.pacing.take_message(id)?;
-        let reply = self.commit(post.into_command(self.replica.level())).await;
+        let reply = self.commit(post.into()).await;
         if !matches!(reply, Ok(Reply::Sent { again: false, .. })) {
             self.pacing.refund_message(id);
         }

@@ -7,7 +7,7 @@ use cell_api::{Outcome, model};
 use cell_core::record::{FileCommand, Import, ImportOutcome, ImportedMessage, Violation};
 use cell_core::{Command, Reply};
 use cell_protocol::{ErrorCode, Failure};
-use cell_types::{Cseq, FileId, Level, Timestamp, UserId};
+use cell_types::{Cseq, FileId, Timestamp, UserId};
 use futures_util::{StreamExt, TryStreamExt, stream};
 
 use crate::chat::home::service::Home;
@@ -61,9 +61,6 @@ impl Home {
 
     /// Queries the home cells of all users who sent a message or a reaction.
     async fn erased_before(&self, messages: &[op::ImportedMessage]) -> Result<BTreeMap<UserId, Timestamp>, Failure> {
-        if self.read_confirmed(|state| Ok(Ok(state.level()))).await? < Level::ACCOUNT_RECORDS {
-            return Ok(BTreeMap::new());
-        }
         let users: BTreeSet<UserId> =
             messages.iter().flat_map(|it| it.reactions.iter().map(|(by, _)| by).chain([&it.from])).cloned().collect();
         let query = |user: UserId| async move {

@@ -8,7 +8,6 @@ use std::time::Duration;
 use cell_backup::files::{FileKey, Trash};
 use cell_core::record::FileCommand;
 use cell_raft::Unavailable;
-use cell_types::Level;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
@@ -53,9 +52,7 @@ impl Home {
 
     /// A backup does not copy a bucket, so the bucket must keep what a restore can bring back.
     pub(super) fn delays_deletion(&self, files: &Files) -> bool {
-        files.bucket.is_some()
-            && files.lifecycle.backup_retention.is_some()
-            && self.replica.level() >= Level::CLUSTER_BACKUPS
+        files.bucket.is_some() && files.lifecycle.backup_retention.is_some()
     }
 
     pub(super) async fn delete_file(&self, files: &Files, key: FileKey) -> Result<(), cell_backup::store::Error> {

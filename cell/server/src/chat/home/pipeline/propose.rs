@@ -72,7 +72,7 @@ impl Home {
     fn submit(self: &Arc<Self>, user: UserId, change: Change, verdict: Verdict, respond: Respond) {
         match change {
             Change::Plain(command) => self.write(command, respond),
-            Change::Identified(write) => self.write_whole(write.into_command(self.replica.level()), respond),
+            Change::Identified(write) => self.write_whole(write.into(), respond),
             Change::Post(post) => self.post(post, verdict, respond),
             Change::Edit(edit) => self.edit(edit, verdict, respond),
             Change::MakeGroup(make) => self.make_group_with(make, verdict, respond),
@@ -83,7 +83,6 @@ impl Home {
 
     fn post(self: &Arc<Self>, post: Post, verdict: Verdict, respond: Respond) {
         let ((verdict, push), send) = (verdict.split(), &post.message);
-        let push = if self.replica.level() >= cell_types::Level::APPS { push } else { cell_types::PushChoice::Usual };
         let cost = stored(&send.body, &verdict).and_then(|body| self.cost(&send.sender, &send.to, body, true));
         if is_planted(Planted::AckBeforeQuorum)
             && let Some(guess) = self.guess(send)
@@ -94,7 +93,7 @@ impl Home {
         // A block or a reserved file creates the row of a direct conversation without starting it, so its ID needs the check too.
         let must_exist =
             !self.application.permissions.start_direct && send.conversation().kind() == ConversationKind::Direct;
-        self.write_paced(Post { verdict, must_exist, push, ..post }.into_command(self.replica.level()), cost, respond);
+        self.write_paced(Post { verdict, must_exist, push, ..post }.into(), cost, respond);
     }
 
     fn edit(self: &Arc<Self>, edit: Amend, verdict: Verdict, respond: Respond) {

@@ -40,7 +40,6 @@ impl Home {
         match step {
             SearchStep::Messages { user, filter, newest, count, bytes, work } => {
                 let (room, work) = (PageLimits { count, bytes }, work.min(WORK_MAX));
-                // Release 0.2.0 ignores the counts, which follow the result.
                 Ok(Json::pack(&self.find(id, Query { reader: Some(user), filter, newest, room, work }).await?))
             }
             // This step is not scheduled: each cell queries a message once, so the work is proportional to that of the

@@ -35,7 +35,7 @@ fn a_range_from_a_cell_at_a_higher_level_is_refused() {
             let offer = OfferRange { source, attempt, range: KeyRange::ALL, epoch: Epoch::new(1), term: 1 };
             let call = Call { commands: vec![Command::OfferRange(offer)], is_urgent: true };
             let ((calling, incoming), (outgoing, mut answers)) = (mpsc::channel(1), mpsc::channel(1));
-            calling.send(postcard::to_vec(&(call, level)).unwrap().into()).await.unwrap();
+            calling.send(postcard::to_vec(&(call, level, Some(1_u64))).unwrap().into()).await.unwrap();
             drop(calling);
             let admission = CopyAdmission { log_bytes_max: u64::MAX };
             let (from, connection) = ("c1-0".parse().unwrap(), Connection { outgoing, incoming });

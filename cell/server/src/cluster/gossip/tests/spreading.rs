@@ -50,18 +50,6 @@ async fn seconds(count: f64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_of_the_previous_release_without_state_is_answered_in_its_form() {
-    let network = Arc::default();
-    let [caller, callee] = pair(&network, 1, Level::OLDEST);
-    let to = &callee.mesh.identity().replica;
-    let (mut connection, _) = caller.mesh.dial_peer(to, None, crate::cluster::peers::Purpose::Gossip).await.unwrap();
-
-    connection.outgoing.send(Bytes::from_static(b"\x01\x02c0\x01\x01")).await.unwrap();
-
-    assert_eq!(connection.incoming.recv().await.unwrap(), &b"\0\x01\x02c0\x01\x01\x01\x02c0\x01\x09\x02\x03"[..]);
-}
-
-#[tokio::test(start_paused = true)]
 async fn an_exchange_among_a_thousand_cells_is_small_when_idle_and_after_a_change_at_either_end() {
     let network = Arc::default();
     let [caller, callee] = pair(&network, 10, Level::OLDEST);

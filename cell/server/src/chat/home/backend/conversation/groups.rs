@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use cell_api::op::{Json, NewGroup};
 use cell_api::{Outcome, model};
-use cell_core::Command;
 use cell_core::record::{BackendCommand, ChangeMembers, CreateGroup, DataChange, UpdateGroup};
 use cell_protocol::{ErrorCode, Failure};
 use cell_types::{
@@ -80,13 +79,10 @@ impl Home {
         let mut next = Some(ChangeMembers { by, conversation: id, mid: Some(mid), change, users, part: 0, role });
         while let Some(part) = next {
             let command = match change {
-                MemberChange::Leave if self.replica.level() >= cell_types::Level::APPS => {
-                    BackendCommand::Leave(part.clone()).into()
-                }
-                MemberChange::Leave => Command::ChangeMembers(part.clone()),
-                _ => BackendCommand::ChangeMembers(part.clone(), excluded.clone()).into(),
+                MemberChange::Leave => BackendCommand::Leave(part.clone()),
+                _ => BackendCommand::ChangeMembers(part.clone(), excluded.clone()),
             };
-            self.commit(command).await?;
+            self.commit(command.into()).await?;
             next = part.next_part();
         }
         Ok(Json::EMPTY)
