@@ -8,7 +8,7 @@ use anyhow::Context;
 use cell_protocol::{Answer, Command, ConversationRef, Page, Target as To};
 use cell_types::{Body, MessageId};
 use e2e_load::net::session::{self, SessionOptions};
-use e2e_load::net::{Buffers, Session, Target};
+use e2e_load::net::{Session, Target};
 use tokio::time::Instant;
 
 use crate::wait::await_condition;
@@ -32,8 +32,7 @@ impl Notes {
     pub async fn open(target: &Target, server: SocketAddr, device: &str) -> anyhow::Result<Self> {
         let url = server.to_string().parse()?;
         let token = target.token(USER);
-        let opening =
-            SessionOptions { url: &url, device, token, resume: None, buffers: Buffers::Chat, limit: RESPONSE_LIMIT };
+        let opening = SessionOptions { url: &url, device, token, resume: None, limit: RESPONSE_LIMIT };
         let (session, _) = Session::open(opening).await.with_context(|| format!("{device} did not open"))?;
         Ok(Self { session, conversation: None })
     }

@@ -8,7 +8,7 @@ use cell_protocol::{Answer, Command, Target as To};
 use cell_types::Body;
 use e2e_load::dataset::{Dataset, Side};
 use e2e_load::net::session::{Error, SessionOptions};
-use e2e_load::net::{Buffers, Session, Target, Url};
+use e2e_load::net::{Session, Target, Url};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -76,14 +76,7 @@ struct Client {
 impl Client {
     async fn open(&self) -> anyhow::Result<Session> {
         let token = self.target.token(&self.cast.user(self.number, Side::A));
-        let opening = SessionOptions {
-            url: &self.url,
-            device: "d0",
-            token,
-            resume: None,
-            buffers: Buffers::Chat,
-            limit: RESPONSE_LIMIT,
-        };
+        let opening = SessionOptions { url: &self.url, device: "d0", token, resume: None, limit: RESPONSE_LIMIT };
         Ok(Session::open(opening).await?.0)
     }
 

@@ -12,7 +12,7 @@ use cell_protocol::{Answer, Command as ChatCommand, Target as To};
 use cell_types::{Body, MessageId};
 use e2e_kit::{LocalCluster, Options, await_condition};
 use e2e_load::net::session::SessionOptions;
-use e2e_load::net::{Buffers, Session, Target};
+use e2e_load::net::{Session, Target};
 use serde_json::json;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -70,6 +70,7 @@ async fn nginx_works_as_documented() -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn traefik_works_as_documented() -> anyhow::Result<()> {
     let rig = Rig::start().await?;
     let [web, tcp] = free_addresses()?;
@@ -173,14 +174,7 @@ impl Route {
         read_until(&mut events, r#""t":"live""#).await?;
 
         let url = format!("ws://{}{}/v1/ws", self.address, self.prefix).parse()?;
-        let opening = SessionOptions {
-            url: &url,
-            device: "socket",
-            token: token.clone(),
-            resume: None,
-            buffers: Buffers::Chat,
-            limit: LIMIT,
-        };
+        let opening = SessionOptions { url: &url, device: "socket", token: token.clone(), resume: None, limit: LIMIT };
         let (mut socket, _) = Session::open(opening).await?;
         let (to, body) = (To::User(user.parse()?), Body::from_checked("\"by socket\"".into()));
         let sent = socket

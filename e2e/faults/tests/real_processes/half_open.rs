@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use e2e_kit::{Chat, Link, LocalCluster, Options, await_condition, metrics};
 use e2e_load::net::session::SessionOptions;
-use e2e_load::net::{Buffers, Session, Target, Url};
+use e2e_load::net::{Session, Target, Url};
 
 /// Clients behind the link.
 const CLIENTS: u64 = 50;
@@ -56,13 +56,6 @@ const IDLE_CLOSES: &str = r#"chatcells_connections_closed_total{code="4000"}"#;
 async fn open(target: &Target, relay: SocketAddr, number: u64) -> anyhow::Result<Session> {
     let url: Url = relay.to_string().parse()?;
     let token = target.token(&format!("vanishing-{number}"));
-    let opening = SessionOptions {
-        url: &url,
-        device: "phone",
-        token,
-        resume: None,
-        buffers: Buffers::Chat,
-        limit: RESPONSE_LIMIT,
-    };
+    let opening = SessionOptions { url: &url, device: "phone", token, resume: None, limit: RESPONSE_LIMIT };
     Ok(Session::open(opening).await?.0)
 }

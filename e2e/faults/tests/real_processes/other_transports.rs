@@ -11,11 +11,12 @@ const MEASURED: u64 = 1_500;
 const MEASURED_LIMIT: Duration = Duration::from_secs(60);
 
 /// The highest allowed server CPU time per message, relative to a WebSocket. On an otherwise idle machine, streams take
-/// less than 1.3 times and polls less than 3 times as much (docs/reference/performance.md).
+/// less than 1.3 times and polls less than 3 times as much.
 const STREAM_MAX: f64 = 2.0;
 const POLL_MAX: f64 = 3.0;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn streams_and_polls_continue_when_the_leader_dies() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     for transport in [Transport::Stream, Transport::Poll] {

@@ -14,7 +14,7 @@ use crate::check::{DeviceIndex, Kind};
 use crate::clock::{Nanos, SECOND};
 use crate::dataset::Side;
 use crate::mix::{Prng, mix_all};
-use crate::net::{Backoff, Buffers, connect};
+use crate::net::{Backoff, connect};
 
 /// The additional state of a device that sends.
 #[derive(Debug)]
@@ -108,7 +108,7 @@ impl Device {
                 Some(connect_permits.acquire_owned().await.expect("the semaphore is never closed"))
             };
             let url = self.shared.config.target.urls[self.url].clone();
-            match connect(&url, self.shared.config.transport, Buffers::Chat, limit).await {
+            match connect(&url, self.shared.config.transport, limit).await {
                 Ok(connection) => {
                     let end =
                         Box::pin(Link::new(permit, self.inflight_max).serve(&mut self, connection, &mut phase)).await;

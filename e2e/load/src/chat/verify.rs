@@ -14,7 +14,7 @@ use crate::clock::MILLI;
 use crate::dataset::Side;
 use crate::mix::Prng;
 use crate::net::session::{Error, SessionInfo, SessionOptions};
-use crate::net::{Backoff, Buffers, Session};
+use crate::net::{Backoff, Session};
 
 /// Enough concurrent pairs to keep the servers busy.
 const CONCURRENCY: usize = 32;
@@ -93,7 +93,6 @@ async fn attempt(
         device: DEVICE,
         token: target.token(&user),
         resume: None,
-        buffers: Buffers::Chat,
         limit: Duration::from_millis(shared.config.answer_limit_ms),
     };
     let (mut session, opened) = Session::open(opening).await?;

@@ -19,7 +19,7 @@ use crate::check::{MemberCheck, Violations};
 use crate::clock::{Clock, Nanos, SECOND, unix_ms};
 use crate::measure::{Histogram, Quantiles};
 use crate::net::session::{self, SessionOptions};
-use crate::net::{Buffers, Session, Target};
+use crate::net::{Session, Target};
 
 /// The most users in one command.
 const USERS_MAX: usize = 256;
@@ -148,7 +148,6 @@ async fn open(config: &Config, user: String, index: u32) -> Result<Session, Erro
         device: "group",
         token: config.target.token(&user),
         resume: None,
-        buffers: Buffers::Chat,
         limit: Duration::from_millis(config.answer_limit_ms),
     };
     let mut session = Session::open(opening).await?.0;

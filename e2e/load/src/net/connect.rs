@@ -23,17 +23,8 @@ const CONNECTIONS_PER_SOURCE: u32 = 8_000;
 const SOURCE_BASE: u32 = 0x7f10_0000;
 const SOURCES: u32 = 1 << 20;
 
-/// The read buffer of [`Buffers::Chat`].
+/// Large enough for many events in one read.
 pub(crate) const CHAT_READ_BUFFER_LEN: usize = 8 * 1024;
-
-/// How much memory a connection may take for its buffers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Buffers {
-    /// Large enough for many events in one read.
-    Chat,
-    /// Small enough for 10,000 mostly idle connections.
-    Idle,
-}
 
 /// The connection could not be established.
 #[derive(Debug, thiserror::Error)]
@@ -50,29 +41,25 @@ pub enum Error {
 
 /// Connects and completes the handshake within `limit`. The HTTP transports have no handshake, and connect with their
 /// first request.
-pub async fn connect(url: &Url, transport: Transport, buffers: Buffers, limit: Duration) -> Result<Connection, Error> {
+pub async fn connect(url: &Url, transport: Transport, limit: Duration) -> Result<Connection, Error> {
     match transport {
         Transport::WebSocket => {}
         Transport::Stream => return Ok(Connection::Stream(Box::new(EventStream::new(url.address)))),
         Transport::Poll => return Ok(Connection::Poll(Box::new(Polls::new(url.address)))),
     }
-    match tokio::time::timeout(limit, Box::pin(open(url, buffers))).await {
+    match tokio::time::timeout(limit, Box::pin(open(url))).await {
         Ok(result) => result,
         Err(_) => Err(Error::TimedOut { url: url.clone(), limit }),
     }
 }
 
-async fn open(url: &Url, buffers: Buffers) -> Result<Connection, Error> {
+async fn open(url: &Url) -> Result<Connection, Error> {
     let stream = tcp(url.address).await.map_err(|source| Error::Tcp { url: url.clone(), source })?;
     let handshake = |source| Error::Handshake { url: url.clone(), source: Box::new(source) };
     let mut request = url.to_string().into_client_request().map_err(handshake)?;
     request.headers_mut().insert("sec-websocket-protocol", HeaderValue::from_static(SUBPROTOCOL));
-    let read = match buffers {
-        Buffers::Chat => CHAT_READ_BUFFER_LEN,
-        Buffers::Idle => 1024,
-    };
     let config = WebSocketConfig::default()
-        .read_buffer_size(read)
+        .read_buffer_size(CHAT_READ_BUFFER_LEN)
         // Callers coalesce frames, so each is written immediately.
         .write_buffer_size(0)
         .max_message_size(Some(SERVER_FRAME_LEN_MAX))

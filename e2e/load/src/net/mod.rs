@@ -11,7 +11,7 @@ pub mod stream;
 pub mod target;
 
 pub use backoff::Backoff;
-pub use connect::{Buffers, connect};
+pub use connect::connect;
 pub use connection::{Connection, Inbound, Transport};
 pub use session::Session;
 pub use target::{Target, Url};

@@ -11,7 +11,7 @@ use cell_types::{DeviceId, Useq};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Utf8Bytes;
 
-use super::connect::{self, Buffers};
+use super::connect::{self};
 use super::connection::{self, Connection, Inbound, Transport};
 use super::target::Url;
 
@@ -82,7 +82,6 @@ pub struct SessionOptions<'a> {
     pub device: &'a str,
     pub token: String,
     pub resume: Option<Resume>,
-    pub buffers: Buffers,
     /// The time limit for connecting, and for each response.
     pub limit: Duration,
 }
@@ -99,8 +98,8 @@ impl Session {
     }
 
     async fn begin(options: SessionOptions<'_>, recorded: Option<Vec<Event>>) -> Result<(Self, SessionInfo), Error> {
-        let SessionOptions { url, device, token, resume, buffers, limit } = options;
-        let connection = connect::connect(url, Transport::WebSocket, buffers, limit).await?;
+        let SessionOptions { url, device, token, resume, limit } = options;
+        let connection = connect::connect(url, Transport::WebSocket, limit).await?;
         let useq = resume.as_ref().map_or(0, |resume| resume.useq.get());
         let mut session = Self { connection, limit, next_id: 0, useq, recorded };
         let device = device.parse::<DeviceId>().expect("device names here are letters and digits");

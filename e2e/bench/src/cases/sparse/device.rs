@@ -9,7 +9,7 @@ use cell_types::{Body, ConversationId, Cseq, MessageId, UserId};
 use e2e_load::clock::unix_ms;
 use e2e_load::mix::{Prng, mix_all};
 use e2e_load::net::session::SessionOptions;
-use e2e_load::net::{Buffers, Session, Target};
+use e2e_load::net::{Session, Target};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::population::{name, text};
@@ -73,8 +73,7 @@ pub(super) async fn open(target: &Target, user: &UserId) -> anyhow::Result<(Sess
     // Every replica is a gateway, and a load balancer does not know a user's cell.
     let url = &target.urls[usize::try_from(user.placement().get() % target.urls.len() as u64)?];
     let token = target.token(user.as_str());
-    let options =
-        SessionOptions { url, device: "phone", token, resume: None, buffers: Buffers::Chat, limit: ANSWER_LIMIT };
+    let options = SessionOptions { url, device: "phone", token, resume: None, limit: ANSWER_LIMIT };
     let (session, info) = Session::open_recording(options).await.with_context(|| format!("{user} cannot connect"))?;
     Ok((session, info.snapshot.context("a new session has a snapshot")?.conversations))
 }

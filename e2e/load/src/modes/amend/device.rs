@@ -11,7 +11,7 @@ use super::Config;
 use super::state::ConversationState;
 use crate::mix::Prng;
 use crate::net::session::{Error, SessionOptions};
-use crate::net::{Backoff, Buffers, Session};
+use crate::net::{Backoff, Session};
 
 /// The longest delay between attempts.
 const BACKOFF_MAX_MS: u64 = 1_000;
@@ -149,7 +149,6 @@ impl<'a> Device<'a> {
                 device: self.name,
                 token: self.config.target.token(&self.user),
                 resume: self.cursor.clone(),
-                buffers: Buffers::Chat,
                 limit: Duration::from_millis(self.config.answer_limit_ms),
             };
             let (session, opened) = Session::open_recording(opening).await?;
