@@ -1,14 +1,19 @@
 //! The current binaries open the data directories of earlier versions. `fixtures/README.md` describes their contents.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
 use cell_types::{Level, PlacementKey};
-use e2e_kit::{Chatctl, Ledger, LocalCluster, Options, Poller, expect_exit};
+use e2e_kit::{Chatctl, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, expect_exit};
 use e2e_load::net::Target;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use crate::lost_cluster::wait_done;
 
@@ -16,8 +21,8 @@ const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures");
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Mailbox entries are kept for 30 days. The archive was written within a minute of its oldest entry.
-const MAILBOX_AGE_MAX_MS: u64 = 30 * 24 * 60 * MINUTE_MS - MINUTE_MS;
+/// Mailbox entries are kept for 30 days. The archive was written within ten minutes of its oldest entry.
+const MAILBOX_AGE_MAX_MS: u64 = 30 * 24 * 60 * MINUTE_MS - 10 * MINUTE_MS;
 
 /// The timer that the archive sets: 365 days.
 const TTL_MS: u64 = 31_536_000_000;
@@ -28,6 +33,22 @@ struct Expected {
     written_ms: u64,
     phases: Vec<Phase>,
     users: Vec<User>,
+    #[serde(default)]
+    api: Api,
+    /// A revoked token of each of these users.
+    #[serde(default)]
+    revoked: BTreeMap<String, String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Api {
+    key: String,
+    /// The response to each path.
+    reads: BTreeMap<String, Value>,
+    /// The contents of each file, by the path that returns its URL.
+    files: BTreeMap<String, String>,
+    banned: Vec<String>,
 }
 
 /// The users and conversations of one phase: the checkpointed one, or the one that is only in the log.
@@ -101,12 +122,7 @@ async fn three_killed_replicas_of_0_2_0_serve_their_data_and_continue_their_back
 async fn the_backup_of_0_2_0_is_verified_and_restored() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let expected = unpack(&format!("{FIXTURES}/0.2.0.tar.gz"), folder.path())?;
-    let (root, data) = (folder.path().display(), folder.path().join("restored"));
-    for words in [&["backup", "verify"][..], &["restore"]] {
-        let mut command = Chatctl::find()?.command(&data, words);
-        command.args([format!("--store=file://{root}/backup"), format!("--key-file={root}/backup.key")]);
-        expect_exit(command, 0).await?;
-    }
+    let data = prepare_restore(folder.path()).await?;
     let mut cluster = LocalCluster::start(Options { replicas: 1, data: Some(data), ..Options::default() }).await?;
     wait_done(&mut cluster).await?;
     for User { user, queries, .. } in &expected.users {
@@ -118,6 +134,147 @@ async fn the_backup_of_0_2_0_is_verified_and_restored() -> anyhow::Result<()> {
         }
     }
     cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_killed_replicas_of_0_3_0_serve_their_runs_log_and_sealed_history() -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let expected = unpack(&format!("{FIXTURES}/0.3.0.tar.gz"), folder.path())?;
+    let (root, data) = (folder.path().display(), folder.path().join("data"));
+    // These files name the original path of the cold store, and `chatctl up` refuses any other.
+    for note in e2e_kit::folder::files(&data)?.into_iter().filter(|path| path.ends_with("cold-store")) {
+        std::fs::write(note, format!("file://{root}/cold"))?;
+    }
+    let (mut arguments, _webhook) = cold_and_push_arguments(folder.path())?;
+    arguments.extend([format!("--backup=file://{root}/backup"), format!("--backup-key-file={root}/backup.key")]);
+    let mut cluster = LocalCluster::start(Options { data: Some(data), arguments, ..Options::default() }).await?;
+    check_new_era(&mut cluster, &expected).await?;
+    cluster.wait_level(Level::NEWEST).await?;
+    cluster.wait_stored(&Ledger::default()).await?;
+    cluster.run("backup verify").await?;
+    cluster.finish().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_backup_of_0_3_0_is_verified_and_restored_with_its_settings_and_attachments() -> anyhow::Result<()> {
+    let folder = tempfile::tempdir()?;
+    let expected = unpack(&format!("{FIXTURES}/0.3.0.tar.gz"), folder.path())?;
+    let data = prepare_restore(folder.path()).await?;
+    // With the original key, the revoked tokens have a valid signature.
+    std::fs::copy(folder.path().join("data/token.key"), data.join("token.key"))?;
+    let (arguments, _webhook) = cold_and_push_arguments(folder.path())?;
+    let mut cluster =
+        LocalCluster::start(Options { replicas: 1, data: Some(data), arguments, ..Options::default() }).await?;
+    check_new_era(&mut cluster, &expected).await?;
+    cluster.finish().await
+}
+
+/// Verifies the backup of an unpacked archive, and returns a new data directory that will be restored from it.
+async fn prepare_restore(folder: &Path) -> anyhow::Result<PathBuf> {
+    let (root, data) = (folder.display(), folder.join("restored"));
+    for words in [&["backup", "verify"][..], &["restore"]] {
+        let mut command = Chatctl::find()?.command(&data, words);
+        command.args([format!("--store=file://{root}/backup"), format!("--key-file={root}/backup.key")]);
+        expect_exit(command, 0).await?;
+    }
+    Ok(data)
+}
+
+/// Replaces two absolute paths of the stored spec. The listener is the push webhook, which never responds.
+fn cold_and_push_arguments(folder: &Path) -> anyhow::Result<(Vec<String>, TcpListener)> {
+    let (root, listener) = (folder.display(), TcpListener::bind("127.0.0.1:0")?);
+    let webhook = json!({"url": format!("http://{}/push", listener.local_addr()?), "secret": "0".repeat(32)});
+    let settings = json!({"webhook": webhook, "apps": {"sellers": {"webhook": webhook}}});
+    std::fs::write(folder.join("push.json"), settings.to_string())?;
+    Ok((vec![format!("--cold-storage=file://{root}/cold"), format!("--push={root}/push.json")], listener))
+}
+
+/// Checks a cluster that has begun a new era, because it was restored or its unpacked volumes count as copies.
+async fn check_new_era(cluster: &mut LocalCluster, expected: &Expected) -> anyhow::Result<()> {
+    wait_done(cluster).await?;
+    let target = cluster.target().await?;
+    for user in &expected.users {
+        let device = Poller::new(&target, &user.user)?;
+        let welcome = device.welcome().await?;
+        assert_ne!(welcome["ep"], user.ep, "the cursors of {} end with their era", user.user);
+        let now_ms = welcome["now"].as_u64().context("the welcome has no time")?;
+        check_queries(&device, user, now_ms, true).await?;
+        check_mailbox_start(&device, user, &welcome["ep"], expected.written_ms, now_ms).await?;
+    }
+    check_api(cluster, expected).await?;
+    for user in &expected.api.banned {
+        let refused = Poller::new(&target, user)?.welcome().await.err().context("a ban was lost")?;
+        assert!(format!("{refused:#}").contains("banned"), "{refused:#}");
+    }
+    for (user, token) in &expected.revoked {
+        let device = Poller::new(&target, user)?.with_token(token.clone());
+        let refused = device.welcome().await.err().context("a revocation was lost")?;
+        assert!(format!("{refused:#}").contains("the token was revoked"), "{refused:#}");
+    }
+    for phase in &expected.phases {
+        check_writes(&target, phase).await?;
+    }
+    cluster.run("cold verify").await?;
+    Ok(())
+}
+
+/// The mailbox begins with the recorded events. The new era may have appended others.
+async fn check_mailbox_start(
+    device: &Poller,
+    expected: &User,
+    ep: &Value,
+    written_ms: u64,
+    now_ms: u64,
+) -> anyhow::Result<()> {
+    let (User { user, events, .. }, mut replayed) = (expected, Vec::<Value>::new());
+    while replayed.len() < events.len() {
+        let useq = replayed.last().map_or(json!(0), |event| event["u"].clone());
+        let frames = device.poll(json!({"resume": {"ep": ep, "useq": useq}})).await?;
+        if frames.iter().any(|frame| frame["why"] == "trimmed") {
+            assert!(now_ms > written_ms + MAILBOX_AGE_MAX_MS, "the mailbox of {user} was trimmed early");
+            return Ok(());
+        }
+        ensure!(frames.iter().any(|frame| frame["t"] == "ev"), "the mailbox of {user} ends at {useq}");
+        replayed.extend(frames.into_iter().filter(|frame| frame["t"] == "ev"));
+    }
+    for (actual, recorded) in replayed.iter().zip(events) {
+        assert_same(actual, recorded, now_ms, &format!("the mailbox of {user}"));
+    }
+    Ok(())
+}
+
+/// The stored key gets the recorded responses and files from the server API.
+async fn check_api(cluster: &LocalCluster, expected: &Expected) -> anyhow::Result<()> {
+    let Api { key, reads, files, .. } = &expected.api;
+    let status: Value = serde_json::from_str(&cluster.run("status -o json").await?)?;
+    let url = status["cells"][0]["replicas"][0]["api"].as_str().context("the server API is off")?;
+    let now_ms = u64::try_from(std::time::UNIX_EPOCH.elapsed()?.as_millis())?;
+    // A resolved report is removed after 30 days, like a mailbox entry.
+    let has_reports = now_ms < expected.written_ms + MAILBOX_AGE_MAX_MS;
+    for (path, response) in reads {
+        // Events get new IDs in a new era.
+        if !path.ends_with("/events") && (has_reports || !path.starts_with("/v1/reports")) {
+            let actual: Value = serde_json::from_str(&get(url, path, key).await?)?;
+            assert_same(&actual, response, now_ms, path);
+        }
+    }
+    for (path, contents) in files {
+        let link: Value = serde_json::from_str(&get(url, path, key).await?)?;
+        assert_eq!(get(url, link["url"].as_str().context("the link has no url")?, key).await?, *contents);
+    }
+    Ok(())
+}
+
+/// Returns the body of a successful response.
+async fn get(url: &str, path: &str, key: &str) -> anyhow::Result<String> {
+    let (address, mut response) = (url.trim_start_matches("http://"), String::new());
+    let mut stream = TcpStream::connect(address).await.with_context(|| format!("failed to connect to {url}"))?;
+    let headers = format!("Host: {address}\r\nConnection: close\r\nAuthorization: Bearer {key}");
+    stream.write_all(format!("GET {path} HTTP/1.1\r\n{headers}\r\n\r\n").as_bytes()).await?;
+    timeout(HEAL_LIMIT, stream.read_to_string(&mut response)).await.with_context(|| format!("{path} timed out"))??;
+    let (head, body) = response.split_once("\r\n\r\n").context("the response is not HTTP")?;
+    ensure!(head.starts_with("HTTP/1.1 200 "), "{path} failed: {response}");
+    Ok(body.to_owned())
 }
 
 async fn check(name: &str) -> anyhow::Result<()> {
@@ -157,14 +314,31 @@ fn unpack(archive: &str, folder: &Path) -> anyhow::Result<Expected> {
 
 /// The user's conversations, histories, member lists and mailbox are as the writing version returned them.
 async fn check_reads(target: &Target, expected: &User, written_ms: u64) -> anyhow::Result<()> {
-    let User { user, ep, queries, events } = expected;
+    let User { user, ep, events, .. } = expected;
     let device = Poller::new(target, user)?;
     let welcome = device.welcome().await?;
     assert_eq!(welcome["ep"], *ep, "the cursors of {user} stay valid");
     let now_ms = welcome["now"].as_u64().context("the welcome has no time")?;
 
+    check_queries(&device, expected, now_ms, false).await?;
+
+    let frames = device.poll(json!({"resume": {"ep": ep, "useq": 0}})).await?;
+    if frames.iter().any(|frame| frame["why"] == "trimmed") {
+        assert!(now_ms > written_ms + MAILBOX_AGE_MAX_MS, "the mailbox of {user} was trimmed early");
+    } else {
+        let replayed: Vec<_> = frames.into_iter().filter(|frame| frame["t"] == "ev" && frame["k"] != "state").collect();
+        assert_same(&json!(replayed), &json!(events), now_ms, &format!("the mailbox of {user}"));
+    }
+    Ok(())
+}
+
+async fn check_queries(device: &Poller, expected: &User, now_ms: u64, is_new_era: bool) -> anyhow::Result<()> {
+    let User { user, queries, .. } = expected;
     for Query { command, response } in queries {
-        let actual = device.request(command.clone()).await?;
+        let mut actual = device.request(command.clone()).await?;
+        if is_new_era {
+            rewind_peers(&mut actual, response);
+        }
         // A later release may add fields to a response.
         for (field, value) in response.as_object().context("a response is an object")? {
             if field == "unread" {
@@ -179,15 +353,19 @@ async fn check_reads(target: &Target, expected: &User, written_ms: u64) -> anyho
             assert!(expected.contains(&unread), "{user} has {unread:?} unread in {}, not {expected:?}", listed["conv"]);
         }
     }
-
-    let frames = device.poll(json!({"resume": {"ep": ep, "useq": 0}})).await?;
-    if frames.iter().any(|frame| frame["why"] == "trimmed") {
-        assert!(now_ms > written_ms + MAILBOX_AGE_MAX_MS, "the mailbox of {user} was trimmed early");
-    } else {
-        let replayed: Vec<_> = frames.into_iter().filter(|frame| frame["t"] == "ev" && frame["k"] != "state").collect();
-        assert_same(&json!(replayed), &json!(events), now_ms, &format!("the mailbox of {user}"));
-    }
     Ok(())
+}
+
+/// A new era sends the read marks again, with the advances that sending a message has caused. This undoes those.
+fn rewind_peers(actual: &mut Value, recorded: &Value) {
+    let all = actual.get_mut("convs").and_then(Value::as_array_mut).into_iter().flatten();
+    for (listed, recorded) in all.zip(conversations(recorded)) {
+        if let (Some(peer), Some(before)) = (listed.get_mut("peer"), recorded.get("peer"))
+            && ["read", "dlvd"].into_iter().all(|mark| peer[mark].as_u64() >= before[mark].as_u64())
+        {
+            peer.clone_from(before);
+        }
+    }
 }
 
 fn conversations(response: &Value) -> impl Iterator<Item = &Value> {
