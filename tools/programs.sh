@@ -10,10 +10,9 @@ readonly CHATCELLS_CACHE="${XDG_CACHE_HOME:-$HOME/.cache}/chatcells"
 missing=""
 
 declare -rA CONDA_VERSIONS=(
-    [actionlint]=1.7.12 [biome]=2.4.10 [cargo-deny]=0.19.0 [coredns]=1.8.4 [docker-compose]=5.5.1 [etcd]=3.4.16 [jq]=1.8.2
+    [actionlint]=1.7.12 [cargo-deny]=0.19.0 [coredns]=1.8.4 [docker-compose]=5.5.1 [etcd]=3.4.16 [jq]=1.8.2
     [kubernetes-client]=1.34.3 [kubernetes-helm]=4.2.0 [kubernetes-kind]=0.31.0 [kubernetes-node]=1.34.3
-    [kubernetes-server]=1.34.3 [mdbook]=0.5.2 [mypy]=2.3.0 [ruff]=0.16.9 [seaweedfs]=4.18 [shellcheck]=0.11.0 [syft]=1.44.0
-    [traefik]=3.7.1
+    [kubernetes-server]=1.34.3 [mdbook]=0.5.2 [seaweedfs]=4.18 [syft]=1.44.0 [traefik]=3.7.1
 )
 
 # shellcheck disable=SC2034 # the callers read it
@@ -24,14 +23,18 @@ fail_with() {
 
 conda_prefix() { echo "$CHATCELLS_CACHE/programs/$1-${CONDA_VERSIONS[$1]}"; }
 
+# Sets $installer.
+has_conda() {
+    installer=$(command -v micromamba || command -v mamba || command -v conda) || fail_with "install micromamba (https://mamba.readthedocs.io)"
+}
+
 # from_conda PACKAGE...: installs each package once and puts its programs on the PATH.
 from_conda() {
     local package prefix installer
     for package; do
         prefix=$(conda_prefix "$package")
         if [ ! -e "$prefix/complete" ]; then
-            installer=$(command -v micromamba || command -v mamba || command -v conda) ||
-                fail_with "$package comes from conda-forge: install micromamba (https://mamba.readthedocs.io)" || return
+            has_conda || fail_with "$package comes from conda-forge: $missing" || return
             rm -rf "$prefix"
             "$installer" create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge \
                 "$package=${CONDA_VERSIONS[$package]}" >&2 || fail_with "failed to install $package from conda-forge" || return
@@ -41,17 +44,34 @@ from_conda() {
     done
 }
 
-# from_debian PROGRAM=PACKAGE...: installs the packages of the programs that are missing. PROGRAM may be an absolute path.
-from_debian() {
-    local pair packages=()
+# from_crates PACKAGE VERSION: compiles the package's program once, and puts it on the PATH.
+from_crates() {
+    local root=$CHATCELLS_CACHE/programs/$1-$2-compiled
+    [ -x "$root/bin/$1" ] || env -u RUSTC_WORKSPACE_WRAPPER -u CARGO_TARGET_DIR cargo install --quiet --debug --locked --root "$root" "$1@$2" ||
+        fail_with "failed to install $1" || return
+    PATH=$root/bin:$PATH
+}
+
+# need_rust_program PACKAGE: conda-forge has it ready. Without micromamba, compiling it takes some minutes.
+need_rust_program() { from_conda "$1" || from_crates "$1" "${CONDA_VERSIONS[$1]}"; }
+
+# can_install PROGRAM=PACKAGE...: whether each program is there, or can be installed. PROGRAM may be an absolute path.
+# Sets $packages to those that are missing.
+can_install() {
+    local pair
+    packages=()
     for pair; do
         if ! command -v "${pair%=*}" >/dev/null && [[ $pair != /* || ! -e ${pair%=*} ]]; then packages+=("${pair#*=}"); fi
     done
-    if [ ${#packages[@]} -eq 0 ]; then return; fi
-    if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
+    [ ${#packages[@]} -eq 0 ] || { [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null; } ||
         fail_with "install these Debian packages or their equivalents: ${packages[*]}"
-        return
-    fi
+}
+
+# from_debian PROGRAM=PACKAGE...: installs the packages of the programs that are missing.
+from_debian() {
+    local packages
+    can_install "$@" || return
+    if [ ${#packages[@]} -eq 0 ]; then return; fi
     { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends "${packages[@]}"; } >&2 ||
         fail_with "failed to install ${packages[*]}"
 }
@@ -81,17 +101,25 @@ need_rust() {
     from_debian cc=gcc /usr/include/stdio.h=libc6-dev strip=binutils
 }
 
+need_component() {
+    cargo "${1/rustfmt/fmt}" --version >/dev/null 2>&1 || rustup component add "$1" || fail_with "install the Rust component $1"
+}
+
 need_node() { command -v npm >/dev/null || fail_with "install Node.js 26 or later (https://nodejs.org)"; }
 
 need_go() { command -v go >/dev/null || fail_with "install Go 1.27 or later (https://go.dev)"; }
 
 need_java() { { command -v java && command -v mvn; } >/dev/null || fail_with "install Java 25 and Maven 3.10 or later (https://maven.apache.org)"; }
 
+has_python() {
+    python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null || fail_with "install Python 3.15 or later (https://www.python.org)"
+}
+
 # from_pypi NAME REQUIREMENTS: installs the pinned packages once, into the virtual environment $CHATCELLS_CACHE/programs/NAME.
 from_pypi() {
     local prefix=$CHATCELLS_CACHE/programs/$1 requirements=$2
     if cmp -s "$requirements" "$prefix/complete" && [ -x "$prefix/bin/python" ]; then return; fi
-    python3 -c 'import sys; sys.exit(sys.version_info < (3, 15))' || fail_with "install Python 3.15 or later (https://www.python.org)" || return
+    has_python || return
     python3 -c 'import ensurepip' 2>/dev/null || from_debian /usr/share/doc/python3-venv=python3-venv || return
     { python3 -m venv --clear "$prefix" && "$prefix/bin/python" -m pip install --quiet --disable-pip-version-check --requirement "$requirements"; } >&2 ||
         fail_with "failed to install $requirements" || return
@@ -112,10 +140,15 @@ need_moto() {
 
 has_docker() { docker info >/dev/null 2>&1; }
 
-# What `e2e/kube/cluster/cluster.sh` needs for nodes in network namespaces.
-need_test_nodes() {
+can_run_test_nodes() {
     need_root "the test Kubernetes" || return
     [ -d /sys/fs/cgroup/freezer ] || fail_with "the test Kubernetes needs cgroup v1; with Docker, use kind instead" || return
+    [ -e "$(conda_prefix kubernetes-server)/complete" ] || has_conda
+}
+
+# What `e2e/kube/cluster/cluster.sh` needs for nodes in network namespaces.
+need_test_nodes() {
+    can_run_test_nodes || return
     from_conda kubernetes-server kubernetes-node kubernetes-client kubernetes-helm etcd coredns || return
     from_debian containerd=containerd runc=runc /usr/lib/cni=containernetworking-plugins busybox=busybox-static \
         conntrack=conntrack ipset=ipset nft=nftables iptables=iptables ip=iproute2 ethtool=ethtool socat=socat jq=jq curl=curl \

@@ -4,11 +4,10 @@
 
 # One build serves all default stages (ADR 0021). It always covers the whole workspace: a part of it would enable other
 # features of the dependencies, and compile them again.
-BUILD=(--locked --workspace --profile gate --target host-tuple --config tools/test-profile.toml)
-TEST_FLAGS=()
-# The models import no product code, so no change of the product can fail them.
-if [ -n "${LONG:-}" ]; then TEST_FLAGS=(--include-ignored); else BUILD+=(--exclude e2e-model); fi
-readonly BUILD TEST_FLAGS
+PROFILE=gate TEST_FLAGS=()
+if [ -n "${LONG:-}" ]; then PROFILE=gate-long TEST_FLAGS=(--include-ignored); fi
+readonly PROFILE TEST_FLAGS
+readonly BUILD=(--locked --workspace --profile "$PROFILE" --target host-tuple --config tools/test-profile.toml)
 is_built=false
 
 # Cargo compares modification times, and binaries contain the paths of their sources. Every checkout is therefore tested in
@@ -24,8 +23,42 @@ enter_copy() {
         export CARGO_TARGET_DIR=$CHECKOUT/target
     fi
     export RUSTC_WORKSPACE_WRAPPER=$PWD/e2e/rustc-for-tests.sh
-    BINARIES=$CARGO_TARGET_DIR/$(rustc --print host-tuple)/gate
+    BINARIES=$CARGO_TARGET_DIR/$(rustc --print host-tuple)/$PROFILE
     export CHATCTL=$BINARIES/chatctl
+}
+
+# warn_unless STAGE REQUIREMENT STEPS: says that these steps will be skipped, if the requirement fails.
+warn_unless() {
+    if ! is_wanted "$1" || eval "$2"; then return; fi
+    echo "test: $3 will be skipped: $missing" >&2
+    is_complete=false
+}
+
+can_lint() {
+    can_install shellcheck=shellcheck || return
+    has_conda || need_go || fail_with "actionlint needs micromamba (https://mamba.readthedocs.io) or Go 1.27 (https://go.dev)"
+}
+
+# Says at once what `./test` cannot install by itself. It installs nothing.
+report_missing() {
+    local is_complete=true stage
+    for stage in check web release install; do
+        warn_unless "$stage" need_node "the steps of \`$stage\` that use Node.js"
+        warn_unless "$stage" has_python "the steps of \`$stage\` that use Python"
+    done
+    for stage in web release install; do warn_unless "$stage" need_java "the steps of \`$stage\` that use Java"; done
+    warn_unless check can_lint "the linters for scripts and workflows"
+    warn_unless web "can_install chromium=chromium openssl=openssl" "the browser tests"
+    warn_unless unit "can_install promtool=prometheus" "the tests of the alert rules"
+    warn_unless processes "can_install curl=curl jq=jq" "the tests of the guides"
+    for stage in unit processes; do warn_unless "$stage" "need_root 'mounting disks and creating networks'" "some faults of \`$stage\`"; done
+    for stage in kube upgrade; do warn_unless "$stage" can_run_test_nodes "the Kubernetes scenarios of \`$stage\`"; done
+    for stage in release kind; do warn_unless "$stage" has_conda "\`$stage\`"; done
+    if [ -n "${LONG:-}" ]; then
+        for stage in unit processes; do warn_unless "$stage" has_conda "the tests of \`$stage\` with SeaweedFS or Traefik"; done
+    fi
+    warn_unless bench need_go "\`bench\`"
+    if ! $is_complete && [ "${CI:-}" = true ]; then skip "a step" "see above"; fi
 }
 
 build() {
@@ -51,19 +84,32 @@ step_with() {
     if eval "$2"; then step "$1" "${@:3}"; else skip "$1" "$missing"; fi
 }
 
-need_component() {
-    cargo "${1/rustfmt/fmt}" --version >/dev/null 2>&1 || rustup component add "$1" || fail_with "install the Rust component $1"
+# check_code_size PROGRAM tested|released: the time of a build follows the amount of machine code.
+check_code_size() {
+    local bytes budget
+    bytes=$(size -A "$1" | awk '$1 == ".text" { print $2 }')
+    budget=$(sed -n "s/^| MB of machine code in the $2 .chatctl. | \([0-9]*\) |$/\1/p" docs/dev/testing.md)
+    echo "the $2 chatctl has $((bytes / 1000000)) MB of machine code, and docs/dev/testing.md allows ${budget:?} MB"
+    [ "${bytes:?}" -le $((budget * 1000000)) ]
 }
 
 stage_check() {
-    step_with "check: formatting" "need_component rustfmt" cargo fmt --all -- --check --color never
-    step_with "check: scripts and workflows" "from_conda shellcheck actionlint ruff biome" tools/lint.sh
+    step "check: formatting" cargo fmt --all -- --check --color never
+    step_with "check: scripts and workflows" "need_node && has_python && can_lint" tools/lint.sh
     # Advisories have their own workflow: they need the network, and a new one must not fail an unchanged tree.
-    step_with "check: dependency rules" "from_conda cargo-deny" cargo-deny --workspace --all-features --locked check licenses bans sources
-    step_with "check: manual" "from_conda mdbook" mdbook build --dest-dir "$CARGO_TARGET_DIR/book"
-    step_with "check: clippy" "need_component clippy" cargo lint --locked --quiet -- -D warnings
-    # The workspace's build unites the features of all crates, and would hide that `cargo install` lacks one.
-    step "check: chatctl alone" cargo check --locked --quiet --target host-tuple --package chatctl
+    step_with "check: dependency rules" "need_rust_program cargo-deny" cargo-deny --workspace --all-features --locked check licenses bans sources
+    step_with "check: manual" "need_rust_program mdbook" mdbook build --dest-dir "$CARGO_TARGET_DIR/book"
+    if [ -n "${LONG:-}" ]; then
+        # Also the examples, and without tokio's unstable parts, which a release does not have.
+        step "check: clippy" as_user cargo lint --locked --quiet -- -D warnings
+        # The workspace's build unites the features of all crates, and would hide that `cargo install` lacks one.
+        step "check: chatctl alone" as_user cargo check --locked --quiet --target host-tuple --package chatctl
+    else
+        build
+        # Cargo repeats the warnings of the build.
+        step "check: clippy" cargo build "${BUILD[@]}" --bins --tests --config 'build.warnings="deny"'
+        step "check: code size" check_code_size "$CHATCTL" tested
+    fi
 }
 
 # Tests whose names end in _as_root mount file systems and create network namespaces. Adds to the caller's `options`.
@@ -95,17 +141,22 @@ stage_unit() {
         options+=(--skip moto::)
     fi
     step "unit" cargo_test --lib --bins "${targets[@]}" -- "${options[@]}"
-    step "unit: documentation" cargo test "${BUILD[@]}" --no-fail-fast --doc
+    if [ -n "${LONG:-}" ]; then step "unit: documentation" cargo test "${BUILD[@]}" --no-fail-fast --doc; fi
 }
 
 simulate() {
     local targets
     mapfile -t targets < <(test_targets e2e/sim e2e/operator)
     cargo_test "${targets[@]}" -- --nocapture
-    # Fixed seeds, which must cover every kind of fault and reach every listed state; with LONG, also new seeds.
-    "$BINARIES/sim" run --seeds 1..121 --jobs 2 --no-holes
-    if [ -n "${LONG:-}" ]; then "$BINARIES/sim" run --simulated 1h --jobs 2; fi
-    "$BINARIES/sim" power --cuts 10000 --jobs 2
+    if [ -n "${LONG:-}" ]; then
+        "$BINARIES/sim" run --seeds 1..121 --jobs 2 --no-holes
+        "$BINARIES/sim" run --simulated 1h --jobs 2
+        "$BINARIES/sim" power --cuts 10000 --jobs 2
+    else
+        # These seeds must cover every kind of fault and reach every listed state. A run of more seeds prints a new list.
+        "$BINARIES/sim" run --seeds "$(<e2e/sim/kept-seeds.txt)" --jobs 2 --no-holes
+        "$BINARIES/sim" power --cuts 1000 --jobs 2
+    fi
 }
 
 start_sim() {
@@ -123,7 +174,7 @@ stage_processes() {
         skip "processes: behind nginx" "$missing"
         options+=(--skip behind_proxies::nginx)
     fi
-    if ! from_conda traefik; then
+    if [ -n "${LONG:-}" ] && ! from_conda traefik; then
         skip "processes: behind Traefik" "$missing"
         options+=(--skip behind_proxies::traefik)
     fi
@@ -131,16 +182,18 @@ stage_processes() {
         skip "processes: S3" "$missing"
         options+=(--skip seaweedfs)
     fi
-    step "processes: protocol" cargo_test --test protocol -- --nocapture "${options[@]}"
-    step "processes: chatctl" cargo_test --test cli --
+    step "processes: protocol" cargo_test --test protocol -- --test-threads=3 --nocapture "${options[@]}"
+    step "processes: chatctl" cargo_test --test cli -- --test-threads=3
     step "processes: faults" cargo_test --test real_processes -- --test-threads=3 "${options[@]}"
     step "processes: reference pages" cargo_test --test manual --
-    step_with "processes: schemathesis" "from_debian python3=python3 /usr/share/doc/python3-venv=python3-venv curl=curl jq=jq" \
-        e2e/conformance/schemathesis.sh
     step_with "processes: local quick start" "from_debian python3=python3 jq=jq" \
         env PATH="$BINARIES:$PATH" e2e/manual/run_page.py --in-empty-directory docs/quickstart-local.md
     step_with "processes: attachments guide" "from_debian python3=python3 curl=curl jq=jq" \
         env PATH="$BINARIES:$PATH" e2e/manual/run_page.py --in-empty-directory docs/guides/attachments.md
+    if [ -n "${LONG:-}" ]; then
+        step_with "processes: schemathesis" "from_debian python3=python3 /usr/share/doc/python3-venv=python3-venv curl=curl jq=jq" \
+            e2e/conformance/schemathesis.sh
+    fi
 }
 
 stage_web() {
@@ -176,16 +229,19 @@ stage_kube() {
     fi
 }
 
-# The previous release, 0.2.0.
-readonly OLD_RELEASE=9579bded
+# The previous release, 0.3.0.
+readonly OLD_RELEASE=7f2b35c8
 
 # Builds the binaries of the previous release once. Its crates have another version than ours, so the two builds share only dependencies.
 build_old_release() {
     [ ! -d "$OLD_BINARIES" ] || return 0
     mkdir -p "$OLD_CHECKOUT" "$OLD_BINARIES.partial"
     git -C "$CHECKOUT" archive "$OLD_RELEASE" | tar --extract --directory "$OLD_CHECKOUT"
+    local crate unoptimized=()
+    for crate in cell-core cell-raft cell-server; do unoptimized+=(--config "profile.$PROFILE.package.$crate.opt-level=0"); done
     # With any test selected, the dependencies get the same features as in our own build.
-    cargo build "${BUILD[@]}" --manifest-path "$OLD_CHECKOUT/Cargo.toml" --bin chatctl --bin cell --bin operator --test house
+    cargo build "${BUILD[@]}" "${unoptimized[@]}" --manifest-path "$OLD_CHECKOUT/Cargo.toml" \
+        --bin chatctl --bin cell --bin operator --test conventions
     cp "$BINARIES"/{chatctl,cell,operator} "$OLD_BINARIES.partial"
     mv "$OLD_BINARIES.partial" "$OLD_BINARIES"
 }
@@ -230,6 +286,7 @@ stage_release() {
         return
     fi
     step "release: build" as_user ./release
+    step "release: code size" check_code_size dist/chatctl released
     step "release: install from dist" as_user e2e/release/from-dist.sh
     step_with "release: container" "need_root podman && from_conda docker-compose && from_debian podman=podman runc=runc curl=curl" \
         as_user e2e/kube/cluster/podman.sh e2e/release/container.sh
@@ -240,15 +297,7 @@ stage_install() {
     step_with "install" "need_node && need_python && need_java && from_debian git=git jq=jq" as_user e2e/release/from-git.sh
 }
 
-need_cargo_fuzz() {
-    local root=$CHATCELLS_CACHE/programs/cargo-fuzz
-    from_debian c++=g++ || return
-    [ -x "$root/bin/cargo-fuzz" ] || as_user cargo install --quiet --debug --locked --root "$root" cargo-fuzz@^0.13 ||
-        fail_with "failed to install cargo-fuzz" || return
-    PATH=$root/bin:$PATH
-}
-
-stage_fuzz() { step_with "fuzz" need_cargo_fuzz as_user e2e/fuzz/run.sh; }
+stage_fuzz() { step_with "fuzz" "from_debian c++=g++ && from_crates cargo-fuzz ^0.13" as_user e2e/fuzz/run.sh; }
 
 stage_bench() { step_with "bench" "need_go && from_debian jq=jq" as_user e2e/release/bench.sh; }
 

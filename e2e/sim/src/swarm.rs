@@ -1,10 +1,9 @@
 //! Executes many runs in parallel and aggregates their results.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::ops::Range;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
 use crate::check::Finding;
@@ -23,6 +22,8 @@ pub struct Totals {
     pub faults: BTreeMap<&'static str, u64>,
     pub reached: Counts,
     pub failures: Vec<Failure>,
+    /// The faults and states of each seed.
+    covered: BTreeMap<u64, BTreeSet<&'static str>>,
 }
 
 /// A violated guarantee, and the data to replay it.
@@ -57,9 +58,14 @@ impl Variant {
 
 /// Executes the runs of these seeds on `jobs` threads. `is_enough` is called after each run, and runs that have started
 /// always finish.
-pub fn run(seeds: Range<u64>, variant: Variant, jobs: usize, mut is_enough: impl FnMut(&Totals) -> bool) -> Totals {
+pub fn run(
+    seeds: impl Iterator<Item = u64> + Send,
+    variant: Variant,
+    jobs: usize,
+    mut is_enough: impl FnMut(&Totals) -> bool,
+) -> Totals {
     let plan = |seed| variant.of(Plan::of(seed));
-    let (next, is_over) = (AtomicU64::new(seeds.start), AtomicBool::new(false));
+    let (next, is_over) = (Mutex::new(seeds), AtomicBool::new(false));
     let (ended, outcomes) = mpsc::channel();
     let mut totals = Totals::default();
     std::thread::scope(|scope| {
@@ -67,10 +73,8 @@ pub fn run(seeds: Range<u64>, variant: Variant, jobs: usize, mut is_enough: impl
             let (ended, next, is_over) = (ended.clone(), &next, &is_over);
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= seeds.end
-                        || ended.send((seed, simulation::run(&plan(seed), &TraceMode::Silent))).is_err()
-                    {
+                    let Some(seed) = next.lock().expect("no panic happens under this lock").next() else { return };
+                    if ended.send((seed, simulation::run(&plan(seed), &TraceMode::Silent))).is_err() {
                         return;
                     }
                 }
@@ -96,6 +100,8 @@ impl Totals {
         self.simulated += outcome.simulated;
         self.messages += outcome.messages;
         self.served_after = self.served_after.max(outcome.served_after);
+        let states = Reached::ALL.iter().filter(|state| outcome.reached.of(**state) > 0).map(|state| state.text());
+        self.covered.insert(seed, states.chain(outcome.faults.iter().copied()).collect());
         for kind in outcome.faults {
             *self.faults.entry(kind).or_default() += 1;
         }
@@ -131,6 +137,19 @@ impl Totals {
         let faults = FaultKind::KINDS.into_iter().filter(|kind| !self.faults.contains_key(kind));
         let states = Reached::ALL.iter().filter(|state| self.reached.of(**state) == 0).map(|state| state.text());
         faults.chain(states).collect()
+    }
+
+    /// A few seeds that together cover all that these runs have covered. Each is the one that adds the most.
+    pub fn covering_seeds(&self) -> BTreeSet<u64> {
+        let mut missing: BTreeSet<_> = self.covered.values().flatten().copied().collect();
+        let mut seeds = BTreeSet::new();
+        while !missing.is_empty()
+            && let Some((seed, covered)) = self.covered.iter().max_by_key(|(_, it)| it.intersection(&missing).count())
+        {
+            seeds.insert(*seed);
+            missing = &missing - covered;
+        }
+        seeds
     }
 }
 

@@ -154,7 +154,7 @@ fn checksum(key: &[u8], body: &[u8]) -> [u8; CHECKSUM_LEN] {
 
 /// Appends a value's postcard form.
 pub(crate) fn write_postcard<T: Serialize>(value: &T, out: &mut Vec<u8>) {
-    postcard::to_extend(value, out).expect("writing to memory cannot fail");
+    *out = postcard::serialize_with_flavor(value, std::mem::take(out)).expect("writing to memory cannot fail");
 }
 
 /// Reads a value that takes up all the bytes.

@@ -98,7 +98,7 @@ impl Entity {
 }
 
 /// An encoded key, without an allocation.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Eq)]
 pub(crate) struct KeyBytes {
     bytes: [u8; KEY_LEN_MAX],
     len: u8,
@@ -136,6 +136,19 @@ impl KeyBytes {
     pub(crate) fn entity(&self) -> Entity {
         Entity(take(&self.bytes[..ENTITY_LEN]))
     }
+
+    /// The whole key as numbers, which are compared and hashed without a call.
+    fn words(&self) -> (u128, u128, u128, u32) {
+        let (word, [.., a, b, c]) = (|at: usize| u128::from_ne_bytes(take(&self.bytes[at..at + 16])), self.bytes);
+        const { assert!(KEY_LEN_MAX == 3 * 16 + 3) };
+        (word(0), word(16), word(32), u32::from_ne_bytes([a, b, c, self.len]))
+    }
+}
+
+impl PartialEq for KeyBytes {
+    fn eq(&self, other: &Self) -> bool {
+        self.words() == other.words()
+    }
 }
 
 impl Ord for KeyBytes {
@@ -154,7 +167,7 @@ impl PartialOrd for KeyBytes {
 
 impl Hash for KeyBytes {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write(self.as_slice());
+        self.words().hash(state);
     }
 }
 

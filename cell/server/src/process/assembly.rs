@@ -12,6 +12,7 @@ use cell_raft::runtime::spawn;
 use cell_raft::seams::{Clock, Entropy, Volume, Wire};
 use cell_raft::{Replica, Seams};
 use cell_types::ReplicaName;
+use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 
 pub use self::gateway::{GatewayAssembly, GatewayMachine};
@@ -104,7 +105,19 @@ impl Assembly {
     ///
     /// # Errors
     /// When the volume cannot be used as it is.
-    pub async fn start(
+    pub fn start(
+        options: cell_raft::Options,
+        limits: Limits,
+        identity: LocalIdentity,
+        rules: JwtRules,
+        cross_cell: CrossCellOptions,
+        machine: Machine,
+    ) -> BoxFuture<'static, Result<Self, cell_raft::Error>> {
+        // An `async fn` is compiled in the crate that awaits it, together with every task that it spawns.
+        Box::pin(Self::assemble(options, limits, identity, rules, cross_cell, machine))
+    }
+
+    async fn assemble(
         options: cell_raft::Options,
         limits: Limits,
         identity: LocalIdentity,

@@ -142,6 +142,7 @@ async fn any_replica_serves_any_cell_and_an_idempotency_key_survives_a_move() ->
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn the_port_reloads_its_certificate_and_its_keys() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let file = |name: &str| folder.path().join(name);

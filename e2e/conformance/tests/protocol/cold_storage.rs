@@ -183,6 +183,7 @@ async fn a_copy_that_is_restored_from_a_backup_reads_the_segments_in_seaweedfs()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn pieces_are_repaired_and_leave_a_cell_before_it_is_removed() -> anyhow::Result<()> {
     let (mut cluster, conversations) = start(json!({"cells": 4, "coldStorage": {"store": "cells"}}), single()).await?;
     let before = reads(&cluster.api, &conversations).await?;

@@ -89,6 +89,7 @@ async fn receive(State(hook): State<Hook>, Json(push): Json<Value>) -> Response 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn an_idle_tab_does_not_silence_the_phone_and_reading_there_lowers_its_badge() -> anyhow::Result<()> {
     let (hook, folder) = (Hook::default(), tempfile::tempdir()?);
     let options = hook.options(folder.path()).await?;
@@ -177,6 +178,7 @@ async fn pending_notifications_are_sent_by_the_new_home_cell() -> anyhow::Result
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_retry_delay_blocks_neither_a_push_after_an_ack_nor_one_to_a_new_token() -> anyhow::Result<()> {
     let (hook, folder) = (Hook::default(), tempfile::tempdir()?);
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..hook.options(folder.path()).await? }).await?;

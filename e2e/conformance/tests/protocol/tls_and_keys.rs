@@ -17,6 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn certificates_are_renewed_and_keys_replaced_while_clients_connect() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (certificate, key) = (folder.path().join("tls.crt"), folder.path().join("tls.key"));

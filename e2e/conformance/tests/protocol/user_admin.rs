@@ -28,6 +28,7 @@ const IN_FLIGHT_MAX: Duration = Duration::from_secs(15);
 const ERASED_WITHIN: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_user_is_revoked_exported_and_erased() -> anyhow::Result<()> {
     let options = Options { replicas: 1, ..Options::default() };
     let mut cluster = LocalCluster::start(options).await?;

@@ -11,7 +11,7 @@ fn every_command_of_the_readme_is_in_a_quick_start() {
     let tested = commands(&pages);
     let readme = tree::read("README.md");
     let untested: Vec<_> = commands(&readme).into_iter().filter(|command| !tested.contains(command)).collect();
-    assert_eq!(untested, ["cargo run --release -- up", "./test"], "only `./test install` runs the first");
+    assert_eq!(untested, ["cargo run -- up", "./test"], "only `./test install` runs the first");
 }
 
 #[test]

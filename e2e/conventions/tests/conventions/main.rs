@@ -4,6 +4,7 @@
 //! fail.
 
 mod alerts;
+mod budgets;
 mod dependencies;
 mod documents;
 mod files;

@@ -94,6 +94,7 @@ async fn a_second_sigterm_does_not_force_the_stop() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn under_nohup_a_cluster_outlives_its_terminal() {
     let folder = Folder::new();
     let mut nohup = tokio::process::Command::new("nohup");
@@ -166,6 +167,7 @@ async fn a_new_cluster_is_ready_only_when_every_cell_has_a_leader() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_replica_that_lost_its_directory_is_rebuilt() {
     let folder = Folder::new();
     folder.up(ANY_PORT).await.kill().await;
@@ -387,6 +389,7 @@ async fn manually_balanced(folder: &Folder) -> Up {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_dry_run_changes_nothing_and_a_rebalance_runs_once() {
     let folder = Folder::new();
     let _up = manually_balanced(&folder).await;

@@ -40,6 +40,7 @@ async fn an_abandoned_request_to_a_suspended_up_is_not_carried_out_later() {
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn a_waiting_command_reports_a_suspended_up_and_a_replica_that_cannot_start() {
     let folder = Folder::new();
     let mut up = folder.up(ONE_REPLICA).await;

@@ -30,6 +30,7 @@ async fn chat_continues_while_the_store_is_unreachable_and_the_backup_recovers_u
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_wrong_key_a_missing_object_and_a_flipped_byte_are_reported() -> anyhow::Result<()> {
     let store = BackupStore::in_folder()?;
     let mut cluster = LocalCluster::start(store.options(1)?).await?;

@@ -52,6 +52,7 @@ fn number(json: &Value, pointer: &str) -> anyhow::Result<f64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn one_conversation_that_fills_a_cell_is_reported_and_needs_no_further_cell() -> anyhow::Result<()> {
     let (mut cluster, _manifest) = start("{ messagesPerSecond: 4 }").await?;
     let run = chat(&mut cluster, 1, 50, 2).await?;

@@ -15,6 +15,7 @@ fn allocated(cluster: &LocalCluster, replica: &str) -> anyhow::Result<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn every_replica_is_compacted_while_the_chat_continues() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let mut chat = Chat::start(&mut cluster).await?;

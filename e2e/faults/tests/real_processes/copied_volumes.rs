@@ -5,6 +5,7 @@ use e2e_kit::{Expectation, HEAL_LIMIT, Ledger, LocalCluster, Options, Poller, fo
 use crate::lost_cluster::wait_done;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_copy_does_not_vote_with_a_replica_that_missed_the_same_messages() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let (mut ledger, copy) = (Ledger::default(), tempfile::tempdir()?);

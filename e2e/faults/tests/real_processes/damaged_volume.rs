@@ -21,6 +21,7 @@ async fn a_follower_whose_state_has_flipped_bits_is_rebuilt() -> anyhow::Result<
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_follower_whose_log_is_truncated_is_rebuilt() -> anyhow::Result<()> {
     // Keeps the header and one page. The second half of the file is often unused, so losing only that would not corrupt
     // it.

@@ -63,6 +63,7 @@ async fn messages_for_a_cell_that_is_down_block_no_others_and_arrive_in_order_af
 /// Gateways treat a cell that responds as available, and would let its commands fill every connection's in-flight
 /// limit.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_leader_without_a_quorum_refuses_even_commands_that_need_no_log() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let status = cluster.wait_healthy(HEAL_LIMIT).await?;

@@ -59,6 +59,7 @@ async fn a_cell_serves_without_room_for_its_log_as_root() -> anyhow::Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn no_range_moves_to_a_disk_that_is_nearly_full_until_there_is_room_as_root() -> anyhow::Result<()> {
     let data = tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?;
     let disk = SmallDisk::mount(data.path(), DISK_MIB)?;
@@ -75,6 +76,7 @@ async fn no_range_moves_to_a_disk_that_is_nearly_full_until_there_is_room_as_roo
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_backup_is_verified_without_room_for_a_second_copy_as_root() -> anyhow::Result<()> {
     let (data, store) = (tempfile::Builder::new().prefix("chatcells-disks-").tempdir()?, BackupStore::in_folder()?);
     let disk = SmallDisk::mount(&data.path().join("c0-0"), DISK_MIB)?;

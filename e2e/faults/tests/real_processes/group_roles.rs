@@ -4,6 +4,7 @@ use cell_client::{Error, ErrorCode, GroupHistory, MemberRole, UserId};
 use e2e_kit::{LocalCluster, Options};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn role_changes_and_leaving_a_group_are_idempotent() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
     let at = cluster.leader().await?;

@@ -26,6 +26,7 @@ async fn a_cell_whose_three_replicas_died_at_once_comes_back_with_everything_ack
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn replicas_exit_with_their_up_process_and_the_next_one_recovers_everything_acked() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let mut chat = Chat::start(&mut cluster).await?;

@@ -146,6 +146,7 @@ async fn a_cell_without_a_backup_starts_empty_and_its_users_keep_what_other_cell
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn an_erasure_is_repeated_in_the_restored_cell_and_spares_newer_messages_of_that_user_id() -> anyhow::Result<()> {
     let store = BackupStore::in_folder()?;
     let mut cluster = LocalCluster::of_cells(2, store.options(1)?).await?;

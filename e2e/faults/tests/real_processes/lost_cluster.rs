@@ -11,6 +11,7 @@ use serde_json::Value;
 use crate::lost_cell::send;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_cluster_returns_to_a_point_in_time_but_a_later_erasure_and_revocation_stay() -> anyhow::Result<()> {
     let store = BackupStore::in_folder()?;
     let mut cluster = LocalCluster::of_cells(2, store.options(1)?).await?;

@@ -108,6 +108,7 @@ async fn a_replica_that_has_missed_two_moves_releases_one_range_and_starts_the_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_cell_rolled_back_to_before_a_move_releases_the_range_on_recovery() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::start(Options { replicas: 1, ..Options::default() }).await?;
     cluster.scale(2).await?;

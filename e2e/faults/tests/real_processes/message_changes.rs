@@ -8,6 +8,7 @@ use e2e_load::modes::amend::{self, Config};
 const PAIRS: u32 = 12;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn message_changes_survive_leader_failures_on_every_device() -> anyhow::Result<()> {
     let mut cluster = LocalCluster::of_three().await?;
     let config = Config {

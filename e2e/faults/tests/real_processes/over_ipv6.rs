@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_cell_replicates_and_serves_over_ipv6() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let data = folder.path().join("data");

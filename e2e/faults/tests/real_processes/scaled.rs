@@ -122,6 +122,7 @@ async fn top_and_status_show_the_load_and_the_progress_of_a_move() -> anyhow::Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_user_is_located_after_their_range_has_moved() -> anyhow::Result<()> {
     let options = Options { replicas: 1, is_balance_manual: true, ..Options::default() };
     let mut cluster = LocalCluster::start(options).await?;

@@ -57,6 +57,7 @@ async fn a_send_through_a_follower_is_one_trace_from_the_gateway_to_the_commit()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn chat_continues_while_the_collector_hangs_and_traces_resume_afterwards() -> anyhow::Result<()> {
     // The kernel accepts its connections, and nothing reads them yet.
     let listener = TcpListener::bind("127.0.0.1:0").await?;

@@ -136,43 +136,15 @@ const WITH_OLD_IMAGES: &[Scenario] = scenarios![mutual_tls::with_the_previous_im
 /// Needs a Kubernetes without the CRDs.
 const QUICK_START: &[Scenario] = scenarios![first_message::quick_start];
 
-/// The scenarios from the lists above that run only with `./test --long`, or by name.
-const LONG: &[Scenario] = scenarios![
-    upgrade::canary,
-    scaling::one_replica_and_three_again,
-    scaling::five_replicas_and_three_again,
-    scaling::three_cells_with_reversals,
-    volumes::fill_up_and_grow,
-    tls_and_keys::custom_certificate_and_jwks,
-    upgrade::chart_rollback_and_upgrade,
-    nodes::partitioned,
-    nodes::lost,
-    runbook::an_initial_member_is_lost,
-    runbook::replicas_are_unschedulable,
-    runbook::a_missing_secret,
-    runbook::one_of_two_cells_is_lost,
-    runbook::a_lost_cell_restarts_empty,
-    runbook::most_pvcs_are_deleted,
-    runbook::most_volumes_are_lost,
-    traces::release_with_custom_values,
-    rotation::both_keys_under_load,
-    network::through_traefik,
-    network::by_dns_name,
-    gateways::behind_the_service,
-    hpa::adds_and_removes_a_cell,
-    custom_pods::pod_template,
-    status_accuracy::a_refused_pod_is_reported_and_no_replica_is_evicted_for_it,
-    status_accuracy::a_rolling_update_is_labelled_logged_and_no_warning,
-    mutual_tls::switched_and_rotated,
-    data_protection::while_hibernated,
-    data_protection::with_a_copied_volume,
-    data_protection::when_all_pvcs_are_deleted,
-    data_protection::when_the_namespace_is_deleted,
-    mutual_tls::from_a_secret,
-    cold_storage::with_lost_volumes,
-    cold_storage::in_s3,
-    restore::cluster_from_s3,
-    restore::deleted_namespace,
+/// The scenarios from the lists above that follow [`INSTALL`] by default. The others run only with `./test --long`, or by name.
+const DEFAULT: &[Scenario] = scenarios![
+    failures::leader_killed,
+    upgrade::one_replica_at_a_time,
+    first_message::through_the_plugin,
+    settings::samples_are_valid,
+    scaling::another_cell_and_back,
+    restore::cell_from_other_cells,
+    first_message::quick_start,
 ];
 
 /// These run in a new namespace, both or neither. The outage comes last, because kubelets then back off for up to a
@@ -225,9 +197,9 @@ async fn run_all() -> anyhow::Result<()> {
 /// named.
 fn chosen(scenarios: &[Scenario]) -> Vec<Scenario> {
     let wanted = wanted();
-    let is_long = |name: &str| [LONG, FRESH_INSTALL].concat().iter().any(|(long, _)| *long == name);
+    let is_default = |name: &str| DEFAULT.iter().any(|(default, _)| *default == name);
     let times = |name: &str| match wanted.is_empty() {
-        true => usize::from(!is_long(name) || std::env::var_os("LONG").is_some()),
+        true => usize::from(is_default(name) || std::env::var_os("LONG").is_some()),
         false => wanted.iter().filter(|one| is_selected_by(one, name)).count(),
     };
     scenarios.iter().flat_map(|scenario| vec![*scenario; times(scenario.0)]).collect()

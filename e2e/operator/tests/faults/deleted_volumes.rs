@@ -35,6 +35,7 @@ pub(crate) fn condition(operator: &Operator, kind: &str) -> String {
 }
 
 #[test]
+#[ignore = "long"]
 fn all_volumes_are_replaced_while_the_cluster_stays_available() {
     for spec in
         [r#"{"cells":2}"#, r#"{"cells":1,"replicas":5}"#, r#"{"cells":1,"replicas":1}"#, r#"{"cells":2,"replicas":1}"#]

@@ -18,6 +18,7 @@ fn volumes_that_cannot_grow_block_nothing_else() {
 }
 
 #[test]
+#[ignore = "long"]
 fn volumes_capped_by_a_quota_or_a_limit_block_nothing_else() {
     assert_blocks_nothing_else(
         "is forbidden: exceeded quota: disks, requested: requests.storage=10Gi",

@@ -43,6 +43,7 @@ fn a_hibernated_cluster_has_no_pods_reports_no_fault_and_causes_no_writes() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_cluster_wakes_up_on_the_same_volumes_whichever_write_fails() {
     let sleep_and_wake = |fault: Option<usize>| {
         with_paused_time(async {

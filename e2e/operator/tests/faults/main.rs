@@ -86,6 +86,7 @@ fn the_operator_tolerates_a_fault_at_any_call() {
 }
 
 #[test]
+#[ignore = "long"]
 fn any_two_operations_can_overlap() {
     let (count, failures) = pairs::run_all(every().is_some());
     assert!(
@@ -99,6 +100,7 @@ fn any_two_operations_can_overlap() {
 /// If a drain coincides with a restart, the second replica keeps running until the first is back, and the status
 /// reports the wait.
 #[test]
+#[ignore = "long"]
 fn a_restart_waits_while_a_drain_has_another_replica_of_the_cell() {
     let restarts = Run::full(Some(Bug::RestartPastBudget), None).corrupted;
     let drain = Some(Fault { at: restarts[0], mode: Mode::Drain });
@@ -111,6 +113,7 @@ fn a_restart_waits_while_a_drain_has_another_replica_of_the_cell() {
 
 /// Proves that the checks can fail.
 #[test]
+#[ignore = "long"]
 fn every_planted_bug_is_detected() {
     let mut unnoticed = Vec::new();
     for bug in Bug::ALL {

@@ -109,6 +109,7 @@ fn an_image_change_never_lowers_the_mode() {
 }
 
 #[test]
+#[ignore = "long"]
 fn for_three_years_the_certificate_always_has_a_month_left() {
     with_paused_time(async {
         let mut operator = Operator::settled(DEFAULT).await;
@@ -160,6 +161,7 @@ fn a_requested_rotation_waits_for_a_late_replica_and_names_it() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_rotation_survives_a_crash_after_any_write() {
     let rotate = |crash_after: Option<usize>| {
         with_paused_time(async {

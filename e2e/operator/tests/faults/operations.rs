@@ -17,11 +17,13 @@ fn each_operation_tolerates_a_fault_at_every_call() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_restore_of_a_cell_tolerates_a_fault_at_every_call() {
     with_faults(&restoring::OF_A_CELL);
 }
 
 #[test]
+#[ignore = "long"]
 fn the_restore_of_a_cluster_tolerates_a_fault_at_every_call() {
     with_faults(&restoring::OF_A_CLUSTER);
 }

@@ -14,9 +14,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub(super) struct Options {
-    /// Seeds, such as 1..100 (the end excluded). By default, new seeds are drawn and printed
-    #[arg(long, value_parser = parse_seeds)]
-    seeds: Option<Range<u64>>,
+    /// Seeds, such as 1..100 (the end excluded) or 3,17,20..25. By default, new seeds are drawn and printed
+    #[arg(long, value_parser = parse_seeds, value_delimiter = ',')]
+    seeds: Vec<Range<u64>>,
     /// Stop after this much real time, such as 10m
     #[arg(long = "for", value_parser = parse)]
     real: Option<Duration>,
@@ -35,17 +35,17 @@ pub(super) struct Options {
 
 /// Returns true if no guarantee was violated.
 pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
-    let seeds = match &options.seeds {
-        Some(seeds) => seeds.clone(),
-        None => {
+    let seeds = match options.seeds.is_empty() {
+        false => options.seeds.clone(),
+        true => {
             ensure!(options.real.or(options.simulated).is_some(), "say how long: --seeds, --for or --simulated");
             let first = new_seed();
             println!("new seeds from {first} on");
-            first..u64::MAX
+            Vec::from_iter(std::iter::once(first..u64::MAX))
         }
     };
     let (began, mut reported_at) = (Stopwatch::start(), Duration::ZERO);
-    let totals = swarm::run(seeds, options.variant, options.jobs, |totals| {
+    let totals = swarm::run(seeds.into_iter().flatten(), options.variant, options.jobs, |totals| {
         let elapsed = began.elapsed();
         if elapsed - reported_at >= PROGRESS_INTERVAL {
             reported_at = elapsed;
@@ -55,6 +55,8 @@ pub(super) fn run(options: &Options) -> anyhow::Result<bool> {
             || options.simulated.is_some_and(|most| totals.simulated >= most)
     });
     println!("{totals}");
+    let covering: Vec<_> = totals.covering_seeds().iter().map(u64::to_string).collect();
+    println!("these seeds cover as much: {}", covering.join(","));
     println!("{:.0} s of real time", began.elapsed().as_secs_f64());
     // Repeats the violations, because only the last lines of a long log may be available.
     totals.failures.iter().for_each(|broken| println!("{broken}"));
@@ -75,7 +77,10 @@ fn new_seed() -> u64 {
 }
 
 pub(super) fn parse_seeds(text: &str) -> anyhow::Result<Range<u64>> {
-    let (first, end) = text.split_once("..").context("expected two numbers such as 1..100")?;
+    let Some((first, end)) = text.split_once("..") else {
+        let seed: u64 = text.parse().context("expected a number, or two such as 1..100")?;
+        return Ok(seed..seed.saturating_add(1));
+    };
     let seeds = first.parse()?..end.parse()?;
     ensure!(!seeds.is_empty(), "there is no seed from {first} up to {end}");
     Ok(seeds)

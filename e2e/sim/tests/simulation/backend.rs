@@ -32,6 +32,7 @@ fn events_verdicts_and_imports_survive_restores() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_with_a_backend_replays_by_its_seed() {
     let [first, second] =
         [(); 2].map(|()| simulation::run(&Plan::of(1).with_cells(2).with_backend(), &TraceMode::Silent).hash);

@@ -111,6 +111,7 @@ fn a_leader_is_killed() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_leader_is_cut_off() {
     inject_at_every_step(&FaultKind::Isolate(FaultTarget::Leader, Both));
 }

@@ -26,6 +26,7 @@ fn clients_on_gateways_lose_nothing_through_faults_and_moves() {
 }
 
 #[test]
+#[ignore = "long"]
 fn gateways_follow_restores() {
     for seed in seeds() {
         let outcome = restore::run(&Scenario::of(seed).with_gateways(), &TraceMode::Silent);
@@ -47,6 +48,7 @@ fn a_gateway_that_reaches_no_cell_becomes_unready_and_disconnects_its_clients() 
 }
 
 #[test]
+#[ignore = "long"]
 fn gateways_serve_through_a_rolling_upgrade() {
     let mut plan = Plan { faults: Vec::new(), ..Plan::of(1).with_rollout() };
     plan.sizes.gateways = vec![GatewayPlan::default()];
@@ -56,6 +58,7 @@ fn gateways_serve_through_a_rolling_upgrade() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_run_with_gateways_replays_by_its_seed() {
     let [first, second] =
         [(); 2].map(|()| simulation::run(&Plan::of(1).with_cells(2).with_gateways(), &TraceMode::Silent).hash);

@@ -39,6 +39,7 @@ fn assert_aborted(plans: impl Iterator<Item = Plan>, why: &str) {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_move_is_aborted_when_its_digest_is_full() {
     // No copy round is fast enough for the freeze to follow, so the rounds continue for seconds.
     let sizes = Sizes { changed_rows_max: Some(200), sends_ms: 300, link_quality: FAR, ..busy() };
@@ -46,12 +47,14 @@ fn a_move_is_aborted_when_its_digest_is_full() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_cutover_is_aborted_when_too_much_is_left_to_send() {
     let sizes = Sizes { last_bytes_max: Some(0), ..busy() };
     assert_aborted((1..4).map(|seed| Plan::without_faults(seed, sizes.clone())), "since the last copy round");
 }
 
 #[test]
+#[ignore = "long"]
 fn lagging_delivery_gets_extra_workers_and_loses_nothing_under_faults() {
     let extra_workers = |seed| {
         let mut plan = Plan::of(seed).with_cells(2);
@@ -64,6 +67,7 @@ fn lagging_delivery_gets_extra_workers_and_loses_nothing_under_faults() {
 }
 
 #[test]
+#[ignore = "long"]
 fn extra_workers_stop_when_delivery_has_caught_up() {
     let outcome = run_clean(&Plan::without_faults(
         1,
@@ -75,6 +79,7 @@ fn extra_workers_stop_when_delivery_has_caught_up() {
 }
 
 #[test]
+#[ignore = "long"]
 fn mailboxes_resume_after_waiting_for_a_congested_link() {
     run_clean(&Plan::without_faults(
         1,
@@ -84,6 +89,7 @@ fn mailboxes_resume_after_waiting_for_a_congested_link() {
 
 /// Links to other cells and delivery workers stop after an idle minute.
 #[test]
+#[ignore = "long"]
 fn the_cluster_works_after_an_idle_period_of_minutes() {
     for seed in 1..5 {
         let mut plan = Plan::of(seed).with_cells(2);

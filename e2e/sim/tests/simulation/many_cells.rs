@@ -8,6 +8,7 @@ use e2e_sim::many_cells::{chat, control};
 /// Every process has sessions at every cell, so there are four times as many links among twice as many cells. Both sizes are
 /// above ten, where leaders start to visit witnesses.
 #[test]
+#[ignore = "long"]
 fn idle_traffic_per_process_is_flat_and_a_move_costs_in_proportion_to_the_cells() {
     let [small, large] = [12, 24].map(|cells| control(cells, 100, Seed(1)).unwrap());
 

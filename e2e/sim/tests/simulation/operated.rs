@@ -78,6 +78,7 @@ fn any_two_operations_can_overlap_while_users_chat() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_operator_converges_to_the_spec_despite_faults() {
     for seed in 1..4 {
         let plan = Plan::of(seed).with_operator();

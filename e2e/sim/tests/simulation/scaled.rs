@@ -22,6 +22,7 @@ fn cells_are_added_and_removed_while_users_chat() {
 }
 
 #[test]
+#[ignore = "long"]
 fn the_planner_converges_despite_faults_and_changes_half_way() {
     for seed in 1..4 {
         let plan = Plan::of(seed).with_planner();
@@ -31,6 +32,7 @@ fn the_planner_converges_despite_faults_and_changes_half_way() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_range_that_outruns_its_copy_moves_in_parts() {
     let scales = scales(&[(0, 1), (5_000, 2)]);
     let sizes = Sizes { cells: 2, scales, users: 12, sends_ms: 100, chaos_ms: 30_000, ..Sizes::typical() };
@@ -42,6 +44,7 @@ fn a_range_that_outruns_its_copy_moves_in_parts() {
 }
 
 #[test]
+#[ignore = "long"]
 fn outrun_copies_lose_nothing_under_faults() {
     let aborted = |seed, changed_rows_max| {
         let mut plan = Plan::of(seed).with_cells(2);
@@ -85,6 +88,7 @@ fn seconds_of(line: &str) -> f64 {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_copy_obeys_its_rate_limit() {
     let seconds = |rate_kib| {
         let lines = one_move(rate_kib, None);
@@ -106,6 +110,7 @@ fn the_next_leader_continues_the_same_attempt() {
 }
 
 #[test]
+#[ignore = "long"]
 fn a_slow_cutover_is_aborted_and_the_range_moves_in_parts() {
     let lines = one_move(20_000, Some((Step::RangeFrozen, FaultKind::CutCell(Direction::Both))));
     for words in ["cutover rolled back", "so the range moves in two parts", "range move completed"] {

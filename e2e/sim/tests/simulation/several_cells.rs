@@ -5,6 +5,7 @@ use e2e_sim::reached::Reached;
 use e2e_sim::simulation::{self, TraceMode};
 
 #[test]
+#[ignore = "long"]
 fn several_cells_keep_their_guarantees() {
     let mut faults = 0;
     for (seed, cells) in [(1, 2), (2, 3), (3, 2)] {
@@ -74,6 +75,7 @@ fn gateways_of_another_cell_switch_to_a_new_leader_as_soon_as_it_is_announced() 
 
 /// The backlog for a cell is never dropped, however long the cell is down.
 #[test]
+#[ignore = "long"]
 fn a_cell_that_was_down_for_an_hour_receives_its_whole_backlog() {
     const HOUR_MS: u64 = 3_600_000;
     let sizes = Sizes { cells: 3, replicas: 1, users: 48, sends_ms: 200_000, groups: true, ..Sizes::typical() };

@@ -24,6 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crds::status::Reason;
+use futures_util::future::BoxFuture;
 use kube::runtime::controller::Action;
 use operator_plan::Verb;
 use tokio::time::Instant;
@@ -70,37 +71,39 @@ pub enum Error {
 ///
 /// # Errors
 /// If something could not be read or written. The next reconciliation tries again.
-pub async fn reconcile(cluster: Arc<Guarded>, context: Arc<Context>) -> Result<Action, Error> {
-    let started = Instant::now();
-    let requeue = |next: Duration| Action::requeue(next.max(started.elapsed()));
-    let scope = Scope { context: &context, cluster: &cluster };
-    if let Some(existing) = context.cache.take(&cluster, scope.now())
-        && let Cached::NothingToDo { next } = step("check_cached", Box::pin(check_cached(scope, existing))).await
-    {
-        return Ok(requeue(next));
-    }
-    context.cache.begin_read(&cluster);
-    match step("dereference", Box::pin(dereference::dereference(scope))).await {
-        Ok(Some((cluster, existing))) => {
-            Box::pin(run_steps(Scope { cluster: &cluster, ..scope }, existing)).await.map(requeue)
+pub fn reconcile(cluster: Arc<Guarded>, context: Arc<Context>) -> BoxFuture<'static, Result<Action, Error>> {
+    Box::pin(async move {
+        let started = Instant::now();
+        let requeue = |next: Duration| Action::requeue(next.max(started.elapsed()));
+        let scope = Scope { context: &context, cluster: &cluster };
+        if let Some(existing) = context.cache.take(&cluster, scope.now())
+            && let Cached::NothingToDo { next } = step("check_cached", Box::pin(check_cached(scope, existing))).await
+        {
+            return Ok(requeue(next));
         }
-        Ok(None) => {
-            context.cache.remove(&cluster);
-            Ok(Action::await_change())
-        }
-        // No watch reports a new RBAC permission, so the operator tries again soon.
-        Err(kube::Error::Api(refusal)) if refusal.code == 403 => {
-            let why = format!(
-                "{}. Upgrade the operator's Helm chart. If allNamespaces is set, add {} to the chart value \
+        context.cache.begin_read(&cluster);
+        match step("dereference", Box::pin(dereference::dereference(scope))).await {
+            Ok(Some((cluster, existing))) => {
+                Box::pin(run_steps(Scope { cluster: &cluster, ..scope }, existing)).await.map(requeue)
+            }
+            Ok(None) => {
+                context.cache.remove(&cluster);
+                Ok(Action::await_change())
+            }
+            // No watch reports a new RBAC permission, so the operator tries again soon.
+            Err(kube::Error::Api(refusal)) if refusal.code == 403 => {
+                let why = format!(
+                    "{}. Upgrade the operator's Helm chart. If allNamespaces is set, add {} to the chart value \
                  secretNamespaces",
-                refusal.message,
-                scope.namespace()
-            );
-            Box::pin(update_status::halted(scope, Reason::Forbidden, why)).await?;
-            Ok(Action::requeue(REQUEUE_IDLE))
+                    refusal.message,
+                    scope.namespace()
+                );
+                Box::pin(update_status::halted(scope, Reason::Forbidden, why)).await?;
+                Ok(Action::requeue(REQUEUE_IDLE))
+            }
+            Err(error) => Err(error.into()),
         }
-        Err(error) => Err(error.into()),
-    }
+    })
 }
 
 /// The steps after `dereference`. Returns the time until the next reconciliation.

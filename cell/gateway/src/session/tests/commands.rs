@@ -48,7 +48,7 @@ fn a_gateway_that_does_not_know_the_level_yet_offers_the_features_of_the_oldest(
     fixture.home(fresh(1, 0, 0));
     assert_eq!(
         fixture.raw_frames()[0]["features"],
-        json!(["clear", "pins", "profiles", "rename", "reports", "search"])
+        json!(["apps", "clear", "pins", "profiles", "rename", "reports", "search", "views"])
     );
 
     fixture.text(&json!({"t": "pin", "id": 7, "conv": with_bob().to_string(), "cseq": 1, "on": true}).to_string());

@@ -120,7 +120,7 @@ async fn a_fenced_replica_is_not_followed() {
 #[test]
 fn grants_have_their_golden_bytes() {
     let bytes = |response: Response| postcard::to_vec(&response).unwrap();
-    let golden = [&[0, 0xa8, 0x46, 6, 1, 7][..], &[3; 32], &[4; 32], b"\x01\x02\x01\x02c1\x06"].concat();
+    let golden = [&[0, 0xa8, 0x46, 7, 1, 7][..], &[3; 32], &[4; 32], b"\x01\x02\x01\x02c1\x06"].concat();
     assert_eq!(bytes(Ok(grant())), golden);
     let denials = [Denial::Level(Level::new(4)), Denial::NoQuorum, Denial::NoKey, Denial::Retired];
     assert_eq!(denials.map(|denial| bytes(Err(denial))), [&[1, 0, 4][..], &[1, 1], &[1, 2], &[1, 3]]);

@@ -170,8 +170,14 @@ mod tests {
 
     #[test]
     fn the_frames_of_the_last_release_are_understood() {
-        use crate::released_frames::{assert_all, is};
+        use crate::released_frames::{assert_all, is, recorded};
         assert_all("backup > data", |frame| frame.starts_with(b"CCPC") || is::<(Request, usize)>(frame));
-        assert_all("backup < data", |frame| frame.starts_with(b"CCPC") || is::<(Response, usize)>(frame));
+        let part_len = |frame: Vec<u8>| match postcard::from_bytes(&frame) {
+            Ok(Request::Read { len, .. }) => Some(len),
+            _ => None,
+        };
+        let part_lens: Vec<_> = recorded("backup > data").into_iter().filter_map(part_len).collect();
+        let is_body = |frame: &[u8]| frame.starts_with(b"CCPC") || part_lens.contains(&frame.len());
+        assert_all("backup < data", |frame| is_body(frame) || is::<(Response, usize)>(frame));
     }
 }

@@ -7,6 +7,7 @@ use cell_backup::catalog::Tip;
 use cell_backup::{Catalog, Chain, ClusterFile, ClusterSettings, Done, Log, State, Target, cell_prefix, chain};
 use cell_types::restore::Loaded;
 use cell_types::{CellName, ClusterId, Era, KeyRange, Level, Timestamp};
+use futures_util::future::BoxFuture;
 
 use super::source::Reader;
 use super::{Error, Source};
@@ -33,24 +34,27 @@ pub(super) struct Plan {
 }
 
 /// Checks the key, the feature level, the chains and the time. It needs no cluster and changes nothing.
-pub async fn check_store(source: &Source, at: Option<Timestamp>) -> Result<StoreContents, Error> {
-    let reader = Reader { source: source.clone(), retry_for: Duration::ZERO };
-    let ClusterFile { cluster, .. } = ClusterFile::read(&*source.store).await?;
-    let catalog = reader.catalog("").await?;
-    let plans = plan_cluster(&reader, &catalog, at, Level::NEWEST).await?;
-    let names_used: BTreeSet<_> = catalog.cells().cloned().collect();
-    let eras = plans.values().map(|plan| plan.expected.highest_era);
-    let highest_era = eras.chain(names_used.iter().map(|cell| stored_era(&catalog, cell))).max().unwrap_or_default();
-    let ranges_without_copy = not_owned(&plans);
-    let mut cells: BTreeMap<_, _> = plans.into_iter().map(|(cell, plan)| (cell, plan.expected)).collect();
-    cells.retain(|_, loaded| !loaded.copies.is_empty() || !ranges_without_copy.is_empty());
-    Ok(StoreContents {
-        cluster,
-        cells,
-        ranges_without_copy,
-        names_used,
-        highest_era,
-        settings: reader.settings().await?,
+pub fn check_store(source: &Source, at: Option<Timestamp>) -> BoxFuture<'_, Result<StoreContents, Error>> {
+    Box::pin(async move {
+        let reader = Reader { source: source.clone(), retry_for: Duration::ZERO };
+        let ClusterFile { cluster, .. } = ClusterFile::read(&*source.store).await?;
+        let catalog = reader.catalog("").await?;
+        let plans = plan_cluster(&reader, &catalog, at, Level::NEWEST).await?;
+        let names_used: BTreeSet<_> = catalog.cells().cloned().collect();
+        let eras = plans.values().map(|plan| plan.expected.highest_era);
+        let highest_era =
+            eras.chain(names_used.iter().map(|cell| stored_era(&catalog, cell))).max().unwrap_or_default();
+        let ranges_without_copy = not_owned(&plans);
+        let mut cells: BTreeMap<_, _> = plans.into_iter().map(|(cell, plan)| (cell, plan.expected)).collect();
+        cells.retain(|_, loaded| !loaded.copies.is_empty() || !ranges_without_copy.is_empty());
+        Ok(StoreContents {
+            cluster,
+            cells,
+            ranges_without_copy,
+            names_used,
+            highest_era,
+            settings: reader.settings().await?,
+        })
     })
 }
 

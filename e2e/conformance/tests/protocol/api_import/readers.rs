@@ -23,6 +23,7 @@ async fn import(t: &ApiCluster, mut channel: Value, posts: &[Value]) -> anyhow::
 }
 
 #[tokio::test]
+#[ignore = "long"]
 async fn the_final_export_brings_removals_settings_and_later_messages() -> anyhow::Result<()> {
     let t = ApiCluster::single(json!({"retention": {"directDays": 10_000, "groupDays": 10_000}})).await?;
     let trial = [post(1, "U1", json!({"pinned_to": ["G1"]})), post(2, "U4", json!({})), post(3, "U2", json!({}))];

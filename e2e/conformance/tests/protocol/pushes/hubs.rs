@@ -28,6 +28,7 @@ async fn serve(State(hook): State<Hook>, uri: Uri, headers: HeaderMap, body: Str
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn each_hub_gets_its_devices_notification_and_a_dead_subscription_is_removed() -> anyhow::Result<()> {
     let (hook, folder) = (Hook::default(), tempfile::tempdir()?);
     let listener = TcpListener::bind("127.0.0.1:0").await?;

@@ -10,6 +10,7 @@ use serde_json::json;
 use crate::lost_cluster::wait_done;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn a_restore_brings_back_settings_keys_attachments_and_the_last_message() -> anyhow::Result<()> {
     let store = BackupStore::in_folder()?;
     let url = format!("file://{}", store.folder().display());
@@ -73,6 +74,7 @@ async fn a_restore_brings_back_settings_keys_attachments_and_the_last_message() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn only_the_owner_of_a_store_deletes_attachments() -> anyhow::Result<()> {
     let mut site = FileCluster::start(json!({}), None, Options { replicas: 1, ..Options::default() }).await?;
     site.upload("photo", b"bytes").await?;

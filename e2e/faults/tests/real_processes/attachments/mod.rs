@@ -16,6 +16,7 @@ const CHUNKED: &[&str] = &["-H", "Transfer-Encoding: chunked"];
 const LARGE: usize = 3_000_001;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn files_are_transferred_through_a_folder() -> anyhow::Result<()> {
     let spec = json!({"origins": ["https://app.example"], "http": {"pathPrefix": "/chat"}});
     let mut site = FileCluster::start(spec, None, Options::default()).await?;

@@ -69,6 +69,7 @@ async fn tls_is_switched_and_everything_is_rotated_under_load_without_a_refused_
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
 async fn only_a_certificate_of_this_cluster_opens_a_port_and_broken_files_change_nothing() -> anyhow::Result<()> {
     let mut cluster = MixedCluster::start_with(Release::New).await?;
     let mut secret = cluster.secret_of("c0-0")?.clone();

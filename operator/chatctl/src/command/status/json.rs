@@ -269,7 +269,7 @@ mod tests {
         let mut view = View::example();
         let replica = status(&mut view.observed, "c0");
         (replica.level, replica.level_supported) = (Level::OLDEST, Level::NEWEST);
-        assert_eq!(shown(Report::of(&view)), serde_json::json!([6, 7]));
+        assert_eq!(shown(Report::of(&view)), serde_json::json!([7, 8]));
         assert_eq!(shown(Report::not_running(None)), serde_json::json!([null, null]));
     }
 

@@ -15,7 +15,7 @@ fn a_copy_mismatch_is_counted_even_if_its_source_gets_no_response() {
         let call = Call { commands: vec![Command::OfferRange(offer), Command::InstallRange(install)], is_urgent: true };
 
         let ((calling, incoming), (outgoing, answers)) = (mpsc::channel(1), mpsc::channel(1));
-        calling.send(postcard::to_vec(&call).unwrap().into()).await.unwrap();
+        calling.send(postcard::to_vec(&(call, Level::NEWEST, Some(1_u64))).unwrap().into()).await.unwrap();
         drop(answers);
         let admission = CopyAdmission { log_bytes_max: u64::MAX };
         let (from, connection) = ("c1-0".parse().unwrap(), Connection { outgoing, incoming });
