@@ -237,11 +237,8 @@ build_old_release() {
     [ ! -d "$OLD_BINARIES" ] || return 0
     mkdir -p "$OLD_CHECKOUT" "$OLD_BINARIES.partial"
     git -C "$CHECKOUT" archive "$OLD_RELEASE" | tar --extract --directory "$OLD_CHECKOUT"
-    local crate unoptimized=()
-    for crate in cell-core cell-raft cell-server; do unoptimized+=(--config "profile.$PROFILE.package.$crate.opt-level=0"); done
     # With any test selected, the dependencies get the same features as in our own build.
-    cargo build "${BUILD[@]}" "${unoptimized[@]}" --manifest-path "$OLD_CHECKOUT/Cargo.toml" \
-        --bin chatctl --bin cell --bin operator --test conventions
+    cargo build "${BUILD[@]}" --manifest-path "$OLD_CHECKOUT/Cargo.toml" --bin chatctl --bin cell --bin operator --test conventions
     cp "$BINARIES"/{chatctl,cell,operator} "$OLD_BINARIES.partial"
     mv "$OLD_BINARIES.partial" "$OLD_BINARIES"
 }
