@@ -87,7 +87,6 @@ where
         }
     }
 
-    let future: BoxFuture<'static, F::Output> = Box::pin(future);
     spawn(async move {
         let _watch = Watch(panicked);
         future.await

@@ -21,6 +21,11 @@ pub(crate) struct Generation {
 }
 
 impl Generation {
+    /// With room for as many rows as this one has, because growing would hash and move each of them again.
+    pub(super) fn successor(&self) -> Self {
+        Self { slots: HashMap::with_capacity_and_hasher(self.len(), RandomState::default()), order: OnceLock::new() }
+    }
+
     pub(super) fn len(&self) -> usize {
         self.slots.len()
     }

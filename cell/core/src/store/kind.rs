@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 use super::codec::{self, Layout, Row};
-use super::key::{Entity, KeyBytes, RowKey};
+use super::key::{Entity, KeyBytes, RowKey, kind_of};
 use crate::Error;
 
 /// One kind of row, with its key.
@@ -16,8 +16,9 @@ pub(crate) struct Kind {
     pub(super) is_due: bool,
     /// See [`RowKey::IS_INDEXED`].
     pub(super) is_indexed: bool,
-    /// `None` if the bytes are no key of this kind.
-    pub(super) parse_key: fn(&[u8]) -> Option<KeyBytes>,
+    /// See [`RowKey::KIND`].
+    number: u8,
+    parse_key: fn(&[u8]) -> Option<KeyBytes>,
     /// See [`RowKey::bounds`].
     pub(super) bounds: fn(Entity) -> Option<(KeyBytes, KeyBytes)>,
     /// See [`Row::read`].
@@ -31,10 +32,16 @@ impl Kind {
             has_items: V::HAS_ITEMS,
             is_due: K::IS_DUE,
             is_indexed: K::IS_INDEXED,
+            number: K::KIND,
             parse_key: |bytes| K::from_bytes(bytes).map(|key| key.to_bytes()),
             bounds: |entity| K::bounds(entity).map(|(first, last)| (first.to_bytes(), last.to_bytes())),
             read: |format, payload| Some(Arc::new(V::read(format, payload)?)),
         }
+    }
+
+    /// `None` if the bytes are no key of this kind.
+    pub(super) fn key(&self, bytes: &[u8]) -> Option<KeyBytes> {
+        (kind_of(bytes)? == self.number).then(|| (self.parse_key)(bytes))?
     }
 
     /// See [`codec::decode`].

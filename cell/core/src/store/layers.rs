@@ -240,12 +240,12 @@ impl Layers {
 
     /// Whether there is a row. `None`: this table has no such keys.
     pub(crate) fn has(&self, key: &[u8]) -> Result<Option<bool>, Error> {
-        (self.kind.parse_key)(key).map(|parsed| Ok(self.get(&parsed)?.is_some())).transpose()
+        self.kind.key(key).map(|parsed| Ok(self.get(&parsed)?.is_some())).transpose()
     }
 
     /// A row's bytes as they are stored. The outer `None`: this table has no such keys.
     pub(crate) fn bytes(&self, key: &[u8]) -> Result<Option<Option<Vec<u8>>>, Error> {
-        let Some(parsed) = (self.kind.parse_key)(key) else { return Ok(None) };
+        let Some(parsed) = self.kind.key(key) else { return Ok(None) };
         let Some(slot) = self.slot(&parsed) else {
             let stored = self.stored.disk.raw(key)?;
             stored.iter().try_for_each(|bytes| self.kind.layout.check(key, bytes).map(drop))?;
@@ -262,7 +262,7 @@ impl Layers {
     /// Stores or deletes a row from another cell. Returns `None` if the key is of another table, and an error, with no
     /// change, if the bytes are not a valid row.
     pub(crate) fn put_bytes(&mut self, key: &[u8], value: Option<&[u8]>) -> Option<Result<(), Error>> {
-        let parsed = (self.kind.parse_key)(key)?;
+        let parsed = self.kind.key(key)?;
         let Some(value) = value else {
             self.remove_as(&parsed, Origin::Moved);
             return Some(Ok(()));
@@ -309,7 +309,8 @@ impl Layers {
 
     /// Moves what changed into a new base. Returns it, and the old one, whose freeing takes long.
     pub(crate) fn freeze(&mut self) -> Freeze {
-        let frozen = Arc::new(std::mem::take(&mut self.active));
+        let next = self.active.successor();
+        let frozen = Arc::new(std::mem::replace(&mut self.active, next));
         let old = std::mem::replace(&mut self.base, Arc::clone(&frozen));
         self.carried.all = 0;
         Freeze { kind: self.kind, frozen, old }

@@ -71,7 +71,7 @@ impl Disk {
         Ok(rows.take_while(move |row| !row.as_ref().is_ok_and(|row| row.key() > last.as_slice())).map(|row| {
             let row = row?;
             let malformed = || Error::Corrupt(format!("a row has a malformed key: {}", hex(row.key())));
-            Ok(((kind.parse_key)(row.key()).ok_or_else(malformed)?, row))
+            Ok((kind.key(row.key()).ok_or_else(malformed)?, row))
         }))
     }
 
