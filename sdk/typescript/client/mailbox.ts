@@ -363,6 +363,7 @@ export class Mailbox {
   /** One's own message is in its place now, and in the outbox no more. */
   placed(conv: Kept, message: WireMessage): Placed {
     if (message.from === this.#archive.user && message.mid) this.#outbox.arrived(message.mid, { conv: conv.id, cseq: message.cseq, ts: message.ts });
+    this.#outbox.copies.seen(message, "page");
     const here = this.#archive.read(conv, message);
     this.#archive.watch(conv.id, here);
     return here;

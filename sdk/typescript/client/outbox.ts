@@ -7,15 +7,14 @@
 import type { Archive } from "./archive.ts";
 import { refusal } from "./calls.ts";
 import { backoff, type Clock } from "./clock.ts";
+import { Copies } from "./copies.ts";
 import type { Effects } from "./effects.ts";
-import type { Failure } from "./frames.ts";
+import type { Event, Failure } from "./frames.ts";
 import { Releases } from "./releases.ts";
 import type { Body, PendingChange, SendDelay, UploadProgress } from "./types.ts";
 import { uuid } from "./uuid.ts";
-import { BYTES_KEY, type Cancelled, type ChangeEntry, type Entry, entryKey, interleave, isMessage, isOpen, type MessageEntry, needsUpload, OWN, queueOf, type Stored, type Upload, wireBody } from "./writes.ts";
+import { BYTES_KEY, type Cancelled, type ChangeEntry, type Entry, entryKey, interleave, isMessage, isOpen, type MessageEntry, needsUpload, OWN, queueOf, RESEND_AGE_MAX_MS, type Stored, type Upload, wireBody } from "./writes.ts";
 
-/** A write is not sent again by itself when it is older: servers know a `mid` for 35 days, and clocks differ. */
-export const RESEND_AGE_MAX_MS = 30 * 24 * 60 * 60 * 1000;
 /** Failed ones included: some hours of writing without a network. */
 export const OUTBOX_LEN_MAX = 1000;
 /** The server removes an unattached file after 24 hours. */
@@ -56,6 +55,7 @@ interface Hold {
 
 export class Outbox {
   declare readonly releases: Releases;
+  declare readonly copies: Copies;
   readonly #archive: Archive;
   readonly #effects: Effects;
   readonly #clock: Clock;
@@ -96,11 +96,13 @@ export class Outbox {
     this.#effects = effects;
     this.#clock = clock;
     this.releases = new Releases(effects);
+    this.copies = new Copies(archive, effects, clock);
   }
 
   /** Takes in what the store has of an outbox: this tab's own at the start, and later that of each tab that closes. */
   restore(records: readonly (readonly [key: string, value: unknown])[]): void {
     this.releases.restore(records);
+    this.copies.restore(records);
     const stored = queueOf(records);
     const locals = new Set(stored.flatMap((entry) => uploadsOf(entry).map(({ local }) => BYTES_KEY + local)));
     for (const [key, bytes] of records) {
@@ -160,14 +162,36 @@ export class Outbox {
       this.#bytes.set(local, blob);
       this.#effects.write(BYTES_KEY + local, blob);
     }
+    if ("command" in write) this.copies.observe({ ...write.command, k: write.command.t });
     return this.#append(write);
+  }
+
+  /** Puts messages that a restore has lost before all other writes, even if the outbox is full. */
+  prepend(messages: readonly Omit<MessageEntry, "n">[]): void {
+    for (const { mid } of messages) this.remove(mid);
+    const later = this.all();
+    let n = (later[0]?.n ?? 0) - messages.length;
+    this.#entries.clear();
+    for (const message of messages) {
+      // After a crash, its copy would pass for a survivor under the old number.
+      this.#unsaved.set(message.mid, ++this.#edits);
+      this.#keep({ ...message, n: n++ });
+    }
+    for (const entry of later) this.#entries.set(entry.mid, entry);
+  }
+
+  /** Keeps the copies current. It takes every event, also of a conversation that is not listed. */
+  observe(event: Event): void {
+    if (event.k !== "msg") return this.copies.observe(event);
+    if (event.mid && event.from === this.#archive.user) this.#copy(this.get(event.mid), event);
+    this.copies.seen(event, "event");
   }
 
   /** Sends a failed message again under a new ID. Its files are uploaded again. */
   retry(mid: string): void {
     const entry = this.get(mid);
     if (!entry?.error) return;
-    const { error: _, ...message } = entry;
+    const { error: _, exp: __, ...message } = entry;
     this.#drop(entry);
     const ts = this.#clock.unix();
     this.#append({ ...message, mid: uuid(ts), ts });
@@ -199,6 +223,7 @@ export class Outbox {
   /** Empties the outbox. Whoever waits for a write gets `error`. */
   discardAll(error: Error): void {
     this.#cancelled.clear();
+    for (const copy of this.copies.all()) this.copies.drop(copy);
     for (const entry of this.all()) {
       this.remove(entry.mid);
       if (!isOpen(entry)) continue;
@@ -248,11 +273,23 @@ export class Outbox {
     }
   }
 
+  /** Forgets the copies and the lost messages whose time is up. Returns when that of the next such message is. */
+  dropExpired(unix: number): number {
+    this.copies.expire(unix);
+    let next = Infinity;
+    for (const { mid, exp = Infinity } of this.messages()) {
+      if (exp <= unix) this.remove(mid);
+      else next = Math.min(next, exp);
+    }
+    return next;
+  }
+
   /** What goes out now: at most `room`. `isReady` can keep a change back, and with it the rest of its queue. */
   next(now: number, room: number, isReady: (change: ChangeEntry) => boolean): Departure[] {
     const batch: Departure[] = [];
     const before = new Map<string, { mid: string; goes: boolean }>();
-    const blocked = new Set<string>();
+    // Lost messages go first.
+    const blocked = new Set(this.copies.suspects().flatMap(({ conv, to }) => [conv, to]));
     for (const [key, until] of this.#pauses) if (until <= now) this.#pauses.delete(key);
     for (const entry of this.#entries.values()) {
       if (batch.length >= room || this.isPaused) break;
@@ -289,6 +326,7 @@ export class Outbox {
     if (!entry || !isMessage(entry)) return this.arrived(mid, receipt);
     this.#holds.delete(entry.to);
     this.#holds.delete("");
+    this.#copy(entry, receipt);
     this.#keep({ ...entry, cseq: receipt.cseq, ts: receipt.ts });
     this.#finish(mid, withBody(receipt, entry));
     if (isUnlisted(this.#archive, entry.to)) this.remove(mid);
@@ -297,6 +335,7 @@ export class Outbox {
   /** The message is stored, and its conversation already includes it. */
   arrived(mid: string, receipt: Receipt): void {
     const entry = this.get(mid);
+    this.#copy(entry, receipt);
     this.remove(mid);
     this.#finish(mid, withBody(receipt, entry));
     const cancelled = this.#forget(mid);
@@ -370,6 +409,10 @@ export class Outbox {
     // Earlier releases kept confirmed messages to a group that the user had left.
     else if ("cseq" in entry && entry.cseq && isUnlisted(this.#archive, to)) this.remove(mid);
     else if (this.#clock.unix() - ts > RESEND_AGE_MAX_MS) this.#forget(mid);
+  }
+
+  #copy(entry: Entry | undefined, receipt: Receipt): void {
+    if (entry && isMessage(entry)) this.copies.add(entry, receipt);
   }
 
   #forget(mid: string): Cancelled | undefined {

@@ -5,7 +5,7 @@ import type { Link } from "./link.ts";
 import type { Departure } from "./outbox.ts";
 import type { Parts } from "./parts.ts";
 import type { Session } from "./session.ts";
-import { type ChangeEntry, isMessage, type MessageEntry, needsUpload, wireBody } from "./writes.ts";
+import { type ChangeEntry, filesOf, isMessage, type MessageEntry, needsUpload, wireBody } from "./writes.ts";
 
 /** Sends what may go out now. Only on a live connection: what was unanswered before goes first. */
 export function sendWrites(parts: Parts, session: Session, link: Link): void {
@@ -33,9 +33,8 @@ function isAddressable({ archive, outbox }: Parts, { mailbox }: Session, { to, c
 }
 
 function sendCommand(entry: MessageEntry): Command {
-  const { mid, to, re, files = [], uploads = [] } = entry;
-  const all = [...files, ...uploads.flatMap(({ reserved }) => reserved?.file ?? [])];
-  return { t: "send", to: to.startsWith("user:") ? { user: to.slice(5) } : { conv: to }, mid, body: wireBody(entry), re, files: all.length ? all : undefined };
+  const { mid, to, re } = entry;
+  return { t: "send", to: to.startsWith("user:") ? { user: to.slice(5) } : { conv: to }, mid, body: wireBody(entry), re, files: filesOf(entry) };
 }
 
 function messageAnswered({ archive, outbox }: Parts, mid: string, answer: Answer | Failure): void {

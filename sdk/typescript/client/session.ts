@@ -11,6 +11,7 @@ import { parse, type ServerFrame, type Snapshot, type Transient, type Welcome } 
 import { Link } from "./link.ts";
 import { Mailbox } from "./mailbox.ts";
 import type { Cursor, Output, Parts } from "./parts.ts";
+import { Recovery } from "./recovery.ts";
 import { sendWrites } from "./sends.ts";
 import type { Transients } from "./transient.ts";
 import type { Connection, Feature, SignOutReason } from "./types.ts";
@@ -63,6 +64,7 @@ export class Session {
   readonly #device: string;
   readonly #dialer: Dialer;
   readonly #errands: Errands;
+  readonly #recovery: Recovery;
   /** And up to here it is in the store. */
   #saved: Cursor | undefined;
   #phase: Phase = "waiting";
@@ -83,6 +85,7 @@ export class Session {
     this.calls = new Calls(clock, () => this.features);
     this.mailbox = new Mailbox(archive, outbox, effects, clock);
     this.#errands = new Errands(archive, outbox.releases, this.mailbox, this.calls);
+    this.#recovery = new Recovery(parts, this.calls);
   }
 
   get isStopped(): boolean {
@@ -115,6 +118,7 @@ export class Session {
       this.#link.hears();
       try {
         this.#frame(parse(line));
+        if (this.#phase === "live") this.#recovery.heard();
       } catch (error) {
         this.#leave(`protocol error: ${(error as Error).message}`);
       }
@@ -186,6 +190,7 @@ export class Session {
   step(): void {
     const { clock, outbox, archive } = this.#parts;
     archive.expire(clock.unix());
+    const expiry = outbox.dropExpired(clock.unix());
     this.calls.expire();
     this.transients?.company.expire();
     if (this.#isWelcome) this.#tend();
@@ -195,7 +200,7 @@ export class Session {
       else if (!this.isStopped) this.#leave("connection timed out");
     }
     const own = this.isStopped ? Infinity : this.#isWelcome ? this.#link.deadline() : this.#until;
-    this.deadline = Math.min(own, this.calls.deadline(), outbox.deadline(clock.now()), this.transients?.company.deadline() ?? own, clock.now() + archive.ends - clock.unix());
+    this.deadline = Math.min(own, this.calls.deadline(), outbox.deadline(clock.now()), this.transients?.company.deadline() ?? own, clock.now() + Math.min(archive.ends, expiry) - clock.unix());
   }
 
   get #isOpen(): boolean {
@@ -318,6 +323,7 @@ export class Session {
       this.#parts.outbox.renumbered();
     }
     this.#errands.forget();
+    this.#recovery.snapshot(this.#ep);
     this.mailbox.snapshot(frame, isSame);
     this.cursor = { ep: this.#ep, useq: frame.at };
     this.#link.reset(frame.at);
@@ -332,6 +338,7 @@ export class Session {
     // Seen before: the store did not have it yet when the connection was lost.
     if (event.u <= useq) return;
     if (event.k === "head" && this.#parts.archive.get(event.conv)?.kind === "group") this.#link.wantsInline ??= true;
+    this.#parts.outbox.observe(event);
     this.mailbox.apply(event);
     this.cursor = { ep, useq: event.u };
     const isCounted = event.k === "react" && this.#parts.archive.message(event.conv, event.cseq)?.counts;
@@ -357,6 +364,7 @@ export class Session {
     if (!link.tend()) return this.#leave("heartbeat timed out");
     if (this.#phase === "live") {
       this.mailbox.live();
+      this.#recovery.run();
       sendWrites(this.#parts, this, link);
     }
     if (this.#isReplaying) {

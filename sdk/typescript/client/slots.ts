@@ -2,6 +2,7 @@
  * Several tabs of one browser: each is a device of its own, with its own part of the store, from a small pool. The first free slot is taken,
  * with all that is kept there; and the outbox of a tab that closes goes to one that is open.
  */
+import { COPY_KEY, type Copy } from "./copies.ts";
 import type { Store } from "./types.ts";
 import { uuid } from "./uuid.ts";
 import { BYTES_KEY, ENTRY_KEYS, entryKey, interleave, queueOf, type Stored } from "./writes.ts";
@@ -70,24 +71,27 @@ export class Slot {
 
   /**
    * Moves the outboxes of closed tabs into this slot, behind the place `last`. Returns their records, in the order in which they were written.
-   * Their IDs stay, so a write that had arrived is not applied twice.
+   * Their IDs stay, so a write that had arrived is not applied twice. Their copies come too, as doubtful ones: this tab may be past a deletion.
    */
   async takeLeftovers(last: number): Promise<Records> {
     const unlocks: (() => void)[] = [];
     try {
-      const [removed, queues, files]: [string[], Stored[][], Records] = [[], [], []];
+      const [removed, queues, others]: [string[], Stored[][], Records] = [[], [], []];
       for (let number = 0; number < SLOTS_MAX; number++) {
-        if (number === this.number || !(await this.#list(number, ENTRY_KEYS)).length) continue;
+        if (number === this.number || !(await this.#list(number, [...ENTRY_KEYS, COPY_KEY])).length) continue;
         const unlock = await lock(`${this.#name}/${number}`);
         if (!unlock) continue;
         unlocks.push(unlock);
-        const records = await this.#list(number, [...ENTRY_KEYS, BYTES_KEY]);
+        const records = await this.#list(number, [...ENTRY_KEYS, BYTES_KEY, COPY_KEY]);
         removed.push(...records.map(([key]) => `${this.#owner}/${number}/${key}`));
-        files.push(...records.filter(([key]) => key.startsWith(BYTES_KEY)));
+        for (const [key, value] of records) {
+          if (key.startsWith(BYTES_KEY)) others.push([key, value]);
+          if (key.startsWith(COPY_KEY)) others.push([key, { ...(value as Copy), isDoubtful: true }]);
+        }
         // What the server confirmed comes by itself.
         queues.push(queueOf(records).filter((entry) => "isCancelled" in entry || !entry.cseq));
       }
-      const moved: Records = [...files, ...queues.reduce(interleave<Stored>, []).map((entry, at): Records[number] => [entryKey(entry), { ...entry, n: last + 1 + at }])];
+      const moved: Records = [...others, ...queues.reduce(interleave<Stored>, []).map((entry, at): Records[number] => [entryKey(entry), { ...entry, n: last + 1 + at }])];
       const own = `${this.#owner}/${this.number}/`;
       if (removed.length) await this.#store.write([...removed.map((key): Records[number] => [key, undefined]), ...moved.map(([key, value]): Records[number] => [own + key, value])]);
       return moved;

@@ -11,7 +11,7 @@ import { View } from "./view.ts";
 
 type Entries = readonly (readonly [key: string, value: unknown])[];
 
-/** What the store has under `s`, beside conversations (`c/`), messages (`m/`), notices (`n/`), pins (`p/`), members (`g/`), settings (`own/`), the outbox and `push`. */
+/** What the store has under `s`, beside conversations (`c/`), messages (`m/`), notices (`n/`), pins (`p/`), members (`g/`), settings (`own/`), the outbox, copies (`k/`) and `push`. */
 interface Saved {
   readonly device: string;
   readonly user: string | undefined;
@@ -53,6 +53,7 @@ export class State {
     this.outbox = new Outbox(this.archive, this.effects, clock);
     this.view = new View(this.archive, this.outbox);
     this.archive.review();
+    this.outbox.copies.ep = saved?.cursor?.ep ?? "";
     this.outbox.restore(entries);
     // No listener exists yet.
     this.effects.changes();

@@ -5,6 +5,8 @@ import type { Command } from "./calls.ts";
 export const OWN = "@own";
 /** Starts the ID that a file has in a body until it is uploaded. */
 export const LOCAL = "local:";
+/** A write is not sent again by itself when it is older: servers know a `mid` for 35 days, and clocks differ. */
+export const RESEND_AGE_MAX_MS = 30 * 24 * 60 * 60 * 1000;
 
 interface Queued {
   /** Its place in the order. */
@@ -27,6 +29,8 @@ export interface MessageEntry extends Queued {
   readonly cseq?: number;
   /** It has failed, and stays until the application retries or discards it. */
   readonly error?: string;
+  /** It has failed because a restore lost it, and its timer ends then: Unix milliseconds, by this device's clock. */
+  readonly exp?: number | undefined;
 }
 
 /** Any write other than a message. It leaves the outbox with its answer. */
@@ -89,6 +93,12 @@ export function isOpen(entry: Entry): boolean {
 
 export function needsUpload(entry: Entry): boolean {
   return isMessage(entry) && !!entry.uploads?.some(({ type }) => !type);
+}
+
+/** The IDs of all files that the server has of a message, unless there are none. */
+export function filesOf({ files = [], uploads = [] }: MessageEntry): readonly string[] | undefined {
+  const all = [...files, ...uploads.flatMap(({ reserved }) => reserved?.file ?? [])];
+  return all.length ? all : undefined;
 }
 
 /** The body with the server's file IDs and types in the place of the local ones. */

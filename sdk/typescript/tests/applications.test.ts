@@ -46,7 +46,8 @@ for (const [what, convs, msg] of [["its rules", [{ ...TEAM, rules: RULES }], und
     bench.say({ t: "ok", id: other?.id, conv: BOB, cseq: 1, ts: 1 });
     const sent = (ms: number): unknown[] => {
       bench.clock.time += ms;
-      return bench.say({}).flatMap((frame) => (frame.t === "send" ? [frame.mid] : []));
+      // The other message has had no event, so the client probes it.
+      return bench.say({}).flatMap((frame) => (frame.t === "send" && !frame.re ? [frame.mid] : []));
     };
     assert.deepEqual([sent(59_999), bench.shown(GROUP), sent(1)], [[], ["- too early sending"], [mid]]);
   });

@@ -6,9 +6,9 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
 /** As the README says. */
-const LEN_MAX = 25_000;
+const LEN_MAX = 27_000;
 
-test("a page loads no more than 25 KB, gzipped", async () => {
+test("a page loads no more than 27 KB, gzipped", async () => {
   // Tests run from `node_modules/.cache/tests-…`.
   const entry = fileURLToPath(new URL("../../../sdk/typescript/client/index.ts", import.meta.url));
   const options = { bundle: true, splitting: true, minify: true, format: "esm", target: "es2022", write: false, outdir: "." } as const;
