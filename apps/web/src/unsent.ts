@@ -1,4 +1,4 @@
-/** Messages that were refused in a group which the user is no longer in. No conversation shows them, and they occupy the outbox. */
+/** Failed messages of a group that the user is no longer in, or that a restore has lost. No conversation shows them, and they occupy the outbox. */
 import type { ChatClient } from "chatcells";
 import { summaryOf } from "chatcells/ui";
 import { openDialog } from "./dialog.ts";
@@ -32,7 +32,7 @@ export class Unsent {
     };
     const dialog = openDialog(
       "Messages that were not sent",
-      h("p", { class: "hint" }, "You are no longer in their group. Copy what you want to keep."),
+      h("p", { class: "hint" }, "You are no longer in their group, or it no longer exists. Copy what you want to keep."),
       h("ul", { class: "unsent-texts" }, ...messages.map(({ body }) => h("li", { dir: "auto" }, summaryOf(body)))),
       h("div", { class: "buttons" }, h("button", { type: "button", class: "danger", onclick: () => void discard() }, "Discard all")),
     );

@@ -12,6 +12,7 @@ import { ConversationRow } from "./conversation-row.tsx";
 import { usePager, useVoice } from "./hooks.ts";
 import { PagerStatus } from "./pager-status.tsx";
 import type { Preview } from "./preview.ts";
+import { Unsent } from "./unsent.tsx";
 import { titleOf } from "./words.ts";
 
 /** `query` finds the matches that are not loaded yet. */
@@ -63,6 +64,7 @@ export function ConversationList({ onOpen }: ConversationListProps): ReactElemen
         ListEmptyComponent={pager.state === "loading" ? undefined : <Hint>{strings.noConversations}</Hint>}
         ListFooterComponent={<PagerStatus pager={pager} />}
       />
+      <Unsent />
     </View>
   );
 }

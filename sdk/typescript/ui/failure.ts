@@ -6,6 +6,7 @@ import { type Attachment, fileSize, isImage, mediaKind } from "./body.ts";
 const CAUSES: readonly (readonly [pattern: RegExp, cause: string])[] = [
   [/^the change of the timer failed/, "The timer could not be changed first."],
   [/^the removal of a member failed/, "The member could not be removed first."],
+  [/^the message was lost in a restore/, "The server lost it when it was restored from a backup."],
   // A sender must not learn of a block.
   [/^not sent$|has blocked you$/, ""],
   [/^limit reached: pinned messages/, "A chat can have at most 50 pinned messages. Unpin one first."],
