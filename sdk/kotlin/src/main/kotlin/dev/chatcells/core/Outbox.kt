@@ -31,6 +31,8 @@ internal class Write(
     var stored: Answer.Ok? = null,
     /** Why the message failed. It stays here until the application retries or discards it. */
     var error: String? = null,
+    /** It has failed because a restore lost it, and its timer ends then, by the server's clock. */
+    val exp: Long? = null,
 ) {
     val command: JsonObject get() = frame.jsonObject
     val isMessage: Boolean get() = command.type == "send"
@@ -55,6 +57,7 @@ internal class Outbox(private val context: Context, val queueOf: (Write) -> Stri
     private val writes = LinkedHashMap<String, Write>()
     private val waiters = HashMap<String, (Result<Answer.Ok>) -> Unit>()
     private var isOrderChanged = false
+    val copies = Copies(context)
 
     init {
         for (mid in context.read<List<String>>(ORDER_KEY).orEmpty()) {
@@ -66,6 +69,9 @@ internal class Outbox(private val context: Context, val queueOf: (Write) -> Stri
 
     val isFull: Boolean get() = writes.size >= OUTBOX_LEN_MAX
 
+    /** When the next lost message expires. */
+    val expiry: Long get() = all.minOfOrNull { it.exp ?: NEVER } ?: NEVER
+
     operator fun get(mid: String): Write? = writes[mid]
 
     fun add(to: String, command: JsonObject, waiter: ((Result<Answer.Ok>) -> Unit)? = null): Write {
@@ -76,7 +82,31 @@ internal class Outbox(private val context: Context, val queueOf: (Write) -> Stri
         writes[write.mid] = write
         isOrderChanged = true
         keep(write)
+        copies.queued(command)
         return write
+    }
+
+    /** Puts messages that a restore has lost before all other writes, even if the outbox is full. */
+    fun prepend(lost: List<Write>) {
+        lost.forEach(::remove)
+        val later = all.toList()
+        writes.clear()
+        (lost + later).associateByTo(writes) { it.mid }
+        lost.forEach(::keep)
+    }
+
+    /** Keeps the copies current. It takes every event, also of a conversation that is not stored. */
+    fun observe(event: Event) {
+        val message = (event as? Event.Posted)?.message?.takeIf { it.from == context.user }
+        val write = message?.mid?.let(::get)
+        if (message != null && write != null) copies.add(write, Answer.Ok(message.conv, message.cseq, message.ts))
+        copies.observe(event)
+    }
+
+    /** Forgets the copies and the lost messages whose time is up. */
+    fun expire() {
+        copies.expire()
+        all.filter { (it.exp ?: NEVER) <= context.serverTime }.forEach(::remove)
     }
 
     /** The caller no longer waits, so a failure must be reported in another way. */
@@ -92,14 +122,16 @@ internal class Outbox(private val context: Context, val queueOf: (Write) -> Stri
 
     /** The server has applied the write. A message that [awaitsEvent] stays, so that it does not vanish from the screen in between. */
     fun succeed(write: Write, answer: Answer.Ok, awaitsEvent: Boolean = false) {
+        copies.add(write, answer)
         if (awaitsEvent) keep(write.apply { stored = answer }) else remove(write)
         finish(write, Result.success(answer))
     }
 
     /** The user's own message has arrived as an event, which can precede or replace its `ok`. */
     fun arrived(message: Message) {
-        val write = writes[message.mid ?: return] ?: return
-        if (write.isMessage) succeed(write, Answer.Ok(message.conv, message.cseq, message.ts))
+        val write = writes[message.mid ?: return]
+        if (write?.isMessage == true) succeed(write, Answer.Ok(message.conv, message.cseq, message.ts))
+        copies.seen(message)
     }
 
     /** Drops the confirmed messages that no event is going to bring. */

@@ -26,6 +26,9 @@ internal class Queries(private val context: Context) {
     val deadline: Long
         get() = queries.minOfOrNull { if (it.dueAt > clock.elapsed) minOf(it.dueAt, it.until) else it.until } ?: NEVER
 
+    /** How many were refused for now. */
+    val retrying: Int get() = queries.count { it.tries > 0 }
+
     /** Adds a query of the application. */
     fun add(command: JsonObject, onResult: (Result<Any>) -> Unit) {
         checkCommand(command)

@@ -7,7 +7,7 @@ package dev.chatcells.core
 import dev.chatcells.ChatException
 
 /** Servers recognize a `mid` for 35 days, and clocks differ. */
-private const val RESEND_AGE_MAX_MS = 30L * 24 * 60 * 60 * 1000
+internal const val RESEND_AGE_MAX_MS = 30L * 24 * 60 * 60 * 1000
 
 /** Half of the usual limit of commands in flight, so that queries have room. */
 private const val WRITES_IN_FLIGHT_MAX = 32
@@ -36,7 +36,9 @@ internal class Sender(private val context: Context, private val outbox: Outbox, 
         }
         val queues = outbox.all.filter { it.isOpen }.groupBy(outbox.queueOf)
         pauses.keys.retainAll(queues.keys)
-        for ((name, queue) in queues) if (mayRun(pauses[name], queue)) sendQueue(link, queue)
+        // Lost messages go first.
+        val checked = outbox.copies.suspects.flatMapTo(HashSet()) { listOf(it.conv, it.to) }
+        for ((name, queue) in queues) if (name !in checked && mayRun(pauses[name], queue)) sendQueue(link, queue)
     }
 
     private fun mayRun(pause: Pause?, queue: List<Write>): Boolean {

@@ -37,6 +37,7 @@ internal class Session(val context: Context, private val access: Access) {
     val rooms = Rooms(context, streams)
     val view = View(context, archive, outbox, streams)
     private val fetcher = Fetcher(context, archive, replica, mailbox, queries)
+    private val recovery = Recovery(context, outbox, queries)
     private val clock = context.clock
     private val dialer = Dialer(access, clock)
     private var phase = Phase.WAITING
@@ -87,6 +88,7 @@ internal class Session(val context: Context, private val access: Access) {
         link?.heard()
         // A frame can end the connection, and the rest is then void.
         for (frame in frames) if (phase in Phase.HELLO..Phase.LIVE) handle(frame)
+        if (phase == Phase.LIVE) recovery.heard()
     }
 
     /** The connection has ended, or could not be established. */
@@ -132,6 +134,7 @@ internal class Session(val context: Context, private val access: Access) {
     /** Does what is due, and returns the [Clock.elapsed] at which the next step is. */
     fun step(): Long {
         replica.expire()
+        outbox.expire()
         queries.expire()
         presences.expire()
         rooms.expire()
@@ -145,7 +148,7 @@ internal class Session(val context: Context, private val access: Access) {
         context.meta = context.meta.copy(cursor = cursor)
         context.save()
         val own = link?.deadline ?: if (phase == Phase.STOPPED) NEVER else until
-        val alarmAt = minOf(archive.alarms.values.minOrNull() ?: NEVER, rooms.expiry)
+        val alarmAt = minOf(archive.alarms.values.minOrNull() ?: NEVER, rooms.expiry, outbox.expiry)
         val alarm = if (alarmAt == NEVER) NEVER else clock.elapsed + minOf(alarmAt - context.serverTime, SLEEP_MAX_MS)
         return minOf(own, alarm, queries.deadline, sender.deadline, presences.deadline, rooms.deadline)
     }
@@ -165,6 +168,7 @@ internal class Session(val context: Context, private val access: Access) {
         if (link.isDead) return reconnect("the server stopped responding")
         if (phase == Phase.LIVE) {
             replica.reportIncoming()
+            recovery.step()
             sender.send(link)
         }
         if (phase >= Phase.REPLAY) {
@@ -248,6 +252,7 @@ internal class Session(val context: Context, private val access: Access) {
             streams.clear()
         }
         fetcher.reset()
+        recovery.snapshot(link.epoch)
         mailbox.snapshot(snapshot)
         cursor = Cursor(link.epoch, snapshot.at)
         mayResume = true
@@ -260,6 +265,7 @@ internal class Session(val context: Context, private val access: Access) {
         if (frame.first > link.received + 1) return reconnect("an event is missing")
         if (frame.last <= link.received) return
         val event = frame.event
+        outbox.observe(event)
         mailbox.apply(event)
         link.received = frame.last
         cursor = Cursor(link.epoch, frame.last)

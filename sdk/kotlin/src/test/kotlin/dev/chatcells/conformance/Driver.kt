@@ -72,9 +72,10 @@ private suspend fun handle(request: JsonObject): Any? = with(request) {
     when (op) {
         "ready" -> chat.ready()
         "stopped" -> (chat.connection.value as? Connection.Stopped)?.reason
-        "queue" -> chat.send(text("conv"), getValue("body")).mid
+        "queue" -> chat.send(text("conv"), getValue("body"), if ("re" in this) number("re") else null).mid
         "send" -> chat.sendAndWait(text("conv"), getValue("body")).run { objectOf("conv" to conv, "cseq" to cseq) }
         "messages" -> messages(chat, text("conv"))
+        "failed" -> chat.failed.first().map { it.mid }
         "command" -> getValue("command").jsonObject.call(chat)
         else -> error("unknown op $op")
     }
