@@ -20,7 +20,7 @@ createInterface(process.stdin).on("close", () => process.exit()).on("line", asyn
 });
 
 async function handle(request: Frame): Promise<unknown> {
-  const { op, conv, body } = request;
+  const { op, conv, body, re } = request;
   if (op === "open") return open(request as OpenOptions);
   if (op === "close") {
     await opened?.close({ timeoutMs: 0 });
@@ -34,11 +34,13 @@ async function handle(request: Frame): Promise<unknown> {
     case "stopped":
       return chat.connection.state === "stopped" ? chat.connection.why : null;
     case "queue":
-      return void (await chat.send(conv, body));
+      return void (await chat.send(conv, body, { re }));
     case "send":
       return chat.sendAndWait(conv, body).then(({ conv, cseq }) => ({ conv, cseq }));
     case "messages":
       return chat.messages(conv).flatMap(({ cseq, from, body = null }) => (cseq ? { cseq, from, body } : []));
+    case "failed":
+      return chat.failed().map(({ mid }) => mid);
     case "command":
       return command(chat, request.command);
   }

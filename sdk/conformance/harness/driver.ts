@@ -61,8 +61,8 @@ export class Driver {
   }
 
   /** Resolves when the message is durable in the outbox. */
-  async queue(conv: string, body: unknown): Promise<void> {
-    await this.#request("queue", { conv, body });
+  async queue(conv: string, body: unknown, re?: number): Promise<void> {
+    await this.#request("queue", { conv, body, re });
   }
 
   /** Resolves when the server has stored the message. A refusal rejects with its `reason`. */
@@ -81,6 +81,10 @@ export class Driver {
 
   async expectBodies(conv: string, bodies: readonly unknown[]): Promise<void> {
     await eventually(async () => assert.deepEqual((await this.messages(conv)).map(({ body }) => body), bodies));
+  }
+
+  async expectFailed(mids: readonly string[]): Promise<void> {
+    await eventually(async () => assert.deepEqual(await this.#request("failed"), mids));
   }
 
   async expectStop(why: "replaced" | "token" | "protocol"): Promise<void> {

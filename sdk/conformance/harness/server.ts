@@ -6,7 +6,8 @@ import { type WebSocket, WebSocketServer } from "ws";
 import { direct, type Frame, TS, welcome } from "./frames.ts";
 import { until } from "./wait.ts";
 
-type Answers = Record<string, (command: Frame) => Frame>;
+/** `undefined` leaves a command to the scenario. */
+type Answers = Record<string, (command: Frame) => Frame | undefined>;
 
 const ROUTINE: Answers = {
   ping: () => ({ t: "pong", now: TS }),
