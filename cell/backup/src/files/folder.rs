@@ -5,7 +5,6 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use async_trait::async_trait;
@@ -16,7 +15,7 @@ use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 
 use super::{Chunks, FileKey, FileStore, ListedFile, Object, Presigned};
-use crate::store::folder::{blocking, unless_missing};
+use crate::store::folder::unless_missing;
 use crate::store::{Call, Error, FolderStore, Store};
 
 /// Large enough that the switch to a blocking thread costs less than the copy.
@@ -26,13 +25,12 @@ const READ_LEN: u64 = 256 << 10;
 const WRITE_CHUNKS_MAX: usize = 8;
 
 #[derive(Debug, Clone)]
-pub struct FolderFiles(Arc<Path>, FolderStore);
+pub struct FolderFiles(FolderStore);
 
 impl FolderFiles {
     /// The first upload creates the folder.
     pub fn new(root: impl Into<PathBuf>) -> Self {
-        let root = root.into();
-        Self(root.as_path().into(), FolderStore::new(root))
+        Self(FolderStore::new(root))
     }
 
     /// Runs `work` with the path of `name`.
@@ -42,18 +40,19 @@ impl FolderFiles {
         name: String,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> Result<T, Error> {
-        let path = self.0.join(&name);
-        blocking(call, &self.0, move || work(&path)).await.map_err(|cause| call.failed(&name, cause))
+        let path = self.0.root().join(&name);
+        self.0.blocking(call, move || work(&path)).await.map_err(|cause| call.failed(&name, cause))
     }
 }
 
 #[async_trait]
 impl FileStore for FolderFiles {
     fn records(&self) -> &dyn Store {
-        &self.1
+        &self.0
     }
+
     fn space(&self) -> Option<Space> {
-        space(&self.0)
+        space(self.0.root())
     }
 
     async fn put(&self, object: Object, len: u64, chunks: BoxStream<'static, Bytes>) -> Result<(), Error> {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use tokio::sync::Semaphore;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Call, Cause, Error, Listed, OBJECT_LEN_MAX, Store, check_put, folder_of, is_valid_name};
@@ -22,6 +23,9 @@ const PARTIAL_AGE_MAX: Duration = Duration::from_secs(3_600);
 /// A network file system can block indefinitely.
 const CALL_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// The threads that one folder may hold. A call that never returns keeps its thread, and the log needs threads too.
+const THREADS_MAX: usize = 32;
+
 /// Only the `put` of a top-level object, which is `cluster.json`, creates the folder. If the folder disappears later, for
 /// example with its mount, the store is unreachable: it does not continue in a new folder that lacks the base.
 #[derive(Debug, Clone)]
@@ -32,12 +36,18 @@ struct Folder {
     root: PathBuf,
     /// Directories whose own entries are known to be durable.
     synced: Mutex<BTreeSet<PathBuf>>,
+    threads: Arc<Semaphore>,
 }
 
 impl FolderStore {
     /// Does not access the folder yet.
     pub fn new(root: impl Into<PathBuf>) -> Self {
-        Self(Arc::new(Folder { root: root.into(), synced: Mutex::default() }))
+        let threads = Arc::new(Semaphore::new(THREADS_MAX));
+        Self(Arc::new(Folder { root: root.into(), synced: Mutex::default(), threads }))
+    }
+
+    pub(crate) fn root(&self) -> &Path {
+        &self.0.root
     }
 
     async fn call<T: Send + 'static>(
@@ -48,21 +58,25 @@ impl FolderStore {
     ) -> Result<T, Error> {
         call.check(name)?;
         let (folder, owned_name) = (Arc::clone(&self.0), name.to_owned());
-        blocking(call, &self.0.root, move || work(&folder, &owned_name)).await.map_err(|cause| call.failed(name, cause))
+        self.blocking(call, move || work(&folder, &owned_name)).await.map_err(|cause| call.failed(name, cause))
     }
-}
 
-/// Runs a part of a call to the folder `root` on a blocking thread.
-pub(crate) async fn blocking<T: Send + 'static>(
-    call: Call,
-    root: &Path,
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> Result<T, Cause> {
-    let result = match tokio::time::timeout(CALL_TIMEOUT, tokio::task::spawn_blocking(work)).await {
-        Ok(joined) => joined.unwrap_or_else(|error| Err(io::Error::other(error))),
-        Err(_) => Err(ErrorKind::TimedOut.into()),
-    };
-    result.map_err(|error| cause(call, root, &error))
+    /// Runs a part of a call on a blocking thread.
+    pub(crate) async fn blocking<T: Send + 'static>(
+        &self,
+        call: Call,
+        work: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> Result<T, Cause> {
+        let run = async {
+            let permit = self.0.threads.clone().acquire_owned().await.expect("the semaphore is never closed");
+            tokio::task::spawn_blocking(move || (work(), permit).0).await
+        };
+        let result = match tokio::time::timeout(CALL_TIMEOUT, run).await {
+            Ok(joined) => joined.unwrap_or_else(|error| Err(io::Error::other(error))),
+            Err(_) => Err(ErrorKind::TimedOut.into()),
+        };
+        result.map_err(|error| cause(call, &self.0.root, &error))
+    }
 }
 
 #[async_trait]

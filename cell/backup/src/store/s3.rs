@@ -34,6 +34,8 @@ const LISTING_LEN_MAX: usize = 50_000_000;
 /// How many characters of a server's error text are reported.
 const DETAIL_LEN_MAX: usize = 300;
 
+const NOT_IMPLEMENTED: &str = "the server does not implement the request";
+
 pub struct S3Store {
     pub(crate) client: AmazonS3,
     /// A client that adds checksums to the parts of an upload, which not every server accepts.
@@ -43,6 +45,8 @@ pub struct S3Store {
     pub(crate) needs_checksums: OnceCell<bool>,
     /// Set by the first response that shows that the bucket is versioned.
     is_versioned: AtomicBool,
+    /// Set if the server cannot delete a version. Some report version IDs although they keep only one.
+    lacks_versions: AtomicBool,
     region: String,
     bucket: String,
     /// Empty, or ends with a slash.
@@ -73,6 +77,7 @@ impl S3Store {
             http,
             needs_checksums: OnceCell::new(),
             is_versioned: AtomicBool::new(false),
+            lacks_versions: AtomicBool::new(false),
             region: region.to_owned(),
             bucket: bucket.name.clone(),
             prefix,
@@ -149,6 +154,10 @@ impl S3Store {
             {
                 Cause::Locked(detail)
             }
+            _ if code == "InvalidObjectState" => Cause::Invalid(format!(
+                "the object is in an archive storage class: {detail}; restore it, and remove the lifecycle rule that archives it"
+            )),
+            StatusCode::NOT_IMPLEMENTED => Cause::Invalid(format!("{NOT_IMPLEMENTED}: {detail}")),
             // S3 itself has no quotas. Compatible servers report theirs with status 400, 403 or 507.
             _ if code.ends_with("QuotaExceeded") => Cause::Full(detail),
             StatusCode::RANGE_NOT_SATISFIABLE => Cause::Damaged(detail),

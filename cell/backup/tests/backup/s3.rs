@@ -88,6 +88,7 @@ async fn refusals_have_the_same_cause_in_every_call() {
         (403, "QuotaExceeded", "the store is full: HTTP 403"),
         (400, "XMinioAdminBucketQuotaExceeded", "the store is full: HTTP 400"),
         (403, "AccessDenied", "access was denied: HTTP 403 AccessDenied"),
+        (403, "InvalidObjectState", "the object is in an archive storage class"),
         (404, "NoSuchBucket", "the bucket bucket does not exist"),
         (400, "AuthorizationHeaderMalformed", "the server refused the request: HTTP 400 AuthorizationHeaderMalformed"),
     ] {

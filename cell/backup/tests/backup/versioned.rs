@@ -18,6 +18,8 @@ struct Bucket {
     versions: Vec<(u32, bool)>,
     last_id: u32,
     is_locked: bool,
+    /// It reports version IDs, but keeps one version, and cannot address it.
+    lacks_versions: bool,
 }
 
 async fn answer(State(bucket): State<Arc<Mutex<Bucket>>>, method: Method, uri: Uri, headers: HeaderMap) -> Response {
@@ -36,6 +38,8 @@ async fn answer(State(bucket): State<Arc<Mutex<Bucket>>>, method: Method, uri: U
                 "Content-MD5 is required with Object Lock parameters",
             );
         }
+        (_, Some(_)) if bucket.lacks_versions => return refuse(StatusCode::NOT_IMPLEMENTED, "NotImplemented", ""),
+        (&Method::DELETE, None) if bucket.lacks_versions => bucket.versions.clear(),
         (&Method::DELETE, Some(id)) if bucket.is_locked && bucket.versions.contains(&(id, false)) => {
             return refuse(
                 StatusCode::FORBIDDEN,
@@ -79,4 +83,17 @@ async fn a_deletion_removes_every_version_once_the_lock_has_ended() {
     // This process has not seen a version yet.
     open(Some("eu-west-3")).delete("a").await.unwrap();
     assert_eq!(bucket.lock().unwrap().versions, []);
+}
+
+#[tokio::test]
+async fn a_server_that_reports_versions_but_cannot_delete_one_gets_a_plain_deletion() {
+    let bucket = Arc::new(Mutex::new(Bucket { lacks_versions: true, ..Bucket::default() }));
+    let endpoint = serve(Router::new().fallback(answer).with_state(bucket.clone())).await;
+    let store =
+        Location::new("s3://bucket", Some(&endpoint), Some("eu-west-3")).unwrap().open(&access_key("secret")).unwrap();
+    for _ in 0..2 {
+        store.put("a", noise(1)).await.unwrap();
+        store.delete("a").await.unwrap();
+        assert_eq!(bucket.lock().unwrap().versions, []);
+    }
 }

@@ -14,7 +14,7 @@ use object_store::client::HttpService;
 use object_store::signer::Signer;
 use tokio::time::{Instant, sleep};
 
-use super::{RETRY, S3Store, printable};
+use super::{NOT_IMPLEMENTED, RETRY, S3Store, printable};
 use crate::store::transport::Transport;
 use crate::store::{Call, Cause, Error};
 
@@ -45,9 +45,10 @@ impl S3Store {
     /// In a versioned bucket, a plain `DELETE` only hides the object behind a marker.
     pub(super) async fn delete_all_versions(&self, name: &str) -> Result<(), Error> {
         let change = |method| Change { call: Call::Delete, method, name, version: None, body: Bytes::new() };
-        if !self.is_versioned.load(Ordering::Relaxed) {
+        let has_versions = || self.is_versioned.load(Ordering::Relaxed) && !self.lacks_versions.load(Ordering::Relaxed);
+        if !has_versions() {
             self.send(&change(Method::DELETE)).await?;
-            if !self.is_versioned.load(Ordering::Relaxed) {
+            if !has_versions() {
                 return Ok(());
             }
         }
@@ -58,7 +59,13 @@ impl S3Store {
                 return Ok(());
             }
             let version = Some(header(VERSION_ID).unwrap_or(UNVERSIONED));
-            self.send(&Change { version, ..change(Method::DELETE) }).await.map_err(with_permission_hint)?;
+            match self.send(&Change { version, ..change(Method::DELETE) }).await {
+                Err(Error { cause: Cause::Invalid(why), .. }) if why.starts_with(NOT_IMPLEMENTED) => {
+                    self.lacks_versions.store(true, Ordering::Relaxed);
+                    return self.send(&change(Method::DELETE)).await.map(drop);
+                }
+                deleted => drop(deleted.map_err(with_permission_hint)?),
+            }
         }
         Err(Call::Delete.failed(name, Cause::Unreachable(format!("it has more than {VERSIONS_MAX} versions"))))
     }
