@@ -34,7 +34,7 @@ impl Binding {
         if self.cluster_uid.zip(present.cluster_uid).is_some_and(|(stored, present)| stored != present) {
             return Provenance::Foreign;
         }
-        if files.is_some_and(|(stored, present)| stored.created != present.created) {
+        if files.is_some_and(|(stored, present)| !creation_times(stored).eq(creation_times(present))) {
             return Provenance::Copy;
         }
         match (&self.pvc, &present.pvc) {
@@ -55,6 +55,11 @@ impl Binding {
     }
 }
 
+/// Without the inode numbers, which some file systems assign anew at each mount.
+fn creation_times(files: &FileIdentity) -> impl Iterator<Item = &str> {
+    files.created.split(' ').map(|file| file.rsplit_once('@').map_or(file, |(_, time)| time))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -73,6 +78,14 @@ mod tests {
         assert_eq!(stored.provenance(&binding("b", "1", None, "host")), Provenance::Copy);
         assert_eq!(stored.provenance(&binding("a", "2", None, "host")), Provenance::Copy);
         assert_eq!(stored.provenance(&Binding { cluster_uid: Some(2), ..stored.clone() }), Provenance::Foreign);
+    }
+
+    #[test]
+    fn inode_numbers_may_change_at_each_mount() {
+        let stored = binding("1@500 2@0", "1", Some("pvc"), "pod");
+
+        assert_eq!(stored.provenance(&binding("8@500 9@0", "2", Some("pvc"), "new pod")), Provenance::Original);
+        assert_eq!(stored.provenance(&binding("1@600 2@0", "2", Some("pvc"), "new pod")), Provenance::Copy);
     }
 
     #[test]
