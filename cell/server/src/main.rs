@@ -2,14 +2,9 @@
 
 use std::path::Path;
 
+use cell_allocator as _;
 use cell_server::process::os::drain::Drain;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-
-/// The apply thread allocates rows and the checkpoint thread frees them, so with glibc's allocator the two contend.
-/// While scaling to four cells and back to two, p99 of a send was 84 ms with mimalloc and 180 ms with glibc (one run
-/// each).
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Runs one replica of a Chatcells cell (shard).
 ///
