@@ -78,9 +78,10 @@ pub enum Update {
     /// The current state of a message in a large group that was edited, deleted or reacted to. It may be delivered more
     /// than once for one change, and after a restart without a change.
     Changed(Message),
-    /// The server stored a message that an earlier run left in the outbox.
+    /// The server stored a message that an earlier run left in the outbox, or again one that a restore had lost.
     Sent(Sent),
-    /// A message failed permanently and was removed from the outbox.
+    /// A message failed permanently and was removed from the outbox. If a restore has lost a confirmed message that the
+    /// client must not send again, the refusal has the name [`LOST`](crate::session::LOST).
     SendFailed { mid: MessageId, to: SendTarget, why: SendFailure },
     /// Another connection of the same user and device replaced this one. The client has stopped.
     Replaced,

@@ -161,6 +161,7 @@ impl Session {
         self.sends.connection_lost();
         self.queries.connection_lost();
         self.pulls.connection_lost();
+        self.checks.connection_lost();
         self.state = State::Waiting { until: now.elapsed + after };
         self.feed.push_status(Update::Reconnecting { after, why: why.to_owned() });
     }

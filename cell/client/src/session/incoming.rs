@@ -6,6 +6,7 @@ use cell_protocol::{
 };
 use cell_types::{ConversationId, ConversationKind, Eseq, MessageId, Timestamp, Useq};
 
+use super::copies::Source;
 use super::feed::MailboxOffset;
 use super::group_positions::Until;
 use super::io::{Now, Output, Sent};
@@ -21,6 +22,9 @@ use crate::update::Update;
 /// A snapshot is read before the welcome is written, and cells' clocks differ slightly.
 const SNAPSHOT_AGE_MAX_MS: u64 = 2_000;
 
+/// Only a revocation or an erasure has this text.
+const REVOKED: &str = "the token was revoked";
+
 impl Session {
     pub(super) fn text(&mut self, now: Now, text: &str) {
         for line in split_lines(text) {
@@ -34,6 +38,9 @@ impl Session {
                     self.disconnect(now, "the server sent an invalid frame");
                 }
             }
+        }
+        if matches!(&self.state, State::Open(link) if link.phase == Phase::Live) {
+            self.copies.heard();
         }
     }
 
@@ -98,6 +105,7 @@ impl Session {
             return self.disconnect(now, "the server sent an unexpected snapshot");
         };
         (link.received, link.acked, link.ack_due) = (snapshot.at, snapshot.at, None);
+        self.copies.snapshot(&ep);
         let (offset, why) = self.position.start_from(ep, snapshot.at, why);
         if why == WhyFresh::Epoch {
             // History was rewritten, so sequence numbers may have been reused.
@@ -112,7 +120,7 @@ impl Session {
         snapshot.conversations.iter().for_each(|view| self.register_conversation(view, offset));
         let conversations = snapshot.conversations;
         for message in conversations.iter().flat_map(|conversation| &conversation.last) {
-            self.complete_own_send(message);
+            self.complete_own_send(message, Source::Page);
         }
         let (at, next, shown_to) = (snapshot.at, snapshot.next, snapshot.shown_to);
         self.reset(Update::Reset { why, at, conversations, next, shown_to }, offset);
@@ -132,11 +140,12 @@ impl Session {
     }
 
     fn deliver(&mut self, kind: EventKind, offset: MailboxOffset) {
+        self.copies.observe(&kind, self.user.as_ref());
         let event = match kind {
             EventKind::Message(message) => {
                 let is_emitted = self.pulls.may_emit(&message, offset);
 
-                self.complete_own_send(&message);
+                self.complete_own_send(&message, Source::Event);
                 if is_emitted && message.conversation.kind() == ConversationKind::Group {
                     let position = self.pulls.emitted(message.conversation);
                     self.group_positions.push(message.conversation, position, Until::Mailbox(offset));
@@ -202,13 +211,14 @@ impl Session {
     }
 
     /// The user's own message in the mailbox completes its send, even if the `ok` was lost.
-    fn complete_own_send(&mut self, message: &Message) {
+    fn complete_own_send(&mut self, message: &Message, source: Source) {
         if self.user.as_ref() != Some(&message.from) {
             return;
         }
         if let Some(mid) = message.mid {
             self.sent(Sent { mid, conversation: message.conversation, cseq: message.cseq, ts: message.ts });
         }
+        self.copies.seen(message, source);
     }
 
     fn live(&mut self, now: Now, head: Useq) {
@@ -233,6 +243,7 @@ impl Session {
 
             Some(PendingCommand::Query(turn)) => self.answer_query(turn, Ok(answer)),
             Some(PendingCommand::Pull(conversation)) => self.handle_page(now, conversation, answer),
+            Some(PendingCommand::Check(conversation)) => self.checked(now, conversation, Ok(answer)),
             Some(PendingCommand::Ping | PendingCommand::Inline) => {}
             // The query has timed out.
             None => {}
@@ -258,8 +269,8 @@ impl Session {
     /// Passes a large group's messages to the application. They cover the events up to `eseq`.
     fn emit_page(&mut self, conversation: ConversationId, messages: Vec<Message>, eseq: Eseq, more: bool) {
         for event in self.pulls.page(conversation, messages, eseq) {
-            if let Update::Message(message) = &event {
-                self.complete_own_send(message);
+            if let Update::Message(message) | Update::Changed(message) = &event {
+                self.complete_own_send(message, Source::Page);
             }
             self.feed.push_pulled(event);
         }
@@ -295,6 +306,9 @@ impl Session {
 
     fn error(&mut self, now: Now, error: ErrorFrame) {
         let Some(id) = error.id else {
+            if error.code == ErrorCode::Token && error.message.starts_with(REVOKED) {
+                self.forget_copies();
+            }
             if matches!(error.code, ErrorCode::Token | ErrorCode::Banned)
                 && let Some(link) = self.link()
             {
@@ -321,6 +335,7 @@ impl Session {
                 }
             }
             Some(PendingCommand::Pull(conversation)) => self.handle_failed_pull(now, conversation, Some(&error)),
+            Some(PendingCommand::Check(conversation)) => self.checked(now, conversation, Err(error)),
             Some(PendingCommand::Ping | PendingCommand::Inline) | None => {}
         }
     }
@@ -328,6 +343,7 @@ impl Session {
     /// Completes a send that is durable on a quorum.
     fn sent(&mut self, sent: Sent) {
         let Some(entry) = self.sends.accepted(sent.mid) else { return };
+        self.copies.keep(&entry.send, sent);
         self.records.push(Record::Done(sent.mid));
         match entry.request {
             Some(request) => self.outputs.push(Output::Sent { request, result: Ok(sent) }),
@@ -347,6 +363,8 @@ impl Session {
     /// Reports a send that was refused or has expired, both to the waiting caller and as an event.
     pub(super) fn fail(&mut self, entry: Entry, why: SendFailure) {
         let Entry { send, request, .. } = entry;
+        // If a restore had lost it, its copy stays until the application has taken the failure.
+        self.copies.forbid(send.mid);
         self.records.push(Record::Done(send.mid));
         if let Some(request) = request {
             self.outputs.push(Output::Sent { request, result: Err(Error::Send(why.clone())) });

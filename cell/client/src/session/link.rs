@@ -85,6 +85,8 @@ pub(super) enum PendingCommand {
     Query(Turn),
     /// A request for a page of a large group.
     Pull(ConversationId),
+    /// A question about a message that a restore may have lost.
+    Check(ConversationId),
     /// A liveness check.
     Ping,
     /// The request that a large group's `head` carry its messages. If it is refused, pages still work.
@@ -194,10 +196,9 @@ impl Link {
 
     fn response_deadline(&self) -> Option<Duration> {
         // Queries have their own timeout.
-        let timed = self
-            .in_flight
-            .values()
-            .filter(|in_flight| matches!(in_flight.kind, PendingCommand::Send(_) | PendingCommand::Pull(_)));
+        let timed = self.in_flight.values().filter(|in_flight| {
+            matches!(in_flight.kind, PendingCommand::Send(_) | PendingCommand::Pull(_) | PendingCommand::Check(_))
+        });
         timed.map(|in_flight| in_flight.since + RESPONSE_TIME_MAX).min()
     }
 

@@ -15,6 +15,7 @@ mod backoff;
 mod changes;
 mod close_action;
 mod connection;
+mod copies;
 mod feed;
 mod group_positions;
 mod incoming;
@@ -24,6 +25,7 @@ mod outgoing;
 mod position;
 mod pulls;
 mod queries;
+mod recovery;
 mod sends;
 #[cfg(test)]
 mod tests;
@@ -38,13 +40,16 @@ use rand::rngs::StdRng;
 
 pub use self::attached::with_files;
 pub use self::backoff::{BACKOFF_FIRST, BACKOFF_MAX};
+pub use self::copies::{COPIES_BYTES_MAX, COPIES_LEN_MAX};
 pub use self::io::{Config, Input, Now, Output, RequestId, Sent};
 pub use self::link::{ACK_BATCH_LEN, ACK_DELAY_MAX, SENDS_IN_FLIGHT_MAX};
 pub use self::queries::{QUERIES_MAX, QUERY_TIME_MAX, WRITES_MAX};
+pub use self::recovery::{LOST, is_probe};
 pub use self::sends::{OUTBOX_LEN_MAX, RESEND_AGE_MAX};
 
 use self::addresses::Addresses;
 use self::backoff::Backoff;
+use self::copies::Copies;
 use self::feed::Feed;
 use self::group_positions::GroupPositions;
 use self::io::Turn;
@@ -52,11 +57,12 @@ use self::link::Link;
 use self::position::Position;
 use self::pulls::Pulls;
 use self::queries::{Queries, Query};
+use self::recovery::Checks;
 use self::sends::Sends;
 use self::tokens::Tokens;
 use crate::error::{Error, StopReason};
 use crate::mid::new_mid;
-use crate::store::{Record, Saved, SavedSend, SavedWrite};
+use crate::store::{Content, Record, Saved, SavedSend, SavedWrite};
 use crate::update::Update;
 
 /// One device's session, across all its connections.
@@ -73,6 +79,8 @@ pub struct Session {
     position: Position,
     feed: Feed,
     sends: Sends,
+    copies: Copies,
+    checks: Checks,
     queries: Queries,
     turns: Turn,
     pulls: Pulls,
@@ -111,9 +119,18 @@ impl Session {
     pub fn start(config: Config, saved: Saved, mut rng: StdRng) -> Self {
         let Saved { user, cursor, groups, owed, left_out_since, sends, writes } = saved;
         let groups = if config.keep_cursor { groups } else { BTreeMap::new() };
+        let cursor = cursor.filter(|_| config.keep_cursor);
+        let (mut commands, mut notes) = (Vec::new(), Vec::new());
+        for (sends_before, SavedWrite { id, content }) in writes {
+            match content {
+                Content::Command(command) => commands.push((sends_before, id, *command)),
+                Content::Note(note) => notes.push(note),
+            }
+        }
+        let copies = Copies::new(&notes, cursor.as_ref().map(|cursor| cursor.ep.clone()));
         // Sends take every `stride`-th turn, which leaves room for the writes between them.
-        let (stride, mut queries) = (writes.len() as u64 + 1, Queries::default());
-        for (index, (sends_before, SavedWrite { id, command })) in (0..).zip(writes) {
+        let (stride, mut queries) = (commands.len() as u64 + 1, Queries::default());
+        for (index, (sends_before, id, command)) in (0..).zip(commands) {
             queries.push(sends_before as u64 * stride + index, Query::new(command, None, Some(id)));
         }
         let mut session = Self {
@@ -122,10 +139,12 @@ impl Session {
             state: State::Waiting { until: Duration::ZERO },
             backoff: Backoff::default(),
             tokens: Tokens::default(),
-            position: Position::new(cursor.filter(|_| config.keep_cursor)),
+            position: Position::new(cursor),
             feed: Feed::default(),
             turns: (sends.len() as u64 + 1) * stride,
             sends: Sends::new((1..).map(|number| number * stride - 1).zip(sends)),
+            copies,
+            checks: Checks::default(),
             queries,
             pulls: Pulls::new(groups, owed, left_out_since),
             group_positions: GroupPositions::default(),
@@ -143,12 +162,16 @@ impl Session {
             && expected != got
         {
             session.stop(StopReason::WrongUser { expected, got });
+        } else {
+            let lost = session.copies.returned();
+            session.return_lost(lost);
         }
         session
     }
 
     /// Processes one input. If several are processed before the outputs are taken, they share one write to the store.
     pub fn handle(&mut self, now: Now, input: Input) {
+        self.copies.set_time(now.unix);
         match input {
             Input::Tick => self.tick(now),
             Input::Token(token) => self.token(now, token),
@@ -189,9 +212,11 @@ impl Session {
         self.flushed_at = now.elapsed;
         let frames = self.flush(now);
         let mut outputs = Vec::new();
-        if !self.records.is_empty() {
-            let records = std::mem::take(&mut self.records);
-            let synced = records.iter().any(Record::must_be_synced);
+        // The copies come first: before the end of their sends, and before the cursor that passes their deletions.
+        let (mut records, must_sync) = self.copies.take_records();
+        records.append(&mut self.records);
+        if !records.is_empty() {
+            let synced = must_sync || records.iter().any(Record::must_be_synced);
             outputs.push(Output::Persist { records, synced });
         }
         outputs.extend(frames.into_iter().map(Output::Transmit));
@@ -238,8 +263,8 @@ impl Session {
                     .min()
             }
         };
-        let pulls = self.pulls.deadline(self.flushed_at);
-        [link, self.queries.deadline(self.flushed_at), self.sends.deadline(self.flushed_at), pulls]
+        let (pulls, checks) = (self.pulls.deadline(self.flushed_at), self.checks.deadline(self.flushed_at));
+        [link, self.queries.deadline(self.flushed_at), self.sends.deadline(self.flushed_at), pulls, checks]
             .into_iter()
             .flatten()
             .min()

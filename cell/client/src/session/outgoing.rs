@@ -10,6 +10,7 @@ use super::link::{ACK_BATCH_LEN, ACK_DELAY_MAX, Link, PendingCommand, Phase};
 use super::{Session, State, attached};
 use crate::error::{Error, SendFailure};
 use crate::store::Record;
+use crate::target::SendTarget;
 
 /// The size limit of a message that batches several frames: a few segments at most, and far below every frame limit.
 const MESSAGE_LEN: usize = 16 * 1024;
@@ -24,6 +25,7 @@ impl Session {
         self.flush_typing(&mut frames);
         self.flush_queries(now, &mut frames);
         self.flush_pulls(now, &mut frames);
+        self.flush_checks(now, &mut frames);
         self.flush_sends(now, &mut frames);
         self.flush_ping(now, &mut frames);
         self.save_sends();
@@ -79,12 +81,13 @@ impl Session {
     }
 
     fn flush_sends(&mut self, now: Now, frames: &mut Vec<ClientFrame>) {
-        let mut too_large = Vec::new();
+        let (mut too_large, suspect) = (Vec::new(), self.suspect_conversations());
         match (&mut self.state, &self.user) {
             // Sends wait for `live`, so that unacknowledged ones are sent first.
             (State::Open(link), Some(user)) if link.phase == Phase::Live => {
                 let changes = Changes::pending_in(&self.queries, user);
-                let waits = |turn, to: &_| changes.hold_send(turn, to);
+                let is_suspect = |to: &SendTarget| suspect.iter().any(|conversation| to.is(*conversation, user));
+                let waits = |turn, to: &SendTarget| changes.hold_send(turn, to) || is_suspect(to);
                 for outgoing in self.sends.next_batch(now, link.send_capacity(), waits, &mut self.records) {
                     let mid = outgoing.send.mid;
                     let command = attached::command(outgoing.send, outgoing.after);

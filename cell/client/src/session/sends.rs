@@ -112,6 +112,15 @@ impl Sends {
         self.entries.push_back(Entry::new(turn, send, Some(request)));
     }
 
+    /// Puts messages that a restore has lost before all others. The store has them as copies.
+    pub(super) fn prepend(&mut self, sends: Vec<SavedSend>) {
+        for send in sends.into_iter().rev() {
+            if self.position(send.mid).is_none() {
+                self.entries.push_front(Entry { is_saved: true, ..Entry::new(0, send, None) });
+            }
+        }
+    }
+
     /// Removes the sends to a target that follow a turn.
     pub(super) fn remove_after(&mut self, turn: Turn, is_target: impl Fn(&SendTarget) -> bool) -> VecDeque<Entry> {
         let (removed, kept) = self.entries.drain(..).partition(|entry| entry.turn > turn && is_target(&entry.send.to));

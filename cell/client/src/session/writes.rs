@@ -7,7 +7,7 @@ use super::Session;
 use super::io::{Now, Output, RequestId, Turn};
 use super::queries::{QUERY_TIME_MAX, Query, WRITES_MAX, lane};
 use crate::error::{Error, SendFailure};
-use crate::store::{Record, SavedWrite};
+use crate::store::{Content, Record, SavedWrite};
 use crate::update::Update;
 
 impl Session {
@@ -22,7 +22,8 @@ impl Session {
         }
         // The store has the sends and the writes in one order.
         self.save_sends();
-        self.records.push(Record::Write(SavedWrite { id, command: command.clone() }));
+        self.copies.queued(&command);
+        self.records.push(Record::Write(SavedWrite { id, content: Content::Command(Box::new(command.clone())) }));
         let turn = self.next_turn();
         self.queries.push(turn, Query::new(command, Some((request, now.elapsed + QUERY_TIME_MAX)), Some(id)));
     }

@@ -1,4 +1,5 @@
-//! The state that a client persists across restarts: the unanswered writes, their user, and optionally the cursor.
+//! The state that a client persists across restarts: the unanswered writes, copies of the latest sends, their user, and
+//! optionally the cursor.
 //!
 //! A store appends records, and returns the state that results from applying them.
 
@@ -8,6 +9,7 @@ mod record;
 
 pub use file::FileStore;
 pub use memory::MemoryStore;
+pub(crate) use record::Content;
 pub use record::{GroupPlace, Record, Saved, SavedSend, SavedWrite};
 
 /// Why a store failed. The client then stops, because it may only send messages that are durable.

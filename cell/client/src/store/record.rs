@@ -39,7 +39,11 @@ impl Record {
         match self {
             Self::User(_) | Self::Send(_) | Self::Tried { .. } => true,
             // The next `read` of the conversation makes up for a lost one.
-            Self::Write(write) => !matches!(write.command, Command::Read { .. }),
+            Self::Write(SavedWrite { content: Content::Command(command), .. }) => {
+                !matches!(**command, Command::Read { .. })
+            }
+            // The session knows which of these matter.
+            Self::Write(SavedWrite { content: Content::Note(_), .. }) => false,
             // Losing one of these only causes a duplicate, which the server or the client recognizes.
             Self::Done(_) | Self::Cursor(_) | Self::Groups(_) | Self::NoGroups | Self::Owed(..) | Self::LeftOut(_) => {
                 false
@@ -61,29 +65,42 @@ pub struct SavedSend {
     pub tried: Option<Timestamp>,
 }
 
-/// An unanswered write other than a send.
+/// An unanswered write other than a send, or a note of the client, such as the copy of a confirmed message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SavedWrite {
     /// Its ID in [`Record::Done`].
     pub id: MessageId,
-    pub(crate) command: Command,
+    pub(crate) content: Content,
 }
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Content {
+    Command(Box<Command>),
+    /// JSON that starts with [`NOTE_PREFIX`]. Releases before 0.4.0 skip it.
+    Note(String),
+}
+
+const NOTE_PREFIX: &str = r#"{"note":"#;
 
 impl SavedWrite {
     /// The write as one line of JSON, which a store must keep byte for byte.
     pub fn to_json(&self) -> String {
+        let command = match &self.content {
+            Content::Command(command) => Command::clone(command),
+            Content::Note(json) => return json.clone(),
+        };
         let mut line = Vec::new();
-        write_client(
-            &ClientFrame { ack: None, message: ClientMessage::Command { id: 0, command: self.command.clone() } },
-            &mut line,
-        );
+        write_client(&ClientFrame { ack: None, message: ClientMessage::Command { id: 0, command } }, &mut line);
         String::from_utf8(line).expect("frames are JSON, which is UTF-8")
     }
 
     /// Reads what [`Self::to_json`] wrote. `None` for a command that the server would refuse as invalid.
     pub fn from_json(id: MessageId, json: &str) -> Option<Self> {
+        if json.starts_with(NOTE_PREFIX) {
+            return Some(Self { id, content: Content::Note(json.to_owned()) });
+        }
         let ClientMessage::Command { command, .. } = parse_client(json).ok()?.message else { return None };
-        Some(Self { id, command })
+        Some(Self { id, content: Content::Command(Box::new(command)) })
     }
 }
 

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use cell_client::{Client, ConversationId, Cseq, GroupHistory, Message, SendTarget, StopReason, Ttl};
+use cell_client::{Client, ConversationId, Cseq, GroupHistory, Message, MessageId, SendTarget, StopReason, Ttl};
 use cell_client::{Update, Updates, UserId, parse_body};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -59,6 +59,7 @@ struct View {
     is_live: bool,
     stopped: Option<&'static str>,
     messages: BTreeMap<ConversationId, Vec<Message>>,
+    failed: Vec<MessageId>,
 }
 
 impl View {
@@ -73,6 +74,7 @@ impl View {
             Update::Edited { conversation, cseq, body, .. } => self.set_body(conversation, cseq, Some(body)),
             Update::Deleted { conversation, cseq, .. } => self.set_body(conversation, cseq, None),
             Update::Changed(message) => self.set_body(message.conversation, message.cseq, message.body),
+            Update::SendFailed { mid, .. } => self.failed.push(mid),
             Update::Replaced => self.stopped = Some("replaced"),
             Update::Stopped { why: StopReason::TokenRefused { .. } | StopReason::WrongUser { .. }, .. } => {
                 self.stopped = Some("token");
@@ -142,13 +144,20 @@ async fn handle(opened: Opened, request: &Value) -> Result<Value, Failure> {
             let stopped = view.borrow().stopped;
             Ok(json!(stopped))
         }
+        "failed" => {
+            let failed = view.borrow().failed.clone();
+            Ok(json!(failed))
+        }
         "messages" => {
             let messages = view.borrow().list(field(request, "conv")?);
             Ok(messages)
         }
         "queue" => {
             let to = target(request)?;
-            drop(client.send(to, &request["body"]).await?);
+            match field::<Option<Cseq>>(request, "re")? {
+                Some(re) => drop(client.reply(to, re, &request["body"]).await?),
+                None => drop(client.send(to, &request["body"]).await?),
+            }
             Ok(Value::Null)
         }
         "send" => {

@@ -309,6 +309,8 @@ impl Device {
             }
             // The checkers verify whether the sender is blocked.
             Update::SendFailed { why: SendFailure::Refused { code: ErrorCode::Blocked, .. }, .. } => {}
+            Update::SendFailed { why: SendFailure::Refused { name, .. }, .. } if name == cell_client::session::LOST => {
+            }
             // The sender may have left the group. The final check verifies that.
             Update::SendFailed {
                 to: SendTarget::Conversation(_),

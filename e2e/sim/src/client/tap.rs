@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use cell_client::session::is_probe;
 use cell_protocol::{ClientMessage, Command, ServerFrame, parse_client, parse_server, split_lines};
 
 use crate::check::{Checks, ClientInfo, Observation};
@@ -38,7 +39,10 @@ impl Tap {
                     self.checks.on_client(&self.client, Observation::Hello { resume: hello.resume.as_ref() });
                 }
                 ClientMessage::Command { id, command } => {
-                    self.checks.on_client(&self.client, Observation::Request { command: &command });
+                    // A probe for a lost message is no send, and is always refused.
+                    if !is_probe(&command) {
+                        self.checks.on_client(&self.client, Observation::Request { command: &command });
+                    }
                     self.pending.insert(id, (trace::now(), command));
                 }
                 ClientMessage::KeepAlive
@@ -106,6 +110,9 @@ impl Tap {
         let Some((sent_at, command)) = self.pending.remove(&id) else {
             return self.checks.report("one answer", format!("{} got an answer to nothing: {id}", self.client.user));
         };
+        if is_probe(&command) {
+            return;
+        }
         match answer {
             Ok(cell_protocol::Answer::Sent { again: true, .. }) => reach(Reached::SendRepeated),
             Err(error) => Reached::refused(error.code).into_iter().for_each(reach),

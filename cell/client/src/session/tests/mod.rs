@@ -10,6 +10,7 @@ mod opening;
 mod order;
 mod outbox;
 mod queries;
+mod recovery;
 mod writes;
 
 use std::time::Duration;

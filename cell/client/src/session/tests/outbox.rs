@@ -41,7 +41,7 @@ fn an_answered_send_leaves_the_outbox() {
     rig.clear();
     rig.ok(id, 5);
     let mid = rig.mid(1);
-    assert_eq!(rig.records, [Record::Done(mid)]);
+    assert!(matches!(rig.records[..], [Record::Write(_), Record::Done(done)] if done == mid), "its copy comes first");
     let sent = Sent { mid, conversation: conversation("bob"), cseq: Cseq::new(5), ts: Timestamp::from_millis(1) };
     assert!(matches!(rig.sent[..], [(1, Ok(got))] if got == sent));
     rig.close(None);
